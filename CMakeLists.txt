@@ -42,6 +42,12 @@ target_compile_features(lockstep_flags INTERFACE cxx_std_20)
 target_compile_options(lockstep_flags INTERFACE
   "$<BUILD_INTERFACE:-Wall;-Wextra;-Wshadow;-Wconversion;-Werror;-Wno-restrict;-ftrivial-auto-var-init=pattern>"
   "$<BUILD_INTERFACE:${LOCKSTEP_OPTIMIZE}>")
+# File names in messages are relative, so packages carry no paths of the build machine and checkouts share a compiler cache.
+target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=>)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  # gcc collects its garbage from 128 MB on, which takes a sixth of its time here.
+  add_compile_options(--param=ggc-min-heapsize=1048576)
+endif()
 target_link_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fuse-ld=mold>)
 if(LOCKSTEP_SANITIZE)
   # (gcc's manual: with sanitizers, -Wmaybe-uninitialized and its like raise false alarms. The normal build has them all.)
