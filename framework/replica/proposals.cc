@@ -345,15 +345,17 @@ void Proposals::RenumberAll() {
     envelope->number = next_;
     pending->payload = std::make_shared<const std::string>(EncodeEnvelope(*envelope));
     if (!pending->is_upkeep) request_bytes_ += pending->payload->size() - old->size();
-    aliases_[next_] = number;
     unsent_.push_back(next_);
     ++next_;
   }
 }
 
 RequestNumber Proposals::Translate(RequestNumber number) const {
-  const auto it = aliases_.find(number);
-  return it == aliases_.end() ? number : it->second;
+  if (!mutant::Enabled(mutant::kM70RetryWithFreshNumber)) return number;
+  for (const auto& [key, pending] : pending_) {
+    if (DecodeEnvelope(*pending->payload)->number == number) return key;
+  }
+  return number;
 }
 
 }  // namespace lockstep::replica

@@ -148,6 +148,7 @@ class Proposals final {
   void AbortAll();
   // Planted bug M70: the request goes out again as if it were a new one.
   void RenumberAll();
+  // The key in pending_ of the request that was sent with this number: the same, except under M70.
   RequestNumber Translate(RequestNumber number) const;
 
   SessionId session_;
@@ -168,7 +169,6 @@ class Proposals final {
   MonoTime idle_since_;  // if nothing is pending
   std::map<RequestNumber, std::unique_ptr<Pending>> pending_;
   std::deque<RequestNumber> unsent_;
-  std::map<RequestNumber, RequestNumber> aliases_;  // new number -> pending_ key; M70 only
   fiber::WaitQueue work_;
   fiber::WaitQueue turns_;
 };
