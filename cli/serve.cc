@@ -15,6 +15,7 @@
 #include "cli/process_figures.h"
 #include "cli/self_signed.h"
 #include "cli/serve_identity.h"
+#include "cli/service_manager.h"
 #include "cli/snapshot_restore.h"
 #include "cli/tls_files.h"
 #include "cli/token_keys.h"
@@ -150,6 +151,7 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
   };
   options.store_reader = ReaderOfStores(plan.data_dir);
   options.process = &ReadProcessFigures;
+  ReportReadiness(options);
   return options;
 }
 
