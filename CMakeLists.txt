@@ -5,9 +5,12 @@ set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-if(NOT CMAKE_BUILD_TYPE)
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+if(NOT CMAKE_BUILD_TYPE AND PROJECT_IS_TOP_LEVEL)
   set(CMAKE_BUILD_TYPE Optimized)
+elseif(NOT CMAKE_BUILD_TYPE)
+  # The build type belongs to the project that includes this one.
+  add_compile_options(-O2)
 endif()
 # Assertions of ours never depend on NDEBUG; -g1 keeps line numbers and builds a quarter faster.
 set(CMAKE_CXX_FLAGS_OPTIMIZED "-O2 -g1")
@@ -16,6 +19,7 @@ set(CMAKE_C_FLAGS_OPTIMIZED "-O2 -g1")
 set(LOCKSTEP_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 set(LOCKSTEP_OPTIMIZE "" CACHE STRING "Extra optimisation flags, after the build type's")
 
+option(LOCKSTEP_DEVELOPER "Also build tests, benchmarks and examples" ${PROJECT_IS_TOP_LEVEL})
 option(LOCKSTEP_UNITY "Compile a dozen sources of a target as one: a first build takes half the time" OFF)
 if(LOCKSTEP_UNITY)
   set(CMAKE_UNITY_BUILD ON)
@@ -30,7 +34,6 @@ endif()
 
 find_package(absl REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS context)
-find_package(GTest REQUIRED)
 find_package(Threads REQUIRED)
 
 # Flags of our own code.
@@ -38,17 +41,19 @@ add_library(lockstep_flags INTERFACE)
 target_include_directories(lockstep_flags INTERFACE
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/generated>)
 target_compile_features(lockstep_flags INTERFACE cxx_std_20)
-# (-Wno-restrict: a false alarm of gcc 12 on string concatenation.)
-target_compile_options(lockstep_flags INTERFACE
-  "$<BUILD_INTERFACE:-Wall;-Wextra;-Wshadow;-Wconversion;-Werror;-Wno-restrict;-ftrivial-auto-var-init=pattern>"
-  "$<BUILD_INTERFACE:${LOCKSTEP_OPTIMIZE}>")
+# Our warnings and our linker are not forced on a project that includes this one.
+if(PROJECT_IS_TOP_LEVEL)
+  # (-Wno-restrict: a false alarm of gcc 12 on string concatenation.)
+  target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wall;-Wextra;-Wshadow;-Wconversion;-Werror;-Wno-restrict>")
+  target_link_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fuse-ld=mold>)
+endif()
+target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-ftrivial-auto-var-init=pattern;${LOCKSTEP_OPTIMIZE}>")
 # File names in messages are relative, so packages carry no paths of the build machine and checkouts share a compiler cache.
 target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # gcc collects its garbage from 128 MB on, which takes a sixth of its time here.
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-target_link_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fuse-ld=mold>)
 if(LOCKSTEP_SANITIZE)
   # (gcc's manual: with sanitizers, -Wmaybe-uninitialized and its like raise false alarms. The normal build has them all.)
   target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-maybe-uninitialized>)
@@ -57,7 +62,6 @@ if(LOCKSTEP_SANITIZE)
 endif()
 
 include(cmake/Lockstep.cmake)
-enable_testing()
 
 foreach(folder
     framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
@@ -66,10 +70,20 @@ foreach(folder
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/index docs-memory/crypto docs-memory/store
     docs-memory/sync docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing docs-memory/testing docs-memory/c
-    cli cli/etcdctl cli/simulate bench examples tests ci)
+    cli cli/etcdctl cli/simulate)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()
 endforeach()
+if(LOCKSTEP_DEVELOPER)
+  find_package(GTest REQUIRED)
+  enable_testing()
+  foreach(folder bench examples tests ci)
+    add_subdirectory(${folder})
+  endforeach()
+endif()
 include(cmake/Unity.cmake)
 include(cmake/Install.cmake)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  include(cmake/Subproject.cmake)
+endif()

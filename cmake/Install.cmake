@@ -3,6 +3,9 @@
 # archive. docs/your-own-service.md uses it.
 include(CMakePackageConfigHelpers)
 
+# Components are named after the Debian packages that hold them (packaging/).
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
+
 set(LOCKSTEP_INSTALLED
   base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node net disk
   checkers sim sim_report sim_shrink sim_cluster sim_interpose flags)
@@ -27,7 +30,7 @@ foreach(name docs_bson docs_query docs_update docs_index docs_crypto docs_store 
     FILE_SET HEADERS DESTINATION include/lockstep)
 endforeach()
 install(EXPORT lockstep-docs-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
-install(TARGETS lockstep_docs_shared LIBRARY DESTINATION lib)
+install(TARGETS lockstep_docs_shared LIBRARY DESTINATION lib COMPONENT liblockstep-docs1 NAMELINK_COMPONENT liblockstep-dev)
 install(FILES ${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep/docs.h DESTINATION include/lockstep)
 configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT_BINARY_DIR}/lockstep-docs.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
@@ -45,6 +48,9 @@ install(DIRECTORY ${PROJECT_BINARY_DIR}/moved/ DESTINATION include/lockstep)
 install(EXPORT lockstep-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
   COMPATIBILITY SameMinorVersion)
-install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-config.cmake ${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-config.cmake ${PROJECT_SOURCE_DIR}/cmake/lockstep-products.cmake
+  ${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
   DESTINATION lib/cmake/lockstep)
-install(TARGETS lockstep lockstep-sim RUNTIME DESTINATION bin)
+foreach(program lockstep lockstep-sim)
+  install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${program})
+endforeach()

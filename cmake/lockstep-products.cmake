@@ -1,0 +1,33 @@
+# What users link, made of the targets of single folders: the same for find_package and for FetchContent.
+
+# Whoever refers to it comes later on the linker's line.
+set(LOCKSTEP_NO_MUTANTS "$<LINK_LIBRARY:WHOLE_ARCHIVE,lockstep::mutants_off>")
+
+if(NOT TARGET lockstep::node)
+  # Targets that programs written for 3847626 link.
+  add_library(lockstep::replica INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
+  target_link_libraries(lockstep::replica INTERFACE lockstep::node_folder)
+  add_library(lockstep::replica_log INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
+  target_link_libraries(lockstep::replica_log INTERFACE lockstep::log)
+
+  add_library(lockstep::node INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
+  target_link_libraries(lockstep::node INTERFACE
+    lockstep::node_folder lockstep::store lockstep::edge lockstep::net lockstep::disk ${LOCKSTEP_NO_MUTANTS})
+endif()
+
+if(TARGET lockstep::docs_blocking AND NOT TARGET lockstep::docs)
+  add_library(lockstep::docs INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
+  target_link_libraries(lockstep::docs INTERFACE lockstep::docs_blocking ${LOCKSTEP_NO_MUTANTS})
+endif()
+
+# lockstep_sim_test(NAME SOURCES ...): an executable with simulated tests (sim/cluster/sim_test.h),
+# known to ctest. Needs GoogleTest.
+function(lockstep_sim_test name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;LIBS" ${ARGN})
+  find_package(GTest REQUIRED)
+  add_executable(${name} ${ARG_SOURCES})
+  target_link_libraries(${name} PRIVATE
+    ${ARG_LIBS} lockstep::sim_cluster lockstep::sim_interpose lockstep::edge ${LOCKSTEP_NO_MUTANTS}
+    GTest::gtest GTest::gtest_main)
+  add_test(NAME ${name} COMMAND ${name})
+endfunction()
