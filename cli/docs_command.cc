@@ -117,9 +117,9 @@ absl::StatusOr<std::unique_ptr<docs::BlockingStore>> OpenDocs(const DocsFlags& f
 absl::Status ReadDocs(const DocsFlags& flags,
                       const std::function<absl::Status(Fiber&, const docs::ReadState&)>& read) {
   ASSIGN_OR_RETURN(const docs::BlockingOptions options, DocsOptionsOf(flags));
-  return docs::ReadOffline(flags.directory, options,
-                           [&](Fiber& fiber, const docs::OfflineStore& store,
-                               const docs::OfflineFacts&) { return read(fiber, *store.state()); });
+  return docs::ReadStore(
+      flags.directory, options, docs::AfterTakeover::kReadAgain,
+      [&](Fiber& fiber, const docs::ShownStore& store) { return read(fiber, *store.state); });
 }
 
 docs::Value DocsIdOf(const std::string& word) {

@@ -43,7 +43,8 @@ absl::StatusOr<docs::BlockingOptions> DocsOptionsOf(const DocsFlags& flags);
 // Opens what `docs init` made, to write. NOT_FOUND: nobody did.
 absl::StatusOr<std::unique_ptr<docs::BlockingStore>> OpenDocs(const DocsFlags& flags,
                                                               bool audit = false);
-// Shows a store that nobody has open, and changes nothing.
+// Shows a store, and changes nothing. `read` runs again if the process that serves the store ends,
+// so it must print only after its last read.
 absl::Status ReadDocs(const DocsFlags& flags,
                       const std::function<absl::Status(Fiber&, const docs::ReadState&)>& read);
 // An _id as typed: Extended JSON, or else a string.

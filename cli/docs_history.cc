@@ -62,6 +62,7 @@ absl::Status History(const HistoryFlags& flags) {
 absl::Status Violations(const HistoryFlags& flags) {
   return ReadDocs(flags.docs, [&](Fiber& fiber, const docs::ReadState& state) -> absl::Status {
     std::vector<std::vector<std::string>> rows;
+    std::string lines;
     for (const auto& [name, info] : state.catalog->collections) {
       if (!flags.collection.empty() && name != flags.collection) continue;
       ASSIGN_OR_RETURN(const auto all, docs::ReadViolations(fiber, state, name, flags.limit));
@@ -69,12 +70,12 @@ absl::Status Violations(const HistoryFlags& flags) {
         const std::string why(violation.why.message());
         const Document line{
             {"collection", Value(name)}, {"id", violation.id}, {"violates", Value(why)}};
-        if (flags.docs.format == "json") std::printf("%s\n", docs::ToJson(line).c_str());
+        lines += docs::ToJson(line) + "\n";
         rows.push_back({name, docs::ToText(violation.id), why});
       }
     }
-    if (flags.docs.format == "table")
-      std::printf("%s", FormatTable({"COLLECTION", "ID", "VIOLATES"}, rows).c_str());
+    if (flags.docs.format == "table") lines = FormatTable({"COLLECTION", "ID", "VIOLATES"}, rows);
+    std::printf("%s", lines.c_str());
     return absl::OkStatus();
   });
 }

@@ -3,7 +3,6 @@
 #include <CLI/CLI.hpp>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cli/docs_command.h"
 #include "cli/plain_text.h"
@@ -11,12 +10,6 @@
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
-namespace {
-
-constexpr std::string_view kHttp = "http://";
-constexpr std::string_view kHttps = "https://";
-
-}  // namespace
 
 std::vector<Command> AddDocsHub(CLI::App& docs) {
   std::vector<Command> commands = AddDocsSync(docs);
@@ -40,23 +33,7 @@ void AddHubFlags(CLI::App& app, HubFlags& flags) {
 }
 
 absl::StatusOr<std::vector<runtime::Address>> HubAddresses(const HubFlags& flags, bool* is_tls) {
-  std::vector<runtime::Address> addresses;
-  for (const std::string& url : flags.urls) {
-    const bool secure = absl::StartsWith(url, std::string(kHttps));
-    if (!addresses.empty() && secure != *is_tls)
-      return absl::InvalidArgumentError("--hub: all https, or none");
-    *is_tls = secure;
-    std::string address = url;
-    if (secure) address = url.substr(kHttps.size());
-    if (absl::StartsWith(url, std::string(kHttp))) address = url.substr(kHttp.size());
-    while (!address.empty() && address.back() == '/') address.pop_back();
-    if (address.empty() || address.find(':') == std::string::npos) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("--hub '", url, "' is not http://HOST:PORT or https://HOST:PORT"));
-    }
-    addresses.push_back(std::move(address));
-  }
-  return addresses;
+  return docs::ParseHubUrls(flags.urls, "--hub", is_tls);
 }
 
 edge::TlsOptions HubTls(const HubFlags& flags) {

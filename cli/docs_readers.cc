@@ -21,9 +21,9 @@
 namespace lockstep::cli {
 namespace {
 
+using docs::AfterTakeover;
 using docs::Document;
-using docs::OfflineFacts;
-using docs::OfflineStore;
+using docs::ShownStore;
 using docs::StoredDocument;
 using docs::Value;
 
@@ -56,11 +56,10 @@ int64_t NowMs() {
       .count();
 }
 
-absl::Status Read(
-    const DocsFlags& flags,
-    const std::function<absl::Status(Fiber&, const OfflineStore&, const OfflineFacts&)>& read) {
+absl::Status Read(const DocsFlags& flags, AfterTakeover after_takeover,
+                  const std::function<absl::Status(Fiber&, const ShownStore&)>& read) {
   ASSIGN_OR_RETURN(const docs::BlockingOptions options, DocsOptionsOf(flags));
-  return docs::ReadOffline(flags.directory, options, read);
+  return docs::ReadStore(flags.directory, options, after_takeover, read);
 }
 
 std::string IndexList(const docs::CollectionInfo& info) {
@@ -75,16 +74,15 @@ std::string IndexList(const docs::CollectionInfo& info) {
 
 absl::Status Inspect(const DocsFlags& flags) {
   return Read(
-      flags,
-      [&](Fiber& fiber, const OfflineStore& store, const OfflineFacts& facts) -> absl::Status {
-        const docs::ReadState& state = *store.state();
+      flags, AfterTakeover::kReadAgain, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
+        const docs::ReadState& state = *store.state;
         std::vector<std::vector<std::string>> rows;
         std::string list;
         docs::Writer collections(list);
         size_t at = 0;
         for (const auto& [name, info] : state.catalog->collections) {
           ASSIGN_OR_RETURN(const uint64_t count,
-                           docs::CountDocuments(fiber, store.state(), name, {}, NowMs()));
+                           docs::CountDocuments(fiber, store.state, name, {}, NowMs()));
           const bool has_policy = !(info->policy == docs::CollectionPolicy());
           rows.push_back({name, std::to_string(count), IndexList(*info),
                           has_policy ? docs::ToJson(info->policy.Describe()) : ""});
@@ -111,12 +109,12 @@ absl::Status Inspect(const DocsFlags& flags) {
         for (const auto& [name, sequence] : state.catalog->snapshots)
           snapshots.AppendInt64(name, static_cast<int64_t>(sequence));
         snapshots.Finish();
-        const Document all{{"sealed", Value(facts.sealed)},
+        const Document all{{"sealed", Value(store.facts.sealed)},
                            {"sequence", number(state.state.sequence)},
                            {"history_from", number(state.state.history_from)},
-                           {"log_bytes", number(store.log_bytes())},
-                           {"log_entries_to_replay", number(store.entries_replayed())},
-                           {"rows_bytes", number(facts.rows_bytes)},
+                           {"log_bytes", number(store.log_bytes)},
+                           {"log_entries_to_replay", number(store.entries_replayed)},
+                           {"rows_bytes", number(store.facts.rows_bytes)},
                            {"snapshots", Value::Of(docs::Type::kDocument, names)},
                            {"collections", Value::Of(docs::Type::kArray, list)}};
         if (flags.format == "json") {
@@ -124,10 +122,10 @@ absl::Status Inspect(const DocsFlags& flags) {
           return absl::OkStatus();
         }
         Print(FormatTable({"COLLECTION", "DOCUMENTS", "INDEXES", "POLICY"}, rows));
-        Print(absl::StrCat(facts.sealed ? "sealed, " : "not sealed, ", state.state.sequence,
+        Print(absl::StrCat(store.facts.sealed ? "sealed, " : "not sealed, ", state.state.sequence,
                            " changes, history from ", state.state.history_from, ", rows ",
-                           FormatBytes(static_cast<int64_t>(facts.rows_bytes)), ", log ",
-                           FormatBytes(static_cast<int64_t>(store.log_bytes())), ", ",
+                           FormatBytes(static_cast<int64_t>(store.facts.rows_bytes)), ", log ",
+                           FormatBytes(static_cast<int64_t>(store.log_bytes)), ", ",
                            state.catalog->snapshots.size(), " snapshots\n"));
         return absl::OkStatus();
       });
@@ -176,31 +174,31 @@ std::string AsTable(const std::vector<Document>& documents) {
 absl::Status Find(const FindFlags& flags) {
   ASSIGN_OR_RETURN(const Document filter, ParseJsonFlag("FILTER", flags.filter));
   ASSIGN_OR_RETURN(const docs::FindOptions options, OptionsOf(flags));
-  return Read(flags.docs,
-              [&](Fiber& fiber, const OfflineStore& store, const OfflineFacts&) -> absl::Status {
-                ASSIGN_OR_RETURN(const auto cursor,
-                                 docs::Cursor::Open(fiber, store.state(), flags.collection, filter,
-                                                    options, NowMs()));
-                std::vector<Document> table;
-                for (;;) {
-                  ASSIGN_OR_RETURN(const auto found, cursor->Next(fiber));
-                  if (!found) break;
-                  if (flags.explain) continue;
-                  if (flags.docs.format == "table") {
-                    table.push_back(found->document);
-                  } else {
-                    Print((flags.docs.format == "canonical" ? docs::ToCanonicalJson(found->document)
-                                                            : docs::ToJson(found->document)) +
-                          "\n");
-                  }
-                }
-                if (flags.explain) {
-                  Print(docs::ToJson(cursor->Explain()) + "\n");
-                } else if (flags.docs.format == "table") {
-                  Print(AsTable(table));
-                }
-                return absl::OkStatus();
-              });
+  return Read(
+      flags.docs, AfterTakeover::kFail, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
+        ASSIGN_OR_RETURN(auto cursor,
+                         docs::share::ResumingCursor::Open(
+                             fiber, store.newest, {flags.collection, filter, options, NowMs()}));
+        std::vector<Document> table;
+        for (;;) {
+          ASSIGN_OR_RETURN(const auto found, cursor.Next(fiber));
+          if (!found) break;
+          if (flags.explain) continue;
+          if (flags.docs.format == "table") {
+            table.push_back(found->document);
+          } else {
+            Print((flags.docs.format == "canonical" ? docs::ToCanonicalJson(found->document)
+                                                    : docs::ToJson(found->document)) +
+                  "\n");
+          }
+        }
+        if (flags.explain) {
+          Print(docs::ToJson(cursor.Explain()) + "\n");
+        } else if (flags.docs.format == "table") {
+          Print(AsTable(table));
+        }
+        return absl::OkStatus();
+      });
 }
 
 absl::Status Export(const FindFlags& flags) {
@@ -216,20 +214,19 @@ absl::Status Export(const FindFlags& flags) {
   uint64_t count = 0;
   uint64_t changed_count = 0;
   const absl::Status read = Read(
-      flags.docs,
-      [&](Fiber& fiber, const OfflineStore& store, const OfflineFacts&) -> absl::Status {
+      flags.docs, AfterTakeover::kFail, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
         DocsProgress progress("exported");
-        ASSIGN_OR_RETURN(
-            const auto cursor,
-            docs::Cursor::Open(fiber, store.state(), flags.collection, filter, options, NowMs()));
+        ASSIGN_OR_RETURN(auto cursor,
+                         docs::share::ResumingCursor::Open(
+                             fiber, store.newest, {flags.collection, filter, options, NowMs()}));
         // (Counting is a part of the work; without a terminal nobody would see it.)
         uint64_t all = 0;
         if (progress.visible() && !options.as_of && !options.as_of_ms) {
-          ASSIGN_OR_RETURN(
-              all, docs::CountDocuments(fiber, store.state(), flags.collection, filter, NowMs()));
+          all = docs::CountDocuments(fiber, store.state, flags.collection, filter, NowMs())
+                    .value_or(0);
         }
         for (;; ++count) {
-          ASSIGN_OR_RETURN(const auto found, cursor->Next(fiber));
+          ASSIGN_OR_RETURN(const auto found, cursor.Next(fiber));
           if (!found) return absl::OkStatus();
           progress.Show(count, all == 0 ? -1 : static_cast<int>(count * 100 / all));
           const std::string line = (flags.relaxed ? docs::ToJson(found->document)
@@ -263,28 +260,37 @@ struct Finding final {
   absl::Status status;
 };
 
+// A failure that says nothing about damage.
+bool IsNoVerdict(const absl::Status& status) {
+  using enum docs::ErrorCode;
+  return Is(status, kBadPassphrase) || Is(status, kStoreInUse) || Is(status, kHostChanged) ||
+         Is(status, kVersion);
+}
+
 int Doctor(const FindFlags& flags) {
   std::vector<Finding> findings;
   auto options = DocsOptionsOf(flags.docs);
   if (!options.ok()) return FinishDocs("doctor", options.status());
   absl::Status verified;
-  const absl::Status opened = docs::ReadOffline(
-      flags.docs.directory, *options,
-      [&](Fiber& fiber, const OfflineStore& store, const OfflineFacts&) {
-        DocsProgress progress("verified", "rows");
-        verified = docs::VerifyStore(fiber, *store.state(),
-                                     [&](uint64_t rows) { progress.Show(rows, -1); });
-        return absl::OkStatus();
-      });
-  // Nothing was looked at: no verdict.
-  if (absl::IsNotFound(opened) || docs::Is(opened, docs::ErrorCode::kBadPassphrase) ||
-      docs::Is(opened, docs::ErrorCode::kStoreInUse)) {
-    return FinishDocs("doctor", opened);
-  }
-  findings.push_back({"log, and rows up to its end", opened});
+  bool is_served = false;
+  const absl::Status opened =
+      docs::ReadStore(flags.docs.directory, *options, AfterTakeover::kReadAgain,
+                      [&](Fiber& fiber, const ShownStore& store) {
+                        DocsProgress progress("verified", "rows");
+                        verified = docs::VerifyStore(
+                            fiber, *store.state, [&](uint64_t rows) { progress.Show(rows, -1); });
+                        is_served = store.is_served;
+                        return IsNoVerdict(verified) ? verified : absl::OkStatus();
+                      });
+  if (absl::IsNotFound(opened) || IsNoVerdict(opened)) return FinishDocs("doctor", opened);
+  if (!is_served) findings.push_back({"log, and rows up to its end", opened});
   if (opened.ok()) findings.push_back({"indexes, oplog and revisions", verified});
-  findings.push_back(
-      {"every block of every file", docs::VerifyFiles(flags.docs.directory, *options)});
+  const absl::Status files = docs::VerifyFiles(flags.docs.directory, *options);
+  if (IsNoVerdict(files)) {
+    PrintError("docs doctor", "another process has the store open, so its files were not checked");
+  } else {
+    findings.push_back({"every block of every file", files});
+  }
   bool well = true;
   std::vector<std::vector<std::string>> rows;
   std::string list;
@@ -312,9 +318,9 @@ struct AuditFlags final {
 };
 
 absl::Status Audit(const AuditFlags& flags) {
-  return Read(flags.docs,
-              [&](Fiber& fiber, const OfflineStore& store, const OfflineFacts&) -> absl::Status {
-                const docs::ReadState& state = *store.state();
+  return Read(flags.docs, AfterTakeover::kReadAgain,
+              [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
+                const docs::ReadState& state = *store.state;
                 if (flags.verify) {
                   RETURN_IF_ERROR(docs::VerifyAudit(fiber, *state.view));
                   Print(absl::StrCat(state.state.audit.count, " records, the chain is whole\n"));

@@ -2,20 +2,23 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <future>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cli/command_loop.h"
 #include "cli/docs_command.h"
 #include "cli/docs_hub.h"
+#include "cli/tls_files.h"
+#include "disk/text_file.h"
 #include "docs-memory/blocking/blocking_store.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/hub_client.h"
-#include "docs-memory/sync/sync_metrics.h"
-#include "docs-memory/sync/syncer.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/http_registry.h"
 #include "framework/edge/http_server.h"
 #include "framework/node/urls.h"
 
@@ -81,19 +84,26 @@ int FailStore(const std::string& what, const Flags& flags, const absl::Status& s
   return absl::IsInvalidArgument(status) ? kExitUsage : kExitFailed;
 }
 
-absl::StatusOr<docs::SyncOptions> OptionsOf(const Flags& flags, bool* is_tls) {
-  docs::SyncOptions options;
-  ASSIGN_OR_RETURN(options.hub.addresses, HubAddresses(flags.hub, is_tls));
-  ASSIGN_OR_RETURN(options.hub.token, ReadToken(flags.hub.token_file));
-  options.hub.speaks_json = flags.speaks_json;
-  options.scope.tenant = flags.tenant;
-  options.scope.space = flags.space;
-  options.scope.collections = flags.collections;
-  ASSIGN_OR_RETURN(options.scope.filter, ParseJsonFlag("--filter", flags.filter));
-  return options;
+absl::StatusOr<docs::SyncTarget> TargetOf(const Flags& flags) {
+  docs::SyncTarget target;
+  bool is_tls = false;
+  ASSIGN_OR_RETURN(target.addresses, HubAddresses(flags.hub, &is_tls));
+  ASSIGN_OR_RETURN(target.token, ReadToken(flags.hub.token_file));
+  target.speaks_json = flags.speaks_json;
+  target.scope.tenant = flags.tenant;
+  target.scope.space = flags.space;
+  target.scope.collections = flags.collections;
+  ASSIGN_OR_RETURN(target.scope.filter, ParseJsonFlag("--filter", flags.filter));
+  if (is_tls) {
+    const std::string& file = flags.hub.trusted_file;
+    ASSIGN_OR_RETURN(target.trusted,
+                     disk::ReadTextFileBlocking(file.empty() ? kSystemTrust : file));
+  }
+  return target;
 }
 
-void Print(const Flags& flags, const docs::SyncStatus& status, const docs::SyncState& state) {
+void Print(const Flags& flags, const docs::SyncReport& status) {
+  const docs::SyncState& state = status.state;
   const auto number = [](uint64_t n) { return static_cast<unsigned long long>(n); };
   const char* const format =
       flags.hub.format == "json"
@@ -109,7 +119,8 @@ class Progress final {
  public:
   bool visible() const { return pushed_.visible(); }
 
-  void Show(const docs::SyncStatus& status, const docs::SyncState& state) {
+  void Show(const docs::SyncReport& status) {
+    const docs::SyncState& state = status.state;
     if (!state.enqueued) return queued_.Show(state.queued, -1);
     // (What is pushed stays queued until it was pulled.)
     all_ = std::max(all_, state.queued);
@@ -124,56 +135,68 @@ class Progress final {
   uint64_t all_ = 0;
 };
 
-absl::Status SyncOnce(Fiber& fiber, docs::Store& store, docs::Syncer& syncer) {
+absl::StatusOr<docs::SyncReport> SyncOnce(docs::BlockingStore& store,
+                                          const docs::SyncTarget& target) {
   Progress progress;
-  fiber::Scope showing(store.environment().scheduler);
-  if (progress.visible()) {
-    showing.Spawn("sync.progress", [&](Fiber& shower) {
-      for (;;) {
-        shower.SleepFor(kProgressPause);
-        progress.Show(syncer.status(), store.state()->state.sync);
-      }
+  auto synced = std::async(std::launch::async, [&] { return store.SyncOnce(target); });
+  while (progress.visible() && synced.wait_for(kProgressPause) == std::future_status::timeout) {
+    const auto report = store.SyncProgress();
+    if (report.ok() && report->is_running) progress.Show(*report);
+  }
+  return synced.get();
+}
+
+// GET /metrics, and GET /health: 200 while the store takes writes, even if the hub is away.
+class LiveSyncPages final : public edge::HttpRegistry {
+ public:
+  explicit LiveSyncPages(const docs::BlockingStore& store) {
+    AddGet("/metrics", [&store](Fiber&, const edge::HttpRequest&) {
+      return edge::PlainText(200, store.Metrics());
+    });
+    AddGet("/health", [&store](Fiber&, const edge::HttpRequest&) {
+      const absl::Status health = store.status().health;
+      const docs::Document answer{{"health", health.ok() ? "true" : "false"},
+                                  {"reason", std::string(health.message())}};
+      return edge::PlainText(health.ok() ? 200 : 503, docs::ToJson(answer));
     });
   }
-  return syncer.Once(fiber);
+};
+
+// The host logs the failures of a sync. While that is another process, this one logs them too.
+void LogFailuresAsGuest(Fiber& fiber, const docs::BlockingStore& store, runtime::Trace& trace) {
+  for (absl::Status logged; !store.is_host(); fiber.SleepFor(Seconds(1))) {
+    const absl::Status failure = store.SyncProgress().value_or(docs::SyncReport()).last_failure;
+    const bool is_of_hub = docs::IsHubFailure(failure);
+    if (std::exchange(logged, failure) == failure || failure.ok() ||
+        (is_of_hub && !absl::IsDataLoss(failure)))
+      continue;
+    trace.Emit(runtime::TraceLevel::kError, "docs.sync.failed",
+               {{"at", is_of_hub ? "hub" : "store"}, {"error", std::string(failure.message())}});
+  }
 }
 
 // Until the process ends, with its figures at these addresses.
-absl::Status SyncLive(Fiber& fiber, docs::Store& store, docs::Syncer& syncer,
+absl::Status SyncLive(docs::BlockingStore& store, const docs::SyncTarget& target,
                       const std::vector<runtime::Address>& figures) {
-  runtime::Environment& environment = store.environment();
-  docs::SyncMetrics metrics(store, syncer);
-  edge::HttpServer server(environment.scheduler, environment.trace, metrics);
+  CommandLoop loop;
+  const edge::TlsDevices devices = loop.devices();
+  LiveSyncPages pages(store);
+  edge::HttpServer server(devices.scheduler, devices.trace, pages);
   std::vector<std::unique_ptr<runtime::Listener>> listeners;
   for (const runtime::Address& address : figures) {
-    ASSIGN_OR_RETURN(auto listener, environment.network.Listen(address));
+    ASSIGN_OR_RETURN(auto listener, devices.network.Listen(address));
     listeners.push_back(std::move(listener));
   }
-  fiber::Scope serving(environment.scheduler);
-  for (auto& listener : listeners) {
-    serving.Spawn("sync.metrics", [&](Fiber& asked) { server.Serve(asked, *listener); });
-  }
-  syncer.Run(fiber);
+  RETURN_IF_ERROR(store.StartSync(target));
+  loop.Run("sync.live", [&](Fiber& fiber) {
+    fiber::Scope serving(devices.scheduler);
+    for (auto& listener : listeners) {
+      serving.Spawn("sync.metrics", [&](Fiber& asked) { server.Serve(asked, *listener); });
+    }
+    LogFailuresAsGuest(fiber, store, devices.trace);
+    loop.interrupted().Wait(fiber);
+  });
   return absl::OkStatus();
-}
-
-// On the store's thread.
-absl::Status SyncOn(Fiber& fiber, docs::Store& store, const Flags& flags,
-                    const docs::SyncOptions& options, bool is_tls) {
-  runtime::Environment& environment = store.environment();
-  std::unique_ptr<edge::TlsNetwork> tls;
-  if (is_tls) {
-    const edge::TlsDevices devices{environment.scheduler, environment.network, environment.clock,
-                                   environment.trace};
-    ASSIGN_OR_RETURN(tls, edge::TlsNetwork::Open(fiber, devices, HubTls(flags.hub)));
-  }
-  runtime::Network& network =
-      tls != nullptr ? static_cast<runtime::Network&>(*tls) : environment.network;
-  docs::Syncer syncer(store, environment, network, options);
-  if (flags.is_live) return SyncLive(fiber, store, syncer, flags.metrics);
-  const absl::Status synced = SyncOnce(fiber, store, syncer);
-  if (synced.ok()) Print(flags, syncer.status(), store.state()->state.sync);
-  return synced;
 }
 
 absl::Status SettleMetrics(Flags& flags) {
@@ -184,19 +207,34 @@ absl::Status SettleMetrics(Flags& flags) {
 }
 
 int RunSync(Flags& flags) {
-  bool is_tls = false;
   if (const absl::Status settled = SettleMetrics(flags); !settled.ok())
     return FailDocs("sync", settled);
-  const auto options = OptionsOf(flags, &is_tls);
-  if (!options.ok()) return FailDocs("sync", options.status());
+  const auto target = TargetOf(flags);
+  if (!target.ok()) return FailDocs("sync", target.status());
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("sync", flags, store.status());
-  const auto done =
-      (*store)->OnStore([&](Fiber& fiber, docs::Store& on) -> absl::StatusOr<docs::WriteResult> {
-        RETURN_IF_ERROR(SyncOn(fiber, on, flags, *options, is_tls));
-        return docs::WriteResult();
-      });
-  return done.ok() ? kExitOk : FailStore("sync", flags, done.status());
+  if (flags.is_live) {
+    const absl::Status ended = SyncLive(**store, *target, flags.metrics);
+    return ended.ok() ? kExitOk : FailStore("sync", flags, ended);
+  }
+  const auto report = SyncOnce(**store, *target);
+  if (!report.ok()) return FailStore("sync", flags, report.status());
+  Print(flags, *report);
+  return kExitOk;
+}
+
+// Runs `read` on the newest state, which it returns.
+absl::StatusOr<docs::ReadStateRef> ReadNewest(
+    const docs::BlockingStore& store,
+    absl::FunctionRef<absl::Status(Fiber&, const docs::ReadState&)> read) {
+  docs::ReadStateRef state;
+  RETURN_IF_ERROR(store.Retrying([&] {
+    state = store.state();
+    absl::Status status;
+    store.Read([&](Fiber& fiber) { status = read(fiber, *state); });
+    return status;
+  }));
+  return state;
 }
 
 std::string Show(const docs::Head& head) {
@@ -228,9 +266,11 @@ int RunConflicts(const Flags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("conflicts", flags, store.status());
   absl::StatusOr<std::vector<docs::ConflictedDocument>> all = absl::UnknownError("not read");
-  const docs::ReadStateRef state = (*store)->state();
-  (*store)->Read([&](Fiber& fiber) { all = docs::ReadConflicts(fiber, *state, kShownMax); });
-  if (!all.ok()) return FailStore("conflicts", flags, all.status());
+  const auto state = ReadNewest(**store, [&](Fiber& fiber, const docs::ReadState& newest) {
+    all = docs::ReadConflicts(fiber, newest, kShownMax);
+    return all.status();
+  });
+  if (!state.ok()) return FailStore("conflicts", flags, state.status());
   for (const docs::ConflictedDocument& one : *all) {
     if (flags.hub.format == "json") {
       std::printf("%s\n", docs::ToJson(Describe(one)).c_str());
@@ -270,9 +310,13 @@ absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store, cons
 int RunResolve(const Flags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("resolve", flags, store.status());
-  const auto done =
-      (*store)->OnStore([&](Fiber& fiber, docs::Store& on) { return Resolve(fiber, on, flags); });
-  if (!done.ok()) return FailStore("resolve", flags, done.status());
+  absl::StatusOr<docs::WriteResult> done;
+  const absl::Status status = (*store)->Retrying([&] {
+    done =
+        (*store)->OnStore([&](Fiber& fiber, docs::Store& on) { return Resolve(fiber, on, flags); });
+    return done.status();
+  });
+  if (!status.ok()) return FailStore("resolve", flags, status);
   std::printf("written as %s\n", done->rev.ToText().c_str());
   return kExitOk;
 }
@@ -281,13 +325,15 @@ int RunRejected(const Flags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("rejected", flags, store.status());
   absl::StatusOr<std::vector<docs::RejectedChange>> all = absl::UnknownError("not read");
-  const docs::ReadStateRef state = (*store)->state();
-  (*store)->Read([&](Fiber& fiber) { all = docs::ReadRejected(fiber, *state, kShownMax); });
-  if (!all.ok()) return FailStore("rejected", flags, all.status());
+  const auto state = ReadNewest(**store, [&](Fiber& fiber, const docs::ReadState& newest) {
+    all = docs::ReadRejected(fiber, newest, kShownMax);
+    return all.status();
+  });
+  if (!state.ok()) return FailStore("rejected", flags, state.status());
   for (const docs::RejectedChange& one : *all) {
     const bool is_put = one.mutation.op == docs::MutationOp::kPut;
     const docs::Document shown{
-        {"coll", docs::Value(state->catalog->Find(one.mutation.collection)->name)},
+        {"coll", docs::Value((*state)->catalog->Find(one.mutation.collection)->name)},
         {"id", one.mutation.id},
         {"rev", docs::Value(one.mutation.rev.ToText())},
         {"code", docs::Value(one.why.code)},

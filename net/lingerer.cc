@@ -14,7 +14,7 @@ constexpr Duration kLinger = Seconds(5);
 }  // namespace
 
 void Lingerer::Add(UniqueFd fd, MonoTime now) {
-  if (sockets_.size() >= kSocketsMax || scope_.cancelled()) return;
+  if (sockets_.size() >= kSocketsMax || scope_.cancelled()) return loop_.Unwatch(fd.get());
   Socket& socket = sockets_.emplace_back();
   socket.lingerer = this;
   socket.fd = std::move(fd);
@@ -38,6 +38,7 @@ void Lingerer::Run(Fiber& fiber) {
     changed_.Reset();
     for (auto socket = sockets_.begin(); socket != sockets_.end();) {
       const bool keep = socket->deadline > fiber.now() && (!socket->ready || Drain(*socket));
+      if (!keep) loop_.Unwatch(socket->fd.get());
       socket = keep ? std::next(socket) : sockets_.erase(socket);
     }
     if (!sockets_.empty()) changed_.Wait(fiber, sockets_.front().deadline);

@@ -107,6 +107,12 @@ absl::Status Loop::Rewatch(int fd, uint32_t events, Watcher& watcher) {
   return Control(EPOLL_CTL_MOD, fd, events, watcher);
 }
 
+void Loop::Unwatch(int fd) {
+  // Only a loop that is embedded in another program has to expect forks.
+  if (threads_ == Threads::kOwnAndCallers && fd >= 0)
+    epoll_ctl(epoll_fd_.get(), EPOLL_CTL_DEL, fd, nullptr);
+}
+
 absl::Status Loop::Control(int operation, int fd, uint32_t events, Watcher& watcher) {
   epoll_event event{};
   event.events = events | EPOLLET;

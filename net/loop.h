@@ -74,6 +74,9 @@ class Loop final : public fiber::Driver {
   absl::Status Watch(int fd, uint32_t events, Watcher& watcher);
   // As Watch, for a descriptor that is watched already: from now on by `watcher`.
   absl::Status Rewatch(int fd, uint32_t events, Watcher& watcher);
+  // Call it before a watched descriptor is closed. If a child process has a copy, epoll would go on
+  // reporting its events to a watcher that is gone.
+  void Unwatch(int fd);
 
   // Both are looked at before every wait anyway.
   void OnReady(fiber::Scheduler&) override {}

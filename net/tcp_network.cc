@@ -27,7 +27,10 @@ constexpr int kBacklog = 4096;
 constexpr int kAcceptStreakMax = 16;
 
 UniqueFd NewSocket(int family) {
-  return UniqueFd(socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const auto open = [family] {
+    return socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  };
+  return family == AF_UNIX ? UniqueFd::CloseOnFork(open) : UniqueFd(open());
 }
 
 void SetOption(int fd, int level, int option, int value) {
@@ -182,6 +185,7 @@ TcpListener::TcpListener(TcpNetwork& network, UniqueFd fd, runtime::Address addr
 TcpListener::~TcpListener() {
   if (closed_ != nullptr) *closed_ = true;
   if (absl::StartsWith(address_, kUnixPrefix)) unlink(&address_[kUnixPrefix.size()]);
+  network_.loop_.Unwatch(fd_.get());
   waiters_.WakeAll();
   --network_.streams_;
 }
@@ -218,7 +222,11 @@ absl::StatusOr<std::unique_ptr<runtime::Stream>> TcpListener::Accept(Fiber& fibe
     sockaddr_storage peer;
     socklen_t bytes = sizeof(peer);
     auto* const peer_address = reinterpret_cast<sockaddr*>(&peer);
-    UniqueFd fd(accept4(fd_.get(), peer_address, &bytes, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    const auto accept = [&] {
+      return accept4(fd_.get(), peer_address, &bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    };
+    UniqueFd fd = absl::StartsWith(address_, kUnixPrefix) ? UniqueFd::CloseOnFork(accept)
+                                                          : UniqueFd(accept());
     if (fd.valid()) {
       auto stream = std::make_unique<TcpStream>(network_, std::move(fd),
                                                 SocketAddress(peer_address, bytes).ToString());

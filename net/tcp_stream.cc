@@ -51,6 +51,7 @@ TcpStream::~TcpStream() {
   CHECK_GT(network_.streams_, 0u);
   --network_.streams_;
   if (HasUndeliveredData()) network_.lingerer_.Add(std::move(fd_), network_.now());
+  network_.loop_.Unwatch(fd_.get());
 }
 
 // Closing a socket whose peer goes on sending resets the connection, and the reset may overtake
@@ -195,6 +196,7 @@ void TcpStream::Abort() {
   if (!fd_.valid()) return;
   const linger at_once{.l_onoff = 1, .l_linger = 0};
   setsockopt(fd_.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+  network_.loop_.Unwatch(fd_.get());
   fd_.Close();
   read_.waiters.WakeAll();
   write_.waiters.WakeAll();

@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "absl/functional/function_ref.h"
+
 namespace lockstep::net {
 
 // Owns one file descriptor; -1 stands for none.
@@ -12,11 +14,17 @@ class UniqueFd final {
  public:
   UniqueFd() = default;
   explicit UniqueFd(int fd) : fd_(fd) {}
-  UniqueFd(UniqueFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  // Owns the descriptor that `open` returns, and closes it in the child of a fork(). For locks and
+  // sockets by which other processes see that this one has ended. Keeps errno. `open` must not
+  // block.
+  static UniqueFd CloseOnFork(absl::FunctionRef<int()> open);
+  UniqueFd(UniqueFd&& other) noexcept
+      : fd_(std::exchange(other.fd_, -1)), closes_on_fork_(other.closes_on_fork_) {}
   UniqueFd& operator=(UniqueFd&& other) noexcept {
     if (this != &other) {
       Close();
       fd_ = std::exchange(other.fd_, -1);
+      closes_on_fork_ = other.closes_on_fork_;
     }
     return *this;
   }
@@ -25,11 +33,20 @@ class UniqueFd final {
   int get() const { return fd_; }
   bool valid() const { return fd_ >= 0; }
   void Close() {
-    if (fd_ >= 0) close(std::exchange(fd_, -1));
+    if (fd_ < 0) return;
+    if (closes_on_fork_) {
+      CloseRegistered(fd_);
+    } else {
+      close(fd_);
+    }
+    fd_ = -1;
   }
 
  private:
+  static void CloseRegistered(int fd);
+
   int fd_ = -1;
+  bool closes_on_fork_ = false;
 };
 
 }  // namespace lockstep::net

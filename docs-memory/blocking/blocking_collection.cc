@@ -16,11 +16,23 @@ Result OnThisThread(const BlockingStore& store, const Call& read) {
   return *std::move(result);
 }
 
+// What `read` returns for the newest state. It runs again if a takeover ends that state.
+template <typename Call>
+auto OnNewest(const BlockingStore& store, const Call& read)
+    -> std::invoke_result_t<Call, Fiber&, const ReadStateRef&> {
+  using Result = std::invoke_result_t<Call, Fiber&, const ReadStateRef&>;
+  for (;;) {
+    ASSIGN_OR_RETURN(const ReadStateRef state, store.Newest());
+    auto result = OnThisThread<Result>(store, [&](Fiber& fiber) { return read(fiber, state); });
+    if (result.ok() || !Is(result.status(), ErrorCode::kHostChanged)) return result;
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<StoredDocument>> BlockingCursor::Next() {
   return OnThisThread<absl::StatusOr<std::optional<StoredDocument>>>(
-      *store_, [&](Fiber& fiber) { return cursor_->Next(fiber); });
+      *store_, [&](Fiber& fiber) { return cursor_.Next(fiber); });
 }
 
 absl::StatusOr<std::vector<Document>> BlockingCursor::All() {
@@ -28,7 +40,7 @@ absl::StatusOr<std::vector<Document>> BlockingCursor::All() {
       *store_, [&](Fiber& fiber) -> absl::StatusOr<std::vector<Document>> {
         std::vector<Document> all;
         for (;;) {
-          ASSIGN_OR_RETURN(auto found, cursor_->Next(fiber));
+          ASSIGN_OR_RETURN(auto found, cursor_.Next(fiber));
           if (!found) return all;
           all.push_back(std::move(found->document));
         }
@@ -39,11 +51,13 @@ absl::StatusOr<std::optional<ChangeEvent>> BlockingWatch::Next(std::chrono::mill
   RETURN_IF_ERROR(query_.status());
   const auto deadline = std::chrono::steady_clock::now() + wait;
   for (;;) {
-    const ReadStateRef state = store_->state();
-    ASSIGN_OR_RETURN(
-        auto event,
-        (OnThisThread<absl::StatusOr<std::optional<ChangeEvent>>>(
-            *store_, [&](Fiber& fiber) { return NextChange(fiber, *state, *query_, &after_); })));
+    const auto next = [&](Fiber& fiber, const ReadStateRef& state) {
+      Sequence after = after_;  // a read that fails must not skip a change
+      auto change = NextChange(fiber, *state, *query_, &after);
+      if (change.ok()) after_ = after;
+      return change;
+    };
+    ASSIGN_OR_RETURN(auto event, OnNewest(*store_, next));
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
     if (event || left <= left.zero() || !store_->WaitForChange(after_, left)) return event;
@@ -105,14 +119,20 @@ absl::StatusOr<WriteResult> BlockingCollection::Purge(ValueRef id) {
   return store_->Write(PurgeOp(name_, id));
 }
 absl::StatusOr<WriteResult> BlockingCollection::Restore(ValueRef id, const Revision& rev) {
-  return store_->OnStore(
-      [&](Fiber& fiber, Store& store) { return Collection(store, name_).Restore(fiber, id, rev); });
+  absl::StatusOr<WriteResult> result;
+  RETURN_IF_ERROR(store_->Retrying([&] {
+    result = store_->OnStore([&](Fiber& fiber, Store& store) {
+      return Collection(store, name_).Restore(fiber, id, rev);
+    });
+    return result.status();
+  }));
+  return result;
 }
 
 absl::StatusOr<std::optional<StoredDocument>> BlockingCollection::Get(ValueRef id) const {
-  const ReadStateRef state = store_->state();
-  return OnThisThread<absl::StatusOr<std::optional<StoredDocument>>>(
-      *store_, [&](Fiber& fiber) { return ReadById(fiber, *state, name_, id, store_->now_ms()); });
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return ReadById(fiber, *state, name_, id, store_->now_ms());
+  });
 }
 
 absl::StatusOr<std::optional<StoredDocument>> BlockingCollection::FindOne(
@@ -124,32 +144,40 @@ absl::StatusOr<std::optional<StoredDocument>> BlockingCollection::FindOne(
 
 absl::StatusOr<BlockingCursor> BlockingCollection::Find(const Document& filter,
                                                         const FindOptions& options) const {
-  auto cursor = OnThisThread<absl::StatusOr<std::unique_ptr<Cursor>>>(*store_, [&](Fiber& fiber) {
-    return Cursor::Open(fiber, store_->state(), name_, filter, options, store_->now_ms());
+  using Opened = absl::StatusOr<share::ResumingCursor>;
+  auto cursor = OnThisThread<Opened>(*store_, [&](Fiber& fiber) -> Opened {
+    if (!store_->is_host()) {
+      return share::ResumingCursor::Open(fiber,
+                                         [store = store_](Fiber&) { return store->Newest(); },
+                                         {name_, filter, options, store_->now_ms()});
+    }
+    ASSIGN_OR_RETURN(
+        auto local, Cursor::Open(fiber, store_->state(), name_, filter, options, store_->now_ms()));
+    return share::ResumingCursor(std::move(local));
   });
   if (!cursor.ok()) return cursor.status();
   return BlockingCursor(*store_, *std::move(cursor));
 }
 
 absl::StatusOr<uint64_t> BlockingCollection::Count(const Document& filter) const {
-  return OnThisThread<absl::StatusOr<uint64_t>>(*store_, [&](Fiber& fiber) {
-    return CountDocuments(fiber, store_->state(), name_, filter, store_->now_ms());
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return CountDocuments(fiber, state, name_, filter, store_->now_ms());
   });
 }
 
 absl::StatusOr<std::vector<Value>> BlockingCollection::Distinct(const std::string& field,
                                                                 const Document& filter) const {
-  return OnThisThread<absl::StatusOr<std::vector<Value>>>(*store_, [&](Fiber& fiber) {
-    return DistinctValues(fiber, store_->state(), name_, field, filter, store_->now_ms());
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return DistinctValues(fiber, state, name_, field, filter, store_->now_ms());
   });
 }
 
 absl::StatusOr<Document> BlockingCollection::Explain(const Document& filter,
                                                      const FindOptions& options) const {
-  return OnThisThread<absl::StatusOr<Document>>(
-      *store_, [&](Fiber& fiber) -> absl::StatusOr<Document> {
-        ASSIGN_OR_RETURN(const auto cursor, Cursor::Open(fiber, store_->state(), name_, filter,
-                                                         options, store_->now_ms()));
+  return OnNewest(
+      *store_, [&](Fiber& fiber, const ReadStateRef& state) -> absl::StatusOr<Document> {
+        ASSIGN_OR_RETURN(const auto cursor,
+                         Cursor::Open(fiber, state, name_, filter, options, store_->now_ms()));
         for (;;) {
           ASSIGN_OR_RETURN(const auto found, cursor->Next(fiber));
           if (!found) return cursor->Explain();
@@ -158,13 +186,15 @@ absl::StatusOr<Document> BlockingCollection::Explain(const Document& filter,
 }
 
 absl::StatusOr<std::vector<ChangeEvent>> BlockingCollection::History(ValueRef id) const {
-  const ReadStateRef state = store_->state();
-  return OnThisThread<absl::StatusOr<std::vector<ChangeEvent>>>(
-      *store_, [&](Fiber& fiber) { return HistoryOf(fiber, *state, name_, id); });
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return HistoryOf(fiber, *state, name_, id);
+  });
 }
 
 BlockingWatch BlockingCollection::WatchFromNow(const WatchOptions& options) const {
-  return WatchAfter(store_->state()->state.sequence, options);
+  const absl::StatusOr<ReadStateRef> state = store_->Newest();
+  if (!state.ok()) return {*store_, state.status()};
+  return WatchAfter((*state)->state.sequence, options);
 }
 
 BlockingWatch BlockingCollection::WatchAfter(Sequence sequence, const WatchOptions& options) const {
@@ -173,15 +203,15 @@ BlockingWatch BlockingCollection::WatchAfter(Sequence sequence, const WatchOptio
 
 absl::StatusOr<Document> BlockingCollection::Diff(ValueRef id, const Revision& from,
                                                   const Revision& to) const {
-  const ReadStateRef state = store_->state();
-  return OnThisThread<absl::StatusOr<Document>>(
-      *store_, [&](Fiber& fiber) { return DiffVersions(fiber, *state, name_, id, from, to); });
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return DiffVersions(fiber, *state, name_, id, from, to);
+  });
 }
 
 absl::StatusOr<std::vector<Violation>> BlockingCollection::Violations(size_t count_max) const {
-  const ReadStateRef state = store_->state();
-  return OnThisThread<absl::StatusOr<std::vector<Violation>>>(
-      *store_, [&](Fiber& fiber) { return ReadViolations(fiber, *state, name_, count_max); });
+  return OnNewest(*store_, [&](Fiber& fiber, const ReadStateRef& state) {
+    return ReadViolations(fiber, *state, name_, count_max);
+  });
 }
 
 absl::Status BlockingCollection::CreateIndex(const Document& fields, const IndexOptions& options,
@@ -203,7 +233,7 @@ absl::Status BlockingCollection::RebuildIndex(const std::string& name,
 absl::Status BlockingCollection::AwaitIndex(const std::string& index, Sequence since,
                                             const std::function<void(uint64_t)>& progress) const {
   for (;;) {
-    const ReadStateRef state = store_->state();
+    ASSIGN_OR_RETURN(const ReadStateRef state, store_->Newest());
     // (Each chunk is one change; who writes meanwhile makes it look like more.)
     if (progress && since != 0)
       progress((state->state.sequence - std::min(since, state->state.sequence)) * kBuildChunk);
@@ -227,7 +257,8 @@ absl::Status BlockingCollection::SetPolicy(const CollectionPolicy& policy) {
 }
 
 CollectionPolicy BlockingCollection::policy() const {
-  const CollectionInfo* const info = store_->state()->catalog->Find(name_);
+  const ReadStateRef state = store_->state();
+  const CollectionInfo* const info = state->catalog->Find(name_);
   return info == nullptr ? CollectionPolicy() : info->policy;
 }
 

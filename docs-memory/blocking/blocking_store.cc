@@ -1,5 +1,8 @@
 #include "docs-memory/blocking/blocking_store.h"
 
+#include <unistd.h>
+
+#include <algorithm>
 #include <condition_variable>
 #include <filesystem>
 #include <future>
@@ -7,13 +10,14 @@
 #include <thread>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/blocking/row_cache.h"
+#include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/store/sync_reader.h"
+#include "docs-memory/share/guest_store.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/store/rocks_store.h"
 #include "net/environment.h"
 
 namespace lockstep::docs {
@@ -27,14 +31,18 @@ struct Reader final {
   fiber::Scheduler scheduler;
 };
 
-absl::Status StoreError(const absl::Status& status) {
-  const std::string text(status.message());
-  // (Of RocksDB's file of that name; other messages are of blocks, and of directories.)
-  if (text.find("/LOCK: ") != std::string::npos) {
-    return Error(ErrorCode::kStoreInUse, "", "",
-                 "another process or another object has the store open: " + text);
-  }
-  return status;
+// A guest waits for a change in slices, so that EndWaits takes effect.
+constexpr std::chrono::milliseconds kGuestWaitSlice(200);
+
+// What the work of the innermost Retrying on this thread has done.
+struct Attempt final {
+  bool has_written = false;
+  absl::Status state_failure;
+};
+thread_local Attempt* current_attempt = nullptr;
+
+void NoteWritten() {
+  if (current_attempt != nullptr) current_attempt->has_written = true;
 }
 
 }  // namespace
@@ -53,8 +61,21 @@ class BlockingStore::Core final : public StateObserver {
 
   absl::Status Open(const std::string& directory);
   absl::Status Close();
-  absl::StatusOr<WriteResult> Submit(
-      std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call);
+  // Runs `call` in a fiber of the store's loop, and waits for it.
+  void OnLoop(absl::FunctionRef<void(Fiber&)> call);
+  template <typename Call>
+  auto OnShared(const Call& call) {
+    std::invoke_result_t<Call, Fiber&, share::SharedStore&> result{};
+    OnLoop([&](Fiber& fiber) { result = call(fiber, *shared_); });
+    return result;
+  }
+  template <typename Request>
+  auto Ask(const Request& request) {
+    return OnShared(
+        [&](Fiber& fiber, share::SharedStore& shared) { return shared.Ask(fiber, request); });
+  }
+  absl::StatusOr<WriteResult> Write(std::vector<Operation> operations,
+                                    std::optional<BatchMode> batch, Durability durability);
   void Read(absl::FunctionRef<void(Fiber&)> read);
 
   // The store's own fibers go on with the rows as they are; readers on threads see them through
@@ -68,6 +89,7 @@ class BlockingStore::Core final : public StateObserver {
     state_ = std::move(shown);
     changed_.notify_all();
   }
+  // Null in a guest.
   ReadStateRef state() const {
     const std::lock_guard<std::mutex> lock(mutex_);
     return state_;
@@ -87,26 +109,21 @@ class BlockingStore::Core final : public StateObserver {
     const std::lock_guard<std::mutex> lock(mutex_);
     return waits_ended_;
   }
-  StoreStatus status();
-  int64_t now_ms() const {
-    return runtime_->shard(ShardId(0)).environment().clock.Wall().ns / 1'000'000;
-  }
+  runtime::Environment& environment() const { return runtime_->shard(ShardId(0)).environment(); }
+  int64_t now_ms() const { return environment().clock.Wall().ns / 1'000'000; }
 
  private:
   absl::Status OpenStore(Fiber& fiber, runtime::Environment& environment);
-  absl::Status OpenKeys(Fiber& fiber, runtime::Environment& environment);
   void RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened);
 
   const BlockingOptions options_;
   RowCache row_cache_;  // outlives all states
-  std::string rows_path_;
   std::unique_ptr<net::NodeRuntime> runtime_;
   std::thread thread_;
 
   // The store's thread alone.
-  std::unique_ptr<const Keyring> keys_;  // null: nothing is sealed
-  std::unique_ptr<machine::OrderedStore> rows_;
-  std::unique_ptr<Store> store_;
+  std::unique_ptr<StoreDirectory> directory_;
+  std::unique_ptr<share::SharedStore> shared_;
   fiber::Scope* calls_ = nullptr;
 
   mutable std::mutex mutex_;  // guards what follows
@@ -121,8 +138,8 @@ absl::Status BlockingStore::Core::Open(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   if (error) return absl::UnavailableError("cannot create " + directory + ": " + error.message());
-  rows_path_ = directory + "/" + kRowsName;
   ASSIGN_OR_RETURN(runtime_, MakeRuntime(directory, options_));
+  ASSIGN_OR_RETURN(directory_, StoreDirectory::Open(directory, options_, environment()));
   std::promise<absl::Status> opened;
   std::future<absl::Status> result = opened.get_future();
   thread_ = std::thread([this, &opened] {
@@ -136,23 +153,15 @@ absl::Status BlockingStore::Core::Open(const std::string& directory) {
   return status;
 }
 
-absl::Status BlockingStore::Core::OpenKeys(Fiber& fiber, runtime::Environment& environment) {
-  ASSIGN_OR_RETURN(const bool exists, environment.disk.Exists(fiber, kRowsName));
-  ASSIGN_OR_RETURN(keys_, Keyring::ForStore(fiber, environment, kKeysName, options_.passphrase,
-                                            exists, options_.passphrase_cost));
-  return absl::OkStatus();
-}
-
-// The rows are opened first: whoever has them has the log, too.
 absl::Status BlockingStore::Core::OpenStore(Fiber& fiber, runtime::Environment& environment) {
-  RETURN_IF_ERROR(OpenKeys(fiber, environment));
-  const store::RocksStoreOptions rows = RowsOf(rows_path_, options_, environment, keys_.get());
-  auto opened = store::RocksStore::Open(fiber, rows);
-  if (!opened.ok()) return StoreError(opened.status());
-  rows_ = *std::move(opened);
-  ASSIGN_OR_RETURN(store_,
-                   Store::Open(fiber, environment, *rows_, LogOf(options_, keys_.get()), this));
-  return absl::OkStatus();
+  share::ShareOptions options;
+  options.store = options_.store;
+  options.observer = this;
+  options.process = static_cast<uint64_t>(getpid());
+  options.busy_timeout = Milliseconds(options_.busy_timeout.count());
+  options.run_on_loop = [this](absl::FunctionRef<void(Fiber&)> call) { OnLoop(call); };
+  shared_ = std::make_unique<share::SharedStore>(environment, *directory_, std::move(options));
+  return shared_->Join(fiber);
 }
 
 void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened) {
@@ -164,35 +173,43 @@ void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::
     shard.Run();
     calls_ = nullptr;
   }
-  store_.reset();
   {
     // Readers are gone; so is what they were shown, before the rows.
     const std::lock_guard<std::mutex> lock(mutex_);
     state_.reset();
   }
-  rows_.reset();
+  shared_.reset();
 }
 
-absl::StatusOr<WriteResult> BlockingStore::Core::Submit(
-    std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call) {
+void BlockingStore::Core::OnLoop(absl::FunctionRef<void(Fiber&)> call) {
   struct Pending final {
-    std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call;
-    std::promise<absl::StatusOr<WriteResult>> promise;
+    std::promise<void> promise;
     bool done = false;  // for who has the loop's turn
   };
   auto pending = std::make_shared<Pending>();
-  pending->call = std::move(call);
-  std::future<absl::StatusOr<WriteResult>> result = pending->promise.get_future();
-  const auto start = [this, pending] {
-    calls_->Spawn("docs.call", [this, pending](Fiber& fiber) {
-      pending->promise.set_value(pending->call(fiber, *store_));
+  const std::future<void> result = pending->promise.get_future();
+  const auto start = [this, pending, call] {
+    calls_->Spawn("docs.call", [pending, call](Fiber& fiber) {
+      call(fiber);
+      pending->promise.set_value();
       pending->done = true;
     });
   };
   net::Loop& loop = runtime_->shard(ShardId(0)).loop();
   // Who comes alone does it all on its own thread; others queue, and become durable together.
   if (!loop.RunHere(start, [&] { return pending->done; })) loop.Post(start);
-  return result.get();
+  result.wait();
+}
+
+absl::StatusOr<WriteResult> BlockingStore::Core::Write(std::vector<Operation> operations,
+                                                       std::optional<BatchMode> batch,
+                                                       Durability durability) {
+  // The write may have been computed from the empty state that stood in for the real one.
+  if (current_attempt != nullptr) RETURN_IF_ERROR(current_attempt->state_failure);
+  NoteWritten();
+  return OnShared([&](Fiber& fiber, share::SharedStore& shared) {
+    return shared.Write(fiber, std::move(operations), batch, durability);
+  });
 }
 
 void BlockingStore::Core::Read(absl::FunctionRef<void(Fiber&)> read) {
@@ -224,20 +241,7 @@ absl::Status BlockingStore::Core::Close() {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (std::exchange(closed_, true)) return absl::OkStatus();
   }
-  return Submit([](Fiber& fiber, Store& store) -> absl::StatusOr<WriteResult> {
-           RETURN_IF_ERROR(store.Close(fiber));
-           return WriteResult();
-         })
-      .status();
-}
-
-StoreStatus BlockingStore::Core::status() {
-  StoreStatus status;
-  (void)Submit([&status](Fiber&, Store& store) -> absl::StatusOr<WriteResult> {
-    status = store.status();
-    return WriteResult();
-  });
-  return status;
+  return OnShared([](Fiber& fiber, share::SharedStore& shared) { return shared.Close(fiber); });
 }
 
 absl::StatusOr<std::unique_ptr<BlockingStore>> BlockingStore::Open(const std::string& directory,
@@ -251,44 +255,111 @@ BlockingStore::BlockingStore(std::unique_ptr<Core> core) : core_(std::move(core)
 BlockingStore::~BlockingStore() = default;
 
 absl::StatusOr<WriteResult> BlockingStore::Write(Operation operation) {
-  return core_->Submit([operation = std::move(operation)](Fiber& fiber, Store& store) {
-    return store.Write(fiber, operation);
-  });
-}
-absl::StatusOr<WriteResult> BlockingStore::OnStore(
-    std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call) {
-  return core_->Submit(std::move(call));
+  const Durability durability = operation.options.durability;
+  std::vector<Operation> operations;
+  operations.push_back(std::move(operation));
+  return core_->Write(std::move(operations), std::nullopt, durability);
 }
 absl::StatusOr<WriteResult> BlockingStore::WriteBatch(std::vector<Operation> operations,
                                                       Durability durability, BatchMode mode) {
-  return core_->Submit(
-      [operations = std::move(operations), durability, mode](Fiber& fiber, Store& store) {
-        return store.WriteBatch(fiber, operations, durability, mode);
+  return core_->Write(std::move(operations), mode, durability);
+}
+// An insert of nothing is answered once everything before it is durable.
+absl::Status BlockingStore::Sync() { return Write(Operation()).status(); }
+
+absl::StatusOr<WriteResult> BlockingStore::OnStore(
+    std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call) {
+  bool has_written = true;
+  auto result =
+      core_->OnShared([&](Fiber& fiber, share::SharedStore& shared) -> absl::StatusOr<WriteResult> {
+        if (shared.hosted() != nullptr) return call(fiber, *shared.hosted());
+        share::GuestStore guest(core_->environment(), shared);
+        RETURN_IF_ERROR(guest.Refresh(fiber));
+        absl::StatusOr<WriteResult> called = call(fiber, guest);
+        has_written = guest.has_written();
+        return called;
       });
+  if (has_written) NoteWritten();
+  return result;
 }
-absl::Status BlockingStore::Sync() {
-  return core_
-      ->Submit([](Fiber& fiber, Store& store) -> absl::StatusOr<WriteResult> {
-        RETURN_IF_ERROR(store.Sync(fiber));
-        return WriteResult();
-      })
-      .status();
+
+absl::Status BlockingStore::Retrying(absl::FunctionRef<absl::Status()> work) const {
+  Attempt attempt;
+  const absl::Cleanup leave = [&attempt, outer = std::exchange(current_attempt, &attempt)] {
+    current_attempt = outer;
+    if (attempt.has_written) NoteWritten();
+  };
+  for (;;) {
+    absl::Status status = work();
+    if (attempt.has_written) return status;
+    RETURN_IF_ERROR(attempt.state_failure);
+    if (status.ok() || !Is(status, ErrorCode::kHostChanged)) return status;
+  }
 }
-std::string BlockingStore::Metrics() const {
-  const ReadStateRef now = state();
-  absl::StatusOr<SyncFacts> facts = SyncFacts();
-  Read([&](Fiber& fiber) { facts = ReadSyncFacts(fiber, *now); });
-  return MetricsText(status(), facts.ok() ? *facts : SyncFacts(), now_ms());
+
+absl::StatusOr<ReadStateRef> BlockingStore::Newest() const {
+  if (ReadStateRef hosted = core_->state()) return hosted;
+  return core_->OnShared(
+      [](Fiber& fiber, share::SharedStore& shared) { return shared.Newest(fiber); });
 }
-ReadStateRef BlockingStore::state() const { return core_->state(); }
+
+ReadStateRef BlockingStore::state() const {
+  absl::StatusOr<ReadStateRef> newest = Newest();
+  if (newest.ok()) return *std::move(newest);
+  if (current_attempt != nullptr) current_attempt->state_failure = newest.status();
+  return core_->OnShared([](Fiber&, share::SharedStore& shared) { return shared.LostState(); });
+}
+
+bool BlockingStore::is_host() const { return core_->state() != nullptr; }
+
+StoreStatus BlockingStore::status() const {
+  return core_->OnShared([this](Fiber& fiber, share::SharedStore& shared) {
+    if (shared.hosted() != nullptr) return shared.hosted()->status();
+    share::GuestStore guest(core_->environment(), shared);
+    StoreStatus unreachable;
+    unreachable.health = guest.Refresh(fiber);
+    unreachable.catalog = std::make_shared<const Catalog>();
+    return unreachable.health.ok() ? guest.status() : unreachable;
+  });
+}
+
+std::string BlockingStore::Metrics() const { return core_->Ask(share::GetMetrics()).value_or(""); }
+
+absl::StatusOr<SyncReport> BlockingStore::SyncOnce(const SyncTarget& target) {
+  return core_->Ask(share::RunSync{target, false});
+}
+absl::Status BlockingStore::StartSync(const SyncTarget& target) {
+  return core_->OnShared(
+      [&](Fiber& fiber, share::SharedStore& shared) { return shared.StartSync(fiber, target); });
+}
+bool BlockingStore::StopSync() {
+  return core_->OnShared([](Fiber& fiber, share::SharedStore& shared) {
+    const bool had_one = shared.StopSync();
+    // The host has ended the sync when it answers. If it does not answer, it does not sync either.
+    if (had_one) shared.Ask(fiber, share::Ping()).IgnoreError();
+    return had_one;
+  });
+}
+absl::StatusOr<SyncReport> BlockingStore::SyncProgress() const {
+  return core_->Ask(share::GetSyncReport());
+}
+
 int64_t BlockingStore::now_ms() const { return core_->now_ms(); }
 void BlockingStore::Read(absl::FunctionRef<void(Fiber&)> read) const { core_->Read(read); }
 bool BlockingStore::WaitForChange(Sequence sequence, std::chrono::milliseconds wait) const {
+  using std::chrono::milliseconds;
+  while (!is_host()) {
+    const milliseconds slice = std::clamp(wait, milliseconds(0), kGuestWaitSlice);
+    const auto newest =
+        core_->Ask(share::AwaitChange{sequence, static_cast<uint32_t>(slice.count())});
+    if (newest.value_or(0) > sequence) return true;
+    wait -= slice;
+    if (!newest.ok() || wait <= milliseconds(0) || waits_ended()) return false;
+  }
   return core_->WaitForChange(sequence, wait);
 }
 void BlockingStore::EndWaits() { core_->EndWaits(); }
 bool BlockingStore::waits_ended() const { return core_->waits_ended(); }
-StoreStatus BlockingStore::status() const { return core_->status(); }
 absl::Status BlockingStore::Close() { return core_->Close(); }
 
 }  // namespace lockstep::docs

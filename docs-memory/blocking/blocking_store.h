@@ -3,6 +3,9 @@
 // The store runs on a thread of its own. Reads happen on the caller's thread, against the newest
 // state that was published; writes queue to the store's loop, which makes many of them durable at a
 // time. There is no lock to wait for, and no "database is locked".
+//
+// Many processes may open one directory. The first is the host; the others are guests, whose calls
+// go through a socket, and one of which takes over when the host ends (docs/sharing.md).
 #ifndef LOCKSTEP_DOCS_MEMORY_BLOCKING_BLOCKING_STORE_H_
 #define LOCKSTEP_DOCS_MEMORY_BLOCKING_BLOCKING_STORE_H_
 
@@ -15,6 +18,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "docs-memory/crypto/keyring.h"
+#include "docs-memory/share/resuming_cursor.h"
+#include "docs-memory/share/sync_target.h"
 #include "docs-memory/store/collection.h"
 
 namespace lockstep::docs {
@@ -25,7 +30,7 @@ class BlockingStore;
 // store.
 class BlockingCursor final {
  public:
-  BlockingCursor(BlockingStore& store, std::unique_ptr<Cursor> cursor)
+  BlockingCursor(BlockingStore& store, share::ResumingCursor cursor)
       : store_(&store), cursor_(std::move(cursor)) {}
   // Nothing at the end.
   absl::StatusOr<std::optional<StoredDocument>> Next();
@@ -33,7 +38,7 @@ class BlockingCursor final {
 
  private:
   BlockingStore* store_;
-  std::unique_ptr<Cursor> cursor_;
+  share::ResumingCursor cursor_;
 };
 
 // Changes of documents, in order. For one thread at a time; goes before its store.
@@ -42,6 +47,9 @@ class BlockingWatch final {
   BlockingWatch(BlockingStore& store, std::string collection, Sequence after,
                 const WatchOptions& options)
       : store_(&store), query_(QueryOf(std::move(collection), options)), after_(after) {}
+  // A watch that could not start: Next returns the failure.
+  BlockingWatch(BlockingStore& store, const absl::Status& failure)
+      : store_(&store), query_(failure), after_(0) {}
   // The next change; nothing after so long, whatever else changes meanwhile. E_QUERY,
   // E_HISTORY_TRUNCATED.
   absl::StatusOr<std::optional<ChangeEvent>> Next(std::chrono::milliseconds wait);
@@ -126,13 +134,17 @@ struct BlockingOptions final {
   size_t row_cache_bytes = size_t{16} << 20;  // of rows that indexes led to
   bool log_to_stderr = false;                 // structured lines, warnings and worse
   bool ignores_log = false;                   // of ReadOffline: what was not flushed is left out
+  // How long a call waits for another process that has the store and does not answer.
+  std::chrono::milliseconds busy_timeout = std::chrono::seconds(30);
+  // Called on some thread after RocksDB was opened: in Open, or at a takeover.
+  std::function<void()> on_rows_opened = {};
 };
 
 // Owns its thread. Any thread may use it.
 class BlockingStore final {
  public:
-  // Opens the store in `directory`, or creates it. E_STORE_IN_USE: somebody else has it open;
-  // E_BAD_PASSPHRASE.
+  // Opens the store in `directory`, or creates it. E_BAD_PASSPHRASE, E_VERSION. E_STORE_IN_USE,
+  // also of a guest's later calls: a process has it open and did not answer within `busy_timeout`.
   static absl::StatusOr<std::unique_ptr<BlockingStore>> Open(const std::string& directory,
                                                              const BlockingOptions& options = {});
   // What is written from now on is sealed with a new key, and what there is is written anew; keys
@@ -157,11 +169,19 @@ class BlockingStore final {
   absl::StatusOr<WriteResult> Write(Operation operation);
   // Everything that was written, also asynchronously, is durable.
   absl::Status Sync();
-  // Runs `call` on the store's thread, where the API of fibers is.
+  // Runs `call` on the store's thread, where the API of fibers is. In a guest it gets a
+  // share::GuestStore.
   absl::StatusOr<WriteResult> OnStore(
       std::function<absl::StatusOr<WriteResult>(Fiber&, Store&)> call);
-  // What readers see now; stays as it is.
+  // What readers see now; stays as it is. In a guest it blocks, and reads of it fail with
+  // E_HOST_CHANGED after a takeover.
+  absl::StatusOr<ReadStateRef> Newest() const;
+  // Newest, for use inside Retrying, which reports its failure. The state is empty then.
   ReadStateRef state() const;
+  // Runs `work` on this thread, and again if it fails with E_HOST_CHANGED before it has written.
+  absl::Status Retrying(absl::FunctionRef<absl::Status()> work) const;
+  // Whether this handle has the files open. Once true, it stays true.
+  bool is_host() const;
   int64_t now_ms() const;
   // Runs `read` in a fiber on the calling thread.
   void Read(absl::FunctionRef<void(Fiber&)> read) const;
@@ -174,7 +194,19 @@ class BlockingStore final {
   StoreStatus status() const;
   // For Prometheus; whoever has a port for it serves it.
   std::string Metrics() const;
-  // Makes everything durable and the next Open fast; writes are refused from now on.
+
+  // Pushes and pulls until nothing is left. Errors as Syncer::Once.
+  absl::StatusOr<SyncReport> SyncOnce(const SyncTarget& target);
+  // Syncs in the background until StopSync or Close, also through takeovers and while the hub is
+  // away. INVALID_ARGUMENT: the target cannot be used.
+  absl::Status StartSync(const SyncTarget& target);
+  // False: this handle had not started one.
+  bool StopSync();
+  // Of the sync that is running, whichever handle started it.
+  absl::StatusOr<SyncReport> SyncProgress() const;
+
+  // Makes everything durable and the next Open fast; writes are refused from now on. Destroy the
+  // store soon: until then a host keeps the files, and other processes wait.
   absl::Status Close();
 
  private:

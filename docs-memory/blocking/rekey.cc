@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "docs-memory/blocking/opening.h"
+#include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/bson/error.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/real_env.h"
@@ -48,6 +49,7 @@ class RealRowsFiles final : public RowsFiles {
 absl::Status BlockingStore::Rekey(const std::string& directory, const BlockingOptions& options,
                                   const std::function<void(uint64_t, uint64_t)>& progress) {
   RETURN_IF_ERROR(CheckPassphrase(options));
+  ASSIGN_OR_RETURN(const net::UniqueFd lock, LockForTool(directory));
   return RunInDirectory(directory, options, [&](Fiber& fiber, runtime::Environment& environment) {
     RealRowsFiles rows(directory + "/" + kRowsName, options, environment, progress);
     return RekeyStore(fiber, environment, rows, kKeysName, *options.passphrase, options.store);

@@ -39,7 +39,10 @@ enum class ErrorCode {
   kRevMismatch,       // E_REV_MISMATCH: expect_rev is not the document's
   kHistoryTruncated,  // E_HISTORY_TRUNCATED
   kReadOnly,          // E_READ_ONLY: nothing more is written until the store is reopened
-  kStoreInUse,        // E_STORE_IN_USE: somebody else has it open
+  kStoreInUse,        // E_STORE_IN_USE: another process has it open and does not serve it
+  kHostChanged,       // E_HOST_CHANGED: the process that served a read has ended; read again
+  kOutcomeUnknown,    // E_OUTCOME_UNKNOWN: a write was applied once or not at all
+  kVersion,           // E_VERSION: the store, or its host, is of another version of Lockstep
   kOverloaded,        // E_OVERLOADED: too much is waiting; try again
   kBatch,             // E_BATCH: too many operations, or a bad one
   kBadPassphrase,     // E_BAD_PASSPHRASE

@@ -8,7 +8,7 @@ lockstep_library(docs_c
 # of what goes through tables, and nothing is compiled twice. (Without -fno-semantic-interposition a function might be
 # replaced by somebody else's of the same name, and could not be inlined.)
 foreach(name
-    base mutants_off fiber raft wire store metrics log net disk
+    base mutants_off fiber raft wire store metrics log net disk edge docs_sync docs_share
     docs_bson docs_query docs_update docs_index docs_crypto docs_store docs_blocking docs_command docs_c)
   set_target_properties(lockstep_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
   target_compile_options(lockstep_${name} PRIVATE -fno-semantic-interposition)
@@ -28,6 +28,6 @@ target_link_options(lockstep_docs_shared PRIVATE
 if(NOT LOCKSTEP_SANITIZE)
   # Of Debian's archives, these can be in a shared library.
   set_target_properties(lockstep_docs_shared PROPERTIES
-    RULE_LAUNCH_LINK "${PROJECT_SOURCE_DIR}/cmake/link_archives.sh --only boost_context,bson-,crypto")
+    RULE_LAUNCH_LINK "${PROJECT_SOURCE_DIR}/cmake/link_archives.sh --only boost_context,bson-,crypto,ssl")
   target_link_options(lockstep_docs_shared PRIVATE -Wl,-z,defs)
 endif()

@@ -132,7 +132,8 @@ LOCKSTEP_DOCS_API int lockstep_docs_wait(lockstep_docs_store store, uint64_t aft
   return Answer(nullptr, nullptr, false, [&]() -> absl::StatusOr<Document> {
     ASSIGN_OR_RETURN(const OpenStores::Call call, OpenStores::Instance().Use(store));
     call.store().WaitForChange(after, std::chrono::milliseconds(milliseconds));
-    if (sequence != nullptr) *sequence = call.store().state()->state.sequence;
+    ASSIGN_OR_RETURN(const ReadStateRef state, call.store().Newest());
+    if (sequence != nullptr) *sequence = state->state.sequence;
     if (!call.store().waits_ended()) return Success();
     return Error(ErrorCode::kClosed, "", "", "the store was closed meanwhile");
   });

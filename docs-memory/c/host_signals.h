@@ -7,7 +7,7 @@
 namespace lockstep::docs {
 
 // Threads that are started while it lives take no signals: these are for the threads of the program
-// that the library is in. SIGPIPE does again what it did before; a store has no sockets.
+// that the library is in. SIGPIPE does again what it did before; a store's sockets do not raise it.
 class HostSignals final {
  public:
   HostSignals() {

@@ -25,13 +25,16 @@ std::atomic<bool> is_forked = false;
 // How long a process that ends waits for the calls of its other threads.
 constexpr std::chrono::seconds kExitPatience(5);
 
-// REQUIRES: a store was opened, or was tried to be. What is registered later runs earlier: so
-// stores are closed before that is destroyed which RocksDB makes when it opens the first one.
-void CloseStoresAtExit() {
-  static const int registered =
+void RegisterExitHandler() {
+  const int failed =
       on_exit([](int status, void*) { OpenStores::Instance().EndWithProcess(status); }, nullptr);
-  CHECK_EQ(registered, 0);
+  static_cast<void>(failed);  // the process is exiting already, or its stores end as in a crash
 }
+
+// Exit handlers run in reverse order, and stores must close before RocksDB's statics are destroyed.
+// A guest creates those only when it takes over, so the handler is registered at both moments.
+std::once_flag after_first_open;
+std::once_flag after_first_rows;
 
 }  // namespace
 
@@ -58,8 +61,10 @@ absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
   auto entry = std::make_unique<Entry>();
   {
     const HostSignals signals;
-    auto store = BlockingStore::Open(directory, request.store);
-    CloseStoresAtExit();
+    BlockingOptions options = request.store;
+    options.on_rows_opened = [] { std::call_once(after_first_rows, RegisterExitHandler); };
+    auto store = BlockingStore::Open(directory, options);
+    std::call_once(after_first_open, RegisterExitHandler);
     if (!store.ok()) return store.status();
     entry->store = *std::move(store);
   }

@@ -1,5 +1,6 @@
 #include "docs-memory/command/command_runner.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -18,11 +19,16 @@ Document CommandRunner::Run(std::string_view command) {
   const ValueRef first = *fields.Get((*rule)->name());
   const CommandCall call{std::string(first.is(Type::kString) ? first.string() : ""), fields};
   std::string bytes;
-  Writer reply(bytes);
-  const absl::Status status = (*rule)->run(context_, call, reply);
-  if (!status.ok()) AppendFailure(status, reply);
-  reply.Append("ok", Value(status.ok() ? 1 : 0));
-  reply.Finish();
+  std::optional<Writer> reply;
+  const auto run = [&] {
+    bytes.clear();
+    return (*rule)->run(context_, call, reply.emplace(bytes));
+  };
+  // A getMore that fails has ended its cursor.
+  const absl::Status status = (*rule)->name() == "getMore" ? run() : context_.store.Retrying(run);
+  if (!status.ok()) AppendFailure(status, *reply);
+  reply->Append("ok", Value(status.ok() ? 1 : 0));
+  reply->Finish();
   return Document::FromBytes(std::move(bytes));
 }
 

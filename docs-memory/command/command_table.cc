@@ -145,6 +145,12 @@ constexpr FieldRule kRestoreFields[] = {
 constexpr FieldRule kPurgeFields[] = {{"purge", kString, true}, {"id", kAny, true}};
 constexpr FieldRule kCreateSnapshotFields[] = {{"createSnapshot", kString, true}};
 constexpr FieldRule kDropSnapshotFields[] = {{"dropSnapshot", kString, true}};
+constexpr FieldRule kSyncFields[] = {
+    {"sync", kStrings, true},  {"token", kString, true}, {"tenant", kString}, {"ns", kString},
+    {"collections", kStrings}, {"filter", kDocument},    {"caFile", kString}, {"live", kBool},
+};
+constexpr FieldRule kStopSyncFields[] = {{"stopSync", kAny, true}};
+constexpr FieldRule kSyncStatusFields[] = {{"syncStatus", kAny, true}};
 constexpr FieldRule kFsyncFields[] = {{"fsync", kAny, true}};
 constexpr FieldRule kStatusFields[] = {{"status", kAny, true}, {"metrics", kBool}};
 
@@ -172,6 +178,9 @@ constexpr CommandRule kCommands[] = {
     {kPurgeFields, RunPurge},
     {kCreateSnapshotFields, RunCreateSnapshot},
     {kDropSnapshotFields, RunDropSnapshot},
+    {kSyncFields, RunSync},
+    {kStopSyncFields, RunStopSync},
+    {kSyncStatusFields, RunSyncStatus},
     {kFsyncFields, RunFsync},
     {kStatusFields, RunStatus},
 };

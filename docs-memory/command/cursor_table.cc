@@ -66,6 +66,8 @@ absl::StatusOr<Batch> CursorTable::Open(const std::string& collection,
   Entry entry{collection, std::move(source), {}, std::nullopt, position};
   bool goes_on = false;
   ASSIGN_OR_RETURN(Batch batch, Read(entry, size, goes_on));
+  // Nothing has been returned yet, so the command can run again.
+  if (Is(entry.failure, ErrorCode::kHostChanged)) return entry.failure;
   if (!goes_on || size.is_last) return batch;
   const std::lock_guard<std::mutex> lock(mutex_);
   if (entries_.size() >= limits_.count_max) {

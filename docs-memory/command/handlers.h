@@ -31,6 +31,11 @@ absl::Status RunWatch(CommandContext& context, const CommandCall& call, Writer& 
 absl::Status RunHistory(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDiff(CommandContext& context, const CommandCall& call, Writer& reply);
 
+// sync_commands.cc
+absl::Status RunSync(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunStopSync(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunSyncStatus(CommandContext& context, const CommandCall& call, Writer& reply);
+
 // store_commands.cc
 absl::Status RunCreateIndexes(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDropIndexes(CommandContext& context, const CommandCall& call, Writer& reply);

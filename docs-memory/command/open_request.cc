@@ -21,6 +21,7 @@ constexpr FieldRule kOpenFields[] = {
     {"documentDepthMax", FieldType::kCount},
     {"audit", FieldType::kBool},
     {"logToStderr", FieldType::kBool},
+    {"busyTimeoutMs", FieldType::kCount},
     {"cursorsMax", FieldType::kCount},
     {"cursorIdleMs", FieldType::kCount},
 };
@@ -37,6 +38,7 @@ constexpr Range kRanges[] = {
     {"versionsMax", 0, 1'000'000},
     {"documentBytesMax", 5, static_cast<int64_t>(kDocumentBytesHardMax)},
     {"documentDepthMax", 1, static_cast<int64_t>(kDocumentDepthHardMax)},
+    {"busyTimeoutMs", 100, int64_t{1} << 40},
     {"cursorsMax", 1, 1'000'000},
     {"cursorIdleMs", 1, int64_t{1} << 40},
 };
@@ -66,6 +68,7 @@ absl::StatusOr<OpenRequest> ParseOpenRequest(const Document& options) {
   if (fields.Has("passphrase")) store.passphrase = fields.String("passphrase");
   set("cacheBytes", store.cache_bytes);
   set("rowCacheBytes", store.row_cache_bytes);
+  set("busyTimeoutMs", store.busy_timeout);
   set("historyMs", store.store.history_ms);
   set("versionsMax", store.store.versions_max);
   set("documentBytesMax", store.store.rules.bytes_max);

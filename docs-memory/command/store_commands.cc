@@ -165,6 +165,7 @@ absl::Status RunStatus(CommandContext& context, const CommandCall& call, Writer&
   for (const auto& [name, sequence] : status.catalog->snapshots)
     reply.AppendInt64(name, static_cast<int64_t>(sequence));
   reply.End(snapshots);
+  reply.AppendBool("host", context.store.is_host());
   reply.AppendBool("writable", status.health.ok());
   if (!status.health.ok()) {
     const size_t health = reply.Begin("health", Type::kDocument);

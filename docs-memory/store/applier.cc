@@ -107,11 +107,20 @@ absl::StatusOr<std::optional<std::string>> Holder(Fiber& fiber, const machine::S
   return std::optional<std::string>();
 }
 
+// Format 1 has no such row. A version that writes rows which this one would misread must add it.
+absl::Status CheckRowsFormat(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const auto format, view.Get(fiber, Column::kSystem, "docs.format"));
+  if (!format) return absl::OkStatus();
+  return Error(ErrorCode::kVersion, "", *format,
+               "the store has a newer format than this program reads: upgrade Lockstep");
+}
+
 }  // namespace
 
 uint64_t AppliedOf(std::string_view state_row) { return FromBigEndian(state_row.substr(0, 8)); }
 
 absl::Status Applier::Load(Fiber& fiber, const machine::StoreView& view) {
+  RETURN_IF_ERROR(CheckRowsFormat(fiber, view));
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kSystem, kStateKey));
   auto catalog = std::make_shared<Catalog>();
   if (row) {

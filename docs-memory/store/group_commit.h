@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "docs-memory/store/options.h"
 #include "docs-memory/store/reader.h"
+#include "docs-memory/store/receipts.h"
 #include "framework/base/time.h"
 #include "framework/fiber/sync.h"
 #include "framework/log/log.h"
@@ -24,7 +25,12 @@ struct WriteRequest final {
   std::optional<BatchMode> batch;  // nothing: one operation
   Durability durability = Durability::kSync;
   MonoTime since;  // when it was queued
+  // Of a write that another process sent. Its operations are those above.
+  std::unique_ptr<ForwardedWrite> forwarded;
+  std::function<std::string(const absl::StatusOr<WriteResult>&)> encode;
+  std::optional<int64_t> expire_receipts_before_ms;
   // The answer, once `done` is set.
+  std::string encoded;  // of a forwarded write
   WriteResult result;
   absl::Status status;
   fiber::Event done;

@@ -16,6 +16,10 @@ inline constexpr Id kM81OplogOutsideBatch{81};
 inline constexpr Id kM82RevisionsForgotten{82};
 // A durable write is acknowledged before its sync.
 inline constexpr Id kM83AcknowledgedBeforeSync{83};
+// The receipt of a forwarded write is not in the log.
+inline constexpr Id kM380ReceiptNotLogged{380};
+// A forwarded write whose receipt has expired is applied again.
+inline constexpr Id kM381ExpiredReceiptIgnored{381};
 // Of two concurrent versions only one is kept.
 inline constexpr Id kM102ConflictDropped{102};
 // A revision may be smaller than what was seen.

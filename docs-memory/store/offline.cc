@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/receipts.h"
 #include "docs-memory/store/reusing.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -18,6 +19,10 @@ absl::Status ApplyEntry(Fiber& fiber, std::string_view payload, Applier& applier
   for (Mutation& mutation : batch) {
     if (mutation.op == MutationOp::kPut && mutation.collection == 0) {
       applier.set_node(mutation.rev.node);  // the first entry of all
+      continue;
+    }
+    if (mutation.op == MutationOp::kReceipt) {
+      ApplyReceipt(mutation, transaction);
       continue;
     }
     ASSIGN_OR_RETURN(const Change change, applier.Prepare(fiber, view, std::move(mutation)));

@@ -59,6 +59,7 @@ enum class MutationOp : uint8_t {
   kSetPolicy = 23,     // document: CollectionPolicy::Describe
   kSnapshot = 24,      // what is there now has a name; document: {name}
   kDropSnapshot = 25,  // document: {name}
+  kReceipt = 40,       // in the log only, without a sequence: see receipts.h
 };
 
 // One change, as the log and the oplog hold it.

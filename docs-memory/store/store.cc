@@ -29,6 +29,12 @@ constexpr size_t kGroupBytesMax = size_t{4} << 20;
 constexpr Duration kClosePause = Milliseconds(2);
 constexpr int kCloseAttempts = 50;
 
+absl::Status CheckBatchSize(size_t operations) {
+  if (operations > 0 && operations <= kBatchOperationsMax) return absl::OkStatus();
+  return Error(ErrorCode::kBatch, "", std::to_string(operations),
+               "a batch has 1 to 10000 operations");
+}
+
 }  // namespace
 
 // Who does what in which order. The parts are in files of their own.
@@ -38,6 +44,7 @@ class Store::Core final {
        StateObserver* observer)
       : environment_(environment),
         options_(options),
+        request_options_(options),
         rows_(environment, options_, rows),
         writes_([this](const WriteGroup& group) { Release(group); }),
         published_(observer),
@@ -50,6 +57,7 @@ class Store::Core final {
   absl::Status Open(Fiber& fiber);
   absl::StatusOr<WriteResult> Write(Fiber& fiber, Operation operation);
   absl::StatusOr<WriteResult> Write(Fiber& fiber, const WriteRequestRef& request);
+  absl::StatusOr<ReadStateRef> DurableState(Fiber& fiber);
   absl::Status RenewLog(Fiber& fiber);
   absl::Status Close(Fiber& fiber);
 
@@ -66,6 +74,8 @@ class Store::Core final {
   void RunWriter(Fiber& fiber);
   WriteGroup RunGroup(Fiber& fiber);
   void RunRequest(Fiber& fiber, Executor& executor, WriteRequest& request);
+  absl::Status RunForwarded(Fiber& fiber, Executor& executor, Receipts& receipts,
+                            WriteRequest& request);
   absl::Status Commit(Fiber& fiber, const std::vector<Mutation>& mutations,
                       std::unique_ptr<machine::StoreTransaction> transaction);
   void ReleaseEarly(const WriteGroup& group);
@@ -79,6 +89,7 @@ class Store::Core final {
 
   runtime::Environment& environment_;
   const StoreOptions options_;
+  StoreOptions request_options_;  // options_, or those of the forwarded write that is running
   StoreRows rows_;
   std::unique_ptr<StoreLog> log_;
   HybridClock clock_;     // of revisions
@@ -87,6 +98,7 @@ class Store::Core final {
   PublishedState published_;
   IndexBuilder builder_;
   StoreCounters counters_;
+  raft::WriteId published_early_;  // the last write that readers saw before it was durable
   bool closing_ = false;
   fiber::Scope fibers_;  // last: they use all of the above
 };
@@ -178,16 +190,24 @@ void Store::Core::RunWriter(Fiber& fiber) {
 // Carries out what waits, in one transaction, which is also one entry of the log.
 WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   std::unique_ptr<machine::StoreTransaction> transaction = rows_.Begin();
-  UnitOfWork work(environment_, options_, rows_.applier(), clock_, *transaction);
+  UnitOfWork work(environment_, request_options_, rows_.applier(), clock_, *transaction);
   Executor executor(work, trimmed_);
+  Receipts receipts(*transaction);
   WriteGroup group;
   while (group.requests.size() < kGroupRequestsMax && work.bytes() < kGroupBytesMax) {
     WriteRequestRef request = writes_.Take();
     if (request == nullptr) break;
-    RunRequest(fiber, executor, *request);
+    if (request->forwarded != nullptr) {
+      request->status = RunForwarded(fiber, executor, receipts, *request);
+    } else if (request->expire_receipts_before_ms) {
+      request->status = receipts.Expire(fiber, *request->expire_receipts_before_ms);
+    } else {
+      RunRequest(fiber, executor, *request);
+    }
     group.requests.push_back(std::move(request));
   }
-  const std::vector<Mutation> mutations = work.Finish();
+  std::vector<Mutation> mutations = work.Finish();
+  receipts.MoveTo(mutations);
   if (!mutations.empty()) {
     const absl::Status status = Commit(fiber, mutations, std::move(transaction));
     if (!status.ok()) {
@@ -214,6 +234,34 @@ void Store::Core::RunRequest(Fiber& fiber, Executor& executor, WriteRequest& req
   request.status = std::move(outcome.status);
 }
 
+absl::Status Store::Core::RunForwarded(Fiber& fiber, Executor& executor, Receipts& receipts,
+                                       WriteRequest& request) {
+  const ForwardedWrite& write = *request.forwarded;
+  ASSIGN_OR_RETURN(std::optional<std::string> earlier, receipts.Find(fiber, write));
+  if (earlier) {
+    request.encoded = *std::move(earlier);
+    return absl::OkStatus();
+  }
+  const Sequence before = rows_.applier().state().sequence;
+  request_options_.audit = options_.audit || write.audit;
+  request_options_.rules = write.rules;
+  request_options_.versions_max = write.versions_max;
+  RunRequest(fiber, executor, request);
+  request_options_ = options_;
+  request.encoded =
+      request.status.ok() ? request.encode(request.result) : request.encode(request.status);
+  // A write that changed nothing may run again, so it needs no receipt and no data sync.
+  if (rows_.applier().state().sequence != before) receipts.Add(write.id, request.encoded);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<ReadStateRef> Store::Core::DurableState(Fiber& fiber) {
+  ReadStateRef state = published_.state();
+  if (!writes_.IsDurable(published_early_))
+    RETURN_IF_ERROR(writes_.AwaitDurable(fiber, published_early_));
+  return state;
+}
+
 absl::Status Store::Core::Commit(Fiber& fiber, const std::vector<Mutation>& mutations,
                                  std::unique_ptr<machine::StoreTransaction> transaction) {
   RETURN_IF_ERROR(rows_.Commit(fiber, log_->Append(mutations), std::move(transaction)));
@@ -231,6 +279,7 @@ void Store::Core::ReleaseEarly(const WriteGroup& group) {
     return request->durability == Durability::kSync && !none_waits;
   };
   if (std::all_of(group.requests.begin(), group.requests.end(), waits)) return;
+  published_early_ = group.write;
   if (group.state != nullptr) published_.Publish(group.state);
   for (const WriteRequestRef& request : group.requests) {
     if (!waits(request)) Answer(*request);
@@ -328,13 +377,38 @@ StoreStatus Store::Core::status() const {
   return status;
 }
 
+// The store whose files this process has open.
+class Store::Local final : public Store {
+ public:
+  explicit Local(std::unique_ptr<Core> core) : core_(std::move(core)) {}
+
+  absl::StatusOr<WriteResult> Write(Fiber& fiber, Operation operation) override;
+  absl::StatusOr<WriteResult> WriteBatch(Fiber& fiber, std::vector<Operation> operations,
+                                         Durability durability, BatchMode mode) override;
+  absl::StatusOr<std::string> WriteOnce(Fiber& fiber, ForwardedWrite write,
+                                        OutcomeEncoder encode) override;
+  absl::Status ExpireReceipts(Fiber& fiber, int64_t before_ms) override;
+  const ReadStateRef& state() const override;
+  absl::StatusOr<ReadStateRef> DurableState(Fiber& fiber) override;
+  void WaitForChange(Fiber& fiber, Sequence sequence, MonoTime deadline) override;
+  absl::Status Sync(Fiber& fiber) override;
+  absl::Status RenewLog(Fiber& fiber) override;
+  absl::Status Close(Fiber& fiber) override;
+  int64_t now_ms() const override;
+  StoreStatus status() const override;
+  runtime::Environment& environment() override;
+
+ private:
+  const std::unique_ptr<Core> core_;
+};
+
 absl::StatusOr<std::unique_ptr<Store>> Store::Open(Fiber& fiber, runtime::Environment& environment,
                                                    machine::OrderedStore& rows,
                                                    const StoreOptions& options,
                                                    StateObserver* observer) {
   auto core = std::make_unique<Core>(environment, rows, options, observer);
   RETURN_IF_ERROR(core->Open(fiber));
-  return std::unique_ptr<Store>(new Store(std::move(core)));
+  return std::make_unique<Local>(std::move(core));
 }
 
 absl::StatusOr<std::set<uint32_t>> Store::KeysOfLog(Fiber& fiber, runtime::Environment& environment,
@@ -342,19 +416,14 @@ absl::StatusOr<std::set<uint32_t>> Store::KeysOfLog(Fiber& fiber, runtime::Envir
   return StoreLog::Keys(fiber, environment, options);
 }
 
-Store::Store(std::unique_ptr<Core> core) : core_(std::move(core)) {}
-Store::~Store() = default;
-
-absl::StatusOr<WriteResult> Store::Write(Fiber& fiber, Operation operation) {
+absl::StatusOr<WriteResult> Store::Local::Write(Fiber& fiber, Operation operation) {
   return core_->Write(fiber, std::move(operation));
 }
 
-absl::StatusOr<WriteResult> Store::WriteBatch(Fiber& fiber, std::vector<Operation> operations,
-                                              Durability durability, BatchMode mode) {
-  if (operations.empty() || operations.size() > kBatchOperationsMax) {
-    return Error(ErrorCode::kBatch, "", std::to_string(operations.size()),
-                 "a batch has 1 to 10000 operations");
-  }
+absl::StatusOr<WriteResult> Store::Local::WriteBatch(Fiber& fiber,
+                                                     std::vector<Operation> operations,
+                                                     Durability durability, BatchMode mode) {
+  RETURN_IF_ERROR(CheckBatchSize(operations.size()));
   auto request = std::make_shared<WriteRequest>();
   request->operations = std::move(operations);
   request->batch = mode;
@@ -362,20 +431,42 @@ absl::StatusOr<WriteResult> Store::WriteBatch(Fiber& fiber, std::vector<Operatio
   return core_->Write(fiber, request);
 }
 
-const ReadStateRef& Store::state() const { return core_->published().state(); }
-void Store::WaitForChange(Fiber& fiber, Sequence sequence, MonoTime deadline) {
+absl::StatusOr<std::string> Store::Local::WriteOnce(Fiber& fiber, ForwardedWrite write,
+                                                    OutcomeEncoder encode) {
+  RETURN_IF_ERROR(CheckBatchSize(write.operations.size()));
+  auto request = std::make_shared<WriteRequest>();
+  request->operations = std::exchange(write.operations, {});
+  request->batch = write.batch;
+  request->forwarded = std::make_unique<ForwardedWrite>(std::move(write));
+  request->encode = std::move(encode);
+  RETURN_IF_ERROR(core_->Write(fiber, request).status());
+  return std::move(request->encoded);
+}
+
+absl::Status Store::Local::ExpireReceipts(Fiber& fiber, int64_t before_ms) {
+  auto request = std::make_shared<WriteRequest>();
+  request->operations.emplace_back();
+  request->expire_receipts_before_ms = before_ms;
+  return core_->Write(fiber, request).status();
+}
+
+absl::StatusOr<ReadStateRef> Store::Local::DurableState(Fiber& fiber) {
+  return core_->DurableState(fiber);
+}
+const ReadStateRef& Store::Local::state() const { return core_->published().state(); }
+void Store::Local::WaitForChange(Fiber& fiber, Sequence sequence, MonoTime deadline) {
   core_->published().WaitForChange(fiber, sequence, deadline);
 }
 
-absl::Status Store::Sync(Fiber& fiber) {
+absl::Status Store::Local::Sync(Fiber& fiber) {
   // It inserts nothing, and is answered once everything before is durable.
   return core_->Write(fiber, Operation()).status();
 }
 
-absl::Status Store::RenewLog(Fiber& fiber) { return core_->RenewLog(fiber); }
-absl::Status Store::Close(Fiber& fiber) { return core_->Close(fiber); }
-int64_t Store::now_ms() const { return core_->environment().clock.Wall().ns / 1'000'000; }
-StoreStatus Store::status() const { return core_->status(); }
-runtime::Environment& Store::environment() { return core_->environment(); }
+absl::Status Store::Local::RenewLog(Fiber& fiber) { return core_->RenewLog(fiber); }
+absl::Status Store::Local::Close(Fiber& fiber) { return core_->Close(fiber); }
+int64_t Store::Local::now_ms() const { return core_->environment().clock.Wall().ns / 1'000'000; }
+StoreStatus Store::Local::status() const { return core_->status(); }
+runtime::Environment& Store::Local::environment() { return core_->environment(); }
 
 }  // namespace lockstep::docs

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_STORE_STORE_H_
 #define LOCKSTEP_DOCS_MEMORY_STORE_STORE_H_
 
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -16,6 +17,9 @@
 #include "framework/runtime/environment.h"
 
 namespace lockstep::docs {
+
+struct ForwardedWrite;  // receipts.h
+using OutcomeEncoder = std::function<std::string(const absl::StatusOr<WriteResult>&)>;
 
 // Hears of every state that readers may see from now on. Must not suspend.
 class StateObserver {
@@ -45,8 +49,8 @@ struct StoreStatus final {
 //   3. The log is never cut beyond what is flushed.
 //   4. After a failed sync or a failed store nothing is written any more; reads go on.
 // Owned by whoever runs the shard; outlives its cursors and watches. Whatever takes a Fiber& may
-// suspend, nothing else does.
-class Store final {
+// suspend, nothing else does. docs-memory/share implements it for a store in another process.
+class Store {
  public:
   // Recovers what is there. `rows` is this store's alone. DATA_LOSS: acknowledged bytes are
   // damaged.
@@ -62,34 +66,46 @@ class Store final {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
   // Unwinds its fibers: as a crash, for what was not acknowledged.
-  ~Store();
+  virtual ~Store() = default;
 
   // E_READ_ONLY, E_OVERLOADED and what the operation itself may be refused with.
-  absl::StatusOr<WriteResult> Write(Fiber& fiber, Operation operation);
+  virtual absl::StatusOr<WriteResult> Write(Fiber& fiber, Operation operation) = 0;
   // E_BATCH. `mode`: what happens if something in it is refused (WriteResult::refused).
-  absl::StatusOr<WriteResult> WriteBatch(Fiber& fiber, std::vector<Operation> operations,
-                                         Durability durability,
-                                         BatchMode mode = BatchMode::kAtomic);
+  virtual absl::StatusOr<WriteResult> WriteBatch(Fiber& fiber, std::vector<Operation> operations,
+                                                 Durability durability,
+                                                 BatchMode mode = BatchMode::kAtomic) = 0;
 
-  const ReadStateRef& state() const;
+  // Applies a write of another process durably, and at most once however often it is sent. Returns
+  // what `encode` made of the outcome when it was applied. E_OUTCOME_UNKNOWN, E_BATCH, E_READ_ONLY,
+  // E_OVERLOADED.
+  virtual absl::StatusOr<std::string> WriteOnce(Fiber& fiber, ForwardedWrite write,
+                                                OutcomeEncoder encode) = 0;
+  // Forgets the outcomes of forwarded writes that were first sent before that time.
+  virtual absl::Status ExpireReceipts(Fiber& fiber, int64_t before_ms) = 0;
+
+  virtual const ReadStateRef& state() const = 0;
+  // state(), once the asynchronous writes in it are durable. E_READ_ONLY: they never will be.
+  virtual absl::StatusOr<ReadStateRef> DurableState(Fiber& fiber) = 0;
   // Until readers may see more than `sequence`, or the deadline.
-  void WaitForChange(Fiber& fiber, Sequence sequence, MonoTime deadline);
+  virtual void WaitForChange(Fiber& fiber, Sequence sequence, MonoTime deadline) = 0;
   // Everything that was written is durable.
-  absl::Status Sync(Fiber& fiber);
+  virtual absl::Status Sync(Fiber& fiber) = 0;
   // Everything is in the rows, and the log begins anew behind it: in a new file, sealed with the
   // current key.
-  absl::Status RenewLog(Fiber& fiber);
+  virtual absl::Status RenewLog(Fiber& fiber) = 0;
   // Refuses new writes, and makes the next Open fast.
-  absl::Status Close(Fiber& fiber);
+  virtual absl::Status Close(Fiber& fiber) = 0;
 
-  int64_t now_ms() const;
-  StoreStatus status() const;
-  runtime::Environment& environment();
+  virtual int64_t now_ms() const = 0;
+  virtual StoreStatus status() const = 0;
+  virtual runtime::Environment& environment() = 0;
+
+ protected:
+  Store() = default;
 
  private:
   class Core;
-  explicit Store(std::unique_ptr<Core> core);
-  std::unique_ptr<Core> core_;
+  class Local;
 };
 
 }  // namespace lockstep::docs

@@ -3,24 +3,13 @@
 #define LOCKSTEP_DOCS_MEMORY_SYNC_SYNC_METRICS_H_
 
 #include "docs-memory/sync/syncer.h"
-#include "framework/edge/http_registry.h"
-#include "framework/edge/metric_registry.h"
+#include "framework/edge/metric_text.h"
 
 namespace lockstep::docs {
 
 // Beside WriteMetrics of the store, which tells what waits. The lag is the time since this store
 // last knew to have everything that the hub had; there is none before it ever did.
 void WriteSyncMetrics(const SyncStatus& status, MonoTime now, edge::MetricText& text);
-
-// GET /metrics, GET /health (200 while the store takes writes, else 503; a hub that is away is no
-// ailment). Of the store's shard; borrows both. Answering may suspend.
-class SyncMetrics final : public edge::HttpRegistry {
- public:
-  SyncMetrics(Store& store, const Syncer& syncer);
-
- private:
-  edge::MetricRegistry metrics_;
-};
 
 }  // namespace lockstep::docs
 

@@ -160,8 +160,14 @@ absl::StatusOr<std::unique_ptr<Database>> OpenToRead(const RocksStoreOptions& op
   }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::DB* db = nullptr;
-  const rocksdb::Status status =
-      rocksdb::DB::OpenForReadOnly(rocks, options.path, columns, &handles, &db);
+  // Another process may compact an embedded store during the read, so all files are kept open. If
+  // they are too many, or one is damaged, they are opened on demand.
+  rocksdb::Options first = rocks;
+  if (options.embedded) first.max_open_files = -1;
+  rocksdb::Status status =
+      rocksdb::DB::OpenForReadOnly(first, options.path, columns, &handles, &db);
+  if (!status.ok() && options.embedded)
+    status = rocksdb::DB::OpenForReadOnly(rocks, options.path, columns, &handles, &db);
   if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
   database->db.reset(db);
   std::copy(handles.begin(), handles.end(), database->handles.begin());

@@ -36,6 +36,10 @@ class Target final {
   }
 
   void Run(std::string_view command) {
+    // A sync would connect to whatever address the input names.
+    if (const auto parsed = ParseDocument(command, kCommandBytesMax);
+        parsed.ok() && parsed->Find("sync"))
+      return;
     const Document reply = commands_->Run(command);
     CHECK_OK(ParseDocument(reply.view()).status());
     const bool is_done = reply.Find("ok")->int32() == 1;

@@ -15,6 +15,10 @@
  * or is killed, loses nothing that was acknowledged. After a fork, the child cannot use stores, and
  * its exit() leaves out what atexit() was told before the first store was opened.
  *
+ * Many processes, and many handles in one process, may have a store open. The first serves the
+ * others, and when it ends or is killed another takes over; a write in flight is applied exactly
+ * once. docs/sharing.md has the details.
+ *
  * Replies belong to the caller, who gives them to lockstep_docs_free. A caller who passes NULL for
  * a reply gets none.
  */
@@ -43,8 +47,9 @@ uint32_t lockstep_docs_version(void);
 typedef uint64_t lockstep_docs_store;
 
 /* Opens the store in a directory, or creates it. `options`: a BSON document, or NULL for the
- * defaults. E_STORE_IN_USE: it is open already, here or in another process; E_BAD_PASSPHRASE;
- * E_COMMAND: an option is wrong. */
+ * defaults. E_BAD_PASSPHRASE; E_COMMAND: an option is wrong; E_VERSION: the store, or the process
+ * that serves it, needs another version of this library; E_STORE_IN_USE: a process has it open and
+ * did not answer within the option busyTimeoutMs. */
 int lockstep_docs_open(const char* directory, const void* options, size_t options_size,
                        lockstep_docs_store* store, void** reply, size_t* reply_size);
 
@@ -60,8 +65,9 @@ int lockstep_docs_run_json(lockstep_docs_store store, const char* command, char*
 
 /* Returns when the store has changes behind number `after`, or after so many milliseconds.
  * `sequence` is then the number of the last change: greater than `after`, or the time is over.
- * The command `watch` tells what has changed. LOCKSTEP_DOCS_FAILED: the store is not open, or was
- * closed meanwhile. */
+ * The command `watch` tells what has changed. LOCKSTEP_DOCS_FAILED: the store is not open, was
+ * closed meanwhile, or the process that serves it does not answer. Changes of all processes count.
+ */
 int lockstep_docs_wait(lockstep_docs_store store, uint64_t after, uint32_t milliseconds,
                        uint64_t* sequence);
 

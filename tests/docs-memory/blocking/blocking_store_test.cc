@@ -177,12 +177,6 @@ TEST_F(BlockingStoreTest, EachOfManyThreadsTakesATaskOfItsOwn) {
   for (int i = 0; i < 80; ++i) EXPECT_EQ(taken[static_cast<size_t>(i)], i);
 }
 
-TEST_F(BlockingStoreTest, RefusesASecondOpen) {
-  const auto store = Open();
-  EXPECT_EQ(CodeOf(BlockingStore::Open(directory_).status()), "E_STORE_IN_USE");
-  EXPECT_TRUE(store->collection("c").InsertOne(Json("{}")).ok());
-}
-
 // Writes over the first place in the rows' files where the text stands; false if it does nowhere.
 bool Damage(const std::string& directory, const std::string& text) {
   for (const auto& entry : std::filesystem::directory_iterator(directory + "/rows")) {

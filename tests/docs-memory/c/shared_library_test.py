@@ -18,7 +18,7 @@ import time
 FUNCTIONS = {"lockstep_docs_" + name for name in ("version", "open", "run", "open_json", "run_json", "wait", "close", "free")}
 # Beside the archives that are inside.
 NEEDED = (r"(libc|libm|libstdc\+\+|libgcc_s|ld-linux-x86-64|librocksdb|libre2|libboost_(json|container)|libcapnp-0\.9\.2|"
-          r"libkj-0\.9\.2|libabsl_\w+)\.so")
+          r"libkj-0\.9\.2|libnghttp2|libabsl_\w+)\.so")
 
 
 class Library:
@@ -77,9 +77,12 @@ def check_use(library, directory):
     for thread in threads:
         thread.join()
     check(library.run(store, {"count": "c"})["n"] == 80, "threads wrote less")
-    check(library.open(directory)[1]["code"] == "E_STORE_IN_USE", "it opened twice")
+    second, _ = library.open(directory)
+    check(library.run(second, {"count": "c"})["n"] == 80, "a second handle sees other documents")
     check(library.c.lockstep_docs_close(store, None, None) == 0, "it did not close")
     check(library.run(store, {"count": "c"})["code"] == "E_CLOSED", "it was used after its end")
+    insert(library, second, 1000)
+    check(library.c.lockstep_docs_close(second, None, None) == 0, "the second handle did not close")
 
 
 def in_process(path, directory, way):
@@ -148,4 +151,5 @@ def main():
             check(count in (len(acknowledged), len(acknowledged) + 1), "%d of %d are there" % (count, len(acknowledged)))
 
 
-main()
+if __name__ == "__main__":
+    main()

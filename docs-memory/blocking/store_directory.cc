@@ -1,0 +1,105 @@
+#include "docs-memory/blocking/store_directory.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "disk/errno_status.h"
+#include "disk/text_file.h"
+#include "docs-memory/blocking/opening.h"
+#include "docs-memory/bson/error.h"
+#include "framework/base/status_macros.h"
+#include "framework/store/real_env.h"
+#include "net/socket_address.h"
+
+namespace lockstep::docs {
+
+absl::StatusOr<net::UniqueFd> LockForTool(const std::string& directory) {
+  const std::string path = directory + "/" + kLockName;
+  net::UniqueFd lock =
+      net::UniqueFd::CloseOnFork([&] { return open(path.c_str(), O_RDWR | O_CLOEXEC); });
+  if (lock.valid() && flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    return Error(ErrorCode::kStoreInUse, "", directory, "somebody else has the store open");
+  return lock;
+}
+
+absl::StatusOr<std::unique_ptr<StoreDirectory>> StoreDirectory::Open(
+    const std::string& path, const BlockingOptions& options, runtime::Environment& environment) {
+  std::unique_ptr<StoreDirectory> opened(new StoreDirectory(options, environment));
+  std::error_code error;
+  opened->path_ = std::filesystem::absolute(path, error);
+  if (error) return disk::ErrnoStatus(error.value(), "open", path);
+  opened->directory_ = net::UniqueFd(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!opened->directory_.valid()) return disk::ErrnoStatus(errno, "open", path);
+  if (mkdirat(opened->directory_.get(), kShareName, S_IRWXU) != 0 && errno != EEXIST)
+    return disk::ErrnoStatus(errno, "create directory", path + "/" + kShareName);
+  // RocksDB ends its threads in a static destructor. Creating it now makes it outlive a static or
+  // an exit handler that closes this store, even if the store takes over later.
+  store::RealEnv();
+  return opened;
+}
+
+bool StoreDirectory::IsAt(const std::string& path) const {
+  struct stat ours = {};
+  struct stat named = {};
+  return fstat(directory_.get(), &ours) == 0 && stat(path.c_str(), &named) == 0 &&
+         ours.st_dev == named.st_dev && ours.st_ino == named.st_ino;
+}
+
+absl::StatusOr<bool> StoreDirectory::TryLock() {
+  if (!IsAt(path_))
+    return absl::NotFoundError(path_ +
+                               " was moved or removed while the store was open: open it again");
+  const std::string name = path_ + "/" + kLockName;
+  net::UniqueFd lock = net::UniqueFd::CloseOnFork(
+      [&] { return open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR); });
+  if (!lock.valid()) return disk::ErrnoStatus(errno, "open", name);
+  if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno == EWOULDBLOCK) return false;
+    return disk::ErrnoStatus(errno, "lock", name);
+  }
+  lock_ = std::move(lock);
+  return true;
+}
+
+// The path of a socket has at most 107 bytes. The one through /proc is short for every directory.
+runtime::Address StoreDirectory::address() const {
+  const std::string short_path = absl::StrCat("/proc/self/fd/", directory_.get());
+  return absl::StrCat(net::kUnixPrefix, IsAt(short_path) ? short_path : path_, "/", kSocketName);
+}
+
+// Deriving a key from the passphrase is slow on purpose, so it is repeated only for a changed file.
+absl::StatusOr<const runtime::Cipher*> StoreDirectory::OpenKeys(Fiber& fiber) {
+  std::string file = disk::ReadTextFileBlocking(path_ + "/" + kKeysName).value_or("");
+  if (keys_ != nullptr && file == keys_file_) return keys_.get();
+  ASSIGN_OR_RETURN(const bool exists, environment_.disk.Exists(fiber, kRowsName));
+  ASSIGN_OR_RETURN(keys_, Keyring::ForStore(fiber, environment_, kKeysName, options_.passphrase,
+                                            exists, options_.passphrase_cost));
+  keys_file_ = std::move(file);
+  return keys_.get();
+}
+
+absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
+    Fiber& fiber, const runtime::Cipher* keys) {
+  auto rows =
+      store::RocksStore::Open(fiber, RowsOf(path_ + "/" + kRowsName, options_, environment_, keys));
+  if (options_.on_rows_opened) options_.on_rows_opened();
+  if (!absl::StrContains(rows.status().message(), "/LOCK: ")) {
+    // This process is the only host, so whatever has the socket's name is stale.
+    if (rows.ok()) unlinkat(directory_.get(), kSocketName, 0);
+    return rows;
+  }
+  return Error(
+      ErrorCode::kStoreInUse, "", "",
+      absl::StrCat(
+          "another process has the store open and does not share it, perhaps an older Lockstep: ",
+          rows.status().message()));
+}
+
+}  // namespace lockstep::docs
