@@ -67,7 +67,7 @@ foreach(folder
     framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
     framework/store framework/edge framework/log framework/members framework/replica framework/node net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
-    docs-memory/bson docs-memory/query docs-memory/update docs-memory/index docs-memory/crypto docs-memory/store
+    docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     docs-memory/sync docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing docs-memory/testing docs-memory/c
     cli cli/etcdctl cli/simulate)

@@ -19,7 +19,7 @@ from collections import namedtuple
 Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
-REAL_WORLD = ("net", "disk", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "cli", "bench", "tests")
+REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "cli", "bench", "tests")
 
 REAL_WORLD_BANS = [
     ("thread", r"\bstd::(jthread|thread|async|this_thread)\b|\bpthread_\w+|#include <(thread|future|pthread\.h)>"),
@@ -63,6 +63,7 @@ THIRD_PARTIES = [
     (r"google/protobuf/|.*\.pb\.h", ("kv", "framework/edge", "cli"), False),
     (r"boost/json", ("framework/edge", "checkers", "kv", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
+    (r"hnswlib/", ("docs-memory/vector",), False),
     (r"re2/", ("docs-memory/query",), False),
     (r"CLI/", ("cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),

@@ -3,6 +3,8 @@
 
 #include "docs-memory/blocking/blocking_store.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/aggregation.h"
+#include "docs-memory/vector/vector_indexes.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -16,11 +18,32 @@ Result OnThisThread(const BlockingStore& store, const Call& read) {
   return *std::move(result);
 }
 
+absl::Status AwaitGraph(const BlockingStore& store, VectorIndexes& vectors, uint32_t collection,
+                        const IndexDefinition& index,
+                        const std::function<void(uint64_t)>& progress) {
+  const Sequence now = store.state()->state.sequence;
+  while (!store.waits_ended()) {
+    ASSIGN_OR_RETURN(const auto built,
+                     vectors.WaitFor(collection, index, now, std::chrono::milliseconds(100)));
+    if (built.is_ready) return absl::OkStatus();
+    if (progress) progress(built.documents_added);
+  }
+  return Error(ErrorCode::kClosed, "", index.options.name,
+               "the store was closed while the index was built");
+}
+
 }  // namespace
+
+absl::StatusOr<std::optional<StoredDocument>> BlockingCursor::Pull(Fiber& fiber) {
+  if (cursor_ != nullptr) return cursor_->Next(fiber);
+  ASSIGN_OR_RETURN(std::optional<Document> result, results_->Next(fiber));
+  if (!result) return std::optional<StoredDocument>();
+  return StoredDocument{*std::move(result), {}};
+}
 
 absl::StatusOr<std::optional<StoredDocument>> BlockingCursor::Next() {
   return OnThisThread<absl::StatusOr<std::optional<StoredDocument>>>(
-      *store_, [&](Fiber& fiber) { return cursor_->Next(fiber); });
+      *store_, [&](Fiber& fiber) { return Pull(fiber); });
 }
 
 absl::StatusOr<std::vector<Document>> BlockingCursor::All() {
@@ -28,7 +51,7 @@ absl::StatusOr<std::vector<Document>> BlockingCursor::All() {
       *store_, [&](Fiber& fiber) -> absl::StatusOr<std::vector<Document>> {
         std::vector<Document> all;
         for (;;) {
-          ASSIGN_OR_RETURN(auto found, cursor_->Next(fiber));
+          ASSIGN_OR_RETURN(auto found, Pull(fiber));
           if (!found) return all;
           all.push_back(std::move(found->document));
         }
@@ -131,6 +154,13 @@ absl::StatusOr<BlockingCursor> BlockingCollection::Find(const Document& filter,
   return BlockingCursor(*store_, *std::move(cursor));
 }
 
+absl::StatusOr<BlockingCursor> BlockingCollection::Aggregate(const std::vector<Document>& stages,
+                                                             const PipelineLimits& limits) const {
+  ASSIGN_OR_RETURN(auto results,
+                   docs::Aggregate(store_->state(), name_, stages, store_->now_ms(), limits));
+  return BlockingCursor(*store_, std::move(results));
+}
+
 absl::StatusOr<uint64_t> BlockingCollection::Count(const Document& filter) const {
   return OnThisThread<absl::StatusOr<uint64_t>>(*store_, [&](Fiber& fiber) {
     return CountDocuments(fiber, store_->state(), name_, filter, store_->now_ms());
@@ -211,6 +241,8 @@ absl::Status BlockingCollection::AwaitIndex(const std::string& index, Sequence s
     const IndexDefinition* const built = info == nullptr ? nullptr : info->Index(index);
     if (built == nullptr)
       return Error(ErrorCode::kIndex, "", index, "was dropped while it was built");
+    if (built->vector_metric)
+      return AwaitGraph(*store_, store_->vectors(), info->id, *built, progress);
     if (built->state == IndexState::kReady) return absl::OkStatus();
     if (built->state == IndexState::kFailed)
       return Error(ErrorCode::kUnique, "", index, "documents that are there violate the index");

@@ -11,6 +11,7 @@
 #include "docs-memory/blocking/row_cache.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/vector/vector_indexes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/rocks_store.h"
@@ -64,10 +65,15 @@ class BlockingStore::Core final : public StateObserver {
     row_cache_.Publish(version, touched);
     auto shown = std::make_shared<ReadState>(*state);
     shown->view = row_cache_.Over(state->view, version);
-    const std::lock_guard<std::mutex> lock(mutex_);
-    state_ = std::move(shown);
-    changed_.notify_all();
+    shown->vectors = vectors_.get();
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      state_ = std::move(shown);
+      changed_.notify_all();
+    }
+    vectors_->OnState(*state);
   }
+  VectorIndexes& vectors() const { return *vectors_; }
   ReadStateRef state() const {
     const std::lock_guard<std::mutex> lock(mutex_);
     return state_;
@@ -102,6 +108,7 @@ class BlockingStore::Core final : public StateObserver {
   std::string rows_path_;
   std::unique_ptr<net::NodeRuntime> runtime_;
   std::thread thread_;
+  std::unique_ptr<VectorIndexes> vectors_;  // set before the first state is shown
 
   // The store's thread alone.
   std::unique_ptr<const Keyring> keys_;  // null: nothing is sealed
@@ -150,6 +157,8 @@ absl::Status BlockingStore::Core::OpenStore(Fiber& fiber, runtime::Environment& 
   auto opened = store::RocksStore::Open(fiber, rows);
   if (!opened.ok()) return StoreError(opened.status());
   rows_ = *std::move(opened);
+  const GraphFiles graphs(std::filesystem::path(rows_path_).parent_path(), keys_.get());
+  vectors_ = std::make_unique<VectorIndexes>(graphs, [this] { return state(); });
   ASSIGN_OR_RETURN(store_,
                    Store::Open(fiber, environment, *rows_, LogOf(options_, keys_.get()), this));
   return absl::OkStatus();
@@ -224,6 +233,7 @@ absl::Status BlockingStore::Core::Close() {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (std::exchange(closed_, true)) return absl::OkStatus();
   }
+  vectors_->Stop();
   return Submit([](Fiber& fiber, Store& store) -> absl::StatusOr<WriteResult> {
            RETURN_IF_ERROR(store.Close(fiber));
            return WriteResult();
@@ -281,6 +291,7 @@ std::string BlockingStore::Metrics() const {
   return MetricsText(status(), facts.ok() ? *facts : SyncFacts(), now_ms());
 }
 ReadStateRef BlockingStore::state() const { return core_->state(); }
+VectorIndexes& BlockingStore::vectors() const { return core_->vectors(); }
 int64_t BlockingStore::now_ms() const { return core_->now_ms(); }
 void BlockingStore::Read(absl::FunctionRef<void(Fiber&)> read) const { core_->Read(read); }
 bool BlockingStore::WaitForChange(Sequence sequence, std::chrono::milliseconds wait) const {

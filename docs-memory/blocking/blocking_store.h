@@ -14,12 +14,14 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "docs-memory/aggregate/pipeline.h"
 #include "docs-memory/crypto/keyring.h"
 #include "docs-memory/store/collection.h"
 
 namespace lockstep::docs {
 
 class BlockingStore;
+class VectorIndexes;
 
 // Walks over what a find returned, as of one instant. For one thread at a time; goes before its
 // store.
@@ -27,13 +29,20 @@ class BlockingCursor final {
  public:
   BlockingCursor(BlockingStore& store, std::unique_ptr<Cursor> cursor)
       : store_(&store), cursor_(std::move(cursor)) {}
+  // Over the results of a pipeline, which have no metadata.
+  BlockingCursor(BlockingStore& store, std::unique_ptr<DocumentStream> results)
+      : store_(&store), results_(std::move(results)) {}
   // Nothing at the end.
   absl::StatusOr<std::optional<StoredDocument>> Next();
   absl::StatusOr<std::vector<Document>> All();
 
  private:
+  absl::StatusOr<std::optional<StoredDocument>> Pull(Fiber& fiber);
+
   BlockingStore* store_;
+  // One of the two is null.
   std::unique_ptr<Cursor> cursor_;
+  std::unique_ptr<DocumentStream> results_;
 };
 
 // Changes of documents, in order. For one thread at a time; goes before its store.
@@ -88,6 +97,10 @@ class BlockingCollection final {
                                                         FindOptions options = {}) const;
   absl::StatusOr<BlockingCursor> Find(const Document& filter,
                                       const FindOptions& options = {}) const;
+  // Runs a pipeline on one snapshot of the store (docs/aggregation.md). Syntax errors are returned
+  // here; errors that depend on the documents come from the cursor.
+  absl::StatusOr<BlockingCursor> Aggregate(const std::vector<Document>& stages,
+                                           const PipelineLimits& limits = {}) const;
   absl::StatusOr<uint64_t> Count(const Document& filter = {}) const;
   absl::StatusOr<std::vector<Value>> Distinct(const std::string& field,
                                               const Document& filter = {}) const;
@@ -178,6 +191,9 @@ class BlockingStore final {
   absl::Status Close();
 
  private:
+  friend class BlockingCollection;
+  VectorIndexes& vectors() const;
+
   class Core;
   explicit BlockingStore(std::unique_ptr<Core> core);
   std::unique_ptr<Core> core_;

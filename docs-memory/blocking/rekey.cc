@@ -7,6 +7,7 @@
 
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/vector/graph_files.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/real_env.h"
 
@@ -50,7 +51,11 @@ absl::Status BlockingStore::Rekey(const std::string& directory, const BlockingOp
   RETURN_IF_ERROR(CheckPassphrase(options));
   return RunInDirectory(directory, options, [&](Fiber& fiber, runtime::Environment& environment) {
     RealRowsFiles rows(directory + "/" + kRowsName, options, environment, progress);
-    return RekeyStore(fiber, environment, rows, kKeysName, *options.passphrase, options.store);
+    RETURN_IF_ERROR(
+        RekeyStore(fiber, environment, rows, kKeysName, *options.passphrase, options.store));
+    // Graphs of vector indexes are sealed with the old key. They are built again when needed.
+    GraphFiles(directory, nullptr).KeepOnly({});
+    return absl::OkStatus();
   });
 }
 

@@ -36,6 +36,7 @@ constexpr CodeInfo kCodes[] = {
     {ErrorCode::kRegex, "E_REGEX", kBadArgument},
     {ErrorCode::kProjection, "E_PROJECTION", kBadArgument},
     {ErrorCode::kSortMemory, "E_SORT_MEMORY", absl::StatusCode::kResourceExhausted},
+    {ErrorCode::kQueryLimit, "E_QUERY_LIMIT", absl::StatusCode::kResourceExhausted},
     {ErrorCode::kUpdate, "E_UPDATE", kBadArgument},
     {ErrorCode::kUpdateConflict, "E_UPDATE_CONFLICT", kBadArgument},
     {ErrorCode::kPathType, "E_PATH_TYPE", kPrecondition},

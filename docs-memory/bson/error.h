@@ -25,6 +25,7 @@ enum class ErrorCode {
   kRegex,             // E_REGEX
   kProjection,        // E_PROJECTION
   kSortMemory,        // E_SORT_MEMORY
+  kQueryLimit,        // E_QUERY_LIMIT: a query needs too much memory or work
   kUpdate,            // E_UPDATE
   kUpdateConflict,    // E_UPDATE_CONFLICT
   kPathType,          // E_PATH_TYPE

@@ -5,6 +5,7 @@
 #include <boost/multiprecision/cpp_int.hpp>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "docs-memory/bson/error.h"
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
@@ -426,6 +427,70 @@ absl::StatusOr<Value> Multiply(ValueRef a, ValueRef b) {
   if (a.is(Type::kDecimal) || b.is(Type::kDecimal)) return MultiplyDecimals(ExactOf(a), ExactOf(b));
   return CanonicalNan(Value(DoubleValueOf(a) * DoubleValueOf(b)));
 }
+
+Value DecimalQuotient(ValueRef a, ValueRef b) {
+  Exact quotient = OfDecimal(ToDecimal(ExactOf(a)));
+  const Exact divisor = OfDecimal(ToDecimal(ExactOf(b)));
+  quotient.negative = quotient.negative != divisor.negative;
+  if (divisor.kind == Kind::kInfinite && quotient.kind == Kind::kFinite) {
+    quotient.coefficient = 0;
+  } else if (divisor.kind != Kind::kFinite) {
+    quotient.kind = Kind::kNan;
+  } else if (quotient.kind == Kind::kFinite) {
+    int extra = 2 * kDecimalDigits + 2;
+    Big remainder;
+    divide_qr(TimesTen(quotient.coefficient, extra), divisor.coefficient, quotient.coefficient,
+              remainder);
+    // An odd last digit keeps an inexact quotient from looking like a tie.
+    if (remainder != 0) bit_set(quotient.coefficient, 0);
+    for (; extra > 0 && quotient.coefficient % 10 == 0; --extra) quotient.coefficient /= 10;
+    quotient.ten -= divisor.ten + extra;
+  }
+  return ToDecimal(std::move(quotient));
+}
+
+Value DecimalRemainder(ValueRef a, ValueRef b) {
+  Exact rest = OfDecimal(ToDecimal(ExactOf(a)));
+  const Exact divisor = OfDecimal(ToDecimal(ExactOf(b)));
+  if (rest.kind != Kind::kFinite || divisor.kind == Kind::kNan) {
+    rest.kind = Kind::kNan;
+  } else if (divisor.kind == Kind::kFinite) {
+    const int ten = std::min(rest.ten, divisor.ten);
+    Big quotient;
+    divide_qr(TimesTen(rest.coefficient, rest.ten - ten),
+              TimesTen(divisor.coefficient, divisor.ten - ten), quotient, rest.coefficient);
+    rest.ten = ten;
+  }
+  return ToDecimal(std::move(rest));
+}
+
+Value RoundToDecimal(ValueRef number, int places, Rounding rounding) {
+  Exact exact = OfDecimal(ToDecimal(ExactOf(number)));
+  if (exact.kind != Kind::kFinite || exact.ten >= -places) return ToDecimal(std::move(exact));
+  const Big unit = TimesTen(1, std::min(-places - exact.ten, kDecimalDigits + 1));
+  Big rest;
+  divide_qr(Big(exact.coefficient), unit, exact.coefficient, rest);
+  exact.ten = -places;
+  bool away_from_zero = rest != 0 && rounding == (exact.negative ? Rounding::kDown : Rounding::kUp);
+  if (rounding == Rounding::kHalfEven) {
+    const int half = Big(rest * 2).compare(unit);
+    away_from_zero = half > 0 || (half == 0 && bit_test(exact.coefficient, 0));
+  }
+  if (away_from_zero) ++exact.coefficient;
+  return ToDecimal(std::move(exact));
+}
+
+Value DecimalToDouble(ValueRef decimal) {
+  const Exact exact = OfDecimal(decimal);
+  if (exact.kind == Kind::kNan) return DoubleOf(kQuietNan);
+  const uint64_t sign = exact.negative ? kSignBit : 0;
+  if (exact.kind == Kind::kInfinite) return DoubleOf(sign | kDoubleInfinity);
+  double magnitude = 0;  // lint: allow(float) correctly rounded, so the same everywhere
+  CHECK(absl::SimpleAtod(exact.coefficient.str() + "e" + std::to_string(exact.ten), &magnitude));
+  return DoubleOf(sign | std::bit_cast<uint64_t>(magnitude));
+}
+
+int DecimalExponent(ValueRef decimal) { return OfDecimal(decimal).ten; }
 
 std::optional<int64_t> Truncated(ValueRef number) {
   if (IsInteger(number.type)) return IntegerOf(number);

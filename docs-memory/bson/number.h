@@ -25,6 +25,18 @@ void AppendNumberKey(ValueRef number, std::string& out);
 absl::StatusOr<Value> Add(ValueRef a, ValueRef b);
 absl::StatusOr<Value> Multiply(ValueRef a, ValueRef b);
 
+// Both return a decimal, rounded to 34 digits. REQUIRES: `b` is not zero.
+Value DecimalQuotient(ValueRef a, ValueRef b);
+Value DecimalRemainder(ValueRef a, ValueRef b);
+
+enum class Rounding { kHalfEven, kTowardZero, kDown, kUp };
+// A decimal with at most so many places after the point. Negative places are before the point.
+Value RoundToDecimal(ValueRef number, int places, Rounding rounding);
+// The nearest double.
+Value DecimalToDouble(ValueRef decimal);
+// The power of ten that the coefficient is multiplied with.
+int DecimalExponent(ValueRef decimal);
+
 // The integer that it is; nothing if it has a fraction, is not finite or does not fit.
 std::optional<int64_t> ToInteger(ValueRef number);
 // The same, after cutting off the fraction.

@@ -47,6 +47,19 @@ constexpr FieldRule kDeleteFields[] = {
     {"actor", kString},
 };
 
+constexpr FieldRule kTransactionRead[] = {
+    {"collection", kString, true},
+    {"id", kAny, true},
+    {"rev", kAny, true},
+};
+constexpr FieldRule kTransactionFields[] = {
+    {"transaction", kAny, true},
+    {"commands", kDocuments, true},
+    {"reads", kDocuments, false, {}, kTransactionRead},
+    {"durability", kString, false, kDurabilities},
+    {"actor", kString},
+};
+
 constexpr FieldRule kFindAndModifyFields[] = {
     {"findAndModify", kString, true},
     {"query", kDocument},
@@ -65,15 +78,22 @@ constexpr FieldRule kFindAndModifyFields[] = {
 };
 
 constexpr FieldRule kFindFields[] = {
-    {"find", kString, true}, {"filter", kDocument},
-    {"sort", kDocument},     {"projection", kDocument},
-    {"skip", kCount},        {"limit", kCount},
-    {"batchSize", kCount},   {"singleBatch", kBool},
-    {"hint", kString},       {"noScan", kBool},
-    {"near", kDocument},     {"metric", kString, false, "cosine|dot|euclidean"},
-    {"withMeta", kBool},     {"showExpired", kBool},
-    {"asOf", kCount},        {"asOfTime", kDate},
-    {"snapshot", kString},
+    {"find", kString, true},   {"filter", kDocument},
+    {"sort", kDocument},       {"projection", kDocument},
+    {"skip", kCount},          {"limit", kCount},
+    {"batchSize", kCount},     {"singleBatch", kBool},
+    {"hint", kString},         {"noScan", kBool},
+    {"near", kDocument},       {"metric", kString, false, "cosine|dot|euclidean"},
+    {"withMeta", kBool},       {"showExpired", kBool},
+    {"asOf", kCount},          {"asOfTime", kDate},
+    {"snapshot", kString},     {"exact", kBool},
+    {"numCandidates", kCount}, {"highlight", kBool},
+};
+constexpr FieldRule kCursorOptions[] = {{"batchSize", kCount}};
+constexpr FieldRule kAggregateFields[] = {
+    {"aggregate", kString, true}, {"pipeline", kDocuments, true},
+    {"batchSize", kCount},        {"cursor", kDocument, false, {}, kCursorOptions},
+    {"memoryBytesMax", kCount},   {"workStepsMax", kCount},
 };
 constexpr FieldRule kGetMoreFields[] = {
     {"getMore", kCount, true},
@@ -153,8 +173,10 @@ constexpr CommandRule kCommands[] = {
     {kUpdateFields, RunUpdate},
     {kDeleteFields, RunDelete},
     {kFindAndModifyFields, RunFindAndModify},
+    {kTransactionFields, RunTransaction},
     {kGetFields, RunGet},
     {kFindFields, RunFind},
+    {kAggregateFields, RunAggregate},
     {kGetMoreFields, RunGetMore},
     {kKillCursorsFields, RunKillCursors},
     {kCountFields, RunCount},

@@ -15,6 +15,7 @@ absl::Status RunInsert(CommandContext& context, const CommandCall& call, Writer&
 absl::Status RunUpdate(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDelete(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunTransaction(CommandContext& context, const CommandCall& call, Writer& reply);
 
 // Appends what a write has changed, and its warning.
 void AppendChange(const WriteResult& result, Writer& reply);
@@ -22,6 +23,7 @@ void AppendChange(const WriteResult& result, Writer& reply);
 // read_commands.cc
 absl::Status RunGet(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunFind(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunAggregate(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunGetMore(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunKillCursors(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunCount(CommandContext& context, const CommandCall& call, Writer& reply);

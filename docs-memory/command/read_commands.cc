@@ -1,4 +1,4 @@
-// get, find, getMore, killCursors, count, distinct, explain, watch, history, diff.
+// get, find, aggregate, getMore, killCursors, count, distinct, explain, watch, history, diff.
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -43,8 +43,13 @@ absl::StatusOr<FindOptions> FindOptionsOf(const Fields& fields) {
     options.as_of = static_cast<Sequence>(*sequence);
   options.as_of_ms = fields.DateMs("asOfTime");
   options.snapshot = fields.String("snapshot");
-  if (fields.Has("metric") && options.near.empty())
-    return Error(ErrorCode::kCommand, "metric", metric, "is about 'near', which is missing");
+  options.exact = fields.Bool("exact");
+  options.candidates = fields.Count("numCandidates");
+  options.highlight = fields.Bool("highlight");
+  for (const char* name : {"metric", "exact", "numCandidates"}) {
+    if (fields.Has(name) && options.near.empty())
+      return Error(ErrorCode::kCommand, name, "", "is about 'near', which is missing");
+  }
   return options;
 }
 
@@ -92,6 +97,25 @@ absl::Status RunFind(CommandContext& context, const CommandCall& call, Writer& r
   size.is_last = call.fields.Bool("singleBatch");
   ASSIGN_OR_RETURN(const Batch batch,
                    context.cursors.Open(call.target, SourceOf(std::move(found)), size));
+  AppendCursor(batch, call.target, "firstBatch", reply);
+  return absl::OkStatus();
+}
+
+absl::Status RunAggregate(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const Fields& fields = call.fields;
+  PipelineLimits limits;
+  if (const auto bytes = fields.OptionalCount("memoryBytesMax"))
+    limits.memory_bytes = static_cast<size_t>(*bytes);
+  if (const auto steps = fields.OptionalCount("workStepsMax"))
+    limits.work_steps = static_cast<uint64_t>(*steps);
+  ASSIGN_OR_RETURN(
+      BlockingCursor results,
+      context.store.collection(call.target).Aggregate(fields.Documents("pipeline"), limits));
+  // MongoDB's drivers put the size into `cursor`.
+  const BatchSize size =
+      SizeOf(fields.Has("batchSize") ? fields : Fields(fields.Inner("cursor").view()));
+  ASSIGN_OR_RETURN(const Batch batch,
+                   context.cursors.Open(call.target, SourceOf(std::move(results)), size));
   AppendCursor(batch, call.target, "firstBatch", reply);
   return absl::OkStatus();
 }

@@ -29,10 +29,7 @@ Document DescribeIndex(const IndexDefinition& index) {
   const IndexOptions& options = index.options;
   std::string bytes;
   Writer writer(bytes);
-  const size_t key = writer.Begin("key", Type::kDocument);
-  for (const SortField& field : index.fields)
-    writer.Append(field.field, index.is_text ? Value("text") : Value(field.ascending ? 1 : -1));
-  writer.End(key);
+  writer.Append("key", index.Key().ref());
   writer.AppendString("name", options.name);
   if (options.unique) writer.AppendBool("unique", true);
   if (options.sparse) writer.AppendBool("sparse", true);

@@ -1,4 +1,4 @@
-// insert, update, delete, findAndModify.
+// insert, update, delete, findAndModify, transaction.
 #include <optional>
 #include <string>
 #include <utility>
@@ -88,6 +88,86 @@ absl::StatusOr<WriteResult> WriteAll(CommandContext& context, const CommandCall&
   return context.store.WriteBatch(std::move(operations), durability, mode);
 }
 
+absl::StatusOr<std::vector<Operation>> InsertsOf(const CommandContext& context,
+                                                 const CommandCall& call) {
+  const WriteOptions options = WriteOptionsOf(context, call.fields, call.fields);
+  std::vector<Operation> operations;
+  for (Document& document : call.fields.Documents("documents"))
+    operations.push_back(InsertOp(call.target, {std::move(document)}, options));
+  return operations;
+}
+
+absl::StatusOr<std::vector<Operation>> UpdatesOf(const CommandContext& context,
+                                                 const CommandCall& call) {
+  std::vector<Operation> operations;
+  for (const Document& document : call.fields.Documents("updates")) {
+    const Fields statement(document.view());
+    ASSIGN_OR_RETURN(
+        Operation operation,
+        ChangeOp(call.target, statement.Inner("q"), statement.Inner("u"), statement.Bool("multi"),
+                 WriteOptionsOf(context, call.fields, statement)));
+    operations.push_back(std::move(operation));
+  }
+  return operations;
+}
+
+absl::StatusOr<std::vector<Operation>> DeletesOf(const CommandContext& context,
+                                                 const CommandCall& call) {
+  std::vector<Operation> operations;
+  for (const Document& document : call.fields.Documents("deletes")) {
+    const Fields statement(document.view());
+    const int64_t limit = statement.Count("limit");
+    if (limit > 1) {
+      return Error(ErrorCode::kCommand, "limit", std::to_string(limit),
+                   "must be 0, to delete all that match, or 1, to delete one");
+    }
+    operations.push_back(DeleteOp(call.target, statement.Inner("q"), limit == 0,
+                                  WriteOptionsOf(context, call.fields, statement)));
+  }
+  return operations;
+}
+
+void AppendIds(const WriteResult& result, Writer& reply) {
+  const size_t ids = reply.Begin("ids", Type::kArray);
+  size_t at = 0;
+  for (const Value& id : result.ids) reply.Append(std::to_string(at++), id);
+  reply.End(ids);
+}
+
+// The operations of one command inside a transaction.
+absl::StatusOr<std::vector<Operation>> OperationsOf(const CommandContext& context,
+                                                    const Document& command) {
+  ASSIGN_OR_RETURN(const CommandRule* const rule, FindCommand(command.view()));
+  const std::string_view name = rule->name();
+  if (name != "insert" && name != "update" && name != "delete")
+    return Error(ErrorCode::kCommand, "commands", name,
+                 "a transaction takes insert, update and delete; read before it, and list what you "
+                 "read in 'reads'");
+  const Fields fields(command.view());
+  for (const char* option : {"durability", "actor"}) {
+    if (fields.Has(option))
+      return Error(ErrorCode::kCommand, option, "",
+                   "belongs to the transaction, not to one of its commands");
+  }
+  for (const char* option : {"ordered", "atomic"}) {
+    if (!fields.Bool(option, true))
+      return Error(ErrorCode::kCommand, option, "false",
+                   "a transaction is always ordered and atomic");
+  }
+  const CommandCall call{fields.String(name), fields};
+  if (name == "insert") return InsertsOf(context, call);
+  return name == "update" ? UpdatesOf(context, call) : DeletesOf(context, call);
+}
+
+absl::StatusOr<Operation> ExpectationOf(const Fields& read) {
+  const ValueRef given = *read.Get("rev");
+  const auto rev = given.is(Type::kString) ? Revision::FromText(given.string()) : std::nullopt;
+  if (!rev && !given.is_null())
+    return Error(ErrorCode::kCommand, "reads.rev", ToText(given),
+                 "must be the 'rev' that get returned, or null if there was no document");
+  return ExpectOp(read.String("collection"), *read.Get("id"), rev);
+}
+
 }  // namespace
 
 void AppendChange(const WriteResult& result, Writer& reply) {
@@ -103,30 +183,16 @@ void AppendChange(const WriteResult& result, Writer& reply) {
 }
 
 absl::Status RunInsert(CommandContext& context, const CommandCall& call, Writer& reply) {
-  const WriteOptions options = WriteOptionsOf(context, call.fields, call.fields);
-  std::vector<Operation> operations;
-  for (Document& document : call.fields.Documents("documents"))
-    operations.push_back(InsertOp(call.target, {std::move(document)}, options));
+  ASSIGN_OR_RETURN(std::vector<Operation> operations, InsertsOf(context, call));
   ASSIGN_OR_RETURN(const WriteResult result, WriteAll(context, call, std::move(operations)));
   AppendCount("n", result.inserted, reply);
-  const size_t ids = reply.Begin("ids", Type::kArray);
-  size_t at = 0;
-  for (const Value& id : result.ids) reply.Append(std::to_string(at++), id);
-  reply.End(ids);
+  AppendIds(result, reply);
   AppendChange(result, reply);
   return AppendRefused(result.refused, reply);
 }
 
 absl::Status RunUpdate(CommandContext& context, const CommandCall& call, Writer& reply) {
-  std::vector<Operation> operations;
-  for (const Document& document : call.fields.Documents("updates")) {
-    const Fields statement(document.view());
-    ASSIGN_OR_RETURN(
-        Operation operation,
-        ChangeOp(call.target, statement.Inner("q"), statement.Inner("u"), statement.Bool("multi"),
-                 WriteOptionsOf(context, call.fields, statement)));
-    operations.push_back(std::move(operation));
-  }
+  ASSIGN_OR_RETURN(std::vector<Operation> operations, UpdatesOf(context, call));
   ASSIGN_OR_RETURN(const WriteResult result, WriteAll(context, call, std::move(operations)));
   AppendCount("n", result.matched + result.ids.size(), reply);
   AppendCount("nModified", result.modified, reply);
@@ -142,17 +208,7 @@ absl::Status RunUpdate(CommandContext& context, const CommandCall& call, Writer&
 }
 
 absl::Status RunDelete(CommandContext& context, const CommandCall& call, Writer& reply) {
-  std::vector<Operation> operations;
-  for (const Document& document : call.fields.Documents("deletes")) {
-    const Fields statement(document.view());
-    const int64_t limit = statement.Count("limit");
-    if (limit > 1) {
-      return Error(ErrorCode::kCommand, "limit", std::to_string(limit),
-                   "must be 0, to delete all that match, or 1, to delete one");
-    }
-    operations.push_back(DeleteOp(call.target, statement.Inner("q"), limit == 0,
-                                  WriteOptionsOf(context, call.fields, statement)));
-  }
+  ASSIGN_OR_RETURN(std::vector<Operation> operations, DeletesOf(context, call));
   ASSIGN_OR_RETURN(const WriteResult result, WriteAll(context, call, std::move(operations)));
   AppendCount("n", result.deleted, reply);
   AppendChange(result, reply);
@@ -189,6 +245,31 @@ absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, 
   if (!result.ids.empty()) reply.Append("upserted", result.ids[0]);
   reply.End(facts);
   reply.Append("value", result.document ? Value(*result.document) : Value());
+  AppendChange(result, reply);
+  return absl::OkStatus();
+}
+
+absl::Status RunTransaction(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const WriteOptions options = WriteOptionsOf(context, call.fields, call.fields);
+  std::vector<Operation> operations;
+  for (const Document& read : call.fields.Documents("reads")) {
+    ASSIGN_OR_RETURN(operations.emplace_back(), ExpectationOf(Fields(read.view())));
+  }
+  for (const Document& command : call.fields.Documents("commands")) {
+    ASSIGN_OR_RETURN(std::vector<Operation> writes, OperationsOf(context, command));
+    for (Operation& write : writes)
+      operations.emplace_back(std::move(write)).options.actor = options.actor;
+  }
+  WriteResult result;
+  if (!operations.empty()) {
+    ASSIGN_OR_RETURN(result, context.store.WriteBatch(std::move(operations), options.durability));
+  }
+  AppendCount("nInserted", result.inserted, reply);
+  AppendCount("nUpserted", result.ids.size() - result.inserted, reply);
+  AppendCount("nMatched", result.matched, reply);
+  AppendCount("nModified", result.modified, reply);
+  AppendCount("nDeleted", result.deleted, reply);
+  AppendIds(result, reply);
   AppendChange(result, reply);
   return absl::OkStatus();
 }

@@ -21,6 +21,24 @@ bool AsksForText(const Document& fields) {
   return !fields.empty();
 }
 
+// In the order of Metric.
+constexpr std::string_view kVectorKinds[] = {"vector", "vector:dot", "vector:euclidean"};
+
+std::optional<Metric> VectorMetricOf(ValueRef kind) {
+  if (!kind.is(Type::kString)) return std::nullopt;
+  if (kind.string() == "vector:cosine") return Metric::kCosine;
+  for (size_t i = 0; i < std::size(kVectorKinds); ++i) {
+    if (kind.string() == kVectorKinds[i]) return static_cast<Metric>(i);
+  }
+  return std::nullopt;
+}
+
+// What the key of the index says of this field.
+Value KindOf(const IndexDefinition& index, const SortField& field) {
+  if (index.vector_metric) return kVectorKinds[static_cast<size_t>(*index.vector_metric)];
+  return index.is_text ? Value("text") : Value(field.ascending ? 1 : -1);
+}
+
 // The same fields with an order, which a sort can be made of.
 Document Ascending(const Document& fields) {
   std::string bytes;
@@ -69,9 +87,11 @@ absl::Status CheckOptions(const IndexDefinition& index) {
   }
   const IndexOptions& options = index.options;
   const bool is_partial = !options.only.empty();
-  if (index.is_text &&
-      (options.unique || options.sparse || is_partial || options.expire_after_seconds)) {
-    return Error(ErrorCode::kIndex, "", "text", "an index of words has no other properties");
+  if (options.unique || options.sparse || is_partial || options.expire_after_seconds) {
+    if (index.is_text)
+      return Error(ErrorCode::kIndex, "", "text", "an index of words has no other properties");
+    if (index.vector_metric)
+      return Error(ErrorCode::kIndex, "", "vector", "a vector index takes no option but a name");
   }
   if (options.sparse && is_partial)
     return Error(ErrorCode::kIndex, "only", "", "{$exists: true} says what 'sparse' does");
@@ -103,10 +123,14 @@ absl::StatusOr<IndexDefinition> IndexDefinition::Make(const Document& fields,
                                                       const IndexOptions& options) {
   IndexDefinition index;
   index.is_text = AsksForText(fields);
-  auto spec = SortSpec::Parse((index.is_text ? Ascending(fields) : fields).view());
+  if (Element only; CountElements(fields.ref()) == 1 && ElementReader(fields.ref()).Next(&only))
+    index.vector_metric = VectorMetricOf(only.value);
+  auto spec =
+      SortSpec::Parse((index.is_text || index.vector_metric ? Ascending(fields) : fields).view());
   if (!spec.ok() || spec->empty()) {
     return Error(ErrorCode::kIndex, "", ToText(fields.ref()),
-                 "an index needs one to eight {field: 1 or -1}, or {field: \"text\"}");
+                 "an index needs one to eight {field: 1 or -1}, or {field: \"text\"}, or one "
+                 "{field: \"vector\", \"vector:dot\" or \"vector:euclidean\"}");
   }
   index.fields = spec->fields();
   index.options = options;
@@ -115,8 +139,9 @@ absl::StatusOr<IndexDefinition> IndexDefinition::Make(const Document& fields,
   if (index.options.name.empty()) {
     for (const SortField& field : index.fields) {
       if (!index.options.name.empty()) index.options.name += '_';
-      index.options.name += field.field;
-      index.options.name += index.is_text ? "_text" : field.ascending ? "_1" : "_-1";
+      const Value kind = KindOf(index, field);
+      index.options.name += field.field + '_';
+      index.options.name += IsNumber(kind.type()) ? ToText(kind) : std::string(kind.ref().string());
     }
   }
   return index;
@@ -126,6 +151,14 @@ std::vector<Path> IndexDefinition::Paths() const {
   std::vector<Path> paths;
   for (const SortField& field : fields) paths.push_back(field.path);
   return paths;
+}
+
+Document IndexDefinition::Key() const {
+  std::string bytes;
+  Writer writer(bytes);
+  for (const SortField& field : fields) writer.Append(field.field, KindOf(*this, field));
+  writer.Finish();
+  return Document::FromBytes(std::move(bytes));
 }
 
 Document IndexDefinition::Describe() const {
@@ -145,7 +178,9 @@ Document IndexDefinition::Describe() const {
   if (options.words.is_folded) writer.AppendBool("fold_accents", true);
   if (!options.only.empty()) writer.Append("only", options.only.ref());
   if (misfits != 0) writer.AppendInt64("misfits", misfits);
-  writer.AppendInt64("state", static_cast<int64_t>(state));
+  if (vector_metric) writer.Append("vector", KindOf(*this, fields[0]));
+  // A version without vector indexes sees a failed ordinary index, which it never reads or writes.
+  writer.AppendInt64("state", static_cast<int64_t>(vector_metric ? IndexState::kFailed : state));
   writer.AppendBool("multikey", multikey);
   writer.Append("cursor", Value::Binary(0, build_cursor));
   writer.Finish();
@@ -174,6 +209,8 @@ IndexDefinition IndexDefinition::FromDocument(std::string_view document) {
   }
   if (const auto misfits = FindField(document, "misfits")) index.misfits = misfits->int64();
   index.state = static_cast<IndexState>(FindField(document, "state")->int64());
+  if (const auto kind = FindField(document, "vector")) index.vector_metric = VectorMetricOf(*kind);
+  if (index.vector_metric) index.state = IndexState::kReady;
   index.multikey = FindField(document, "multikey")->boolean();
   index.build_cursor = FindField(document, "cursor")->bytes.substr(5);
   return index;

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "docs-memory/bson/value.h"
 #include "docs-memory/query/filter.h"
+#include "docs-memory/query/near.h"
 #include "docs-memory/query/path.h"
 #include "docs-memory/query/shape.h"
 #include "docs-memory/query/word_form.h"
@@ -45,6 +46,9 @@ struct IndexDefinition final {
   uint32_t id = 0;
   std::vector<SortField> fields;
   bool is_text = false;  // of words: `fields` says where they are, and no order
+  // Set for a vector index. It has one field and no rows, and is always kReady
+  // (docs-memory/vector).
+  std::optional<Metric> vector_metric;
   IndexOptions options;
   std::shared_ptr<const Filter> only;  // of options.only; null: all documents
   IndexState state = IndexState::kBuilding;
@@ -55,11 +59,14 @@ struct IndexDefinition final {
   // kBuilding: documents up to this id key are in it. kFailed: an id key that violates it.
   std::string build_cursor;
 
-  // {field: 1 or -1, ...} or {field: "text", ...}. E_INDEX.
+  // {field: 1 or -1, ...}, {field: "text", ...}, or {field: "vector"} with an optional ":cosine",
+  // ":dot" or ":euclidean". E_INDEX.
   static absl::StatusOr<IndexDefinition> Make(const Document& fields, const IndexOptions& options);
   // Of a description that Describe made.
   static IndexDefinition FromDocument(std::string_view document);
   Document Describe() const;
+  // The `fields` that Make takes for this index.
+  Document Key() const;
   // Of its fields.
   std::vector<Path> Paths() const;
 };

@@ -59,6 +59,7 @@ Component ComponentOf(const SortField& field, std::string_view document) {
 
 absl::StatusOr<IndexKeys> KeysOf(const IndexDefinition& index, std::string_view document) {
   IndexKeys result;
+  if (index.vector_metric) return result;
   if (index.only != nullptr && !index.only->Matches(document)) return result;
   result.keys.emplace_back();
   bool all_missing = true;

@@ -225,7 +225,7 @@ bool HoldsAll(const IndexDefinition& index, const Conditions& conditions) {
 std::vector<Candidate> Candidates(const PlanRequest& request, const Conditions& conditions) {
   std::vector<Candidate> all;
   for (const IndexDefinition& index : request.indexes) {
-    if (index.state != IndexState::kReady || index.is_text) continue;
+    if (index.state != IndexState::kReady || index.is_text || index.vector_metric) continue;
     if (!request.hint.empty() && request.hint != index.options.name) continue;
     if (!HoldsAll(index, conditions)) continue;
     size_t fixed = 0;
@@ -351,15 +351,18 @@ absl::StatusOr<Plan> MakePlan(const PlanRequest& request) {
 Document Explain(const Plan& plan, bool has_filter, bool wants_sort) {
   std::string bytes;
   Writer writer(bytes);
-  writer.AppendString("stage", plan.text != nullptr    ? "text"
-                               : plan.whole_collection ? "scan"
-                               : plan.scans.size() > 1 ? "union"
-                                                       : "index");
+  writer.AppendString("stage", plan.text != nullptr     ? "text"
+                               : plan.vector != nullptr ? "vector"
+                               : plan.whole_collection  ? "scan"
+                               : plan.scans.size() > 1  ? "union"
+                                                        : "index");
   const size_t scans = writer.Begin("scans", Type::kArray);
   for (size_t i = 0; i < plan.scans.size(); ++i) {
     const IndexScan& scan = plan.scans[i];
     const size_t inner = writer.Begin(std::to_string(i), Type::kDocument);
-    const IndexDefinition* const index = plan.text != nullptr ? plan.text : scan.index;
+    const IndexDefinition* const index = plan.text != nullptr     ? plan.text
+                                         : plan.vector != nullptr ? plan.vector
+                                                                  : scan.index;
     writer.AppendString("index", index == nullptr ? "_id_" : index->options.name);
     writer.AppendString("direction", scan.reverse ? "backward" : "forward");
     const size_t bounds = writer.Begin("bounds", Type::kArray);

@@ -39,6 +39,8 @@ struct Plan final {
   bool whole_collection = false;          // nothing narrows it down
   bool may_repeat = false;                // a document may be met more than once
   std::vector<std::string> rejected;      // names of indexes that are worse
+  // A vector index, if the scan is over its candidates.
+  const IndexDefinition* vector = nullptr;
 };
 
 struct PlanRequest final {

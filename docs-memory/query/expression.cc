@@ -1,124 +1,178 @@
 #include "docs-memory/query/expression.h"
 
+#include <algorithm>
+#include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
-#include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/bson/parse.h"
+#include "docs-memory/bson/json.h"
+#include "docs-memory/bson/number.h"
+#include "docs-memory/query/expression_node.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr std::string_view kOrders[] = {"$eq", "$ne", "$gt", "$gte", "$lt", "$lte"};
-
-absl::Status Bad(ValueRef value, std::string_view reason) {
-  return Error(ErrorCode::kQuery, "$expr", ToText(value), reason);
-}
-
-// The only field of a document; nothing if it is none, or has several.
-std::optional<Element> OnlyFieldOf(ValueRef value) {
-  if (!value.is(Type::kDocument)) return std::nullopt;
-  ElementReader reader(value);
-  Element only;
-  Element other;
-  if (!reader.Next(&only) || reader.Next(&other)) return std::nullopt;
-  return only;
-}
-
-// What the components from `at` on lead to: of an array, what they lead to in each document in it.
-std::optional<Value> Reach(ValueRef value, const Path& path, size_t at) {
+// Follows the path from component `at` on. In an array it is followed in every element.
+MaybeValue Reach(ValueRef value, const Path& path, size_t at) {
   if (at == path.size()) return Value(value);
   if (value.is(Type::kDocument)) {
     const auto field = FindField(value, path[at]);
     return field ? Reach(*field, path, at + 1) : std::nullopt;
   }
   if (!value.is(Type::kArray)) return std::nullopt;
+  ArrayBuilder reached;
+  ElementReader reader(value);
+  for (Element element; reader.Next(&element);) {
+    if (const auto inner = Reach(element.value, path, at)) reached.Add(*inner);
+  }
+  return reached.Finish();
+}
+
+Evaluated ReadPath(ValueRef from, const Path& path, WorkBudget& work) {
+  // Skipping fields is much cheaper than copying them.
+  constexpr size_t kSkipDiscount = 8;
+  RETURN_IF_ERROR(work.Charge(from.bytes.size() / (kSkipDiscount * WorkBudget::kBytesPerStep)));
+  return Reach(from, path, 0);
+}
+
+Evaluated EvaluateNode(const ExpressionNode& node, const EvaluationFrame& frame);
+
+// A missing value becomes null in an array, and is left out of a document.
+Evaluated BuildContainer(Type type, const ExpressionNode& node, const EvaluationFrame& frame) {
   std::string bytes;
   Writer writer(bytes);
   size_t count = 0;
-  ElementReader reader(value);
-  Element element;
-  while (reader.Next(&element)) {
-    if (const auto inner = Reach(element.value, path, at))
-      writer.Append(std::to_string(count++), *inner);
+  for (const ExpressionNode& child : node.children) {
+    const EvaluationFrame inner{frame.document, frame.context, frame.held_bytes + bytes.size()};
+    ASSIGN_OR_RETURN(const MaybeValue value, EvaluateNode(child, inner));
+    if (type == Type::kArray) {
+      writer.Append(std::to_string(count++), OrNull(value));
+    } else if (value) {
+      writer.Append(child.name, *value);
+    }
   }
   writer.Finish();
-  return Value::Of(Type::kArray, std::move(bytes));
+  return Value::Of(type, std::move(bytes));
+}
+
+Evaluated EvaluateByKind(const ExpressionNode& node, const EvaluationFrame& frame) {
+  using Kind = ExpressionNode::Kind;
+  ExpressionContext& context = frame.context;
+  switch (node.kind) {
+    case Kind::kOmitted:
+    case Kind::kConstant:
+      break;
+    case Kind::kField:
+      return ReadPath({Type::kDocument, frame.document}, node.path, context.work);
+    case Kind::kVariable:
+      CHECK_LT(node.slot, context.variables.size());
+      if (!context.variables[node.slot]) return MaybeValue();
+      return ReadPath(*context.variables[node.slot], node.path, context.work);
+    case Kind::kNow:
+      if (context.now_ms) return Reach(Value::Date(*context.now_ms), node.path, 0);
+      return Error(ErrorCode::kQuery, "$$NOW", "", "is not available here: pass a date");
+    case Kind::kArray:
+      return BuildContainer(Type::kArray, node, frame);
+    case Kind::kDocument:
+      return BuildContainer(Type::kDocument, node, frame);
+    case Kind::kOperator:
+      return OperatorCall(node, frame).Run();
+  }
+  return node.constant;
+}
+
+// Every value passes through here, so this is where the limits are enforced.
+Evaluated EvaluateNode(const ExpressionNode& node, const EvaluationFrame& frame) {
+  Evaluated result = EvaluateByKind(node, frame);
+  if (!result.ok()) return result;
+  const ValueRef value = OrNull(*result);
+  // Operators walk arrays element by element, which costs more than a copy.
+  const size_t weight = value.is(Type::kArray) ? 4 : 1;
+  RETURN_IF_ERROR(frame.context.work.ChargeBytes(weight * value.bytes.size()));
+  RETURN_IF_ERROR(CheckComputedBytes(frame.held_bytes + value.bytes.size()));
+  if (!node.children.empty()) RETURN_IF_ERROR(CheckComputed(value));
+  return result;
 }
 
 }  // namespace
 
-absl::StatusOr<Expression::Side> Expression::ParseSide(ValueRef side) {
-  Side parsed;
-  if (side.is(Type::kString) && side.string().substr(0, 1) == "$") {
-    if (side.string().substr(0, 2) == "$$")
-      return Bad(side, "there are no variables; \"$path\" is a field of the document");
-    parsed.is_field = true;
-    ASSIGN_OR_RETURN(parsed.path, ParsePath(side.string().substr(1)));
-    return parsed;
+Evaluated OperatorCall::Run() {
+  const ExpressionOperator& op = *node_.op;
+  if (op.mode == ExpressionOperator::Mode::kLazy) {
+    Evaluated result = op.apply(*this);
+    frame_.context.variables.resize(node_.slot);
+    return result;
   }
-  const auto only = OnlyFieldOf(side);
-  if (only && only->name == "$literal") {
-    parsed.value = only->value;
-    return parsed;
+  operands_.reserve(size());
+  size_t bytes = 0;
+  bool has_null = false;
+  for (size_t i = 0; i < size(); ++i) {
+    ASSIGN_OR_RETURN(MaybeValue value, Evaluate(i, bytes));
+    has_null = has_null || (Has(i) && IsNullish(value));
+    bytes += OrNull(value).bytes.size();
+    operands_.push_back(std::move(value));
   }
-  if (only && only->name == "$getField") {
-    const auto quoted = OnlyFieldOf(only->value);
-    const bool is_quoted = quoted && quoted->name == "$literal";
-    const ValueRef name = is_quoted ? quoted->value : only->value;
-    if (!name.is(Type::kString))
-      return Bad(side, "$getField needs a name: \"a.b\" or {$literal: \"$a\"}");
-    parsed.is_field = true;
-    parsed.path = {std::string(name.string())};
-    return parsed;
+  if (has_null && op.mode == ExpressionOperator::Mode::kStrict) return Value();
+  for (size_t i = 0; i < size(); ++i) {
+    if (Has(i)) RETURN_IF_ERROR(CheckType(i));
   }
-  if (only && only->name.substr(0, 1) == "$")
-    return Bad(side, "a side is \"$path\", $getField, $literal or a value; nothing is computed");
-  parsed.value = side;
-  return parsed;
+  return op.apply(*this);
 }
 
-absl::StatusOr<Expression> Expression::Parse(ValueRef expression) {
-  const auto only = OnlyFieldOf(expression);
-  Expression parsed;
-  for (size_t i = 0; only && i < std::size(kOrders); ++i) {
-    if (only->name != kOrders[i]) continue;
-    if (!only->value.is(Type::kArray) || CountElements(only->value) != 2) break;
-    parsed.order_ = static_cast<Order>(i);
-    ASSIGN_OR_RETURN(parsed.left_, ParseSide(*FindField(only->value, "0")));
-    ASSIGN_OR_RETURN(parsed.right_, ParseSide(*FindField(only->value, "1")));
-    return parsed;
-  }
-  return Bad(expression, "compares two: {$gt: [A, B]}, or $eq, $ne, $gte, $lt, $lte");
+absl::Status OperatorCall::CheckType(size_t i) const {
+  const std::string_view types = node_.op->types;
+  const char type = types[std::min(i, types.size() - 1)];
+  const ValueRef value = (*this)[i];
+  if (type == 'n' && !IsNumber(value.type)) return Needs("a number", value);
+  if (type == 'i' && !WholeNumberOf(value)) return Needs("a whole number", value);
+  if (type == 'u' && WholeNumberOf(value).value_or(-1) < 0)
+    return Needs("a whole number that is not negative", value);
+  if (type == 's' && !value.is(Type::kString)) return Needs("a string", value);
+  if (type == 'a' && !value.is(Type::kArray)) return Needs("an array", value);
+  if (type == 'o' && !value.is(Type::kDocument)) return Needs("a document", value);
+  return absl::OkStatus();
 }
 
-std::optional<Value> Expression::ValueOf(const Side& side, std::string_view document) {
-  if (!side.is_field) return side.value;
-  return Reach({Type::kDocument, document}, side.path, 0);
+Evaluated OperatorCall::Evaluate(size_t i, size_t held_bytes) {
+  return EvaluateNode(node_.children[i],
+                      {frame_.document, frame_.context, frame_.held_bytes + held_bytes});
 }
 
-bool Expression::Holds(std::string_view document) const {
-  const std::optional<Value> left = ValueOf(left_, document);
-  const std::optional<Value> right = ValueOf(right_, document);
-  const int order =
-      left && right ? Compare(*left, *right) : int{left.has_value()} - int{right.has_value()};
-  switch (order_) {
-    case Order::kEq:
-      return order == 0;
-    case Order::kNe:
-      return order != 0;
-    case Order::kGt:
-      return order > 0;
-    case Order::kGte:
-      return order >= 0;
-    case Order::kLt:
-      return order < 0;
-    case Order::kLte:
-      return order <= 0;
+void OperatorCall::Bind(size_t i, MaybeValue value) {
+  std::vector<MaybeValue>& variables = frame_.context.variables;
+  if (variables.size() <= node_.slot + i) variables.resize(node_.slot + i + 1);
+  variables[node_.slot + i] = std::move(value);
+}
+
+absl::Status OperatorCall::Needs(std::string_view what, ValueRef value) const {
+  std::string reason = "needs " + std::string(what);
+  if (value.is_null()) reason += "; $ifNull gives a default for a null or missing field";
+  if (const auto id = FindField(frame_.document, "_id")) {
+    const std::string text = ToText(*id);
+    constexpr size_t kIdBytesShown = 120;
+    if (text.size() <= kIdBytesShown) reason += " (in the document with _id " + text + ")";
   }
-  return false;
+  return Error(ErrorCode::kType, name(), ToText(value), reason);
+}
+
+absl::StatusOr<Expression> Expression::Parse(ValueRef expression, const VariableNames& variables) {
+  ASSIGN_OR_RETURN(ExpressionNode root, ParseExpressionTree(expression, variables));
+  return Expression(std::make_shared<const ExpressionNode>(std::move(root)));
+}
+
+Evaluated Expression::Evaluate(std::string_view document, ExpressionContext& context) const {
+  return EvaluateNode(*root_, {document, context});
+}
+
+bool IsTruthy(const MaybeValue& value) {
+  if (IsNullish(value)) return false;
+  if (value->type() == Type::kBool) return value->ref().boolean();
+  return !IsNumber(value->type()) || CompareNumbers(*value, Value(0)) != 0;
 }
 
 }  // namespace lockstep::docs

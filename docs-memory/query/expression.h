@@ -1,39 +1,58 @@
-// Expression: what `$expr` compares. Also the way to fields whose names no path leads to.
+// Expression: computes a value from a document, for `$expr` and for aggregation pipelines.
 #ifndef LOCKSTEP_DOCS_MEMORY_QUERY_EXPRESSION_H_
 #define LOCKSTEP_DOCS_MEMORY_QUERY_EXPRESSION_H_
 
+#include <cstdint>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "docs-memory/bson/value.h"
-#include "docs-memory/query/path.h"
+#include "docs-memory/query/work_budget.h"
 
 namespace lockstep::docs {
 
-// {$gt: [A, B]}, or $eq, $ne, $gte, $lt, $lte. A and B are "$path", {$getField: "name"} of the
-// document itself, {$literal: value} or a value. Values of all types have one order, and what is
-// not there comes before null. Immutable.
+// nullopt is "missing", the value of a field that does not exist. It sorts before null.
+using MaybeValue = std::optional<Value>;
+
+// Names of variables, without `$$`. A later name hides an equal earlier one.
+using VariableNames = std::vector<std::string>;
+inline constexpr size_t kVariablesMax = 256;
+
+// What an expression uses besides the document.
+struct ExpressionContext final {
+  WorkBudget work;
+  std::optional<int64_t> now_ms = {};  // without it, $$NOW is an error
+  // Starts with one value for each of the names that the expression was parsed with.
+  std::vector<MaybeValue> variables = {};
+};
+
+struct ExpressionNode;
+
+// MongoDB's aggregation expressions (docs/aggregation.md). Immutable and cheap to copy.
 class Expression final {
  public:
-  // E_QUERY.
-  static absl::StatusOr<Expression> Parse(ValueRef expression);
-  bool Holds(std::string_view document) const;
+  static constexpr size_t kDepthMax = 64;
+  static constexpr size_t kNodesMax = 100'000;
+
+  // E_QUERY, E_REGEX.
+  static absl::StatusOr<Expression> Parse(ValueRef expression, const VariableNames& variables = {});
+  // E_TYPE: an operator cannot take its operand. E_QUERY_LIMIT, E_DOC_TOO_LARGE, E_DOC_TOO_DEEP.
+  absl::StatusOr<MaybeValue> Evaluate(std::string_view document, ExpressionContext& context) const;
 
  private:
-  enum class Order { kEq, kNe, kGt, kGte, kLt, kLte };
-  struct Side final {
-    bool is_field = false;
-    Path path;    // of a field
-    Value value;  // of none
-  };
-  static absl::StatusOr<Side> ParseSide(ValueRef side);
-  static std::optional<Value> ValueOf(const Side& side, std::string_view document);
-
-  Order order_ = Order::kEq;
-  Side left_;
-  Side right_;
+  explicit Expression(std::shared_ptr<const ExpressionNode> root) : root_(std::move(root)) {}
+  std::shared_ptr<const ExpressionNode> root_;
 };
+
+// False for false, zero, null and missing; true for all other values.
+bool IsTruthy(const MaybeValue& value);
+// E_QUERY unless users may define a variable of this name.
+absl::Status CheckVariableName(std::string_view name);
 
 }  // namespace lockstep::docs
 

@@ -186,13 +186,39 @@ bool MatchesDocument(const FilterNode& node, std::string_view document) {
       return false;
     case FilterOp::kText:
       return node.text->Matches(document, node.text_paths);
-    case FilterOp::kExpression:
-      return node.expression->Holds(document);
+    case FilterOp::kExpression: {
+      ExpressionContext context{WorkBudget(Filter::kExpressionStepsMax)};
+      return IsTruthy(node.expression->Evaluate(document, context).value_or(std::nullopt));
+    }
     case FilterOp::kSchema:
       return node.schema->Check(document).ok();
     default:
       return MatchesAt(node, document, node.path);
   }
+}
+
+bool HasExpression(const FilterNode& node) {
+  return node.op == FilterOp::kExpression ||
+         std::any_of(node.children.begin(), node.children.end(), HasExpression);
+}
+
+// MatchesDocument with errors and a budget. $expr stands only below $and, $or and $nor.
+absl::StatusOr<bool> TestDocument(const FilterNode& node, std::string_view document,
+                                  ExpressionContext& context) {
+  if (node.op == FilterOp::kExpression) {
+    ASSIGN_OR_RETURN(const MaybeValue value, node.expression->Evaluate(document, context));
+    return IsTruthy(value);
+  }
+  if (node.op != FilterOp::kAnd && node.op != FilterOp::kOr && node.op != FilterOp::kNor) {
+    RETURN_IF_ERROR(context.work.ChargeBytes(document.size()));
+    return MatchesDocument(node, document);
+  }
+  const bool decisive = node.op != FilterOp::kAnd;
+  for (const FilterNode& child : node.children) {
+    ASSIGN_OR_RETURN(const bool matches, TestDocument(child, document, context));
+    if (matches == decisive) return node.op == FilterOp::kOr;
+  }
+  return node.op != FilterOp::kOr;
 }
 
 bool BeginsWith(const Path& path, const Path& start) {
@@ -294,10 +320,22 @@ bool Implies(const FilterNode& known, const FilterNode& wanted) {
   }
 }
 
-absl::StatusOr<Filter> Filter::Parse(std::string_view document, FilterWords words) {
+absl::StatusOr<Filter> Filter::Parse(std::string_view document, FilterWords words,
+                                     const VariableNames& variables) {
   Filter filter;
-  ASSIGN_OR_RETURN(filter.root_, ParseFilter(document, words));
+  ASSIGN_OR_RETURN(filter.root_, ParseFilter(document, words, variables));
+  filter.has_expression_ = HasExpression(filter.root_);
   return filter;
+}
+
+absl::StatusOr<bool> Filter::Test(std::string_view document, ExpressionContext& context) const {
+  return TestDocument(root_, document, context);
+}
+
+absl::StatusOr<bool> Filter::Test(std::string_view document, std::optional<int64_t> now_ms) const {
+  if (!has_expression_) return Matches(document);
+  ExpressionContext context{WorkBudget(kExpressionStepsMax), now_ms};
+  return Test(document, context);
 }
 
 bool Filter::Matches(std::string_view document) const { return MatchesDocument(root_, document); }

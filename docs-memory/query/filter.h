@@ -85,14 +85,23 @@ class Filter final {
   static constexpr size_t kDepthMax = 32;
   static constexpr size_t kPredicatesMax = 1000;
   static constexpr size_t kInMax = 10'000;
+  // The work that $expr may do on one document outside a pipeline.
+  static constexpr uint64_t kExpressionStepsMax = 10'000'000;
 
   // E_QUERY {path, operator}, E_REGEX: before any document is looked at.
   static absl::StatusOr<Filter> Parse(std::string_view document,
-                                      FilterWords words = FilterWords::kAll);
+                                      FilterWords words = FilterWords::kAll,
+                                      const VariableNames& variables = {});
   // Every document.
   Filter() = default;
 
+  // Whether the document matches. Fails if a $expr does (Expression::Evaluate).
+  absl::StatusOr<bool> Test(std::string_view document, ExpressionContext& context) const;
+  // The same with a context of its own. `now_ms` is $$NOW.
+  absl::StatusOr<bool> Test(std::string_view document, std::optional<int64_t> now_ms) const;
+  // For callers that cannot report an error: a $expr that fails is false.
   bool Matches(std::string_view document) const;
+  bool has_expression() const { return has_expression_; }
   // Of the array at that path: the first element that makes a condition of the filter true, by the
   // last one that is about the array. Nothing if none is, or the document does not match.
   std::optional<size_t> ElementFor(std::string_view document, const Path& array) const;
@@ -110,6 +119,7 @@ class Filter final {
   friend class Projection;
   friend class ValueFilter;
   FilterNode root_;  // kAnd
+  bool has_expression_ = false;
 };
 
 // The condition of $elemMatch and $pull: on one value, not on a document's field.

@@ -52,7 +52,8 @@ constexpr std::string_view kOfDocuments =
 
 class Parser final {
  public:
-  explicit Parser(FilterWords words) : knows_all_(words == FilterWords::kAll) {}
+  explicit Parser(FilterWords words, VariableNames variables = {})
+      : knows_all_(words == FilterWords::kAll), variables_(std::move(variables)) {}
 
   absl::StatusOr<FilterNode> Document(std::string_view document, size_t depth) {
     if (depth > Filter::kDepthMax) return Error(ErrorCode::kQuery, "", "", "nested too deep");
@@ -88,7 +89,9 @@ class Parser final {
       RETURN_IF_ERROR(
           Operators({Type::kDocument, condition}, "", Path(), depth + 1, node.children));
     } else {
+      ++open_elem_matches_;
       ASSIGN_OR_RETURN(FilterNode all, Document(condition, depth + 1));
+      --open_elem_matches_;
       node.children = std::move(all.children);
     }
     return node;
@@ -118,8 +121,11 @@ class Parser final {
     FilterNode node;
     node.field = element.name;
     if (element.name == "$expr") {
+      if (open_elem_matches_ > 0)
+        return Bad("$expr", element.value,
+                   "applies to the whole document: use $filter in it, not $elemMatch around it");
       node.op = FilterOp::kExpression;
-      ASSIGN_OR_RETURN(Expression expression, Expression::Parse(element.value));
+      ASSIGN_OR_RETURN(Expression expression, Expression::Parse(element.value, variables_));
       node.expression = std::make_shared<const Expression>(std::move(expression));
       return node;
     }
@@ -460,6 +466,8 @@ class Parser final {
   }
 
   const bool knows_all_;
+  const VariableNames variables_;
+  size_t open_elem_matches_ = 0;
   size_t predicates_ = 0;
   bool has_text_ = false;
 };
@@ -483,8 +491,9 @@ uint32_t TypeBitsOf(std::string_view name) {
   return 0;
 }
 
-absl::StatusOr<FilterNode> ParseFilter(std::string_view document, FilterWords words) {
-  return Parser(words).Document(document, 1);
+absl::StatusOr<FilterNode> ParseFilter(std::string_view document, FilterWords words,
+                                       const VariableNames& variables) {
+  return Parser(words, variables).Document(document, 1);
 }
 absl::StatusOr<FilterNode> ParseElemMatch(std::string_view condition) {
   return Parser(FilterWords::kAll).ElemMatch(condition, 1);

@@ -9,7 +9,8 @@
 namespace lockstep::docs {
 
 // kAnd of the document's conditions.
-absl::StatusOr<FilterNode> ParseFilter(std::string_view document, FilterWords words);
+absl::StatusOr<FilterNode> ParseFilter(std::string_view document, FilterWords words,
+                                       const VariableNames& variables);
 // kElemMatchDocument or kElemMatchValue, without a path.
 absl::StatusOr<FilterNode> ParseElemMatch(std::string_view condition);
 

@@ -188,6 +188,24 @@ size_t NearSearch::LengthIn(std::string_view document) const {
   return length;
 }
 
+const Path& NearSearch::path() const { return wanted_->path; }
+const VectorComponents& NearSearch::components() const { return wanted_->components; }
+
+std::vector<VectorComponents> VectorsAt(std::string_view document, const Path& path) {
+  std::vector<VectorComponents> vectors;
+  VisitPath(document, path, [&](const ValueRef* value) {
+    if (value == nullptr) return false;
+    VectorComponents vector = Unpack(*value);
+    const auto is_as_long = [&](const VectorComponents& other) {
+      return other.size() == vector.size();
+    };
+    if (!vector.empty() && std::none_of(vectors.begin(), vectors.end(), is_as_long))
+      vectors.push_back(std::move(vector));
+    return false;
+  });
+  return vectors;
+}
+
 Value VectorOf(const std::vector<float>& components) {
   std::string bytes{kFloat32, '\0'};
   bytes.append(reinterpret_cast<const char*>(components.data()), components.size() * sizeof(float));

@@ -10,11 +10,14 @@
 
 #include "absl/status/statusor.h"
 #include "docs-memory/bson/value.h"
+#include "docs-memory/query/path.h"
 
 namespace lockstep::docs {
 
 // What is told of a vector besides its direction: nothing; how long it is; where it ends.
 enum class Metric : uint8_t { kCosine, kDot, kEuclidean };
+
+using VectorComponents = std::vector<double>;  // lint: allow(float) what users store
 
 // How near a vector is.
 struct Nearness final {
@@ -40,12 +43,17 @@ class NearSearch final {
   // it has none.
   size_t length() const;
   size_t LengthIn(std::string_view document) const;
+  const Path& path() const;
+  const VectorComponents& components() const;
 
  private:
   struct Wanted;
   explicit NearSearch(std::unique_ptr<const Wanted> wanted);
   std::unique_ptr<const Wanted> wanted_;
 };
+
+// The vectors that searches see at this path: the first one of each length.
+std::vector<VectorComponents> VectorsAt(std::string_view document, const Path& path);
 
 // As binary of subtype 9: four bytes each.
 Value VectorOf(const std::vector<float>& components);  // lint: allow(float) what users store

@@ -104,26 +104,91 @@ std::vector<std::string> TakePhrase(std::string_view* rest) {
   return words;
 }
 
+void TakePhraseInto(std::string_view* rest, TextSearch& search) {
+  const bool excludes = rest->starts_with('-');
+  if (excludes) rest->remove_prefix(1);
+  std::vector<std::string> phrase = TakePhrase(rest);
+  if (!phrase.empty())
+    (excludes ? search.excluded_phrases : search.phrases).push_back(std::move(phrase));
+}
+
+// Takes the text up to the next space or quotation mark. One `*` at its end makes a prefix.
+void TakeTermInto(std::string_view* rest, TextSearch& search) {
+  const std::string_view term = rest->substr(0, rest->find_first_of(" \t\r\n\""));
+  const bool excludes = term.starts_with('-');
+  ForEachWordAt(term, [&](std::string_view word, size_t /*begin*/, size_t end) {
+    if (term.substr(end) == "*") {
+      (excludes ? search.excluded_prefixes : search.prefixes).emplace_back(word);
+    } else {
+      (excludes ? search.excluded : search.loose_words).emplace_back(word);
+    }
+  });
+  rest->remove_prefix(term.size());
+  rest->remove_prefix(std::min(rest->find_first_not_of(" \t\r\n"), rest->size()));
+}
+
+// Fills `words`, and sorts the lists.
+void Normalize(TextSearch& search) {
+  search.words = search.loose_words;
+  for (const auto& phrase : search.phrases)
+    search.words.insert(search.words.end(), phrase.begin(), phrase.end());
+  for (auto* list : {&search.words, &search.loose_words, &search.excluded, &search.prefixes,
+                     &search.excluded_prefixes})
+    SortUnique(*list);
+}
+
+void AppendInForm(const std::vector<std::string>& words, const WordForm& form,
+                  std::vector<std::string>& out) {
+  for (const std::string& word : words) {
+    if (std::string formed = form.Of(word); !formed.empty()) out.push_back(std::move(formed));
+  }
+}
+
+void AppendInForm(const std::vector<std::vector<std::string>>& phrases, const WordForm& form,
+                  std::vector<std::vector<std::string>>& out) {
+  for (const std::vector<std::string>& phrase : phrases) {
+    AppendInForm(phrase, form, out.emplace_back());
+    if (out.back().empty()) out.pop_back();
+  }
+}
+
+bool HasPhrase(const std::vector<std::string>& words, const std::vector<std::string>& phrase) {
+  return std::search(words.begin(), words.end(), phrase.begin(), phrase.end()) != words.end();
+}
+
 }  // namespace
 
-void ForEachWord(std::string_view text, absl::FunctionRef<void(std::string_view)> visit) {
+bool StartsWithAny(std::string_view word, const std::vector<std::string>& prefixes) {
+  return std::any_of(prefixes.begin(), prefixes.end(),
+                     [&](const std::string& prefix) { return word.starts_with(prefix); });
+}
+
+void ForEachWordAt(std::string_view text,
+                   absl::FunctionRef<void(std::string_view, size_t, size_t)> visit) {
   std::string word;
-  const auto finish = [&] {
-    if (!word.empty()) visit(word);
+  size_t begin = 0;
+  const auto finish = [&](size_t end) {
+    if (!word.empty()) visit(word, begin, std::min(end, text.size()));
     word.clear();
   };
   for (size_t at = 0; at < text.size();) {
+    const size_t start = at;
     const uint32_t point = TakeCodePoint(text, &at);
     if (IsBetween(point)) {
-      finish();
+      finish(start);
       continue;
     }
     const bool alone = point >= 0xE00 && In(kAlone, point);
-    if (alone) finish();
+    if (alone) finish(start);
+    if (word.empty()) begin = start;
     if (word.size() + 4 <= kWordBytesMax) AppendCodePoint(Lower(point), word);
-    if (alone) finish();
+    if (alone) finish(at);
   }
-  finish();
+  finish(text.size());
+}
+
+void ForEachWord(std::string_view text, absl::FunctionRef<void(std::string_view)> visit) {
+  ForEachWordAt(text, [&](std::string_view word, size_t, size_t) { visit(word); });
 }
 
 std::vector<std::string> WordsOf(std::string_view text, const WordForm& form) {
@@ -146,22 +211,17 @@ absl::StatusOr<TextSearch> TextSearch::Parse(ValueRef operand) {
   }
   TextSearch parsed;
   for (std::string_view rest = search->string(); !rest.empty();) {
-    if (rest[0] == '"') {
-      std::vector<std::string> phrase = TakePhrase(&rest);
-      parsed.words.insert(parsed.words.end(), phrase.begin(), phrase.end());
-      if (!phrase.empty()) parsed.phrases.push_back(std::move(phrase));
-      continue;
+    if (rest.starts_with('"') || rest.starts_with("-\"")) {
+      TakePhraseInto(&rest, parsed);
+    } else {
+      TakeTermInto(&rest, parsed);
     }
-    const size_t end = std::min(rest.find_first_of(" \t\r\n\""), rest.size());
-    const bool excludes = rest[0] == '-' && end > 1;
-    std::vector<std::string>& into = excludes ? parsed.excluded : parsed.words;
-    ForEachWord(rest.substr(0, end), [&](std::string_view word) { into.emplace_back(word); });
-    rest.remove_prefix(end);
-    rest.remove_prefix(std::min(rest.find_first_not_of(" \t\r\n"), rest.size()));
   }
-  SortUnique(parsed.words);
-  SortUnique(parsed.excluded);
-  if (parsed.words.size() + parsed.excluded.size() > kSearchWordsMax) {
+  Normalize(parsed);
+  size_t count = parsed.words.size() + parsed.excluded.size() + parsed.prefixes.size() +
+                 parsed.excluded_prefixes.size();
+  for (const auto& phrase : parsed.excluded_phrases) count += phrase.size();
+  if (count > kSearchWordsMax) {
     return Error(ErrorCode::kQuery, "$text", "$search", "more than 64 words");
   }
   return parsed;
@@ -170,20 +230,22 @@ absl::StatusOr<TextSearch> TextSearch::Parse(ValueRef operand) {
 TextSearch TextSearch::In(const WordForm& wanted) const {
   TextSearch formed;
   formed.form = wanted;
-  const auto add = [&](const std::vector<std::string>& from, std::vector<std::string>& to) {
-    for (const std::string& word : from) {
-      if (std::string one = wanted.Of(word); !one.empty()) to.push_back(std::move(one));
-    }
-  };
-  add(words, formed.words);
-  add(excluded, formed.excluded);
-  for (const std::vector<std::string>& phrase : phrases) {
-    add(phrase, formed.phrases.emplace_back());
-    if (formed.phrases.back().empty()) formed.phrases.pop_back();
-  }
-  SortUnique(formed.words);
-  SortUnique(formed.excluded);
+  AppendInForm(loose_words, wanted, formed.loose_words);
+  AppendInForm(excluded, wanted, formed.excluded);
+  AppendInForm(phrases, wanted, formed.phrases);
+  AppendInForm(excluded_phrases, wanted, formed.excluded_phrases);
+  const WordForm unstemmed{false, wanted.is_folded};
+  AppendInForm(prefixes, unstemmed, formed.prefixes);
+  AppendInForm(excluded_prefixes, unstemmed, formed.excluded_prefixes);
+  // A prefix also counts as a word: `running*` must find "running", which is indexed as "run".
+  AppendInForm(prefixes, wanted, formed.loose_words);
+  AppendInForm(excluded_prefixes, wanted, formed.excluded);
+  Normalize(formed);
   return formed;
+}
+
+bool TextSearch::IsHitOutsidePhrases(std::string_view word) const {
+  return Holds(loose_words, word) || StartsWithAny(word, prefixes);
 }
 
 bool TextSearch::Matches(std::string_view document, const std::vector<Path>& paths) const {
@@ -194,12 +256,12 @@ bool TextSearch::Matches(std::string_view document, const std::vector<Path>& pat
     if (value == nullptr || !value->is(Type::kString)) return false;
     const std::vector<std::string> found = WordsOf(value->string(), form);
     for (const std::string& word : found) {
-      any = any || Holds(words, word);
-      none_excluded = none_excluded && !Holds(excluded, word);
+      any = any || Holds(words, word) || StartsWithAny(word, prefixes);
+      if (Holds(excluded, word) || StartsWithAny(word, excluded_prefixes)) none_excluded = false;
     }
-    for (size_t i = 0; i < phrases.size(); ++i) {
-      met[i] = met[i] || std::search(found.begin(), found.end(), phrases[i].begin(),
-                                     phrases[i].end()) != found.end();
+    for (size_t i = 0; i < phrases.size(); ++i) met[i] = met[i] || HasPhrase(found, phrases[i]);
+    for (const auto& phrase : excluded_phrases) {
+      if (HasPhrase(found, phrase)) none_excluded = false;
     }
     return false;
   };

@@ -22,15 +22,23 @@ inline constexpr size_t kSearchWordsMax = 64;  // of one search
 // in lower case (Latin, Greek, Cyrillic); an ideograph, kana or the like is a word by itself. There
 // is no list of words that do not count. (Stems and accents: word_form.h.)
 void ForEachWord(std::string_view text, absl::FunctionRef<void(std::string_view)> visit);
+// The same, with the range of bytes [begin, end) that each word has in the text.
+void ForEachWordAt(std::string_view text,
+                   absl::FunctionRef<void(std::string_view word, size_t begin, size_t end)> visit);
 std::vector<std::string> WordsOf(std::string_view text, const WordForm& form = {});
+bool StartsWithAny(std::string_view word, const std::vector<std::string>& prefixes);
 
-// The operand of $text: {$search: "some words \"and a phrase\" -but -not -these"}. A document is
-// meant if it has one of the words, every phrase (in one string) and none of the others.
+// The operand of $text: {$search: "words pre* \"a phrase\" -not -these"}. A document matches if it
+// has one of the words or prefixes, every phrase (in one string), and nothing that is excluded.
 struct TextSearch final {
   std::vector<std::string> words;                 // also those of phrases; sorted, each once
   std::vector<std::vector<std::string>> phrases;  // words in a row
   std::vector<std::string> excluded;              // sorted
-  WordForm form;                                  // of all of these
+  std::vector<std::string> loose_words;  // those of `words` that stand outside phrases; sorted
+  std::vector<std::string> prefixes;     // sorted
+  std::vector<std::string> excluded_prefixes;
+  std::vector<std::vector<std::string>> excluded_phrases;
+  WordForm form;  // of all of these
 
   // E_QUERY.
   static absl::StatusOr<TextSearch> Parse(ValueRef operand);
@@ -38,6 +46,8 @@ struct TextSearch final {
   TextSearch In(const WordForm& form) const;
   // By the strings that the paths reach, those in arrays too.
   bool Matches(std::string_view document, const std::vector<Path>& paths) const;
+  // Whether the search asks for this word by itself or by a prefix. The word has `form`.
+  bool IsHitOutsidePhrases(std::string_view word) const;
 };
 
 }  // namespace lockstep::docs

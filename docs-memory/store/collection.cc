@@ -53,6 +53,15 @@ Operation FindAnd(Operation operation) {
   return operation;
 }
 
+Operation ExpectOp(std::string collection, ValueRef id, const std::optional<Revision>& rev) {
+  Operation operation;
+  operation.kind = Operation::Kind::kExpect;
+  operation.collection = std::move(collection);
+  operation.filter = Document{{"_id", id}};
+  operation.options.expect_rev = rev;
+  return operation;
+}
+
 Operation PurgeOp(std::string collection, ValueRef id) {
   Operation operation = DeleteOp(std::move(collection), Document{{"_id", Value(id)}}, false);
   operation.kind = Operation::Kind::kPurge;

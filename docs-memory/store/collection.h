@@ -23,6 +23,9 @@ Operation DeleteOp(std::string collection, Document filter, bool many, WriteOpti
 // UpdateOp, ReplaceOp or DeleteOp of one document, which comes back: as it was, unless the options
 // of the operation say otherwise.
 Operation FindAnd(Operation operation);
+// A condition for an atomic batch: E_REV_MISMATCH unless the document has this revision or, with
+// nullopt, does not exist. It sees the operations before it, so put it first.
+Operation ExpectOp(std::string collection, ValueRef id, const std::optional<Revision>& rev);
 Operation PurgeOp(std::string collection, ValueRef id);
 // E_POLICY.
 absl::StatusOr<Operation> SetPolicyOp(std::string collection, const CollectionPolicy& policy);

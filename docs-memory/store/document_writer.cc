@@ -6,6 +6,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/catalog_writer.h"
+#include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/retention.h"
 #include "docs-memory/store/write_checks.h"
@@ -234,6 +235,27 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
   ++result.deleted;
   return absl::OkStatus();
+}
+
+absl::Status DocumentWriter::Expect(Fiber& fiber, const Operation& operation) {
+  const ValueRef id = operation.filter.Find("_id").value_or(ValueRef());
+  RETURN_IF_ERROR(CheckId(id));
+  RETURN_IF_ERROR(CheckCollectionName(operation.collection));
+  Revision current;
+  if (const CollectionInfo* const info = work_.catalog()->Find(operation.collection)) {
+    ASSIGN_OR_RETURN(const auto found,
+                     GetDocument(fiber, work_.rows(), *info, KeyOf(id), work_.now_ms()));
+    if (found) current = found->meta.rev;
+  }
+  const Revision expected = operation.options.expect_rev.value_or(Revision());
+  if (current == expected) return absl::OkStatus();
+  // Planted bug M400: a document that was read as absent is not checked.
+  if (mutant::Enabled(mutant::kM400AbsenceNotChecked) && expected.none()) return absl::OkStatus();
+  const char* const change = current.none()    ? "was deleted or has expired"
+                             : expected.none() ? "was inserted"
+                                               : "was changed";
+  return Error(ErrorCode::kRevMismatch, "_id", ToText(id),
+               "the document in '" + operation.collection + "' " + change + " since it was read");
 }
 
 }  // namespace lockstep::docs

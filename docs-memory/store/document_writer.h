@@ -35,6 +35,8 @@ class DocumentWriter final {
   absl::Status Delete(Fiber& fiber, const Operation& operation, WriteResult& result);
   // One document with all of its versions, by its _id. E_ID_INVALID, E_SYNCED.
   absl::Status Purge(Fiber& fiber, const Operation& operation, WriteResult& result);
+  // Checks the revision of one document, by its _id. E_ID_INVALID, E_COLLECTION_NAME.
+  absl::Status Expect(Fiber& fiber, const Operation& operation);
 
  private:
   // What shall become of the documents that the filter matches.

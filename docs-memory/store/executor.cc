@@ -1,5 +1,6 @@
 #include "docs-memory/store/executor.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "docs-memory/store/catalog_writer.h"
 #include "docs-memory/store/document_writer.h"
 #include "docs-memory/store/expiry_sweeper.h"
+#include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/sync_writer.h"
 
@@ -100,6 +102,8 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
       return DocumentWriter(work_).Change(fiber, operation, result);
     case Kind::kDelete:
       return DocumentWriter(work_).Delete(fiber, operation, result);
+    case Kind::kExpect:
+      return DocumentWriter(work_).Expect(fiber, operation);
     case Kind::kPurge:
       return DocumentWriter(work_).Purge(fiber, operation, result);
     case Kind::kCreateIndex:
@@ -136,7 +140,7 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
 }
 
 Executor::Outcome Executor::RunInBatch(Fiber& fiber, const Operation& operation) {
-  if (operation.kind <= Kind::kDelete) return RunOne(fiber, operation);
+  if (operation.kind <= Kind::kExpect) return RunOne(fiber, operation);
   return {{}, Error(ErrorCode::kBatch, "", "", "a batch inserts, updates, replaces and deletes")};
 }
 
@@ -147,7 +151,9 @@ Executor::Outcome Executor::RunAllOrNothing(Fiber& fiber,
   for (const Operation& operation : operations) {
     Outcome one = RunInBatch(fiber, operation);
     if (!one.status.ok()) {
-      work_.RollBack();
+      // Planted bug M401: the operations before the refused one stay.
+      mutant::Enabled(mutant::kM401TransactionNotUndone) ? work_.ReleaseSavepoint()
+                                                         : work_.RollBack();
       return {{}, std::move(one.status)};
     }
     Add(std::move(one.result), all.result);
@@ -178,10 +184,13 @@ absl::Status Executor::Audit(Fiber& fiber, const std::vector<Operation>& operati
   const std::string_view action = operations.size() > 1 ? "batch" : ActionOf(operations[0].kind);
   const bool changed = work_.mutations().size() > first;
   if (action.empty() || (outcome.ok() && !changed)) return absl::OkStatus();
+  const auto write = std::find_if(operations.begin(), operations.end(),
+                                  [](const Operation& one) { return one.kind != Kind::kExpect; });
+  if (write == operations.end()) return absl::OkStatus();
   Mutation record;
   record.op = MutationOp::kAudit;
-  record.document = DescribeWrite(work_.now_ms(), operations[0].options.actor, action,
-                                  operations[0].collection, work_.mutations(), first, outcome)
+  record.document = DescribeWrite(work_.now_ms(), write->options.actor, action, write->collection,
+                                  work_.mutations(), first, outcome)
                         .bytes();
   return work_.Apply(fiber, std::move(record));
 }

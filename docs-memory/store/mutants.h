@@ -44,6 +44,10 @@ inline constexpr Id kM254BrokenNotPulled{254};
 inline constexpr Id kM255MendedClockRepeats{255};
 // What ends by an index of a synced store stays everywhere.
 inline constexpr Id kM282EndedStaysInSync{282};
+// A transaction commits although a document that it read as absent exists.
+inline constexpr Id kM400AbsenceNotChecked{400};
+// A refused transaction keeps its writes before the refusal.
+inline constexpr Id kM401TransactionNotUndone{401};
 
 }  // namespace lockstep::mutant
 

@@ -92,6 +92,12 @@ struct FindOptions final {
   std::optional<Sequence> as_of = {};    // the past, as of this sequence
   std::optional<int64_t> as_of_ms = {};  // ... or as of this time
   std::string snapshot = {};             // ... or as of the snapshot of this name
+  // `near` compares every document, even if there is a vector index.
+  bool exact = false;
+  // The breadth of a search in a vector index: more is slower and misses less. 0: 256.
+  int64_t candidates = 0;
+  // Adds the field `_highlights` with the passages that $text matched (query/highlight.h).
+  bool highlight = false;
 };
 
 // What becomes of a batch when one of its operations is refused.
@@ -133,7 +139,8 @@ struct Operation final {
     kUpdate,
     kReplace,
     kDelete,
-    kPurge,  // filter: {_id: ...}
+    kExpect,  // filter: {_id: ...}; changes nothing, and fails unless options.expect_rev holds
+    kPurge,   // filter: {_id: ...}
     kCreateIndex,
     kDropIndex,
     kBuildIndex,

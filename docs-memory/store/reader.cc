@@ -1,7 +1,6 @@
 #include "docs-memory/store/reader.h"
 
 #include <algorithm>
-#include <limits>
 #include <map>
 #include <utility>
 
@@ -10,9 +9,11 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/index/keys.h"
+#include "docs-memory/query/highlight.h"
 #include "docs-memory/store/meta_fields.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/text_rows.h"
+#include "docs-memory/store/vector_search.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -36,6 +37,22 @@ ChangeEvent EventOf(const ReadState& state, Sequence sequence, Mutation mutation
   if (mutation.op == MutationOp::kPut)
     event.document = Document::FromBytes(std::move(mutation.document));
   return event;
+}
+
+// Adds the highlights of `whole` to `shown`, its projection.
+Document WithHighlights(const Document& shown, const Document& whole, const Filter& filter) {
+  std::string name = "_highlights";
+  while (shown.Find(name)) name += '_';
+  std::string bytes;
+  Writer writer(bytes);
+  ElementReader reader(shown.view());
+  for (Element field; reader.Next(&field);) writer.Append(field);
+  for (const FilterNode& node : filter.conjuncts()) {
+    if (node.op == FilterOp::kText)
+      writer.Append(name, HighlightsOf(*node.text, whole.view(), node.text_paths));
+  }
+  writer.Finish();
+  return Document::FromBytes(std::move(bytes));
 }
 
 }  // namespace
@@ -68,6 +85,8 @@ absl::StatusOr<std::unique_ptr<Cursor>> Cursor::Open(Fiber& fiber, ReadStateRef 
   if (options.skip < 0 || options.limit < 0) {
     return Error(ErrorCode::kQuery, options.skip < 0 ? "skip" : "limit", "", "may not be negative");
   }
+  if (options.highlight && cursor->filter_.text() == nullptr)
+    return Error(ErrorCode::kQuery, "highlight", "", "needs $text in the filter");
   cursor->info_ = state->catalog->Find(collection);
   cursor->state_ = std::move(state);
   cursor->options_ = options;
@@ -89,18 +108,29 @@ absl::StatusOr<std::unique_ptr<Cursor>> Cursor::Open(Fiber& fiber, ReadStateRef 
     RETURN_IF_ERROR(cursor->OpenPast(fiber, now_ms));
     return cursor;
   }
-  ASSIGN_OR_RETURN(Plan plan,
-                   PlanFind(fiber, *cursor->state_->view, *cursor->info_, cursor->filter_,
-                            cursor->sort_, options.hint, options.no_scan));
-  if (cursor->near_) plan.sorted = false;
-  cursor->in_memory_ = !plan.sorted;
-  const bool bounded = !cursor->in_memory_ && options.limit > 0 && options.skip < kReadAheadSkipMax;
-  cursor->walk_ = std::make_unique<Walk>(
-      *cursor->state_->view, *cursor->info_, cursor->filter_, std::move(plan),
-      options.show_expired ? std::numeric_limits<int64_t>::min() : now_ms,
-      bounded ? static_cast<size_t>(options.skip + std::min(options.limit, kReadAheadSkipMax)) : 0);
-  if (cursor->in_memory_) RETURN_IF_ERROR(cursor->Fill(fiber));
+  RETURN_IF_ERROR(cursor->OpenPresent(fiber, now_ms));
   return cursor;
+}
+
+absl::Status Cursor::OpenPresent(Fiber& fiber, int64_t now_ms) {
+  if (options_.show_expired) now_ms = kBeforeAllExpiry;
+  ASSIGN_OR_RETURN(Plan plan, PlanFind(fiber, *state_->view, *info_, filter_, sort_, options_.hint,
+                                       options_.no_scan && !near_));
+  if (near_) {
+    ASSIGN_OR_RETURN(plan, PlanNear(fiber, {*state_, *info_, filter_, *near_, options_, now_ms},
+                                    std::move(plan)));
+    if (plan.whole_collection && options_.no_scan)
+      return Error(ErrorCode::kNoIndex, "", "",
+                   "no index answers this, and walking the collection was ruled out");
+    plan.sorted = false;
+  }
+  in_memory_ = !plan.sorted;
+  const bool bounded = !in_memory_ && options_.limit > 0 && options_.skip < kReadAheadSkipMax;
+  walk_ = std::make_unique<Walk>(
+      *state_->view, *info_, filter_, std::move(plan), now_ms,
+      bounded ? static_cast<size_t>(options_.skip + std::min(options_.limit, kReadAheadSkipMax))
+              : 0);
+  return in_memory_ ? Fill(fiber) : absl::OkStatus();
 }
 
 // What sorts the document; nothing: it is not wanted.
@@ -188,6 +218,10 @@ absl::StatusOr<StoredDocument> Cursor::Shape(Fiber& fiber, Found found) const {
     shaped.document = std::move(found.document);
   } else {
     ASSIGN_OR_RETURN(shaped.document, projection_.Apply(found.document, filter_));
+  }
+  if (options_.highlight) {
+    const Document& whole = projection_.keeps_all() ? shaped.document : found.document;
+    shaped.document = WithHighlights(shaped.document, whole, filter_);
   }
   if (options_.with_meta) shaped.document = WithMeta(shaped.document, meta);
   return shaped;

@@ -19,11 +19,14 @@
 
 namespace lockstep::docs {
 
+class VectorSearcher;
+
 // A store as it was at one instant. Must not outlive the store.
 struct ReadState final {
   std::shared_ptr<const machine::StoreView> view;
   CatalogRef catalog;
   StoreState state;
+  VectorSearcher* vectors = nullptr;  // null: `near` is always exact
 };
 using ReadStateRef = std::shared_ptr<const ReadState>;
 
@@ -43,11 +46,13 @@ class Cursor final {
   absl::StatusOr<std::optional<StoredDocument>> Next(Fiber& fiber);
   // Plan and what it took so far.
   Document Explain() const;
+  uint64_t documents_examined() const { return walk_ ? walk_->stats().documents_examined : 0; }
 
  private:
   Cursor() = default;
   absl::Status Fill(Fiber& fiber);
   absl::Status CheckNear() const;
+  absl::Status OpenPresent(Fiber& fiber, int64_t now_ms);
   absl::Status OpenPast(Fiber& fiber, int64_t now_ms);
   absl::StatusOr<std::optional<Found>> Pull(Fiber& fiber);
   absl::StatusOr<StoredDocument> Shape(Fiber& fiber, Found found) const;

@@ -170,9 +170,11 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
     } else if (!record.meta.deleted) {
       found = Found{id, record.meta, Document::FromBytes(std::string(record.document))};
     }
-    if (!found || !filter_.Matches(found->document.view())) continue;
+    if (!found) continue;
     const int64_t expiry = ExpiryOf(*info_, Record{found->meta, found->document.view()});
     if (expiry != 0 && expiry <= then_ms && !options_.show_expired) continue;
+    ASSIGN_OR_RETURN(const bool matches, filter_.Test(found->document.view(), now_ms));
+    if (!matches) continue;
     Keep(*std::move(found), SIZE_MAX, &bytes);
     if (bytes > kSortBytesMax)
       return Error(ErrorCode::kSortMemory, "as_of", "", "the past needs more than 128 MiB");

@@ -43,29 +43,63 @@ struct WordCount final {
   uint32_t words = 0;
 };
 
-// The documents that have the word.
+// Adds up the entries of each document.
+std::vector<WordCount> MergeByDocument(std::vector<WordCount> postings) {
+  std::sort(postings.begin(), postings.end(),
+            [](const WordCount& a, const WordCount& b) { return a.id < b.id; });
+  std::vector<WordCount> merged;
+  for (WordCount& one : postings) {
+    if (!merged.empty() && merged.back().id == one.id) {
+      merged.back().count += one.count;
+    } else {
+      merged.push_back(std::move(one));
+    }
+  }
+  return merged;
+}
+
+// What is ranked as one word. All words with a prefix count as the same one, so that a rare
+// completion does not outweigh the rest of the search.
+struct SearchTerm final {
+  std::string_view word;
+  bool is_prefix = false;
+};
+
+std::vector<SearchTerm> SearchTermsOf(const TextSearch& search) {
+  std::vector<SearchTerm> terms;
+  for (const std::string& prefix : search.prefixes) terms.push_back({prefix, true});
+  for (const std::string& word : search.words) {
+    if (!StartsWithAny(word, search.prefixes)) terms.push_back({word, false});
+  }
+  return terms;
+}
+
+// The documents that have the term.
 absl::StatusOr<std::vector<WordCount>> ReadPostings(Fiber& fiber, const machine::StoreView& view,
                                                     const IndexDefinition& index,
-                                                    std::string_view word) {
+                                                    const SearchTerm& term) {
   std::vector<WordCount> all;
   size_t bytes = 0;
-  const std::string prefix = IndexPrefix(index.id) + WordPrefix(word);
+  std::string prefix = IndexPrefix(index.id) + WordPrefix(term.word);
+  if (term.is_prefix) prefix.pop_back();
   const auto iterator = view.NewIterator(Column::kIndex);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
     const std::string_view value = iterator->value();
-    if (value.size() != 8) return Damaged();
+    const size_t word_end = iterator->key().find('\0', prefix.size() - 1);
+    if (value.size() != 8 || word_end == std::string_view::npos) return Damaged();
     WordCount& one = all.emplace_back();
-    one.id = iterator->key().substr(prefix.size());
+    one.id = iterator->key().substr(word_end + 1);
     one.count = static_cast<uint32_t>(FromBigEndian(value.substr(0, 4)));
     one.words = static_cast<uint32_t>(FromBigEndian(value.substr(4)));
     bytes += sizeof(WordCount) + one.id.size();
     if (bytes > kSearchBytesMax) {
-      return Error(ErrorCode::kSortMemory, "$text", word,
+      return Error(ErrorCode::kSortMemory, "$text", term.word,
                    "too many documents have this word: ranking them needs more than 32 MiB");
     }
   }
   RETURN_IF_ERROR(iterator->status());
+  if (term.is_prefix) return MergeByDocument(std::move(all));
   return all;
 }
 
@@ -76,8 +110,8 @@ absl::StatusOr<std::vector<std::pair<std::string, uint64_t>>> Rank(Fiber& fiber,
                                                                    const TextSearch& search) {
   ASSIGN_OR_RETURN(const TextStats stats, ReadSums(fiber, view, index));
   std::map<std::string, uint64_t> scores;
-  for (const std::string& word : search.words) {
-    ASSIGN_OR_RETURN(const std::vector<WordCount> postings, ReadPostings(fiber, view, index, word));
+  for (const SearchTerm& term : SearchTermsOf(search)) {
+    ASSIGN_OR_RETURN(const std::vector<WordCount> postings, ReadPostings(fiber, view, index, term));
     if (postings.size() > stats.documents) return Damaged();
     for (const WordCount& one : postings) {
       if (one.count == 0 || one.count > one.words) return Damaged();

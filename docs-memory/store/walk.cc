@@ -111,7 +111,11 @@ absl::StatusOr<bool> Walk::Take(std::string_view id, std::string_view row, std::
   ++stats_.documents_examined;
   ASSIGN_OR_RETURN(const Record record, DecodeRecord(row));
   if (!Visible(info_, record, now_ms_)) return false;
-  if (!filter_.empty() && !filter_.Matches(record.document)) return false;
+  if (!filter_.empty()) {
+    const auto now_ms = now_ms_ == kBeforeAllExpiry ? std::nullopt : std::optional(now_ms_);
+    ASSIGN_OR_RETURN(const bool matches, filter_.Test(record.document, now_ms));
+    if (!matches) return false;
+  }
   if (plan_.may_repeat && !met_.emplace(id).second) return false;
   found->id = id;
   found->meta = record.meta;

@@ -32,6 +32,9 @@ struct WalkStats final {
   uint64_t documents_examined = 0;
 };
 
+// As `now_ms`: shows expired documents too.
+inline constexpr int64_t kBeforeAllExpiry = INT64_MIN;
+
 // When the document vanishes: by itself or by an index; 0: never.
 int64_t ExpiryOf(const CollectionInfo& info, const Record& record);
 

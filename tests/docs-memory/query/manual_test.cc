@@ -77,9 +77,9 @@ TEST(ManualFilters, CompareFieldsAndNamesThatNoPathLeadsTo) {
   EXPECT_EQ(Found(Json(R"({"$expr": {"$gt": [{"$getField": "price.usd"}, 40]}})")), "3");
   EXPECT_EQ(Found(Json(R"({"$expr": {"$eq": ["$parts.w", ["A", "C"]]}})")), "1");
   EXPECT_EQ(Found(Json(R"({"$expr": {"$eq": [{"$literal": "$s"}, "$s"]}})")), "");
-  EXPECT_THAT(Found(Json(R"({"$expr": {"$gt": [{"$add": ["$n", 1]}, 5]}})")),
-              HasSubstr("nothing is computed"));
-  EXPECT_THAT(Found(Json(R"({"$expr": {"$and": [true]}})")), HasSubstr("compares two"));
+  EXPECT_EQ(Found(Json(R"({"$expr": {"$gt": [{"$subtract": ["$spent", "$budget"]}, 0]}})")), "2");
+  EXPECT_THAT(Found(Json(R"({"$expr": {"$plus": [1]}})")),
+              HasSubstr("no such expression operator"));
   EXPECT_THAT(Found(Json(R"({"$schema": "x"})")), HasSubstr("$getField"));
 }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Filters and updates against npm's mingo: mingo_test.sh CORPUS_PROGRAM CACHE_DIRECTORY
+# Filters, updates and pipelines against npm's mingo: mingo_test.sh CORPUS_PROGRAM CACHE_DIRECTORY PIPELINE_PROGRAM
 # Exit status 77 (skipped) without node, or if mingo cannot be had.
 set -euo pipefail
-corpus=$1 cache=$2 version=7.2.6
+corpus=$1 cache=$2 pipelines=$3 version=7.2.6
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 command -v node >/dev/null || { echo "skipped: there is no node"; exit 77; }
 if [ ! -d "$cache/node_modules/mingo" ]; then
@@ -14,3 +14,4 @@ fi
 for seed in 1 2 3; do
   "$corpus" "$seed" 4000 | node "$here/compare_mingo.mjs" "$cache"
 done
+node "$here/compare_pipelines.mjs" "$cache" "$pipelines" 1 4000
