@@ -16,6 +16,7 @@
 #include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/share/guest_store.h"
+#include "docs-memory/vector/vector_indexes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "net/environment.h"
@@ -85,10 +86,19 @@ class BlockingStore::Core final : public StateObserver {
     row_cache_.Publish(version, touched);
     auto shown = std::make_shared<ReadState>(*state);
     shown->view = row_cache_.Over(state->view, version);
-    const std::lock_guard<std::mutex> lock(mutex_);
-    state_ = std::move(shown);
-    changed_.notify_all();
+    if (vectors_ == nullptr) {
+      vectors_ = std::make_unique<VectorIndexes>(GraphFiles(directory_->path(), directory_->keys()),
+                                                 [this] { return this->state(); });
+    }
+    shown->vectors = vectors_.get();
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      state_ = std::move(shown);
+      changed_.notify_all();
+    }
+    vectors_->OnState(*state);
   }
+  VectorIndexes& vectors() const { return *vectors_; }
   // Null in a guest.
   ReadStateRef state() const {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -120,6 +130,7 @@ class BlockingStore::Core final : public StateObserver {
   RowCache row_cache_;  // outlives all states
   std::unique_ptr<net::NodeRuntime> runtime_;
   std::thread thread_;
+  std::unique_ptr<VectorIndexes> vectors_;  // set before the first state is shown
 
   // The store's thread alone.
   std::unique_ptr<StoreDirectory> directory_;
@@ -157,6 +168,7 @@ absl::Status BlockingStore::Core::OpenStore(Fiber& fiber, runtime::Environment& 
   share::ShareOptions options;
   options.store = options_.store;
   options.observer = this;
+  options.vectors = [this] { return vectors_.get(); };
   options.process = static_cast<uint64_t>(getpid());
   options.busy_timeout = Milliseconds(options_.busy_timeout.count());
   options.run_on_loop = [this](absl::FunctionRef<void(Fiber&)> call) { OnLoop(call); };
@@ -241,7 +253,10 @@ absl::Status BlockingStore::Core::Close() {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (std::exchange(closed_, true)) return absl::OkStatus();
   }
-  return OnShared([](Fiber& fiber, share::SharedStore& shared) { return shared.Close(fiber); });
+  absl::Status status =
+      OnShared([](Fiber& fiber, share::SharedStore& shared) { return shared.Close(fiber); });
+  if (state() != nullptr) vectors_->Stop();
+  return status;
 }
 
 absl::StatusOr<std::unique_ptr<BlockingStore>> BlockingStore::Open(const std::string& directory,
@@ -344,6 +359,7 @@ absl::StatusOr<SyncReport> BlockingStore::SyncProgress() const {
   return core_->Ask(share::GetSyncReport());
 }
 
+VectorIndexes& BlockingStore::vectors() const { return core_->vectors(); }
 int64_t BlockingStore::now_ms() const { return core_->now_ms(); }
 void BlockingStore::Read(absl::FunctionRef<void(Fiber&)> read) const { core_->Read(read); }
 bool BlockingStore::WaitForChange(Sequence sequence, std::chrono::milliseconds wait) const {

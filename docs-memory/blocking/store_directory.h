@@ -29,6 +29,10 @@ class StoreDirectory final : public share::Directory {
                                                               const BlockingOptions& options,
                                                               runtime::Environment& environment);
 
+  const std::string& path() const { return path_; }
+  // What OpenKeys returned last.
+  const runtime::Cipher* keys() const { return keys_.get(); }
+
   absl::StatusOr<bool> TryLock() override;
   void Unlock() override { lock_.Close(); }
   runtime::Address address() const override;

@@ -94,7 +94,7 @@ void Host::Serve(Fiber& fiber, std::unique_ptr<runtime::Stream> stream) {
   const Greeting greeting{options_.process, store_.environment().random.Draw("share.nonce")};
   if (!AdmitGuest(fiber, channel, greeting, options_.keys).ok()) return;
   had_guest_.Set();
-  Session session(store_, sync_);
+  Session session(store_, sync_, options_.vectors);
   GuestConnection(channel, session).Run(fiber);
 }
 

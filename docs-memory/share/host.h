@@ -16,10 +16,11 @@ struct HostOptions final {
   const runtime::Cipher* keys = nullptr;  // of a sealed store
   uint64_t process = 0;
   Duration receipt_lifetime{};
+  VectorSearcher* vectors = nullptr;
 };
 
 // Destroying it drops all connections at once. Guests treat that like a crash, and send their
-// requests to the next host. The store, the service and the keys outlive it.
+// requests to the next host. The store, the service, the keys and the indexes outlive it.
 class Host final {
  public:
   Host(Store& store, SyncService& sync, std::unique_ptr<runtime::Listener> listener,

@@ -77,7 +77,10 @@ absl::StatusOr<ReadStateRef> HostLink::Newest(Fiber& fiber) {
   if (!pinned.state && known != nullptr) return known;
   if (!pinned.state) return absl::InternalError("the store's host pinned no state");
   auto state = std::make_shared<ReadState>();
-  state->view = std::make_shared<RemoteView>(environment_, options_, weak_from_this(), pin.view);
+  const auto view =
+      std::make_shared<RemoteView>(environment_, options_, weak_from_this(), pin.view);
+  state->view = view;
+  state->vectors = view.get();
   state->state = *pinned.state;
   ASSIGN_OR_RETURN(state->catalog, CatalogOf(fiber, *state->view, pinned.catalog_version));
   cached_ = state;

@@ -1,5 +1,6 @@
 #include "docs-memory/share/messages.h"
 
+#include <bit>
 #include <concepts>
 #include <limits>
 #include <map>
@@ -93,6 +94,10 @@ auto MembersOf(Unpin& m) { return std::tie(m.view); }
 auto MembersOf(GetRows& m) { return std::tie(m.view, m.column, m.keys); }
 auto MembersOf(ScannedRows& m) { return std::tie(m.rows, m.at_end); }
 auto MembersOf(ScanRows& m) { return std::tie(m.view, m.column, m.key, m.is_backward, m.bytes); }
+auto MembersOf(SearchVectors& m) {
+  return std::tie(m.view, m.collection, m.index, m.vector, m.count, m.breadth);
+}
+auto MembersOf(VectorCandidates& m) { return std::tie(m.nearest, m.changed); }
 auto MembersOf(ApplyWrite& m) { return std::tie(m.write); }
 auto MembersOf(AwaitChange& m) { return std::tie(m.after, m.wait_ms); }
 auto MembersOf(RunSync& m) { return std::tie(m.target, m.is_live); }
@@ -110,6 +115,8 @@ constexpr T LastOf(T) {
   return std::numeric_limits<T>::max();
 }
 
+using VectorComponent = VectorComponents::value_type;
+
 class MessageEncoder final {
  public:
   template <typename... T>
@@ -124,6 +131,7 @@ class MessageEncoder final {
     Put(text.size());
     bytes_ += text;
   }
+  void Put(VectorComponent number) { Put(std::bit_cast<uint64_t>(number)); }
   void Put(const Document& document) { Put(document.bytes()); }
   void Put(const Value& value) { Put(Document{{"", value}}); }
   void Put(const absl::Status& status) {
@@ -197,6 +205,9 @@ class MessageDecoder final {
       TakeAlternative<kIndex + 1>(index, message);
   }
   void Take(std::string& text) { text = Bytes(); }
+  void Take(VectorComponent& number) {
+    number = std::bit_cast<VectorComponent>(Number(UINT64_MAX));
+  }
   void Take(Document& document) {
     const std::string_view bytes = Bytes();
     absl::StatusOr<Document> parsed = ParseDocument(bytes, bytes.size());

@@ -13,6 +13,7 @@
 #include "docs-memory/share/sync_target.h"
 #include "docs-memory/store/receipts.h"
 #include "docs-memory/store/store.h"
+#include "docs-memory/store/vector_search.h"
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::docs::share {
@@ -65,6 +66,17 @@ struct ScanRows final {
   uint32_t bytes = 0;  // the scan ends with the row that reaches this size
 };
 
+// VectorSearcher::Search, in the host's index.
+struct SearchVectors final {
+  using Reply = std::optional<VectorCandidates>;
+  uint64_t view = 0;
+  uint32_t collection = 0;
+  std::string index;
+  VectorComponents vector;
+  size_t count = 0;
+  size_t breadth = 0;
+};
+
 struct ApplyWrite final {
   using Reply = WriteResult;
   ForwardedWrite write;
@@ -97,10 +109,10 @@ struct GetSyncReport final {
 };
 
 using Request = std::variant<Ping, Cancel, Pin, Unpin, GetRows, ScanRows, ApplyWrite, AwaitChange,
-                             GetStatus, GetMetrics, RunSync, GetSyncReport>;
+                             GetStatus, GetMetrics, RunSync, GetSyncReport, SearchVectors>;
 // A Status is always a failure.
 using Reply = std::variant<Done, absl::Status, Pinned, GetRows::Reply, ScannedRows, WriteResult,
-                           Sequence, StoreStatus, std::string, SyncReport>;
+                           Sequence, StoreStatus, std::string, SyncReport, SearchVectors::Reply>;
 
 std::string EncodeRequest(const Request& request);
 std::string EncodeReply(const Reply& reply);

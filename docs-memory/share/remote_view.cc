@@ -108,6 +108,13 @@ absl::StatusOr<std::vector<std::optional<std::string>>> RemoteView::GetMany(
   return values;
 }
 
+absl::StatusOr<std::optional<VectorCandidates>> RemoteView::Search(Fiber& fiber,
+                                                                   const VectorQuery& query) {
+  const Request search = SearchVectors{number_,      query.collection.id, query.index.options.name,
+                                       query.vector, query.count,         query.breadth};
+  return ReplyAs<SearchVectors::Reply>(Call(fiber, search));
+}
+
 std::unique_ptr<machine::Iterator> RemoteView::NewIterator(machine::Column column) const {
   return std::make_unique<ReadAhead>(*this, column);
 }

@@ -17,7 +17,7 @@ namespace lockstep::docs::share {
 
 // Reads fail with E_HOST_CHANGED once the link has ended. Fibers of other schedulers may read it
 // through ShareOptions::run_on_loop. The environment and the options outlive it.
-class RemoteView final : public machine::StoreView {
+class RemoteView final : public machine::StoreView, public VectorSearcher {
  public:
   RemoteView(runtime::Environment& environment, const ShareOptions& options,
              std::weak_ptr<HostLink> link, uint64_t number)
@@ -31,6 +31,8 @@ class RemoteView final : public machine::StoreView {
   absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
       Fiber& fiber, machine::Column column, const std::vector<std::string>& keys) const override;
   std::unique_ptr<machine::Iterator> NewIterator(machine::Column column) const override;
+  absl::StatusOr<std::optional<VectorCandidates>> Search(Fiber& fiber,
+                                                         const VectorQuery& query) override;
 
  private:
   class ReadAhead;

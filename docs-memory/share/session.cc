@@ -108,6 +108,18 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const ScanRows& scan) {
   return Reply(std::move(scanned));
 }
 
+absl::StatusOr<Reply> Session::Run(Fiber& fiber, const SearchVectors& search) {
+  ASSIGN_OR_RETURN(const ReadStateRef state, ViewOf(search.view));
+  const CollectionInfo* const collection = state->catalog->Find(search.collection);
+  const IndexDefinition* const index =
+      collection != nullptr ? collection->Index(search.index) : nullptr;
+  if (vectors_ == nullptr || index == nullptr || !index->vector_metric)
+    return Reply(SearchVectors::Reply());
+  const VectorQuery query{*state, *collection, *index, search.vector, search.count, search.breadth};
+  ASSIGN_OR_RETURN(SearchVectors::Reply candidates, vectors_->Search(fiber, query));
+  return Reply(std::move(candidates));
+}
+
 absl::StatusOr<Reply> Session::Run(Fiber& fiber, const AwaitChange& wait) {
   const MonoTime deadline = fiber.now() + Milliseconds(wait.wait_ms);
   store_.WaitForChange(fiber, wait.after, deadline);

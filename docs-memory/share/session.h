@@ -12,10 +12,11 @@
 
 namespace lockstep::docs::share {
 
-// Many fibers may call it at once. The store and the service outlive it.
+// Many fibers may call it at once. The arguments of the constructor outlive it.
 class Session final {
  public:
-  Session(Store& store, SyncService& sync) : store_(store), sync_(sync) {}
+  Session(Store& store, SyncService& sync, VectorSearcher* vectors)
+      : store_(store), sync_(sync), vectors_(vectors) {}
 
   // The encoded reply. Suspends.
   std::string Answer(Fiber& fiber, Request request);
@@ -25,6 +26,7 @@ class Session final {
   absl::StatusOr<Reply> Run(Fiber& fiber, const Pin& pin);
   absl::StatusOr<Reply> Run(Fiber& fiber, const GetRows& get);
   absl::StatusOr<Reply> Run(Fiber& fiber, const ScanRows& scan);
+  absl::StatusOr<Reply> Run(Fiber& fiber, const SearchVectors& search);
   absl::StatusOr<Reply> Run(Fiber& fiber, const AwaitChange& wait);
   absl::StatusOr<Reply> Run(Fiber& fiber, const RunSync& sync);
   absl::StatusOr<Reply> Run(Fiber& fiber, const GetStatus& get);
@@ -35,6 +37,7 @@ class Session final {
 
   Store& store_;
   SyncService& sync_;
+  VectorSearcher* const vectors_;  // may be null
   std::map<uint64_t, ReadStateRef> views_;
   CatalogRef catalog_;  // of the state that was pinned last
   uint64_t catalog_version_ = 0;

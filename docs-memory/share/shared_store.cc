@@ -109,9 +109,9 @@ absl::Status SharedStore::BecomeHost(Fiber& fiber) {
   sync_ = std::make_unique<SyncService>(*store_);
   auto listener = environment_.network.Listen(directory_.address());
   if (listener.ok()) {
-    host_ = std::make_unique<Host>(
-        *store_, *sync_, *std::move(listener),
-        HostOptions{options.cipher, options_.process, options_.receipt_lifetime});
+    host_ = std::make_unique<Host>(*store_, *sync_, *std::move(listener),
+                                   HostOptions{options.cipher, options_.process,
+                                               options_.receipt_lifetime, options_.vectors()});
   } else {
     // Some file systems have no sockets. There the store works for one process at a time.
     environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.share.not_listening",
@@ -136,7 +136,7 @@ absl::Status SharedStore::BecomeGuest(Fiber& fiber, MonoTime deadline) {
 
 absl::StatusOr<std::string> SharedStore::Call(Fiber& fiber, const Request& request) {
   RETURN_IF_ERROR(Join(fiber));
-  if (store_ != nullptr) return Session(*store_, *sync_).Answer(fiber, request);
+  if (store_ != nullptr) return Session(*store_, *sync_, nullptr).Answer(fiber, request);
   const std::shared_ptr<HostLink> link = link_;
   return link->Call(fiber, EncodeRequest(request));
 }

@@ -47,6 +47,8 @@ struct ShareOptions final {
   StoreOptions store;
   StateObserver* observer = nullptr;  // of the store, once this handle is the host
   uint64_t process = 0;               // named in the errors of guests
+  // The vector indexes that guests search. Called when this handle has become the host.
+  std::function<VectorSearcher*()> vectors = [] { return nullptr; };
   // How long a call waits for a process that has the store and does not answer.
   Duration busy_timeout = Seconds(30);
   // How long after a write its sender can learn the outcome from a new host.
