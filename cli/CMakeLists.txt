@@ -28,7 +28,7 @@ lockstep_library(cli
     serve_plan.h service_manager.h snapshot_file.h snapshot_restore.h steady_client.h table.h text_source.h tls_files.h token_keys.h
     write_batch.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node
-       lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync
+       lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_gateway lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync
        lockstep_docs_hub lockstep_docs_blocking
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json yaml-cpp)
 

@@ -13,6 +13,7 @@
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
+#include "kv/gateway/http_access.h"
 
 namespace lockstep::cli {
 namespace {
@@ -24,6 +25,9 @@ those of `lockstep serve`. Stores reach any node by HTTP/1.1; with https:// in
 
 Nobody reaches anything without a token. The administrator's token, the first line of
 --admin-token-file and the same on every node, makes the others: `lockstep docs token`.
+
+Programs without a store use POST /v1/find, /put, /update, /delete and /aggregate with plain JSON.
+GET /v1/openapi.json describes them.
 
 Examples:
   head -c 32 /dev/urandom | base64 > admin.token
@@ -40,6 +44,7 @@ struct Flags final {
   ServeFlags node;
   std::string admin_token_file;
   bool is_insecure = false;
+  CLI::Option* cors = nullptr;
 };
 
 bool IsLoopback(const runtime::Address& address) {
@@ -64,6 +69,12 @@ absl::StatusOr<ServePlan> HubPlanOf(Flags& flags) {
     const auto token = ReadToken(flags.admin_token_file);
     if (!token.ok()) return token.status();
     service.admin_token_hash = docs::TokenHash(*token);
+  }
+  // The default of `lockstep serve` is "*". A hub allows only what its operator has named.
+  const std::string& cors = flags.node.settings().kv.cors;
+  if (cors != "*" || flags.cors->count() > 0) {
+    ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
+    service.cors_origins = std::move(access.origins);
   }
   plan.configure = [service](replica::NodeOptions& options) {
     docs::ConfigureHub(options, service);
@@ -97,6 +108,8 @@ Command AddDocsServe(CLI::App& docs) {
   app->footer(kFooter);
   auto flags = std::make_shared<Flags>();
   flags->node.AddTo(*app);
+  flags->cors = app->get_option("--cors")->description(
+      "Origins whose web pages may call the hub, separated by commas, or * (none)");
   app->add_option("--admin-token-file", flags->admin_token_file,
                   "Its first line is the token that makes and revokes others");
   app->add_flag("--insecure", flags->is_insecure,

@@ -220,6 +220,7 @@ int RunSync(Flags& flags) {
   const auto report = SyncOnce(**store, *target);
   if (!report.ok()) return FailStore("sync", flags, report.status());
   Print(flags, *report);
+  for (const std::string& note : report->not_synced) PrintError("docs sync", "warning: " + note);
   return kExitOk;
 }
 

@@ -57,6 +57,11 @@ void AppendSyncCounts(const SyncReport& report, Writer& reply) {
                                                      {"queued", report.state.queued},
                                                      {"checkpoint", report.state.checkpoint}};
   for (const auto& [name, count] : counts) reply.AppendInt64(name, static_cast<int64_t>(count));
+  if (report.not_synced.empty()) return;
+  const size_t list = reply.Begin("notSynced", Type::kArray);
+  for (size_t i = 0; i < report.not_synced.size(); ++i)
+    reply.AppendString(std::to_string(i), report.not_synced[i]);
+  reply.End(list);
 }
 
 }  // namespace

@@ -20,7 +20,8 @@ int64_t ExpiryOf(const Heads& heads) {
   return winner == nullptr || winner->deleted ? 0 : winner->expires_ms;
 }
 
-// Of this hub, and greater than what it replaces.
+}  // namespace
+
 Revision RevisionAfter(const Revision& base, int64_t now_ms) {
   const Revision now{static_cast<uint64_t>(std::max<int64_t>(now_ms, 0)), 0, 0};
   if (now > base) return now;
@@ -29,8 +30,6 @@ Revision RevisionAfter(const Revision& base, int64_t now_ms) {
   if (++next.counter == 0) ++next.ms;
   return next;
 }
-
-}  // namespace
 
 Edit TombstoneOf(const Heads& heads, int64_t now_ms) {
   Edit edit;

@@ -43,19 +43,22 @@ class HubChanges final {
 
   // When the first of what this has listed falls due.
   int64_t due_ms() const { return due_ms_; }
+  void NoteDue(int64_t ms) { due_ms_ = std::min(due_ms_, ms); }
 
  private:
   void List(std::string_view scope, const std::string& key, const HubDocument& document);
   void Unlist(std::string_view scope, const std::string& key, const HubDocument& document);
   absl::Status TrimVersions(Fiber& fiber, const std::string& key, HubDocument& document);
   absl::Status DropVersions(Fiber& fiber, const std::string& key);
-  void NoteDue(int64_t ms) { due_ms_ = std::min(due_ms_, ms); }
 
   machine::StoreTransaction& store_;
   const HubPolicy policy_;
   const int64_t now_ms_;
   int64_t due_ms_ = kNeverMs;
 };
+
+// A revision of node 0 whose time and counter are greater than those of `base`.
+Revision RevisionAfter(const Revision& base, int64_t now_ms);
 
 // The hub's own deletion of a document with everything that it is.
 Edit TombstoneOf(const Heads& heads, int64_t now_ms);

@@ -3,9 +3,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/hub/api_queries.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_service.h"
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/store/portable.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 
@@ -26,9 +28,32 @@ std::string ErrorEvent(const HubReply& reply) {
   return absl::StrCat("event: error\ndata: ", RenderJson(reply.body), "\n\n");
 }
 
+// A change as /v1/find would show the document, with `coll` and `deleted`.
+std::string PlainChange(const PulledChange& change) {
+  std::string bytes;
+  Writer writer(bytes);
+  writer.AppendString("coll", change.collection);
+  writer.Append("id", change.id);
+  if (const Head* const winner = change.heads.winner()) {
+    AppendVersionFields(change.heads, writer);
+    writer.AppendBool("deleted", winner->deleted);
+    if (!winner->deleted) writer.Append("doc", {Type::kDocument, FromPortable(winner->document)});
+  }
+  writer.Finish();
+  return ToJson(Document::FromBytes(std::move(bytes)));
+}
+
+absl::StatusOr<bool> WantsPlainEvents(const edge::HttpRequest& request) {
+  ASSIGN_OR_RETURN(const auto format, request.Parameter("format"));
+  if (!format || *format == "plain") return format.has_value();
+  return ParseError("format", *format, "is not 'plain'");
+}
+
 // One event per change, under the checkpoint that resumes behind it. What the page has looked at
 // and not told moves the checkpoint, too. Nothing: a comment. `pull` goes on behind the page.
-std::string EventsOf(const HubReply& reply, PullRequest& pull) {
+std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
+  const PullAnswer page = is_plain ? DecodePullAnswer(reply.body.view()).value() : PullAnswer();
+  size_t index = 0;
   std::string text;
   Fields fields(reply.body.view());
   const uint64_t epoch = fields.Hex("epoch");
@@ -37,11 +62,12 @@ std::string EventsOf(const HubReply& reply, PullRequest& pull) {
   fields.ForEach("changes", [&](ValueRef value) -> absl::Status {
     Fields change(value.bytes);
     told = change.Number("seq");
+    const std::string data = is_plain ? PlainChange(page.changes[index++])
+                                      : RenderJson(Document::FromBytes(std::string(value.bytes)));
     // Planted bug M206: whoever resumes misses the rest of the page.
     const bool skips = mutant::Enabled(mutant::kM206EventsResumeTooFar);
     absl::StrAppend(&text, IdLine(epoch, skips ? checkpoint : told),
-                    "event: ", change.String("kind"),
-                    "\ndata: ", RenderJson(Document::FromBytes(std::string(value.bytes))), "\n\n");
+                    "event: ", change.String("kind"), "\ndata: ", data, "\n\n");
     return change.status();
   });
   // (Whoever begins at 0 passes below the floor on the way.)
@@ -71,14 +97,6 @@ edge::HttpResponse RefuseListener(const HubReply& reply) {
   return response;
 }
 
-// A browser's EventSource cannot send headers of one's own. [RFC 6750 2.3]
-absl::StatusOr<std::string> TokenOfListener(const edge::HttpRequest& request) {
-  const std::string_view token = TokenOf(request);
-  if (!token.empty()) return std::string(token);
-  ASSIGN_OR_RETURN(const auto parameter, request.Parameter("access_token"));
-  return parameter.value_or("");
-}
-
 }  // namespace
 
 edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& request) {
@@ -88,8 +106,10 @@ edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& req
   };
   const auto wrong = VersionOf(request) ? CheckVersion(request) : std::nullopt;
   if (wrong) return refuse(*wrong);
-  const auto token = TokenOfListener(request);
+  const auto token = TokenOfHeaderOrQuery(request);
   if (!token.ok()) return refuse(Malformed(token.status()));
+  const auto is_plain = WantsPlainEvents(request);
+  if (!is_plain.ok()) return refuse(Malformed(is_plain.status()));
   const auto envelope = EnvelopeOfQuery(request);
   if (!envelope.ok()) return refuse(Malformed(envelope.status()));
   auto pull = DecodePullRequest(envelope->view());
@@ -114,24 +134,25 @@ edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& req
   edge::HttpResponse response;
   response.headers.Add("Content-Type", "text/event-stream");
   response.headers.Add("Cache-Control", "no-store");
-  response.body = kComeBack + EventsOf(first, *pull);
+  response.body = kComeBack + EventsOf(first, *is_plain, *pull);
   pull->wait_ms = kHeartbeatMs;
   // (A std::function wants copies.)
-  response.more = [this, state = std::make_shared<PullRequest>(*std::move(pull)),
+  response.more = [this, is_plain = *is_plain,
+                   state = std::make_shared<PullRequest>(*std::move(pull)),
                    again = std::make_shared<HubCall>(std::move(call)),
                    is_over = std::make_shared<bool>(false)](Fiber& streaming) {
-    return Continue(streaming, *state, *again, *is_over);
+    return Continue(streaming, *state, *again, is_plain, *is_over);
   };
   return response;
 }
 
 std::optional<std::string> HubService::Continue(Fiber& fiber, PullRequest& pull, HubCall& call,
-                                                bool& is_over) {
+                                                bool is_plain, bool& is_over) {
   if (is_over) return std::nullopt;
   call.body = Encode(pull);
   const HubReply reply = AwaitNews(fiber, call, pull);
   Count(reply);
-  if (reply.status == 200) return EventsOf(reply, pull);
+  if (reply.status == 200) return EventsOf(reply, is_plain, pull);
   // (Another node may know more: whoever listens asks there.)
   if (reply.status == 503) return std::nullopt;
   is_over = true;

@@ -8,8 +8,11 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/api_queries.h"
 #include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_catalog.h"
 #include "docs-memory/hub/hub_change.h"
+#include "docs-memory/hub/hub_commit.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
@@ -89,24 +92,6 @@ absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, co
   if (claims.not_after_ms != 0 && now_ms > claims.not_after_ms)
     return Refused(401, "E_AUTH", "the token has expired");
   return Admission{{}, false, std::move(claims)};
-}
-
-// Whether the token may do that there.
-std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
-                                   std::string_view tenant, std::string_view space, uint64_t node) {
-  for (const absl::Status& name : {CheckName("tenant", tenant), CheckName("ns", space)}) {
-    if (!name.ok()) return Malformed(name);
-  }
-  // Planted bug M106: whoever has a token is welcome everywhere.
-  if (mutant::Enabled(mutant::kM106TenantIgnored)) return std::nullopt;
-  if (claims.tenant != tenant) return Refuse(403, "E_TENANT", "the token is not of this tenant");
-  if (!claims.Reaches(space))
-    return Refuse(403, "E_FORBIDDEN", "the token is not good for this namespace");
-  if ((claims.permissions & permission) == 0)
-    return Refuse(403, "E_FORBIDDEN", "the token is not good for this");
-  if (claims.node != 0 && node != 0 && claims.node != node)
-    return Refuse(403, "E_FORBIDDEN", "the token is another node's");
-  return std::nullopt;
 }
 
 absl::StatusOr<uint64_t> EpochOf(Fiber& fiber, const machine::StoreView& view) {
@@ -372,7 +357,41 @@ absl::StatusOr<HubReply> ReadDocuments(Fiber& fiber, const HubCall& call, const 
       200, Document::FromBytes(std::string(FindField(*envelope.Find("changes"), "0")->bytes))};
 }
 
+absl::StatusOr<ApiContext> ContextOf(Fiber& fiber, const machine::StoreView& view,
+                                     const HubCall& call, const Claims& claims, int64_t now_ms) {
+  ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, view));
+  return ApiContext{claims, Hint(call.token_hash), epoch, now_ms, call.salt};
+}
+
+absl::StatusOr<Document> QueryApi(Fiber& fiber, const HubCall& call, const Claims& claims,
+                                  const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const ApiContext context, ContextOf(fiber, view, call, claims, call.now_ms));
+  const std::optional<ApiVerb> verb = ApiVerbNamed(call.what);
+  if (!verb) return ReadHubCatalog(fiber, view, context, call.body);
+  ASSIGN_OR_RETURN(const ApiRequest request, ParseApiRequest(*verb, call.body, claims));
+  if (IsWrite(*verb)) return PlanApiWrite(fiber, view, context, request);
+  if (*verb == ApiVerb::kFind) return ApiFind(fiber, view, context, request);
+  return ApiAggregate(fiber, view, context, request);
+}
+
 }  // namespace
+
+std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
+                                   std::string_view tenant, std::string_view space, uint64_t node) {
+  for (const absl::Status& name : {CheckName("tenant", tenant), CheckName("ns", space)}) {
+    if (!name.ok()) return Malformed(name);
+  }
+  // Planted bug M106: whoever has a token is welcome everywhere.
+  if (mutant::Enabled(mutant::kM106TenantIgnored)) return std::nullopt;
+  if (claims.tenant != tenant) return Refuse(403, "E_TENANT", "the token is not of this tenant");
+  if (!claims.Reaches(space))
+    return Refuse(403, "E_FORBIDDEN", "the token is not good for this namespace");
+  if ((claims.permissions & permission) == 0)
+    return Refuse(403, "E_FORBIDDEN", "the token is not good for this");
+  if (claims.node != 0 && node != 0 && claims.node != node)
+    return Refuse(403, "E_FORBIDDEN", "the token is another node's");
+  return std::nullopt;
+}
 
 std::string Encode(const HubCall& call) {
   std::string bytes;
@@ -414,6 +433,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   machine::StoreTransaction& store = context.store();
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   if (call.what == "push") return Push(fiber, call, context);
+  if (call.what == "commit" || call.what == "catalog")
+    return ExecuteApi(fiber, call, store, now_ms);
   if (call.what == "retention") return Retain(fiber, context);
   if (call.what == "token") return PutToken(fiber, call, now_ms, store);
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
@@ -466,6 +487,21 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   act.changes = std::move(outcome.audited);
   if (act.count > 0) RETURN_IF_ERROR(AppendAudit(fiber, store, admission.claims.tenant, act));
   return HubReply{200, Encode(outcome.answer)};
+}
+
+absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& call,
+                                                machine::StoreTransaction& store, int64_t now_ms) {
+  ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, store, call, now_ms));
+  if (admission.is_refused) return admission.refusal;
+  ASSIGN_OR_RETURN(const ApiContext api, ContextOf(fiber, store, call, admission.claims, now_ms));
+  if (call.what == "catalog") return ApiReply(ChangeHubCatalog(fiber, store, api, call.body));
+  const auto commit = DecodeHubCommit(call.body);
+  if (!commit.ok()) return Malformed(commit.status());
+  ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, store));
+  HubChanges changes(store, policy, now_ms);
+  const auto answer = ApplyCommit(fiber, store, changes, api, *commit);
+  NoteDue(changes.due_ms());
+  return ApiReply(answer);
 }
 
 absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, machine::ApplyContext& context) {
@@ -539,6 +575,8 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
   if (call.what == "claims") return HubReply{200, Encode(admission.claims)};
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
   if (call.what == "audit") return ReadTrail(fiber, call, admission.claims, view);
+  if (call.what == "catalog" || ApiVerbNamed(call.what))
+    return ApiReply(QueryApi(fiber, call, admission.claims, view));
   return ReadDocuments(fiber, call, admission.claims, view);
 }
 

@@ -7,6 +7,7 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_HUB_MACHINE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -34,8 +35,14 @@ struct HubReply final {
 };
 absl::StatusOr<HubReply> DecodeReply(std::string_view bytes);
 
+// A refusal, unless the token has the permission there. `node`: the store that asks; 0: none.
+std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
+                                   std::string_view tenant, std::string_view space, uint64_t node);
+
 // Commands:
 //   push       PushRequest; a token that may push there
+//   commit     HubCommit (hub_commit.h)
+//   catalog    see hub_catalog.h; also a query
 //   token      {hash: binary, claims: {...}}; by the service, as those that follow
 //   revoke     {hash: binary}
 //   policy     {tombstones_ms?, node_ttl_ms?, history_ms?, versions_max?}
@@ -46,6 +53,7 @@ absl::StatusOr<HubReply> DecodeReply(std::string_view bytes);
 //   {schema} retention  {}: one step of what goes by itself; by the leader's duty
 // Queries:
 //   pull       PullRequest; a token that may pull there
+//   find, aggregate, put, update, delete: see api_queries.h
 //   heads      {tenant, ns, coll, id, as_of?}; one that may read there, as the next two
 //   history    {tenant, ns, coll, id}
 //   conflicts  {tenant, ns, limit}
@@ -72,6 +80,8 @@ class HubMachine final : public machine::StateMachine {
   absl::StatusOr<HubReply> Execute(Fiber& fiber, const HubCall& call,
                                    machine::ApplyContext& context);
   absl::StatusOr<HubReply> Push(Fiber& fiber, const HubCall& call, machine::ApplyContext& context);
+  absl::StatusOr<HubReply> ExecuteApi(Fiber& fiber, const HubCall& call,
+                                      machine::StoreTransaction& store, int64_t now_ms);
   absl::StatusOr<HubReply> Retain(Fiber& fiber, machine::ApplyContext& context);
   absl::StatusOr<std::string> Read(Fiber& fiber, std::string_view request,
                                    const machine::StoreView& view);

@@ -60,6 +60,21 @@ std::string_view TokenOf(const edge::HttpRequest& request) {
   return token.substr(std::min(token.find_first_not_of(' '), token.size()));
 }
 
+absl::StatusOr<std::string> TokenOfHeaderOrQuery(const edge::HttpRequest& request) {
+  const std::string_view token = TokenOf(request);
+  if (!token.empty()) return std::string(token);
+  ASSIGN_OR_RETURN(const auto parameter, request.Parameter("access_token"));
+  return parameter.value_or("");
+}
+
+std::string_view ApiCallOf(std::string_view path) {
+  for (const std::string_view route :
+       {"/v1/find", "/v1/aggregate", "/v1/put", "/v1/update", "/v1/delete", "/v1/catalog"}) {
+    if (path == route) return route.substr(route.rfind('/') + 1);
+  }
+  return {};
+}
+
 std::string_view TypeOf(const edge::HttpRequest& request, std::string_view header) {
   return request.headers.Find(header).value_or(kJsonType);
 }
@@ -99,10 +114,10 @@ std::string_view MethodsOf(std::string_view path) {
     if (path == both) return kBoth;
   }
   for (const std::string_view write : {"/v1/push", "/push", "/v1/filters", "/v1/schemas",
-                                       "/v1/erase", "/v1/epoch", "/v1/tokens"}) {
+                                       "/v1/erase", "/v1/epoch", "/v1/upgrade", "/v1/tokens"}) {
     if (path.substr(0, write.size()) == write) return kWrite;
   }
-  return kRead;
+  return ApiCallOf(path).empty() ? kRead : kWrite;
 }
 
 Document FirstOf(const Document& envelope) {

@@ -28,6 +28,10 @@ bool IsEmptyPage(const HubReply& reply);
 
 // What is behind "Bearer", however that is spelled. [RFC 9110 11.1]
 std::string_view TokenOf(const edge::HttpRequest& request);
+// The same, or else `access_token` of the query: EventSource cannot send headers. [RFC 6750 2.3]
+absl::StatusOr<std::string> TokenOfHeaderOrQuery(const edge::HttpRequest& request);
+// "find" for "/v1/find"; empty if the path is not one of the JSON API.
+std::string_view ApiCallOf(std::string_view path);
 // Of that header; JSON if it is not there.
 std::string_view TypeOf(const edge::HttpRequest& request, std::string_view header);
 // Whether the client accepts this type, and JSON only behind it, or not.

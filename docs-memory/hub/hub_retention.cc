@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -30,6 +31,8 @@ absl::StatusOr<RetentionOutcome> HubRetention::Run(Fiber& fiber) {
   RETURN_IF_ERROR(Purge(fiber));
   RETURN_IF_ERROR(Finish(fiber));
   NoteDue(changes_.due_ms());
+  ASSIGN_OR_RETURN(const int64_t receipts_due_ms, DropOldHubReceipts(fiber, store_, now_ms_));
+  NoteDue(receipts_due_ms);
   return outcome_;
 }
 

@@ -6,7 +6,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/json.h"
+#include "docs-memory/hub/hub_cors.h"
 #include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/openapi.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -27,6 +30,12 @@ HubService::HubService(replica::GroupClient& client, runtime::Environment& envir
 }
 
 edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& request) {
+  edge::HttpResponse response = Respond(fiber, request);
+  AddCorsHeaders(options_.cors_origins, request, response);
+  return response;
+}
+
+edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& request) {
   edge::HttpResponse response;
   // Monitors ask so whether somebody is there.
   if (request.method == "OPTIONS") {
@@ -37,7 +46,13 @@ edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& req
   if (request.path() == "/metrics") return edge::PlainText(200, metrics_.Text(fiber));
   if (Prefers(request, kEventsType) && request.path() == "/v1/changes" && request.method == "GET")
     return Stream(fiber, request);
-  const HubReply reply = Route(fiber, request);
+  if (request.path() == "/v1/openapi.json" && request.method == "GET") {
+    response.headers.Add("Content-Type", kJsonType);
+    response.body = HubOpenApi();
+    return response;
+  }
+  const std::string_view api = ApiCallOf(request.path());
+  const HubReply reply = api.empty() ? Route(fiber, request) : CallApi(fiber, request, api);
   Count(reply);
   response.status = reply.status;
   const bool is_bson = Prefers(request, kBsonType);
@@ -48,7 +63,11 @@ edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& req
   const auto error = reply.body.Find("error");
   const auto wait = error ? FindField(*error, "retry_after_ms") : std::nullopt;
   if (wait) response.headers.Add("Retry-After", absl::StrCat((wait->int64() + 999) / 1000));
-  response.body = is_bson ? reply.body.bytes() : RenderJson(reply.body);
+  if (is_bson) {
+    response.body = reply.body.bytes();
+  } else {
+    response.body = api.empty() ? RenderJson(reply.body) : ToJson(reply.body) + "\n";
+  }
   return response;
 }
 
@@ -63,6 +82,8 @@ edge::HttpResponse HubService::Refuse(const edge::HttpRefusal& refusal) {
   edge::HttpResponse response;
   response.status = reply.status;
   response.headers.Add("Content-Type", kJsonType);
+  // The origin of an unread request is not known, and this answer holds nothing of the hub.
+  if (!options_.cors_origins.empty()) response.headers.Add("Access-Control-Allow-Origin", "*");
   response.body = RenderJson(reply.body);
   return response;
 }
@@ -85,7 +106,8 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
   if (is_post && path == "/v1/filters") return Register(fiber, request, "filter");
   if (is_post && path == "/v1/schemas") return Register(fiber, request, "schema");
   if (is_post && path == "/v1/erase") return Register(fiber, request, "erase");
-  const bool is_admin = absl::StartsWith(path, "/v1/tokens") || path == "/v1/epoch";
+  const bool is_admin =
+      absl::StartsWith(path, "/v1/tokens") || path == "/v1/epoch" || path == "/v1/upgrade";
   if ((is_post && is_admin) || path == "/v1/retention") return Administer(fiber, request);
   if (is_push || is_pull) return Fail(405, "E_METHOD", "not with this method");
   return Fail(404, "E_NOT_FOUND", "there is nothing under this path");
@@ -98,10 +120,10 @@ HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
   return reply.ok() ? *std::move(reply) : Malformed(reply.status());
 }
 
-HubReply HubService::Ask(Fiber& fiber, HubCall call) {
+HubReply HubService::Ask(Fiber& fiber, HubCall call, Duration extra_time) {
   call.now_ms = environment_.clock.Wall().ns / 1'000'000;
   for (bool is_fresh = false;; is_fresh = true) {
-    const MonoTime deadline = fiber.now() + options_.read_timeout;
+    const MonoTime deadline = fiber.now() + options_.read_timeout + extra_time;
     const auto result =
         client_.Query(fiber, Encode(call), replica::Consistency::kSerializable, deadline);
     if (!result.ok()) return Unavailable(result.status());
@@ -200,6 +222,7 @@ HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) 
     return Fail(401, "E_AUTH", "this takes the administrator's token");
   if (absl::StartsWith(std::string(request.path()), "/v1/tokens"))
     return AdministerTokens(fiber, request);
+  if (request.path() == "/v1/upgrade") return RequireAgreement(fiber, true).value_or(HubReply());
   auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
   HubCall call;
@@ -311,6 +334,12 @@ void HubService::AddCounters() {
   add("docs_hub_changes_pulled_total", "Changes told by this node", counters_.changes_pulled);
   add("docs_hub_conflicts_total", "Changes after which a document had versions that lost",
       counters_.conflicts);
+  add("docs_hub_api_replanned_total", "Writes that lost a race and were planned again",
+      counters_.replanned);
+  metrics_.AddGroup([this](Fiber&, edge::MetricText& text) {
+    for (const auto& [call, count] : counters_.api_requests)
+      text.Counter("docs_hub_api_requests_total", "Calls of the JSON API", count, {{"call", call}});
+  });
   metrics_.AddGroup([this](Fiber&, edge::MetricText& text) {
     const char* const name = "docs_hub_refused_total";
     const char* const help = "Requests refused by this node, by the code of the answer";

@@ -7,8 +7,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "docs-memory/hub/hub_machine.h"
+#include "docs-memory/hub/write_lanes.h"
 #include "framework/edge/http_types.h"
 #include "framework/edge/metric_registry.h"
 #include "framework/node/group_client.h"
@@ -21,6 +23,8 @@ struct HubServiceOptions final {
   std::string admin_token_hash;
   Duration push_timeout = Seconds(10);
   Duration read_timeout = Seconds(5);
+  // Origins whose web pages may call the hub, like "https://app.example", or "*".
+  std::vector<std::string> cors_origins = {};
 };
 
 // What a node has been asked, for /metrics.
@@ -31,8 +35,10 @@ struct HubCounters final {
   uint64_t changes_duplicate = 0;
   uint64_t changes_rejected = 0;
   uint64_t changes_pulled = 0;
-  uint64_t conflicts = 0;                   // changes after which a document had losers
-  std::map<std::string, uint64_t> refused;  // by code
+  uint64_t conflicts = 0;                        // changes after which a document had losers
+  std::map<std::string, uint64_t> refused;       // by code
+  std::map<std::string, uint64_t> api_requests;  // by call: "find"
+  uint64_t replanned = 0;                        // writes that lost a race and were planned again
 };
 
 // Authenticates nothing by itself but administrators: tokens travel to the state machine, as
@@ -55,13 +61,16 @@ class HubService final : public edge::HttpHandler {
     MonoTime filled;
   };
 
+  static constexpr size_t kConcurrentScansMax = 8;
+
+  edge::HttpResponse Respond(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Route(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Push(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Pull(Fiber& fiber, const edge::HttpRequest& request);
   // The changes as they come, until the client goes: server-sent events.
   edge::HttpResponse Stream(Fiber& fiber, const edge::HttpRequest& request);
   // The next piece of it.
-  std::optional<std::string> Continue(Fiber& fiber, PullRequest& pull, HubCall& call,
+  std::optional<std::string> Continue(Fiber& fiber, PullRequest& pull, HubCall& call, bool is_plain,
                                       bool& is_over);
   HubReply Read(Fiber& fiber, const edge::HttpRequest& request, std::string_view what);
   HubReply Administer(Fiber& fiber, const edge::HttpRequest& request);
@@ -72,8 +81,18 @@ class HubService final : public edge::HttpHandler {
   // What the hub as a whole holds, and how this node's group is.
   void WriteState(Fiber& fiber, edge::MetricText& text);
 
+  // The JSON API (api_service.cc). `what`: see ApiCallOf.
+  HubReply CallApi(Fiber& fiber, const edge::HttpRequest& request, std::string_view what);
+  // Runs a read, or plans a write, on this node's newest snapshot.
+  HubReply Evaluate(Fiber& fiber, const HubCall& call);
+  HubReply Write(Fiber& fiber, HubCall call, const Claims& claims);
+  HubReply PlanAndCommit(Fiber& fiber, const HubCall& call, MonoTime deadline);
+  HubReply ExchangeCatalog(Fiber& fiber, const HubCall& call);
+  // A refusal, unless the members have agreed on kHubCommitVersion, or `may_agree` and they do now.
+  std::optional<HubReply> RequireAgreement(Fiber& fiber, bool may_agree);
+
   HubReply Propose(Fiber& fiber, const HubCall& call);
-  HubReply Ask(Fiber& fiber, HubCall call);
+  HubReply Ask(Fiber& fiber, HubCall call, Duration extra_time = {});
   // A page that is not empty, or the one at the end of the wait.
   HubReply AwaitNews(Fiber& fiber, const HubCall& call, const PullRequest& pull);
   // After a round with the leader: whoever claims to know more knows a hub that is no more.
@@ -88,6 +107,9 @@ class HubService final : public edge::HttpHandler {
   HubCounters counters_;
   edge::MetricRegistry metrics_;
   std::map<std::string, Bucket> buckets_;  // by token hash
+  fiber::Semaphore scans_{kConcurrentScansMax};
+  WriteLanes lanes_;
+  bool is_agreed_ = false;
 };
 
 }  // namespace lockstep::docs

@@ -40,6 +40,22 @@ inline constexpr Id kM252ErasedDocumentRisesAgain{252};
 inline constexpr Id kM253ErasureForgotten{253};
 // Who listens while there is no leader is told so by a status that ends it for good.
 inline constexpr Id kM300ListenersSentAway{300};
+// An update overwrites what was written since its plan.
+inline constexpr Id kM410LostUpdate{410};
+// A retry with the same request id is applied again.
+inline constexpr Id kM411RetryAppliedAgain{411};
+// A refused write leaves its first documents changed.
+inline constexpr Id kM412CommitNotAtomic{412};
+// A find skips one document between two pages.
+inline constexpr Id kM413PageSkipsADocument{413};
+// A node that lags answers a find from what it has.
+inline constexpr Id kM414StaleRead{414};
+// A write ignores expect_rev.
+inline constexpr Id kM415ExpectedRevisionIgnored{415};
+// The hub makes a revision that is smaller than the one it replaces.
+inline constexpr Id kM416RevisionFromClockAlone{416};
+// Commits are proposed while members are too old to apply them.
+inline constexpr Id kM417CommitBesideOlderMembers{417};
 
 }  // namespace lockstep::mutant
 

@@ -27,6 +27,13 @@ constexpr std::string_view kTokenPrefix = "lsd_";
 
 }  // namespace
 
+std::string_view NameOf(Permission permission) {
+  for (const Named& one : kPermissions) {
+    if (one.permission == permission) return one.name;
+  }
+  return {};
+}
+
 bool Claims::Reaches(std::string_view space) const {
   return std::any_of(spaces.begin(), spaces.end(), [&](const std::string& allowed) {
     return allowed == "*" || allowed == space;

@@ -21,6 +21,9 @@ enum Permission : uint8_t {
   kMayAudit = 16,
 };
 
+// "push"
+std::string_view NameOf(Permission permission);
+
 // What a token is good for.
 struct Claims final {
   std::string tenant;

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "absl/status/status.h"
 
@@ -14,20 +15,29 @@ class WorkBudget final {
  public:
   static constexpr size_t kBytesPerStep = 64;
 
-  explicit WorkBudget(uint64_t steps_max) : steps_max_(steps_max) {}
+  explicit WorkBudget(uint64_t steps_max) : steps_max_(steps_max), quiet_until_(steps_max) {}
+
+  // Makes Charge call `observer` once more than `interval` steps have passed, with their number,
+  // and return its error. The observer may suspend the fiber that charges.
+  void Every(uint64_t interval, std::function<absl::Status(uint64_t steps)> observer);
 
   // Both return E_QUERY_LIMIT once the budget is spent.
   absl::Status Charge(uint64_t steps) {
     steps_ += steps;
-    return steps_ <= steps_max_ ? absl::OkStatus() : Exhausted();
+    return steps_ <= quiet_until_ ? absl::OkStatus() : Observe();
   }
   absl::Status ChargeBytes(size_t bytes) { return Charge(1 + bytes / kBytesPerStep); }
 
  private:
+  absl::Status Observe();
   absl::Status Exhausted() const;
 
   uint64_t steps_max_;
   uint64_t steps_ = 0;
+  uint64_t quiet_until_;  // up to here, Charge only counts
+  uint64_t interval_ = 0;
+  uint64_t observed_ = 0;
+  std::function<absl::Status(uint64_t)> observer_;
 };
 
 }  // namespace lockstep::docs

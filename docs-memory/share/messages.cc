@@ -85,7 +85,7 @@ auto MembersOf(SyncTarget& m) {
 }
 auto MembersOf(SyncReport& m) {
   return std::tie(m.is_running, m.is_caught_up, m.pushed, m.pulled, m.rejected, m.failures,
-                  m.last_failure, m.state);
+                  m.last_failure, m.state, m.not_synced);
 }
 auto MembersOf(machine::Row& m) { return std::tie(m.key, m.value); }
 auto MembersOf(Pinned& m) { return std::tie(m.state, m.catalog_version); }

@@ -98,7 +98,8 @@ SyncReport SyncService::report() const {
           .rejected = status.rejected,
           .failures = status.failures,
           .last_failure = status.last_failure,
-          .state = store_.state()->state.sync};
+          .state = store_.state()->state.sync,
+          .not_synced = status.not_synced};
 }
 
 std::string SyncService::Metrics(Fiber& fiber) const {

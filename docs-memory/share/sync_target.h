@@ -30,6 +30,8 @@ struct SyncReport final {
   uint64_t failures = 0;  // requests without an answer, or refused
   absl::Status last_failure;
   SyncState state;
+  // One sentence for each index or policy that is not synced, with the reason.
+  std::vector<std::string> not_synced;
 };
 
 // "host:port" of each URL. INVALID_ARGUMENT, with `option` in its message: a URL is malformed, or

@@ -105,6 +105,10 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
   sync.reconciling = FindField(document, "reconciling")->boolean();
   sync.clock_offset_ms = FindField(document, "offset")->int64();
   change.sync = std::move(sync);
+  if (const auto catalog = FindField(document, "catalog")) {
+    change.writes.push_back(
+        {Column::kHistory, std::string(kSharedCatalogKey), std::string(catalog->bytes)});
+  }
   if (!FindField(document, "restarts")->boolean()) return absl::OkStatus();
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, kBasePrefix); iterator->Valid(); iterator->Next(fiber)) {

@@ -89,6 +89,7 @@ struct SyncInput final {
   std::vector<PulledDocument> documents = {};
   std::vector<SyncRejection> rejections = {};
   std::optional<SyncProgress> progress = {};
+  std::optional<Document> shared_catalog = {};  // the new row of kSharedCatalogKey
 };
 
 // A change that waits for the hub.
@@ -119,6 +120,8 @@ std::string ErasedKey(uint32_t collection, std::string_view id);
 inline constexpr std::string_view kBasePrefix = "sb";
 inline constexpr std::string_view kQueuePrefix = "sq";
 inline constexpr std::string_view kRejectedPrefix = "sr";
+// The indexes and policies that the store and the hub both had after the last sync.
+inline constexpr std::string_view kSharedCatalogKey = "sk";
 
 }  // namespace lockstep::docs
 

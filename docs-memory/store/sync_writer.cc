@@ -26,6 +26,19 @@ Document Describe(const SyncProgress& progress) {
                   {"restarts", Value(progress.restarts)}};
 }
 
+// The unchanged progress with one more field, which older programs skip when they read the log.
+Document Describe(const SyncState& sync, const Document& shared_catalog) {
+  const Document progress =
+      Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms});
+  std::string bytes;
+  Writer writer(bytes);
+  ElementReader reader(progress.view());
+  for (Element element; reader.Next(&element);) writer.Append(element);
+  writer.Append("catalog", shared_catalog.ref());
+  writer.Finish();
+  return Document::FromBytes(std::move(bytes));
+}
+
 Document Describe(const SyncRejection& rejection) {
   return Document{{"number", Value(static_cast<int64_t>(rejection.number))},
                   {"code", Value(rejection.code)},
@@ -110,6 +123,10 @@ absl::Status SyncWriter::Take(Fiber& fiber, const SyncInput& input, WriteResult&
   for (const PulledDocument& pulled : input.documents) RETURN_IF_ERROR(Pull(fiber, pulled, result));
   for (const SyncRejection& rejection : input.rejections)
     RETURN_IF_ERROR(Apply(fiber, MutationOp::kSyncReject, Describe(rejection), result));
+  if (input.shared_catalog) {
+    const Document described = Describe(work_.state().sync, *input.shared_catalog);
+    RETURN_IF_ERROR(Apply(fiber, MutationOp::kSyncProgress, described, result));
+  }
   if (!input.progress) return absl::OkStatus();
   return Apply(fiber, MutationOp::kSyncProgress, Describe(*input.progress), result);
 }

@@ -13,6 +13,8 @@
 #include "docs-memory/store/revision.h"
 
 namespace lockstep::docs {
+// docs-memory/command has another class Fields, and both are linked into one program.
+inline namespace sync_envelope {
 
 // Getters return a default once anything is wrong; `status` says what was, the first time. What is
 // referred to outlives this.
@@ -46,6 +48,7 @@ class Fields final {
   absl::Status status_;
 };
 
+}  // namespace sync_envelope
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_SYNC_FIELDS_H_

@@ -95,4 +95,18 @@ absl::StatusOr<HubAnswer<PullAnswer>> HubClient::Pull(Fiber& fiber, const PullRe
   return result;
 }
 
+// Always in BSON: specs are compared byte by byte, and plain JSON changes the types of numbers.
+absl::StatusOr<HubAnswer<Document>> HubClient::ExchangeCatalog(Fiber& fiber,
+                                                               const Document& request,
+                                                               MonoTime deadline) {
+  const auto answer = Exchange(fiber, "/v1/catalog", request, false, deadline);
+  if (!answer.ok()) {
+    TryNextNode();
+    return HubFailure(answer.status().code(), std::string(answer.status().message()));
+  }
+  if (answer->first == 200) return HubAnswer<Document>{{}, answer->second};
+  ASSIGN_OR_RETURN(WireError refusal, DecodeError(answer->second.view(), answer->first));
+  return HubAnswer<Document>{std::move(refusal), {}};
+}
+
 }  // namespace lockstep::docs

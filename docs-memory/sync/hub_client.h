@@ -44,6 +44,9 @@ class HubClient final {
                                              MonoTime deadline);
   absl::StatusOr<HubAnswer<PullAnswer>> Pull(Fiber& fiber, const PullRequest& request,
                                              MonoTime deadline);
+  // POST /v1/catalog. A hub that is too old for it refuses with 404.
+  absl::StatusOr<HubAnswer<Document>> ExchangeCatalog(Fiber& fiber, const Document& request,
+                                                      MonoTime deadline);
   const runtime::Address& address() const { return options_.addresses[current_]; }
   void TryNextNode();
 

@@ -36,6 +36,8 @@ inline constexpr Id kM250VerdictsOutliveNumbers{250};
 inline constexpr Id kM280NamesSentAsTheyAre{280};
 // A pulled document has the names that it has on the wire.
 inline constexpr Id kM281NamesStayAsOnTheWire{281};
+// An index that a store has dropped comes back from the hub.
+inline constexpr Id kM418DroppedIndexComesBack{418};
 
 }  // namespace lockstep::mutant
 

@@ -74,7 +74,8 @@ Syncer::Syncer(Store& store, runtime::Environment& environment, runtime::Network
       environment_(environment),
       options_(Sorted(std::move(options))),
       push_client_(network, options_.hub),
-      pull_client_(network, options_.hub) {}
+      pull_client_(network, options_.hub),
+      catalog_client_(network, options_.hub) {}
 
 absl::Status Syncer::Write(Fiber& fiber, Operation::Kind kind, int64_t hub_ms) {
   Operation operation;
@@ -119,6 +120,7 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
       ASSIGN_OR_RETURN(more, PullPage(fiber, PullWait::kLinear));
     }
   } while (std::exchange(has_ended_, false));
+  if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
   return Report(fiber);
 }
 
@@ -142,6 +144,8 @@ void Syncer::Run(Fiber& fiber) {
       if (!store_.status().health.ok()) pushing.SleepFor(options_.retry_max);
     }
   });
+  if (options_.shares_catalog)
+    halves.Spawn("sync.catalog", [this](Fiber& sharing) { KeepSharingCatalog(sharing); });
   int failed = 0;
   for (;;) {
     if (const auto pulled = PullPage(fiber, PullWait::kForNews); pulled.ok()) {

@@ -29,6 +29,7 @@ struct SyncOptions final {
   Duration retry_min = Milliseconds(100);
   Duration retry_max = Seconds(30);
   Duration report_interval = Seconds(600);  // how often the hub hears how far this store is
+  bool shares_catalog = true;               // syncs indexes and policies too (catalog_sync.h)
 };
 
 struct SyncStatus final {
@@ -42,6 +43,8 @@ struct SyncStatus final {
   absl::Status last_failure;  // a HubFailure, or the store's
   bool is_caught_up = false;  // with the hub, as of the last pull
   MonoTime caught_up_at;      // the last time that it was
+  // One sentence for each index or policy that is not synced, with the reason.
+  std::vector<std::string> not_synced;
 };
 
 // Pushes the store's queue in its order, and pulls what is new in the hub's order.
@@ -78,6 +81,9 @@ class Syncer final {
 
   absl::Status Prepare(Fiber& fiber);
   absl::Status OnceThrough(Fiber& fiber);
+  absl::Status ShareCatalog(Fiber& fiber, HubClient& client);
+  // After each local change of a definition, and every `live_wait`. Never returns.
+  void KeepSharingCatalog(Fiber& fiber);
   absl::Status PushAll(Fiber& fiber);
   // Whether there may be more to push.
   absl::StatusOr<bool> PushSome(Fiber& fiber);
@@ -132,6 +138,7 @@ class Syncer final {
   const SyncOptions options_;
   HubClient push_client_;
   HubClient pull_client_;
+  HubClient catalog_client_;
   // Of changes that are still queued: by number.
   std::map<uint64_t, ChangeVerdict> verdicts_;
   // Of these, those that Settle has not come to an end with: by number.

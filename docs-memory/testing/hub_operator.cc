@@ -38,9 +38,12 @@ absl::Status TakeHistory(const Document& history, HubTruth::One& one) {
 
 }  // namespace
 
-absl::StatusOr<HubOperator::Answer> HubOperator::Call(
-    Fiber& fiber, runtime::Environment& environment, const std::string& token,
-    const std::string& method, const std::string& target, const std::string& body) {
+absl::StatusOr<HubOperator::Answer> HubOperator::Call(Fiber& fiber,
+                                                      runtime::Environment& environment,
+                                                      const std::string& token,
+                                                      const std::string& method,
+                                                      const std::string& target,
+                                                      const std::string& body, Duration timeout) {
   edge::HttpClient client(environment.network, hub_[random_.Below(hub_.size())]);
   edge::HttpRequest request;
   request.method = method;
@@ -51,7 +54,7 @@ absl::StatusOr<HubOperator::Answer> HubOperator::Call(
   // (JSON is not read as deep as some documents are.)
   request.headers.Add("Accept", kBsonType);
   request.body = body;
-  ASSIGN_OR_RETURN(const auto response, client.Send(fiber, request, fiber.now() + Seconds(3)));
+  ASSIGN_OR_RETURN(const auto response, client.Send(fiber, request, fiber.now() + timeout));
   ASSIGN_OR_RETURN(
       Document answer,
       ParseEnvelope(response.body, response.headers.Find("Content-Type").value_or(kJsonType)));

@@ -50,11 +50,14 @@ class HubOperator final {
   // A door that was open, or an answer that makes no sense. Empty: none was.
   const std::string& failure() const { return failure_; }
 
- private:
+  // One request to a random node: status and body.
   using Answer = std::pair<int, Document>;
   absl::StatusOr<Answer> Call(Fiber& fiber, runtime::Environment& environment,
                               const std::string& token, const std::string& method,
-                              const std::string& target, const std::string& body);
+                              const std::string& target, const std::string& body,
+                              Duration timeout = Seconds(3));
+
+ private:
   // What a node of the hub says in the end.
   int Post(Fiber& fiber, runtime::Environment& environment, const std::string& token,
            const std::string& target, const std::string& body);

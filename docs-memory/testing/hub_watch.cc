@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_commit.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/hub_read.h"
@@ -74,7 +76,7 @@ HubTruth::Version VersionIn(ValueRef value) {
 // A replica's machine.
 class HubWatch::Machine final : public machine::StateMachine {
  public:
-  explicit Machine(HubWatch& watch) : watch_(watch) {}
+  Machine(HubWatch& watch, bool is_older) : watch_(watch), is_older_(is_older) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override {
@@ -97,6 +99,8 @@ class HubWatch::Machine final : public machine::StateMachine {
       RETURN_IF_ERROR(watch_.NoteRestore(fiber, store, context.index(), change.salt));
       return hub_.Apply(fiber, Encode(change), context);
     }
+    if (is_older_ && (what == "commit" || what == "catalog"))
+      watch_.Fail(absl::StrCat("an older member has to apply the unknown command ", what));
     ASSIGN_OR_RETURN(const auto trails, Trails(fiber, store));
     ASSIGN_OR_RETURN(std::string reply, hub_.Apply(fiber, command, context));
     const int64_t now_ms = context.time().ns / 1'000'000;
@@ -106,6 +110,10 @@ class HubWatch::Machine final : public machine::StateMachine {
     } else if (what == "erase" && DecodeReply(reply)->status == 200) {
       RETURN_IF_ERROR(watch_.NoteErasure(fiber, store, context.index(),
                                          FindField(command, "body")->bytes, now_ms));
+    } else if (what == "commit") {
+      RETURN_IF_ERROR(watch_.NoteCommit(fiber, store, context.index(),
+                                        Fields(command).DocumentOr("body", {}),
+                                        *DecodeReply(reply)));
     } else if (what == "retention") {
       RETURN_IF_ERROR(watch_.NoteRetention(fiber, store, context.index(), trails));
     }
@@ -130,6 +138,7 @@ class HubWatch::Machine final : public machine::StateMachine {
 
  private:
   HubWatch& watch_;
+  const bool is_older_;  // the release that has no JSON API
   HubMachine hub_;
 };
 
@@ -164,7 +173,9 @@ class HubWatch::Door final : public edge::HttpHandler {
 
 void HubWatch::Configure(replica::NodeOptions& options, const HubServiceOptions& service) {
   ConfigureHub(options, service);
-  options.make_machine = [this] { return std::make_unique<Machine>(*this); };
+  options.make_machine = [this, is_older = options.protocol_version_max < kHubCommitVersion] {
+    return std::make_unique<Machine>(*this, is_older);
+  };
   options.make_http = [service](replica::GroupClient& client, runtime::Environment& environment) {
     return std::make_unique<Door>(client, environment, service);
   };
@@ -211,6 +222,30 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
       version.head.document = FromPortable(std::move(version.head.document));
     versions.emplace(change.edit.head.rev, std::move(version));
   }
+}
+
+// HubWriter changes one fact in each request.
+absl::Status HubWatch::NoteCommit(Fiber& fiber, const machine::StoreView& view, uint64_t index,
+                                  const Document& request, const HubReply& reply) {
+  if (!IsNews(index) || reply.status != 200 || reply.body.Find("replayed")->boolean())
+    return absl::OkStatus();
+  ASSIGN_OR_RETURN(const HubCommit commit, DecodeHubCommit(request));
+  if (commit.space != space_ || commit.edits.empty()) return absl::OkStatus();
+  const Value& id = commit.edits[0].id;
+  const Revision rev =
+      Fields(FindField(*reply.body.Find("documents"), "0")->bytes).RevOr("rev", {});
+  const std::string scope = ScopeOf(commit.tenant, space_);
+  const std::string key = HubVersionKey(HubDocumentKey(scope, commit.collection, KeyOf(id)), rev);
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, key));
+  ASSIGN_OR_RETURN(const Heads heads, ReadHubHeads(fiber, view, scope, commit.collection, id));
+  ASSIGN_OR_RETURN(HubVersion version, DecodeHubVersion(row.value_or("")));
+  if (!IsFirst(index)) return absl::OkStatus();
+  if (heads.winner()->rev != rev || rev <= version.base)
+    Fail(absl::StrCat("a write at the hub does not win: ", rev.ToText(), " of ", docs::ToText(id)));
+  if (!version.head.deleted) version.head.document = FromPortable(std::move(version.head.document));
+  ever_[commit.tenant].documents[std::string(id.ref().string())].versions[rev] = {
+      version.sequence, version.time_ms, version.base, version.resolves, version.head};
+  return absl::OkStatus();
 }
 
 // [reference: I17] Also if somebody has begun the document anew meanwhile.

@@ -81,6 +81,8 @@ class HubWatch final {
                              const std::map<std::string, uint64_t>& before);
   absl::Status NoteErasure(Fiber& fiber, const machine::StoreView& view, uint64_t index,
                            std::string_view request, int64_t now_ms);
+  absl::Status NoteCommit(Fiber& fiber, const machine::StoreView& view, uint64_t index,
+                          const Document& request, const HubReply& reply);
   absl::Status NoteRestore(Fiber& fiber, const machine::StoreView& view, uint64_t index,
                            uint64_t epoch);
 

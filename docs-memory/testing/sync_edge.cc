@@ -178,6 +178,9 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
     sync.scope.collections = {kCollection};
     writing.Spawn("edge.private", [&](Fiber& acting) { WritePrivately(acting, **store); });
   }
+  sync.shares_catalog = plan_.indexer != nullptr;
+  if (plan_.indexer != nullptr)
+    writing.Spawn("edge.indexer", [&](Fiber& acting) { plan_.indexer->Live(acting, **store); });
   // (Without a token there is nobody to talk to.)
   while (token.empty()) fiber.SleepFor(Milliseconds(20));
   sync.hub.token = token;
@@ -301,8 +304,8 @@ Document SyncEdge::Besides(const Document& document) const {
     if (writes_ % 3 == 0) writer.Append("$id", Value(static_cast<int64_t>(writes_)));
   }
   // Long ago or never, whatever the clocks say.
-  constexpr int64_t kNeverMs = int64_t{1} << 52;
-  if (plan_.ends) writer.Append("ends", Value::Date(writes_ % 4 == 0 ? 1 : kNeverMs));
+  constexpr int64_t kFarFutureMs = int64_t{1} << 52;
+  if (plan_.ends) writer.Append("ends", Value::Date(writes_ % 4 == 0 ? 1 : kFarFutureMs));
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
 }

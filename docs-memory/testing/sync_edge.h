@@ -10,6 +10,7 @@
 #include "docs-memory/store/collection.h"
 #include "docs-memory/sync/syncer.h"
 #include "docs-memory/testing/hub_watch.h"
+#include "docs-memory/testing/sync_indexer.h"
 #include "docs-memory/testing/sync_oracle.h"
 #include "framework/base/random.h"
 #include "sim/sim_node.h"
@@ -34,7 +35,8 @@ struct EdgePlan final {
   int64_t n_max = 0;           // what it writes must have no greater "n"; 0: whatever it has
   Duration timeout = Seconds(3);
   Duration live_wait = Seconds(2);
-  Document filter;  // what it pulls
+  Document filter;                 // what it pulls
+  SyncIndexer* indexer = nullptr;  // if set, indexes change and are synced
 };
 
 // Lives through its process's deaths; what must survive them is in the oracle.

@@ -1,6 +1,7 @@
 #include "docs-memory/testing/sync_universe.h"
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <iterator>
 #include <map>
@@ -17,6 +18,7 @@
 #include "docs-memory/testing/event_listener.h"
 #include "docs-memory/testing/hub_operator.h"
 #include "docs-memory/testing/hub_watch.h"
+#include "docs-memory/testing/hub_writer.h"
 #include "docs-memory/testing/sync_edge.h"
 #include "framework/base/check.h"
 #include "sim/cluster/cluster.h"
@@ -48,8 +50,10 @@ std::vector<runtime::Address> Hub() { return {"n1:2379", "n2:2379", "n3:2379"}; 
 // The nodes of the hub; whoever talks to them lives elsewhere.
 class HubWorkload final : public sim::Workload {
  public:
-  explicit HubWorkload(HubWatch& watch) : watch_(watch) {}
+  HubWorkload(HubWatch& watch, bool agrees_at_once)
+      : watch_(watch), agrees_at_once_(agrees_at_once) {}
   void Configure(replica::NodeOptions& options) override {
+    options.is_new_cluster = agrees_at_once_;
     HubServiceOptions service;
     service.admin_token_hash = TokenHash(HubOperator::kToken);
     watch_.Configure(options, service);
@@ -61,10 +65,12 @@ class HubWorkload final : public sim::Workload {
 
  private:
   HubWatch& watch_;
+  const bool agrees_at_once_;  // on the protocol version
 };
 
-sim::ClusterShape Shape() {
+sim::ClusterShape Shape(bool mixes_versions) {
   sim::ClusterShape shape;
+  shape.mixes_versions = mixes_versions;
   shape.clients = 0;
   shape.log_segment_bytes = 64 * 1024;
   shape.log_bytes_retained = 32 * 1024;
@@ -81,10 +87,11 @@ class Universe final {
         rare_(options.seed ^ 0x72617265),
         governing_(options.seed ^ 0x676f7665),
         watch_(HubOperator::kSpace),
-        workload_(watch_),
+        workload_(watch_, has_writers() && !mixes_versions()),
         admin_(Hub(), random_),
         listener_("ours", HubOperator::kSpace, Hub(), options.seed ^ 0x6c697374),
-        cluster_((FitDisasters(), world_), Shape(), {&workload_}, sim::OpenSimulatedRocks) {
+        cluster_((FitDisasters(), world_), Shape(mixes_versions()), {&workload_},
+                 sim::OpenSimulatedRocks) {
     retains_ = traits_.Below(2) == 0 || wakes_late();
     if (retains_) oracle_.ExpectPurges();
     if (traits_.Below(4) == 0) {
@@ -119,6 +126,7 @@ class Universe final {
       if (restores_often()) HoldAnswers(*edge);
     }
     PlanDisks();
+    if (has_writers()) BootWriters();
     if (listening_ != nullptr) {
       listening_->Boot([this](Fiber& fiber, runtime::Environment& env) {
         listener_.Live(fiber, env, admin_.TokenOf("ours"));
@@ -137,6 +145,7 @@ class Universe final {
     if (!RunUntil(limit, compared)) Fail(DescribeNoise());
     CheckHub(limit);
     if (listening_ != nullptr) CheckListener(limit);
+    if (shares_indexes() && ledger_.writes > 0) CheckIndexes(limit);
     return Report();
   }
 
@@ -191,6 +200,41 @@ class Universe final {
   // Disks of stores hang for a moment, while the hub is restored again and again.
   bool stalls() const { return restores_often() && Has("docs.stalls", 109, 2); }
 
+  bool has_writers() const { return options_.seed >= kFirstSeedWithHubWriters; }
+  // Nodes of the hub start as the older release now and then.
+  bool mixes_versions() const { return has_writers() && options_.seed % 10 == 7; }
+  bool shares_indexes() const { return has_writers() && options_.seed % 2 == 0; }
+
+  void BootWriters() {
+    for (uint64_t i = 0; i < 3; ++i) {
+      const std::string name = absl::StrCat("h", i, "_");
+      // A restore takes acknowledged increments back.
+      HubWriter& writer = writers_.emplace_back(name, Hub(), options_.seed * 37 + i,
+                                                restore_at_ == 0, oracle_, ledger_);
+      AddMachine(180 + i, name)->Boot([this, &writer](Fiber& fiber, runtime::Environment& env) {
+        writer.Live(fiber, env, admin_.TokenOf("ours"));
+        fiber::Event().Wait(fiber);
+      });
+    }
+  }
+
+  // The stores of a tenant get the same indexes, and follow a creation and a drop.
+  void CheckIndexes(sim::VirtualTime limit) {
+    const auto agree = [this](bool has_last) {
+      for (size_t i = 0; i < edges_.size(); ++i) {
+        const bool is_ours = edges_[i]->plan().tenant == "ours";
+        if (indexers_[i].indexes().contains("last") != (is_ours && has_last)) return false;
+        if (is_ours && indexers_[i].indexes() != indexers_[0].indexes()) return false;
+      }
+      return true;
+    };
+    indexers_[0].Toggle("last");
+    if (!RunUntil(limit, [&] { return agree(true); })) Fail("the stores' indexes differ");
+    RunUntil(world_.now() + Seconds(5), [] { return false; });
+    indexers_[1].Toggle("last");
+    if (!RunUntil(limit, [&] { return agree(false); })) Fail("a dropped index stays");
+  }
+
   // The profile's intervals are for a minute.
   void FitDisasters() {
     sim::FaultRates& rates = world_.rates();
@@ -238,6 +282,7 @@ class Universe final {
     if (has_rules() && (i % 2 == 0 || copies())) plan.n_max = 800;
     plan.has_foreign = has_foreign();
     plan.ends = ends();
+    if (shares_indexes()) plan.indexer = &indexers_.emplace_back(options_.seed * 41 + i);
     if (wakes_late() && i == 0) {
       plan.only_reads = true;
       plan.pull_count = 1;
@@ -352,6 +397,8 @@ class Universe final {
     disks_.Heal();
     world_.rates().power_loss_in_operation_ppm = 0;
     cluster_.Heal();
+    for (HubWriter& writer : writers_) writer.Calm();
+    for (SyncIndexer& indexer : indexers_) indexer.Calm();
     for (auto& edge : edges_) {
       edge->node().disk().set_capacity(kRoomyBytes);
       GoOnline(*edge);
@@ -360,6 +407,8 @@ class Universe final {
   }
 
   bool AllQuiet() const {
+    if (!std::all_of(writers_.begin(), writers_.end(), std::mem_fn(&HubWriter::is_done)))
+      return false;
     return std::all_of(edges_.begin(), edges_.end(),
                        [](const auto& edge) { return edge->is_quiet(); });
   }
@@ -392,6 +441,7 @@ class Universe final {
       Fail(admin_.failure());
       Fail(listener_.failure());
       Fail(watch_.failure());
+      Fail(ledger_.failure);
       if (cluster_.oracle().violation()) Fail(cluster_.oracle().violation()->verdict);
     }
     return report_.failure.empty() && done();
@@ -521,6 +571,8 @@ class Universe final {
     report_.events = listener_.events();
     report_.erased = watch_.erased();
     for (const auto& edge : edges_) report_.restamped += edge->restamped();
+    report_.hub_writes = ledger_.writes;
+    report_.hub_replays = ledger_.replays;
     report_.requests = Requests();
     report_.virtual_ms = world_.now().ns / 1'000'000;
     report_.hash = world_.log().hash();
@@ -539,6 +591,9 @@ class Universe final {
   EventListener listener_;
   sim::Cluster cluster_;
   SyncOracle oracle_;
+  HubLedger ledger_;
+  std::deque<HubWriter> writers_;
+  std::deque<SyncIndexer> indexers_;  // by store
   SyncUniverseReport report_;
   std::map<std::string, HubTruth> truths_;
   bool retains_ = false;  // the hub forgets soon

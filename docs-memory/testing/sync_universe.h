@@ -10,6 +10,10 @@
 
 namespace lockstep::docs {
 
+// From this seed on, clients of the JSON API write beside the stores (hub_writer.h), and indexes
+// are synced.
+inline constexpr uint64_t kFirstSeedWithHubWriters = 1'000'000;
+
 struct SyncUniverseOptions final {
   uint64_t seed = 1;
   Duration disasters = Seconds(12);  // of virtual time; then all must converge
@@ -35,6 +39,8 @@ struct SyncUniverseReport final {
   uint64_t events = 0;       // told to who listens
   uint64_t erased = 0;       // documents, by the hub's operator
   uint64_t interrupted = 0;  // comparisons with the hub, by power losses
+  uint64_t hub_writes = 0;   // by the JSON API
+  uint64_t hub_replays = 0;  // of these, answered from a receipt
   int64_t virtual_ms = 0;
   uint64_t hash = 0;
 };

@@ -49,6 +49,8 @@ lockstep_e2e(docs_sync)
 if(NOT LOCKSTEP_SANITIZE)  # it loads the library into an interpreter
   lockstep_e2e(docs_share)
 endif()
+lockstep_e2e(hub_api)
+lockstep_e2e(hub_browser)
 lockstep_e2e(dev_up)
 lockstep_e2e(out_of_tree)
 set_tests_properties(e2e_out_of_tree PROPERTIES TIMEOUT 600)

@@ -38,6 +38,8 @@ int main(int argc, char** argv) {
     all.events += report.events;
     all.erased += report.erased;
     all.interrupted += report.interrupted;
+    all.hub_writes += report.hub_writes;
+    all.hub_replays += report.hub_replays;
     all.virtual_ms += report.virtual_ms;
     all.hash = all.hash * 31 + report.hash;
     if (report.failure.empty()) continue;
@@ -62,5 +64,7 @@ int main(int argc, char** argv) {
       number(all.expired), number(all.purged), number(all.restored), number(all.full),
       number(all.spoiled), number(all.replaced), number(all.copied), number(all.events),
       number(all.erased), number(all.interrupted));
+  std::printf("%llu writes by the JSON API, %llu of them replayed\n", number(all.hub_writes),
+              number(all.hub_replays));
   return failures == 0 ? 0 : 1;
 }

@@ -1,0 +1,41 @@
+// Receipts: the outcomes of writes that had a request id, so that a retry is not applied again.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_HUB_RECEIPT_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_HUB_RECEIPT_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "docs-memory/bson/value.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::docs {
+
+// A receipt is kept at least this long.
+inline constexpr int64_t kHubReceiptLifeMs = int64_t{24} * 3600 * 1000;
+
+// Holds ids and revisions but no content, so erasing a document need not touch it.
+struct HubReceipt final {
+  std::string fingerprint;  // of the request
+  std::string code;         // of the refusal; empty if the write was applied
+  Document answer;
+};
+
+std::string HubReceiptKey(std::string_view scope, std::string_view request_id);
+
+absl::StatusOr<std::optional<HubReceipt>> ReadHubReceipt(Fiber& fiber,
+                                                         const machine::StoreView& view,
+                                                         const std::string& key);
+// Returns the time at which it can be dropped.
+int64_t WriteHubReceipt(machine::StoreTransaction& store, const std::string& key,
+                        const HubReceipt& receipt, int64_t now_ms);
+// Drops a bounded number of old receipts. Returns when the next one is due, which may be in the
+// past, or kNeverMs.
+absl::StatusOr<int64_t> DropOldHubReceipts(Fiber& fiber, machine::StoreTransaction& store,
+                                           int64_t now_ms);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_RECEIPT_H_
