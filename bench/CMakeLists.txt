@@ -36,6 +36,13 @@ add_executable(docs_bench docs_bench.cc)
 target_link_libraries(docs_bench PRIVATE
   lockstep_flags lockstep_docs_blocking lockstep_docs_c lockstep_mutants_off SQLite::SQLite3 RocksDB::rocksdb-shared)
 
+# A vector index beside hnswlib alone.
+add_executable(vector_bench vector_bench.cc)
+target_link_libraries(vector_bench PRIVATE lockstep_flags lockstep_docs_blocking lockstep_mutants_off)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  target_compile_options(vector_bench PRIVATE -mavx2 -mfma)  # hnswlib chooses its instructions at compile time
+endif()
+
 # Many groups on three nodes.
 add_executable(groups_bench groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE

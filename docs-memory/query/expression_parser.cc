@@ -172,7 +172,11 @@ class ExpressionParser final {
       RETURN_IF_ERROR(is_order ? ParseCall({"$literal", *operand}, node.children.emplace_back())
                                : AddChild(operand, node));
     }
-    return call.name == "$regexMatch" ? CompileRegex(call, node) : absl::OkStatus();
+    if (call.name != "$regexMatch") return absl::OkStatus();
+    constexpr size_t kPatternsMax = 100;
+    if (++patterns_ > kPatternsMax)
+      return BadOperand(call, "an expression has at most 100 of these");
+    return CompileRegex(call, node);
   }
 
   // Adds a child that sees more variables.
@@ -228,6 +232,7 @@ class ExpressionParser final {
   VariableNames variables_;
   size_t depth_ = 0;
   size_t nodes_ = 0;
+  size_t patterns_ = 0;
 };
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include "docs-memory/testing/model.h"
 #include "docs-memory/testing/sealed_disk.h"
 #include "docs-memory/testing/simulated_rows.h"
+#include "docs-memory/testing/workload_universe.h"
 #include "framework/base/check.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
@@ -33,23 +34,11 @@ constexpr char kSecret[] = "-remembers-";
 constexpr char kKeys[] = "KEYS";
 constexpr ScryptCost kCheapScrypt{16, 1, 1};
 
-sim::FaultProfile Profile() {
-  sim::FaultProfile profile = sim::DefaultProfile();
-  // Errors of the medium end a store; power losses are what this is about.
-  for (const char* name :
-       {"read_error_ppm", "write_error_ppm", "sync_error_ppm", "disk_full_every_ns"}) {
-    sim::Knob* const knob = sim::KnobNamed(profile, name);
-    CHECK(knob != nullptr) << name;
-    knob->on_ppm = 0;
-  }
-  return profile;
-}
-
 class Universe final {
  public:
   explicit Universe(const UniverseOptions& options)
       : options_(options),
-        world_(options.seed, Profile()),
+        world_(options.seed, PowerLossProfile()),
         network_(world_),
         node_(world_, network_, {NodeId(1), kNode}),
         random_(options.seed ^ 0x646f6373),

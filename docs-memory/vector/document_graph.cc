@@ -78,4 +78,10 @@ bool DocumentGraph::Load(NumberReader& reader) {
   return reader.ok();
 }
 
+void DocumentGraph::FinishLoad() {
+  if (graph_.dead() == 0) return;
+  graph_.PlaceDeadNodes();
+  graph_.RelinkStrandedNodes();
+}
+
 }  // namespace lockstep::docs

@@ -39,7 +39,7 @@ class DocumentGraph final {
   bool Load(NumberReader& reader);
   // False: no node has this vector, and nothing is done.
   bool PutIfKnown(const std::string& id, const VectorComponents& vector);
-  void FinishLoad() { graph_.PlaceDeadNodes(); }
+  void FinishLoad();
 
  private:
   using Node = HnswGraph::Node;

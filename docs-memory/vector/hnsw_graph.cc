@@ -158,4 +158,19 @@ void HnswGraph::PlaceDeadNodes() {
   for (int round = 0; round < kRounds; ++round) std::erase_if(waiting, place);
 }
 
+void HnswGraph::RelinkStrandedNodes() {
+  constexpr int64_t kLivingLinksMin = 4;
+  Hnsw& hnsw = library_->hnsw;
+  std::vector<bool> is_alive(size());
+  for (Node node = 0; node < size(); ++node) is_alive[node] = !hnsw.isMarkedDeleted(node);
+  for (Node node = 0; node < size(); ++node) {
+    const std::span<Node> links = LinksOf(hnsw, node, 0);
+    const int64_t living =
+        std::count_if(links.begin(), links.end(), [&](Node link) { return is_alive[link]; });
+    if (!is_alive[node] || living >= std::min(kLivingLinksMin, std::ssize(links))) continue;
+    hnsw.repairConnectionsForUpdate(hnsw.getDataByInternalId(node), hnsw.enterpoint_node_, node,
+                                    /*dataPointLevel=*/0, hnsw.maxlevel_);
+  }
+}
+
 }  // namespace lockstep::docs

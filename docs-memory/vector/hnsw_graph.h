@@ -42,6 +42,8 @@ class HnswGraph final {
   bool LoadLinks(NumberReader& reader);
   // After loading and reviving: gives each node that is still dead the vector of a neighbour.
   void PlaceDeadNodes();
+  // After that: links anew the living nodes that depend on dead ones, whose places are guesses.
+  void RelinkStrandedNodes();
 
  private:
   struct Library;

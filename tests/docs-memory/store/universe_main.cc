@@ -1,16 +1,25 @@
-// Universes of the document store, as many as one likes: docs_universes FIRST_SEED COUNT
+// Universes of the document store, as many as one likes:
+// docs_universes FIRST_SEED COUNT [transactions|vectors]
 #include <cstdio>
 #include <cstdlib>
+#include <string_view>
 
+#include "docs-memory/testing/transaction_universe.h"
 #include "docs-memory/testing/universe.h"
+#include "docs-memory/testing/vector_universe.h"
 
 int main(int argc, char** argv) {
   const uint64_t first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
   const uint64_t count = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 100;
+  const std::string_view workload = argc > 3 ? argv[3] : "";
+  auto* run = workload.empty() ? lockstep::docs::RunUniverse : nullptr;
+  if (workload == "transactions") run = lockstep::docs::RunTransactionUniverse;
+  if (workload == "vectors") run = lockstep::docs::RunVectorUniverse;
+  if (run == nullptr) return std::fputs("the workloads are transactions and vectors\n", stderr), 2;
   lockstep::docs::UniverseReport all;
   int failures = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const lockstep::docs::UniverseReport report = lockstep::docs::RunUniverse({.seed = seed});
+    const lockstep::docs::UniverseReport report = run({.seed = seed});
     all.writes += report.writes;
     all.unknown += report.unknown;
     all.checks += report.checks;

@@ -6,6 +6,9 @@
 
 #include "docs-memory/crypto/mutants.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/testing/transaction_universe.h"
+#include "docs-memory/testing/vector_universe.h"
+#include "docs-memory/vector/mutants.h"
 #include "framework/base/mutant_on.h"
 #include "framework/log/mutants.h"
 #include "framework/store/mutants.h"
@@ -37,11 +40,12 @@ TEST(DocsUniverse, IsTheSameForTheSameSeed) {
 }
 
 // The first failure that universes of a planted bug show.
-std::string FirstFailure(mutant::Id id, uint64_t seeds) {
+std::string FirstFailure(mutant::Id id, uint64_t seeds,
+                         UniverseReport (*run)(const UniverseOptions&) = RunUniverse) {
   mutant::Plant(id);
   std::string failure;
   for (uint64_t seed = 1; seed <= seeds && failure.empty(); ++seed) {
-    failure = RunUniverse({.seed = seed}).failure;
+    failure = run({.seed = seed}).failure;
   }
   mutant::Plant(mutant::Id::kNone);
   return failure;
@@ -85,6 +89,34 @@ TEST(DocsUniverse, FindsASnapshotWhosePastIsGone) {
 TEST(DocsUniverse, FindsAcknowledgementsBeforeTheSync) {
   EXPECT_THAT(FirstFailure(mutant::kM83AcknowledgedBeforeSync, 50),
               AnyOf(HasSubstr("was durable as"), HasSubstr("states that may be")));
+}
+
+TEST(DocsUniverse, TransactionsAreSerializableAndVectorIndexesFollowTheRows) {
+  for (const auto run : {RunTransactionUniverse, RunVectorUniverse}) {
+    uint64_t checks = 0;
+    for (uint64_t seed = 1; seed <= 8; ++seed) {
+      const UniverseReport report = run({.seed = seed});
+      ASSERT_EQ(report.failure, "");
+      checks += report.checks;
+    }
+    EXPECT_GT(checks, 500u);
+    EXPECT_EQ(run({.seed = 5}).hash, run({.seed = 5}).hash);
+  }
+}
+// In these, a restored graph has a node whose neighbours were deleted.
+TEST(DocsUniverse, VectorsStayReachableAfterALoad) {
+  for (const uint64_t seed : {21u, 31u}) EXPECT_EQ(RunVectorUniverse({.seed = seed}).failure, "");
+}
+TEST(DocsUniverse, FindsTransactionsThatAreNotIsolatedOrNotAtomic) {
+  EXPECT_THAT(FirstFailure(mutant::kM400AbsenceNotChecked, 5, RunTransactionUniverse),
+              HasSubstr("stale read"));
+  EXPECT_THAT(FirstFailure(mutant::kM401TransactionNotUndone, 5, RunTransactionUniverse),
+              HasSubstr("was refused"));
+}
+TEST(DocsUniverse, FindsVectorIndexesThatMissDocuments) {
+  for (const mutant::Id id : {mutant::kM402GraphBehindReader, mutant::kM403GraphAheadOfReader,
+                              mutant::kM404SavedGraphTrusted})
+    EXPECT_THAT(FirstFailure(id, 5, RunVectorUniverse), HasSubstr("an exact search finds"));
 }
 
 }  // namespace

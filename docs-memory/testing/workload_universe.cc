@@ -1,0 +1,127 @@
+#include "docs-memory/testing/workload_universe.h"
+
+#include <cstdint>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "docs-memory/testing/simulated_rows.h"
+#include "framework/base/check.h"
+#include "framework/base/random.h"
+#include "framework/base/status_macros.h"
+#include "sim/sim_network.h"
+
+namespace lockstep::docs {
+namespace {
+
+class WorkloadUniverse final {
+ public:
+  WorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload)
+      : options_(options), workload_(workload) {}
+
+  UniverseReport Run() {
+    for (int life = 1; life <= options_.lives && report_.failure.empty(); ++life) {
+      is_last_life_ = life == options_.lives;
+      if (is_last_life_) world_.rates().power_loss_in_operation_ppm = 0;
+      node_.Boot([this](Fiber& fiber, runtime::Environment& environment) {
+        Judge(Live(fiber, environment));
+      });
+      world_.RunFor(Draw(Milliseconds(options_.life_ms)));
+      for (int second = 0; is_last_life_ && !is_over_ && second < 600; ++second)
+        world_.RunFor(Seconds(1));
+      node_.PowerLoss();
+      world_.RunFor(Milliseconds(1));
+    }
+    if (!is_over_)
+      report_.failure = absl::StrCat("seed ", options_.seed, ": the last life did not end");
+    report_.checks = workload_.checks();
+    report_.hash = world_.log().hash();
+    return report_;
+  }
+
+ private:
+  Duration Draw(Duration most) {
+    return Duration(1 + random_.Below(static_cast<uint64_t>(most.count())));
+  }
+
+  // The errors of a process that has lost its power do not count.
+  void Judge(const absl::Status& status) {
+    if (status.ok() || !node_.process().alive() || std::exchange(is_over_, true)) return;
+    report_.failure = absl::StrCat("seed ", options_.seed, ": ", status.ToString());
+  }
+
+  absl::Status Live(Fiber& fiber, runtime::Environment& environment) {
+    ASSIGN_OR_RETURN(const auto rows, OpenSimulatedRows(fiber, environment, node_, "rows"));
+    StoreOptions options;
+    options.maintenance_interval = Milliseconds(50);
+    options.eager_flush = options_.seed % 2 == 0;
+    options.log_segment_bytes = uint64_t{256} << 10;
+    ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows, options));
+    RETURN_IF_ERROR(workload_.Recover(fiber, *store));
+    int acting = options_.clients;
+    fiber::Event all_done;
+    fiber::Scope clients(environment.scheduler);
+    for (int client = 0; client < options_.clients; ++client) {
+      clients.Spawn("client", [&, client](Fiber& own) {
+        Judge(Act(own, *store, client));
+        if (--acting == 0) all_done.Set();
+      });
+    }
+    all_done.Wait(fiber);
+    is_over_ = is_over_ || is_last_life_;
+    return absl::OkStatus();
+  }
+
+  absl::Status Act(Fiber& fiber, Store& store, int client) {
+    constexpr int kLastTurns = 30;
+    for (int turn = 0; !is_last_life_ || turn < kLastTurns; ++turn) {
+      fiber.SleepFor(Draw(Milliseconds(10)));
+      RETURN_IF_ERROR(workload_.TakeTurn(fiber, store, client));
+    }
+    return absl::OkStatus();
+  }
+
+  const UniverseOptions options_;
+  StoreWorkload& workload_;
+  base::SequentialRandom random_{~options_.seed};
+  sim::World world_{options_.seed, PowerLossProfile()};
+  sim::SimNetwork network_{world_};
+  sim::SimNode node_{world_, network_, {NodeId(1), "device"}};
+  UniverseReport report_;
+  bool is_last_life_ = false;
+  bool is_over_ = false;
+};
+
+}  // namespace
+
+sim::FaultProfile PowerLossProfile() {
+  sim::FaultProfile profile = sim::DefaultProfile();
+  for (const char* name :
+       {"read_error_ppm", "write_error_ppm", "sync_error_ppm", "disk_full_every_ns"}) {
+    sim::Knob* const knob = sim::KnobNamed(profile, name);
+    CHECK(knob != nullptr) << name;
+    knob->on_ppm = 0;
+  }
+  return profile;
+}
+
+UniverseReport RunWorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload) {
+  return WorkloadUniverse(options, workload).Run();
+}
+
+absl::StatusOr<std::vector<StoredDocument>> FindAllIn(Fiber& fiber, ReadStateRef state,
+                                                      std::string_view collection,
+                                                      const Document& filter,
+                                                      const FindOptions& options, int64_t now_ms) {
+  ASSIGN_OR_RETURN(const auto cursor,
+                   Cursor::Open(fiber, std::move(state), collection, filter, options, now_ms));
+  std::vector<StoredDocument> all;
+  for (;;) {
+    ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
+    if (!found) return all;
+    all.push_back(*std::move(found));
+  }
+}
+
+}  // namespace lockstep::docs
