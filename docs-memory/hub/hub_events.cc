@@ -52,7 +52,7 @@ absl::StatusOr<bool> WantsPlainEvents(const edge::HttpRequest& request) {
 // One event per change, under the checkpoint that resumes behind it. What the page has looked at
 // and not told moves the checkpoint, too. Nothing: a comment. `pull` goes on behind the page.
 std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
-  const PullAnswer page = is_plain ? DecodePullAnswer(reply.body.view()).value() : PullAnswer();
+  const auto page = is_plain ? DecodePullAnswer(reply.body.view()) : PullAnswer();
   size_t index = 0;
   std::string text;
   Fields fields(reply.body.view());
@@ -62,8 +62,9 @@ std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
   fields.ForEach("changes", [&](ValueRef value) -> absl::Status {
     Fields change(value.bytes);
     told = change.Number("seq");
-    const std::string data = is_plain ? PlainChange(page.changes[index++])
-                                      : RenderJson(Document::FromBytes(std::string(value.bytes)));
+    const std::string data = is_plain && page.ok()
+                                 ? PlainChange(page->changes[index++])
+                                 : RenderJson(Document::FromBytes(std::string(value.bytes)));
     // Planted bug M206: whoever resumes misses the rest of the page.
     const bool skips = mutant::Enabled(mutant::kM206EventsResumeTooFar);
     absl::StrAppend(&text, IdLine(epoch, skips ? checkpoint : told),

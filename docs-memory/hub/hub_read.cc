@@ -23,6 +23,7 @@ using machine::Column;
 
 // A page ends when it has looked at so many, however few of them were asked for.
 constexpr int64_t kLookedAtMax = 5000;
+constexpr Duration kExpressionPageTime = Seconds(2);
 
 bool HasPrefix(const machine::Iterator& iterator, std::string_view prefix) {
   return iterator.Valid() && iterator.key().substr(0, prefix.size()) == prefix;
@@ -124,13 +125,18 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
   answer.checkpoint = request.since;
   const std::string prefix = ChangePrefix(scope);
   int64_t looked_at = 0;
+  const MonoTime begun = fiber.now();
   int64_t bytes = 0;
   const auto iterator = view.NewIterator(Column::kIndex);
   for (iterator->Seek(fiber, ChangeKey(scope, request.since + 1)); HasPrefix(*iterator, prefix);
        iterator->Next(fiber)) {
+    // $expr can take long on each document: let the node serve others, and end the page in time.
+    const bool is_slow = looked_at > 0 && filter && filter->has_expression();
+    if (is_slow) fiber.SleepFor(Duration(1));
+    const bool is_late = is_slow && fiber.now() - begun > kExpressionPageTime;
     const bool is_full = static_cast<int64_t>(answer.changes.size()) >= request.count_max ||
                          (!answer.changes.empty() && bytes >= request.bytes_max);
-    answer.more = is_full || looked_at++ == kLookedAtMax;
+    answer.more = is_full || looked_at++ == kLookedAtMax || is_late;
     if (answer.more) break;
     answer.checkpoint = FromBigEndian(iterator->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(HubDocument document, DocumentAt(fiber, view, iterator->value()));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/number.h"
@@ -49,6 +50,15 @@ constexpr std::string_view kOfDocuments =
     "no such operator here; of a document there are $and, $or, $nor, $text, $expr, $jsonSchema and "
     "$comment. (A field with such a name: {$expr: {$eq: [{$getField: {$literal: \"$name\"}}, "
     "VALUE]}})";
+
+// Older hubs know neither prefixes nor excluded phrases. Without these marks, the limit of words
+// refuses the same searches as theirs does.
+Value PortableText(ValueRef operand) {
+  const auto search = operand.is(Type::kDocument) ? FindField(operand, "$search") : std::nullopt;
+  if (!search || !search->is(Type::kString) || CountElements(operand) != 1) return operand;
+  const std::string text(search->string());
+  return Document{{"$search", absl::StrReplaceAll(text, {{"*", "."}, {"-\"", ".\""}})}};
+}
 
 class Parser final {
  public:
@@ -108,7 +118,8 @@ class Parser final {
     if (has_text_) return Bad("$text", operand, "a filter has one");
     has_text_ = true;
     RETURN_IF_ERROR(Count("$text"));
-    ASSIGN_OR_RETURN(TextSearch search, TextSearch::Parse(operand));
+    ASSIGN_OR_RETURN(TextSearch search,
+                     TextSearch::Parse(knows_all_ ? Value(operand) : PortableText(operand)));
     FilterNode node;
     node.op = FilterOp::kText;
     node.field = "$text";

@@ -100,6 +100,10 @@ absl::StatusOr<HubAnswer<Document>> HubClient::ExchangeCatalog(Fiber& fiber,
                                                                const Document& request,
                                                                MonoTime deadline) {
   const auto answer = Exchange(fiber, "/v1/catalog", request, false, deadline);
+  // A proxy that lets only push and pull through answers with a page of its own.
+  if (absl::IsInvalidArgument(answer.status()))
+    return HubAnswer<Document>{
+        {.code = "E_PARSE", .message = std::string(answer.status().message())}, {}};
   if (!answer.ok()) {
     TryNextNode();
     return HubFailure(answer.status().code(), std::string(answer.status().message()));

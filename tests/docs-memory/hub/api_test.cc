@@ -154,6 +154,16 @@ TEST_F(HubApi, ATokenThatIsRevokedAfterThePlanWritesNothing) {
   });
 }
 
+// Older replicas count these as one word, and all replicas must decide alike.
+TEST_F(HubApi, ARegisteredFilterIsAcceptedAsByOlderHubs) {
+  hub_.Run([&] {
+    std::string search = "-\"";
+    for (int i = 0; i < 65; ++i) search += "a ";
+    const Document filter{{"$text", Document{{"$search", search}}}};
+    EXPECT_EQ(CodeIn(hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", filter}})), "");
+  });
+}
+
 }  // namespace
 
 }  // namespace lockstep::docs
