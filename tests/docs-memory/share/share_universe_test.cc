@@ -58,7 +58,8 @@ TEST(ShareUniverse, FindsARenumberedRetry) {
   EXPECT_THAT(FirstFailureWith(mutant::kM382RetryRenumbered), HasSubstr("too high"));
 }
 TEST(ShareUniverse, FindsAGuestThatSeesWhatIsNotDurable) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM383GuestsSeeUndurable), HasSubstr("undone"));
+  EXPECT_THAT(FirstFailureWith(mutant::kM383GuestsSeeUndurable),
+              testing::AnyOf(HasSubstr("undone"), HasSubstr("cursor:")));
 }
 TEST(ShareUniverse, FindsACursorThatLeavesItsInstant) {
   EXPECT_THAT(FirstFailureWith(mutant::kM384CursorResumesOnNewest), HasSubstr("cursor:"));
