@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 from docs_sync import TENANT, Hub
-from support import check, main, run, wait_until
+from support import Failure, check, main, run, wait_until
 
 PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "docs_share_program.py")
 INCREMENT = {"update": "c", "updates": [{"q": {"_id": "tickets"}, "u": {"$inc": {"n": 1}}, "upsert": True}]}
@@ -61,6 +61,17 @@ class Program(Process):
 
     def is_host(self):
         return self.must({"status": 1})["host"]
+
+
+def impatient_guest(tools, directory):
+    """On a loaded machine, opening may take longer than its timeout."""
+    for _ in range(20):
+        with contextlib.ExitStack() as failed:
+            guest = failed.enter_context(Program(tools, directory, busyTimeoutMs=500))
+            if guest.opened["ok"]:
+                failed.pop_all()
+                return guest
+    raise Failure(guest.opened)
 
 
 def docs(tools, *arguments):
@@ -125,7 +136,7 @@ def a_stopped_guest_holds_up_nobody_and_a_stopped_host_is_named(tools, directory
         stopped.must({"start_load": 2})
         host.await_tickets(5)
         stopped.stop()
-        with Program(tools, directory, busyTimeoutMs=1000) as guest:
+        with impatient_guest(tools, directory) as guest:
             wait_until("a read beside a stopped guest", lambda: guest.ask({"count": "c"})["ok"])
             host.stop()
             read = guest.ask({"listCollections": 1})

@@ -91,6 +91,42 @@ TEST_F(SharingTest, AGuestsIteratorMovesLikeTheHosts) {
   EXPECT_EQ(walk(*guest), walk(*host));
 }
 
+TEST_F(SharingTest, AGuestSearchesTheHostsVectorIndex) {
+  const auto host = Open();
+  const auto guest = Open();
+  std::vector<Document> points(1500);
+  for (int i = 0; Document & point : points) {
+    point = {{"_id", i}, {"v", Value::Array({i % 40, i / 40})}};
+    ++i;
+  }
+  ASSERT_TRUE(guest->collection("c").InsertMany(points).ok());
+  ASSERT_TRUE(host->collection("c").CreateIndex({{"v", "vector:euclidean"}}).ok());
+  const FindOptions near{
+      .near = Json(R"({"v": [6.9, 2.1]})"), .metric = Metric::kEuclidean, .limit = 1};
+  EXPECT_EQ(*guest->collection("c").Find({}, near)->All(), std::vector{points[87]});
+  EXPECT_NE(ToJson(*guest->collection("c").Explain({}, near)).find("\"vector\""),
+            std::string::npos);
+}
+
+TEST_F(SharingTest, WorkRunsAgainAfterATakeoverUnlessItHasWritten) {
+  for (const bool writes : {false, true}) {
+    auto host = Open();
+    const auto guest = Open();
+    int runs = 0;
+    const absl::Status status = guest->Retrying([&] {
+      ++runs;
+      if (writes) Fill(*guest, 1);
+      const ReadStateRef state = guest->state();
+      host.reset();
+      absl::Status read;
+      guest->Read([&](Fiber& fiber) { read = VerifyStore(fiber, *state); });
+      return read;
+    });
+    EXPECT_EQ(runs, writes ? 1 : 2);
+    EXPECT_EQ(CodeOf(status), writes ? "E_HOST_CHANGED" : "");
+  }
+}
+
 TEST_F(SharingTest, TheLargestDocumentPassesTheSocket) {
   const auto host = Open();
   const auto guest = Open();
