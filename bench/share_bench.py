@@ -15,7 +15,7 @@ import time
 from typing import Callable
 
 DOCUMENTS = 10_000
-BODY = {"text": "x" * 500}
+BODY: dict[str, object] = {"text": "x" * 500}
 Call = Callable[[], object]
 
 
@@ -35,7 +35,7 @@ class Store:
         return call
 
     def workload(self) -> list[Call]:
-        self.prepare({"insert": "c", "documents": [{"_id": n, **BODY} for n in range(DOCUMENTS)]})()
+        self.prepare({"insert": "c", "documents": [dict(BODY, _id=n) for n in range(DOCUMENTS)]})()
         return [self.prepare({"get": "c", "id": 77}), self.prepare({"insert": "new", "documents": [BODY]}),
                 self.prepare({"count": "c", "query": {"text": "y"}})]
 

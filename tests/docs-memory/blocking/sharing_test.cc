@@ -31,6 +31,7 @@ class SharingTest : public testing::Test {
   }
   static void Fill(BlockingStore& store, int count) {
     std::vector<Document> documents;
+    documents.reserve(static_cast<size_t>(count));
     for (int i = 0; i < count; ++i)
       documents.push_back({{"_id", i}, {"n", i % 7}, {"text", std::string(500, 'x')}});
     CHECK_OK(store.collection("c").InsertMany(std::move(documents)).status());
