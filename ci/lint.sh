@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # ci/lint.sh BUILD [FILE...]: the usual linters over files that are new since 3847626, or over the given ones: clang-tidy
-# (.clang-tidy), shellcheck, flake8, and mypy for Python outside of tests/. BUILD holds compile_commands.json.
+# (.clang-tidy), shellcheck, flake8, mypy for Python outside of tests/, ESLint (ci/eslint) and tsc. BUILD holds compile_commands.json.
 # Files from before are exempt, also if they were moved. Skipped (77) where git does not know that commit.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
@@ -15,18 +15,19 @@ else
   mapfile -t files < <({ git diff -M --diff-filter=A --name-only "$since"; git ls-files -o --exclude-standard; } | sort -u)
 fi
 
-cc=() headers=() shell=() python=() typed=()
+cc=() headers=() shell=() python=() typed=() scripts=()
 for file in "${files[@]}"; do
   [ -f "$file" ] || continue
   case $file in
     *.cc) grep -qxF "$file" ci/lint_exempt.txt || cc+=("$file") ;;
     *.h) headers+=("$file") ;;
     *.sh) shell+=("$file") ;;
+    *.js|*.[cm]js|*.ts|*.[cm]ts) scripts+=("$file") ;;
     *.py) python+=("$file"); [[ $file == tests/* ]] || typed+=("$file") ;;
     *) if [[ $file != *.* ]] && head -c 64 "$file" | grep -aq '^#!.*\(bash\|/sh\)'; then shell+=("$file"); fi ;;
   esac
 done
-echo "lint: ${#cc[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
+echo "lint: ${#cc[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files, ${#scripts[@]} JavaScript and TypeScript files"
 
 failed=0
 if [ ${#cc[@]} -gt 0 ]; then
@@ -35,5 +36,13 @@ if [ ${#cc[@]} -gt 0 ]; then
 fi
 [ ${#shell[@]} -eq 0 ] || shellcheck "${shell[@]}" || failed=1
 [ ${#python[@]} -eq 0 ] || flake8 --max-line-length 140 "${python[@]}" || failed=1
-[ ${#typed[@]} -eq 0 ] || mypy --disallow-untyped-defs --ignore-missing-imports --no-error-summary "${typed[@]}" || failed=1
+[ ${#typed[@]} -eq 0 ] || MYPYPATH=bindings:bindings/python mypy --disallow-untyped-defs --ignore-missing-imports --no-error-summary "${typed[@]}" || failed=1
+if [ ${#scripts[@]} -gt 0 ]; then
+  modules=$(ci/npm_install.sh ci/eslint/package.json "$build/npm-eslint") || exit 1
+  NODE_PATH=$modules "$modules/.bin/eslint" --config ci/eslint/eslint.config.cjs --max-warnings 0 "${scripts[@]}" || failed=1
+fi
+if [[ ${scripts[*]} == *bindings/node/* ]]; then
+  modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
+  "$modules/.bin/tsc" -p bindings/node --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
+fi
 exit $failed

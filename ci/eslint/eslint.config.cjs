@@ -1,0 +1,10 @@
+// The recommended rules. A script that runs in a browser names what it uses: /* global document */
+const js = require("@eslint/js");
+const globals = require("globals");
+const typescript = require("typescript-eslint");
+
+module.exports = typescript.config(
+  js.configs.recommended,
+  { languageOptions: { globals: globals.node } },
+  { files: ["**/*.{ts,mts,cts}"], extends: [typescript.configs.recommended] },
+);
