@@ -70,7 +70,7 @@ foreach(folder
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/index docs-memory/crypto docs-memory/store
     docs-memory/sync docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing docs-memory/testing docs-memory/c
-    cli cli/etcdctl cli/simulate)
+    cli cli/etcdctl cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

@@ -1,0 +1,28 @@
+# The native halves of the Python and Node packages. Each is built if its headers are installed.
+function(lockstep_binding name file headers)
+  add_library(${name} MODULE ${ARGN})
+  target_include_directories(${name} SYSTEM PRIVATE ${headers})
+  target_link_libraries(${name} PRIVATE lockstep_flags lockstep_docs_shared)
+  # Threads of a module may outlive the interpreter that loaded it.
+  target_link_options(${name} PRIVATE -Wl,-z,nodelete)
+  set_target_properties(${name} PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME ${file} CXX_VISIBILITY_PRESET hidden
+    LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bindings)
+endfunction()
+
+if(LOCKSTEP_SANITIZE OR NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+
+file(GLOB python_headers /usr/include/python3.1*)
+find_path(LOCKSTEP_PYTHON_HEADERS Python.h HINTS ${python_headers} DOC "Headers of Python 3.10 or later")
+if(LOCKSTEP_PYTHON_HEADERS)
+  lockstep_binding(lockstep_docs_python _native.abi3.so ${LOCKSTEP_PYTHON_HEADERS}
+    python/native/decoder.cc python/native/encoder.cc python/native/module.cc)
+endif()
+
+find_program(LOCKSTEP_NODE node)
+file(REAL_PATH ${LOCKSTEP_NODE} node)
+find_path(LOCKSTEP_NODE_HEADERS node_api.h HINTS ${node}/../../include PATH_SUFFIXES node DOC "Headers of Node 18 or later")
+if(LOCKSTEP_NODE_HEADERS)
+  lockstep_binding(lockstep_docs_node lockstep_docs.node ${LOCKSTEP_NODE_HEADERS} node/native/addon.cc node/native/call_pool.cc)
+endif()

@@ -1,0 +1,51 @@
+"""Makes the npm package.
+
+  npm_package.py BUILD OUT_DIR   writes the tarball
+  npm_package.py                 fills dist/ of this checkout; npm runs this when it installs from a git URL
+"""
+
+import json
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+from native_bundle import ROOT, build_directory, bundle, native_module, project_version, run
+
+HERE = Path(__file__).resolve().parent
+
+
+def fill_dist(build: Path, modules: Path, dist: Path) -> None:
+    """`modules`: a node_modules with the dependencies of package.json. Types are checked by ci/lint.sh, not here."""
+    bundle(native_module(build, "lockstep_docs_node", "lockstep_docs.node"), dist)
+    run(modules / ".bin/tsc", "-p", HERE, "--noCheck", "--baseUrl", modules, "--typeRoots", modules / "@types", "--outDir", dist)
+
+
+def make_tarball(build: Path, out: Path) -> Path:
+    modules = Path(run(ROOT / "ci/npm_install.sh", ROOT / "package.json", build / "npm-binding").strip())
+    manifest = json.loads((ROOT / "package.json").read_text(encoding="utf-8"))
+    if manifest["version"] != project_version():
+        sys.exit(f"package.json must have the version of CMakeLists.txt, {project_version()}")
+    del manifest["scripts"], manifest["devDependencies"]
+    manifest.update(bundleDependencies=["bson"], cpu=[run("node", "-p", "process.arch").strip()])
+    out.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory() as stage:
+        fill_dist(build, modules, Path(stage, "dist"))
+        shutil.copytree(modules / "bson", Path(stage, "node_modules/bson"), ignore=shutil.ignore_patterns("*.map", "src"))
+        shutil.copy(HERE / "README.md", stage)
+        shutil.copy(ROOT / "LICENSE", stage)
+        Path(stage, "package.json").write_text(json.dumps(manifest, indent=2) + "\n", encoding="utf-8")
+        return out / run("npm", "pack", stage, "--pack-destination", out.resolve()).strip()
+
+
+def prepare() -> None:
+    shutil.rmtree(ROOT / "dist", ignore_errors=True)
+    with build_directory() as build:
+        fill_dist(build, ROOT / "node_modules", ROOT / "dist")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) == 1:
+        prepare()
+    else:
+        print(make_tarball(Path(sys.argv[1]), Path(sys.argv[2])))

@@ -1,0 +1,108 @@
+// Loads the native module, and runs commands on an open store.
+import type { Document } from "bson";
+import { decode, encode } from "./codec";
+import { LockstepError } from "./errors";
+
+/** Undefined if the library ran out of memory. */
+type Reply = Buffer | undefined;
+
+interface Native {
+  /** The handle, or the reply of a failure. */
+  open(directory: Buffer, options: Uint8Array): Promise<number | Reply>;
+  run(handle: number, command: Uint8Array): Promise<Reply>;
+  /** Blocks. Returns the size of the reply if it fitted into `space`. */
+  runInline(handle: number, command: Uint8Array, space: Buffer): number | Reply;
+  close(handle: number): Promise<Reply>;
+}
+
+// eslint-disable-next-line @typescript-eslint/no-require-imports -- an addon cannot be imported
+const native: Native = require("./lockstep_docs.node");
+const replySpace = Buffer.alloc(4096);
+const THREADS_MAX = 32;
+// A loop that awaits only inline reads would never let timers and I/O run.
+const INLINE_READS_PER_TURN = 256;
+
+function accept(bytes: Reply): Document {
+  if (!bytes) throw new RangeError("lockstep-docs ran out of memory");
+  const reply = decode(bytes);
+  if (!reply.ok) throw new LockstepError(reply);
+  if (reply.warning) process.emitWarning(reply.warning.message ?? reply.warning, "LockstepWarning", reply.warning.code);
+  return reply;
+}
+
+export class Connection {
+  private running = 0;
+  // A queue as two stacks, because shift() is slow on long arrays.
+  private arrived: (() => void)[] = [];
+  private due: (() => void)[] = [];
+  private onIdle?: () => void;
+  private closing?: Promise<void>;
+  private reads = 0;
+
+  private constructor(
+    private readonly handle: number,
+    private readonly inlineReads: boolean,
+  ) {}
+
+  static async open(directory: string, options: Document, inlineReads: boolean): Promise<Connection> {
+    const opened = await native.open(Buffer.from(directory), encode(options));
+    if (typeof opened !== "number") accept(opened);
+    return new Connection(opened as number, inlineReads);
+  }
+
+  get closed(): boolean {
+    return this.closing !== undefined;
+  }
+
+  /** Runs a command on another thread. */
+  async run(command: Document): Promise<Document> {
+    const bytes = this.encode(command);
+    if (this.running < THREADS_MAX) this.running++;
+    else await new Promise<void>((resolve) => this.arrived.push(resolve));
+    try {
+      return accept(await native.run(this.handle, bytes));
+    } finally {
+      this.passThreadOn();
+    }
+  }
+
+  /** Runs a command that waits for others. It delays neither them nor close(). */
+  async wait(command: Document): Promise<Document> {
+    return accept(await native.run(this.handle, this.encode(command)));
+  }
+
+  /** Runs a command on this thread. */
+  runInline(command: Document): Document {
+    const result = native.runInline(this.handle, this.encode(command), replySpace);
+    return accept(typeof result === "number" ? Buffer.from(replySpace.subarray(0, result)) : result);
+  }
+
+  /** Reads by _id on this thread: the read takes a fraction of the time of a switch of threads. */
+  get(collection: string, id: unknown): Document | Promise<Document> {
+    const command = { get: collection, id };
+    if (!this.inlineReads) return this.run(command);
+    const reply = this.runInline(command);
+    return ++this.reads % INLINE_READS_PER_TURN ? reply : new Promise((resolve) => setImmediate(resolve, reply));
+  }
+
+  close(): Promise<void> {
+    return (this.closing ??= this.closeWhenIdle());
+  }
+
+  private async closeWhenIdle(): Promise<void> {
+    if (this.running > 0) await new Promise<void>((resolve) => (this.onIdle = resolve));
+    accept(await native.close(this.handle));
+  }
+
+  private encode(command: Document): Uint8Array {
+    if (this.closed) throw new LockstepError({ code: "E_CLOSED", message: "E_CLOSED: the store was closed", advice: "open it again" });
+    return encode(command);
+  }
+
+  private passThreadOn(): void {
+    if (this.due.length === 0) [this.due, this.arrived] = [this.arrived.reverse(), this.due];
+    const next = this.due.pop();
+    if (next) next();
+    else if (--this.running === 0) this.onIdle?.();
+  }
+}

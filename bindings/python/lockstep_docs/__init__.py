@@ -1,0 +1,21 @@
+"""An embedded, durable document store with memory for agents and sync. lockstep_docs.aio has the same for asyncio."""
+
+from .collection import Collection, ReturnDocument
+from .cursor import ChangeStream, CommandCursor, Cursor
+from .errors import BulkWriteError, ConflictError, DocumentTooLarge, DuplicateKeyError, InvalidDocument, LockstepError, LockstepWarning
+from .memory import Memory
+from .results import DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
+from .store import Store
+from .transaction import Transaction
+from .values import Binary, ObjectId, RawValue, Regex, Vector
+
+ASCENDING = 1
+DESCENDING = -1
+TEXT = "text"
+
+__all__ = [
+    "ASCENDING", "DESCENDING", "TEXT", "Binary", "BulkWriteError", "ChangeStream", "Collection", "CommandCursor", "ConflictError", "Cursor",
+    "DeleteResult", "DocumentTooLarge", "DuplicateKeyError", "InsertManyResult", "InsertOneResult", "InvalidDocument", "LockstepError",
+    "Memory", "ObjectId", "RawValue", "Regex", "ReturnDocument", "LockstepWarning", "Store", "Transaction", "UpdateResult", "Vector",
+    "Versioned",
+]

@@ -1,0 +1,156 @@
+"""Cursors over results and over changes. Each is for one thread at a time."""
+
+import contextlib
+import itertools
+import time
+from collections import deque
+from typing import Any, Callable, Generic, TypeVar
+
+from ._commands import Keys, keys_of
+from ._connection import Connection, Document
+from .errors import LockstepError
+
+D = TypeVar("D")
+C = TypeVar("C", bound="CommandCursor[Any]")
+# Python handles Ctrl-C between two waits.
+WAIT_SECONDS = 0.1
+
+
+class CommandCursor(Generic[D]):
+    """An iterator over the results of a command. The command runs when the first result is needed."""
+
+    def __init__(self, connection: Connection, command: Document, convert: Callable[[Document], D]) -> None:
+        self._connection = connection
+        self._command = command
+        self._convert = convert
+        self._buffer: deque[Document] = deque()
+        self._id: int | None = None  # None before the command has run, 0 after the last batch
+        self._namespace = ""
+
+    def _accept(self, cursor: Document) -> None:
+        if self._id != 0:  # else another thread has closed it meanwhile
+            self._id, self._namespace = cursor["id"], cursor["ns"]
+            self._buffer.extend(cursor["firstBatch" if "firstBatch" in cursor else "nextBatch"])
+
+    def _fetch(self) -> None:
+        command = self._command if self._id is None else {"getMore": self._id, "batchSize": self._command.get("batchSize") or 1000}
+        self._accept(self._connection.run(command)["cursor"])
+
+    def _needs_fetch(self) -> bool:
+        return not self._buffer and self._id != 0
+
+    @property
+    def alive(self) -> bool:
+        """Whether there may be more results."""
+        return bool(self._buffer) or self._id != 0
+
+    def __iter__(self: C) -> C:
+        return self
+
+    def __next__(self) -> D:
+        while self._needs_fetch():
+            self._fetch()
+        if not self._buffer:
+            raise StopIteration
+        return self._convert(self._buffer.popleft())
+
+    def next(self) -> D:
+        return self.__next__()
+
+    def to_list(self, length: int | None = None) -> list[D]:
+        """The remaining results, or the next `length`."""
+        return list(itertools.islice(self, length))
+
+    def close(self) -> None:
+        """Frees the cursor in the store. Reading to the end and garbage collection do so too."""
+        id, self._id = self._id, 0
+        self._buffer.clear()
+        if id:
+            with contextlib.suppress(LockstepError):  # the cursor has ended with its store
+                self._connection.run({"killCursors": self._namespace, "cursors": [id]})
+
+    def __enter__(self: C) -> C:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def __del__(self) -> None:
+        self.close()
+
+
+class Cursor(CommandCursor[D]):
+    """The results of find. Its options can be changed until the first result is read."""
+
+    def _set(self, name: str, value: Any) -> "Cursor[D]":
+        if self._id is not None:
+            raise RuntimeError(f"cannot set {name} after the cursor was read or closed; call find again")
+        self._command[name] = value
+        return self
+
+    def sort(self, key_or_list: Keys, direction: int = 1) -> "Cursor[D]":
+        return self._set("sort", {key_or_list: direction} if isinstance(key_or_list, str) else keys_of(key_or_list))
+
+    def skip(self, count: int) -> "Cursor[D]":
+        return self._set("skip", count)
+
+    def limit(self, count: int) -> "Cursor[D]":
+        return self._set("limit", count)
+
+    def batch_size(self, count: int) -> "Cursor[D]":
+        return self._set("batchSize", count)
+
+    def hint(self, index_name: str) -> "Cursor[D]":
+        return self._set("hint", index_name)
+
+    def explain(self) -> Document:
+        """Runs the query, and returns its plan and cost."""
+        return self._connection.run({"explain": self._command})
+
+
+class ChangeStream(CommandCursor[Document]):
+    """An endless iterator over changes. `resume_token`, passed to watch as resume_after, continues after the last one returned."""
+
+    def __init__(self, connection: Connection, command: Document) -> None:
+        super().__init__(connection, command, dict)
+        self._accept(connection.run(command)["cursor"])
+
+    def _accept(self, cursor: Document) -> None:
+        super()._accept(cursor)
+        if self._needs_fetch():
+            self.resume_token: int = cursor["after"]
+
+    def _fetch(self, seconds: float = WAIT_SECONDS) -> None:
+        try:
+            self._accept(self._connection.run({"getMore": self._id, "maxTimeMS": round(seconds * 1000)})["cursor"])
+        except LockstepError as error:
+            # The cursor was idle for too long, or another process serves the store now.
+            if error.code not in ("E_CURSOR", "E_HOST_CHANGED"):
+                raise
+            self._reopen()
+        except KeyboardInterrupt:
+            # The interrupt may have dropped a reply with changes.
+            self._connection.run({"killCursors": self._namespace, "cursors": [self._id]})
+            raise
+
+    def _reopen(self) -> None:
+        if self._id != 0:
+            self._accept(self._connection.run({**self._command, "after": self.resume_token})["cursor"])
+
+    def __next__(self) -> Document:
+        change = super().__next__()
+        self.resume_token = change["sequence"]
+        return change
+
+    def _wait(self, timeout: float) -> None:
+        deadline = time.monotonic() + timeout
+        while self._needs_fetch():
+            id = self._id
+            self._fetch(max(0, min(WAIT_SECONDS, deadline - time.monotonic())))
+            if id == self._id and time.monotonic() >= deadline:
+                break
+
+    def try_next(self, timeout: float = 0) -> Document | None:
+        """The next change, or None if there is none within `timeout` seconds."""
+        self._wait(timeout)
+        return self.__next__() if self._buffer else None

@@ -1,0 +1,133 @@
+"""A store: the collections in one directory."""
+
+import contextlib
+import dataclasses
+import functools
+import os
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any, Callable, TypeVar, overload
+
+from ._commands import Filter, document_of, fields
+from ._connection import Connection, Document, interruptible
+from ._dataclasses import convert
+from .collection import Collection
+from .cursor import ChangeStream, CommandCursor
+from .errors import ConflictError
+from .memory import Memory
+from .transaction import Transaction, retry_pause
+
+T = TypeVar("T")
+Directory = str | bytes | os.PathLike[str]
+
+
+class Store:
+    """Opens the store in a directory, or creates it. Many threads and processes may use it at once.
+
+    Options: passphrase, durability, cache_bytes, history_ms, versions_max, audit, and the others of docs/documents.md in snake case.
+    """
+
+    def __init__(self, directory: Directory, **options: Any) -> None:
+        path = os.fsencode(directory)
+        if not path:
+            raise ValueError("the name of the store's directory is empty")
+        # The program may change its working directory later.
+        path = os.path.realpath(path)
+        self.directory = os.fsdecode(path)
+        self._connection = interruptible(lambda: Connection(path, fields(**options)))
+
+    def __repr__(self) -> str:
+        return f"Store({self.directory!r})"
+
+    @overload
+    def get_collection(self, name: str) -> Collection[Document]:
+        ...
+
+    @overload
+    def get_collection(self, name: str, document_class: type[T]) -> Collection[T]:
+        ...
+
+    def get_collection(self, name: str, document_class: Any = dict) -> Collection[Any]:
+        """`document_class` is what reads return: a dataclass, a TypedDict or a class of mappings. The first write creates a collection."""
+        if not isinstance(name, str):
+            raise TypeError(f"the name of a collection must be a str, not {type(name).__name__}")
+        if dataclasses.is_dataclass(document_class):
+            document_class = functools.partial(convert, document_class)
+        return Collection(self._connection, name, document_class)
+
+    def __getitem__(self, name: str) -> Collection[Document]:
+        return self.get_collection(name)
+
+    def __getattr__(self, name: str) -> Collection[Document]:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return self.get_collection(name)
+
+    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None) -> Memory:
+        """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
+        return Memory(self._connection, collection, user, agent)
+
+    def command(self, command: Mapping[str, Any]) -> Document:
+        """Runs any command of docs/documents.md, and returns its reply."""
+        return {**self._connection.run_long(document_of(command)), "ok": 1}
+
+    def list_collections(self) -> list[Document]:
+        """Names and policies."""
+        return list(CommandCursor(self._connection, {"listCollections": 1}, document_of))
+
+    def list_collection_names(self) -> list[str]:
+        return [collection["name"] for collection in self.list_collections()]
+
+    def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> ChangeStream:
+        """The changes of all collections."""
+        return self[""].watch(filter, resume_after=resume_after, newest_only=newest_only)
+
+    @contextlib.contextmanager
+    def transaction(self, **options: Any) -> Iterator[Transaction]:
+        """For a `with` block. Options: durability, actor."""
+        transaction = Transaction(self._connection, options)
+        try:
+            yield transaction
+            transaction._commit()
+        finally:
+            transaction._ended = True
+
+    def with_transaction(self, body: Callable[[Transaction], T], attempts: int = 100, **options: Any) -> T:
+        """Runs `body` in a transaction, and again after each conflict. Returns what it returns."""
+        for attempt in range(1, attempts):
+            with contextlib.suppress(ConflictError), self.transaction(**options) as transaction:
+                return body(transaction)
+            time.sleep(retry_pause(attempt))
+        with self.transaction(**options) as transaction:
+            return body(transaction)
+
+    def sync(self, /, hub: str, token: str, **options: Any) -> Document:
+        """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync."""
+        return self._connection.run_long({"sync": hub, "token": token, **fields(**options)})
+
+    def stop_sync(self) -> None:
+        self._connection.run_long({"stopSync": 1})
+
+    def create_snapshot(self, name: str) -> None:
+        """Keeps the present state of all collections for find(snapshot=name)."""
+        self._connection.run({"createSnapshot": name})
+
+    def drop_snapshot(self, name: str) -> None:
+        self._connection.run({"dropSnapshot": name})
+
+    def fsync(self) -> None:
+        """Returns when all writes with durability="async" are on disk."""
+        self._connection.run({"fsync": 1})
+
+    def status(self, metrics: bool = False) -> Document:
+        return self._connection.run({"status": 1, "metrics": metrics})
+
+    def close(self) -> None:
+        """Waits for the calls of other threads. Later calls raise E_CLOSED. Closing twice does nothing."""
+        self._connection.close()
+
+    def __enter__(self) -> "Store":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
