@@ -30,6 +30,6 @@ set_tests_properties(sim_fixed_seeds sim_found_seeds sim_fresh_seeds sim_same_ha
 if(NOT LOCKSTEP_SANITIZE)
   foreach(kind address thread)
     lockstep_check(sanitize_${kind} sanitize 2400 ci/sanitize.sh ${PROJECT_BINARY_DIR} ${kind})
-    set_tests_properties(sanitize_${kind} PROPERTIES RUN_SERIAL TRUE)
+    set_tests_properties(sanitize_${kind} PROPERTIES RUN_SERIAL TRUE COST -1)  # last: see test.sh
   endforeach()
 endif()

@@ -13,6 +13,8 @@ for word in "${@:2}"; do
   esac
 done
 jobs=${LOCKSTEP_JOBS:-$(nproc)}
+exec 9>"$build/sanitize.lock"
+flock 9  # ci/test.sh may still be building the trees
 # Fibers swap stacks, so that the use of one after its return cannot be told from a switch.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=0:strict_string_checks=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1:halt_on_error=1}
@@ -27,7 +29,7 @@ make_tree() {
   local tree=$1 sanitizers=$2; shift 2
   export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
   [ -f "$tree/build.ninja" ] ||
-    cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_OPTIMIZE=-O1 -DLOCKSTEP_UNITY=ON >/dev/null
+    cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_UNITY=ON >/dev/null
   ninja -C "$tree" -j "$jobs" "$@"
 }
 
