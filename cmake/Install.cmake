@@ -54,3 +54,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-config.cmake ${PROJECT_SOURCE
 foreach(program lockstep lockstep-sim)
   install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${program})
 endforeach()
+
+# All that is installed, without the tests: the libraries are parts of these.
+add_custom_target(lockstep_packaged)
+add_dependencies(lockstep_packaged lockstep lockstep-sim lockstep_docs_c lockstep_docs_shared)
