@@ -63,7 +63,7 @@ THIRD_PARTIES = [
     (r"google/protobuf/|.*\.pb\.h", ("kv", "framework/edge", "cli"), False),
     (r"boost/json", ("framework/edge", "checkers", "kv", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
-    (r"hnswlib/", ("docs-memory/vector",), False),
+    (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/", ("docs-memory/query",), False),
     (r"CLI/", ("cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
+#include "docs-memory/bson/error.h"
 #include "framework/base/random.h"
 #include "tests/docs-memory/command/command_test.h"
 
