@@ -29,10 +29,7 @@ Document DescribeIndex(const IndexDefinition& index) {
   const IndexOptions& options = index.options;
   std::string bytes;
   Writer writer(bytes);
-  const size_t key = writer.Begin("key", Type::kDocument);
-  for (const SortField& field : index.fields)
-    writer.Append(field.field, index.is_text ? Value("text") : Value(field.ascending ? 1 : -1));
-  writer.End(key);
+  writer.Append("key", index.Key().ref());
   writer.AppendString("name", options.name);
   if (options.unique) writer.AppendBool("unique", true);
   if (options.sparse) writer.AppendBool("sparse", true);
@@ -165,6 +162,7 @@ absl::Status RunStatus(CommandContext& context, const CommandCall& call, Writer&
   for (const auto& [name, sequence] : status.catalog->snapshots)
     reply.AppendInt64(name, static_cast<int64_t>(sequence));
   reply.End(snapshots);
+  reply.AppendBool("host", context.store.is_host());
   reply.AppendBool("writable", status.health.ok());
   if (!status.health.ok()) {
     const size_t health = reply.Begin("health", Type::kDocument);
