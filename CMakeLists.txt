@@ -55,6 +55,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
 if(LOCKSTEP_SANITIZE)
+  add_compile_options(-O1)
   # (gcc's manual: with sanitizers, -Wmaybe-uninitialized and its like raise false alarms. The normal build has them all.)
   target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-maybe-uninitialized>)
   target_compile_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-omit-frame-pointer -fno-sanitize=vptr)
@@ -70,7 +71,7 @@ foreach(folder
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing docs-memory/testing docs-memory/c
-    cli cli/etcdctl cli/simulate)
+    cli cli/etcdctl cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()
