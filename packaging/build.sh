@@ -16,7 +16,7 @@ declare -A linked=(
     libjemalloc-dev liblz4-dev libnghttp2-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev libssl-dev libstdc++-12-dev
     libxxhash-dev libyaml-cpp-dev libzstd-dev zlib1g-dev"
   [lockstep-sim]="libboost1.81-dev libcli11-dev libxxhash-dev"
-  [liblockstep-docs1]="libboost1.81-dev libbson-dev libhnswlib-dev libnghttp2-dev libssl-dev libxxhash-dev"
+  [liblockstep-docs1]="libboost1.81-dev libbson-dev libhnswlib-dev libssl-dev libxxhash-dev"
   [liblockstep-dev]="libboost1.81-dev libhnswlib-dev libxxhash-dev"
 )
 

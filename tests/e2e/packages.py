@@ -25,15 +25,15 @@ export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=127.0.0.1:2379 ETCDCTL_COMMAND_TIMEOUT=60
 def base_root(build):
     """An empty root with all packages in /packages. It is removed when the process ends."""
     base = tempfile.TemporaryDirectory(prefix="lockstep-root-")
-    bootstrap(base.name + "/root")
-    done = run([SOURCE + "/packaging/build.sh", build, base.name + "/root/packages"], timeout=900)
+    bootstrap(base.name + "/debian")
+    done = run([SOURCE + "/packaging/build.sh", build, base.name + "/debian/packages"], timeout=900)
     check(done.returncode == 0, done.stdout + done.stderr)
     print(done.stdout)
     return base
 
 
 def empty_root(tools, directory):
-    return Root(base_root(tools.build).name + "/root", directory)
+    return Root(base_root(tools.build).name + "/debian", directory)
 
 
 def the_tarball_needs_nothing(tools, directory):
