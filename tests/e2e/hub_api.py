@@ -220,7 +220,7 @@ def writes_wait_for_the_upgrade_and_survive_the_leader(tools, directory):
         check("E_UPGRADE" in sync(laptop), "no reason for the index")
         older.terminate()
         del older.command[-2:]
-        hub.start()
+        older.start()
         with ThreadPoolExecutor(6) as pool:
             results = [pool.submit(increment, api, number) for number in range(120)]
             results[40].result()

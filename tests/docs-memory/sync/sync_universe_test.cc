@@ -197,5 +197,39 @@ TEST(SyncUniverse, FindsADeletionThatIsNeverTold) {
               AnyOf(HasSubstr("converge"), HasSubstr("no rest")));
 }
 
+TEST(SyncUniverse, ClientsOfTheJsonApiLoseAndDoubleNothing) {
+  SyncUniverseReport all;
+  for (const uint64_t offset : {0, 2, 7}) {
+    const SyncUniverseReport report = RunSyncUniverse({.seed = kFirstSeedWithHubWriters + offset});
+    EXPECT_EQ(report.failure, "");
+    all.hub_writes += report.hub_writes;
+    all.hub_replays += report.hub_replays;
+  }
+  EXPECT_GT(all.hub_writes, 150u);
+  EXPECT_GT(all.hub_replays, 15u);
+}
+
+TEST(SyncUniverse, FindsBugsOfTheJsonApiAndOfSyncedIndexes) {
+  const auto failure = [](mutant::Id id, uint64_t offset, uint64_t step = 1) {
+    const uint64_t first = kFirstSeedWithHubWriters + offset;
+    return FirstFailure(id, first + 30 * step, first, step);
+  };
+  const auto says_or_torn = [](const char* text) {
+    return AnyOf(HasSubstr(text), HasSubstr("torn"));
+  };
+  EXPECT_THAT(failure(mutant::kM410LostUpdate, 2), says_or_torn("missing"));
+  EXPECT_THAT(failure(mutant::kM411RetryAppliedAgain, 1),
+              AnyOf(HasSubstr("twice"), HasSubstr("doubled")));
+  EXPECT_THAT(failure(mutant::kM412CommitNotAtomic, 2), says_or_torn("doubled"));
+  EXPECT_THAT(failure(mutant::kM413PageSkipsADocument, 2), HasSubstr("of the 4 counters"));
+  EXPECT_THAT(failure(mutant::kM414StaleRead, 3),
+              AnyOf(HasSubstr("missing"), HasSubstr("of the 4 counters")));
+  EXPECT_THAT(failure(mutant::kM415ExpectedRevisionIgnored, 3),
+              AnyOf(HasSubstr("expected revision"), HasSubstr("missing")));
+  EXPECT_THAT(failure(mutant::kM416RevisionFromClockAlone, 1), HasSubstr("does not win"));
+  EXPECT_THAT(failure(mutant::kM417CommitBesideOlderMembers, 7, 10), HasSubstr("older member"));
+  EXPECT_THAT(failure(mutant::kM418DroppedIndexComesBack, 0, 2), HasSubstr("dropped index"));
+}
+
 }  // namespace
 }  // namespace lockstep::docs
