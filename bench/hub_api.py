@@ -81,7 +81,8 @@ def measure_contention(addresses: list[str], token: str) -> None:
     end = time.monotonic() + 3
 
     def increment(address: str) -> list[float]:
-        client, times = Client(address, token), []
+        client = Client(address, token)
+        times: list[float] = []
         while time.monotonic() < end:
             times += milliseconds(lambda _: client.call("/v1/update", body), 1)
         return times
