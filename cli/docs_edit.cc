@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/docs_command.h"
+#include "cli/docs_expiry.h"
 #include "docs-memory/bson/parse.h"
 #include "framework/base/status_macros.h"
 
@@ -28,6 +29,7 @@ struct EditFlags final {
   std::string rev;
   std::string name;
   std::string actor;
+  ExpiryFlags expiry;
   bool audit = false;
   bool many = false;
   bool upsert = false;
@@ -43,6 +45,7 @@ docs::WriteOptions OptionsOf(const EditFlags& flags) {
 
 // Writes it, and tells what happened as one line of JSON.
 absl::Status Write(const EditFlags& flags, docs::Operation operation) {
+  ASSIGN_OR_RETURN(operation.options.expires_at_ms, ExpiryMsOf(flags.expiry));
   ASSIGN_OR_RETURN(const auto store, OpenDocs(flags.docs, flags.audit));
   ASSIGN_OR_RETURN(const docs::WriteResult result, store->Write(std::move(operation)));
   RETURN_IF_ERROR(store->Close());
@@ -124,6 +127,7 @@ std::vector<Command> AddDocsEditors(CLI::App& docs) {
                             commands, put_flags);
   put->add_option("COLLECTION", put_flags->collection, "Where")->required();
   put->add_option("DOCUMENT", put_flags->document, "Extended JSON")->required();
+  AddExpiryFlags(*put, put_flags->expiry);
 
   const auto update_flags = std::make_shared<EditFlags>();
   CLI::App* const update =
@@ -135,6 +139,7 @@ std::vector<Command> AddDocsEditors(CLI::App& docs) {
                      "Which elements $[name] is: {\"name.field\": condition}");
   update->add_flag("--many", update_flags->many, "All of them, not the first");
   update->add_flag("--upsert", update_flags->upsert, "If there is none, make one");
+  AddExpiryFlags(*update, update_flags->expiry);
 
   const auto delete_flags = std::make_shared<EditFlags>();
   CLI::App* const remove =

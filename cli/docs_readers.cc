@@ -42,6 +42,9 @@ struct FindFlags final {
   int64_t as_of_ms = -1;
   std::string snapshot;
   std::string metric = "cosine";
+  int64_t candidates = 0;
+  bool exact = false;
+  bool highlight = false;
   bool expired = false;
   bool meta = false;
   bool explain = false;
@@ -138,6 +141,9 @@ absl::StatusOr<docs::FindOptions> OptionsOf(const FindFlags& flags) {
   options.skip = flags.skip;
   options.limit = flags.limit;
   options.hint = flags.hint;
+  options.exact = flags.exact;
+  options.candidates = flags.candidates;
+  options.highlight = flags.highlight;
   options.with_meta = flags.meta;
   options.show_expired = flags.expired;
   options.snapshot = flags.snapshot;
@@ -400,6 +406,13 @@ std::vector<Command> AddDocsReaders(CLI::App& docs) {
   find->add_option("--metric", find_flags->metric, "What near means")
       ->check(CLI::IsMember({"cosine", "dot", "euclidean"}))
       ->capture_default_str();
+  find->add_flag("--exact", find_flags->exact, "Do not use a vector index")->needs("--near");
+  find->add_option("--candidates", find_flags->candidates,
+                   "The breadth of a search in a vector index (256)")
+      ->check(CLI::PositiveNumber)
+      ->needs("--near");
+  find->add_flag("--highlight", find_flags->highlight,
+                 "Add _highlights: the passages that $text matched");
   find->add_option("--skip", find_flags->skip, "How many to leave out");
   find->add_option("--limit", find_flags->limit, "How many at most (0: all)");
   find->add_option("--hint", find_flags->hint, "An index's name, _id_ or $natural");

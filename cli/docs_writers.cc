@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "cli/docs_command.h"
+#include "cli/docs_expiry.h"
 #include "cli/table.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
@@ -100,13 +101,7 @@ constexpr char kDefault[] = "default";
 // "30d", "12h", "5m", "10s", "200ms"; "default": nothing.
 absl::StatusOr<std::optional<int64_t>> ParseDuration(const char* flag, const std::string& text) {
   if (text == kDefault) return std::optional<int64_t>();
-  static constexpr std::pair<std::string_view, int64_t> kUnits[] = {
-      {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  for (const auto& [unit, ms] : kUnits) {
-    if (digits == 0 || digits > 9 || std::string_view(text).substr(digits) != unit) continue;
-    return std::optional<int64_t>(std::stoll(text.substr(0, digits)) * ms);
-  }
+  if (const auto ms = ParseDurationMs(text)) return ms;
   return absl::InvalidArgumentError(
       absl::StrCat(flag, ": '", text, "' is neither like 30d, 12h, 5m, 10s, 200ms nor 'default'"));
 }
@@ -266,7 +261,8 @@ Command AddIndex(CLI::App& docs) {
   CLI::App* const app = docs.add_subcommand("index", "Create or drop an index");
   AddDocsDirectory(*app, flags->docs);
   app->add_option("COLLECTION", flags->collection, "Of which collection")->required();
-  AddJson(*app, "FIELDS", flags->fields, "{\"field\": 1 or -1, ...} or {\"field\": \"text\"}");
+  AddJson(*app, "FIELDS", flags->fields,
+          "{\"field\": 1 or -1, ...}, {\"field\": \"text\"} or {\"field\": \"vector\"}");
   app->add_option("--name", flags->name, "Its name (made of the fields)");
   app->add_option("--expire-after", flags->expire_after,
                   "Documents vanish so many seconds after the date in the field");

@@ -66,6 +66,29 @@ class DocsCommand(unittest.TestCase):
             self.ok("init", self.store)
         self.ok("import", self.store, collection, "-", stdin="\n".join(lines) + "\n")
 
+    def test_aggregate_count_and_distinct(self):
+        self.ok("init", self.store)
+        self.ok("import", self.store, "c", self.path("in", '{"t": ["tea", "go"], "n": 1}\n{"t": "tea", "n": 2}'))
+        before = files_of(self.store)
+        self.assertEqual(self.ok("count", self.store, "c"), "2\n")
+        self.assertEqual(self.ok("count", self.store, "c", '{"t": "go"}'), "1\n")
+        self.assertEqual(self.ok("distinct", self.store, "c", "t"), '"go"\n"tea"\n')
+        pipeline = '[{"$unwind": "$t"}, {"$sortByCount": "$t"}, {"$limit": 1}]'
+        self.assertEqual(json.loads(self.ok("aggregate", self.store, "c", pipeline)), {"_id": "tea", "count": 2})
+        self.assertIn("E_QUERY_LIMIT", run("aggregate", self.store, "c", pipeline, "--work-steps-max", "1").stderr)
+        for wrong in "", "{}", "[1]", '[{"$out": "d"}]':
+            self.assertEqual(run("aggregate", self.store, "c", wrong).returncode, 2, wrong)
+        self.assertEqual(files_of(self.store), before)
+
+    def test_one_document_expires(self):
+        self.ok("init", self.store)
+        self.ok("put", self.store, "c", '{"_id": 1}', "--expire-at", "2999-01-01T00:00:00Z")
+        self.ok("put", self.store, "c", '{"_id": 2}', "--expire-after", "1d")
+        for wrong in ["--expire-at", "1999-01-01T00:00:00Z"], ["--expire-after", "5"], ["--expire-after", ""]:
+            self.assertEqual(run("put", self.store, "c", '{"_id": 1}', *wrong).returncode, 2, wrong)
+        self.ok("update", self.store, "c", '{"_id": 2}', '{"$set": {"a": 1}}', "--expire-after", "1ms")
+        self.assertIn("1\n", (self.ok("distinct", self.store, "c", "_id") for _ in range(100)))
+
     def test_documents_are_changed_by_hand_and_versions_come_back(self):
         self.ok("init", self.store)
         put = json.loads(self.ok("put", self.store, "c", '{"_id":"a","tags":[1,5],"n":1}'))

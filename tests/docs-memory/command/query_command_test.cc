@@ -119,6 +119,16 @@ TEST_F(QueryCommand, TransactionWritesNothingIfAnyPartIsRefused) {
   EXPECT_EQ(At(Done(R"({"transaction": 1, "commands": []})"), "nInserted"), "0");
 }
 
+TEST_F(QueryCommand, AGuestRunsTransactionsAndPipelines) {
+  const auto guest = BlockingStore::Open(directory_).value();
+  const std::vector<Operation> once = {ExpectOp("c", Value(1), std::nullopt),
+                                       InsertOp("c", {Document{{"_id", 1}}})};
+  EXPECT_TRUE(guest->WriteBatch(once).ok());
+  EXPECT_TRUE(absl::IsAborted(guest->WriteBatch(once).status()));
+  const auto counted = guest->collection("c").Aggregate({Document{{"$count", "n"}}}).value().All();
+  EXPECT_EQ(At(counted.value().at(0), "n"), "1");
+}
+
 TEST_F(QueryCommand, TextSearchTakesPrefixesAndExcludedPhrases) {
   InsertTexts({"green tea", "Team test", "tea, green", "steam"});
   EXPECT_EQ(SearchIds("TE*"), "102");

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "framework/base/check.h"
 #include "docs-memory/bson/error.h"
+#include "framework/base/check.h"
 #include "framework/base/random.h"
 #include "tests/docs-memory/command/command_test.h"
 
@@ -76,6 +76,16 @@ TEST_F(VectorCommand, UsesTheIndexOnlyWhereItHelps) {
     EXPECT_EQ(At(Done(explain + rest), "plan.stage"), "\"scan\"");
   EXPECT_EQ(Refused(R"({"find": "c", "near": {"v": [1, 2]}, "limit": 1})"), "E_QUERY v");
   EXPECT_EQ(c().Count({{"v", VectorFor(3)}}).value(), 1u);
+}
+
+TEST_F(VectorCommand, AGuestSearchesTheIndexOfItsHost) {
+  Fill();
+  commands_.reset();
+  const auto host = std::move(store_);
+  Open();
+  CHECK_OK(c().InsertOne({{"v", VectorFor(-1)}}).status());
+  EXPECT_EQ(CheckedStage(Near(-1)), "vector");
+  Close();
 }
 
 TEST_F(VectorCommand, HasAnIndexForEachMetric) {
