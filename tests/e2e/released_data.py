@@ -16,6 +16,7 @@ import sys
 import tarfile
 import tempfile
 
+from hub_openapi import read_token
 from support import Cluster, Tools, check, main, run, wait_until
 
 ARCHIVES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
@@ -240,6 +241,9 @@ def hub_and_store_sync_on(tools, directory):
         with open_hub(tools, place) as hub:
             hub.start()
             sync(tools, place, hub.nodes[0], "laptop")
+            put = run(["curl", "-sS", "--noproxy", "127.0.0.1", "http://%s/v1/put" % hub.nodes[0].client, "--oauth2-bearer",
+                       read_token(os.path.join(place, "laptop.token")), "-d", '{"coll": "facts", "doc": {"_id": "by curl"}}'])
+            sync(tools, place, hub.nodes[0], "laptop")
             done = run([tools.lockstep, "docs", "init", os.path.join(place, "other")])
             check(done.returncode == 0, done.stderr)
             sync(tools, place, hub.nodes[0], "other")
@@ -248,6 +252,7 @@ def hub_and_store_sync_on(tools, directory):
             def order(documents):
                 return sorted(documents, key=json.dumps)
             check(order(there) == order(here), "the stores differ: %s and %s" % (there, here))
+            check({"_id": "by curl"} in there, "a write of the JSON API has not arrived: %s" % put)
             check({"_id": "queued"} in here, "what was queued is lost: %s" % here)
             check(hub.nodes[0].terminate() == 0, hub.nodes[0].log())
 
