@@ -68,6 +68,7 @@ foreach(folder
     framework/store framework/edge framework/log framework/members framework/replica framework/node net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/index docs-memory/crypto docs-memory/store
+    docs-memory/memory docs-memory/mcp
     docs-memory/sync docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing docs-memory/testing docs-memory/c
     cli cli/etcdctl cli/simulate)

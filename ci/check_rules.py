@@ -19,7 +19,8 @@ from collections import namedtuple
 Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
-REAL_WORLD = ("net", "disk", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "cli", "bench", "tests")
+REAL_WORLD = ("net", "disk", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "docs-memory/mcp",
+              "cli", "bench", "tests")
 
 REAL_WORLD_BANS = [
     ("thread", r"\bstd::(jthread|thread|async|this_thread)\b|\bpthread_\w+|#include <(thread|future|pthread\.h)>"),

@@ -19,17 +19,17 @@ lockstep_library(cli
     serve_command.cc serve_flags.cc serve_identity.cc serve_plan.cc sim_command.cc snapshot_command.cc
     snapshot_file.cc snapshot_restore.cc status_command.cc steady_client.cc table.cc text_source.cc tls_files.cc
     token_keys.cc txn_text.cc upgrade_command.cc version_command.cc write_batch.cc
-    service_manager.cc
+    service_manager.cc docs_mcp.cc docs_memory.cc
   HEADERS audit_command.h child_process.h client.h client_settings.h command.h command_loop.h completion.h
     config_file.h
     discovery.h docs_command.h docs_hub.h etcd_flags.h kv_flags.h kv_print.h kv_requests.h lease_copy.h live_copy.h
     log_outputs.h log_place.h
     open_ports.h password.h plain_text.h printed_text.h process_figures.h self_signed.h serve.h serve_flags.h serve_identity.h
     serve_plan.h service_manager.h snapshot_file.h snapshot_restore.h steady_client.h table.h text_source.h tls_files.h token_keys.h
-    write_batch.h
+    write_batch.h docs_memory.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node
        lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync
-       lockstep_docs_hub lockstep_docs_blocking
+       lockstep_docs_hub lockstep_docs_blocking lockstep_docs_command lockstep_docs_mcp
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json yaml-cpp)
 
 # What DNS servers answer (discovery.cc).

@@ -14,6 +14,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cli/docs_hub.h"
+#include "cli/docs_memory.h"
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
@@ -184,6 +185,7 @@ std::vector<Command> AddDocs(CLI::App& root) {
   for (Command& command : AddDocsHistory(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsEditors(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsHub(*app)) commands.push_back(std::move(command));
+  for (Command& command : AddDocsMemory(*app)) commands.push_back(std::move(command));
   return commands;
 }
 

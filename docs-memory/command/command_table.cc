@@ -2,6 +2,7 @@
 
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/handlers.h"
+#include "docs-memory/command/memory_commands.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -166,6 +167,15 @@ constexpr CommandRule kCommands[] = {
     {kListIndexesFields, RunListIndexes},
     {kListCollectionsFields, RunListCollections},
     {kSetPolicyFields, RunSetPolicy},
+    {memory_commands::kRemember, memory_commands::Remember},
+    {memory_commands::kRecall, memory_commands::Recall},
+    {memory_commands::kSearch, memory_commands::Search},
+    {memory_commands::kRevise, memory_commands::Revise},
+    {memory_commands::kForget, memory_commands::Forget},
+    {memory_commands::kLink, memory_commands::Link},
+    {memory_commands::kHistory, memory_commands::History},
+    {memory_commands::kSummary, memory_commands::Summary},
+    {memory_commands::kTidy, memory_commands::Tidy},
     {kHistoryFields, RunHistory},
     {kDiffFields, RunDiff},
     {kRestoreFields, RunRestore},

@@ -1,7 +1,7 @@
 lockstep_library(docs_testing
-  SOURCES edge_disks.cc event_listener.cc hub_operator.cc hub_watch.cc model.cc sealed_disk.cc simulated_rows.cc sync_edge.cc sync_oracle.cc sync_universe.cc universe.cc
-  HEADERS edge_disks.h event_listener.h hub_operator.h hub_watch.h model.h sealed_disk.h simulated_rows.h sync_edge.h sync_oracle.h sync_universe.h universe.h
+  SOURCES edge_disks.cc event_listener.cc hub_operator.cc hub_watch.cc model.cc sealed_disk.cc simulated_rows.cc sync_edge.cc sync_oracle.cc sync_universe.cc universe.cc memory_agent.cc memory_universe.cc
+  HEADERS edge_disks.h event_listener.h hub_operator.h hub_watch.h model.h sealed_disk.h simulated_rows.h sync_edge.h sync_oracle.h sync_universe.h universe.h memory_agent.h memory_universe.h
   DEPS lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster
        lockstep_checkers lockstep_log lockstep_node lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query
-       lockstep_docs_store lockstep_docs_sync lockstep_docs_hub
+       lockstep_docs_store lockstep_docs_sync lockstep_docs_hub lockstep_docs_memory lockstep_fiber
   LIBS absl::status absl::statusor absl::strings)

@@ -1,0 +1,240 @@
+#include "docs-memory/command/memory_commands.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/error.h"
+#include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/indexes.h"
+#include "docs-memory/memory/memory_writer.h"
+#include "docs-memory/memory/recall.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs::memory_commands {
+namespace {
+
+using memory::MemoryView;
+using memory::MemoryWriter;
+using Reply = absl::StatusOr<Document>;
+
+constexpr int64_t kRelatedCharsShown = 500;
+constexpr int32_t kWeightMax = 100;
+
+absl::Status AppendReply(const Reply& fields, Writer& reply) {
+  RETURN_IF_ERROR(fields.status());
+  ElementReader reader(fields->view());
+  for (Element field; reader.Next(&field);) reply.Append(field);
+  return absl::OkStatus();
+}
+
+// An empty name is refused: it usually is an unset variable, and must not mean everybody.
+absl::StatusOr<memory::Scope> ScopeOf(const Fields& fields) {
+  for (const char* name : {"user", "agent"}) {
+    if (fields.Has(name)) RETURN_IF_ERROR(memory::CheckName(name, fields.String(name)));
+  }
+  return memory::Scope{fields.String("user"), fields.String("agent")};
+}
+
+absl::Status OnStoreThread(CommandContext& context,
+                           absl::FunctionRef<absl::Status(Fiber&, Store&)> work) {
+  const auto call = [&](Fiber& fiber, Store& store) -> absl::StatusOr<WriteResult> {
+    RETURN_IF_ERROR(work(fiber, store));
+    return WriteResult();
+  };
+  return context.store.OnStore(call).status();
+}
+
+absl::Status WithWriter(CommandContext& context, const CommandCall& call, Writer& reply,
+                        absl::FunctionRef<Reply(Fiber&, MemoryWriter&)> write) {
+  ASSIGN_OR_RETURN(const memory::Scope scope, ScopeOf(call.fields));
+  Durability durability = context.durability;
+  if (call.fields.Has("durability"))
+    durability =
+        call.fields.String("durability") == "sync" ? Durability::kSync : Durability::kAsync;
+  return OnStoreThread(context, [&](Fiber& fiber, Store& store) {
+    MemoryWriter writer(store, call.target, scope, durability, call.fields.String("actor"));
+    return AppendReply(write(fiber, writer), reply);
+  });
+}
+
+// Reads on the caller's thread.
+absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& reply,
+                      absl::FunctionRef<Reply(Fiber&, const MemoryView&)> read) {
+  ASSIGN_OR_RETURN(const memory::Scope scope, ScopeOf(call.fields));
+  RETURN_IF_ERROR(CheckCollectionName(call.target));
+  MemoryView view{context.store.state(), call.target, scope, context.store.now_ms()};
+  if (view.state->catalog->Find(call.target) != nullptr &&
+      !memory::HasIndexes(*view.state, call.target)) {
+    RETURN_IF_ERROR(OnStoreThread(context, [&](Fiber& fiber, Store& store) {
+      return memory::EnsureIndexes(fiber, store, call.target);
+    }));
+    view.state = context.store.state();
+  }
+  Reply fields;
+  context.store.Read([&](Fiber& fiber) { fields = read(fiber, view); });
+  return AppendReply(fields, reply);
+}
+
+ValueRef Required(const CommandCall& call, std::string_view name) {
+  return call.fields.Get(name).value_or(ValueRef());
+}
+
+memory::Draft DraftOf(const Fields& fields) {
+  DocumentBuilder content;
+  for (const char* name :
+       {"text", "importance", "trust", "at", "key", "source", "tier", "metadata", "vector"}) {
+    if (const auto value = fields.Get(name)) content.Add(name, *value);
+  }
+  if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));
+  return {content.Build(), fields.DateMs("expiresAt"), fields.Bool("detect", true)};
+}
+
+Reply DescribeWritten(const absl::StatusOr<memory::Written>& written) {
+  RETURN_IF_ERROR(written.status());
+  std::vector<Document> related;
+  for (const auto& [other, relation] : written->related) {
+    related.push_back({{"id", other.id()},
+                       {"type", relation.type},
+                       {"reason", relation.reason},
+                       {"text", memory::FirstChars(other.text(), kRelatedCharsShown)}});
+  }
+  DocumentBuilder fields;
+  fields.AddAll(
+      {{"id", written->id}, {"rev", written->rev.ToText()}, {"related", BuildArray(related)}});
+  if (!written->warning.empty()) fields.Add("warning", written->warning);
+  return fields.Build();
+}
+
+Document FilterOf(const Fields& fields) {
+  DocumentBuilder filter;
+  if (const auto tags = fields.Strings("tags"); !tags.empty())
+    filter.Add("tags", Document{{"$all", BuildArray(tags)}});
+  if (fields.Has("ids")) filter.Add("_id", Document{{"$in", BuildArray(fields.Strings("ids"))}});
+  if (fields.Has("filter")) filter.Add("$and", Value::Array({fields.Inner("filter")}));
+  return filter.Build();
+}
+
+memory::Budget BudgetOf(const Fields& fields) {
+  const memory::Budget defaults;
+  return {fields.Count("limit", defaults.items), fields.Count("maxChars", defaults.chars)};
+}
+
+// Leaves `fraction` as it is if the field is missing.
+absl::Status ReadFraction(const Fields& fields, std::string_view name, int32_t max,
+                          memory::Fraction& fraction) {
+  const auto value = fields.Get(name);
+  if (!value) return absl::OkStatus();
+  const auto read = memory::ToFraction(*value, max);
+  if (!read)
+    return Error(ErrorCode::kCommand, name, ToText(*value),
+                 "must be a number from 0 to " + std::to_string(max));
+  fraction = *read;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
+  memory::RecallRequest request{.query = fields.String("query"),
+                                .vector = fields.Get("vector"),
+                                .filter = FilterOf(fields),
+                                .budget = BudgetOf(fields),
+                                .now_ms = fields.DateMs("now")};
+  for (const std::string& name : fields.Strings("tiers")) {
+    const auto tier = memory::TierNamed(name);
+    if (!tier)
+      return Error(ErrorCode::kCommand, "tiers", name, "must be working, long-term or archive");
+    request.tiers.insert(*tier);
+  }
+  const Document weights = fields.Inner("weights");
+  for (size_t i = 0; i < memory::kSignalCount; ++i) {
+    RETURN_IF_ERROR(ReadFraction(Fields(weights.view()), memory::kSignalNames[i], kWeightMax,
+                                 request.weights[i]));
+  }
+  RETURN_IF_ERROR(ReadFraction(fields, "minScore", 1, request.score_min));
+  return request;
+}
+
+}  // namespace
+
+absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply) {
+  std::optional<std::string> id;
+  if (call.fields.Has("id")) id = call.fields.String("id");
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) {
+    return DescribeWritten(writer.Remember(fiber, DraftOf(call.fields), id));
+  });
+}
+
+absl::Status Revise(CommandContext& context, const CommandCall& call, Writer& reply) {
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) {
+    return DescribeWritten(writer.Revise(fiber, Required(call, "id"), DraftOf(call.fields),
+                                         call.fields.Revision("expectRev")));
+  });
+}
+
+absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& reply) {
+  ASSIGN_OR_RETURN(const memory::RecallRequest request, RecallRequestOf(call.fields));
+  memory::Recalled recalled;
+  const auto read = [&](Fiber& fiber, const MemoryView& view) -> Reply {
+    ASSIGN_OR_RETURN(recalled, memory::Recall(fiber, view, request));
+    return std::move(recalled.reply);
+  };
+  RETURN_IF_ERROR(WithView(context, call, reply, read));
+  if (!call.fields.Bool("touch")) return absl::OkStatus();
+  const absl::Status counted = OnStoreThread(context, [&](Fiber& fiber, Store& store) {
+    return MemoryWriter(store, call.target, {}, Durability::kAsync)
+        .CountUses(fiber, recalled.memories);
+  });
+  // A full disk must not stop an agent from recalling.
+  if (!counted.ok())
+    reply.AppendString("warning", "uses were not counted: " + std::string(counted.message()));
+  return absl::OkStatus();
+}
+
+absl::Status Search(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const Fields& fields = call.fields;
+  return WithView(context, call, reply, [&](Fiber& fiber, const MemoryView& view) {
+    return memory::SearchMemories(
+        fiber, view,
+        {fields.String("query"), FilterOf(fields), fields.Count("skip"), BudgetOf(fields)});
+  });
+}
+
+absl::Status Forget(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const ValueRef id = Required(call, "id");
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
+    ASSIGN_OR_RETURN(const bool existed, call.fields.Bool("purge") ? writer.Purge(fiber, id)
+                                                                   : writer.Forget(fiber, id));
+    return Document{{"n", existed ? 1 : 0}};
+  });
+}
+
+absl::Status Link(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const auto state =
+      call.fields.Bool("remove") ? memory::LinkState::kRemoved : memory::LinkState::kPresent;
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
+    RETURN_IF_ERROR(writer.SetLink(fiber, Required(call, "from"), Required(call, "to"),
+                                   call.fields.String("type", "related"), state));
+    return Document();
+  });
+}
+
+absl::Status History(CommandContext& context, const CommandCall& call, Writer& reply) {
+  return WithView(context, call, reply, [&](Fiber& fiber, const MemoryView& view) {
+    return memory::DescribeHistory(fiber, view, Required(call, "id"), BudgetOf(call.fields).items);
+  });
+}
+
+absl::Status Summary(CommandContext& context, const CommandCall& call, Writer& reply) {
+  return WithView(context, call, reply, memory::Summarize);
+}
+
+absl::Status Tidy(CommandContext& context, const CommandCall& call, Writer& reply) {
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
+    ASSIGN_OR_RETURN(const memory::Tidied tidied, writer.Tidy(fiber, FilterOf(call.fields)));
+    return Document{
+        {"examined", tidied.examined}, {"linked", tidied.linked}, {"unlinked", tidied.unlinked}};
+  });
+}
+
+}  // namespace lockstep::docs::memory_commands

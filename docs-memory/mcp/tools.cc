@@ -1,0 +1,197 @@
+#include "docs-memory/mcp/tools.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "docs-memory/bson/date_text.h"
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/json.h"
+#include "docs-memory/bson/number.h"
+#include "docs-memory/mcp/json_rpc.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs::mcp {
+namespace {
+
+constexpr int64_t kDefaultMaxChars = 8000;
+constexpr int64_t kLimitMax = 100;
+
+std::vector<std::string> SplitNames(const std::string& names) {
+  return absl::StrSplit(names, ' ', absl::SkipEmpty());
+}
+
+absl::StatusOr<int64_t> PositiveUpTo(const Element& argument, int64_t max) {
+  const int64_t number = IsNumber(argument.value.type) ? ToInteger(argument.value).value_or(0) : 0;
+  if (number >= 1 && number <= max) return number;
+  return absl::InvalidArgumentError(
+      absl::StrCat(std::string(argument.name), " must be a whole number from 1 to ", max));
+}
+
+// A reply for a model: dates are text, and fields that only cost tokens are left out.
+Document ForModel(ValueRef container) {
+  DocumentBuilder plain;
+  ElementReader reader(container);
+  for (Element field; reader.Next(&field);) {
+    const auto [name, value] = field;
+    if (name == "ok" || name == "parts") continue;
+    if (value.is(Type::kDate) && HasDateText(value.int64())) {
+      std::string text;
+      AppendDateText(value.int64(), text);
+      plain.Add(name, text);
+    } else if (value.is_container() && name != "metadata") {
+      plain.Add(name, Value::Of(value.type, ForModel(value).bytes()));
+    } else {
+      plain.Add(name, value);
+    }
+  }
+  return plain.Build();
+}
+
+Value TextContent(const std::string& text) {
+  return Value::Array({Document{{"type", "text"}, {"text", text}}});
+}
+
+}  // namespace
+
+absl::StatusOr<Document> RunChecked(const RunCommand& run, const Document& command) {
+  Document reply = run(command);
+  const auto code = StringIn(reply, "code");
+  if (!code) return reply;
+  const std::string message = StringIn(reply, "message").value_or(*code);
+  const bool is_bad_input =
+      code == "E_COMMAND" || code == "E_QUERY" || code == "E_COLLECTION_NAME" || code == "E_BSON";
+  return is_bad_input ? absl::InvalidArgumentError(message)
+                      : absl::FailedPreconditionError(message);
+}
+
+std::vector<std::string> Tools::ArgumentsOf(const Tool& tool) const {
+  auto names = SplitNames(absl::StrCat(tool.required, " ", tool.optional, " user agent"));
+  std::erase_if(names,
+                [this](const std::string& name) { return options_.scope.Find(name).has_value(); });
+  return names;
+}
+
+Value Tools::List() const {
+  const Document schemas = ArgumentSchemas();
+  std::vector<Document> listed;
+  for (const Tool& tool : AllTools()) {
+    if (!Offers(tool)) continue;
+    DocumentBuilder properties;
+    for (const std::string& name : ArgumentsOf(tool)) properties.Copy(schemas, name);
+    const Document input{{"type", "object"},
+                         {"properties", properties.Build()},
+                         {"required", BuildArray(SplitNames(tool.required))},
+                         {"additionalProperties", false}};
+    const Document hints{{"readOnlyHint", tool.effect == Effect::kReads},
+                         {"destructiveHint", tool.effect == Effect::kChanges},
+                         {"openWorldHint", false}};
+    listed.push_back({{"name", tool.name},
+                      {"description", tool.description},
+                      {"inputSchema", input},
+                      {"annotations", hints}});
+  }
+  return BuildArray(listed);
+}
+
+std::optional<Document> Tools::Call(std::string_view name, const Document& arguments) {
+  for (const Tool& tool : AllTools()) {
+    if (tool.name != name) continue;
+    const auto reply = Execute(tool, arguments);
+    if (!reply.ok())
+      return Document{{"content", TextContent(std::string(reply.status().message()))},
+                      {"isError", true}};
+    Document result = ForModel(reply->ref());
+    if (result.empty()) result = {{"done", true}};
+    return Document{{"content", TextContent(ToJson(result))}, {"structuredContent", result}};
+  }
+  return std::nullopt;
+}
+
+absl::StatusOr<Document> Tools::Execute(const Tool& tool, const Document& arguments) {
+  RETURN_IF_ERROR(CheckRate());
+  if (!Offers(tool)) return absl::PermissionDeniedError("this server is read-only");
+  ASSIGN_OR_RETURN(const Document command, CommandOf(tool, arguments));
+  if (tool.effect != Effect::kAdds || options_.memories_max == 0) return RunChecked(run_, command);
+  const std::lock_guard lock(room_mutex_);
+  RETURN_IF_ERROR(CheckRoom());
+  return RunChecked(run_, command);
+}
+
+absl::StatusOr<Document> Tools::CommandOf(const Tool& tool, const Document& arguments) const {
+  DocumentBuilder command;
+  command.Add(tool.command, options_.collection);
+  command.AddAll(options_.scope);
+  std::vector<std::string> unused = ArgumentsOf(tool);
+  ElementReader reader(arguments.view());
+  for (Element argument; reader.Next(&argument);) {
+    if (argument.value.is_null()) continue;  // models send null for "not given"
+    if (std::erase(unused, argument.name) == 0) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("unexpected argument '", std::string(argument.name),
+                       "'; this tool takes: ", absl::StrJoin(ArgumentsOf(tool), ", ")));
+    }
+    ASSIGN_OR_RETURN(const Document field, FieldOf(argument));
+    command.AddAll(field);
+  }
+  const auto lacks = [&](std::string_view name) {
+    return std::find(unused.begin(), unused.end(), name) != unused.end();
+  };
+  if (lacks("maxChars")) command.Add("maxChars", kDefaultMaxChars);
+  if (tool.effect == Effect::kAdds && options_.expire_after_seconds != 0 &&
+      lacks("expiresInSeconds"))
+    command.AddAll(ExpiryIn(options_.expire_after_seconds));
+  if (tool.name == "recall") command.Add("touch", !options_.is_read_only);
+  return command.Build();
+}
+
+// Checks only what the command does not check itself.
+absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
+  const auto [name, value] = argument;
+  const std::string_view text = value.is(Type::kString) ? value.string() : "";
+  if (name == "expiresInSeconds") {
+    const int64_t max = options_.expire_after_seconds;
+    ASSIGN_OR_RETURN(const int64_t seconds,
+                     PositiveUpTo(argument, max == 0 ? kExpirySecondsMax : max));
+    return ExpiryIn(seconds);
+  }
+  if (name == "at") {
+    const auto date = ParseDate(text);
+    if (!date.ok())
+      return absl::InvalidArgumentError(
+          "at must be a time with an offset, such as 2026-03-01T08:00:00Z");
+    return Document{{name, Value::Date(date->ms)}};
+  }
+  if (name == "limit") RETURN_IF_ERROR(PositiveUpTo(argument, kLimitMax).status());
+  if (name == "text" && std::ssize(text) > options_.text_bytes_max) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("text has ", text.size(), " bytes, and the limit is ", options_.text_bytes_max,
+                     "; split it into several memories"));
+  }
+  return Document{{name, value}};
+}
+
+Document Tools::ExpiryIn(int64_t seconds) const {
+  return {{"expiresAt", Value::Date(clock_() + seconds * 1000)}};
+}
+
+absl::Status Tools::CheckRate() {
+  const std::lock_guard lock(rate_mutex_);
+  const int64_t second = clock_() / 1000;
+  if (std::exchange(second_, second) != second) calls_in_second_ = 0;
+  if (++calls_in_second_ <= options_.calls_per_second_max) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat("more than ", options_.calls_per_second_max,
+                                                   " calls per second; try again in a second"));
+}
+
+absl::Status Tools::CheckRoom() const {
+  ASSIGN_OR_RETURN(const Document counted,
+                   RunChecked(run_, {{"count", options_.collection}, {"query", options_.scope}}));
+  const auto count = counted.Find("n");
+  if (count && ToInteger(*count) < options_.memories_max) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat("the limit of ", options_.memories_max,
+                                                   " memories is reached; forget some first"));
+}
+
+}  // namespace lockstep::docs::mcp

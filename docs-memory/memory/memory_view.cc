@@ -1,0 +1,177 @@
+#include "docs-memory/memory/memory_view.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/error.h"
+#include "docs-memory/memory/meta_documents.h"
+#include "docs-memory/memory/mutants.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs::memory {
+namespace {
+
+// The planner uses an index for an $in of up to 1000 values.
+constexpr size_t kIdsPerLookup = 1000;
+// Of one type, for one memory. Bounds the work for a text that was repeated very often.
+constexpr int64_t kLinksReadMax = 20;
+
+bool IsMemoryIn(const Scope& scope, const Document& document) {
+  return !StringField(document, "text").empty() && scope.Contains(document);
+}
+
+absl::Status AddMeta(Fiber& fiber, const MemoryView& view, const Document& meta, Memory& memory) {
+  AddUses(meta, memory);
+  std::optional<Link> link = ReadLink(meta, memory.id());
+  if (!link) return absl::OkStatus();
+  const bool supersedes = link->type == kSupersedes && !link->is_outgoing;
+  if (!supersedes && memory.CountLinks(link->type) >= kLinksReadMax) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto other, view.Get(fiber, link->other));
+  if (!other) return absl::OkStatus();
+  if (supersedes) memory.superseded_by = link->other;
+  memory.links.push_back(*std::move(link));
+  return absl::OkStatus();
+}
+
+absl::Status ReadMetaOf(Fiber& fiber, const MemoryView& view, std::span<Memory> memories) {
+  std::map<std::string, Memory*> by_id;
+  std::vector<ValueRef> ids;
+  for (Memory& memory : memories) {
+    by_id[KeyOf(memory.id())] = &memory;
+    ids.push_back(memory.id());
+  }
+  ASSIGN_OR_RETURN(const auto all,
+                   view.FindMeta(fiber, {{"of", Document{{"$in", BuildArray(ids)}}}}));
+  for (const Document& meta : all) {
+    const auto ends = meta.Find("of");
+    if (!ends || !ends->is(Type::kArray)) continue;
+    ElementReader reader(*ends);
+    for (Element end; reader.Next(&end);) {
+      const auto memory = by_id.find(KeyOf(end.value));
+      if (memory != by_id.end()) RETURN_IF_ERROR(AddMeta(fiber, view, meta, *memory->second));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// Of two memories with the same key. With equal dates the smaller id wins, as in the index.
+bool Supersedes(const Memory& a, const Memory& b) {
+  const bool is_newer =
+      a.at_ms() != b.at_ms() ? a.at_ms() > b.at_ms() : Compare(a.id(), b.id()) < 0;
+  return is_newer && RepeatSignature(a.text()) != RepeatSignature(b.text());
+}
+
+}  // namespace
+
+absl::Status MemoryView::ForEach(Fiber& fiber, const Document& filter, const std::string& search,
+                                 const FindOptions& options,
+                                 absl::FunctionRef<absl::Status(Memory)> visit) const {
+  const bool ignores_scope =
+      mutant::Enabled(mutant::kM394NearIgnoresScope) && !options.near.empty();
+  const Scope within = ignores_scope ? Scope() : scope;
+  DocumentBuilder all;
+  all.AddAll(within.ToDocument());
+  all.Add("text", Document{{"$type", "string"}});
+  if (!search.empty()) all.Add("$text", Document{{"$search", search}});
+  if (!filter.empty()) all.Add("$and", Value::Array({filter}));
+  ASSIGN_OR_RETURN(const auto cursor,
+                   Cursor::Open(fiber, state, collection, all.Build(), options, now_ms));
+  for (;;) {
+    ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
+    if (!found) return absl::OkStatus();
+    // The filter also matches arrays that contain the value.
+    if (IsMemoryIn(within, found->document)) RETURN_IF_ERROR(visit(Memory{*std::move(found)}));
+  }
+}
+
+absl::StatusOr<std::vector<Memory>> MemoryView::Find(Fiber& fiber, const Document& filter,
+                                                     const std::string& search,
+                                                     const FindOptions& options) const {
+  std::vector<Memory> found;
+  RETURN_IF_ERROR(ForEach(fiber, filter, search, options, [&](Memory memory) {
+    found.push_back(std::move(memory));
+    return absl::OkStatus();
+  }));
+  return found;
+}
+
+absl::StatusOr<std::optional<Memory>> MemoryView::Get(Fiber& fiber, ValueRef id) const {
+  ASSIGN_OR_RETURN(auto found, ReadById(fiber, *state, collection, id, now_ms));
+  if (!found || !IsMemoryIn(scope, found->document)) return std::optional<Memory>();
+  return std::optional(Memory{*std::move(found)});
+}
+
+absl::StatusOr<Memory> MemoryView::Require(Fiber& fiber, ValueRef id) const {
+  ASSIGN_OR_RETURN(auto memory, Get(fiber, id));
+  if (!memory) return NoSuchMemory(id);
+  return *std::move(memory);
+}
+
+absl::StatusOr<std::optional<Memory>> MemoryView::NewestOfKey(Fiber& fiber,
+                                                              const Memory& memory) const {
+  if (memory.String("key").empty()) return std::optional<Memory>();
+  const Document same{{"key", memory.String("key")},
+                      {"user", NameOrNull(memory, "user")},
+                      {"agent", NameOrNull(memory, "agent")},
+                      {"_id", Document{{"$ne", memory.id()}}}};
+  ASSIGN_OR_RETURN(auto found, Find(fiber, same, "", {.sort = {{"at", -1}}, .limit = 1}));
+  return found.empty() ? std::optional<Memory>() : std::move(found[0]);
+}
+
+absl::Status MemoryView::Annotate(Fiber& fiber, std::span<Memory> memories) const {
+  for (size_t from = 0; from < memories.size(); from += kIdsPerLookup) {
+    const size_t count = std::min(kIdsPerLookup, memories.size() - from);
+    RETURN_IF_ERROR(ReadMetaOf(fiber, *this, memories.subspan(from, count)));
+  }
+  for (Memory& memory : memories) {
+    ASSIGN_OR_RETURN(const auto newest, NewestOfKey(fiber, memory));
+    if (newest && Supersedes(*newest, memory)) memory.superseded_by = newest->id();
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<Document>> MemoryView::FindMeta(Fiber& fiber,
+                                                           const Document& filter) const {
+  ASSIGN_OR_RETURN(const auto cursor,
+                   Cursor::Open(fiber, state, MetaCollection(collection), filter, {}, now_ms));
+  std::vector<Document> all;
+  for (;;) {
+    ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
+    if (!found) return all;
+    all.push_back(std::move(found->document));
+  }
+}
+
+absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector) const {
+  ASSIGN_OR_RETURN(NearSearch near,
+                   NearSearch::Parse(Document{{"vector", vector}}.view(), Metric::kCosine));
+  const MemoryView everybody{state, collection, {}, now_ms};
+  const auto length = static_cast<int64_t>(near.length());
+  ASSIGN_OR_RETURN(const auto same,
+                   everybody.Find(fiber, {{"vectorLength", length}}, "", {.limit = 1}));
+  if (!same.empty()) return near;
+  ASSIGN_OR_RETURN(const auto other, everybody.Find(fiber, {{"vectorLength", Document{{"$gt", 0}}}},
+                                                    "", {.limit = 1}));
+  if (other.empty()) return near;
+  return Error(ErrorCode::kQuery, "vector", "",
+               absl::StrCat("has ", length, " numbers, but the vectors of this collection have ",
+                            near.LengthIn(other[0].stored.document.view()),
+                            "; use the same embedding model, or another collection"));
+}
+
+Fraction CosineOf(const NearSearch& near, const Memory& memory) {
+  constexpr int64_t kNearnessOne = 65'536;
+  const int64_t score = near.Of(memory.stored.document.view()).value_or(Nearness()).score;
+  return std::clamp<int64_t>(score, 0, kNearnessOne) * kOne / kNearnessOne;
+}
+
+Value NameOrNull(const Memory& memory, std::string_view field) {
+  const std::string_view name = memory.String(field);
+  return name.empty() ? Value() : Value(name);
+}
+
+}  // namespace lockstep::docs::memory

@@ -1,0 +1,289 @@
+#include "docs-memory/memory/memory_writer.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/error.h"
+#include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/indexes.h"
+#include "docs-memory/memory/mutants.h"
+#include "docs-memory/store/collection.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs::memory {
+namespace {
+
+// How often Revise reads again when another write came between its read and its write.
+constexpr int kReviseAttempts = 100;
+
+// `base` with the fields of `changes`. A null in `changes` removes the field.
+Document Overlay(const Document& base, const Document& changes) {
+  DocumentBuilder merged;
+  ElementReader old_fields(base.view());
+  for (Element field; old_fields.Next(&field);) {
+    const auto changed = changes.Find(field.name);
+    if (!changed || !changed->is_null()) merged.Add(field.name, changed.value_or(field.value));
+  }
+  ElementReader new_fields(changes.view());
+  for (Element field; new_fields.Next(&field);) {
+    if (!base.Find(field.name) && !field.value.is_null()) merged.Add(field.name, field.value);
+  }
+  return merged.Build();
+}
+
+absl::Status CheckDraft(const Draft& draft, int64_t now_ms) {
+  if (draft.expires_at_ms && *draft.expires_at_ms <= now_ms) {
+    return Error(ErrorCode::kCommand, "expiresAt", ToText(Value::Date(*draft.expires_at_ms)),
+                 "is in the past; give a later date");
+  }
+  return CheckContent(draft.content);
+}
+
+absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory memory,
+                                  const Draft& draft) {
+  const bool has_new_text =
+      draft.content.Find("text") && StringField(draft.content, "text") != memory.text();
+  Document& document = memory.stored.document;
+  if (has_new_text) document = Overlay(document, {{"vector", Value()}, {"vectorLength", Value()}});
+  document = Overlay(document, draft.content);
+  if (const auto vector = draft.content.Find("vector")) {
+    ASSIGN_OR_RETURN(const NearSearch near, view.CheckVector(fiber, *vector));
+    document = Overlay(document, {{"vectorLength", static_cast<int32_t>(near.length())}});
+  }
+  if (has_new_text && !draft.content.Find("at")) {
+    // The new text must supersede its key even within one millisecond, or with a slow clock.
+    ASSIGN_OR_RETURN(const auto newest, view.NewestOfKey(fiber, memory));
+    const int64_t at_ms = newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms;
+    document = Overlay(document, {{"at", Value::Date(at_ms)}});
+  }
+  if (draft.expires_at_ms) memory.stored.meta.expires_ms = *draft.expires_at_ms;
+  return memory;
+}
+
+// A filter for a memory's detected links, and for the markers of its removed links.
+Document DetectedLinksOf(ValueRef id) {
+  const Document detected{{"reason", Document{{"$exists", true}}}};
+  return Overlay(MetaFilter(id), {{"$or", Value::Array({detected, Document{{"removed", true}}})}});
+}
+
+absl::StatusOr<std::vector<Document>> FindLink(Fiber& fiber, const MemoryView& view,
+                                               const Memory& memory, const Related& related) {
+  return view.FindMeta(
+      fiber, IdFilter(LinkId(related.relation.type, memory.id(), related.other.id()).ref()));
+}
+
+}  // namespace
+
+absl::StatusOr<Written> MemoryWriter::Remember(Fiber& fiber, const Draft& draft,
+                                               const std::optional<std::string>& id) {
+  RETURN_IF_ERROR(CheckDraft(draft, store_.now_ms()));
+  if (id) RETURN_IF_ERROR(CheckName("id", *id));
+  RETURN_IF_ERROR(EnsureIndexes(fiber, store_, collection_));
+  // Short, because language models have to copy it.
+  const std::string drawn =
+      absl::StrCat("m", absl::Hex(store_.environment().random.Draw("memory.id"), absl::kZeroPad16));
+  Memory blank;
+  blank.stored.document = Overlay({{"_id", id.value_or(drawn)},
+                                   {"text", ""},
+                                   {"importance", FractionValue(blank.importance())},
+                                   {"trust", FractionValue(blank.trust())}},
+                                  scope_.ToDocument());
+  const MemoryView view = View();
+  ASSIGN_OR_RETURN(const Memory memory, ApplyDraft(fiber, view, std::move(blank), draft));
+  return Save(fiber, view, memory, draft.detect, {},
+              InsertOp(collection_, {memory.stored.document},
+                       {.expires_at_ms = draft.expires_at_ms.value_or(0)}));
+}
+
+absl::StatusOr<Written> MemoryWriter::Revise(Fiber& fiber, ValueRef id, const Draft& draft,
+                                             std::optional<Revision> expect_rev) {
+  RETURN_IF_ERROR(CheckDraft(draft, store_.now_ms()));
+  if (draft.content.empty() && !draft.expires_at_ms)
+    return Error(ErrorCode::kCommand, "", "", "give at least one field to change, such as text");
+  RETURN_IF_ERROR(View().Require(fiber, id).status());
+  RETURN_IF_ERROR(EnsureIndexes(fiber, store_, collection_));
+  for (int attempt = 1;; ++attempt) {
+    auto written = TryRevise(fiber, id, draft, expect_rev);
+    if (expect_rev || attempt == kReviseAttempts || !Is(written.status(), ErrorCode::kRevMismatch))
+      return written;
+    RETURN_IF_ERROR(store_.Sync(fiber));  // makes the other write visible
+  }
+}
+
+absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const Draft& draft,
+                                                std::optional<Revision> expect_rev) {
+  const MemoryView view = View();
+  ASSIGN_OR_RETURN(const Memory before, view.Require(fiber, id));
+  ASSIGN_OR_RETURN(const Memory after, ApplyDraft(fiber, view, before, draft));
+  const bool has_new_meaning =
+      before.text() != after.text() || before.String("key") != after.String("key");
+  WriteOptions options{.expires_at_ms = draft.expires_at_ms.value_or(0)};
+  std::vector<Operation> batch;
+  if (has_new_meaning) batch.push_back(DeleteMetaOp(DetectedLinksOf(id)));
+  if (draft.expires_at_ms) {
+    const Document update{{"$set", Document{{"expiresAt", Value::Date(options.expires_at_ms)}}}};
+    batch.push_back(
+        UpdateOp(MetaCollection(collection_), MetaFilter(id), update, /*many=*/true, options));
+  }
+  options.expect_rev = expect_rev.value_or(before.stored.meta.rev);
+  ASSIGN_OR_RETURN(Written written,
+                   Save(fiber, view, after, draft.detect && has_new_meaning, std::move(batch),
+                        ReplaceOp(collection_, IdFilter(id), after.stored.document, options)));
+  if (before.stored.document == after.stored.document &&
+      before.stored.meta.expires_ms == after.stored.meta.expires_ms)
+    written.rev = before.stored.meta.rev;
+  if (before.stored.document.Find("vector") && !after.stored.document.Find("vector"))
+    written.warning = "the vector of the old text was removed; give a vector for the new text";
+  return written;
+}
+
+absl::StatusOr<Written> MemoryWriter::Save(Fiber& fiber, const MemoryView& view,
+                                           const Memory& memory, bool detect,
+                                           std::vector<Operation> batch, Operation put) {
+  std::vector<Related> related;
+  if (detect) {
+    ASSIGN_OR_RETURN(related, FindRelated(fiber, view, memory));
+  }
+  for (const Related& one : related) {
+    ASSIGN_OR_RETURN(const auto existing, FindLink(fiber, view, memory, one));
+    const bool is_callers =
+        !existing.empty() && !existing[0].Find("reason") && !existing[0].Find("removed");
+    if (!is_callers) batch.push_back(PutLinkOp(collection_, memory, one.other, one.relation));
+  }
+  if (mutant::Enabled(mutant::kM390LinksWrittenApart))
+    RETURN_IF_ERROR(Commit(fiber, std::exchange(batch, {})).status());
+  batch.push_back(std::move(put));  // last, so that the result has its revision
+  const Sequence sequence_if_alone = view.state->state.sequence + related.size() + 1;
+  ASSIGN_OR_RETURN(const WriteResult result, Commit(fiber, std::move(batch)));
+  Written written{memory.id(), result.rev, std::move(related),
+                  std::string(result.warning.message())};
+  if (!detect || result.sequence == sequence_if_alone ||
+      mutant::Enabled(mutant::kM395ConcurrentNotCompared))
+    return written;
+  // Other writes came after the view was taken. The memory is stored whether or not this works.
+  const auto late = AddMissingLinks(fiber, memory.id());
+  if (late.ok()) {
+    written.related.insert(written.related.end(), late->begin(), late->end());
+  } else {
+    written.warning =
+        absl::StrCat("not compared with concurrent writes: ", late.status().message());
+  }
+  return written;
+}
+
+absl::StatusOr<bool> MemoryWriter::Forget(Fiber& fiber, ValueRef id) {
+  ASSIGN_OR_RETURN(const auto memory, View().Get(fiber, id));
+  if (!memory) return false;
+  std::vector<Operation> batch{
+      DeleteOp(collection_, Overlay(IdFilter(id), scope_.ToDocument()), /*many=*/false)};
+  if (!mutant::Enabled(mutant::kM393ForgetLeavesLinks))
+    batch.push_back(DeleteMetaOp(MetaFilter(id)));
+  ASSIGN_OR_RETURN(const WriteResult result, Commit(fiber, std::move(batch)));
+  return result.deleted > 0;
+}
+
+absl::StatusOr<bool> MemoryWriter::Purge(Fiber& fiber, ValueRef id) {
+  const MemoryView view = View();
+  const MemoryView everybody{view.state, collection_, {}, view.now_ms};
+  ASSIGN_OR_RETURN(const auto own, VersionsInScope(fiber, view, id));
+  ASSIGN_OR_RETURN(const auto all, VersionsInScope(fiber, everybody, id));
+  // Another scope may have taken the id since.
+  if (own.empty() || own.back().rev != all.back().rev) return false;
+  Operation purge = PurgeOp(collection_, id);
+  purge.options.actor = actor_;
+  RETURN_IF_ERROR(store_.Write(fiber, std::move(purge)).status());
+  RETURN_IF_ERROR(Commit(fiber, {DeleteMetaOp(MetaFilter(id))}).status());
+  return true;
+}
+
+absl::Status MemoryWriter::SetLink(Fiber& fiber, ValueRef from, ValueRef to, std::string_view type,
+                                   LinkState state) {
+  RETURN_IF_ERROR(CheckName("type", type));
+  if (Equal(from, to))
+    return Error(ErrorCode::kCommand, "to", ToText(to), "a link needs two different memories");
+  const MemoryView view = View();
+  ASSIGN_OR_RETURN(const Memory source, view.Require(fiber, from));
+  ASSIGN_OR_RETURN(const Memory target, view.Require(fiber, to));
+  ASSIGN_OR_RETURN(const auto existing,
+                   view.FindMeta(fiber, IdFilter(LinkId(type, from, to).ref())));
+  if (state == LinkState::kRemoved && existing.empty())
+    return absl::NotFoundError("these memories have no such link; check its type and direction");
+  std::vector<Operation> batch{PutLinkOp(collection_, source, target, {type, ""}, state)};
+  // Two memories cannot supersede each other.
+  if (type == kSupersedes && state == LinkState::kPresent)
+    batch.push_back(DeleteMetaOp(IdFilter(LinkId(type, target.id(), source.id()).ref())));
+  return Commit(fiber, std::move(batch)).status();
+}
+
+absl::Status MemoryWriter::CountUses(Fiber& fiber, std::span<const Memory> memories) {
+  std::vector<Operation> batch;
+  for (const Memory& memory : memories)
+    batch.push_back(CountUseOp(collection_, memory, store_.state()->state.node, store_.now_ms()));
+  return Commit(fiber, std::move(batch)).status();
+}
+
+absl::StatusOr<Tidied> MemoryWriter::Tidy(Fiber& fiber, const Document& filter) {
+  Tidied tidied;
+  if (store_.state()->catalog->Find(collection_) == nullptr) return tidied;
+  RETURN_IF_ERROR(EnsureIndexes(fiber, store_, collection_));
+  const auto tidy_one = [&](const Memory& memory) -> absl::Status {
+    ASSIGN_OR_RETURN(const int64_t removed, RemoveOutdatedLinks(fiber, memory.id()));
+    ASSIGN_OR_RETURN(const auto added, AddMissingLinks(fiber, memory.id()));
+    ++tidied.examined;
+    tidied.unlinked += removed;
+    tidied.linked += std::ssize(added);
+    fiber.Yield();  // other writes share this thread
+    return absl::OkStatus();
+  };
+  RETURN_IF_ERROR(View().ForEach(fiber, filter, "", {}, tidy_one));
+  return tidied;
+}
+
+absl::StatusOr<std::vector<Related>> MemoryWriter::AddMissingLinks(Fiber& fiber, ValueRef id) {
+  const MemoryView view = View();
+  std::vector<Related> added;
+  ASSIGN_OR_RETURN(const auto memory, view.Get(fiber, id));
+  if (!memory) return added;
+  ASSIGN_OR_RETURN(auto related, FindRelated(fiber, view, *memory));
+  std::vector<Operation> batch;
+  for (Related& one : related) {
+    ASSIGN_OR_RETURN(const auto existing, FindLink(fiber, view, *memory, one));
+    if (!existing.empty()) continue;
+    batch.push_back(PutLinkOp(collection_, *memory, one.other, one.relation));
+    added.push_back(std::move(one));
+  }
+  RETURN_IF_ERROR(Commit(fiber, std::move(batch)).status());
+  return added;
+}
+
+absl::StatusOr<int64_t> MemoryWriter::RemoveOutdatedLinks(Fiber& fiber, ValueRef id) {
+  const MemoryView view = View();
+  ASSIGN_OR_RETURN(const auto memory, view.Get(fiber, id));
+  if (!memory) return 0;
+  ASSIGN_OR_RETURN(const auto detected, view.FindMeta(fiber, DetectedLinksOf(id)));
+  std::vector<Operation> batch;
+  for (const Document& meta : detected) {
+    const std::optional<Link> link = ReadLink(meta, id);
+    if (!link || batch.size() == kBatchOperationsMax) continue;
+    ASSIGN_OR_RETURN(const auto other, view.Get(fiber, link->other));
+    // Sync may still deliver a missing memory, so its link stays.
+    if (!other || RelationOf(*memory, *other).value_or(Relation()).type == link->type) continue;
+    batch.push_back(DeleteMetaOp(IdFilter(LinkId(link->type, id, link->other).ref())));
+  }
+  ASSIGN_OR_RETURN(const WriteResult result, Commit(fiber, std::move(batch)));
+  return static_cast<int64_t>(result.deleted);
+}
+
+Operation MemoryWriter::DeleteMetaOp(Document filter) const {
+  return DeleteOp(MetaCollection(collection_), std::move(filter), /*many=*/true);
+}
+
+absl::StatusOr<WriteResult> MemoryWriter::Commit(Fiber& fiber, std::vector<Operation> batch) {
+  if (batch.empty()) return WriteResult();
+  batch[0].options.actor = actor_;
+  return store_.WriteBatch(fiber, std::move(batch), durability_);
+}
+
+}  // namespace lockstep::docs::memory

@@ -1,0 +1,43 @@
+#include "docs-memory/memory/tiers.h"
+
+namespace lockstep::docs::memory {
+namespace {
+
+constexpr Fraction kImportanceToPromote = Percent(70);
+constexpr int64_t kUsesToPromote = 3;
+constexpr int64_t kWorkingFadeMs = 30 * kDayMs;
+constexpr int64_t kLongTermFadeMs = 365 * kDayMs;
+constexpr int64_t kHalfRecencyMs = 7 * kDayMs;
+constexpr int64_t kLongTermHalfRecencyMs = 90 * kDayMs;
+
+}  // namespace
+
+std::string_view TierName(Tier tier) {
+  constexpr std::string_view kNames[] = {"working", "long-term", "archive"};
+  return kNames[static_cast<size_t>(tier)];
+}
+
+std::optional<Tier> TierNamed(std::string_view name) {
+  for (const Tier tier : kTiers) {
+    if (TierName(tier) == name) return tier;
+  }
+  return std::nullopt;
+}
+
+Tier TierOf(const Memory& memory, int64_t now_ms) {
+  if (const auto pinned = TierNamed(memory.String("tier"))) return *pinned;
+  if (memory.superseded_by) return Tier::kArchive;
+  const bool is_promoted = memory.importance() >= kImportanceToPromote ||
+                           memory.uses + memory.CountLinks(kRepeats) >= kUsesToPromote;
+  if (memory.IdleMs(now_ms) >= (is_promoted ? kLongTermFadeMs : kWorkingFadeMs))
+    return Tier::kArchive;
+  return is_promoted ? Tier::kLongTerm : Tier::kWorking;
+}
+
+Fraction RecencyOf(const Memory& memory, int64_t now_ms) {
+  const int64_t half_ms =
+      TierOf(memory, now_ms) == Tier::kLongTerm ? kLongTermHalfRecencyMs : kHalfRecencyMs;
+  return kOne * half_ms / (half_ms + memory.IdleMs(now_ms));
+}
+
+}  // namespace lockstep::docs::memory
