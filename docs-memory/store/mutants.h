@@ -16,6 +16,10 @@ inline constexpr Id kM81OplogOutsideBatch{81};
 inline constexpr Id kM82RevisionsForgotten{82};
 // A durable write is acknowledged before its sync.
 inline constexpr Id kM83AcknowledgedBeforeSync{83};
+// The receipt of a forwarded write is not in the log.
+inline constexpr Id kM380ReceiptNotLogged{380};
+// A forwarded write whose receipt has expired is applied again.
+inline constexpr Id kM381ExpiredReceiptIgnored{381};
 // Of two concurrent versions only one is kept.
 inline constexpr Id kM102ConflictDropped{102};
 // A revision may be smaller than what was seen.
@@ -44,6 +48,10 @@ inline constexpr Id kM254BrokenNotPulled{254};
 inline constexpr Id kM255MendedClockRepeats{255};
 // What ends by an index of a synced store stays everywhere.
 inline constexpr Id kM282EndedStaysInSync{282};
+// A transaction commits although a document that it read as absent exists.
+inline constexpr Id kM400AbsenceNotChecked{400};
+// A refused transaction keeps its writes before the refusal.
+inline constexpr Id kM401TransactionNotUndone{401};
 
 }  // namespace lockstep::mutant
 
