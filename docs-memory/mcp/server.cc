@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/json.h"
 
@@ -131,6 +132,14 @@ class Exchange final {
   bool is_legacy_ = false;
 };
 
+// Clients can send JSON that is not a document: half of a surrogate pair, a malformed {"$date":
+// ...}. The error needs the request's id, or the client waits until its timeout.
+Request RequestOfUnparsed(std::string_view message) {
+  const auto masked = ValueFromJson(absl::StrReplaceAll(
+      std::string(message), {{"\\ud", "\\u1"}, {"\\uD", "\\u1"}, {"\"$", "\"_"}}));
+  return masked.ok() ? Request::From(*masked) : Request();
+}
+
 // Only version 2025-03-26 has batches.
 Response HandleBatch(Tools& tools, ValueRef batch, const MirroredHeaders* headers) {
   const size_t count = CountElements(batch);
@@ -155,7 +164,8 @@ Response HandleMessage(Tools& tools, std::string_view message, const MirroredHea
     return Request().Fail(413, RpcError::kInvalidRequest, "the message is larger than 4 MiB");
   const auto parsed = ValueFromJson(message);
   if (!parsed.ok())
-    return Request().Fail(400, RpcError::kParse, std::string(parsed.status().message()));
+    return RequestOfUnparsed(message).Fail(400, RpcError::kParse,
+                                           std::string(parsed.status().message()));
   if (parsed->type() == Type::kArray) return HandleBatch(tools, *parsed, headers);
   return Exchange(tools, *parsed, headers).Answer();
 }

@@ -74,6 +74,8 @@ bool HasIndexes(const ReadState& state, const std::string& collection) {
 }
 
 absl::Status EnsureIndexes(Fiber& fiber, Store& store, const std::string& collection) {
+  RETURN_IF_ERROR(CheckCollectionName(collection));
+  RETURN_IF_ERROR(CheckCollectionName(MetaCollection(collection)));
   for (const NeededIndex& needed : NeededIndexes(collection))
     RETURN_IF_ERROR(EnsureIndex(fiber, store, needed));
   return absl::OkStatus();

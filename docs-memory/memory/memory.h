@@ -22,6 +22,8 @@ inline constexpr std::string_view kRepeats = "repeats";
 inline constexpr std::string_view kContradicts = "contradicts";
 inline constexpr std::string_view kSimilar = "similar";
 inline constexpr std::string_view kSupersedes = "supersedes";
+// The reason of a contradiction that the newer memory settles.
+inline constexpr std::string_view kSameKey = "another text for the same key";
 
 // Whose memories a call reaches. An empty name does not restrict.
 struct Scope final {

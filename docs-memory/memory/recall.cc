@@ -19,6 +19,9 @@ namespace {
 // How many candidates each search contributes, in successive attempts to fill the budget.
 constexpr int64_t kWidths[] = {200, 1600, 12'800};
 
+// There is no wider attempt once the candidates take more memory than this.
+constexpr size_t kBytesToWidenMax = size_t{8} << 20;
+
 struct Ranked final {
   Memory memory;
   Score score;
@@ -65,6 +68,7 @@ struct Candidates final {
   std::vector<Memory> memories;
   std::map<std::string, int64_t> bm25;  // of each of them, by the key of its id
   int64_t bm25_best = 1;
+  size_t bytes = 0;
   bool has_more = false;  // a search reached its limit
 };
 
@@ -95,6 +99,7 @@ class Ranker final {
       RETURN_IF_ERROR(Gather(fiber, width, candidates));
       RETURN_IF_ERROR(view_.Annotate(fiber, candidates.memories));
       ranked = Rank(candidates);
+      if (candidates.bytes > kBytesToWidenMax) break;
       if (!candidates.has_more || std::ssize(ranked) >= request_.budget.items) break;
     }
     return FillBudget(std::move(ranked));
@@ -120,6 +125,7 @@ class Ranker final {
     int64_t count = 0;
     return view_.ForEach(fiber, request_.filter, search, options, [&](Memory memory) {
       if (++count == options.limit) candidates.has_more = true;
+      candidates.bytes += memory.stored.document.bytes().size();
       const int64_t bm25 = search.empty() ? 0 : std::max<int64_t>(memory.stored.score, 1);
       candidates.bm25_best = std::max(candidates.bm25_best, bm25);
       if (candidates.bm25.emplace(KeyOf(memory.id()), bm25).second)
@@ -166,7 +172,8 @@ class Ranker final {
     int64_t omitted = 0;
     for (Ranked& one : ranked) {
       if (results.is_full() || one.score.total < request_.score_min) break;
-      if (results.Add(one.memory,
+      if (results.HasRoomFor(one.memory) &&
+          results.Add(one.memory,
                       ExplainScore(one.memory, one.score, keywords_, one.repeats, now_ms_))) {
         recalled.memories.push_back(std::move(one.memory));
       } else {

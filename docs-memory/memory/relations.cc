@@ -49,7 +49,7 @@ absl::StatusOr<std::vector<Memory>> FindComparable(Fiber& fiber, const MemoryVie
 std::optional<Relation> RelationOf(const Memory& a, const Memory& b) {
   const std::optional<Relation> wording = CompareWording(a.text(), b.text());
   if (wording && wording->type == kRepeats) return wording;
-  if (HaveSameKey(a, b)) return Relation{kContradicts, "another text for the same key"};
+  if (HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
   if (!wording && HaveNearVectors(a, b)) return Relation{kSimilar, "the vectors are near"};
   return wording;
 }

@@ -36,11 +36,13 @@ absl::Status Budget::Check() const {
   return absl::OkStatus();
 }
 
+bool ResultList::HasRoomFor(const Memory& memory) const {
+  return results_.empty() || (!is_full() && CountChars(memory.text()) <= budget_.chars - chars_);
+}
+
 bool ResultList::Add(const Memory& memory, const Document& extra) {
-  const std::string_view text =
-      results_.empty() ? FirstChars(memory.text(), budget_.chars) : memory.text();
-  const int64_t chars = CountChars(text);
-  if (is_full() || chars > budget_.chars - chars_) return false;
+  if (!HasRoomFor(memory)) return false;
+  const std::string_view text = FirstChars(memory.text(), budget_.chars);
   DocumentBuilder result;
   result.AddAll({{"id", memory.id()}, {"text", text}});
   if (text.size() < memory.text().size()) result.Add("truncated", true);
@@ -54,7 +56,7 @@ bool ResultList::Add(const Memory& memory, const Document& extra) {
   Document built = result.Build();
   if (bytes_ + built.bytes().size() > kResultBytesMax) return false;
   bytes_ += built.bytes().size();
-  chars_ += chars;
+  chars_ += CountChars(text);
   results_.push_back(std::move(built));
   return true;
 }

@@ -25,6 +25,8 @@ class ResultList final {
   // Adds an annotated memory, with the fields of `extra`. Returns false if it does not fit. The
   // text of the first one is cut to fit.
   bool Add(const Memory& memory, const Document& extra = {});
+  // Whether its text fits the budget.
+  bool HasRoomFor(const Memory& memory) const;
   bool is_full() const { return std::ssize(results_) >= budget_.items; }
   int64_t chars() const { return chars_; }
   Value ToArray() const;

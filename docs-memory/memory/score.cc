@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -38,10 +39,14 @@ void AppendDoubts(const Memory& memory, std::vector<std::string>& why) {
     why.push_back("superseded by " + IdText(*memory.superseded_by));
     return;
   }
-  std::vector<std::string> others;
+  std::set<std::string> replaced;
+  std::set<std::string> others;
   for (const Link& link : memory.links) {
-    if (link.type == kContradicts) others.push_back(IdText(link.other));
+    if (link.type == kSupersedes || link.reason == kSameKey) replaced.insert(IdText(link.other));
+    if (link.type == kContradicts) others.insert(IdText(link.other));
   }
+  for (const std::string& id : replaced) others.erase(id);
+  if (!replaced.empty()) why.push_back("supersedes " + absl::StrJoin(replaced, ", "));
   if (!others.empty()) why.push_back("may contradict " + absl::StrJoin(others, ", "));
 }
 

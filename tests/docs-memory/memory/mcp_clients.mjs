@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { createRequire } from 'node:module';
+import process from 'node:process';
 import { test } from 'node:test';
 import { URL } from 'node:url';
 import { LOCKSTEP, MCP_PACKAGES, newPath, serveHttp } from './mcp_support.mjs';
@@ -54,6 +55,7 @@ async function useEveryTool(client) {
   assert.deepEqual((await call(client, 'history', { id: old.id })).versions.map(({ op }) => op), ['delete', 'put', 'put']);
   assert.equal((await call(client, 'summary')).count, 1);
   await refused(client, 'remember', { text: 5 }, /must be a string/);
+  await assert.rejects(client.callTool({ name: 'remember', arguments: { text: '😀'.slice(0, 1) } }), /E_BSON/);
 }
 
 for (const [era, sdk] of Object.entries({ legacy, modern })) {
@@ -82,6 +84,21 @@ test('a client stays within its scope and limits', async (t) => {
   await refused(reader, 'forget', { id }, /read-only/);
   await call(reader, 'recall');
   assert.deepEqual((await call(reader, 'recall')).results.map(({ uses }) => uses), [0, 0]);
+});
+
+test('agents share a directory, also after the first server is killed', async (t) => {
+  const store = newPath();
+  const first = await overStdio(t, legacy, store);
+  const agents = await Promise.all(['a', 'b'].map((name) => overStdio(t, modern, store, '--agent', name)));
+  await call(first, 'remember', { text: 'The first note' });
+  await Promise.all(agents.map(async (agent, index) => {
+    for (let i = 0; i < 10; i++) {
+      if (index === 0 && i === 5) process.kill(first.transport.pid, 'SIGKILL');
+      await call(agent, 'remember', { text: `Note ${i} of agent ${index}` });
+      assert.equal((await call(agent, 'recall', { query: 'note' })).results.length, i + 1);
+    }
+  }));
+  assert.equal(JSON.parse(docs(['recall', store, 'note', '--limit', '99', '-w', 'json']).stdout).results.length, 21);
 });
 
 async function statusOf(url, headers, method = 'POST') {

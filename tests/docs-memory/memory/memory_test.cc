@@ -143,6 +143,8 @@ TEST_F(MemoryTest, TheNewestOfAKeySupersedes) {
   Put("c", "home is Rome", {{"key", "city"}});
   Put("d", "Lima", {{"key", "city"}, {"user", "bob"}});
   EXPECT_EQ(Ids({{"query", "home"}}), "ca");
+  EXPECT_THAT(At(Do("recall", {{"query", "Rome"}}), "results.0.why"),
+              testing::EndsWith("tier; supersedes a, b\""));
   Do("forget", {{"id", "c"}});
   EXPECT_EQ(FieldOf("a", "supersededBy"), "\"b\"");
   EXPECT_EQ(FieldOf("b", "supersededBy"), "none");
