@@ -151,16 +151,22 @@ absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector
                    NearSearch::Parse(Document{{"vector", vector}}.view(), Metric::kCosine));
   const MemoryView everybody{state, collection, {}, now_ms};
   const auto length = static_cast<int64_t>(near.length());
-  ASSIGN_OR_RETURN(const auto same,
-                   everybody.Find(fiber, {{"vectorLength", length}}, "", {.limit = 1}));
-  if (!same.empty()) return near;
-  ASSIGN_OR_RETURN(const auto other, everybody.Find(fiber, {{"vectorLength", Document{{"$gt", 0}}}},
-                                                    "", {.limit = 1}));
-  if (other.empty()) return near;
-  return Error(ErrorCode::kQuery, "vector", "",
-               absl::StrCat("has ", length, " numbers, but the vectors of this collection have ",
-                            near.LengthIn(other[0].stored.document.view()),
-                            "; use the same embedding model, or another collection"));
+  // Memories that were inserted as plain documents have no vectorLength.
+  const Document plain{{"vector", Document{{"$type", Value::Array({"array", "binData"})}}},
+                       {"vectorLength", Document{{"$exists", false}}}};
+  const Document samples[] = {Document{{"vectorLength", length}}, plain,
+                              Document{{"vectorLength", Document{{"$gt", 0}}}}};
+  size_t stored_length = 0;
+  for (const Document& filter : samples) {
+    ASSIGN_OR_RETURN(const auto found, everybody.Find(fiber, filter, "", {.limit = 1}));
+    if (!found.empty()) stored_length = near.LengthIn(found[0].stored.document.view());
+    if (stored_length == near.length()) return near;
+  }
+  if (stored_length == 0) return near;
+  return Error(
+      ErrorCode::kQuery, "vector", "",
+      absl::StrCat("has ", length, " numbers, but the vectors of this collection have ",
+                   stored_length, "; use the same embedding model, or another collection"));
 }
 
 Fraction CosineOf(const NearSearch& near, const Memory& memory) {

@@ -223,6 +223,13 @@ TEST_F(MemoryTest, ConcurrentRevisionsKeepEachOthersFields) {
   EXPECT_EQ(FieldOf("a", "source") + FieldOf("a", "key"), "\"9\"\"9\"");
 }
 
+TEST_F(MemoryTest, ImportedVectorsSetTheLength) {
+  ASSERT_TRUE(
+      c().InsertOne({{"_id", "a"}, {"text", "tea"}, {"vector", Value::Array({1, 2})}}).ok());
+  EXPECT_EQ(Code("remember", {{"text", "x"}, {"vector", Value::Array({1})}}), "E_QUERY");
+  EXPECT_EQ(Ids({{"vector", Value::Array({2, 1})}}), "a");
+}
+
 TEST_F(MemoryTest, RefusesBadInputAndStoresNothing) {
   Put("a", "tea", {{"vector", Value::Array({1, 2})}});
   const Document longer{{"vector", Value::Array({1, 2, 3})}};

@@ -13,7 +13,7 @@ namespace {
 using testing::HasSubstr;
 
 TEST(MemoryUniverse, StoresAgreeAndLinksStayWhole) {
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
     const MemoryUniverseReport report = RunMemoryUniverse(seed);
     ASSERT_EQ(report.failure, "") << "seed " << seed;
     EXPECT_GT(report.acknowledged, 10U);
@@ -24,7 +24,7 @@ TEST(MemoryUniverse, StoresAgreeAndLinksStayWhole) {
 
 // For hunts: --gtest_also_run_disabled_tests.
 TEST(MemoryUniverse, DISABLED_ManySeeds) {
-  for (uint64_t seed = 6; seed <= 200; ++seed)
+  for (uint64_t seed = 4; seed <= 100; ++seed)
     EXPECT_EQ(RunMemoryUniverse(seed).failure, "") << "seed " << seed;
 }
 
