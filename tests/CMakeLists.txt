@@ -15,3 +15,6 @@ foreach(folder
     add_subdirectory(${folder})
   endif()
 endforeach()
+
+# The packages for Python and Node are tested after an install, not in this tree.
+add_subdirectory(bindings)

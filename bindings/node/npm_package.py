@@ -38,7 +38,19 @@ def make_tarball(build: Path, out: Path) -> Path:
         return out / run("npm", "pack", stage, "--pack-destination", out.resolve()).strip()
 
 
+def is_prepared() -> bool:
+    """Whether dist/ is newer than all sources."""
+    built = ROOT / "dist/index.js"
+    if not built.exists() or not (ROOT / ".git").exists():
+        return False
+    sources = [ROOT / name for name in run("git", "-C", ROOT, "ls-files", "-z").split("\0") if name]
+    return all(source.exists() and source.stat().st_mtime < built.stat().st_mtime for source in sources)
+
+
 def prepare() -> None:
+    # npm runs this twice for a git URL: when it installs the clone's dependencies, and when it packs the clone.
+    if is_prepared():
+        return
     shutil.rmtree(ROOT / "dist", ignore_errors=True)
     with build_directory() as build:
         fill_dist(build, ROOT / "node_modules", ROOT / "dist")

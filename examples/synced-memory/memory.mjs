@@ -15,11 +15,11 @@ for (const fact of facts) {
   const { related } = await memory.remember(fact);
   for (const other of related) console.log(`'${fact}' ${other.type} '${other.text}'`);
 }
-await laptop.sync(hub, { token });
+await laptop.sync(hub, { token, tenant: "acme" });
 await laptop.close();
 
 const phone = await open("phone");
-await phone.sync(hub, { token });
+await phone.sync(hub, { token, tenant: "acme" });
 for (const result of await phone.memory({ user: "ann" }).recall(question, { limit: 3, maxChars: 500 })) {
   console.log(`The phone recalls: ${result.text}\n  score ${result.score.toFixed(2)}: ${result.why}`);
 }

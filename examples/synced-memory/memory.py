@@ -19,9 +19,9 @@ with Store("laptop") as laptop:
     for fact in facts:
         for other in memory.remember(fact)["related"]:
             print(f"'{fact}' {other['type']} '{other['text']}'")
-    laptop.sync(hub, token)
+    laptop.sync(hub, token, tenant="acme")
 
 with Store("phone") as phone:
-    phone.sync(hub, token)
+    phone.sync(hub, token, tenant="acme")
     for result in phone.memory(user="ann").recall(question, limit=3, max_chars=500):
         print(f"The phone recalls: {result['text']}\n  score {result['score']:.2f}: {result['why']}")

@@ -90,7 +90,7 @@ def python_remembers(tools, directory):
     printed = root.shell("""
         python3 -m venv project; project/bin/pip install -q /packages/*.whl
         for line in 'facts.remember("Ann drinks green tea")' 'print(facts.recall("tea"))'; do
-          project/bin/python -c "import lockstep_docs; facts = lockstep_docs.Store('memory')['facts']; $line"
+          project/bin/python -c "import lockstep_docs; facts = lockstep_docs.Store('memory').memory(); $line"
         done""")
     check("Ann drinks green tea" in printed, printed)
 
@@ -103,7 +103,7 @@ def node_remembers(tools, directory):
     check(done.returncode == 0, done.stderr)
     printed = root.shell("""
         for line in 'await facts.remember("Ann drinks green tea")' 'console.log(JSON.stringify(await facts.recall("tea")))'; do
-          node --input-type=module -e "import {open} from 'lockstep-docs'; const facts = (await open('memory')).collection('facts'); $line"
+          node --input-type=module -e "import {open} from 'lockstep-docs'; const facts = (await open('memory')).memory(); $line"
         done""")
     check("Ann drinks green tea" in printed, printed)
 

@@ -11,6 +11,8 @@ const BYTES_MAX = 64 << 20;
 const WRITE_OPTIONS = { ignoreUndefined: false };
 // The library validates UTF-8. Not every pattern of RE2 is a valid RegExp.
 const READ_OPTIONS = { validation: { utf8: false }, bsonRegExp: true };
+const FOUND_HEADER = Buffer.from("\x03document\0");
+const FOUND_OPTIONS = { ...READ_OPTIONS, index: 4 + FOUND_HEADER.length, allowObjectSmallerThanBufferSize: true };
 
 /** Makes a copy that bson writes faithfully, and an upper bound of its size. */
 class Checker {
@@ -100,4 +102,16 @@ export function encode(document: Document): Uint8Array {
 /** Binary values of the result share memory with `bytes`. */
 export function decode(bytes: Uint8Array): Document {
   return deserialize(bytes, READ_OPTIONS);
+}
+
+/** Encodes the command `get`. Short strings and numbers need no check. */
+export function encodeGet(collection: string, id: unknown): Uint8Array {
+  const isPlain = (value: unknown) => typeof value === "number" || (typeof value === "string" && value.length <= 1024);
+  return isPlain(collection) && isPlain(id) ? serialize({ get: collection, id }) : encode({ get: collection, id });
+}
+
+/** The document in a reply of `get`, without the other fields. Undefined if the reply does not begin with one. */
+export function decodeFound(reply: Uint8Array): Document | undefined {
+  for (let at = 0; at < FOUND_HEADER.length; at++) if (reply[4 + at] !== FOUND_HEADER[at]) return undefined;
+  return deserialize(reply, FOUND_OPTIONS);
 }

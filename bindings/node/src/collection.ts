@@ -4,9 +4,9 @@ import type { Connection } from "./connection";
 import { ChangeStream, Cursor, FindCursor } from "./cursor";
 import { insertMany, setId, withoutEmptyId } from "./insert";
 import type {
-  Change, DeleteOptions, DeleteResult, Direction, Filter, FindOneAndUpdateOptions, FindOptions, IdOf, IndexOptions, InsertManyOptions,
-  InsertManyResult, InsertOneResult, InsertOptions, Keys, PickOptions, Policy, UpdateFilter, UpdateOptions, UpdateResult, Versioned,
-  WatchOptions, WithId,
+  AggregateOptions, Change, DeleteOptions, DeleteResult, Direction, Filter, FindOneAndUpdateOptions, FindOptions, IdOf, IndexOptions,
+  InsertManyOptions, InsertManyResult, InsertOneResult, InsertOptions, Keys, PickOptions, Policy, UpdateFilter, UpdateOptions,
+  UpdateResult, Versioned, WatchOptions, WithId,
 } from "./types";
 
 /** Has the methods of the mongodb driver's collections. A write resolves when it survives a power loss. Failures are LockstepErrors. */
@@ -19,7 +19,7 @@ export class Collection<T extends Document = Document> {
   /** A document without an _id gets a UUID, which is also added to the object. */
   async insertOne(document: T, options?: InsertOptions): Promise<InsertOneResult<T>> {
     const command = withOptions({ insert: this.collectionName, documents: [withoutEmptyId(document)] }, options);
-    const { ids, rev } = await this.connection.run(command);
+    const { ids, rev } = await this.connection.write(command);
     setId(document, ids[0]);
     return { acknowledged: true, insertedId: ids[0], rev };
   }
@@ -64,7 +64,7 @@ export class Collection<T extends Document = Document> {
 
   /** The document with this _id. The id is a value, never a filter. */
   async get(id: IdOf<T>): Promise<WithId<T> | null> {
-    return (await this.connection.get(this.collectionName, id)).document;
+    return this.connection.getDocument(this.collectionName, id) as WithId<T> | null | Promise<WithId<T> | null>;
   }
 
   /** The document with its revision and times. */
@@ -96,7 +96,7 @@ export class Collection<T extends Document = Document> {
     return (await this.connection.run({ distinct: this.collectionName, key, query: filter })).values;
   }
 
-  aggregate<R = Document>(pipeline: readonly Document[], options?: Document): Cursor<R> {
+  aggregate<R = Document>(pipeline: readonly Document[], options?: AggregateOptions): Cursor<R> {
     return new Cursor(this.connection, withOptions({ aggregate: this.collectionName, pipeline }, options));
   }
 
@@ -150,13 +150,13 @@ export class Collection<T extends Document = Document> {
   }
 
   private async runUpdate(command: Document): Promise<UpdateResult<T>> {
-    const { n, nModified: modifiedCount, upserted = [], rev } = await this.connection.run(command);
+    const { n, nModified: modifiedCount, upserted = [], rev } = await this.connection.write(command);
     const upsertedCount = upserted.length;
     return { acknowledged: true, matchedCount: n - upsertedCount, modifiedCount, upsertedCount, upsertedId: upserted[0]?._id ?? null, rev };
   }
 
   private async runDelete(command: Document): Promise<DeleteResult> {
-    return { acknowledged: true, deletedCount: (await this.connection.run(command)).n };
+    return { acknowledged: true, deletedCount: (await this.connection.write(command)).n };
   }
 
   private async findAndModify(change: Document, options: FindOneAndUpdateOptions = {}): Promise<WithId<T> | null> {

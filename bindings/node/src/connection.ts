@@ -1,6 +1,6 @@
 // Loads the native module, and runs commands on an open store.
 import type { Document } from "bson";
-import { decode, encode } from "./codec";
+import { decode, decodeFound, encode, encodeGet } from "./codec";
 import { LockstepError } from "./errors";
 
 /** Undefined if the library ran out of memory. */
@@ -19,8 +19,8 @@ interface Native {
 const native: Native = require("./lockstep_docs.node");
 const replySpace = Buffer.alloc(4096);
 const THREADS_MAX = 32;
-// A loop that awaits only inline reads would never let timers and I/O run.
-const INLINE_READS_PER_TURN = 256;
+// A loop that awaits only inline calls would never let timers and I/O run.
+const INLINE_CALLS_PER_TURN = 256;
 
 function accept(bytes: Reply): Document {
   if (!bytes) throw new RangeError("lockstep-docs ran out of memory");
@@ -37,17 +37,21 @@ export class Connection {
   private due: (() => void)[] = [];
   private onIdle?: () => void;
   private closing?: Promise<void>;
-  private reads = 0;
+  private inlineCalls = 0;
 
   private constructor(
     private readonly handle: number,
     private readonly inlineReads: boolean,
+    private readonly inlineWrites: boolean,
   ) {}
 
-  static async open(directory: string, options: Document, inlineReads: boolean): Promise<Connection> {
+  static async open(directory: string, options: Document, inlineReads?: boolean, inlineWrites = false): Promise<Connection> {
     const opened = await native.open(Buffer.from(directory), encode(options));
     if (typeof opened !== "number") accept(opened);
-    return new Connection(opened as number, inlineReads);
+    const handle = opened as number;
+    // A guest's read waits for another process, which may be stopped.
+    const status = await native.run(handle, encode({ status: 1 }));
+    return new Connection(handle, inlineReads ?? Boolean(status && decode(status).host !== false), inlineWrites);
   }
 
   get closed(): boolean {
@@ -66,6 +70,11 @@ export class Connection {
     }
   }
 
+  /** Runs a write of one statement, on this thread if the program has asked for that. */
+  write(command: Document): Document | Promise<Document> {
+    return this.inlineWrites ? this.fairly(this.runInline(command)) : this.run(command);
+  }
+
   /** Runs a command that waits for others. It delays neither them nor close(). */
   async wait(command: Document): Promise<Document> {
     return accept(await native.run(this.handle, this.encode(command)));
@@ -73,20 +82,36 @@ export class Connection {
 
   /** Runs a command on this thread. */
   runInline(command: Document): Document {
-    const result = native.runInline(this.handle, this.encode(command), replySpace);
-    return accept(typeof result === "number" ? Buffer.from(replySpace.subarray(0, result)) : result);
+    return accept(this.exchange(this.encode(command)));
   }
 
-  /** Reads by _id on this thread: the read takes a fraction of the time of a switch of threads. */
+  /** The reply of `get`. On this thread, the read takes a fraction of the time of a switch of threads. */
   get(collection: string, id: unknown): Document | Promise<Document> {
     const command = { get: collection, id };
-    if (!this.inlineReads) return this.run(command);
-    const reply = this.runInline(command);
-    return ++this.reads % INLINE_READS_PER_TURN ? reply : new Promise((resolve) => setImmediate(resolve, reply));
+    return this.inlineReads ? this.fairly(this.runInline(command)) : this.run(command);
+  }
+
+  /** The same, but decodes only the document. */
+  getDocument(collection: string, id: unknown): Document | null | Promise<Document | null> {
+    if (!this.inlineReads || this.closed) return this.run({ get: collection, id }).then((reply) => reply.document);
+    const reply = this.exchange(encodeGet(collection, id));
+    return this.fairly((reply && decodeFound(reply)) ?? accept(reply).document);
   }
 
   close(): Promise<void> {
     return (this.closing ??= this.closeWhenIdle());
+  }
+
+  private exchange(command: Uint8Array): Reply {
+    const result = native.runInline(this.handle, command, replySpace);
+    if (typeof result !== "number") return result;
+    const reply = Buffer.allocUnsafe(result);
+    replySpace.copy(reply, 0, 0, result);
+    return reply;
+  }
+
+  private fairly<R>(result: R): R | Promise<R> {
+    return ++this.inlineCalls % INLINE_CALLS_PER_TURN ? result : new Promise((resolve) => setImmediate(resolve, result));
   }
 
   private async closeWhenIdle(): Promise<void> {

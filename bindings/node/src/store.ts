@@ -24,22 +24,32 @@ export interface OpenOptions {
   logToStderr?: boolean;
   cursorsMax?: number;
   cursorIdleMs?: number;
-  /** By default a read by _id runs on the JavaScript thread. False moves it to another thread, for slow disks. */
+  busyTimeoutMs?: number;
+  /** Whether a read by _id runs on the JavaScript thread. By default it does, unless the store is open elsewhere. */
   inlineReads?: boolean;
+  /** Runs insertOne, updates, replacements and deletes on the JavaScript thread. Each is faster, but blocks until it is on disk. */
+  inlineWrites?: boolean;
 }
 
 export interface SyncOptions {
   token: string;
+  /** The first sync needs it. Later ones keep tenant, ns, collections and filter if they are left out. */
+  tenant?: string;
+  ns?: string;
+  collections?: readonly string[];
+  filter?: Document;
+  /** The certificate authorities for https, instead of the system's. */
+  caFile?: string;
   /** Goes on in the background until stopSync or close. */
   live?: boolean;
 }
 
 /** Opens the store in a directory, or creates it. Many workers and processes may have it open at once. */
-export async function open(directory: string, { inlineReads = true, ...options }: OpenOptions = {}): Promise<Store> {
+export async function open(directory: string, { inlineReads, inlineWrites, ...options }: OpenOptions = {}): Promise<Store> {
   if (typeof directory !== "string" || !directory || directory.includes("\0")) throw new TypeError("open needs the path of a directory");
   // The program may change its working directory later.
   const path = resolve(directory);
-  return new Store(await Connection.open(path, withOptions({}, options), inlineReads), path);
+  return new Store(await Connection.open(path, withOptions({}, options), inlineReads, inlineWrites), path);
 }
 
 /** The collections in one directory. An idle store does not keep the process alive. */
@@ -93,8 +103,13 @@ export class Store {
   }
 
   /** Exchanges changes with a hub. */
-  async sync(hub: string, options: SyncOptions): Promise<Document> {
+  async sync(hub: string | readonly string[], options: SyncOptions): Promise<Document> {
     return this.connection.wait(withOptions({ sync: hub }, options));
+  }
+
+  /** Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one. */
+  syncStatus(): Promise<Document> {
+    return this.command({ syncStatus: 1 });
   }
 
   async stopSync(): Promise<void> {

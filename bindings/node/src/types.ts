@@ -64,11 +64,22 @@ export interface FindOptions extends PickOptions {
   /** Orders by nearness of a field's vector. */
   near?: Record<string, Embedding>;
   metric?: "cosine" | "dot" | "euclidean";
+  /** Compares all vectors, even if there is a vector index. */
+  exact?: boolean;
+  numCandidates?: number;
+  /** Adds the passages that match $text. */
+  highlight?: boolean;
   withMeta?: boolean;
   showExpired?: boolean;
   asOf?: number;
   asOfTime?: Date;
   snapshot?: string;
+}
+
+export interface AggregateOptions {
+  batchSize?: number;
+  memoryBytesMax?: number;
+  workStepsMax?: number;
 }
 
 export interface IndexOptions {

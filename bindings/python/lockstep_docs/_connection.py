@@ -74,6 +74,13 @@ class Connection:
             warnings.warn(warning if isinstance(warning, str) else warning["message"], LockstepWarning, stacklevel=3)
         return reply
 
+    def get(self, collection: str, id: Any) -> Document | None:
+        """Skips the reply's date, which takes as long to decode as a small document."""
+        reply = _native.run(self._handle, {"get": collection, "id": id}, "updatedAt")
+        if not reply["ok"]:
+            raise error_of(reply)
+        return reply.get("document")
+
     def run_long(self, command: Document) -> Document:
         return interruptible(lambda: self.run(command))
 

@@ -86,7 +86,7 @@ class Collection(Generic[D]):
 
     def get(self, id: Any) -> D | None:
         """The document with this _id. The id is a value, never a filter."""
-        found = self._run({"get": self.name, "id": id})["document"]
+        found = self._connection.get(self.name, id)
         return None if found is None else self._convert(found)
 
     def get_versioned(self, id: Any) -> Versioned[D] | None:
@@ -98,7 +98,7 @@ class Collection(Generic[D]):
 
     def find(self, filter: Filter | None = None, projection: Projection | None = None, skip: int = 0, limit: int = 0, *,
              sort: Keys | None = None, **options: Any) -> Cursor[D]:
-        """Further options: near, metric, hint, no_scan, with_meta, show_expired, as_of, as_of_time, snapshot, batch_size."""
+        """Further options: near, metric, highlight, hint, with_meta, as_of_time, snapshot, and the other fields of the command."""
         named = fields(filter=filter, projection=keys_of(projection), sort=keys_of(sort), skip=skip, limit=limit, **options)
         return Cursor(self._connection, {"find": self.name, **named}, self._convert)
 

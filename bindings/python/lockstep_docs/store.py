@@ -101,9 +101,16 @@ class Store:
         with self.transaction(**options) as transaction:
             return body(transaction)
 
-    def sync(self, /, hub: str, token: str, **options: Any) -> Document:
-        """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync."""
-        return self._connection.run_long({"sync": hub, "token": token, **fields(**options)})
+    def sync(self, /, hub: str | list[str], token: str, *, tenant: str | None = None, live: bool = False, **options: Any) -> Document:
+        """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync or close.
+
+        The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file.
+        """
+        return self._connection.run_long({"sync": hub, "token": token, **fields(tenant=tenant, live=live, **options)})
+
+    def sync_status(self) -> Document:
+        """Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one."""
+        return self._connection.run({"syncStatus": 1})
 
     def stop_sync(self) -> None:
         self._connection.run_long({"stopSync": 1})

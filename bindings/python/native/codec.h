@@ -50,8 +50,9 @@ struct Hooks {
 bool Encode(const Hooks& hooks, PyObject* document, std::string& out);
 
 // Returns a new dict, or null with a Python exception set. `document` must be valid BSON: the
-// library validates everything that it stores or returns.
-PyObject* Decode(const Hooks& hooks, const char* document);
+// library validates everything that it stores or returns. The top-level field `skipped`, if not
+// null, is left out.
+PyObject* Decode(const Hooks& hooks, const char* document, const char* skipped);
 
 }  // namespace lockstep::python
 

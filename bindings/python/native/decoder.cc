@@ -49,7 +49,7 @@ Py_ssize_t EncodedSize(BsonType type, const char* value) {
   }
 }
 
-PyObject* DecodeContainer(const Hooks& hooks, const char* bytes, bool is_list);
+PyObject* DecodeContainer(const Hooks& hooks, const char* bytes, bool is_list, const char* skipped);
 
 PyObject* DecodeValue(const Hooks& hooks, BsonType type, const char* value, Py_ssize_t size) {
   switch (type) {
@@ -67,7 +67,7 @@ PyObject* DecodeValue(const Hooks& hooks, BsonType type, const char* value, Py_s
       return Py_NewRef(Py_None);
     case kDocument:
     case kArray:
-      return DecodeContainer(hooks, value, type == kArray);
+      return DecodeContainer(hooks, value, type == kArray, nullptr);
     default:
       return PyObject_CallFunction(hooks.restore, "iy#", int{type}, value, size);
   }
@@ -82,15 +82,17 @@ int SetField(PyObject* dict, const char* name, PyObject* value) {
   return result;
 }
 
-PyObject* DecodeContainer(const Hooks& hooks, const char* bytes, bool is_list) {
+PyObject* DecodeContainer(const Hooks& hooks, const char* bytes, bool is_list,
+                          const char* skipped) {
   PyObject* container = is_list ? PyList_New(0) : PyDict_New();
   for (const char* at = bytes + 4; container != nullptr && *at != 0;) {
     const auto type = static_cast<BsonType>(*at);
     const char* const name = at + 1;
     at = name + std::strlen(name) + 1;
     const Py_ssize_t size = EncodedSize(type, at);
-    PyObject* const value = DecodeValue(hooks, type, at, size);
     at += size;
+    if (skipped != nullptr && std::strcmp(name, skipped) == 0) continue;
+    PyObject* const value = DecodeValue(hooks, type, at - size, size);
     if (value == nullptr ||
         (is_list ? PyList_Append(container, value) : SetField(container, name, value)) != 0) {
       Py_CLEAR(container);
@@ -102,8 +104,8 @@ PyObject* DecodeContainer(const Hooks& hooks, const char* bytes, bool is_list) {
 
 }  // namespace
 
-PyObject* Decode(const Hooks& hooks, const char* document) {
-  return DecodeContainer(hooks, document, false);
+PyObject* Decode(const Hooks& hooks, const char* document, const char* skipped) {
+  return DecodeContainer(hooks, document, false, skipped);
 }
 
 }  // namespace lockstep::python

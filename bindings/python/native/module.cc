@@ -12,14 +12,14 @@ Hooks& HooksOf(PyObject* module) { return *static_cast<Hooks*>(PyModule_GetState
 
 // Runs `call(&reply, &size)` without the GIL, and decodes the reply.
 template <typename Call>
-PyObject* CallLibrary(PyObject* module, Call call) {
+PyObject* CallLibrary(PyObject* module, Call call, const char* skipped = nullptr) {
   void* reply = nullptr;
   size_t size = 0;
   PyThreadState* const thread = PyEval_SaveThread();
   call(&reply, &size);
   PyEval_RestoreThread(thread);
   if (reply == nullptr) return PyErr_NoMemory();
-  PyObject* const decoded = Decode(HooksOf(module), static_cast<const char*>(reply));
+  PyObject* const decoded = Decode(HooksOf(module), static_cast<const char*>(reply), skipped);
   lockstep_docs_free(reply);
   return decoded;
 }
@@ -55,13 +55,17 @@ PyObject* OpenStore(PyObject* module, PyObject* arguments) {
 PyObject* RunCommand(PyObject* module, PyObject* arguments) {
   lockstep_docs_store store = 0;
   PyObject* command = nullptr;
+  const char* skipped = nullptr;
   std::string bytes;
-  if (!PyArg_ParseTuple(arguments, "kO", &store, &command)) return nullptr;
+  if (!PyArg_ParseTuple(arguments, "kO|s", &store, &command, &skipped)) return nullptr;
   bytes.reserve(512);
   if (!Encode(HooksOf(module), command, bytes)) return nullptr;
-  return CallLibrary(module, [&](void** reply, size_t* size) {
-    lockstep_docs_run(store, bytes.data(), bytes.size(), reply, size);
-  });
+  return CallLibrary(
+      module,
+      [&](void** reply, size_t* size) {
+        lockstep_docs_run(store, bytes.data(), bytes.size(), reply, size);
+      },
+      skipped);
 }
 
 PyObject* CloseStore(PyObject* module, PyObject* arguments) {

@@ -38,6 +38,7 @@ class AsyncStore:
     list_collections = awaitable(Store.list_collections)
     list_collection_names = awaitable(Store.list_collection_names)
     sync = awaitable(Store.sync)
+    sync_status = awaitable(Store.sync_status)
     stop_sync = awaitable(Store.stop_sync)
     create_snapshot = awaitable(Store.create_snapshot)
     drop_snapshot = awaitable(Store.drop_snapshot)

@@ -1,0 +1,198 @@
+// Tests of the installed Node package. installed.py runs them in a temporary project.
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { test } from "node:test";
+import { Worker } from "node:worker_threads";
+import { BSONRegExp, Decimal128, Long, ObjectId, open, Timestamp, UUID } from "lockstep-docs";
+
+function storeTest(name, body) {
+  test(name, async () => {
+    const store = await open(mkdtempSync("störe-"));
+    await body(store.collection("items"), store).finally(() => store.close());
+  });
+}
+const fails = (code, promise) => assert.rejects(promise, { name: "LockstepError", code });
+const range = (length) => Array.from({ length }, (_, n) => n);
+const stored = async (items, v) => (await items.get((await items.insertOne({ v }, { durability: "async" })).insertedId)).v;
+const program = (directory, body) => `require("lockstep-docs").open(${JSON.stringify(directory)}).then(async (store) => { ${body} })`;
+
+storeTest("values come back", async (items) => {
+  const values = [null, true, -0, 2 ** 40, NaN, "a\0ß😀", "\ufeffx", "é".repeat(5000), [[], {}], new Date(-1), new UUID(), new ObjectId(),
+    new Decimal128("1.10"), new Timestamp({ t: 1, i: 2 }), JSON.parse('{"__proto__": {"a": 1}, "_bsontype": "x", "toBSON": 1}')];
+  for (const value of values) assert.deepEqual(await stored(items, value), value);
+  assert.deepEqual(await stored(items, [undefined, 5n, 2n ** 60n, new Map([["a", 1]]), /a/gs, Float64Array.of(0.1)]),
+    [null, 5, Long.fromBigInt(2n ** 60n), { a: 1 }, new BSONRegExp("a", "s"), [0.1]]);
+  const bytes = await stored(items, Buffer.from("first"));
+  assert.deepEqual((await stored(items, Float32Array.of(9, 1, 0.5).subarray(1))).toFloat32Array(), Float32Array.of(1, 0.5));
+  assert.equal(bytes.buffer.toString(), "first");
+});
+
+storeTest("bad values are refused with their path", async (items) => {
+  for (const value of [new Set(), () => 1, Symbol(), 2n ** 63n, new Date(NaN), Promise.resolve(), new Map([[1, 2]]), { "a\0": 1 }]) {
+    await assert.rejects(items.insertMany([{}, { a: [0, value] }]), { code: "E_BSON", field: "a.1" });
+  }
+  const cycle = {};
+  cycle.self = cycle;
+  await fails("E_DOC_TOO_DEEP", items.insertOne(cycle));
+  for (const mebibytes of [18, 50, 100]) await fails("E_DOC_TOO_LARGE", stored(items, "x".repeat(mebibytes << 20)));
+  assert.equal(await items.countDocuments(), 0);
+});
+
+storeTest("writes", async (items) => {
+  const document = { _id: undefined, n: 1 };
+  assert.equal((await items.insertOne(document)).insertedId, document._id);
+  const { matchedCount, upsertedId } = await items.updateOne({ _id: 0 }, { $set: { n: 2 } }, { upsert: true, actor: undefined });
+  assert.deepEqual([matchedCount, upsertedId], [0, 0]);
+  assert.equal((await items.updateMany({}, { $inc: { n: 1 } })).modifiedCount, 2);
+  assert.deepEqual(await items.findOneAndUpdate({}, { $inc: { n: 1 } }, { sort: ["n", "desc"], returnDocument: "after" }), { _id: 0, n: 4 });
+  assert.deepEqual(await items.findOneAndReplace({ _id: 0 }, { n: 5 }, { projection: { _id: 0 } }), { n: 4 });
+  assert.deepEqual(await items.distinct("n"), [2, 5]);
+  assert.equal((await items.findOneAndDelete({ n: 5 }))._id, 0);
+  assert.equal(await items.findOne({ _id: 0 }), null);
+  assert.equal((await items.deleteMany({})).deletedCount, 1);
+});
+
+storeTest("mistakes change nothing", async (items) => {
+  await items.insertOne({ _id: 1, n: 1 });
+  await items.deleteMany({ n: undefined });
+  await assert.rejects(items.updateOne({}, { n: 2 }), TypeError);
+  await assert.rejects(items.replaceOne({}, { $set: { n: 2 } }), TypeError);
+  await assert.rejects(items.deleteMany({}, { limit: 1 }), TypeError);
+  await assert.rejects(open(""), TypeError);
+  await fails("E_COMMAND", items.deleteMany());
+  await fails("E_COMMAND", items.findOneAndDelete());
+  await fails("E_COMMAND", items.insertOne("text"));
+  await fails("E_COMMAND", items.deleteOne({}, { expectedRev: "x" }));
+  assert.deepEqual(await items.find().toArray(), [{ _id: 1, n: 1 }]);
+});
+
+storeTest("many documents and cursors", async (items, store) => {
+  const { details } = await items.insertMany([0, ...range(9999), 5].map((_id) => ({ _id })), { ordered: false }).catch((error) => error);
+  assert.deepEqual([details.writeErrors.map(({ index }) => index), details.ids.length], [[1, 10000], 9999]);
+  await fails("E_DUPLICATE_ID", items.insertMany([{ _id: -1 }, { _id: 0 }], { atomic: true }));
+  assert.deepEqual((await items.find().sort("_id").toArray()).map(({ _id }) => _id), range(9999));
+  const cursor = items.find().batchSize(2);
+  assert.deepEqual((await Promise.all(range(5).map(() => cursor.next()))).map(({ _id }) => _id), range(5));
+  assert.equal((await store.status()).cursors, 1);
+  for await (const item of cursor) if (item) break;
+  assert.equal((await store.status()).cursors, 0);
+});
+
+storeTest("indexes, versions and expiry", async (items, store) => {
+  const name = await items.createIndex({ n: 1, m: -1 }, { unique: true });
+  assert.equal((await items.listIndexes().next()).name, name);
+  const expiresAt = new Date(Date.now() + 1e8);
+  const first = (await items.insertOne({ _id: 1, n: 1 }, { expiresAt })).rev;
+  await fails("E_UNIQUE", items.insertOne({ n: 1 }));
+  assert.deepEqual((await items.getVersioned(1)).expiresAt, expiresAt);
+  await store.createSnapshot("before");
+  const second = (await items.replaceOne({ _id: 1 }, { n: 2 }, { expectRev: first })).rev;
+  await fails("E_REV_MISMATCH", items.deleteOne({ _id: 1 }, { expectRev: first }));
+  assert.deepEqual(await items.diff(1, first, second), { $set: { n: 2 } });
+  assert.equal((await items.findOne({ _id: 1 }, { snapshot: "before" })).n, 1);
+  await items.restore(1, first);
+  assert.deepEqual((await items.history(1)).map(({ op, document }) => op + document.n), ["put1", "put2", "put1"]);
+  await items.setPolicy({ append_only: true });
+  await fails("E_APPEND_ONLY", items.deleteMany({}));
+  assert.equal((await items.purge(1)).deletedCount, 1);
+});
+
+storeTest("change streams resume, and end with their store", async (items, store) => {
+  const streams = range(40).map(() => items.watch());
+  assert.equal(await streams[0].tryNext(), null);
+  await store.command({ killCursors: "items", cursors: [streams[0].id] });
+  const waiting = Promise.all(streams.map((stream) => stream.next()));
+  await items.insertMany([{ _id: 1 }, { _id: 2 }]);
+  for (const change of await waiting) assert.equal(change.id, 1);
+  const resumed = store.watch({}, { resumeAfter: streams[0].resumeToken });
+  assert.equal((await resumed.next()).id, 2);
+  assert.deepEqual(await Promise.all([resumed.next(), store.close()]), [null, undefined]);
+});
+
+storeTest("close waits for writes", async (items, store) => {
+  await Promise.all([...range(500).map((_id) => items.insertOne({ _id })), store.close()]);
+  await fails("E_CLOSED", items.get(1));
+  const again = await open(store.directory, { inlineReads: false, inlineWrites: true });
+  assert.deepEqual(await again.collection("items").get(499), { _id: 499 });
+  await fails("E_DUPLICATE_ID", again.collection("items").insertOne({ _id: 499 }));
+  assert.equal((await again.collection("items").deleteMany({})).deletedCount, 500);
+  await again.close();
+});
+
+storeTest("polling lets timers run", async (items) => {
+  setTimeout(() => items.insertOne({ _id: 1 }));
+  let found;
+  while (!found) found = await items.get(1);
+  assert.deepEqual(found, { _id: 1 });
+});
+
+storeTest("transactions", async (items, store) => {
+  const count = async (transaction) => {
+    transaction.replaceOne("items", { _id: 1 }, { n: ((await transaction.get("items", 1))?.n ?? 0) + 1 }, { upsert: true });
+    transaction.insertOne("log", {});
+  };
+  await Promise.all(range(10).map(() => store.withTransaction(count)));
+  const disturb = () => items.updateOne({}, { $inc: { other: 1 } });
+  await fails("E_REV_MISMATCH", store.withTransaction((transaction) => count(transaction).then(disturb), { attempts: 2 }));
+  await assert.rejects(store.withTransaction((transaction) => count(transaction).then(() => count(transaction))), /own writes/);
+  assert.deepEqual([await items.get(1), await store.collection("log").countDocuments()], [{ _id: 1, n: 10, other: 2 }, 10]);
+});
+
+storeTest("memory", async (_, store) => {
+  const memory = store.memory({ user: "ann" });
+  const tea = (await memory.remember("likes tea", { vector: Float32Array.of(1, 0) })).id;
+  const chess = (await memory.remember("plays chess")).id;
+  assert.equal(typeof tea, "string");
+  await memory.link(tea, chess);
+  assert.equal((await memory.recall(undefined, { vector: [1, 0.1] }))[0].id, tea);
+  await fails("E_QUERY", memory.recall("tea", { vector: [1, 0, 0] }));
+  assert.deepEqual(await store.memory({ user: "bob" }).recall("tea"), []);
+  await fails("E_COMMAND", store.memory({ user: undefined }).recall("tea"));
+  await assert.rejects(memory.recall("tea", { user: "bob" }), TypeError);
+  await memory.revise(chess, { text: "plays golf" });
+  assert.deepEqual([(await memory.search("golf"))[0].id, (await memory.history(chess)).length, (await memory.tidy()).examined], [chess, 2, 2]);
+  assert.deepEqual([await memory.forget(tea), await memory.forget(tea), (await memory.summary()).count], [true, false, 1]);
+});
+
+test("exit during writes", async () => {
+  for (const [ending, expected] of [["process.exit(3)", 3], ["process.kill(process.pid, 9)", "SIGKILL"], [";", 0]]) {
+    const directory = mkdtempSync("exit-");
+    const body = `for (let n = 0; n < 300; n++) store.collection("items").insertOne({_id: n}).then(() => {
+      require("fs").writeSync(1, n + " "); if (n === 50) ${ending} })`;
+    const child = spawnSync(process.execPath, ["-e", program(directory, body)], { encoding: "utf8", timeout: 60_000 });
+    assert.deepEqual([child.signal ?? child.status, child.stderr], [expected, ""]);
+    const acknowledged = child.stdout.trim().split(" ").map(Number);
+    const store = await open(directory);
+    assert.equal(await store.collection("items").countDocuments({ _id: { $in: acknowledged } }), expected ? acknowledged.length : 300);
+    await store.close();
+  }
+});
+
+storeTest("a worker is terminated during writes", async (items, store) => {
+  const changes = items.watch();
+  const worker = new Worker(program(store.directory, 'store.watch().toArray(); for (;;) await store.collection("items").insertOne({})'),
+    { eval: true });
+  await Promise.race([changes.next(), once(worker, "exit")]);
+  await worker.terminate();
+  assert.ok((await items.deleteMany({})).deletedCount > 0);
+});
+
+test("a watch survives the serving process", async () => {
+  const directory = mkdtempSync("shared-");
+  const child = spawn(process.execPath, ["-e", program(directory, "console.log(); process.stdin.resume()")]);
+  try {
+    await once(child.stdout, "data");
+    const store = await open(directory);
+    const changes = store.watch();
+    await store.collection("items").insertOne({ _id: 1 });
+    child.kill("SIGKILL");
+    await once(child, "exit");
+    await store.collection("items").insertOne({ _id: 2 });
+    assert.deepEqual([(await changes.next()).id, (await changes.next()).id], [1, 2]);
+    await store.close();
+  } finally {
+    child.kill();
+  }
+});

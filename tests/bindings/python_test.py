@@ -1,0 +1,350 @@
+"""Tests of the installed Python package. installed.py runs them."""
+
+import array
+import asyncio
+import enum
+import pickle
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+import uuid
+from collections import OrderedDict
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+
+import lockstep_docs as docs
+from lockstep_docs import _native
+from lockstep_docs.aio import AsyncCollection, AsyncMemory, AsyncStore
+
+try:
+    import bson
+except ImportError:
+    bson = None
+
+DECIMALS = ["0", "-0.00", "1.10", "9" * 34, "1E-6176", "9E+6111", "Infinity", "-Infinity", "NaN"]
+VALUES = [None, True, False, 0, -2**31, 2**31, 2**63 - 1, -2**63, 1.5, float("inf"), "", "a\0ß😀", b"", b"\0\xff", [], [[1], {"": {}}],
+          uuid.UUID(int=7), datetime(1, 1, 1, tzinfo=timezone.utc), datetime(1969, 12, 31, 23, 59, 59, 999000, timezone.utc)]
+
+
+class Color(enum.Enum):
+    RED = "red"
+
+
+@dataclass
+class Pet:
+    color: Color
+    place: tuple[int, int]
+
+
+@dataclass
+class Owner:
+    pets: list[Pet]
+    by_name: dict[str, Pet]
+    best: Pet | None = None
+    _id: uuid.UUID | None = None
+
+
+class StoreCase(unittest.TestCase):
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.directory = directory.name + "/störe"
+        self.open()
+
+    def open(self):
+        self.store = docs.Store(self.directory)
+        self.addCleanup(self.store.close)
+        self.items = self.store.items
+
+    def fails(self, code, call, *args, **kwargs):
+        with self.assertRaises(docs.LockstepError) as caught:
+            call(*args, **kwargs)
+        self.assertEqual(caught.exception.code, code, caught.exception)
+        return caught.exception
+
+    def stored(self, value):
+        return self.items.get(self.items.insert_one({"v": value}, durability="async").inserted_id)["v"]
+
+
+class Types(StoreCase):
+    def test_values_come_back_unchanged(self):
+        own = [docs.ObjectId(), docs.Regex("^a", "i"), docs.Binary(b"x", 128), docs.Vector([1, 0.5]), docs.RawValue(17, bytes(8)),
+               docs.RawValue(255, b""), docs.RawValue(9, b"\x7f" * 8)]
+        for value in [*VALUES, *map(Decimal, DECIMALS), *own]:
+            self.assertEqual(repr(self.stored(value)), repr(value))
+
+    def test_values_are_converted(self):
+        ordered = OrderedDict(a=1, b=2)
+        ordered.move_to_end("a")
+        noon = datetime(2026, 1, 1, 12, tzinfo=timezone.utc)
+        for value, expected in [((1, 2), [1, 2]), (Color.RED, "red"), (signal.SIGINT, 2), (bytearray(b"x"), b"x"),
+                                (array.array("d", [1.5]), [1.5]), (re.compile("a", re.I | re.S), docs.Regex("a", "is")),
+                                (noon.replace(tzinfo=None), noon), (noon.astimezone(timezone(timedelta(hours=2))), noon),
+                                (ordered, {"b": 2, "a": 1})]:
+            self.assertEqual(repr(self.stored(value)), repr(expected))
+
+    @unittest.skipUnless(bson, "needs python3-bson")
+    def test_the_bytes_are_those_of_pymongo(self):
+        pairs = [(value, value) for value in [*VALUES, bson.ObjectId(), bson.Binary(b"x", 128)]]
+        pairs += [(Decimal(text), bson.Decimal128(text)) for text in [*DECIMALS, "1E+6144"]]
+        for ours, theirs in pairs:
+            self.assertEqual(_native.encode({"v": ours}), bson.encode({"v": theirs}, False, bson.CodecOptions(uuid_representation=4)))
+
+    def test_dataclasses(self):
+        owners, pet = self.store.get_collection("owners", Owner), Pet(Color.RED, (1, 2))
+        id = owners.insert_one(Owner([pet], {"rex": pet}, pet)).inserted_id
+        self.assertEqual(owners.find_one({"pets.color": Color.RED}), Owner([pet], {"rex": pet}, pet, id))
+        owners.insert_one({"_id": 1})
+        self.assertRaisesRegex(TypeError, "_id 1 does not fit Owner", owners.get, 1)
+
+    def test_bad_values_are_refused_with_their_path(self):
+        for value in [{1}, object(), Owner, date.today(), 2**63, "\ud800", Decimal("1" * 35), {1: 2}, {"a\0": 1}, docs.Regex("\0")]:
+            self.assertEqual(self.fails("E_BSON", self.items.insert_many, [{}, {"a": [0, value]}]).field, "a.1")
+        self.fails("E_BSON", self.stored, docs.RawValue(2, b"\xff\xff\xff\x7f"))
+        cycle = {}
+        cycle["self"] = cycle
+        self.fails("E_DOC_TOO_DEEP", self.stored, cycle)
+        for mebibytes in (17, 50, 100):
+            self.fails("E_DOC_TOO_LARGE", self.stored, "x" * (mebibytes << 20))
+        self.assertEqual(self.items.count_documents(), 0)
+
+
+class Collections(StoreCase):
+    def test_writes(self):
+        document = {"n": 1}
+        self.assertEqual(self.items.insert_one(document).inserted_id, document["_id"])
+        result = self.items.update_one({"_id": 0}, {"$set": {"n": 2}}, upsert=True)
+        self.assertEqual((result.matched_count, result.upserted_id), (0, 0))
+        self.assertEqual(self.items.update_many({}, {"$inc": {"n": 1}}).modified_count, 2)
+        self.assertEqual(self.items.find_one_and_update({}, {"$inc": {"n": 1}}, sort=[("n", -1)], return_document=True), {"_id": 0, "n": 4})
+        self.assertEqual(self.items.find_one_and_replace({"_id": 0}, {"n": 5}, {"_id": 0}), {"n": 4})
+        self.assertEqual(self.items.distinct("n"), [2, 5])
+        self.assertEqual(self.items.find_one_and_delete({"n": 5})["_id"], 0)
+        self.assertIsNone(self.items.find_one(0))
+        self.assertEqual(self.items.delete_many({}).deleted_count, 1)
+
+    def test_mistakes_change_nothing(self):
+        self.items.insert_one({"_id": 1, "n": 1})
+        self.assertRaises(ValueError, self.items.update_one, {}, {"n": 2})
+        self.assertRaises(ValueError, self.items.replace_one, {}, {"$set": {"n": 2}})
+        self.assertRaises(ValueError, self.items.insert_one, {}, expires_at=datetime.now())
+        self.assertRaises(TypeError, self.items.insert_one, "text")
+        self.assertRaises(TypeError, self.items.delete_many, {}, limit=1)
+        self.fails("E_COMMAND", self.items.delete_many, None)
+        self.fails("E_COMMAND", self.items.find_one_and_delete, None)
+        error = self.fails("E_COMMAND", self.items.delete_one, {}, expected_rev="x")
+        self.assertEqual(str(pickle.loads(pickle.dumps(error))), str(error))
+        self.assertEqual(list(self.items.find()), [{"_id": 1, "n": 1}])
+
+    def test_many_documents_and_cursors(self):
+        error = self.fails("E_DUPLICATE_ID", self.items.insert_many, ({"_id": n} for n in [0, *range(9999), 5]), ordered=False)
+        self.assertEqual(([one["index"] for one in error.details["writeErrors"]], error.details["nInserted"]), ([1, 10000], 9999))
+        self.fails("E_DUPLICATE_ID", self.items.insert_many, [{"_id": -1}, {"_id": 0}], atomic=True)
+        self.assertEqual([item["_id"] for item in self.items.find().sort("_id").skip(1)], list(range(1, 9999)))
+        cursor = self.items.find()
+        next(cursor)
+        self.assertEqual(self.store.status()["cursors"], 1)
+        del cursor
+        self.assertEqual(self.store.status()["cursors"], 0)
+
+    def test_indexes_and_policies(self):
+        names = [self.items.create_index(["a", ("b", -1)], unique=True), self.items.create_index({"t": "text"}, default_language="english")]
+        self.assertEqual([index["name"] for index in self.items.list_indexes()], names)
+        self.assertIn(names[0], str(self.items.find({"a": 1}).explain()))
+        self.items.set_policy(schema={"required": ["a"]}, schema_warns=True)
+        self.assertWarns(docs.LockstepWarning, self.items.insert_one, {})
+        self.assertRaises(docs.DuplicateKeyError, self.items.insert_one, {})
+        self.items.drop_indexes()
+        self.assertEqual((self.items.list_indexes(), self.store.list_collection_names()), ([], ["items"]))
+
+    def test_versions_and_expiry(self):
+        first = self.items.insert_one({"_id": 1, "n": 1}, expires_at=timedelta(days=1)).rev
+        self.assertGreater(self.items.get_versioned(1).expires_at, datetime.now(timezone.utc))
+        self.store.create_snapshot("before")
+        second = self.items.replace_one({"_id": 1}, {"n": 2}, expect_rev=first).rev
+        self.assertRaises(docs.ConflictError, self.items.delete_one, {"_id": 1}, expect_rev=first)
+        self.assertEqual(self.items.diff(1, first, second), {"$set": {"n": 2}})
+        self.assertEqual(self.items.find_one(1, snapshot="before")["n"], 1)
+        self.items.restore(1, first)
+        self.assertEqual([version["document"]["n"] for version in self.items.history(1)], [1, 2, 1])
+        self.assertEqual(self.items.purge(1).deleted_count, 1)
+        self.items.insert_one({"_id": 2}, expires_at=timedelta(days=-1))
+        self.assertIsNone(self.items.get(2))
+
+    def test_vectors(self):
+        self.items.insert_many([{"_id": 1, "v": docs.Vector([1, 0])}, {"_id": 2, "v": [0, 1]}])
+        self.assertEqual(self.items.create_index({"v": "vector"}), self.items.list_indexes()[0]["name"])
+        self.assertEqual(self.items.find_one(near={"v": [0.1, 1]})["_id"], 2)
+        self.fails("E_QUERY", self.items.find_one, near={"v": [1, 0, 0]})
+
+    def test_a_change_stream_resumes(self):
+        changes = self.store.watch()
+        self.assertIsNone(changes.try_next())
+        self.items.insert_many([{"_id": 1}, {"_id": 2}])
+        self.store.command({"killCursors": "", "cursors": [changes._id]})
+        self.assertEqual(changes.try_next()["id"], 1)
+        self.assertEqual(next(self.items.watch(resume_after=changes.resume_token))["id"], 2)
+
+    def test_transactions(self):
+        def count(transaction):
+            transaction.replace_one("items", {"_id": 1}, {"n": (transaction.get("items", 1) or {"n": 0})["n"] + 1}, upsert=True)
+            transaction.insert_one("log", {})
+
+        with ThreadPoolExecutor(4) as threads:
+            list(threads.map(self.store.with_transaction, [count] * 20))
+        with self.assertRaises(docs.ConflictError), self.store.transaction() as transaction:
+            count(transaction)
+            self.items.update_one({}, {"$set": {"other": 1}})
+        with self.assertRaisesRegex(RuntimeError, "own writes"), self.store.transaction() as transaction:
+            count(transaction)
+            count(transaction)
+        self.assertEqual(self.store.with_transaction(lambda transaction: transaction.get("items", 1))["n"], 20)
+        self.assertEqual(self.store.log.count_documents(), 20)
+
+    def test_memory(self):
+        memory = self.store.memory(user="ann")
+        tea, chess = memory.remember("likes tea", vector=docs.Vector([1, 0]))["id"], memory.remember("plays chess")["id"]
+        memory.link(tea, chess)
+        self.assertEqual(memory.recall(vector=[1, 0.1])[0]["id"], tea)
+        self.fails("E_QUERY", memory.recall, vector=[1, 0, 0])
+        self.assertEqual(self.store.memory(user="bob").recall("tea"), [])
+        self.assertRaises(TypeError, memory.recall, "tea", user="bob")
+        self.assertWarns(docs.LockstepWarning, memory.revise, tea, text="likes coffee")
+        self.assertEqual((memory.search("coffee")[0]["id"], len(memory.history(tea)), memory.tidy()["examined"]), (tea, 2, 2))
+        self.assertEqual((memory.forget(tea), memory.forget(tea), memory.summary()["count"]), (True, False, 1))
+
+    def test_closed_and_encrypted_stores(self):
+        self.store.close()
+        self.fails("E_CLOSED", self.items.get, 1)
+        docs.Store(self.directory + "2", passphrase="right").items.insert_one({})
+        self.fails("E_BAD_PASSPHRASE", docs.Store, self.directory + "2", passphrase="wrong")
+
+
+class Asyncio(StoreCase):
+    def test_it_has_all_methods(self):
+        for blocking, awaited in [(docs.Store, AsyncStore), (docs.Collection, AsyncCollection), (docs.Memory, AsyncMemory)]:
+            self.assertEqual([name for name in vars(blocking) if name[0] != "_" and name not in vars(awaited)], [])
+
+    def test_cancelled_waits_lose_no_change(self):
+        async def main():
+            async with AsyncStore(self.directory) as store, await store.items.watch() as changes:
+                for n in range(20):
+                    waiting = asyncio.create_task(changes.next())
+                    self.assertIsNone(await store.items.get(n))
+                    waiting.cancel()
+                    await store.items.insert_one({"_id": n})
+                    self.assertEqual((await changes.next())["id"], n)
+                self.assertIsNone(await changes.try_next())
+                self.assertEqual(len(await store.items.find().batch_size(3).to_list()), 20)
+
+        self.store.close()
+        asyncio.run(main())
+
+    def test_transactions(self):
+        async def count(transaction):
+            transaction.replace_one("items", {"_id": 1}, {"n": (await transaction.get("items", 1))["n"] + 1})
+
+        async def main():
+            async with AsyncStore(self.directory) as store:
+                await asyncio.gather(*(store.with_transaction(count) for _ in range(10)))
+
+        self.items.insert_one({"_id": 1, "n": 0})
+        asyncio.run(main())
+        self.assertEqual(self.items.get(1)["n"], 10)
+
+
+WRITER = """
+enough = threading.Event()
+def write():
+    for n in range(10**9):
+        store.items.insert_one({"_id": n, "text": "x" * 10000})
+        os.write(1, b"%d " % n)
+        if n == 20:
+            enough.set()
+threading.Thread(target=write, daemon=True).start()
+enough.wait()
+"""
+
+
+class Processes(StoreCase):
+    def start(self, program):
+        prelude = ("import os, signal, sys, threading, lockstep_docs\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n"
+                   "store = lockstep_docs.Store(sys.argv[1])\n")
+        child = subprocess.Popen([sys.executable, "-uc", prelude + program, self.directory], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.addCleanup(child.__exit__, None, None, None)
+        self.addCleanup(child.kill)
+        return child
+
+    def interrupt(self, child):
+        child.send_signal(signal.SIGINT)
+        self.assertIn(b"KeyboardInterrupt", child.communicate(timeout=60)[1])
+        self.assertEqual(child.returncode, -signal.SIGINT)
+
+    def test_exit_during_a_write(self):
+        for ending, status in [("sys.exit(3)", 3), ("os._exit(4)", 4), ("os.kill(os.getpid(), 9)", -9)]:
+            self.store.close()
+            child = self.start(WRITER + ending)
+            out, errors = child.communicate(timeout=60)
+            self.assertEqual((child.returncode, errors), (status, b""))
+            self.open()
+            self.assertIn(self.items.delete_many({"text": "x" * 10000}).deleted_count - len(out.split()), (0, 1))
+            self.assertEqual(self.items.count_documents(), 0)
+
+    def test_ctrl_c_ends_a_watch(self):
+        self.store.close()
+        child = self.start("threading.Timer(0.05, print).start()\nnext(store.watch())")
+        child.stdout.readline()
+        self.interrupt(child)
+
+    def test_ctrl_c_ends_a_sync(self):
+        self.store.close()
+        with socket.create_server(("127.0.0.1", 0)) as silent_hub:
+            silent_hub.settimeout(20)
+            child = self.start(f"store.sync('http://127.0.0.1:{silent_hub.getsockname()[1]}', 'token', tenant='acme')")
+            with silent_hub.accept()[0]:
+                self.interrupt(child)
+
+    def test_live_sync_starts_and_stops(self):
+        with socket.create_server(("127.0.0.1", 0)) as silent_hub:
+            self.store.sync(f"http://127.0.0.1:{silent_hub.getsockname()[1]}", "token", tenant="acme", live=True)
+            with silent_hub.accept()[0]:
+                self.assertTrue(self.store.sync_status()["running"])
+                self.store.stop_sync()
+        self.assertFalse(self.store.command({"stopSync": 1})["stopped"])
+
+    def test_a_waiting_call_releases_the_gil(self):
+        more = {"getMore": self.store.command({"watch": "items"})["cursor"]["id"], "maxTimeMS": 30_000}
+        with ThreadPoolExecutor(1) as threads:
+            waiting = threads.submit(self.store.command, more)
+            for _ in range(20):
+                self.store.other.insert_one({})
+            self.items.insert_one({"_id": 1})
+            self.assertEqual(waiting.result()["cursor"]["nextBatch"][0]["id"], 1)
+
+    def test_a_watch_survives_the_serving_process(self):
+        self.store.close()
+        child = self.start("print()\nsignal.pause()")
+        child.stdout.readline()
+        self.open()
+        changes = self.items.watch()
+        self.items.insert_one({"_id": 1})
+        child.kill()
+        child.wait()
+        self.items.insert_one({"_id": 2})
+        self.assertEqual([change["id"] for change in changes.to_list(2)], [1, 2])
+
+    def test_a_forked_child_gets_an_error(self):
+        self.store.close()
+        out, errors = self.start("os.wait() if os.fork() else store.items.get(1)\nprint(store.items.get(1))").communicate(timeout=60)
+        self.assertEqual(out, b"None\n")
+        self.assertIn(b"E_CLOSED", errors)
+
+
+if __name__ == "__main__":
+    unittest.main()
