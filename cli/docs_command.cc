@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/docs_hub.h"
 #include "cli/docs_memory.h"
+#include "cli/docs_queries.h"
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
@@ -182,6 +183,7 @@ std::vector<Command> AddDocs(CLI::App& root) {
   app->footer(kFooter);
   std::vector<Command> commands = AddDocsReaders(*app);
   for (Command& command : AddDocsWriters(*app)) commands.push_back(std::move(command));
+  for (Command& command : AddDocsQueries(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsHistory(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsEditors(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsHub(*app)) commands.push_back(std::move(command));
