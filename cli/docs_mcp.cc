@@ -1,11 +1,13 @@
 // lockstep docs mcp: serves agent memory over standard input and output, or over HTTP.
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <utility>
 
 #include "cli/command_loop.h"
+#include "cli/docs_expiry.h"
 #include "cli/docs_memory.h"
 #include "cli/printed_text.h"
 #include "cli/tls_files.h"
@@ -25,6 +27,7 @@ constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 struct McpFlags final {
   MemoryFlags memory;
   mcp::ToolOptions tools;
+  std::optional<std::string> expire_after;
   std::string http;
   std::optional<std::string> token_file;
   std::vector<std::string> origins;
@@ -32,10 +35,20 @@ struct McpFlags final {
   std::string key_file;
 };
 
+int64_t WallClockMs() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
 absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) {
   mcp::ToolOptions options = flags.tools;
   options.collection = flags.memory.collection;
   options.scope = flags.memory.Scope();
+  if (flags.expire_after) {
+    options.expire_after_seconds = ParseDurationMs(*flags.expire_after).value_or(0) / 1000;
+    if (options.expire_after_seconds < 1 || options.expire_after_seconds > mcp::kExpirySecondsMax)
+      return absl::InvalidArgumentError(
+          "--expire-after: give a time from 1s to 36500d, such as 12h");
+  }
   ASSIGN_OR_RETURN(auto run, OpenMemory(flags.memory, options.is_read_only ? IfMissing::kFail
                                                                            : IfMissing::kCreate));
   // An empty search reports a wrong scope or collection now, instead of at every call.
@@ -137,9 +150,6 @@ void AddMcpLimits(CLI::App& app, mcp::ToolOptions& tools) {
   app.add_option("--max-calls-per-second", tools.calls_per_second_max, "Of all clients together")
       ->check(up_to(INT32_MAX))
       ->capture_default_str();
-  app.add_option("--expire-after", tools.expire_after_seconds,
-                 "Seconds until a new memory is deleted")
-      ->check(up_to(mcp::kExpirySecondsMax));
 }
 
 }  // namespace
@@ -150,6 +160,9 @@ Command AddDocsMcp(CLI::App& docs) {
       "mcp", "Serve agent memory by the Model Context Protocol; creates a missing store");
   AddMemoryFlags(app, flags->memory);
   AddMcpLimits(app, flags->tools);
+  app.add_option_function<std::string>(
+      "--expire-after", [flags](const std::string& time) { flags->expire_after = time; },
+      "When new memories are deleted: 30d, 12h, 5m or 10s");
   CLI::Option* const http = app.add_option(
       "--http", flags->http, "Serve HTTP instead of stdio: PORT on 127.0.0.1, or HOST:PORT");
   app.add_option_function<std::string>(

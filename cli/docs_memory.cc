@@ -1,12 +1,12 @@
 #include "cli/docs_memory.h"
 
 #include <CLI/CLI.hpp>
-#include <chrono>
 #include <filesystem>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_replace.h"
+#include "cli/docs_expiry.h"
 #include "cli/printed_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/command/command_runner.h"
@@ -22,7 +22,7 @@ struct MemoryCall final {
   docs::DocumentBuilder fields;
   std::vector<std::string> tags;
   std::vector<std::string> tiers;
-  int64_t expire_after_seconds = 0;
+  ExpiryFlags expiry;
   bool touch = false;
   absl::Status parsed;  // of the flags that take JSON
 };
@@ -47,6 +47,7 @@ void AddJsonField(CLI::App& app, MemoryCall& call, const std::string& flag, cons
 absl::StatusOr<docs::Document> RunMemoryCall(const char* name, MemoryCall& call,
                                              IfMissing if_missing) {
   RETURN_IF_ERROR(call.parsed);
+  ASSIGN_OR_RETURN(const int64_t expires_ms, ExpiryMsOf(call.expiry));
   ASSIGN_OR_RETURN(const auto run, OpenMemory(call.memory, if_missing));
   docs::DocumentBuilder command;
   command.Add(name, call.memory.collection);
@@ -55,8 +56,7 @@ absl::StatusOr<docs::Document> RunMemoryCall(const char* name, MemoryCall& call,
   if (!call.tags.empty()) command.Add("tags", docs::BuildArray(call.tags));
   if (!call.tiers.empty()) command.Add("tiers", docs::BuildArray(call.tiers));
   if (call.touch) command.Add("touch", true);
-  if (call.expire_after_seconds != 0)
-    command.Add("expiresAt", docs::Value::Date(WallClockMs() + call.expire_after_seconds * 1000));
+  if (expires_ms != 0) command.Add("expiresAt", docs::Value::Date(expires_ms));
   return docs::mcp::RunChecked(run, command.Build());
 }
 
@@ -108,8 +108,7 @@ Command AddDocsRemember(CLI::App& docs) {
   AddJsonField(app, *call, "--vector", "vector", "Its embedding: [0.1, 0.7, ...]");
   AddJsonField(app, *call, "--metadata", "metadata", "A document of your own");
   app.add_option("--tag", call->tags, "A label; may be repeated");
-  app.add_option("--expire-after", call->expire_after_seconds, "Seconds until it is deleted")
-      ->check(CLI::Range(int64_t{1}, docs::mcp::kExpirySecondsMax));
+  AddExpiryFlags(app, call->expiry);
   AddDocsFormat(app, call->memory.docs, {"simple", "json"});
   return {&app, [call] { return FinishMemoryCall("remember", *call, IfMissing::kCreate); }};
 }
@@ -182,10 +181,6 @@ absl::StatusOr<docs::mcp::RunCommand> OpenMemory(const MemoryFlags& flags, IfMis
   return [opened = std::make_shared<Opened>(std::move(store))](const docs::Document& command) {
     return opened->commands.Run(command.view());
   };
-}
-
-int64_t WallClockMs() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
 std::vector<Command> AddDocsMemory(CLI::App& docs) {

@@ -28,9 +28,6 @@ enum class IfMissing : uint8_t { kFail, kCreate };
 // The result keeps the store open. A directory that it creates is private to the user.
 absl::StatusOr<docs::mcp::RunCommand> OpenMemory(const MemoryFlags& flags, IfMissing if_missing);
 
-// Milliseconds since 1970.
-int64_t WallClockMs();
-
 Command AddDocsMcp(CLI::App& docs);
 // All three.
 std::vector<Command> AddDocsMemory(CLI::App& docs);

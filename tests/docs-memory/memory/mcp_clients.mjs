@@ -69,11 +69,12 @@ test('a client stays within its scope and limits', async (t) => {
   const store = newPath();
   const id = docs(['remember', store, 'Bob drinks tea', '--user', 'bob']).stdout.trim();
   assert.equal(statSync(store).mode & 0o777, 0o700);
-  const ann = await overStdio(t, legacy, store, '--user', 'ann', '--max-memories', '1', '--max-text-bytes', '20');
+  const ann = await overStdio(t, legacy, store, '--user', 'ann', '--max-memories', '1', '--max-text-bytes', '20', '--expire-after', '1d');
   assert.deepEqual((await call(ann, 'search', { ids: [id] })).results, []);
   assert.equal((await call(ann, 'forget', { id })).n, 0);
   for (const args of [{ user: 'bob' }, { filter: {} }, { recall: 'other' }]) await refused(ann, 'recall', args, /unexpected argument/);
   await refused(ann, 'remember', { text: 'x'.repeat(21) }, /limit is 20/);
+  await refused(ann, 'remember', { text: 'x', expiresInSeconds: 86401 }, /1 to 86400/);
   await call(ann, 'remember', { text: 'Ann drinks\ntea' });
   await refused(ann, 'remember', { text: 'more', agent: 'another' }, /forget some/);
   await ann.close();
