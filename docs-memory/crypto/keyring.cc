@@ -107,6 +107,12 @@ std::optional<File> ParseFile(const std::string& text) {
   return file;
 }
 
+bool HasNewerVersion(const std::string& text) {
+  boost::json::error_code error;
+  const boost::json::value json = boost::json::parse(text, error);
+  return json.is_object() && Number(json.get_object(), "version") > uint64_t{kVersion};
+}
+
 std::string PrintFile(const File& file) {
   boost::json::array keys;
   for (const auto& [id, wrapped] : file.wrapped)
@@ -161,6 +167,10 @@ absl::StatusOr<std::unique_ptr<Keyring>> Keyring::Load(Fiber& fiber,
                                                        std::string_view passphrase) {
   ASSIGN_OR_RETURN(const std::string text, ReadAll(fiber, environment.disk, path));
   const std::optional<File> file = ParseFile(text);
+  if (!file && HasNewerVersion(text)) {
+    return Error(ErrorCode::kVersion, "", path,
+                 "the keys have a newer format than this program reads: upgrade Lockstep");
+  }
   if (!file) return absl::DataLossError(path + ": not a file of keys, or damaged");
   const AesGcm wrapping(Derive(fiber, environment, passphrase, file->salt, file->cost));
   auto keyring = std::unique_ptr<Keyring>(new Keyring(file->cost));

@@ -31,7 +31,7 @@ class Keyring final : public runtime::Cipher {
   static absl::Status Create(Fiber& fiber, runtime::Environment& environment,
                              const std::string& path, std::string_view passphrase,
                              const ScryptCost& cost = {});
-  // NOT_FOUND; E_BAD_PASSPHRASE (or the file was changed); DATA_LOSS: it is no such file.
+  // NOT_FOUND; E_BAD_PASSPHRASE (or the file was changed); E_VERSION; DATA_LOSS: it is damaged.
   static absl::StatusOr<std::unique_ptr<const Keyring>> Open(Fiber& fiber,
                                                              runtime::Environment& environment,
                                                              const std::string& path,

@@ -225,6 +225,12 @@ class Collections(StoreCase):
         docs.Store(self.directory + "2", passphrase="right").items.insert_one({})
         self.fails("E_BAD_PASSPHRASE", docs.Store, self.directory + "2", passphrase="wrong")
 
+    def test_a_store_of_a_newer_library_is_not_called_damaged(self):
+        docs.Store(self.directory + "3", passphrase="right").close()
+        with open(self.directory + "3/KEYS", "w") as keys:
+            keys.write('{"version": 2}')
+        self.fails("E_VERSION", docs.Store, self.directory + "3", passphrase="right")
+
 
 class Asyncio(StoreCase):
     def test_it_has_all_methods(self):
