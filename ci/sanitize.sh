@@ -29,7 +29,7 @@ make_tree() {
   local tree=$1 sanitizers=$2; shift 2
   export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
   [ -f "$tree/build.ninja" ] ||
-    cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_UNITY=ON >/dev/null
+    cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_OPTIMIZE=-Og -DLOCKSTEP_UNITY=ON >/dev/null
   ninja -C "$tree" -j "$jobs" "$@"
 }
 

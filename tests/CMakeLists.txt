@@ -1,10 +1,6 @@
 # Tests spend their time in the libraries, which stay fully optimised. Their own code compiles in two thirds of the time with
 # -O1, where gcc 12 raises false alarms about std::optional.
 add_compile_options(-O1 -Wno-maybe-uninitialized)
-if(LOCKSTEP_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  # The same checks as calls, which leaves the optimiser far less code.
-  add_compile_options(-Og --param=asan-instrumentation-with-call-threshold=0)
-endif()
 
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder
