@@ -103,8 +103,10 @@ TEST_F(DocsTest, WhatIsMissingOrClosedIsAFailure) {
   Open();
   lockstep_docs_store second = 0;
   EXPECT_EQ(lockstep_docs_open(directory_.c_str(), nullptr, 0, &second, nullptr, nullptr),
-            LOCKSTEP_DOCS_FAILED);
+            LOCKSTEP_DOCS_OK);
   EXPECT_EQ(lockstep_docs_close(store_, nullptr, nullptr), LOCKSTEP_DOCS_OK);
+  EXPECT_EQ(lockstep_docs_run_json(second, R"({"count": "c"})", nullptr), LOCKSTEP_DOCS_OK);
+  EXPECT_EQ(lockstep_docs_close(second, nullptr, nullptr), LOCKSTEP_DOCS_OK);
   EXPECT_EQ(Code(Run(store_, count)), "E_CLOSED");
   EXPECT_EQ(lockstep_docs_close(store_, nullptr, nullptr), LOCKSTEP_DOCS_FAILED);
   EXPECT_EQ(lockstep_docs_wait(store_, 0, 0, nullptr), LOCKSTEP_DOCS_FAILED);
