@@ -16,6 +16,8 @@
 namespace lockstep::docs {
 namespace {
 
+// How long after its sender gave up a push is assumed to reach the hub's log, at most.
+constexpr Duration kLatePushMax = Seconds(15);
 // A clock that is off by less is taken for right.
 constexpr int64_t kOffsetMsMin = 10'000;
 constexpr int kBackOffDoublingsMax = 20;
@@ -96,6 +98,7 @@ absl::Status Syncer::Prepare(Fiber& fiber) {
   RETURN_IF_ERROR(Write(fiber, Operation::Kind::kSyncEnable));
   while (!state().enqueued) RETURN_IF_ERROR(Write(fiber, Operation::Kind::kSyncEnqueue));
   reported_ = state().checkpoint;
+  push_unanswered_at_ = fiber.now();  // an earlier process may have left one
   return absl::OkStatus();
 }
 
@@ -258,7 +261,9 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   request.checkpoint = read->state.sync.checkpoint;
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
-  const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  const MonoTime sent = fiber.now();
+  const auto answer = push_client_.Push(fiber, request, sent + options_.timeout);
+  if (!answer.ok() || answer->refusal.status >= 500) push_unanswered_at_ = fiber.now();
   // Planted bug M62: what was sent has arrived.
   if (mutant::Enabled(mutant::kM62MarkedSyncedWhenSent) && !answer.ok()) {
     std::vector<ChangeVerdict> made_up;
@@ -271,6 +276,13 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   // (They are asked for once more, with those before them.)
   // Planted bug M201: they count, and those before them are never asked for.
   if (IsPast(life) && !mutant::Enabled(mutant::kM201VerdictsOfBefore)) return true;
+  if (answer->refusal.code == "E_CLOCK_SKEW") {
+    const Duration pause = PauseBeforeRestamp(request, sent, answer->refusal.server_ms);
+    if (pause > Duration(0)) {
+      fiber.SleepFor(pause);
+      return true;
+    }
+  }
   if (!answer->refusal.code.empty()) {
     RETURN_IF_ERROR(OnPushRefused(fiber, life, answer->refusal));
     return true;
@@ -312,6 +324,22 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
   return Refused(refusal, by);
+}
+
+// The hub's limit moves with its clock. A delayed attempt with a revision just beyond it would be
+// accepted, and the change applied under both its old and its new revision.
+Duration Syncer::PauseBeforeRestamp(const PushRequest& request, MonoTime sent,
+                                    int64_t server_ms) const {
+  const Duration in_flight = push_unanswered_at_ + kLatePushMax - sent;
+  if (in_flight <= Duration(0) || mutant::Enabled(mutant::kM419RestampRacesWithOldPush))
+    return Duration(0);
+  const uint64_t limit = static_cast<uint64_t>(std::max<int64_t>(server_ms, 0)) + kClockSkewMsMax;
+  const uint64_t reach = limit + static_cast<uint64_t>(in_flight / Milliseconds(1));
+  uint64_t latest = limit;
+  for (const PushChange& change : request.changes) {
+    if (change.edit.head.rev.ms <= reach) latest = std::max(latest, change.edit.head.rev.ms);
+  }
+  return Milliseconds(static_cast<int64_t>(latest - limit));
 }
 
 // Nobody has seen the changes whose revisions are ahead of time, so they may get others.

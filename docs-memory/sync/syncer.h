@@ -94,6 +94,9 @@ class Syncer final {
   uint64_t KnownEpoch() const { return heard_epoch_ != 0 ? heard_epoch_ : state().epoch; }
   // Whether the hub that says this is the one that was heard of so far.
   bool IsKnown(uint64_t epoch) const { return KnownEpoch() == 0 || KnownEpoch() == epoch; }
+  // How long to wait before sending a push again that was refused with E_CLOCK_SKEW. 0: no earlier
+  // attempt can be accepted any more, so its changes may get new revisions.
+  Duration PauseBeforeRestamp(const PushRequest& request, MonoTime sent, int64_t server_ms) const;
   absl::Status MendClock(Fiber& fiber, int64_t server_ms);
   // Each nothing if the store has begun anew since `life`.
   absl::Status Rejoin(Fiber& fiber, uint64_t life);
@@ -161,7 +164,8 @@ class Syncer final {
   uint64_t reported_ = 0;   // checkpoint, to the hub
   uint64_t floor_ = 0;      // of the hub, when everything was begun to be pulled
   MonoTime reported_at_;
-  absl::Status hub_damage_;  // that a node told of, since Once began
+  MonoTime push_unanswered_at_;  // when a push last ended with an unknown outcome
+  absl::Status hub_damage_;      // that a node told of, since Once began
   SyncStatus status_;
 };
 

@@ -148,7 +148,7 @@ TEST(SyncUniverse, FindsWhatHasEndedAndStays) {
   EXPECT_THAT(FirstFailure(mutant::kM282EndedStaysInSync, 50, 50), HasSubstr("has ended"));
 }
 TEST(SyncUniverse, FindsAMendedClockThatRepeats) {
-  EXPECT_THAT(FirstFailure(mutant::kM255MendedClockRepeats, 21, 21), HasSubstr("made once more"));
+  EXPECT_THAT(FirstFailure(mutant::kM255MendedClockRepeats, 60, 32), HasSubstr("made once more"));
 }
 
 // (In every 43rd universe the system drops what it finds no space for of a manifest.)
@@ -187,14 +187,20 @@ TEST(SyncUniverse, FindsAnOldChangeInASecondLife) {
   EXPECT_THAT(FirstFailure(mutant::kM200NewLifeTakesOldChanges, 40), HasSubstr("came back"));
 }
 TEST(SyncUniverse, FindsEventsThatResumeTooFar) {
-  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 30), HasSubstr("listens"));
+  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 30, 12), HasSubstr("listens"));
 }
 TEST(SyncUniverse, FindsListenersWhoAreSentAway) {
-  EXPECT_THAT(FirstFailure(mutant::kM300ListenersSentAway, 30), HasSubstr("sent away"));
+  EXPECT_THAT(FirstFailure(mutant::kM300ListenersSentAway, 30, 15), HasSubstr("sent away"));
 }
 TEST(SyncUniverse, FindsADeletionThatIsNeverTold) {
-  EXPECT_THAT(FirstFailure(mutant::kM190PullFromBelowTheFloor, 21),
+  EXPECT_THAT(FirstFailure(mutant::kM190PullFromBelowTheFloor, 40, 19),
               AnyOf(HasSubstr("converge"), HasSubstr("no rest")));
+}
+
+TEST(SyncUniverse, ADelayedPushIsNotAppliedBesideItsRestampedCopy) {
+  const uint64_t seed = kFirstSeedWithHubWriters + 46;
+  EXPECT_EQ(RunSyncUniverse({.seed = seed}).failure, "");
+  EXPECT_THAT(FirstFailure(mutant::kM419RestampRacesWithOldPush, seed, seed), HasSubstr("twice"));
 }
 
 TEST(SyncUniverse, ClientsOfTheJsonApiLoseAndDoubleNothing) {
