@@ -90,7 +90,7 @@ def measure_contention(addresses: list[str], token: str) -> None:
     with ThreadPoolExecutor(4 * len(addresses)) as pool:
         results = list(pool.map(increment, addresses * 4))
     for node in range(len(addresses)):
-        times = sum(results[node::len(addresses)], [])
+        times: list[float] = sum(results[node::len(addresses)], [])
         show(f"one counter, node {node + 1}: {len(times)} increments", times)
 
 
