@@ -13,6 +13,7 @@
 #include "docs-memory/query/filter.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/fiber/sanitizers.h"
 
 namespace lockstep::docs {
 
@@ -76,7 +77,11 @@ inline absl::StatusOr<Value> CollectResults(Fiber& fiber, const Document& input,
 inline absl::StatusOr<Value> RunPipeline(const Document& input, const PipelineLimits& limits = {},
                                          bool claims_indexes = false) {
   absl::StatusOr<Value> results;
-  fiber::Scheduler scheduler({}, nullptr);
+  fiber::Scheduler::Options options;
+#if defined(LOCKSTEP_ADDRESS_SANITIZER)
+  options.stack_bytes *= 4;  // for its red zones; the normal build tests the real size
+#endif
+  fiber::Scheduler scheduler(options, nullptr);
   fiber::Scope scope(scheduler);
   scope.Spawn("pipeline", [&](Fiber& fiber) {
     results = CollectResults(fiber, input, limits, claims_indexes);
