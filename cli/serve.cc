@@ -232,7 +232,9 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
 
 absl::Status Serve(const ServePlan& plan) {
   ASSIGN_OR_RETURN(const LogOutputs outputs, LogOutputs::OpenBlocking(plan.log_outputs));
-  const net::JsonTrace::Options lines{.fds = outputs.descriptors(), .level_min = plan.log_level};
+  const std::vector<int>& fds = outputs.descriptors();
+  const net::JsonTrace::Options lines{
+      .fd = fds.at(0), .level_min = plan.log_level, .more_fds = {fds.begin() + 1, fds.end()}};
   ServePlan settled = plan;
   const absl::Status ended = ServeWith(lines, settled);
   net::JsonTrace trace(lines, settled.config.self, ShardId(0));

@@ -60,7 +60,7 @@ void ReportWhenReady(Fiber& fiber, replica::GroupClient& client, runtime::Enviro
 
 }  // namespace
 
-void ReportReadiness(replica::GroupOptions& options) {
+void ReportReadiness(replica::NodeOptions& options) {
   const char* const variable = std::getenv("NOTIFY_SOCKET");
   if (variable == nullptr || *variable == '\0') return;
   options.upkeep = [path = std::string(variable), upkeep = std::move(options.upkeep)](

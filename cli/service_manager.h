@@ -11,7 +11,7 @@ namespace lockstep::cli {
 // (sd_notify(3)) once it has caught up with its cluster. A node that finds no leader in 5 s, or is
 // still behind after 60 s, reports ready too: a restart would not help it. A report that cannot be
 // sent is a warning in the log.
-void ReportReadiness(replica::GroupOptions& options);
+void ReportReadiness(replica::NodeOptions& options);
 
 }  // namespace lockstep::cli
 

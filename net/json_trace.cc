@@ -66,7 +66,8 @@ void JsonTrace::Emit(runtime::TraceLevel level, std::string_view name,
         field.value);
   }
   line_ += "}\n";
-  for (const int fd : options_.fds) WriteLine(fd);
+  WriteLine(options_.fd);
+  for (const int fd : options_.more_fds) WriteLine(fd);
 }
 
 void JsonTrace::WriteLine(int fd) {

@@ -25,8 +25,9 @@ using base::AppendJsonString;
 class JsonTrace final : public runtime::Trace {
  public:
   struct Options {
-    std::vector<int> fds = {2};  // every line goes to each
+    int fd = 2;
     runtime::TraceLevel level_min = runtime::TraceLevel::kInfo;
+    std::vector<int> more_fds = {};  // every line goes to each of these, too
   };
 
   // Does not own the descriptors.

@@ -26,7 +26,7 @@ struct Knob final {
 // The same table serves the profile (T = Knob) and what one universe drew from it (T = uint64_t).
 // Units: ns, ppm = chances in a million per occasion, percent, or as named. The devices apply the
 // first groups by themselves; what is marked (nemesis) is for whoever plans disasters, in
-// sim/cluster.
+// sim/cluster. Designated initializers of users depend on the order of the fields.
 template <typename T>
 struct FaultTable final {
   // --- Network: a link is an ordered pair of hosts; a stream never loses bytes in its middle ---
@@ -60,11 +60,7 @@ struct FaultTable final {
   T slow_disk_every_ns;           // (nemesis) mean time between spells of a slow disk; 0: none
   T slow_disk_factor;             // (nemesis) by how much
   T hung_disk_every_ns;           // (nemesis) mean time between hangs of 1 to 60 s; 0: none
-  T disk_full_every_ns;  // mean time between spells in which a node's disk has no room; 0: none
-  T disk_full_lasts_ns;  // mean length of such a spell
-  T full_by_quota;       // 1: who finds no room is told of a quota (EDQUOT), not of a full disk
-  T full_at_sync;        // 1: room is found when data is synced, and so is the want of it
-  T no_direct_reads;     // 1: reads past the system's cache are refused (EINVAL)
+  T no_direct_reads;              // 1: reads past the system's cache are refused (EINVAL)
   // --- Power loss: what becomes of what was not synced ---
   T unsynced_lost_percent;  // per unsynced page: an older version is what survives
   T torn_percent;           // per page in flight: each of its sectors decides for itself
@@ -73,12 +69,10 @@ struct FaultTable final {
   T torn_beyond_write;      // 1: garbage may hit bytes of a sector that the write left as they
                             // were. 0: powersafe overwrite, as SQLite and most logs assume
   // --- Clocks, per node ---
-  T clock_offset_ns;        // wall clock off by up to this, either way
-  T clock_drift_ppm;        // both clocks run fast or slow by up to this
-  T clock_extremes;         // 1: each is as fast or as slow as any may be
-  T clock_step_every_ns;    // (nemesis) mean time between steps of the wall clock; 0: none
-  T clock_step_ns;          // (nemesis) a step is up to this, either way
-  T clock_freeze_every_ns;  // mean time between freezes of a clock: wall, to 10 s; monotonic
+  T clock_offset_ns;      // wall clock off by up to this, either way
+  T clock_drift_ppm;      // both clocks run fast or slow by up to this
+  T clock_step_every_ns;  // (nemesis) mean time between steps of the wall clock; 0: none
+  T clock_step_ns;        // (nemesis) a step is up to this, either way
   // --- Nodes (nemesis) ---
   T kill_every_ns;                // mean time between process deaths of one node; 0: none
   T power_loss_percent;           // of the deaths, those that take the page cache along
@@ -87,7 +81,6 @@ struct FaultTable final {
   T down_ns;                      // mean time until restart
   T pause_every_ns;  // mean time between freezes of a process (its clocks go on); 0: none
   T pause_ns;        // mean length of a freeze
-  T core_only;       // 1: in the end only a quorum is healed, the others stay broken
   // --- Scheduling ---
   T fiber_shuffle;             // 1: any of the first 8 ready fibers runs next; 0: the first one
   T fiber_delay_ppm;           // per fiber run: up to 1 ms of extra delay
@@ -96,29 +89,26 @@ struct FaultTable final {
   T tie_shuffle;               // non-zero: events of one instant run in keyed, not in causal order
   T fault_point_site_percent;  // share of product fault points that are active in this universe
   T fault_point_fire_percent;  // how often an active one fires
-  // --- Damage (nemesis): of nodes within the fault budget, see sim/cluster/atlas.h ---
-  T damage_every_ns;       // mean time between damages of a synced sector: bit flips, unreadable
-  T damage_kills_percent;  // of the damages, those after which the node has to start from them
-  T misdirected_ppm;       // per read and write: concerns another sector, too
-  T lost_node_every_ns;    // mean time until a node is gone for good
-  T beyond_budget;         // 1: any node may be damaged; the service may stop, and must not lie
-  T disk_swap_every_ns;    // mean time between boots of two nodes with each other's disks
-  // --- Disasters that answer what a node does (nemesis); ambushes are in sim/cluster/ambush.h ---
+  // --- Disks without room, and disasters that answer what a node does (nemesis) ---
+  T disk_full_every_ns;    // mean time between spells in which a node's disk has no room; 0: none
+  T disk_full_lasts_ns;    // mean length of such a spell
+  T full_by_quota;         // 1: who finds no room is told of a quota (EDQUOT), not of a full disk
+  T full_at_sync;          // 1: room is found when data is synced, and so is the want of it
   T trigger_name_percent;  // share of the names of trace events that provoke disasters here
   T trigger_fire_ppm;      // per such event: its node dies, freezes or is cut off a moment later
   T trigger_spacing_ns;    // shortest time between two such disasters
   T churn_percent;  // share of the new leaders that are struck soon after their election, in the
                     // middle of what new leaders do
-  T transfer_cut_percent;    // of the leaders that hand over: nothing reaches them any more
-  T siege_every_ns;          // mean time between sieges of a leader; 0: none
-  T snapshot_break_percent;  // of the snapshots: interrupted again and again, answered in vain
-  T joint_split_percent;     // of the joint configurations: whom they join is cut apart
-  // --- What operators do, and what older versions did (nemesis) ---
+  // --- Damage (nemesis): of nodes within the fault budget, see sim/cluster/atlas.h ---
+  T damage_every_ns;     // mean time between damages of a synced sector: bit flips, unreadable
+  T misdirected_ppm;     // per read and write: concerns another sector, too
+  T lost_node_every_ns;  // mean time until a node is gone for good
+  T beyond_budget;       // 1: any node may be damaged; the service may stop, and must not lie
+  T disk_swap_every_ns;  // mean time between boots of two nodes with each other's disks
+  // --- Frozen clocks, changing members, partial healing (nemesis) ---
+  T clock_freeze_every_ns;   // mean time between freezes of a clock: wall, to 10 s; monotonic
   T member_change_every_ns;  // mean time between changes of members, and wiped disks; 0: none
-  T upgrades;  // 1: nodes are replaced by another version and back, one by one, and no request may
-               // fail: for universes where nothing else is broken
-  T states_given_up_every_ns;  // mean time between restarts of all nodes with their states set
-                               // aside, as a full disk once ended; 0: none
+  T core_only;               // 1: in the end only a quorum is healed, the others stay broken
   // --- Extreme settings of the product (sim/cluster): small limits reach rare code ---
   T tick_ns;                // length of Raft's tick
   T election_ticks;         // shortest election timeout
@@ -127,13 +117,25 @@ struct FaultTable final {
   T inflight_messages_max;  // appends that a follower has not answered
   T committed_bytes_max;    // entries handed over to be applied at once
   T compaction_ns;          // how often the log is compacted
-  T overload;               // 1: more clients than the nodes' limits admit
   // --- What the product may be asked to do (sim/cluster) ---
   T priorities;   // 1: nodes differ in how much they are wanted as leaders
   T read_lease;   // 1: leaders read by lease; clocks drift, within what is declared or not
   T quiesce;      // 1: idle groups fall silent
   T more_groups;  // so many groups besides the one that has clients
-  T busy_groups;  // so many groups besides the first one have clients, too
+  // --- Restarts and load (nemesis) ---
+  T damage_kills_percent;  // of the damages, those after which the node has to start from them
+  T overload;              // 1: more clients than the nodes' limits admit
+  T upgrades;  // 1: nodes are replaced by another version and back, one by one, and no request may
+               // fail: for universes where nothing else is broken
+  T states_given_up_every_ns;  // mean time between restarts of all nodes with their states set
+                               // aside, as a full disk once ended; 0: none
+  // --- Ambushes (nemesis; see sim/cluster/ambush.h), and settings that sharpen them ---
+  T transfer_cut_percent;    // of the leaders that hand over: nothing reaches them any more
+  T siege_every_ns;          // mean time between sieges of a leader; 0: none
+  T snapshot_break_percent;  // of the snapshots: interrupted again and again, answered in vain
+  T clock_extremes;          // 1: each is as fast or as slow as any may be
+  T joint_split_percent;     // of the joint configurations: whom they join is cut apart
+  T busy_groups;             // so many groups besides the first one have clients, too
 };
 
 using FaultProfile = FaultTable<Knob>;

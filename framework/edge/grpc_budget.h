@@ -68,6 +68,10 @@ class ConnectionBudget final {
   // Says what the connection holds now. `counted_bytes`: of what is queued to its client, what
   // others of its calls wait for.
   void Settle(size_t request_bytes, size_t queued_bytes, size_t counted_bytes);
+  // The same if all that is queued counts.
+  void Settle(size_t request_bytes, size_t queued_bytes) {
+    Settle(request_bytes, queued_bytes, queued_bytes);
+  }
   // How many more bytes of requests the server takes.
   size_t request_bytes_free() const { return server_.requests.free_bytes(); }
   // The same for requests that are not complete: a quarter is for those that come in one go.

@@ -48,6 +48,7 @@ class GrpcServer final {
   const GrpcRegistry& registry() const { return registry_; }
   const GrpcServerOptions& options() const { return options_; }
   GrpcBudget& budget() { return budget_; }
+  const GrpcBudget& budget() const { return budget_; }
 
  private:
   struct Member;

@@ -34,11 +34,11 @@ struct GrpcServerLimits final {
   // What a call is told that is refused because too much is held.
   std::string busy_text = "too many requests";
   int stream_window_bytes = kStreamWindowBytes;
-  // Of a larger answer no more counts in counted_bytes(): it is sent in turns with the others.
-  size_t counted_bytes_max = limits::kClientQueueBytesMax / 4;
   // Resets by the client: so many at once, so many per second in the long run.
   int64_t resets_burst = 2000;
   int64_t resets_per_second = 200;
+  // Of a larger answer no more counts in counted_bytes(): it is sent in turns with the others.
+  size_t counted_bytes_max = limits::kClientQueueBytesMax / 4;
 };
 
 // What the driver keeps with a call; stays with the object when it is recycled.

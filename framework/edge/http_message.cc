@@ -272,6 +272,12 @@ std::string EncodeHead(const HttpResponse& response, const HttpFraming& framing)
   return out;
 }
 
+std::string EncodeResponse(const HttpResponse& response, bool keep_alive) {
+  std::string out = EncodeHead(response, {.keep_alive = keep_alive});
+  if (HasBody(response)) out += response.body;
+  return out;
+}
+
 std::string EncodeChunk(std::string_view piece) {
   return absl::StrCat(absl::Hex(piece.size()), "\r\n", std::string(piece), "\r\n");
 }

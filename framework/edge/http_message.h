@@ -69,6 +69,8 @@ struct HttpFraming final {
 // All that stands before the body, with a Content-Length, unless more follows or the status has no
 // body.
 std::string EncodeHead(const HttpResponse& response, const HttpFraming& framing);
+// Head and body together, not chunked.
+std::string EncodeResponse(const HttpResponse& response, bool keep_alive);
 // A piece of a chunked body; the empty one ends it.
 std::string EncodeChunk(std::string_view piece);
 bool HasBody(const HttpResponse& response);

@@ -32,19 +32,19 @@ enum class TlsVersion { k12, k13 };
 struct TlsPolicy final {
   // As a server: whoever connects shows a certificate that `trusted` signed (mutual TLS).
   bool requires_client_certificate = false;
-  // As a server: the common name of that certificate says who the client is.
-  bool names_clients = true;
   // As a client: the server's certificate is checked, also against the name that was dialed.
   bool verifies_server = true;
   // If not empty: the other side's certificate has one of these as its common name, or as a DNS
   // name or IP address among its alternative names. Of `requires_client_certificate` and dialing.
   std::vector<std::string> allowed_names;
   TlsVersion version_min = TlsVersion::k12;
-  TlsVersion version_max = TlsVersion::k13;
   // Cipher suites, by IANA's names (as Go has them) or OpenSSL's; empty: OpenSSL's defaults.
   std::vector<std::string> cipher_suites;
   // Application protocols (RFC 7301) in order of preference; empty: not negotiated.
   std::vector<std::string> protocols;
+  // As a server: the common name of a client's certificate says who the client is.
+  bool names_clients = true;
+  TlsVersion version_max = TlsVersion::k13;
 };
 
 // Immutable; belongs to one shard.

@@ -17,6 +17,16 @@ constexpr Duration kShardsPause = Milliseconds(50);
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory,
                        const GroupOptions& options, edge::HttpHandler& pages)
     : environment_(environment), client_(environment, directory, options.group) {
+  MakeServers(options, pages);
+}
+
+ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory, GroupId group,
+                       const NodeOptions& options)
+    : environment_(environment), client_(environment, directory, group) {
+  MakeServers(GroupLikeFirst(options, group), no_pages_);
+}
+
+void ClientPort::MakeServers(const GroupOptions& options, edge::HttpHandler& pages) {
   if (options.make_http) {
     http_handler_ = options.make_http(client_, environment_);
     http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace,

@@ -22,6 +22,9 @@ class ClientPort final {
   // Everything is borrowed. `pages`: what the node tells everybody over HTTP.
   ClientPort(runtime::Environment& environment, ShardDirectory& directory,
              const GroupOptions& options, edge::HttpHandler& pages);
+  // The same for a group that is like the node's first one, without any pages.
+  ClientPort(runtime::Environment& environment, ShardDirectory& directory, GroupId group,
+             const NodeOptions& options);
   ClientPort(const ClientPort&) = delete;
   ClientPort& operator=(const ClientPort&) = delete;
 
@@ -36,11 +39,13 @@ class ClientPort final {
   void Shutdown(Fiber& fiber, MonoTime until);
 
  private:
+  void MakeServers(const GroupOptions& options, edge::HttpHandler& pages);
   void MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& pages);
 
   runtime::Environment& environment_;
   GroupClient client_;
   edge::GrpcRegistry registry_;
+  edge::HttpRegistry no_pages_;
   std::vector<std::unique_ptr<runtime::Listener>> listeners_;
   // Of gRPC; with it, `shared_` accepts for both. Each behind what it uses.
   std::unique_ptr<edge::GrpcServer> server_;

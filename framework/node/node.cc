@@ -1,10 +1,8 @@
 #include "framework/node/node.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc_metrics.h"
@@ -149,9 +147,7 @@ class NodeShard final {
 
  private:
   ShardOptions ShardOptionsOf(const std::string& directory) {
-    ShardOptions shard;
-    static_cast<ShardTuning&>(shard) = options_;
-    shard.cluster = options_.cluster;
+    ShardOptions shard = CommonShardOptions(options_);
     shard.directory = directory;
     shard.groups = Groups();
     shard.members = std::make_shared<const MemberList>(InitialList(identity_.initial));
@@ -245,8 +241,7 @@ class NodeShard final {
   }
 
   absl::Status OpenGroup(Fiber& fiber, const GroupOptions& group) {
-    ReplicaOptions replica;
-    static_cast<ReplicaTuning&>(replica) = options_;
+    ReplicaOptions replica = CommonReplicaOptions(options_);
     replica.group = group.group;
     replica.members = InitialList(identity_.initial);
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
@@ -382,29 +377,6 @@ absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptio
 }
 
 }  // namespace
-
-absl::StatusOr<std::vector<GroupOptions>> GroupsOf(const NodeOptions& options) {
-  std::vector<GroupOptions> groups = {static_cast<const GroupOptions&>(options)};
-  for (const GroupId id : options.more_groups) {
-    GroupOptions more = options;
-    more.group = id;
-    more.client_listen_plain.clear();
-    const auto listen = options.more_client_listen.find(id);
-    more.client_listen = listen == options.more_client_listen.end()
-                             ? std::vector<runtime::Address>()
-                             : listen->second;
-    groups.push_back(std::move(more));
-  }
-  groups.insert(groups.end(), options.groups.begin(), options.groups.end());
-  std::set<GroupId> seen;
-  for (const GroupOptions& one : groups) {
-    if (seen.insert(one.group).second) continue;
-    return absl::InvalidArgumentError(absl::StrCat("group ", one.group.value(),
-                                                   " is named twice: every group of a node has a "
-                                                   "number of its own"));
-  }
-  return groups;
-}
 
 absl::Status RunNode(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
                      NodeShared& shared, fiber::Event& stop) {

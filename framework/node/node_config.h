@@ -41,7 +41,7 @@ struct NodeSettings final {
   bool read_lease = false;
   int64_t read_lease_drift_ppm = 1000;
   int64_t leader_priority = 0;
-  Duration slow_apply = Milliseconds(100);
+  Duration slow_apply = kSlowApply;
   TlsSettings client_tls;
   TlsSettings peer_tls;
   TlsLimits tls_limits;

@@ -57,7 +57,15 @@ void AddReplica(const ReplicaStatus& status, NodeId self, edge::MetricText& text
                status.disk_stalls);
 }
 
+const NodeOptions& DefaultNodeOptions() {
+  static const NodeOptions options;
+  return options;
+}
+
 }  // namespace
+
+NodeMetrics::NodeMetrics(GroupClient& client, runtime::Environment& environment)
+    : NodeMetrics(client, environment, DefaultNodeOptions()) {}
 
 NodeMetrics::NodeMetrics(GroupClient& client, runtime::Environment& environment,
                          const NodeOptions& options)

@@ -18,6 +18,8 @@ struct NodeOptions;
 class NodeMetrics final : public edge::HttpRegistry {
  public:
   NodeMetrics(GroupClient& client, runtime::Environment& environment, const NodeOptions& options);
+  // For a node with default options.
+  NodeMetrics(GroupClient& client, runtime::Environment& environment);
 
   // For whoever else counts something on this shard.
   edge::MetricRegistry& metrics() { return metrics_; }

@@ -331,7 +331,7 @@ void Shard::OnRefused(NodeId, const wire::HelloAnswer& answer) {
 }
 
 void Shard::TickGroups(Fiber& fiber) {
-  const Duration heartbeat = static_cast<int64_t>(options_.raft.heartbeat_ticks) * options_.tick;
+  const Duration heartbeat = static_cast<int64_t>(options_.heartbeat_ticks) * options_.tick;
   // A late tick is not made up for: Raft's timeouts may grow, never shrink.
   for (MonoTime last = fiber.now();; last = fiber.now()) {
     fiber.SleepFor(options_.tick);

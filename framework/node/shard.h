@@ -28,21 +28,11 @@
 
 namespace lockstep::replica {
 
-// What a node's settings say about all of its shards. NodeOptions has these fields, too.
-struct ShardTuning : ReplicaTuning {
-  Duration tick = Milliseconds(10);  // of Raft's timers
-  // How often the log is looked at, for what nobody needs any more.
-  Duration compaction_interval = Milliseconds(500);
-  LogOptions log;  // cluster and directory are filled in
-  // Of the entries of all groups together; beyond it each gives up what it can.
-  uint64_t log_bytes_max = kShardLogBytesMax;
-  ScrubOptions scrub;
-  SnapshotOptions snapshots;
-  // How often a round trip to each peer is measured; 0: never.
-  Duration echo_interval{0};
-};
+// The defaults of ShardOptions::tick and compaction_interval.
+inline constexpr Duration kShardTick = Milliseconds(10);
+inline constexpr Duration kLogCompactionInterval = Milliseconds(500);
 
-struct ShardOptions final : ShardTuning {
+struct ShardOptions final {
   ClusterId cluster;
   runtime::Address listen;      // for peers
   runtime::Address advertised;  // what they dial to get there
@@ -52,6 +42,19 @@ struct ShardOptions final : ShardTuning {
   uint64_t directory_id = 0;    // Identity::directory
   // A group of this shard has applied a newer list. Null: nobody cares.
   std::function<void(std::shared_ptr<const MemberList>)> on_members;
+  Duration tick = kShardTick;  // of Raft's timers
+  // How often the log is looked at, for what nobody needs any more.
+  Duration compaction_interval = kLogCompactionInterval;
+  LogOptions log;  // cluster and directory are filled in
+  // Of the entries of all groups together; beyond it each gives up what it can.
+  uint64_t log_bytes_max = kShardLogBytesMax;
+  ScrubOptions scrub;
+  SnapshotOptions snapshots;
+  uint32_t protocol_version_max = wire::kProtocolVersion;  // see ReplicaOptions
+  // How often a round trip to each peer is measured; 0: never.
+  Duration echo_interval{0};
+  // Between two heartbeats of its groups' leaders; a later one is counted as late.
+  raft::Ticks heartbeat_ticks = raft::Options().heartbeat_ticks;
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.

@@ -17,14 +17,14 @@ struct StoreCareOptions final {
   std::string store_name;  // of the store's directory in it
   // Whether somebody else holds the state too.
   bool has_peers = false;
-  // Without: damage that the store tells of is believed.
-  StoreReader reader;
   // After so many failures of the device in a row the store's files are looked at, and a node
   // without peers ends.
   int device_failures_max = 3;
   Duration pause = Milliseconds(200);  // before it is opened again
   Duration pause_max = Seconds(5);     // ... if it fails again and again
   Duration good_run = Seconds(10);     // what lasted so long was no failure in a row
+  // Without: damage that the store tells of is believed.
+  StoreReader reader;
 };
 
 // The store is derived from the log, and every peer has it: so a damaged one is set aside (under

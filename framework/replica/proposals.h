@@ -88,7 +88,8 @@ class Proposals final {
   // overloaded, who was refused as often as it was sent is told, unless it may still be answered in
   // time when it is sent again. An earlier copy of the others may be in a log. Whoever is not told
   // is overdue one day.
-  void OnRefused(const std::vector<RequestNumber>& numbers, bool is_overloaded, MonoTime now);
+  void OnRefused(const std::vector<RequestNumber>& numbers, bool is_overloaded,
+                 MonoTime now = kNoDeadline);
   // The log may have room again.
   void OnLogCut();
   // Woken when there is something to send.

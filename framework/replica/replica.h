@@ -55,9 +55,15 @@ class PeerLink : public MessageSink {
 // How much the logs of all groups of a shard together may hold in memory, unless a node says more.
 inline constexpr uint64_t kShardLogBytesMax = 48 * 1024 * 1024;
 
-// What a node's settings say about all of its replicas. NodeOptions has these fields, too.
-struct ReplicaTuning {
-  raft::Options raft;  // ticks and limits; self and the seeds are filled in
+// The default of ReplicaOptions::slow_apply.
+inline constexpr Duration kSlowApply = Milliseconds(100);
+
+struct ReplicaOptions final {
+  GroupId group;
+  raft::Options raft;             // ticks and limits; self and the seeds are filled in
+  raft::Configuration bootstrap;  // the members that a new group starts with
+  MemberList members;             // the list that a new group starts with
+  Duration resend_interval = Milliseconds(500);
   // Of a group's entries in memory after they were applied, for followers that lag. 0:
   // limits::kLogBytesRetained.
   uint64_t log_bytes_retained = 0;
@@ -66,14 +72,7 @@ struct ReplicaTuning {
   // be its predecessor.
   uint32_t protocol_version_max = wire::kProtocolVersion;
   // A command that takes longer to apply is a warning in the log.
-  Duration slow_apply = Milliseconds(100);
-};
-
-struct ReplicaOptions final : ReplicaTuning {
-  GroupId group;
-  raft::Configuration bootstrap;  // the members that a new group starts with
-  MemberList members;             // the list that a new group starts with
-  Duration resend_interval = Milliseconds(500);
+  Duration slow_apply = kSlowApply;
 };
 
 // What a replica holds for others, and its bounds.
@@ -116,7 +115,7 @@ struct ReplicaCounts final {
   uint64_t leaders_seen = 0;       // each election counts
   uint64_t failed_proposals = 0;   // of this node's clients: what became of them is not known
   uint64_t pending_proposals = 0;  // now
-  uint64_t slow_applies = 0;       // commands that took longer than ReplicaTuning::slow_apply
+  uint64_t slow_applies = 0;       // commands that took longer than ReplicaOptions::slow_apply
   uint64_t slow_reads = 0;         // rounds that took longer than half a second
   uint64_t failed_reads = 0;       // rounds that told nothing
   uint64_t open_queries = 0;       // being answered now

@@ -35,7 +35,7 @@ struct Pipe final {
 };
 
 JsonTrace TraceTo(const Pipe& pipe) {
-  return JsonTrace({.fds = {pipe.in.get()}, .level_min = TraceLevel::kInfo}, NodeId(7), ShardId(1));
+  return JsonTrace({.fd = pipe.in.get(), .level_min = TraceLevel::kInfo}, NodeId(7), ShardId(1));
 }
 
 TEST(JsonTrace, WritesOneLinePerEvent) {
@@ -68,7 +68,7 @@ TEST(JsonTrace, LeavesOutWhatIsBelowItsLevel) {
 TEST(JsonTrace, EveryReaderGetsEveryLine) {
   Pipe one;
   Pipe other;
-  JsonTrace trace({.fds = {one.in.get(), other.in.get()}}, NodeId(7), ShardId(1));
+  JsonTrace trace({.fd = one.in.get(), .more_fds = {other.in.get()}}, NodeId(7), ShardId(1));
   trace.Emit(TraceLevel::kInfo, "log.open", {});
   const std::string line = one.Read();
   EXPECT_TRUE(absl::StrContains(line, "\"log.open\"")) << line;

@@ -1,0 +1,74 @@
+#include "framework/node/node_options.h"
+
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace lockstep::replica {
+
+GroupOptions GroupLikeFirst(const NodeOptions& options, GroupId id) {
+  GroupOptions group;
+  group.group = id;
+  group.make_machine = options.make_machine;
+  group.client_listen = options.client_listen;
+  group.client_listen_plain = options.client_listen_plain;
+  group.client_port = options.client_port;
+  group.measures_calls = options.measures_calls;
+  group.add_services = options.add_services;
+  group.upkeep = options.upkeep;
+  group.make_http_beside = options.make_http_beside;
+  group.make_http = options.make_http;
+  group.http_port = options.http_port;
+  group.on_event = options.on_event;
+  return group;
+}
+
+absl::StatusOr<std::vector<GroupOptions>> GroupsOf(const NodeOptions& options) {
+  std::vector<GroupOptions> groups = {GroupLikeFirst(options, options.group)};
+  for (const GroupId id : options.more_groups) {
+    GroupOptions more = GroupLikeFirst(options, id);
+    more.client_listen_plain.clear();
+    const auto listen = options.more_client_listen.find(id);
+    more.client_listen = listen == options.more_client_listen.end()
+                             ? std::vector<runtime::Address>()
+                             : listen->second;
+    groups.push_back(std::move(more));
+  }
+  groups.insert(groups.end(), options.groups.begin(), options.groups.end());
+  std::set<GroupId> seen;
+  for (const GroupOptions& one : groups) {
+    if (seen.insert(one.group).second) continue;
+    return absl::InvalidArgumentError(absl::StrCat("group ", one.group.value(),
+                                                   " is named twice: every group of a node has a "
+                                                   "number of its own"));
+  }
+  return groups;
+}
+
+ShardOptions CommonShardOptions(const NodeOptions& options) {
+  ShardOptions shard;
+  shard.cluster = options.cluster;
+  shard.tick = options.tick;
+  shard.compaction_interval = options.compaction_interval;
+  shard.log = options.log;
+  shard.log_bytes_max = options.log_bytes_max;
+  shard.scrub = options.scrub;
+  shard.snapshots = options.snapshots;
+  shard.protocol_version_max = options.protocol_version_max;
+  shard.echo_interval = options.echo_interval;
+  shard.heartbeat_ticks = options.raft.heartbeat_ticks;
+  return shard;
+}
+
+ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
+  ReplicaOptions replica;
+  replica.raft = options.raft;
+  replica.log_bytes_retained = options.log_bytes_retained;
+  replica.proposals = options.proposals;
+  replica.protocol_version_max = options.protocol_version_max;
+  replica.slow_apply = options.slow_apply;
+  return replica;
+}
+
+}  // namespace lockstep::replica
