@@ -16,8 +16,8 @@
 
 namespace lockstep::kv {
 
-// A cache of rows in kPrimary: whatever it knows is what the store holds. A key has one set of four
-// places, which is filled in turn. Memory is taken set by set: at most 16,384 rows. Does not
+// A cache of rows in kPrimary: whatever it knows is what the store holds. A key has one set of
+// eight places, which is filled in turn. Memory is taken set by set: at most 16,384 rows. Does not
 // suspend.
 class RecentKeys final {
  public:
@@ -28,8 +28,8 @@ class RecentKeys final {
   void Clear() { sets_.clear(); }
 
  private:
-  static constexpr size_t kSets = 4096;
-  static constexpr size_t kWays = 4;
+  static constexpr size_t kSets = 2048;
+  static constexpr size_t kWays = 8;
   // Longer keys are not worth their memory.
   static constexpr size_t kKeyBytesMax = 256;
 
@@ -37,18 +37,22 @@ class RecentKeys final {
     std::string key;
     Newest newest;  // refers to nothing
     std::string older;
-    bool used = false;
   };
+  // A search reads the tags, which are one cache line, and then only a row whose tag matches.
   struct Set final {
-    std::array<Row, kWays> rows;
-    size_t next = 0;  // to be filled
+    std::array<uint16_t, kWays> tags{};  // a part of each key's hash; 0: the place is free
+    size_t next = 0;                     // to be filled
+    std::unique_ptr<std::array<Row, kWays>> rows;
+  };
+  struct Place final {
+    Set& set;
+    uint16_t tag;
+    size_t way;  // kWays: the key is not there
   };
 
-  // The key's set; null if it has none yet.
-  std::unique_ptr<Set>* SetOf(std::string_view key);
-  Row* FindRow(std::string_view key);
+  Place PlaceOf(std::string_view key);
 
-  std::vector<std::unique_ptr<Set>> sets_;
+  std::vector<Set> sets_;
   Newest shown_;
 };
 
