@@ -20,11 +20,7 @@ set(LOCKSTEP_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 set(LOCKSTEP_OPTIMIZE "" CACHE STRING "Extra optimisation flags, after the build type's")
 
 option(LOCKSTEP_DEVELOPER "Also build tests, benchmarks and examples" ${PROJECT_IS_TOP_LEVEL})
-option(LOCKSTEP_UNITY "Compile a dozen sources of a target as one: a first build takes half the time" OFF)
-if(LOCKSTEP_UNITY)
-  set(CMAKE_UNITY_BUILD ON)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
-endif()
+option(LOCKSTEP_UNITY "Compile many sources of a target as one: a first build takes half the time" OFF)
 
 find_program(CCACHE ccache)
 if(CCACHE)

@@ -14,7 +14,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kAuditFooter[] = R"(
 A node that runs with --audit-log notes who changes what in the audit.log of its data directory. Each
 line ends with a hash over itself and the one before. Keep the last hash elsewhere now and then: with
 --known it shows that the log was not written anew, and not cut short before that line.
@@ -78,7 +78,7 @@ Command AddAuditLog(CLI::App& root) {
   auto flags = std::make_shared<AuditFlags>();
   app->add_option("FILE", flags->file, "A node's audit.log, or a copy")->required();
   app->add_option("--known", flags->known, "A hash that the log had once");
-  app->footer(kFooter);
+  app->footer(kAuditFooter);
   return {app, [flags] { return Verify(*flags); }};
 }
 

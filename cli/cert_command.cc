@@ -26,7 +26,7 @@ constexpr Duration kDay = Seconds(86'400);
 constexpr Duration kBackdated = Seconds(3600);
 constexpr size_t kNameBytesMax = 64;  // RFC 5280, ub-common-name
 
-constexpr char kFooter[] = R"(
+constexpr char kCertFooter[] = R"(
 Examples:
   lockstep cert ca --out certs
   lockstep cert issue n1 --hosts 10.0.0.1,n1.example.org --out certs
@@ -124,7 +124,7 @@ std::vector<Command> AddCert(CLI::App& root) {
   CLI::App* const app =
       root.add_subcommand("cert", "Make certificates for TLS, where there is no authority yet");
   app->require_subcommand(1);
-  app->footer(kFooter);
+  app->footer(kCertFooter);
   auto options = std::make_shared<CertOptions>();
   constexpr int64_t kAuthorityDays = 3650;
   constexpr int64_t kMemberDays = 365;

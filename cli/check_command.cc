@@ -21,7 +21,7 @@ namespace {
 using checkers::CheckReport;
 using checkers::Verdict;
 
-constexpr char kFooter[] = R"(
+constexpr char kCheckFooter[] = R"(
 Formats: Jepsen's history.edn, history.txt and jepsen.log; the same operations as JSON, one a line or
 in an array; the key-value text of Porcupine's tests; and JSON Lines as the simulator's clients or a
 document store write them. Without --model, the operations in the file choose it. Objects under keys of
@@ -173,7 +173,7 @@ Command AddCheck(CLI::App& root) {
   app->add_option("--html", flags->page,
                   "Write what cannot be explained as a page to look at (an empty one if all can)");
   app->footer(absl::StrCat("\nModels, with the functions by which they are known:\n", ModelTable(),
-                           kFooter));
+                           kCheckFooter));
   return {app, [flags] { return RunCheck(*flags); }};
 }
 

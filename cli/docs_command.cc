@@ -24,7 +24,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kDocsFooter[] = R"(
 Examples:
   lockstep docs init data/memory
   lockstep docs import data/memory facts facts.jsonl
@@ -180,7 +180,7 @@ void DocsProgress::Show(uint64_t done, int share) {
 std::vector<Command> AddDocs(CLI::App& root) {
   CLI::App* const app = root.add_subcommand("docs", "A store of documents: fill, ask, verify");
   app->require_subcommand(1);
-  app->footer(kFooter);
+  app->footer(kDocsFooter);
   std::vector<Command> commands = AddDocsReaders(*app);
   for (Command& command : AddDocsWriters(*app)) commands.push_back(std::move(command));
   for (Command& command : AddDocsQueries(*app)) commands.push_back(std::move(command));

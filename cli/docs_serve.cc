@@ -19,7 +19,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kHubFooter[] = R"(
 A hub of one node, or of several that replicate everything. The flags of members, URLs and TLS are
 those of `lockstep serve`. Stores reach any node by HTTP/1.1; with https:// in
 --listen-client-urls, and --cert-file and --key-file, encrypted.
@@ -41,7 +41,7 @@ Examples:
 
 Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
 
-struct Flags final {
+struct HubServeFlags final {
   ServeFlags node;
   std::string admin_token_file;
   bool is_insecure = false;
@@ -56,7 +56,7 @@ bool IsLoopback(const runtime::Address& address) {
   return absl::StartsWith(split->host, "127.") && net::ParseLiteral(*split).has_value();
 }
 
-absl::StatusOr<ServePlan> HubPlanOf(Flags& flags) {
+absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
   // (The variables are etcd's, and this is not.)
   if (absl::Status read = flags.node.Resolve({}); !read.ok()) return read;
   ASSIGN_OR_RETURN(ServePlan plan, PlanOf(flags.node.settings(), ".hub"));
@@ -87,7 +87,7 @@ absl::StatusOr<ServePlan> HubPlanOf(Flags& flags) {
   return plan;
 }
 
-int RunServe(Flags& flags) {
+int RunServe(HubServeFlags& flags) {
   const auto plan = HubPlanOf(flags);
   if (!plan.ok()) {
     PrintError("docs serve", std::string(plan.status().message()));
@@ -109,8 +109,8 @@ int RunServe(Flags& flags) {
 Command AddDocsServe(CLI::App& docs) {
   CLI::App* const app =
       docs.add_subcommand("serve", "Run a node of the hub that stores are synced with");
-  app->footer(kFooter);
-  auto flags = std::make_shared<Flags>();
+  app->footer(kHubFooter);
+  auto flags = std::make_shared<HubServeFlags>();
   flags->node.AddTo(*app);
   flags->cors = app->get_option("--cors")->description(
       "Origins whose web pages may call the hub, separated by commas, or * (none)");

@@ -28,7 +28,7 @@ namespace {
 constexpr size_t kShownMax = 10'000;
 constexpr Duration kProgressPause = Milliseconds(50);
 
-struct Flags final {
+struct DocsSyncFlags final {
   DocsFlags store;
   HubFlags hub;
   std::string tenant;
@@ -44,9 +44,9 @@ struct Flags final {
   std::string id;
   std::string rev;
 };
-using FlagsRef = std::shared_ptr<Flags>;
+using FlagsRef = std::shared_ptr<DocsSyncFlags>;
 
-absl::StatusOr<std::unique_ptr<docs::BlockingStore>> Open(const Flags& flags) {
+absl::StatusOr<std::unique_ptr<docs::BlockingStore>> Open(const DocsSyncFlags& flags) {
   ASSIGN_OR_RETURN(docs::BlockingOptions options, DocsOptionsOf(flags.store));
   options.log_to_stderr = flags.is_live;
   return docs::BlockingStore::Open(flags.store.directory, options);
@@ -63,7 +63,7 @@ bool IsOfTheDisk(const absl::Status& status) {
   return absl::IsDataLoss(status) || absl::IsUnavailable(status);
 }
 
-int FailStore(const std::string& what, const Flags& flags, const absl::Status& status) {
+int FailStore(const std::string& what, const DocsSyncFlags& flags, const absl::Status& status) {
   const std::string text(status.message());
   if (IsOfTheDisk(status)) {
     const std::string& directory = flags.store.directory;
@@ -84,7 +84,7 @@ int FailStore(const std::string& what, const Flags& flags, const absl::Status& s
   return absl::IsInvalidArgument(status) ? kExitUsage : kExitFailed;
 }
 
-absl::StatusOr<docs::SyncTarget> TargetOf(const Flags& flags) {
+absl::StatusOr<docs::SyncTarget> TargetOf(const DocsSyncFlags& flags) {
   docs::SyncTarget target;
   bool is_tls = false;
   ASSIGN_OR_RETURN(target.addresses, HubAddresses(flags.hub, &is_tls));
@@ -102,7 +102,7 @@ absl::StatusOr<docs::SyncTarget> TargetOf(const Flags& flags) {
   return target;
 }
 
-void Print(const Flags& flags, const docs::SyncReport& status) {
+void Print(const DocsSyncFlags& flags, const docs::SyncReport& status) {
   const docs::SyncState& state = status.state;
   const auto number = [](uint64_t n) { return static_cast<unsigned long long>(n); };
   const char* const format =
@@ -199,14 +199,14 @@ absl::Status SyncLive(docs::BlockingStore& store, const docs::SyncTarget& target
   return absl::OkStatus();
 }
 
-absl::Status SettleMetrics(Flags& flags) {
+absl::Status SettleMetrics(DocsSyncFlags& flags) {
   if (flags.metrics_urls.empty()) return absl::OkStatus();
   if (!flags.is_live) return absl::InvalidArgumentError("--listen-metrics-urls: only with --live");
   ASSIGN_OR_RETURN(flags.metrics, replica::ParseMetricsUrls(flags.metrics_urls));
   return absl::OkStatus();
 }
 
-int RunSync(Flags& flags) {
+int RunSync(DocsSyncFlags& flags) {
   if (const absl::Status settled = SettleMetrics(flags); !settled.ok())
     return FailDocs("sync", settled);
   const auto target = TargetOf(flags);
@@ -263,7 +263,7 @@ docs::Document Describe(const docs::ConflictedDocument& one) {
   return docs::Document::FromBytes(std::move(bytes));
 }
 
-int RunConflicts(const Flags& flags) {
+int RunConflicts(const DocsSyncFlags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("conflicts", flags, store.status());
   absl::StatusOr<std::vector<docs::ConflictedDocument>> all = absl::UnknownError("not read");
@@ -287,7 +287,8 @@ int RunConflicts(const Flags& flags) {
 }
 
 // A write that takes in all conflicts: with the body that was chosen, or as it is.
-absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store, const Flags& flags) {
+absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store,
+                                          const DocsSyncFlags& flags) {
   const docs::Value id = DocsIdOf(flags.id);
   ASSIGN_OR_RETURN(const docs::Heads heads,
                    docs::ReadHeads(fiber, *store.state(), flags.collection, id));
@@ -308,7 +309,7 @@ absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store, cons
                                             docs::Document::FromBytes(chosen->document), options));
 }
 
-int RunResolve(const Flags& flags) {
+int RunResolve(const DocsSyncFlags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("resolve", flags, store.status());
   absl::StatusOr<docs::WriteResult> done;
@@ -322,7 +323,7 @@ int RunResolve(const Flags& flags) {
   return kExitOk;
 }
 
-int RunRejected(const Flags& flags) {
+int RunRejected(const DocsSyncFlags& flags) {
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("rejected", flags, store.status());
   absl::StatusOr<std::vector<docs::RejectedChange>> all = absl::UnknownError("not read");
@@ -371,7 +372,7 @@ CLI::App* AddCommand(CLI::App& docs, const char* name, const char* what, const F
 
 std::vector<Command> AddDocsSync(CLI::App& docs) {
   std::vector<Command> commands;
-  auto syncing = std::make_shared<Flags>();
+  auto syncing = std::make_shared<DocsSyncFlags>();
   CLI::App* const sync = AddCommand(docs, "sync", "Sync a store with a hub", syncing);
   sync->footer(kSyncFooter);
   AddHubFlags(*sync, syncing->hub);
@@ -386,7 +387,7 @@ std::vector<Command> AddDocsSync(CLI::App& docs) {
   sync->add_flag("--json", syncing->speaks_json, "Speak JSON with the hub instead of BSON");
   commands.push_back({sync, [syncing] { return RunSync(*syncing); }});
 
-  auto listing = std::make_shared<Flags>();
+  auto listing = std::make_shared<DocsSyncFlags>();
   CLI::App* const conflicts =
       AddCommand(docs, "conflicts", "Documents with changes that lost, and those", listing);
   conflicts->add_option("-w,--write-out", listing->hub.format, "table or json")
@@ -394,7 +395,7 @@ std::vector<Command> AddDocsSync(CLI::App& docs) {
       ->capture_default_str();
   commands.push_back({conflicts, [listing] { return RunConflicts(*listing); }});
 
-  auto resolving = std::make_shared<Flags>();
+  auto resolving = std::make_shared<DocsSyncFlags>();
   CLI::App* const resolve =
       AddCommand(docs, "resolve", "Settle the conflicts of a document", resolving);
   resolve->add_option("COLLECTION", resolving->collection, "Where it is")->required();
@@ -402,7 +403,7 @@ std::vector<Command> AddDocsSync(CLI::App& docs) {
   resolve->add_option("--take", resolving->rev, "The revision to go on with (the winner)");
   commands.push_back({resolve, [resolving] { return RunResolve(*resolving); }});
 
-  auto refused = std::make_shared<Flags>();
+  auto refused = std::make_shared<DocsSyncFlags>();
   CLI::App* const rejected =
       AddCommand(docs, "rejected", "Changes that the hub has refused", refused);
   commands.push_back({rejected, [refused] { return RunRejected(*refused); }});

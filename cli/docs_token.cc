@@ -17,14 +17,14 @@ namespace {
 
 constexpr Duration kTimeout = Seconds(10);
 
-struct Flags final {
+struct DocsTokenFlags final {
   HubFlags hub;
   docs::Claims claims;
   std::vector<std::string> permissions = {"push", "pull", "read"};
   std::string revoked_file;
 };
 
-docs::Document RequestOf(const Flags& flags, const std::string& revoked) {
+docs::Document RequestOf(const DocsTokenFlags& flags, const std::string& revoked) {
   if (!revoked.empty()) return docs::Document{{"token", docs::Value(revoked)}};
   std::string bytes;
   docs::Writer writer(bytes);
@@ -66,7 +66,7 @@ absl::StatusOr<std::string> Ask(Fiber& fiber, runtime::Network& network,
   return last;
 }
 
-int Run(const Flags& flags) {
+int Run(const DocsTokenFlags& flags) {
   bool is_tls = false;
   const auto hub = HubAddresses(flags.hub, &is_tls);
   const auto admin = ReadToken(flags.hub.token_file);
@@ -113,7 +113,7 @@ Examples:
   lockstep docs token --token-file admin.token --revoke laptop.token
 
 The token is told once; the hub keeps its hash.)");
-  auto flags = std::make_shared<Flags>();
+  auto flags = std::make_shared<DocsTokenFlags>();
   flags->claims.spaces = {"*"};
   AddHubFlags(*app, flags->hub);
   app->add_option("--tenant", flags->claims.tenant, "Whose documents it reaches");

@@ -26,7 +26,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kInspectFooter[] = R"(
 Reads the data of a node that is not running and changes nothing: who it belongs to, every batch of
 the log, term and vote, every block of the store, staged snapshots, and whether they fit together.
 
@@ -234,7 +234,7 @@ Command AddInspect(CLI::App& root) {
   app->add_option("-w,--write-out", flags->format, "text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
-  app->footer(kFooter);
+  app->footer(kInspectFooter);
   return {app, [flags] { return Inspect(*flags); }};
 }
 

@@ -18,7 +18,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kKvFooter[] = R"(
 Examples:
   lockstep kv put greeting hello --endpoints 10.0.0.1:2379,10.0.0.2:2379
   lockstep kv get greeting -w json
@@ -137,7 +137,7 @@ Command Add(CLI::App& parent, const char* name, const char* help, const char* wo
       ->transform(CLI::CheckedTransformer(formats))
       ->option_text("simple|json|table");
   AddClientFlags(*app, command->client);
-  app->footer(kFooter);
+  app->footer(kKvFooter);
   return {app, [command, run] { return run(*command); }};
 }
 
@@ -146,7 +146,7 @@ Command Add(CLI::App& parent, const char* name, const char* help, const char* wo
 std::vector<Command> AddKv(CLI::App& root) {
   CLI::App* const app = root.add_subcommand("kv", "Put, get and delete keys");
   app->require_subcommand(1);
-  app->footer(kFooter);
+  app->footer(kKvFooter);
   return {
       Add(*app, "put", "Set a key; the value is read from standard input if it is missing",
           "KEY [VALUE]", AddPutsFlags, RunPut),

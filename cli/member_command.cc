@@ -27,7 +27,7 @@ namespace {
 using replica::MemberRefusal;
 using Kind = replica::MemberStep::Kind;
 
-constexpr char kFooter[] = R"(
+constexpr char kMemberFooter[] = R"(
 Examples:
   lockstep member list
   lockstep member add --peer-urls=http://10.0.0.4:2380 --learner
@@ -330,7 +330,7 @@ int Transfer(Fiber& fiber, Client& client, NodeId target) {
 std::vector<Command> AddMember(CLI::App& root) {
   CLI::App* const group = root.add_subcommand("member", "Add, remove and list members");
   group->require_subcommand(1);
-  group->footer(kFooter);
+  group->footer(kMemberFooter);
   return {
       AddList(*group),
       AddAdd(*group),

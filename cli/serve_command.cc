@@ -11,7 +11,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kServeFooter[] = R"(
 Every flag of etcd 3.4 to 3.6 is accepted, also as the variable ETCD_UPPER_SNAKE; those that have no
 effect here are named in one line of the log. Its lines are JSON, on standard error.
 
@@ -52,7 +52,7 @@ int RunServe(ServeFlags& flags, const std::vector<std::string>& environment) {
 
 Command AddServe(CLI::App& root, const std::vector<std::string>& environment) {
   CLI::App* const app = root.add_subcommand("serve", "Run a node until it is told to stop");
-  app->footer(kFooter);
+  app->footer(kServeFooter);
   auto flags = std::make_shared<ServeFlags>();
   flags->AddTo(*app);
   return {app, [flags, environment] { return RunServe(*flags, environment); }};

@@ -15,7 +15,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kStatusFooter[] = R"(
 Examples:
   lockstep status
   lockstep status --endpoints 10.0.0.1:2379,10.0.0.2:2379 -w json
@@ -149,7 +149,7 @@ Command AddStatus(CLI::App& root) {
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   app->add_flag("-q,--quiet", options->is_quiet, "No output, only the exit status");
-  app->footer(kFooter);
+  app->footer(kStatusFooter);
   return {app, [options] {
             return RunClient("status", options->client, [&](Fiber& fiber, Client& client) {
               return Report(*options, AskAll(fiber, client));

@@ -11,7 +11,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr char kFooter[] = R"(
+constexpr char kUpgradeFooter[] = R"(
 Examples:
   lockstep upgrade finish --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
 
@@ -57,7 +57,7 @@ Command AddUpgrade(CLI::App& root) {
   AddClientFlags(*app, options->client);
   app->add_option("--protocol-version", options->version, "What to agree on")
       ->capture_default_str();
-  app->footer(kFooter);
+  app->footer(kUpgradeFooter);
   return {app, [options] {
             return RunClient("upgrade finish", options->client, [&](Fiber& fiber, Client& client) {
               return Finish(fiber, client, options->version);

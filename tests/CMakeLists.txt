@@ -1,6 +1,6 @@
-# Tests spend their time in the libraries, which stay fully optimised. Their own code compiles in two thirds of the time with
-# -O1, where gcc 12 raises false alarms about std::optional.
-add_compile_options(-O1 -Wno-maybe-uninitialized)
+# Tests spend their time in the libraries, which stay fully optimised. Their own code compiles in less than half the time with
+# -Og, where gcc 12 raises false alarms about std::optional.
+add_compile_options(-Og -Wno-maybe-uninitialized)
 
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder
