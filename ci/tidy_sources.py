@@ -3,7 +3,7 @@
 
   tidy_sources.py BUILD HEADER_FILTER SOURCE...
 
-Sources are checked a dozen and more at a time, as one, since most of the time goes into the headers. Those that LOCKSTEP_UNITY compiles
+Sources are checked some dozens at a time, as one, since most of the time goes into the headers. Those that LOCKSTEP_UNITY compiles
 together fit together; others do if none mentions what another defines. They are checked again when their text after the preprocessor,
 headers included, or .clang-tidy has changed. What is known lies in the directory for caches. Sources that BUILD does not compile have no
 flags to be checked with and are left out.
@@ -23,7 +23,7 @@ from dataclasses import dataclass
 # GoogleTest declares a class of protobuf's in a namespace of its own, which hides nothing. The others are only wrong, or redundant,
 # because sources are put together.
 LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include,-readability-redundant-declaration"
-SOURCES_MAX = 16
+SOURCES_MAX = 36
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
 DEFINITION = re.compile(r"^(?:(?:class|struct|enum|enum class) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"

@@ -3,6 +3,9 @@
 # same targets with libFuzzer (LOCKSTEP_LIBFUZZER) and runs them for as long as you like.
 option(LOCKSTEP_LIBFUZZER "Build the fuzz targets with libFuzzer; needs clang" OFF)
 
+add_library(fuzz_quick_main OBJECT quick_main.cc)
+target_link_libraries(fuzz_quick_main PRIVATE lockstep_flags)
+
 function(lockstep_fuzz name)
   cmake_parse_arguments(ARG "" "" "DEPS;LIBS" ${ARGN})
   set(target fuzz_${name})
@@ -12,7 +15,7 @@ function(lockstep_fuzz name)
   if(LOCKSTEP_LIBFUZZER)
     target_link_options(${target} PRIVATE -fsanitize=fuzzer)
   else()
-    target_sources(${target} PRIVATE quick_main.cc)
+    target_link_libraries(${target} PRIVATE fuzz_quick_main)
     add_test(NAME ${target} COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
     set_tests_properties(${target} PROPERTIES LABELS fuzz TIMEOUT 300)
   endif()
