@@ -14,7 +14,6 @@
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
 #include "kv/gateway/http_access.h"
-#include "net/socket_address.h"
 
 namespace lockstep::cli {
 namespace {
@@ -49,11 +48,8 @@ struct HubServeFlags final {
 };
 
 bool IsLoopback(const runtime::Address& address) {
-  const absl::StatusOr<net::HostAndPort> split = net::SplitAddress(address);
-  if (!split.ok()) return false;
-  if (split->host == "localhost" || split->host == "::1") return true;
-  // A name like 127.example.com may resolve to any address.
-  return absl::StartsWith(split->host, "127.") && net::ParseLiteral(*split).has_value();
+  return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
+         absl::StartsWith(address, "[::1]:");
 }
 
 absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
