@@ -106,6 +106,8 @@ const std::vector<MutantInfo>& AllMutants() {
        "decay"},
       {mutant::kM188ClosedFileHoldsNothing, "M188",
        "a row of a file that is not open reads as empty"},
+      {mutant::kM420ViewReadsNewestVersion, "M420", "a pinned view reads a newer version of a row"},
+      {mutant::kM421KeyInsertedOutOfOrder, "M421", "a memtable links a key at the wrong place"},
       {mutant::kM210SnapshotNotPinned, "M210", "the chunks of a snapshot are of different instants",
        "rot"},
       {mutant::kM211OwnAdditionUncounted, "M211", "members that the log alone names do not count",

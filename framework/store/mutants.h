@@ -20,6 +20,10 @@ inline constexpr Id kM292FlushNotRetried{292};
 inline constexpr Id kM270DirectReadsDemanded{270};
 // What a failed data sync has made of the manifest is read when the database is opened again.
 inline constexpr Id kM272TornManifestStays{272};
+// A point read of a pinned view finds what was written after it.
+inline constexpr Id kM420ViewReadsNewestVersion{420};
+// A new key is linked behind the one before it, without a look at what follows there.
+inline constexpr Id kM421KeyInsertedOutOfOrder{421};
 
 }  // namespace lockstep::mutant
 

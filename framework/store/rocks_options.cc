@@ -6,7 +6,6 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
-#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_buffer_manager.h>
 
@@ -16,7 +15,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
-#include "framework/store/rocks_reader.h"
+#include "framework/store/rocks_memtable.h"
 #include "framework/store/table_check.h"
 
 namespace lockstep::store {
@@ -31,8 +30,6 @@ constexpr int kScatteredFiles = 32;                 // per column
 // allows no more, and multiplies the two.)
 constexpr size_t kNeverFull = size_t{64} << 30;
 constexpr int kAnyNumber = 1 << 16;
-// Of a write buffer.
-constexpr size_t kBloomPart = 50;
 
 // RocksDB's threads would write the log, so it cannot go to a Trace; errors surface in health().
 class SilentLogger final : public rocksdb::Logger {
@@ -66,6 +63,7 @@ rocksdb::Options CommonOptions(const RocksStoreOptions& from) {
   // After an error the store is reopened; recovering by itself would take a thread and hide it.
   to.max_bgerror_resume_count = 0;
   to.allow_concurrent_memtable_write = false;
+  to.memtable_factory = HashedMemtables(WriteBufferBytes(from));
   to.enable_write_thread_adaptive_yield = false;
   to.max_subcompactions = 1;
   to.stats_dump_period_sec = 0;
@@ -109,10 +107,6 @@ rocksdb::Options ProductionOptions(const RocksStoreOptions& from) {
   const size_t write_buffer = WriteBufferBytes(from);
   const size_t cache = from.cache_bytes != 0 ? from.cache_bytes : size_t{16} * kMiB;
   to.arena_block_size = std::min(size_t{256} * 1024, write_buffer / 8);
-  // (Of the size that a memtable never has.)
-  const double bloom = static_cast<double>(write_buffer / kBloomPart);  // lint: allow(float) theirs
-  to.memtable_prefix_bloom_size_ratio = bloom / kNeverFull;
-  to.memtable_whole_key_filtering = true;
   to.level0_file_num_compaction_trigger = 4;
   to.level0_slowdown_writes_trigger = 40;
   to.level0_stop_writes_trigger = 40;
@@ -210,12 +204,6 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
   if (column == machine::Column::kIndex && embedded) {
     // Small rows: merging files early costs little, and a walk looks into fewer of them.
     to.level0_file_num_compaction_trigger = 2;
-  }
-  if (column == machine::Column::kIndex) {
-    // Secondary orders mostly grow at their end. Where the last row of a group's order went is
-    // remembered, which spares the search from the top; other keys are merely searched for.
-    to.memtable_insert_with_hint_prefix_extractor.reset(
-        rocksdb::NewFixedPrefixTransform(kPrefixBytes + 1));
   }
   return to;
 }

@@ -43,7 +43,9 @@ void WriteOverlay::Put(std::string_view key, std::string_view value) {
 void WriteOverlay::Delete(std::string_view key) { Set(key, std::nullopt); }
 
 void WriteOverlay::Set(std::string_view key, std::optional<std::string_view> value) {
-  const auto at = changes_.lower_bound(key);
+  // Revisions and other numbered rows come in order.
+  const bool is_last = changes_.empty() || changes_.rbegin()->first < key;
+  const auto at = is_last ? changes_.end() : changes_.lower_bound(key);
   if (at != changes_.end() && at->first == key) {
     at->second = value;
   } else {

@@ -1,0 +1,199 @@
+#include "framework/store/hashed_skip_list.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <memory>
+#include <new>
+
+#include "framework/base/check.h"
+#include "framework/base/checksum.h"
+#include "framework/base/random.h"
+#include "framework/store/mutants.h"
+
+namespace lockstep::store {
+
+// In memory: the links of the skip list, highest level first; this header; the entry. Only the
+// first version of a key is in the skip list and in a bucket, and it stands for the key there.
+//
+// A node is complete before a release store makes it reachable.
+struct HashedSkipList::Node final {
+  // The first version has no older one. It points to the newest instead, so the versions are a
+  // ring.
+  Link older{this};
+  Link newer{nullptr};
+  Node* next_in_bucket = nullptr;
+
+  Link& link(size_t level) { return *(reinterpret_cast<Link*>(this) - 1 - level); }
+  const char* entry() const { return reinterpret_cast<const char*>(this + 1); }
+  Target target() const { return TargetOfEntry(entry()); }
+  std::string_view key() const { return target().key; }
+};
+
+HashedSkipList::Target HashedSkipList::TargetOf(std::string_view key_and_tag) {
+  static_assert(std::endian::native == std::endian::little);
+  Target target;
+  CHECK(key_and_tag.size() >= sizeof(target.tag));
+  target.key = {key_and_tag.data(), key_and_tag.size() - sizeof(target.tag)};
+  std::memcpy(&target.tag, key_and_tag.data() + target.key.size(), sizeof(target.tag));
+  return target;
+}
+
+HashedSkipList::Target HashedSkipList::TargetOfEntry(const char* entry) {
+  size_t bytes = 0;
+  for (int shift = 0;; shift += 7) {
+    const auto byte = static_cast<uint8_t>(*entry++);
+    bytes |= (size_t{byte} & 0x7f) << shift;
+    if (byte < 0x80) return TargetOf({entry, bytes});
+  }
+}
+
+const char* HashedSkipList::Position::entry() const { return version_->entry(); }
+
+HashedSkipList::HashedSkipList(size_t buckets) : buckets_(buckets) {
+  CHECK(buckets > 0 && buckets <= UINT32_MAX);
+}
+
+char* HashedSkipList::Reserve(size_t entry_bytes, absl::FunctionRef<char*(size_t)> allocate) {
+  // A quarter of the nodes of each level reach the next. No entropy: simulations must repeat.
+  const auto zeros = static_cast<size_t>(std::countr_zero(base::Mix64(size() + 1)));
+  reserved_height_ = std::min(1 + zeros / 2, kHeightMax);
+  const size_t bytes = reserved_height_ * sizeof(Link) + sizeof(Node) + entry_bytes;
+  size_t room = bytes + alignof(Node) - 1;
+  void* memory = allocate(room);
+  auto* const links = static_cast<Link*>(std::align(alignof(Node), bytes, memory, room));
+  std::uninitialized_value_construct_n(links, reserved_height_);
+  return reinterpret_cast<char*>(new (links + reserved_height_) Node() + 1);
+}
+
+void HashedSkipList::Insert(char* entry) {
+  Node* const node = reinterpret_cast<Node*>(entry) - 1;
+  const Target target = node->target();
+  const size_t bucket = BucketOf(target.key);
+  if (Node* const first = FindKey(target.key, bucket)) {
+    Node* const newest = first->older.load(std::memory_order_relaxed);
+    CHECK_GT(target.tag, newest->target().tag);
+    node->older.store(newest, std::memory_order_relaxed);
+    newest->newer.store(node, std::memory_order_release);
+    first->older.store(node, std::memory_order_release);
+  } else {
+    node->next_in_bucket = buckets_[bucket].load(std::memory_order_relaxed);
+    InsertKey(node, target.key);
+    buckets_[bucket].store(node, std::memory_order_release);
+  }
+  size_.store(size() + 1, std::memory_order_relaxed);
+}
+
+void HashedSkipList::InsertKey(Node* node, std::string_view key) {
+  if (!FollowsLastInserted(key)) Search(key, last_inserted_);
+  // From the bottom up: a reader that meets the node on one level finds it on those below.
+  for (size_t level = 0; level < reserved_height_; ++level) {
+    Node*& before = last_inserted_[level];
+    Link& link = before == nullptr ? head_[level] : before->link(level);
+    node->link(level).store(link.load(std::memory_order_relaxed), std::memory_order_relaxed);
+    link.store(node, std::memory_order_release);
+    before = node;
+  }
+}
+
+bool HashedSkipList::FollowsLastInserted(std::string_view key) const {
+  Node* const last = last_inserted_[0];
+  if (last == nullptr || key < last->key()) return false;
+  const Node* const next = After(last, 0);
+  // Planted bug M421: whatever is greater than the last new key goes right behind it.
+  if (mutant::Enabled(mutant::kM421KeyInsertedOutOfOrder)) return true;
+  return next == nullptr || key < next->key();
+}
+
+size_t HashedSkipList::BucketOf(std::string_view key) const {
+  return (base::Checksum64(key) >> 32) * buckets_.size() >> 32;
+}
+
+HashedSkipList::Node* HashedSkipList::After(Node* node, size_t level) const {
+  return (node == nullptr ? head_[level] : node->link(level)).load(std::memory_order_acquire);
+}
+
+HashedSkipList::Node* HashedSkipList::FindKey(std::string_view key, size_t bucket) const {
+  Node* node = buckets_[bucket].load(std::memory_order_acquire);
+  for (size_t step = 0; step < kBucketStepsMax; ++step) {
+    if (node == nullptr || node->key() == key) return node;
+    node = node->next_in_bucket;
+  }
+  Predecessors before;
+  node = Search(key, before);
+  return node != nullptr && node->key() == key ? node : nullptr;
+}
+
+HashedSkipList::Node* HashedSkipList::Search(std::string_view key, Predecessors& before) const {
+  Node* at = nullptr;
+  Node* bound = nullptr;  // known not to be before the key
+  for (size_t level = kHeightMax; level-- > 0;) {
+    Node* next = After(at, level);
+    while (next != bound && next->key() < key) {
+      at = next;
+      next = After(at, level);
+    }
+    before[level] = at;
+    bound = next;
+  }
+  return bound;
+}
+
+HashedSkipList::Position HashedSkipList::NewestOf(Node* first) {
+  if (first == nullptr) return {};
+  return {first, first->older.load(std::memory_order_acquire)};
+}
+
+HashedSkipList::Position HashedSkipList::AtOrBelow(Node* first, uint64_t tag) {
+  // RocksDB seeks tag 0 to pass all versions of a key, which must not walk over them.
+  if (first == nullptr || first->target().tag > tag) return {};
+  Position at = NewestOf(first);
+  while (at.version_->target().tag > tag) at = Older(at);
+  return at;
+}
+
+HashedSkipList::Position HashedSkipList::Older(Position at) {
+  if (at.version_ == at.first_) return {};
+  return {at.first_, at.version_->older.load(std::memory_order_relaxed)};
+}
+
+HashedSkipList::Position HashedSkipList::Find(Target target) const {
+  Node* const first = FindKey(target.key, BucketOf(target.key));
+  // Planted bug M420: a view that is older gets the newest version, too.
+  if (mutant::Enabled(mutant::kM420ViewReadsNewestVersion)) return NewestOf(first);
+  return AtOrBelow(first, target.tag);
+}
+
+HashedSkipList::Position HashedSkipList::Seek(Target target) const {
+  Predecessors before;
+  Node* const first = Search(target.key, before);
+  if (first == nullptr || first->key() != target.key) return NewestOf(first);
+  const Position at = AtOrBelow(first, target.tag);
+  return at.is_end() ? NewestOf(After(first, 0)) : at;
+}
+
+HashedSkipList::Position HashedSkipList::First() const { return NewestOf(After(nullptr, 0)); }
+
+HashedSkipList::Position HashedSkipList::Last() const {
+  Node* at = nullptr;
+  for (size_t level = kHeightMax; level-- > 0;) {
+    while (Node* const next = After(at, level)) at = next;
+  }
+  return {at, at};
+}
+
+HashedSkipList::Position HashedSkipList::Next(Position at) const {
+  if (at.version_ != at.first_) return Older(at);
+  return NewestOf(After(at.first_, 0));
+}
+
+HashedSkipList::Position HashedSkipList::Previous(Position at) const {
+  if (const Node* newer = at.version_->newer.load(std::memory_order_acquire)) {
+    return {at.first_, newer};
+  }
+  Predecessors before;
+  Search(at.first_->key(), before);
+  return {before[0], before[0]};
+}
+
+}  // namespace lockstep::store
