@@ -14,6 +14,8 @@ namespace {
 constexpr raft::Term kTerm(1);
 // How many files the log has prepared, besides those that it needs.
 constexpr size_t kFilesAhead = 2;
+// 64 KiB by default, which is more than a hundred small inserts.
+constexpr uint64_t kZerosAheadPerSegment = 128;
 
 std::string LogDirectory(const StoreOptions& options) {
   return absl::StrCat(options.directory, "/log");
@@ -37,6 +39,7 @@ absl::StatusOr<std::unique_ptr<StoreLog>> StoreLog::Open(
   log_options.cluster = kStoreLogOwner;
   log_options.directory = LogDirectory(options);
   log_options.segment_bytes = options.log_segment_bytes;
+  log_options.zeros_ahead_bytes_max = options.log_segment_bytes / kZerosAheadPerSegment;
   log_options.cipher = options.cipher;
   RETURN_IF_ERROR(environment.disk.CreateDirectory(fiber, options.directory));
   RETURN_IF_ERROR(environment.disk.SyncDirectory(fiber, ""));

@@ -25,6 +25,8 @@ namespace {
 
 // What etcd warns of, too.
 constexpr Duration kSlowSync = Seconds(1);
+// A process that writes less leaves no zeros behind.
+constexpr uint64_t kZerosAheadFrom = 4096;
 
 size_t BytesOf(const wire::GroupRecord& record) {
   size_t bytes = 64;
@@ -88,7 +90,8 @@ class Log::Core final {
   bool NeedsSegment(MonoTime now) const;
   absl::Status BeginSegment(Fiber& fiber);
   void EncodeBatch(bool begins_segment);
-  absl::Status WriteAndSync(Fiber& fiber);
+  size_t ZerosAhead() const;
+  absl::Status WriteAndSync(Fiber& fiber, size_t zeros);
   void NoteSyncTime(MonoTime now, Duration took);
   void NoteDurable();
   void DropSegments();
@@ -114,8 +117,9 @@ class Log::Core final {
 
   SegmentSet segments_;
   RecentBallots recent_ballots_;
-  SegmentFile file_;     // of the newest segment
-  uint64_t offset_ = 0;  // of the next batch in it; 0: not begun
+  SegmentFile file_;      // of the newest segment
+  uint64_t offset_ = 0;   // of the next batch in it; 0: not begun
+  uint64_t written_ = 0;  // how far it was written, zeros included
   uint64_t last_batch_ = 0;
   MonoTime opened_;
   Stats stats_;
@@ -261,13 +265,25 @@ absl::Status Log::Core::WriteBatch(Fiber& fiber) {
   if (offset_ > 0 && !is_anew_) EncodeBatch(/*begins_segment=*/false);
   if (NeedsSegment(fiber.now())) RETURN_IF_ERROR(BeginSegment(fiber));
   bool is_again = false;
+  size_t zeros = ZerosAhead();
   return WaitingForSpace(fiber, [&]() -> absl::Status {
     // Planted bug M271: it is written again where it was.
     if (std::exchange(is_again, !mutant::Enabled(mutant::kM271WrittenAgainInPlace))) {
       RETURN_IF_ERROR(file_.file->Truncate(fiber, offset_));
     }
-    return WriteAndSync(fiber);
+    // On a full disk the batch alone may still fit.
+    return WriteAndSync(fiber, std::exchange(zeros, 0));
   });
+}
+
+// At most as many as the file holds, so that it takes no more than twice the room.
+size_t Log::Core::ZerosAhead() const {
+  const uint64_t end = offset_ + buffer_.size();
+  if (!file_.grows || end <= written_ || offset_ < kZerosAheadFrom) return 0;
+  if (end >= options_.segment_bytes) return 0;
+  // A few batches as large as this one must fit, or the zeros save nothing.
+  if (4 * buffer_.size() > options_.zeros_ahead_bytes_max) return 0;
+  return std::min({end, options_.zeros_ahead_bytes_max, options_.segment_bytes - end});
 }
 
 bool Log::Core::NeedsSegment(MonoTime now) const {
@@ -288,7 +304,7 @@ absl::Status Log::Core::BeginSegment(Fiber& fiber) {
     }));
   }
   segments_.Add(sequence, fiber.now());
-  offset_ = 0;
+  offset_ = written_ = 0;
   EncodeBatch(/*begins_segment=*/true);
   return absl::OkStatus();
 }
@@ -335,10 +351,14 @@ std::vector<wire::GroupRecord> Log::Core::Head() const {
   return head;
 }
 
-absl::Status Log::Core::WriteAndSync(Fiber& fiber) {
+absl::Status Log::Core::WriteAndSync(Fiber& fiber, size_t zeros) {
   CHECK_EQ(offset_ % kLogAlignment, 0u);
   const MonoTime begun = fiber.now();
+  buffer_.append(zeros, '\0');
   absl::Status written = file_.file->WriteAndSync(fiber, offset_, buffer_);
+  written_ = written.ok() ? std::max(written_, offset_ + buffer_.size()) : offset_;
+  // Planted bug M422: the zeros count as a part of the batch, so the next one lies behind a gap.
+  if (!mutant::Enabled(mutant::kM422ZerosTakenForBatch)) buffer_.resize(buffer_.size() - zeros);
   if (written.ok()) NoteSyncTime(fiber.now(), fiber.now() - begun);
   // Planted bug M23: the kernel dropped what it could not write, so the second sync has nothing to
   // fail for.

@@ -65,6 +65,10 @@ struct LogOptions final {
   // What segments may hold in all, for as long, while some of it is kept for followers alone
   // (KeepFor).
   uint64_t followers_bytes_max = 512 * 1024 * 1024;
+  // A batch that makes a file grow is followed by at most so many zeros, which the next batches
+  // overwrite: a data sync that changes a file's size takes twice as long. For programs that often
+  // end before `growing_bytes_max`.
+  uint64_t zeros_ahead_bytes_max = 0;
 };
 
 struct LogStats final {

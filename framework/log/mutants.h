@@ -28,6 +28,8 @@ inline constexpr Id kM121NonceUsedTwice{121};
 inline constexpr Id kM242BallotToldOnce{242};
 // A follower is sent what a later leader has replaced.
 inline constexpr Id kM260ReplacedEntriesRead{260};
+// The next batch is written behind the zeros that make a file grow ahead.
+inline constexpr Id kM422ZerosTakenForBatch{422};
 
 }  // namespace lockstep::mutant
 

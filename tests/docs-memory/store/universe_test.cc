@@ -77,6 +77,10 @@ TEST(DocsUniverse, FindsHistoryThatGoesTooEarly) {
 TEST(DocsUniverse, FindsALogThatIsCutBeforeTheFlush) {
   EXPECT_THAT(FirstFailure(mutant::kM197LogCutBeforeFlush, 10), HasSubstr("files were lost"));
 }
+TEST(DocsUniverse, FindsABatchBehindTheZeros) {
+  EXPECT_THAT(FirstFailure(mutant::kM422ZerosTakenForBatch, 10, RunTransactionUniverse),
+              HasSubstr("damaged"));
+}
 TEST(DocsUniverse, FindsRevisionsThatGoBack) {
   EXPECT_THAT(FirstFailure(mutant::kM82RevisionsForgotten, 50), HasSubstr("does not rise"));
 }

@@ -231,6 +231,50 @@ TEST(Log, WaitsForSpaceAndGoesOn) {
   EXPECT_EQ(bench.recovered[kA].entries.size(), 1u);
 }
 
+TEST(Log, WithZerosAheadFewBatchesMakeTheFileGrow) {
+  LogOptions options;
+  options.zeros_ahead_bytes_max = 16'384;
+  LogBench bench(options);
+  ASSERT_TRUE(bench.Start().ok());
+  size_t size = 0;
+  int growths = 0;
+  for (uint64_t i = 1; i <= 400; ++i) {
+    bench.Append(kA, Entries(i, 1, i, i));
+    bench.Pump();
+    const size_t before = std::exchange(size, bench.disk.Contents().begin()->second.size());
+    const uint64_t used = bench.log->segments().back().used_bytes;
+    growths += size > before && used > 4096 ? 1 : 0;
+    ASSERT_LE(size, used < 4096 ? used : std::min(2 * used, used + 16'384));
+  }
+  EXPECT_LE(growths, 10);
+  bench.LosePower();
+  ASSERT_TRUE(bench.Open().ok());
+  EXPECT_EQ(bench.recovered[kA].entries.size(), 400u);
+}
+
+TEST(Log, LeavesTheZerosOutOnAFullDisk) {
+  LogOptions options;
+  options.zeros_ahead_bytes_max = 16'384;
+  LogBench bench(options);
+  ASSERT_TRUE(bench.Start().ok());
+  bool is_refused = false;
+  bench.disk.hook = [&](const std::string& operation, const std::string&) {
+    if (operation != "write and sync") return absl::OkStatus();
+    is_refused = !is_refused;
+    return is_refused ? absl::ResourceExhaustedError("full") : absl::OkStatus();
+  };
+  for (uint64_t i = 1; i <= 50; ++i) {
+    bench.Append(kA, Entries(i, 1, i, i));
+    bench.Pump();
+    ASSERT_EQ(bench.disk.Contents().begin()->second.size(),
+              bench.log->segments().back().used_bytes);
+  }
+  bench.disk.hook = nullptr;
+  bench.LosePower();
+  ASSERT_TRUE(bench.Open().ok());
+  EXPECT_EQ(bench.recovered[kA].entries.size(), 50u);
+}
+
 TEST(Log, RefusesALogOfAnotherClusterAndNode) {
   LogBench bench;
   ASSERT_TRUE(bench.Start().ok());
