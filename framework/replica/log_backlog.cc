@@ -106,6 +106,8 @@ absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure) {
     RETURN_IF_ERROR(parts_.snapshots.RemoveUpTo(fiber, parts_.group, flushed.index));
   }
   look_again_at_ = std::max(look_again_at_, raft.log_bytes() + bytes_retained_);
+  // A full log does not grow, and requests wait for the cut: look again soon for the flush's end.
+  if (Holds(limits::kLogFull)) look_again_at_ = 0;
   // What followers alone need is not helped by a flush.
   const uint64_t unflushed = raft.log_bytes_behind(flushed_);
   const bool is_crowded = pressure != LogPressure::kNone && unflushed > raft.log_bytes() / 4;

@@ -106,7 +106,8 @@ bool Proposals::IsSlow(MonoTime now) {
   } else if (!full_since_) {
     full_since_ = now;
   }
-  return (full_since_ && now - *full_since_ >= limits_.wait_max / 4) ||
+  // One flush of a full log takes a second on a slow machine, and a burst has to outlast it.
+  return (full_since_ && now - *full_since_ >= limits_.wait_max) ||
          (share_ < kShareFirst && now - slow_since_ >= limits_.wait_max);
 }
 

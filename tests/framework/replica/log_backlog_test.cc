@@ -188,13 +188,24 @@ TEST_F(LogBacklogTest, SaysOnceThatItHasGrownFastUntilTheNextCompaction) {
   EXPECT_FALSE(backlog.HasGrownFast());
   Commit(1);
   EXPECT_TRUE(backlog.HasGrownFast()) << "twice what it retains";
-  Commit(20);
+  Commit(10);
   EXPECT_FALSE(backlog.HasGrownFast());
   Compact(backlog);
   Commit(10);
   EXPECT_FALSE(backlog.HasGrownFast());
   Commit(1);
   EXPECT_TRUE(backlog.HasGrownFast());
+}
+
+TEST_F(LogBacklogTest, AFullLogAsksForAnotherLookThoughItDoesNotGrow) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  Commit(40);
+  Compact(backlog);
+  EXPECT_TRUE(backlog.HasGrownFast());
+  Flush();
+  Compact(backlog);
+  Commit(1);
+  EXPECT_FALSE(backlog.HasGrownFast());
 }
 
 TEST_F(LogBacklogTest, ASmallLogIsKeptUnlessTheShardHoldsTooMuch) {

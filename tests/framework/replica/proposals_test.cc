@@ -196,6 +196,21 @@ TEST_F(ProposalsTest, WhileTheLogIsFullRequestsWaitAndUpkeepDoesNot) {
   EXPECT_TRUE(absl::IsResourceExhausted(ended[0])) << ended[0];
 }
 
+TEST_F(ProposalsTest, RequestsOutlastASlowFlushButNotALogThatStaysFull) {
+  Proposals proposals(kSession, kOwner, {}, [] { return true; });
+  fiber::Scope scope(scheduler_);
+  std::optional<absl::Status> ended;
+  scope.Spawn("caller", [&](Fiber& fiber) {
+    ended = proposals.Propose(fiber, "c", fiber.now() + Seconds(60)).status();
+  });
+  for (int tenths = 0; tenths <= 25; ++tenths) {
+    scheduler_.RunReady();
+    ASSERT_EQ(ended.has_value(), tenths >= 20) << tenths;
+    scheduler_.AdvanceTo(scheduler_.now() + Milliseconds(100));
+  }
+  EXPECT_TRUE(absl::IsResourceExhausted(*ended)) << *ended;
+}
+
 TEST_F(ProposalsTest, ARefusalSaysNothingOfAnEarlierCopy) {
   Registered();
   const Caller& twice = Propose("a");

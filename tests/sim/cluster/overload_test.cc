@@ -79,7 +79,7 @@ TEST(Overload, WhoAsksForMoreThanTheLogHasRoomForIsToldSoon) {
   EXPECT_GE(answers.applied, limits::kLogFull * kRetained / (kCommandBytes + 200));
   EXPECT_GT(answers.refused, 100u);
   EXPECT_EQ(answers.others, 0u);
-  EXPECT_LE(answers.longest, Milliseconds(1100)) << "what is no burst does not wait for a deadline";
+  EXPECT_LE(answers.longest, Milliseconds(2100)) << "what is no burst does not wait for a deadline";
   EXPECT_GE(most, limits::kLogFull * kRetained);
   EXPECT_LE(most, limits::kLogFull * kRetained + 24 * (kCommandBytes + 200));
 }
