@@ -57,6 +57,10 @@ if(LOCKSTEP_SANITIZE)
   target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-maybe-uninitialized>)
   target_compile_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-omit-frame-pointer -fno-sanitize=vptr)
   target_link_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-sanitize=vptr)
+  if(LOCKSTEP_SANITIZE MATCHES address)
+    # AddressSanitizer stops at such accesses too, and the two checks take a tenth of the compiler's time.
+    target_compile_options(lockstep_flags INTERFACE -fno-sanitize=null,object-size)
+  endif()
 endif()
 
 include(cmake/Lockstep.cmake)
