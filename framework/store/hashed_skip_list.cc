@@ -63,7 +63,8 @@ char* HashedSkipList::Reserve(size_t entry_bytes, absl::FunctionRef<char*(size_t
   void* memory = allocate(room);
   auto* const links = static_cast<Link*>(std::align(alignof(Node), bytes, memory, room));
   std::uninitialized_value_construct_n(links, reserved_height_);
-  return reinterpret_cast<char*>(new (links + reserved_height_) Node() + 1);
+  Node* const node = new (links + reserved_height_) Node();
+  return reinterpret_cast<char*>(node + 1);
 }
 
 void HashedSkipList::Insert(char* entry) {
