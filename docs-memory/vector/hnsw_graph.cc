@@ -82,7 +82,13 @@ HnswGraph::Node HnswGraph::Add(std::string_view vector) {
   Hnsw& hnsw = library_->hnsw;
   const auto node = static_cast<Node>(size());
   if (node == hnsw.max_elements_) hnsw.resizeIndex(size() + size() / 2);
+  // If the search for neighbours ends among dead nodes, hnswlib 0.6.2 takes the last element of an
+  // empty vector. It adds the entry point to the neighbours only if that is dead, so we say it is.
+  const Node entry = hnsw.enterpoint_node_;
+  const bool hides_entry = dead() > 0 && !hnsw.isMarkedDeleted(entry);
+  if (hides_entry) hnsw.markDeletedInternal(entry);
   hnsw.addPoint(vector.data(), node);
+  if (hides_entry) hnsw.unmarkDeletedInternal(entry);
   // A node's label is its number, so the library's map of labels would only cost memory.
   hnsw.label_lookup_.clear();
   return node;
