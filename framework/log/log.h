@@ -66,7 +66,7 @@ struct LogOptions final {
   // (KeepFor).
   uint64_t followers_bytes_max = 512 * 1024 * 1024;
   // A batch that makes a file grow is followed by at most so many zeros, which the next batches
-  // overwrite: a data sync that changes a file's size takes twice as long. For programs that often
+  // overwrite: a data sync that changes a file's size takes a third longer. For programs that often
   // end before `growing_bytes_max`.
   uint64_t zeros_ahead_bytes_max = 0;
 };

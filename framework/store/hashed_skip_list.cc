@@ -185,7 +185,10 @@ HashedSkipList::Position HashedSkipList::Last() const {
 
 HashedSkipList::Position HashedSkipList::Next(Position at) const {
   if (at.version_ != at.first_) return Older(at);
-  return NewestOf(After(at.first_, 0));
+  Node* const next = After(at.first_, 0);
+  // A walk waits for memory at every key. This wait overlaps with those for the key's versions.
+  if (next != nullptr) __builtin_prefetch(After(next, 0));
+  return NewestOf(next);
 }
 
 HashedSkipList::Position HashedSkipList::Previous(Position at) const {
