@@ -19,15 +19,15 @@ def burst(tools, cluster, clients, connections):
 
 
 def a_burst_of_large_puts_finds_room(tools, directory):
-    for count in (1, 3):
-        own = os.path.join(directory, str(count))
+    # A cluster for each burst: on a slow machine, two in a row are an overload, which nodes refuse on purpose.
+    for count, connections in ((1, 60), (1, 3), (3, 60), (3, 3)):
+        own = os.path.join(directory, "%d-%d" % (count, connections))
         os.mkdir(own)
         with Cluster(tools.serve, count, own) as cluster:
             cluster.start()
             tools.await_leader(cluster.nodes)
-            for connections in (60, 3):
-                result = burst(tools, cluster, 60, connections)
-                check(result["operations"] == 60 and not result["failures"], "%d nodes: %s" % (count, result["failures"]))
+            result = burst(tools, cluster, 60, connections)
+            check(result["operations"] == 60 and not result["failures"], "%d nodes: %s" % (count, result["failures"]))
 
 
 if __name__ == "__main__":
