@@ -19,7 +19,7 @@ def burst(tools, cluster, clients, connections):
 
 
 def a_burst_of_large_puts_finds_room(tools, directory):
-    # A cluster for each burst: on a slow machine, two in a row are an overload, which nodes refuse on purpose.
+    # A cluster for each burst: on a slow machine, a second one right behind the first is refused in part.
     for count, connections in ((1, 60), (1, 3), (3, 60), (3, 3)):
         own = os.path.join(directory, "%d-%d" % (count, connections))
         os.mkdir(own)
