@@ -427,7 +427,9 @@ void Log::Core::NoteDurable() {
 }
 
 void Log::Core::DropSegments() {
-  const MonoTime since = environment_.scheduler.now() - options_.kept_for_max;
+  MonoTime since = environment_.scheduler.now() - options_.kept_for_max;
+  // Segments of an earlier process have no time. They count as begun when this one opened the log.
+  if (since <= opened_) since = std::min(since, MonoTime());
   while (const auto segment = segments_.TakeDroppable(options_.followers_bytes_max, since)) {
     // A file that rotted is not used again.
     if (is_anew_) {

@@ -10,6 +10,10 @@ lockstep_test(sim_store_test
   DEPS lockstep_sim_interpose
   LIBS RocksDB::rocksdb-shared)
 
+lockstep_test(log_universe_test
+  SOURCES log_model.h log_model.cc log_universe.h log_universe.cc log_universe_test.cc
+  DEPS lockstep_sim_interpose lockstep_log MUTANTS)
+
 lockstep_test(sim_conformance_test
   SOURCES rocks_conformance_test.cc support.h
   DEPS failing_files lockstep_sim_interpose lockstep_store

@@ -1,0 +1,298 @@
+#include "tests/sim/log_universe.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
+#include "framework/log/log_repair.h"
+#include "framework/log/log_scrub.h"
+#include "sim/profile_text.h"
+#include "sim/sim_network.h"
+#include "sim/sim_node.h"
+#include "tests/sim/log_model.h"
+
+namespace lockstep::sim {
+namespace {
+
+constexpr Duration kDisasters = Milliseconds(600);
+constexpr Duration kRecoveryLimit = Seconds(5);
+// The newest, the next one, and one that is about to go.
+constexpr size_t kSegmentsAtRest = 3;
+
+FaultProfile LogFaults() {
+  const auto profile = ParseProfile("log", R"(base default
+read_ns 80% 5us 200us 5us
+write_ns 80% 1us 100us 2us
+sync_ns 100% 50us 2ms
+read_error_ppm off
+misdirected_ppm off
+capacity_bytes off
+write_error_ppm 30% 1000 20000 0
+sync_error_ppm 40% 1000 30000 0
+power_loss_in_operation_ppm off
+disk_full_every_ns 30% 50ms 300ms 0
+damage_every_ns 50% 100ms 400ms 0
+kill_every_ns 100% 10ms 200ms
+power_loss_percent 90% 30 100 0
+)");
+  CHECK_OK(profile.status());
+  return *profile;
+}
+
+class LogUniverse final {
+ public:
+  LogUniverse(uint64_t seed, const FaultProfile& profile)
+      : random_(seed),
+        world_(seed, profile),
+        network_(world_),
+        node_(world_, network_, {NodeId(1), "n1"}) {
+    options_.cluster = ClusterId(7);
+    options_.directory = "data/log";
+    options_.segment_bytes = uint64_t{4096} << random_.Below(5);
+    options_.batch_bytes_max = size_t{256} << random_.Below(8);
+    options_.growing_bytes_max = options_.segment_bytes >> random_.Below(4);
+    options_.prewrite_chunk_bytes = 8192;
+    options_.prewrite_pause = Microseconds(500);
+    options_.no_space_pause = Milliseconds(5);
+    options_.zeros_ahead_bytes_max = random_.Below(2) * 8192;
+    for (uint64_t group = 1 + random_.Below(3); group > 0; --group) groups_[GroupId(group)];
+  }
+
+  LogUniverseResult Run() {
+    node_.set_on_exit([this] { BootSoon(); });
+    BootSoon();
+    const FaultRates& rates = world_.rates();
+    Repeat("test.death", rates.kill_every_ns, &LogUniverse::Die);
+    Repeat("test.full", rates.disk_full_every_ns, &LogUniverse::FillDisk);
+    Repeat("test.damage", rates.damage_every_ns, &LogUniverse::Damage);
+    world_.RunFor(kDisasters);
+    Heal();
+    const VirtualTime limit = world_.now() + kRecoveryLimit;
+    while (!is_over_ && world_.now() < limit) world_.RunFor(Milliseconds(10));
+    if (!is_over_) Fail("the log does not come to rest after healing");
+    node_.Kill();
+    return result_;
+  }
+
+ private:
+  struct Group final {
+    LogModel model;
+    std::optional<uint64_t> kept_after;  // for a follower, by this process
+  };
+
+  void Fail(const std::string& violation) {
+    if (violation.empty() || is_over_) return;
+    result_.violation = violation;
+    is_over_ = true;
+  }
+
+  // --- Disasters ---
+
+  void Later(Duration wait, std::function<void()> what) {
+    world_.After(wait, {node_.id(), EventKind::kNemesis, 0}, std::move(what));
+  }
+  void Repeat(Stream stream, uint64_t mean_ns, void (LogUniverse::*strike)()) {
+    if (mean_ns == 0) return;
+    const Duration mean = Nanoseconds(static_cast<int64_t>(mean_ns));
+    Later(world_.draws().Exponential(stream, 0, mean), [this, stream, mean_ns, strike] {
+      if (is_healed_ || is_over_) return;
+      (this->*strike)();
+      Repeat(stream, mean_ns, strike);
+    });
+  }
+  void BootSoon() {
+    Later(Milliseconds(1), [this] {
+      if (is_over_ || node_.state() != SimNode::State::kOff) return;
+      node_.Boot(
+          [this](Fiber& fiber, runtime::Environment& environment) { Main(fiber, environment); });
+    });
+  }
+  void Die() {
+    if (random_.Below(100) < world_.rates().power_loss_percent) {
+      node_.PowerLoss();
+    } else {
+      node_.Kill();
+    }
+    BootSoon();
+  }
+  void FillDisk() {
+    node_.disk().set_capacity(node_.disk().used_bytes() + random_.Below(16384));
+    Later(Milliseconds(30), [this] { node_.disk().set_capacity(world_.rates().capacity_bytes); });
+  }
+  void Damage() {
+    const std::vector<SimDiskCore::DamageSite> sites = node_.disk().DamageSites();
+    if (damage_ || sites.empty()) return;
+    const SimDiskCore::DamageSite& site = sites[random_.Below(sites.size())];
+    damage_ = static_cast<SimDiskCore::Damage>(random_.Below(3));
+    node_.disk().Spoil(site.path, random_.Below(site.end), *damage_, 0);
+  }
+  void Heal() {
+    is_healed_ = true;
+    world_.rates().write_error_ppm = world_.rates().sync_error_ppm = 0;
+  }
+
+  // --- One process ---
+
+  void Main(Fiber& fiber, runtime::Environment& environment) {
+    const uint64_t errors = DeviceErrors();
+    const absl::StatusOr<std::unique_ptr<replica::Log>> opened = Open(fiber, environment);
+    if (absl::IsDataLoss(opened.status()) && DeviceErrors() == errors) {
+      // An unreadable end may have held a vote, so the log is rightly given up.
+      if (damage_ != SimDiskCore::Damage::kUnreadable) Fail(opened.status().ToString());
+      is_over_ = true;
+    }
+    if (!opened.ok()) return;
+    replica::Log& log = **opened;
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("groups", [&](Fiber& writer) { Write(writer, log); });
+    scope.Spawn("follower", [&](Fiber& follower) { ReadForFollowers(follower, log); });
+    scope.Spawn("scrubber", [&](Fiber& scrubber) { Scrub(scrubber, environment.disk, log); });
+    const absl::Status ended = log.Run(fiber);
+    if (DeviceErrors() == errors) Fail("the log stopped by itself: " + ended.ToString());
+  }
+
+  // They are DATA_LOSS too, and say nothing about what the log holds.
+  uint64_t DeviceErrors() {
+    const FaultCounters& faults = world_.faults();
+    return faults.of(FaultClass::kWriteError) + faults.of(FaultClass::kSyncErrorKeepDirty) +
+           faults.of(FaultClass::kSyncErrorMarkClean) + faults.of(FaultClass::kSyncErrorDropPage);
+  }
+
+  absl::StatusOr<std::unique_ptr<replica::Log>> Open(Fiber& fiber,
+                                                     runtime::Environment& environment) {
+    RETURN_IF_ERROR(environment.disk.CreateDirectory(fiber, "data"));
+    RETURN_IF_ERROR(environment.disk.SyncDirectory(fiber, ""));
+    std::map<GroupId, replica::RecoveredGroup> found;
+    const uint64_t errors = DeviceErrors();
+    auto log = replica::Log::Open(fiber, environment, options_, &found);
+    if (absl::IsDataLoss(log.status()) && damage_ && DeviceErrors() == errors) {
+      std::vector<GroupId> ids;
+      for (const auto& [id, group] : groups_) ids.push_back(id);
+      RETURN_IF_ERROR(
+          replica::RepairLog(fiber, environment.disk, options_.directory, Identity(), ids)
+              .status());
+      ++result_.repairs;
+      log = replica::Log::Open(fiber, environment, options_, &found);
+    }
+    RETURN_IF_ERROR(log.status());
+    ++result_.recoveries;
+    for (auto& [id, group] : groups_) {
+      Fail(group.model.Recover(found[id], damage_.has_value()));
+      group.kept_after.reset();
+      (*log)->Register(id, group.model);
+    }
+    return log;
+  }
+
+  void Write(Fiber& fiber, replica::Log& log) {
+    while (!is_healed_ && !is_over_) {
+      // The first group is busy and the last one nearly idle.
+      const GroupId id(1 + random_.Below(1 + random_.Below(groups_.size())));
+      Group& group = groups_.at(id);
+      const uint64_t dice = random_.Below(100);
+      if (dice < 80) {
+        log.Append(id, group.model.NextWrite(random_));
+      } else if (dice < 95) {
+        if (const auto meta = group.model.NextCompaction(random_, false)) log.Compact(id, *meta);
+        if (dice < 83) log.RecordCompactions();
+      } else if (group.kept_after) {
+        group.kept_after.reset();
+        log.KeepFor(id, std::nullopt);
+      } else {
+        group.kept_after = std::max(group.model.compacted(), group.model.installed());
+        log.KeepFor(id, raft::Index(*group.kept_after));
+      }
+      if (random_.Below(3) != 0)
+        fiber.SleepFor(Microseconds(static_cast<int64_t>(random_.Below(6000))));
+    }
+    ComeToRest(fiber, log);
+  }
+
+  void ComeToRest(Fiber& fiber, replica::Log& log) {
+    for (auto& [id, group] : groups_) {
+      group.kept_after.reset();
+      log.KeepFor(id, std::nullopt);
+      log.Append(id, group.model.NextWrite(random_));
+      while (!group.model.is_durable()) fiber.SleepFor(Milliseconds(1));
+      if (const auto meta = group.model.NextCompaction(random_, true)) log.Compact(id, *meta);
+    }
+    log.RecordCompactions();
+    while (SegmentFiles() > kSegmentsAtRest || log.stats().segments > 1)
+      fiber.SleepFor(Milliseconds(5));
+    is_over_ = true;
+  }
+
+  size_t SegmentFiles() {
+    const auto names = node_.disk().List(options_.directory);
+    CHECK_OK(names.status());
+    return static_cast<size_t>(std::count_if(
+        names->begin(), names->end(),
+        [](const std::string& name) { return replica::SequenceOf(name).has_value(); }));
+  }
+
+  void ReadForFollowers(Fiber& fiber, replica::Log& log) {
+    // A log that is written anew has only what is not compacted.
+    while (!damage_) {
+      fiber.SleepFor(Milliseconds(10));
+      for (auto& [id, group] : groups_) {
+        const std::optional<uint64_t> after = group.kept_after;
+        const auto is_kept = [&, &kept = group] {
+          return !damage_ && after && kept.kept_after == after && kept.model.installed() <= *after;
+        };
+        if (!is_kept() || *after >= group.model.compacted()) continue;
+        const uint64_t first = *after + 1 + random_.Below(group.model.compacted() - *after);
+        const auto read = log.Read(fiber, id, raft::Index(first));
+        if (!is_kept()) continue;
+        ++result_.reads;
+        Fail(read.ok() ? group.model.CheckRead(first, *read) : read.status().ToString());
+      }
+    }
+  }
+
+  void Scrub(Fiber& fiber, runtime::Disk& disk, replica::Log& log) {
+    replica::Pace pace(0);
+    while (!is_healed_) {
+      fiber.SleepFor(Milliseconds(40));
+      const replica::SegmentExtent segment =
+          log.segments().empty() ? replica::SegmentExtent()
+                                 : log.segments()[random_.Below(log.segments().size())];
+      if (segment.used_bytes == 0) continue;
+      const absl::Status found = replica::CheckSegment(fiber, disk, options_.directory, Identity(),
+                                                       segment.sequence, segment.used_bytes, pace);
+      // Meanwhile the segment may have been dropped, and its file used again.
+      if (!absl::IsDataLoss(found) || log.segments().front().sequence > segment.sequence) continue;
+      if (!damage_) Fail("the scrubber sees damage where none is: " + found.ToString());
+      ++result_.rewrites;
+      log.WriteAnew();
+    }
+  }
+
+  replica::LogIdentity Identity() const { return {options_.cluster, node_.id(), ShardId(0)}; }
+
+  base::SequentialRandom random_;
+  replica::LogOptions options_;
+  std::map<GroupId, Group> groups_;
+  std::optional<SimDiskCore::Damage> damage_;
+  LogUniverseResult result_;
+  bool is_healed_ = false;
+  bool is_over_ = false;
+  World world_;
+  SimNetwork network_;
+  SimNode node_;  // last: its fibers use what is above
+};
+
+}  // namespace
+
+LogUniverseResult RunLogUniverse(uint64_t seed) {
+  static const FaultProfile profile = LogFaults();
+  return std::make_unique<LogUniverse>(seed, profile)->Run();
+}
+
+}  // namespace lockstep::sim
