@@ -122,7 +122,7 @@ DurabilityLedger::Found DurabilityLedger::OnPowerLost(NodeId node, GroupId group
 
 DurabilityLedger::Found DurabilityLedger::CheckImage(Key key, const Mirror& mirror) {
   const std::optional<RecoveredState> image = image_.Read(key.first, key.second);
-  if (!image) return Make(key, "has a durable image that cannot be read");
+  if (!image) return Make(key, "has a durable image that cannot be read: " + image_.objection());
   return CompareLogs(key, mirror, *image);
 }
 

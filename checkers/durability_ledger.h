@@ -40,6 +40,8 @@ class DurableImage {
   virtual ~DurableImage() = default;
   // Absent: the image cannot be read, which is a violation in itself.
   virtual std::optional<RecoveredState> Read(NodeId node, GroupId group) = 0;
+  // Why the last Read returned nothing.
+  virtual std::string objection() const { return "no reason given"; }
 };
 
 class DurabilityLedger final {

@@ -134,6 +134,10 @@ std::string_view NameOf(FaultClass fault) {
       return "sched.slow_offload";
     case FaultClass::kFaultPoint:
       return "product.fault_point";
+    case FaultClass::kCrashBetweenCommits:
+      return "ambush.between_commits";
+    case FaultClass::kRestartInSilence:
+      return "ambush.restart_in_silence";
     case FaultClass::kCount:
       break;
   }

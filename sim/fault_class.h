@@ -80,6 +80,9 @@ enum class FaultClass : uint8_t {
   kFiberDelay,   // a ready fiber had to wait
   kSlowOffload,  // offloaded work took far longer than usual
   kFaultPoint,   // product code took a rare path
+  // Restarts from rare states
+  kCrashBetweenCommits,  // a store was flushed between two commits, and its node died
+  kRestartInSilence,     // clients paused, a store was flushed, and its node started again
   kCount,
 };
 

@@ -110,6 +110,9 @@ constexpr Line kLines[] = {
     LOCKSTEP_LINE(80, siege_every_ns, 0, 2 * kS, 20 * kS, 0),
     LOCKSTEP_LINE(81, snapshot_break_percent, 0, 20, 100, 0),
     LOCKSTEP_LINE(83, joint_split_percent, 0, 50, 100, 0),
+    LOCKSTEP_LINE(89, commit_crash_ppm, 30, 200, 5'000, 0),
+    LOCKSTEP_LINE(90, silence_percent, 30, 50, 100, 0),
+    LOCKSTEP_LINE(91, drills, 50, 1, 1, 0),
     LOCKSTEP_LINE(63, member_change_every_ns, 0, 1 * kS, 10 * kS, 0),
     LOCKSTEP_LINE(78, upgrades, 0, 1, 1, 0),
     LOCKSTEP_LINE(85, states_given_up_every_ns, 0, 10 * kS, 60 * kS, 0),
@@ -287,6 +290,10 @@ bool MayTakeEffect(const FaultProfile& profile, FaultClass fault) {
       return on(profile.snapshot_break_percent);
     case FaultClass::kJointSplit:
       return on(profile.joint_split_percent) && changes_members;
+    case FaultClass::kCrashBetweenCommits:
+      return on(profile.commit_crash_ppm);
+    case FaultClass::kRestartInSilence:
+      return on(profile.silence_percent);
     case FaultClass::kFiberOrder:
       return on(profile.fiber_shuffle);
     case FaultClass::kFiberDelay:

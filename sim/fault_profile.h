@@ -136,6 +136,10 @@ struct FaultTable final {
   T clock_extremes;          // 1: each is as fast or as slow as any may be
   T joint_split_percent;     // of the joint configurations: whom they join is cut apart
   T busy_groups;             // so many groups besides the first one have clients, too
+  // --- Restarts from rare states (sim/cluster/store_ambush.h), and drills ---
+  T commit_crash_ppm;  // per commit of a store: it is flushed first, and its node dies
+  T silence_percent;   // of the silences that workloads suggest: clients pause, and nodes restart
+  T drills;            // 1: in the end the leader hands over, is killed or is cut off
 };
 
 using FaultProfile = FaultTable<Knob>;

@@ -192,6 +192,12 @@ const std::vector<MutantInfo>& AllMutants() {
        false, "users"},
       {mutant::kM372NestedPutsWeighNothing, "M372", "what nested transactions put is not counted",
        "default", false, "users"},
+      {mutant::kM423BatchInTwoCommits, "M423", "a batch is committed in two parts, with no pause"},
+      {mutant::kM424LoadForgetsLastCompaction, "M424",
+       "a restart takes back a compaction of the newest revision"},
+      {mutant::kM425HeirIgnored, "M425", "who hears a leader ignores its heir's vote request"},
+      {mutant::kM426LostLeaderAwaited, "M426", "followers of a dead leader wait for their timeout"},
+      {mutant::kM427ReadIdsRepeat, "M427", "a restarted follower uses the ids of earlier reads"},
   };
   return all;
 }

@@ -129,6 +129,7 @@ void Raft::Core::LostLeader(NodeId leader) {
   vitals_.quiesced = false;
   // Without a known leader this node grants pre-votes as well.
   SetLeader(*follower, NodeId(0));
+  if (mutant::Enabled(mutant::kM426LostLeaderAwaited)) return;
   election_timeout_ = std::min(election_timeout_, election_elapsed_ + 1 + TurnWithout(leader));
   gives_way_ = true;
 }

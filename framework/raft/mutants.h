@@ -60,6 +60,10 @@ inline constexpr Id kM144QuiescedForGood{144};
 inline constexpr Id kM145PromiseForgotten{145};
 // A caretaker leads for ever.
 inline constexpr Id kM262CaretakerStays{262};
+// Who hears a leader ignores the vote request of its heir.
+inline constexpr Id kM425HeirIgnored{425};
+// A closed connection to the leader does not shorten the election timeout.
+inline constexpr Id kM426LostLeaderAwaited{426};
 
 }  // namespace lockstep::mutant
 

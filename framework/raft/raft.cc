@@ -90,8 +90,9 @@ bool Raft::Core::ApplyTermRule(const Message& message) {
     // [Raft 6, thesis 4.2.3] A server that hears a leader does not let others depose it. It does
     // not even answer, so that a candidate that was cut off cannot spread its term.
     const bool keeps = HasLiveLeader() || Promised();
-    if (vote != nullptr && !vote->leader_transfer && keeps &&
-        !mutant::Enabled(mutant::kM46NoPreVote)) {
+    const bool is_heir =
+        vote != nullptr && vote->leader_transfer && !mutant::Enabled(mutant::kM425HeirIgnored);
+    if (vote != nullptr && !is_heir && keeps && !mutant::Enabled(mutant::kM46NoPreVote)) {
       marks::Reach(kMarkVoteIgnored);
       return false;
     }

@@ -157,6 +157,10 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     reached.term = queue_.front().term;
     queue_.pop_front();
   }
+  if (mutant::Enabled(mutant::kM423BatchInTwoCommits)) {
+    RETURN_IF_ERROR(Commit(fiber, std::move(store)));
+    store = parts_.store.Begin();
+  }
   sessions_.FinishBatch(*store);
   members_.FinishBatch(*store);
   const std::string meta = wire::EncodeSnapshotMeta(reached);

@@ -46,6 +46,10 @@ inline constexpr Id kM213WokenUntoldOfTime{213};
 inline constexpr Id kM224PendingBytesUncounted{224};
 // Upkeep is refused like any request.
 inline constexpr Id kM228UpkeepRefused{228};
+// The state is committed first, sessions and the applied index right after it.
+inline constexpr Id kM423BatchInTwoCommits{423};
+// A new process numbers its reads as the one before it did.
+inline constexpr Id kM427ReadIdsRepeat{427};
 
 }  // namespace lockstep::mutant
 

@@ -32,6 +32,14 @@ SessionId DrawSession(runtime::Environment& environment) {
   return SessionId(environment.random.Draw("session.id"));
 }
 
+// Turns the number of a round into the id that the leader sees, and back. Rounds count from 1 in
+// every process, and a leader may answer a round of the process before this one with an index that
+// is too old by now. `random_seed` is drawn at each start.
+raft::ReadId Masked(raft::ReadId id, const raft::Options& options) {
+  if (mutant::Enabled(mutant::kM427ReadIdsRepeat)) return id;
+  return raft::ReadId(id.value() ^ options.random_seed);
+}
+
 }  // namespace
 
 class Replica::DutyProposer final : public machine::Proposer {
@@ -220,7 +228,7 @@ void Replica::StartReadRound() {
   if (environment_.fault_points.Fire("replica.read_round_fails")) {
     reads_.OnFailed(*id);
   } else {
-    Step(Core().Read(*id));
+    Step(Core().Read(Masked(*id, options_.raft)));
   }
 }
 
@@ -581,8 +589,10 @@ void Replica::OnMembersChanged() {
 void Replica::OnReads(std::vector<raft::ReadReady> ready, std::vector<raft::ReadId> failed) {
   failed_reads_ += failed.size();
   if (reads_.RunningFor(environment_.scheduler.now()) > kSlowRead) slow_reads_ += ready.size();
-  for (const raft::ReadReady& read : ready) reads_.OnReady(read);
-  for (const raft::ReadId id : failed) reads_.OnFailed(id);
+  for (const raft::ReadReady& read : ready) {
+    reads_.OnReady({Masked(read.id, options_.raft), read.index});
+  }
+  for (const raft::ReadId id : failed) reads_.OnFailed(Masked(id, options_.raft));
 }
 
 void Replica::OnSlowApply(raft::Index index, std::string_view command, Duration took) {

@@ -356,6 +356,9 @@ absl::Status KvMachine::Load(Fiber& fiber, const machine::StoreView& view) {
   recent_.Clear();
   changes_.Clear();
   ASSIGN_OR_RETURN(head_, ReadHead(fiber, view));
+  if (mutant::Enabled(mutant::kM424LoadForgetsLastCompaction)) {
+    head_.compacted = std::min(head_.compacted, head_.revision - 1);
+  }
   ASSIGN_OR_RETURN(alarms_, Alarms::Read(fiber, view));
   ASSIGN_OR_RETURN(hash_checks_, HashChecks::Read(fiber, view));
   RETURN_IF_ERROR(lessor_.Load(fiber, view));

@@ -54,6 +54,8 @@ inline constexpr Id kM372NestedPutsWeighNothing{372};
 inline constexpr Id kM313TombstoneLostToWatches{313};
 // A page of changes ends within a revision.
 inline constexpr Id kM314RevisionSplitForWatches{314};
+// A restart takes back a compaction of the newest revision.
+inline constexpr Id kM424LoadForgetsLastCompaction{424};
 
 }  // namespace lockstep::mutant
 

@@ -151,6 +151,8 @@ KvRequest KvSimWorkload::NextRequest(Client& client) const {
     return read;
   }
   const int64_t back = static_cast<int64_t>(client.random.Below(20));
+  // Of everything: then no change is left behind the compaction.
+  if (back % 2 == 0) return checkers::CompactRequest(std::max<int64_t>(1, newest_revision_));
   return checkers::CompactRequest(std::max<int64_t>(1, client.revision - back));
 }
 
@@ -199,7 +201,13 @@ void KvSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
       continue;
     }
     edge::GrpcChannel& channel = ChooseChannel(environment, client);
-    if (RunOne(fiber, channel, client, NextRequest(client))) continue;
+    const KvRequest request = NextRequest(client);
+    if (RunOne(fiber, channel, client, request)) {
+      if (request.kind == KvRequest::Kind::kCompact && plan.turns->SuggestSilence(fiber)) {
+        ReadBehindCompaction(fiber, environment, client, request.compact_revision);
+      }
+      continue;
+    }
     client.channels[client.endpoint].reset();
     client.endpoint = (client.endpoint + 1) % plan.endpoints.size();
   }
@@ -209,6 +217,18 @@ void KvSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
   while (clients_running_ == 0 && plan.go_on()) fiber.SleepFor(kPauseAtEnd);
   if (clients_running_ > 0 || std::exchange(has_compared_, true)) return;
   comparison_.Try(fiber, environment, plan.endpoints);
+}
+
+// The checkers of the history judge the answers.
+void KvSimWorkload::ReadBehindCompaction(Fiber& fiber, runtime::Environment& environment,
+                                         Client& client, int64_t compacted) {
+  for (const int64_t revision : {compacted - 1, compacted}) {
+    KvRequest read = checkers::GetRequest(Key(client));
+    read.success[0].revision = revision;
+    client.endpoint = client.random.Below(client.channels.size());
+    client.channels[client.endpoint].reset();
+    static_cast<void>(RunOne(fiber, ChooseChannel(environment, client), client, read));
+  }
 }
 
 Duration KvSimWorkload::ThinkTime(Client& client) {
@@ -299,6 +319,7 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
   if (result.outcome != CallOutcome::kAnswered) return false;
   ++completed_;
   client.revision = std::max(client.revision, result.response.revision);
+  newest_revision_ = std::max(newest_revision_, client.revision);
   for (const checkers::KvOpResult& one : result.response.results) {
     for (const checkers::KvPair& pair : one.kvs) client.seen[pair.key] = pair.value;
   }

@@ -97,6 +97,8 @@ class KvSimWorkload final : public sim::Workload {
   // Whether this turn is one of an alarm. Draws nothing from what the turn draws otherwise.
   static bool IsAlarmTurn(const Client& client);
   void RunAlarm(Fiber& fiber, runtime::Environment& environment, Client& client);
+  void ReadBehindCompaction(Fiber& fiber, runtime::Environment& environment, Client& client,
+                            int64_t compacted);
   // For what must be done and does no harm twice: until some node has acknowledged it.
   void InsistOn(Fiber& fiber, runtime::Environment& environment, Client& client,
                 const etcdserverpb::AlarmRequest& request);
@@ -125,7 +127,8 @@ class KvSimWorkload final : public sim::Workload {
   bool compares_keys_ = false;
   KeysComparison comparison_;
   uint32_t clients_running_ = 0;
-  bool has_compared_ = false;  // or does so now
+  bool has_compared_ = false;    // or does so now
+  int64_t newest_revision_ = 0;  // that any client was told
   uint64_t invoked_ = 0;
   uint64_t completed_ = 0;
 };

@@ -43,6 +43,8 @@ class Ambush final {
   // on from then on; then, as one of these answers it, from everybody. Those who were cut off first
   // want to lead by then. Nobody, if there is no leader or another siege goes on.
   void Besiege(uint64_t count);
+  // The node dies, if it runs, and is booted within `down_max`. `key` names the draws.
+  void Crash(size_t target, uint64_t key, Duration down_max);
   // Strikes nobody any more. (Cuts stay; the nemesis restores the network.)
   void Stop() { stopped_ = true; }
 
@@ -87,7 +89,6 @@ class Ambush final {
   int64_t FastestOf(const std::vector<size_t>& some) const;
   // With each of the nodes.
   void ForEachClient(absl::FunctionRef<void(HostId, HostId)> visit) const;
-  void Crash(size_t target, uint64_t key, Duration down_max);
   // Unless it is all over by then.
   void Later(Duration wait, size_t target, std::function<void()> what);
   Duration LogUniform(Stream stream, uint64_t key, Duration low, Duration high) const;

@@ -13,6 +13,7 @@ constexpr uint64_t kNever = std::numeric_limits<uint64_t>::max();
 }  // namespace
 
 bool ClientTurns::Await(Fiber& fiber, Duration think) {
+  if (started_ && silence_ != nullptr) silence_->Offer(client_, /*is_suggested=*/false);
   if (!started_) start_ = fiber.now();
   started_ = true;
   Draws& draws = world_.draws();
@@ -30,7 +31,19 @@ bool ClientTurns::Await(Fiber& fiber, Duration think) {
   }
   const MonoTime instant = start_ + Nanoseconds(static_cast<int64_t>(when));
   if (instant > fiber.now()) fiber.SleepUntil(instant);
+  WaitOutSilence(fiber);
   return go_on_();
+}
+
+bool ClientTurns::SuggestSilence(Fiber& fiber) {
+  if (silence_ != nullptr) silence_->Offer(client_, /*is_suggested=*/true);
+  return WaitOutSilence(fiber);
+}
+
+bool ClientTurns::WaitOutSilence(Fiber& fiber) {
+  if (silence_ == nullptr || world_.now() >= silence_->ends()) return false;
+  fiber.SleepFor(silence_->ends() - world_.now());
+  return true;
 }
 
 base::SequentialRandom ClientTurns::Random() const {

@@ -92,6 +92,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   nemesis_ = std::make_unique<Nemesis>(
       world_, network_, std::move(targets), [this](SimNode& node) { Boot(node); },
       [this](SimNode& node) { CheckImage(node); });
+  for (Client& client : clients_) client.turns->set_silence(nemesis_->store_ambush());
   nemesis_->set_on_healthy_given_up([this](SimNode& node) {
     oracle_.Report(checkers::Violation{
         "healthy state", "its store was set aside, and nothing of its disk was broken",
@@ -226,7 +227,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   if (shape_.upgrades && (!upgrade_ || !upgrade_->IsNew(node.id().value() - 1))) {
     options.protocol_version_max = wire::kProtocolVersionMin;
   }
-  options.open_store = open_stores_(node);
+  options.open_store = nemesis_->store_ambush().Watch(node.id().value() - 1, open_stores_(node));
   options.store_name = "db";
   options.store_reader = ReadSimulatedRocks(node);
   // A node without the memory of its disk is another one, which only has the name.
@@ -277,6 +278,16 @@ void Cluster::SetTimers(const SimNode& node, replica::NodeOptions& options) {
   for (uint32_t i = 0; i < shape_.more_groups; ++i) {
     options.more_groups.push_back(kGroup + 1 + i);
   }
+}
+
+std::pair<Duration, Duration> Cluster::ElectionTimeouts() const {
+  std::pair<Duration, Duration> timeouts(Duration::max(), Duration(0));
+  for (const auto& member : members_) {
+    if (member->options == nullptr) continue;
+    const Duration own = member->options->tick * member->options->raft.election_ticks;
+    timeouts = {std::min(timeouts.first, own), std::max(timeouts.second, own)};
+  }
+  return timeouts;
 }
 
 void Cluster::Boot(SimNode& node) {

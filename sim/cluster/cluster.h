@@ -8,8 +8,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "checkers/violation.h"
 #include "framework/base/limits.h"
 #include "framework/node/node.h"
@@ -115,6 +117,11 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // REQUIRES and runs as CompareStates.
   std::optional<checkers::Violation> CheckLogs();
 
+  // In universes with drills: a hand-over elects the heir in the next term, or another node soon
+  // leads in place of a leader that is killed or cut off. Call it last: it leaves the cluster
+  // recovering. REQUIRES and runs as CompareStates.
+  std::optional<checkers::Violation> CheckLeadership();
+
   // What nodes hold is within their bounds.
   void CheckBounds();
 
@@ -129,6 +136,21 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   static constexpr GroupId kGroup{1};  // the first one
   struct Member;
   struct Client;
+  enum class Drill { kHandOver, kKill, kCutOff };
+  struct Leadership final {
+    size_t target = 0;
+    raft::Term term;
+  };
+
+  // One attempt of a drill each. They return what went wrong, or nothing.
+  std::string HandOver(const Leadership& before, uint64_t attempt);
+  std::string FailOver(const Leadership& before, Drill drill);
+  // Of the first group.
+  std::optional<Leadership> NewestLeadership();
+  std::optional<Leadership> AwaitLeadership(const Leadership& before, Duration limit);
+  bool RunUntilTrue(Duration limit, absl::FunctionRef<bool()> done);
+  // The shortest and the longest that nodes are configured with.
+  std::pair<Duration, Duration> ElectionTimeouts() const;
 
   replica::NodeOptions OptionsFor(SimNode& node);
   void SetTimers(const SimNode& node, replica::NodeOptions& options);

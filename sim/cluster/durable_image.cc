@@ -104,7 +104,10 @@ std::optional<checkers::RecoveredState> LogImage::Read(NodeId node, GroupId grou
   scope.Spawn("image.recover", [&](Fiber& fiber) {
     auto recovered = replica::RecoverLog(fiber, disk, place.directory,
                                          replica::LogIdentity{place.cluster, node, place.shard});
-    if (!recovered.ok()) return;
+    if (!recovered.ok()) {
+      objection_ = recovered.status().ToString();
+      return;
+    }
     replica::RecoveredGroup& found = recovered->groups[group];
     state = checkers::RecoveredState{found.hard_state, std::move(found.snapshot),
                                      std::move(found.entries)};

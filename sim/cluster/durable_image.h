@@ -26,9 +26,11 @@ class LogImage final : public checkers::DurableImage {
   explicit LogImage(std::function<Place(NodeId, GroupId)> place) : place_(std::move(place)) {}
 
   std::optional<checkers::RecoveredState> Read(NodeId node, GroupId group) override;
+  std::string objection() const override { return objection_; }
 
  private:
   std::function<Place(NodeId, GroupId)> place_;
+  std::string objection_;
 };
 
 }  // namespace lockstep::sim

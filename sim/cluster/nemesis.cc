@@ -31,6 +31,7 @@ Nemesis::Nemesis(World& world, SimNetwork& network, std::vector<SimNode*> nodes,
           world, network, nodes_, [this](SimNode& node) { LosePower(node); }, boot_),
       ambush_(
           world, network, nodes_, [this](SimNode& node) { LosePower(node); }, boot_),
+      store_ambush_(world, nodes_, ambush_),
       atlas_(world, nodes_),
       rest_(world, network, nodes_, boot_) {
   CHECK(!nodes_.empty());
@@ -458,6 +459,7 @@ void Nemesis::Heal() {
   healed_ = true;
   churn_.Stop();
   ambush_.Stop();
+  store_ambush_.Stop();
   network_.RestoreAll();
   network_.UnclogAll();
   // What fails by chance fails no more, and no device is so slow that short election timeouts

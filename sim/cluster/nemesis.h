@@ -13,6 +13,7 @@
 #include "sim/cluster/atlas.h"
 #include "sim/cluster/broken_rest.h"
 #include "sim/cluster/churn.h"
+#include "sim/cluster/store_ambush.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
 #include "sim/world.h"
@@ -54,6 +55,7 @@ class Nemesis final {
   void set_on_healthy_given_up(std::function<void(SimNode&)> given_up) {
     healthy_given_up_ = std::move(given_up);
   }
+  StoreAmbush& store_ambush() { return store_ambush_; }
   // What was planned is off; plans again, from now.
   void PlanAfresh();
 
@@ -117,6 +119,7 @@ class Nemesis final {
   std::function<void(SimNode&)> healthy_given_up_;
   LeaderChurn churn_;
   Ambush ambush_;
+  StoreAmbush store_ambush_;
   Atlas atlas_;
   BrokenRest rest_;
   std::vector<size_t> core_;

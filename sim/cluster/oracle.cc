@@ -1,6 +1,8 @@
 #include "sim/cluster/oracle.h"
 
 #include <algorithm>
+#include <set>
+#include <tuple>
 #include <variant>
 
 #include "absl/strings/escaping.h"
@@ -65,6 +67,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     if (vote != nullptr && vote->granted && !vote->pre_vote) {
       oracle_.votes_[{group, message.term, message.to}].insert(message.from);
     }
+    CheckReadId(group, message);
     oracle_.Report(oracle_.safety_[group].Sent(message));
     oracle_.Report(oracle_.ledger_.OnSent(group, message));
     if (oracle_.on_send_) oracle_.on_send_(group, message);
@@ -134,6 +137,18 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     }
   }
 
+  // An answer carries only the id, and may outlive the process that asked. The stale read that an
+  // equal id allows needs a restart within one round, which hardly any seed has.
+  void CheckReadId(GroupId group, const raft::Message& message) {
+    const auto* request = std::get_if<raft::ReadIndexRequest>(&message.body);
+    if (request == nullptr || read_ids_.insert({group, message.term, request->id}).second) return;
+    oracle_.Report(checkers::Violation{
+        "read id",
+        absl::StrCat("node ", node_.value(), " asks the leader of term ", message.term.value(),
+                     " for a read index under an id that it has used before"),
+        absl::StrCat("group ", group.value(), ", node ", node_.value())});
+  }
+
   // Counts rounds and not time, so that it does not matter how this node's clock goes.
   void CheckHeard(GroupId group, const raft::Raft& raft, const raft::Effects& effects,
                   State& state) {
@@ -183,6 +198,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   Oracle& oracle_;
   NodeId node_;
   std::map<GroupId, State> groups_;
+  std::set<std::tuple<GroupId, raft::Term, raft::ReadId>> read_ids_;  // of all processes
 };
 
 Oracle::Oracle(checkers::DurableImage& image, uint64_t image_period)

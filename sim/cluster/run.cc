@@ -226,7 +226,9 @@ class Run final : public RunControl {
         if (auto violation = cluster_.CheckReads()) return violation;
         if (auto violation = cluster_.CheckScrubbed()) return violation;
         if (auto violation = cluster_.CheckLogs()) return violation;
-        return FirstViolation();
+        if (auto violation = FirstViolation()) return violation;
+        if (auto violation = cluster_.CheckLeadership()) return violation;
+        return cluster_.oracle().violation();
       }
       // Rot that nobody had read before. Whoever has it needs a moment to notice that it does.
       While([stop = world_.now() + Seconds(2)] { return stop; }, never);

@@ -61,7 +61,7 @@ struct RunResult final {
   std::optional<checkers::Violation> violation;
   uint64_t hash = 0;
   uint64_t events = 0;
-  Duration virtual_time;
+  Duration virtual_time{0};
   uint64_t invoked = 0;
   uint64_t completed = 0;
   uint64_t applied = 0;

@@ -27,6 +27,7 @@ namespace {
 
 // (Not in an object: a signal handler can reach nothing else.)
 World* running_world = nullptr;
+int result_file = -1;
 int tape_file = -1;
 int report_file = -1;
 const UniverseJob* running_job = nullptr;
@@ -61,7 +62,12 @@ void WriteReport() {
 }
 
 void OnDeath(int signal) {
-  if (running_world != nullptr) WriteTape(running_world->draws().tape());
+  if (running_world != nullptr) {
+    // In place of a result: when it died.
+    const int64_t now_ns = running_world->now().ns;
+    Write(result_file, &now_ns, sizeof(now_ns));
+    WriteTape(running_world->draws().tape());
+  }
   // This does ask for memory, which a failed CHECK may do; if it dies of it, there is no report.
   WriteReport();
   ::signal(signal, SIG_DFL);
@@ -83,8 +89,7 @@ void CatchDeath() {
   }
 }
 
-[[noreturn]] void RunChild(const UniverseJob& job, int result_file, const RunOptions& options,
-                           Duration cpu_max) {
+[[noreturn]] void RunChild(const UniverseJob& job, const RunOptions& options, Duration cpu_max) {
   CatchDeath();
   LimitProcessorTime(cpu_max);
   running_job = &job;
@@ -163,10 +168,11 @@ Child Start(size_t index, const UniverseJob& job, const RunOptions& options, Dur
   child.pid = fork();
   CHECK_GE(child.pid, 0) << "fork: " << errno;
   if (child.pid == 0) {
+    result_file = child.result;
     tape_file = child.tape;
     report_file = child.report;
     dup2(child.errors, STDERR_FILENO);
-    RunChild(job, child.result, options, cpu_max);
+    RunChild(job, options, cpu_max);
   }
   return child;
 }
@@ -174,9 +180,14 @@ Child Start(size_t index, const UniverseJob& job, const RunOptions& options, Dur
 UniverseOutcome Collect(const Child& child, const UniverseJob& job, int status,
                         const rusage& usage) {
   UniverseOutcome result;
-  const auto line = FromJson(ReadAll(child.result));
+  const std::string written = ReadAll(child.result);
+  const auto line = FromJson(written);
   const bool finished = WIFEXITED(status) && WEXITSTATUS(status) == 0 && line;
   result.run = finished ? *line : CrashOf(job.seed, child.errors, status);
+  if (int64_t died_ns = 0; !finished && written.size() == sizeof(died_ns)) {
+    std::memcpy(&died_ns, written.data(), sizeof(died_ns));
+    result.run.virtual_time = Nanoseconds(died_ns);
+  }
   result.report = ReadAll(child.report);
   result.run.tape = ReadTape(child.tape, job.seed);
   if (job.replay != nullptr) result.run.tape.with = job.replay->with;

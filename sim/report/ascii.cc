@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -43,6 +44,21 @@ void AddEvents(const Timeline& timeline, std::vector<Note>& notes) {
     // Clients start and stop with the run.
     note.is_row = !event.where.starts_with("c") && !(event.what == "node.boot" && event.at == 0);
     notes.push_back(std::move(note));
+  }
+}
+
+// What the devices of a disk decide by themselves, such as a failed data sync. A slow or a hung
+// disk is an event. A fault that repeats on a node is told once.
+void AddDiskFaults(const Timeline& timeline, std::vector<Note>& notes) {
+  std::map<uint64_t, std::string_view> last;
+  for (const Timeline::Fault& fault : timeline.faults()) {
+    const bool is_event = fault.name == "disk.slow" || fault.name == "disk.hung";
+    if (!fault.name.starts_with("disk.") || is_event) continue;
+    if (std::exchange(last[fault.node], fault.name) == fault.name) continue;
+    std::string what(fault.name.substr(fault.name.find('.') + 1));
+    std::replace(what.begin(), what.end(), '_', ' ');
+    notes.push_back({fault.at, absl::StrCat("disk of ", ShowNode(fault.node), ": ", what), true,
+                     SIZE_MAX, "", ""});
   }
 }
 
@@ -91,26 +107,36 @@ std::string Cut(std::string text, size_t size) {
   return text;
 }
 
+void SortByTime(std::vector<Note>& notes) {
+  std::stable_sort(notes.begin(), notes.end(),
+                   [](const Note& a, const Note& b) { return a.at < b.at; });
+}
+
 // Everything that is worth a note, in the order of time.
 std::vector<Note> NotesOf(const Timeline& timeline) {
   std::vector<Note> notes;
   AddEvents(timeline, notes);
+  AddDiskFaults(timeline, notes);
   AddStates(timeline, notes);
   AddOperations(timeline, notes);
-  std::stable_sort(notes.begin(), notes.end(),
-                   [](const Note& a, const Note& b) { return a.at < b.at; });
+  SortByTime(notes);
   return notes;
 }
 
 }  // namespace
 
 std::string DisasterList(const Timeline& timeline) {
-  std::string text;
+  std::vector<Note> notes;
   for (const Timeline::Event& event : timeline.events()) {
     if (event.what == "node.resume" || event.where.starts_with("c")) continue;
     if (event.what == "node.boot" && event.at == 0) continue;
-    absl::StrAppend(&text, " ", ShowTime(event.at), "  ", ShowEvent(event), "\n");
+    notes.push_back({event.at, ShowEvent(event), true, SIZE_MAX, "", ""});
   }
+  AddDiskFaults(timeline, notes);
+  SortByTime(notes);
+  std::string text;
+  for (const Note& note : notes)
+    absl::StrAppend(&text, " ", ShowTime(note.at), "  ", note.text, "\n");
   return text.empty() ? " none: the usual load is enough\n" : text;
 }
 

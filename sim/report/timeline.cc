@@ -1,5 +1,7 @@
 #include "sim/report/timeline.h"
 
+#include <algorithm>
+#include <array>
 #include <variant>
 
 #include "absl/strings/ascii.h"
@@ -13,12 +15,19 @@ namespace {
 
 constexpr uint64_t kFirstClient = 101;
 constexpr int64_t kFlightMaxNs = 1'000'000'000;
-// A number this long in a verdict is an instant in ns.
+// A number this long in a verdict is an instant in ns, if a word of time stands before it.
 constexpr size_t kInstantDigits = 6;
 
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
 bool IsDigit(char c) { return absl::ascii_isdigit(static_cast<unsigned char>(c)); }
+
+bool EndsWithWordOfTime(std::string_view text) {
+  constexpr std::array<std::string_view, 5> kWords = {" at ", " before ", " after ", " until ",
+                                                      " since "};
+  return std::any_of(kWords.begin(), kWords.end(),
+                     [text](std::string_view word) { return text.ends_with(word); });
+}
 
 // Everyday matters: they happen many times in a run that passes.
 bool IsNoise(FaultClass fault) {
@@ -200,7 +209,7 @@ std::string ShowVerdict(std::string_view verdict) {
       at += std::max<size_t>(1, number.size());
       continue;
     }
-    if (number.size() >= kInstantDigits) {
+    if (number.size() >= kInstantDigits && EndsWithWordOfTime(shown)) {
       shown += ShowTime(value);
     } else if (shown.ends_with("client ")) {
       absl::StrAppend(&shown, "c", value + 1);

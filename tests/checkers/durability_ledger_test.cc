@@ -145,7 +145,7 @@ TEST_F(DurabilityLedgerTest, WhatARestartRecoversIsComparedWithWhatWasReported) 
 TEST_F(DurabilityLedgerTest, AnUnreadableImageIsFound) {
   Durable({MakeEntry(1, 1)}, 1);
   image_.state.reset();
-  ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "cannot be read");
+  ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "cannot be read: " + image_.objection());
 }
 
 TEST_F(DurabilityLedgerTest, ACommitNeedsADurableQuorumOfBothConfigurations) {

@@ -8,8 +8,11 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/mutant_on.h"
+#include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "tests/framework/log/log_test_support.h"
+#include "tests/framework/raft/support.h"
 #include "tests/framework/replica/support.h"
 #include "tests/framework/replica/text_machine.h"
 
@@ -96,6 +99,7 @@ class ReplicaTest : public testing::Test,
   fiber::Scheduler& scheduler() { return bench_.environment.scheduler; }
 
   // PeerLink
+  void Send(GroupId, raft::Message message) override { sent_.push_back(std::move(message)); }
   void SendForward(NodeId to, wire::Forward forward) override {
     EXPECT_EQ(to, kLeader);
     forwards_.push_back(std::move(forward));
@@ -113,6 +117,7 @@ class ReplicaTest : public testing::Test,
   std::unique_ptr<Replica> replica_;
   absl::Status ended_;
   std::vector<wire::Forward> forwards_;
+  std::vector<raft::Message> sent_;
   uint64_t ticks_ = 0;
   uint64_t drawn_ = 0;
   std::unique_ptr<fiber::Scope> fibers_;  // last: its fibers use all of the above
@@ -164,6 +169,67 @@ TEST_F(ReplicaTest, AFollowerHandsOverToTheLeaderAndAnswersWhenItHasAppliedThat)
   Receive(append);
   ASSERT_TRUE(answer.has_value());
   EXPECT_EQ(answer->value(), "a");
+}
+
+class RestartedReader : public ReplicaTest {
+ protected:
+  ~RestartedReader() override { mutant::Plant(mutant::Id::kNone); }
+
+  // A real leader has a round under way for this node, commits a write, and confirms the round with
+  // the answer of this node's next process.
+  bool MissesACommittedWrite() {
+    raft::testing::Cluster peers(3);
+    peers.Campaign(1);
+    peers.Settle();
+    Start({kLeader, kOther, kSelf});
+    Receive(raft::AppendRequest{{}, {}, raft::Index(1), {peers.raft(1).EntryAt(raft::Index(1))}});
+    bool is_answered = false;
+    const auto read = [&] {
+      fibers_->Spawn("client", [&](Fiber& fiber) {
+        is_answered = replica_->CatchUp(fiber, fiber.now() + Seconds(5)).ok();
+      });
+      scheduler().RunReady();
+    };
+    // Node 2 acknowledges the write, and its answers to the round are late.
+    std::vector<raft::Message> for_self;
+    peers.set_drop([&](const raft::Message& message) {
+      if (message.to == kSelf) for_self.push_back(message);
+      return message.to == kSelf || std::holds_alternative<raft::HeartbeatReply>(message.body);
+    });
+    const auto tell_leader = [&] {
+      for_self.clear();
+      for (raft::Message& message : std::exchange(sent_, {})) {
+        peers.Handle(1, peers.raft(1).Step(std::move(message)));
+      }
+      peers.Settle();
+    };
+    const auto hear = [&]<typename Body>(Body) {
+      for (const raft::Message& message : for_self) {
+        if (std::holds_alternative<Body>(message.body)) Receive(message.body);
+      }
+    };
+    peers.Propose(1, "a");
+    read();
+    tell_leader();
+    EXPECT_EQ(peers.raft(1).commit(), raft::Index(2));
+    Stop();
+    Start({kLeader, kOther, kSelf});
+    hear(raft::Heartbeat{});
+    read();
+    tell_leader();
+    hear(raft::ReadIndexReply{});
+    Stop();
+    return is_answered;
+  }
+};
+
+TEST_F(RestartedReader, DoesNotTakeAnAnswerForTheProcessBeforeIt) {
+  EXPECT_FALSE(MissesACommittedWrite());
+}
+
+TEST_F(RestartedReader, PlantedBugReadsAStaleState) {
+  mutant::Plant(mutant::kM427ReadIdsRepeat);
+  EXPECT_TRUE(MissesACommittedWrite());
 }
 
 TEST_F(ReplicaTest, WithoutALeaderOnlyOldStateIsRead) {

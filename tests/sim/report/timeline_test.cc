@@ -133,6 +133,21 @@ TEST(Words, OfAVerdictArePeoples) {
             "client c1 called get at 3.100s, index 17");
 }
 
+TEST(Words, LeaveLongNumbersThatAreNoInstants) {
+  const std::string verdict = "seed 2000046 has hash 81234567890 and lease 7587862072907194";
+  EXPECT_EQ(ShowVerdict(verdict), verdict);
+}
+
+TEST(Words, TellOfAFailedDataSyncOnce) {
+  Timeline timeline;
+  Happens(timeline, 30, "node.kill", "n2");
+  for (const int64_t ms : {20, 21})
+    timeline.OnFault(At(ms), FaultClass::kSyncErrorDropPage, NodeId(2));
+  EXPECT_EQ(DisasterList(timeline),
+            " 0.020s  disk of n2: sync error drop page\n 0.030s  n2 killed\n");
+  EXPECT_NE(AsciiTimeline(timeline, 10).find("disk of n2: sync error"), std::string::npos);
+}
+
 TEST(Words, OfADisasterThatIsNewAreItsName) {
   Timeline::Event event;
   event.what = "disk.rot";

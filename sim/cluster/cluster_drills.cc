@@ -1,0 +1,121 @@
+// Drills at the end of a run. While disasters go on, nobody can say how soon there has to be a
+// leader. In a healed, idle cluster one can.
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "sim/cluster/cluster.h"
+
+namespace lockstep::sim {
+namespace {
+
+// A split vote or a late heartbeat may spoil an attempt; a bug spoils all.
+constexpr uint64_t kDrillAttempts = 5;
+// To notice the silence, to wait for a promise, and to draw a timeout of up to twice the shortest.
+constexpr int kElectionTimeoutsMax = 5;
+// With shorter timeouts, the messages and data syncs of an election take much of one.
+constexpr Duration kFastFailoverTimeoutMin = Milliseconds(500);
+constexpr Duration kWholeAgain = Seconds(60);
+constexpr Duration kDrillLook = Milliseconds(10);
+
+}  // namespace
+
+std::optional<checkers::Violation> Cluster::CheckLeadership() {
+  const FaultCounters& faults = world_.faults();
+  const bool is_intact = Core().size() == nodes_.size() && world_.rates().damage_every_ns == 0 &&
+                         faults.of(FaultClass::kMisdirectedRead) == 0 &&
+                         faults.of(FaultClass::kMisdirectedWrite) == 0;
+  if (world_.rates().drills == 0 || shape_.spares > 0 || shape_.nodes < 3 || !is_intact) {
+    return std::nullopt;
+  }
+  const auto drill = static_cast<Drill>(world_.draws().Range("drill.kind", 0, 0, 2, 0));
+  std::string failure;
+  for (uint64_t attempt = 0; attempt < kDrillAttempts; ++attempt) {
+    std::optional<Leadership> before;
+    const bool is_whole = RunUntilTrue(kWholeAgain, [&] {
+      before = NewestLeadership();
+      return before.has_value() && Converged();
+    });
+    if (!is_whole) {
+      return checkers::Violation{"liveness", "not whole again after a drill: " + DescribeProgress(),
+                                 "cluster"};
+    }
+    failure = drill == Drill::kHandOver ? HandOver(*before, attempt) : FailOver(*before, drill);
+    if (failure.empty()) return std::nullopt;
+  }
+  return checkers::Violation{drill == Drill::kHandOver ? "hand-over" : "failover",
+                             absl::StrCat(failure, ", in each of ", kDrillAttempts, " attempts"),
+                             "cluster"};
+}
+
+// The term tells a hand-over from an election that the heir happened to win after it failed.
+std::string Cluster::HandOver(const Leadership& before, uint64_t attempt) {
+  SimNode& leader = *nodes_[before.target];
+  const size_t heir = (before.target + 1 + attempt % (nodes_.size() - 1)) % nodes_.size();
+  fiber::Scope scope(ShardOf(leader, kGroup)->environment().scheduler);
+  scope.Spawn("oracle.hand_over",
+              [replica = ReplicaOf(leader, kGroup), to = nodes_[heir]->id()](Fiber& fiber) {
+                // Returns at once. The drill looks for the outcome itself.
+                replica->TransferLeadership(fiber, to, fiber.now()).IgnoreError();
+              });
+  const auto after = AwaitLeadership(before, kElectionTimeoutsMax * ElectionTimeouts().second);
+  if (after && after->target == heir && after->term == before.term + 1) return "";
+  return "a leader handed over to a follower that had everything, which did not lead the next term";
+}
+
+std::string Cluster::FailOver(const Leadership& before, Drill drill) {
+  SimNode& leader = *nodes_[before.target];
+  const auto [shortest, longest] = ElectionTimeouts();
+  Duration limit = kElectionTimeoutsMax * longest;
+  if (drill == Drill::kKill) {
+    // Its connections close, so nobody has to wait for a timeout, unless for a promise.
+    if (!shape_.read_lease && shortest >= kFastFailoverTimeoutMin) limit = shortest / 2;
+    leader.Kill();
+  } else {
+    for (const auto& other : nodes_) {
+      if (other.get() == &leader) continue;
+      network_.Cut(leader.host(), other->host());
+      network_.Cut(other->host(), leader.host());
+    }
+  }
+  const bool is_led = AwaitLeadership(before, limit).has_value();
+  network_.RestoreAll();
+  if (leader.state() == SimNode::State::kOff) Boot(leader);
+  if (is_led) return "";
+  return absl::StrCat("the leader was ", drill == Drill::kKill ? "killed" : "cut off",
+                      " and nobody else led within ", limit / Milliseconds(1), " ms");
+}
+
+std::optional<Cluster::Leadership> Cluster::NewestLeadership() {
+  std::optional<Leadership> newest;
+  for (size_t target = 0; target < nodes_.size(); ++target) {
+    replica::Replica* const replica = ReplicaOf(*nodes_[target], kGroup);
+    if (replica == nullptr) continue;
+    const replica::ReplicaStatus status = replica->status();
+    if (status.role != raft::Role::kLeader || (newest && newest->term > status.term)) continue;
+    newest = Leadership{target, status.term};
+  }
+  return newest;
+}
+
+std::optional<Cluster::Leadership> Cluster::AwaitLeadership(const Leadership& before,
+                                                            Duration limit) {
+  std::optional<Leadership> newest;
+  const bool has_changed = RunUntilTrue(limit, [&] {
+    newest = NewestLeadership();
+    return newest && newest->term > before.term;
+  });
+  return has_changed ? newest : std::nullopt;
+}
+
+bool Cluster::RunUntilTrue(Duration limit, absl::FunctionRef<bool()> done) {
+  const VirtualTime end = world_.now() + limit;
+  while (!done()) {
+    if (world_.now() >= end) return false;
+    world_.RunFor(kDrillLook);
+  }
+  return true;
+}
+
+}  // namespace lockstep::sim
