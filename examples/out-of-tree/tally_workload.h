@@ -45,6 +45,7 @@ class TallyWorkload final : public sim::Workload {
 
   // Also a history that the search can neither prove nor refute is reported.
   std::optional<lockstep::checkers::Violation> Check() override {
+    if (refusal_) return refusal_;
     return lockstep::checkers::CheckLinearizability(TallyModel(), history_.Take()).violation;
   }
   uint64_t invoked() const override { return invoked_; }
@@ -73,6 +74,8 @@ class TallyWorkload final : public sim::Workload {
       }
       return true;
     }
+    // Every command here is valid. A machine that refused them all would have a perfect history.
+    if (result.ok()) refusal_ = {"answer", "not a total: " + result.response, input.name};
     // Without an answer the call stays open in the history: it may take effect at any time, or not
     // at all. Only what no server has seen surely did nothing.
     if (result.outcome == edge::GrpcOutcome::kNeverSent) history_.Refused(id);
@@ -91,6 +94,7 @@ class TallyWorkload final : public sim::Workload {
 
   const Bug bug_;
   lockstep::checkers::Recorder<TallyInput, int64_t> history_;
+  std::optional<lockstep::checkers::Violation> refusal_;
   uint64_t invoked_ = 0;
   uint64_t completed_ = 0;
 };

@@ -1,0 +1,1 @@
+"""The parts of ci/mutate. README.md has them in reading order."""

@@ -1,0 +1,125 @@
+"""The command line of ci/mutate."""
+
+import argparse
+import dataclasses
+import hashlib
+import os
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from .campaign import Campaign, Verdict, cheapest_first
+from .equivalents import Entry, read_equivalents
+from .plan import Part, Plan, Refusal, read_plan
+from .programs import Bug, Programs
+from .report import Result, percent_found, summary, survivors
+from .trials import Trials
+
+
+def _count(text: str) -> int:
+    if not text.isdigit():
+        raise argparse.ArgumentTypeError(f"'{text}' is not a whole number from 0 up")
+    return int(text)
+
+
+def _parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="mutate", description="Generates small bugs in a copy of some sources and says which ones tests and seeds miss. A second run "
+        "goes on where the first ended. Exit code: 0 done, 1 too few were found or the list of equivalent bugs is wrong, "
+        "2 cannot run.")
+    parser.add_argument("build", help="a CMake build directory made with Ninja")
+    parser.add_argument("parts", nargs="*", help="of the plan (default: all)")
+    parser.add_argument("--plan", default="mutate.toml", help="sources and programs (default: %(default)s)")
+    parser.add_argument("--output", help="where copies, programs and verdicts go (default: BUILD/mutate)")
+    parser.add_argument("--seeds", type=_count, default=500, help="seeds for a bug that no test finds (default: %(default)s)")
+    parser.add_argument("--seconds-each", type=float, default=120, help="processor time for a bug's tests, and its seeds (default: 120)")
+    parser.add_argument("--sample", type=_count, help="only so many bugs of each part; always the same ones")
+    parser.add_argument("--only", default="", metavar="TEXT", help="only bugs whose name contains this, such as a file or a function")
+    parser.add_argument("--no-tests", action="store_true", help="seeds alone; use another --output for that")
+    parser.add_argument("--again", choices=["survivors", "all"], help="forget these verdicts, as after a change to tests or simulator")
+    parser.add_argument("--require", type=float, default=0, metavar="PERCENT", help="fail if fewer are found")
+    parser.add_argument("--jobs", type=_count, default=int(os.environ.get("LOCKSTEP_JOBS") or os.cpu_count() or 1))
+    return parser.parse_args()
+
+
+def _say(text: str) -> None:
+    print("mutate: " + text, file=sys.stderr, flush=True)
+
+
+def _chosen(bugs: list[Bug], options: argparse.Namespace) -> list[Bug]:
+    bugs = [bug for bug in bugs if options.only in bug.name]
+    sample = set(sorted(bugs, key=lambda bug: hashlib.sha256(bug.name.encode()).digest())[:options.sample])
+    return [bug for bug in bugs if bug in sample]
+
+
+def _run_part(plan: Plan, part: Part, equivalents: list[Entry], options: argparse.Namespace) -> tuple[list[Result], list[str]]:
+    """Also returns what is wrong with the list of equivalent bugs."""
+    directory = os.path.join(options.output, part.name)
+    if options.seeds == 0:
+        part = dataclasses.replace(part, seeds=[])
+    programs = Programs(plan, part, options.build, directory, max(1, options.jobs))
+    _say(f"{part.name}: building")
+    programs.make()
+    bugs = _chosen(programs.bugs, options)
+    _say(f"{part.name}: {len(bugs)} of {len(programs.bugs)} bugs; {programs.left_out} more do not compile")
+    listed = {bug for bug in bugs if any(entry.matches(bug) for entry in equivalents)}
+    campaign, trials = Campaign(directory), Trials(programs)
+    for bug in bugs:
+        if options.again == "all" or (options.again and not campaign.verdicts.get(bug.name, Verdict("")).found_by):
+            campaign.forget(bug)
+    cases = [] if options.no_tests else cheapest_first(trials.cases())
+    left = [bug for bug in bugs if bug not in listed]
+    with ThreadPoolExecutor(programs.jobs) as pool:
+        try:
+            verdicts = list(pool.map(lambda bug: campaign.judge(bug, cases, options.seconds_each), left))
+            left = [bug for bug, verdict in zip(left, verdicts) if not verdict.found_by]
+            _say(f"{part.name}: {len(left)} bugs are left after {len(cases)} test cases")
+            seeds = trials.seeds(options.seeds if left else 0)
+            if seeds:
+                list(pool.map(lambda bug: campaign.judge(bug, seeds, options.seconds_each), left))
+        finally:
+            pool.shutdown(cancel_futures=True)
+    results = [Result(bug, campaign.verdicts.get(bug.name, Verdict(bug.name)), bug in listed) for bug in bugs]
+    files = {bug.file for bug in programs.bugs}
+    wrong = [f"{plan.equivalent}:{entry.line}: no such bug is generated; correct the line or delete it" for entry in equivalents
+             if entry.fields[0] in files and not any(entry.matches(bug) for bug in programs.bugs)]
+    return results, wrong
+
+
+def _run(options: argparse.Namespace) -> int:
+    options.build = os.path.abspath(options.build)
+    options.output = os.path.abspath(options.output or os.path.join(options.build, "mutate"))
+    plan = read_plan(options.plan)
+    parts = {part.name: part for part in plan.parts}
+    for name in options.parts:
+        if name not in parts:
+            raise Refusal(f"{options.plan} has no part '{name}'; it has {', '.join(parts)}")
+    equivalents = read_equivalents(plan.equivalent)
+    results: list[Result] = []
+    wrong: list[str] = []
+    for name in options.parts or parts:
+        of_part, wrong_of_part = _run_part(plan, parts[name], equivalents, options)
+        results += of_part
+        wrong += wrong_of_part
+    if not results:
+        raise Refusal("no bug was chosen; check --only and --sample, and that the sources contain functions")
+    listing, missed = os.path.join(options.output, "survivors.txt"), survivors(results)
+    with open(listing, "w", encoding="utf-8") as file:
+        file.write(missed)
+    print(summary(results))
+    print(f"Tests and seeds miss {len(missed.splitlines())} bugs. They are in {listing}.")
+    if percent_found(results) < options.require:
+        wrong.append(f"{percent_found(results):.1f} % were found, and --require is {options.require:g}")
+    for line in wrong:
+        _say(line)
+    return 1 if wrong else 0
+
+
+def main() -> int:
+    try:
+        return _run(_parse())
+    except Refusal as refusal:
+        _say(str(refusal))
+        return 2
+    except KeyboardInterrupt:
+        _say("interrupted; the same command goes on from here")
+        return 130

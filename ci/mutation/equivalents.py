@@ -1,0 +1,33 @@
+"""The list of generated bugs that are none, because the program keeps its promises with them."""
+
+from dataclasses import dataclass
+
+from .plan import Refusal, read_text
+from .programs import Bug
+
+
+@dataclass(frozen=True)
+class Entry:
+    fields: tuple[str, ...]  # file, function, kind, text; * stands for any
+    line: int
+
+    def matches(self, bug: Bug) -> bool:
+        return all(want in ("*", have) for want, have in zip(self.fields, (bug.file, bug.function, bug.kind, bug.text)))
+
+
+def read_equivalents(path: str | None) -> list[Entry]:
+    """A paragraph is a reason, in lines that begin with #, and the names of the bugs that it is for."""
+    entries = []
+    has_reason = False
+    for number, line in enumerate(read_text(path).splitlines() if path else [], 1):
+        line = line.strip()
+        if not line or line.startswith("#"):
+            has_reason = bool(line)
+            continue
+        fields = tuple(line.split(" | ", 3))
+        if len(fields) != 4:
+            raise Refusal(f"{path}:{number}: expected 'FILE | FUNCTION | KIND | TEXT', as survivors.txt has it")
+        if not has_reason:
+            raise Refusal(f"{path}:{number}: say why this is no bug, in a line above that begins with #")
+        entries.append(Entry(fields, number))
+    return entries

@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""ci/mutate on a project that is not ours: a few lines with known holes in their tests."""
+
+import json
+import os
+
+from support import check, main, run
+
+MUTATE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "ci", "mutate")
+
+FILES = {
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+project(purse CXX)
+set(CMAKE_CXX_STANDARD 20)
+find_package(GTest REQUIRED)
+add_library(purse STATIC purse.cc)
+add_executable(purse_test purse_test.cc)
+target_link_libraries(purse_test purse GTest::gtest GTest::gtest_main)
+add_executable(spend spend.cc)
+target_link_libraries(spend purse)
+""",
+    "purse.h": """#pragma once
+int Withdraw(int& balance, int amount);
+int Rounds(int count);
+inline bool IsRich(int balance) { return balance >= 1000; }  // größer
+""",
+    "purse.cc": """#include "purse.h"
+#include <algorithm>
+#include <array>
+int Withdraw(int& balance, int amount) {
+  if (amount < 0 || amount > balance) return 0;
+  balance -= amount;
+  return std::min(amount, 100);
+}
+int Rounds(int count) {
+  const int three = 2 + 1;
+  std::array<int, 2 + 1> unused{};
+  int rounds = unused[0] * three;
+  while (count != 0) {
+    --count;
+    rounds += 1;
+  }
+  return rounds;
+}
+""",
+    "purse_test.cc": """#include <gtest/gtest.h>
+#include "purse.h"
+TEST(Purse, Withdraws) {
+  int balance = 10;
+  EXPECT_EQ(Withdraw(balance, 11), 0);
+  EXPECT_EQ(Withdraw(balance, 4), 4);
+  EXPECT_EQ(balance, 6);
+  EXPECT_EQ(Rounds(2), 2);
+}
+TEST(Purse, IsRichFromAThousandOn) { EXPECT_TRUE(IsRich(1000)); }
+""",
+    "spend.cc": """#include <cstdlib>
+#include "purse.h"
+int main(int, char** words) {
+  int balance = 3;
+  const int amount = std::atoi(words[1]);
+  return Withdraw(balance, amount) == (amount <= 3 ? amount : 0) ? 0 : 1;
+}
+""",
+    "mutate.toml": """equivalent = "equivalent.txt"
+[parts.purse]
+sources = ["purse.cc", "purse.h"]
+tests = ["purse_test"]
+seeds = ["spend {seed}"]
+""",
+    "equivalent.txt": "# Taking nothing returns 0 either way.\npurse.cc | Withdraw | boundary | amount < 0\n",
+}
+
+
+def write(directory, name, text, encoding="utf-8"):
+    with open(os.path.join(directory, name), "w", encoding=encoding, newline="") as file:
+        file.write(text)
+
+
+def mutate(directory, *words):
+    return run([MUTATE, os.path.join(directory, "build"), "--plan", os.path.join(directory, "mutate.toml"), "--seeds", "5", *words],
+               timeout=300)
+
+
+def verdicts(directory):
+    with open(os.path.join(directory, "build", "mutate", "purse", "verdicts.jsonl"), encoding="utf-8") as file:
+        return [json.loads(line) for line in file if line.strip()]
+
+
+def holes_in_tests_are_named(tools, directory):
+    for name, text in FILES.items():
+        write(directory, name, text)
+    done = mutate(directory)
+    check(done.returncode == 2 and "CMAKE_EXPORT_COMPILE_COMMANDS" in done.stderr, done.stderr)
+    done = run(["cmake", "-S", directory, "-B", directory + "/build", "-G", "Ninja", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON"], timeout=300)
+    check(done.returncode == 0, done.stderr)
+
+    done = mutate(directory)
+    check(done.returncode == 0, done.stderr)
+    known = {verdict["name"]: verdict for verdict in verdicts(directory)}
+    check(known["purse.cc | Withdraw | stale | balance -= amount;"]["found_by"] == "purse_test Purse.Withdraws", known)
+    check(known["purse.h | IsRich | boundary | balance >= 1000"]["found_by"] == "purse_test Purse.IsRichFromAThousandOn", known)
+    check(known["purse.cc | Withdraw | boundary | amount > balance"]["seed"] == 3, known)
+    check(known["purse.cc | Rounds | stale | --count;"]["how"] == "does not end", known)
+    with open(os.path.join(directory, "build", "mutate", "survivors.txt"), encoding="utf-8") as file:
+        missed = [line.split(": ", 2)[2].strip() for line in file]
+    check(missed == ["purse.cc | Withdraw | omitted | amount < 0", "purse.cc | Rounds | off-by-one | 2 + 1"], missed)
+    check("miss 2 bugs" in done.stdout and "1 more do not compile" in done.stderr, done.stdout + done.stderr)
+    for name, text in FILES.items():
+        with open(os.path.join(directory, name), encoding="utf-8") as file:
+            check(file.read() == text, name + " was changed")
+
+    # A second run repeats nothing, also with files as an editor on Windows saves them.
+    before = verdicts(directory)
+    write(directory, "mutate.toml", FILES["mutate.toml"].replace("\n", "\r\n"), "utf-8-sig")
+    write(directory, "equivalent.txt", FILES["equivalent.txt"].replace("\n", "\r\n"), "utf-16")
+    again = mutate(directory, "--require", "100")
+    check(again.returncode == 1 and again.stdout == done.stdout and verdicts(directory) == before, again.stdout + again.stderr)
+    bad_input_is_named(directory)
+
+
+def bad_input_is_named(directory):
+    for name, text, code, words in (
+            ("equivalent.txt", "purse.cc | Withdraw | never | *\n", 2, "equivalent.txt:1: say why"),
+            ("equivalent.txt", "# why\npurse.cc | Gone | never | *\n", 1, "equivalent.txt:2: no such bug"),
+            ("mutate.toml", FILES["mutate.toml"].replace("tests =", "test ="), 2, "unknown key 'test'"),
+            ("mutate.toml", FILES["mutate.toml"].replace("purse.cc", "gone.cc"), 2, "there is no"),
+            ("mutate.toml", FILES["mutate.toml"].replace(" {seed}", ""), 2, "must contain {seed}"),
+            ("spend.cc", "int main() { return 1; }\n", 2, "spend 1 fails without a bug")):
+        write(directory, name, text)
+        done = mutate(directory)
+        check(done.returncode == code and words in done.stderr, "%s: %d %s" % (words, done.returncode, done.stderr))
+        write(directory, name, FILES[name])
+
+
+if __name__ == "__main__":
+    main([holes_in_tests_are_named])
