@@ -17,9 +17,8 @@ set_target_properties(lockstep_wire_schema PROPERTIES POSITION_INDEPENDENT_CODE 
 
 # liblockstep-docs.so: the interface's symbols and nothing else. It stays in a process that has loaded it, for its threads.
 add_library(lockstep_docs_shared SHARED $<TARGET_OBJECTS:lockstep_docs_c>)
-# (Whole, because GNU ld does not go back to an archive that precedes its users.)
 target_link_libraries(lockstep_docs_shared PRIVATE lockstep_flags lockstep_docs_blocking lockstep_docs_command
-  "$<LINK_LIBRARY:WHOLE_ARCHIVE,lockstep_mutants_off>")
+  lockstep_mutants_off)
 target_include_directories(lockstep_docs_shared INTERFACE
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}> $<INSTALL_INTERFACE:include>)
 set_target_properties(lockstep_docs_shared PROPERTIES

@@ -7,3 +7,7 @@ lockstep_library(base
 # The same objects everywhere; whether a bug can be planted is decided by which of these is linked.
 lockstep_library(mutants_off SOURCES marks_off.cc mutant_off.cc HEADERS mutant.h)
 lockstep_library(mutants_on SOURCES marks_on.cc mutant_on.cc HEADERS mutant.h mutant_on.h)
+# As objects too, because the linker does not go back to an archive that precedes its users.
+foreach(choice lockstep_mutants_off lockstep_mutants_on)
+  target_link_libraries(${choice} INTERFACE $<BUILD_INTERFACE:$<TARGET_OBJECTS:${choice}>>)
+endforeach()
