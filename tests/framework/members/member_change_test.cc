@@ -248,5 +248,104 @@ TEST_F(MemberChangeTest, OnlyTheNewestOfTheRemovedKeepMoreThanTheirIds) {
   EXPECT_EQ(Change(Kind::kAdd, MemberOf(10)), MemberRefusal::kIdExists);
 }
 
+TEST_F(MemberChangeTest, EveryStepNamesAMemberOrANewId) {
+  for (const Kind kind : {Kind::kRemove, Kind::kPromote, Kind::kDemote, Kind::kUpdate,
+                          Kind::kPublish, Kind::kRegister}) {
+    EXPECT_EQ(Change(kind, 9), MemberRefusal::kNotFound);
+  }
+  EXPECT_EQ(Change(Kind::kAdd, 0), MemberRefusal::kMalformed);
+  EXPECT_FALSE(DecodeMemberChange(EncodeMemberChange({})));
+  for (const int kind : {0, 1, 7, 8}) {
+    const auto decoded =
+        DecodeMemberChange(EncodeMemberChange({{{static_cast<Kind>(kind), MemberOf(4)}}}));
+    EXPECT_EQ(decoded.has_value(), kind == 1 || kind == 7);
+  }
+}
+
+TEST_F(MemberChangeTest, MembersAndLearnersHaveLimits) {
+  uint64_t id = 4;
+  while (id < 4 + kLearnersMax)
+    ASSERT_EQ(Change(Kind::kAdd, MemberOf(id++, true)), MemberRefusal::kNone);
+  EXPECT_EQ(Change(Kind::kAdd, MemberOf(id, true)), MemberRefusal::kTooManyLearners);
+  EXPECT_EQ(Change(Kind::kDemote, 3), MemberRefusal::kTooManyLearners);
+  EXPECT_EQ(Change(Kind::kDemote, 4), MemberRefusal::kNone) << "it is one already";
+  while (id <= kMembersMax) ASSERT_EQ(Change(Kind::kAdd, id++), MemberRefusal::kNone);
+  EXPECT_EQ(Change(Kind::kAdd, id), MemberRefusal::kTooManyMembers);
+}
+
+TEST_F(MemberChangeTest, AMemberKeepsAnAddressForEachShard) {
+  list_ = InitialList({MemberOf(1)});
+  Member member = MemberOf(1);
+  EXPECT_EQ(Change(Kind::kUpdate, member), MemberRefusal::kNone) << "its own address is not taken";
+  member.peers.push_back("h1:2");
+  EXPECT_EQ(Change(Kind::kUpdate, member), MemberRefusal::kBadPeers);
+  member.directories = {1001, 5};
+  EXPECT_EQ(Change(Kind::kRegister, member), MemberRefusal::kMalformed);
+  member.directories = {0};
+  EXPECT_EQ(Change(Kind::kRegister, member), MemberRefusal::kNone) << "0 says nothing";
+  member.client_urls = {"http://h1"};
+  EXPECT_EQ(Change(Kind::kPublish, member), MemberRefusal::kNone);
+  EXPECT_EQ(list_.members[0].client_urls, member.client_urls);
+}
+
+TEST_F(MemberChangeTest, OnlyAChangeOfVotersNeedsAHealthyQuorum) {
+  list_ = InitialList({MemberOf(1), MemberOf(2), MemberOf(3), MemberOf(4, true)});
+  behind_ = {4};
+  EXPECT_EQ(Change(Kind::kPromote, 4), MemberRefusal::kLearnerNotReady);
+  MemberList list = list_;
+  EXPECT_EQ(Grant(EncodeMemberChange({{{Kind::kPromote, MemberOf(4)}}}), configuration_, list),
+            MemberRefusal::kLearnerNotReady)
+      << "nobody has seen it";
+  behind_ = {};
+  dead_ = {2, 3};
+  EXPECT_EQ(Change(Kind::kPromote, 4), MemberRefusal::kUnhealthy);
+  EXPECT_EQ(Change(Kind::kRemove, 4), MemberRefusal::kNone);
+}
+
+TEST_F(MemberChangeTest, OnlyTheLastSixteenThatWereRemovedKeepMoreThanTheirIds) {
+  for (uint64_t id = 10; id < 27; ++id) {
+    ASSERT_EQ(Change({{Kind::kAdd, MemberOf(id, true)}, {Kind::kRemove, MemberOf(id)}}),
+              MemberRefusal::kNone);
+  }
+  EXPECT_TRUE(list_.removed[0].member.peers.empty());
+  EXPECT_FALSE(list_.removed[1].member.peers.empty());
+  EXPECT_TRUE(list_.removed[1].until.empty()) << "nobody waits for a learner";
+  EXPECT_EQ(list_.FindAny(NodeId(5)), nullptr);
+}
+
+TEST_F(MemberChangeTest, AConfigurationIsFinalWithEverybodyInPlaceAndNotJoint) {
+  EXPECT_TRUE(IsFinal(list_, configuration_));
+  EXPECT_FALSE(IsFinal(list_, {Nodes({1, 2, 3}), Nodes({1}), {}, {}}));
+  EXPECT_FALSE(IsFinal(list_, {Nodes({1, 2}), {}, Nodes({3}), {}}));
+}
+
+TEST(MemberBytes, ListsAreInOrderAndComplete) {
+  const MemberList list = InitialList({MemberOf(3), MemberOf(1)});
+  EXPECT_EQ(list.initial, (std::vector<Member>{MemberOf(1), MemberOf(3)}));
+  EXPECT_EQ(list.Find(NodeId(2)), nullptr);
+  EXPECT_EQ(DecodeMembers(EncodeMembers(list.members)).value(), list.members);
+  EXPECT_FALSE(DecodeMembers(EncodeMembers(list.members) + "x").ok());
+  for (const std::vector<Member>& wrong :
+       {std::vector{MemberOf(3), MemberOf(1)}, {MemberOf(1), MemberOf(1)}}) {
+    EXPECT_FALSE(DecodeMembers(EncodeMembers(wrong)).ok());
+    EXPECT_FALSE(DecodeMemberList(EncodeMemberList({0, wrong, {}, {}})).ok());
+    EXPECT_FALSE(DecodeMemberList(EncodeMemberList({0, {}, {}, wrong})).ok());
+    EXPECT_FALSE(DecodeJoinInfo(EncodeJoinInfo({ClusterId(7), {0, wrong, {}, {}}})).ok());
+  }
+  std::string future = EncodeMemberList(list);
+  ++future[0];
+  EXPECT_FALSE(DecodeMemberList(future).ok());
+  const std::string joined = EncodeJoinInfo({ClusterId(7), list});
+  EXPECT_EQ(DecodeJoinInfo(joined).value().cluster, ClusterId(7));
+  EXPECT_EQ(DecodeJoinInfo(joined).value().list, list);
+  EXPECT_FALSE(DecodeJoinInfo(joined + "x").ok());
+}
+
+TEST(MemberBytes, ARefusalIsOneKnownByte) {
+  EXPECT_EQ(DecodeRefusal(EncodeRefusal(MemberRefusal::kOtherDirectory)),
+            MemberRefusal::kOtherDirectory);
+  for (const char* wrong : {"", "\x01\x01", "\x0d"}) EXPECT_FALSE(DecodeRefusal(wrong));
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -1,8 +1,8 @@
 find_package(rapidcheck REQUIRED)
 
 lockstep_library(raft_test_support
-  SOURCES safety.cc schedule.cc support.cc
-  HEADERS safety.h schedule.h support.h
+  SOURCES safety.cc schedule.cc solo.cc support.cc
+  HEADERS safety.h schedule.h solo.h support.h
   DEPS lockstep_raft)
 
 lockstep_test(raft_test
@@ -40,6 +40,6 @@ lockstep_test(raft_exploration_test
   MUTANTS)
 
 lockstep_test(raft_solo_test
-  SOURCES solo.cc solo.h solo_election_test.cc solo_leadership_test.cc solo_quiescence_test.cc solo_reads_test.cc
+  SOURCES solo_election_test.cc solo_leadership_test.cc solo_quiescence_test.cc solo_reads_test.cc
           solo_replication_test.cc
   DEPS lockstep_raft_test_support lockstep_raft)

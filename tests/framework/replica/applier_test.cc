@@ -7,8 +7,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/limits.h"
 #include "framework/base/mutant_on.h"
 #include "framework/members/keys.h"
+#include "framework/members/member_change.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "framework/wire/codec.h"
@@ -307,6 +309,66 @@ TEST_F(ApplierTest, AStateAheadOfTheLogsStartNeedsNoSnapshot) {
     Applier again = Make();
     EXPECT_TRUE(again.Recover(fiber, Meta(1, 1)).ok());
     EXPECT_EQ(again.applied().index, raft::Index(2));
+  });
+}
+
+TEST_F(ApplierTest, ARestartFindsSessionsMembersVersionAndConfiguration) {
+  const auto of_framework = [](EnvelopeKind kind, uint64_t number, const std::string& command) {
+    return EncodeEnvelope({kind, SessionId(77), RequestNumber(number), {}, {}, command});
+  };
+  Member learner;
+  learner.id = NodeId(4);
+  learner.peers = {"h4"};
+  raft::Entry configuration = EntryOf(5, "");
+  configuration.kind = raft::EntryKind::kConfiguration;
+  configuration.payload = nullptr;
+  configuration.configuration =
+      std::make_shared<const raft::Configuration>(raft::Configuration{{NodeId(1)}, {}, {}, {}});
+  RunInFiber([&](Fiber& fiber) {
+    Applier first = Make();
+    CHECK_OK(first.Recover(fiber, Meta(0, 0)));
+    first.Enqueue({EntryOf(1, RegistrationOf(77, 1)), EntryOf(2, CommandOf(77, 1, "a"))});
+    CHECK_OK(Drain(fiber, first));
+    members_changed_ = 0;
+    first.Enqueue(
+        {EntryOf(3, of_framework(EnvelopeKind::kMembers, 2,
+                                 EncodeMemberChange({{{MemberStep::Kind::kAdd, learner}}}))),
+         EntryOf(4, of_framework(EnvelopeKind::kAgree, 3, EncodeVersion(wire::kProtocolVersion))),
+         configuration});
+    CHECK_OK(Drain(fiber, first));
+    EXPECT_EQ(members_changed_, 1);
+    EXPECT_EQ(Text(fiber), "a");
+
+    const int loads = machine_.loads;
+    Applier second = Make();
+    CHECK_OK(second.Recover(fiber, Meta(0, 0)));
+    EXPECT_EQ(machine_.loads, loads + 1);
+    EXPECT_EQ(second.applied(), (raft::SnapshotMeta{raft::Index(5), raft::Term(1),
+                                                    *configuration.configuration, 5000}));
+    EXPECT_NE(second.members()->Find(NodeId(4)), nullptr);
+    EXPECT_EQ(second.agreed_version(), wire::kProtocolVersion);
+    second.Enqueue({EntryOf(6, CommandOf(77, 1, "a"))});
+    CHECK_OK(Drain(fiber, second));
+    EXPECT_EQ(requests_.back().admission, Admission::kDuplicate);
+  });
+}
+
+TEST_F(ApplierTest, ABatchHasLimitsOfEntriesAndBytes) {
+  RunInFiber([&](Fiber& fiber) {
+    Applier applier = Make();
+    CHECK_OK(applier.Recover(fiber, Meta(0, 0)));
+    uint64_t index = 0;
+    const auto commits_for = [&](size_t count, size_t bytes_each) {
+      const int before = group_.changes;
+      const std::string command(bytes_each - EntryOf(0, CommandOf(1, 1, "")).bytes(), 'x');
+      for (size_t i = 0; i < count; ++i)
+        applier.Enqueue({EntryOf(++index, CommandOf(1, 1, command))});
+      CHECK_OK(Drain(fiber, applier));
+      return group_.changes - before;
+    };
+    EXPECT_EQ(commits_for(limits::kApplyBatchEntriesMax, 100), 1);
+    EXPECT_EQ(commits_for(limits::kApplyBatchEntriesMax + 1, 100), 2);
+    EXPECT_EQ(commits_for(3, limits::kApplyBatchBytesMax / 2), 2);
   });
 }
 

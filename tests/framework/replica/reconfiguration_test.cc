@@ -5,7 +5,9 @@
 #include <memory>
 #include <vector>
 
-#include "tests/framework/raft/support.h"
+#include "framework/members/envelope.h"
+#include "tests/framework/log/log_test_support.h"
+#include "tests/framework/raft/solo.h"
 
 namespace lockstep::replica {
 namespace {
@@ -56,6 +58,67 @@ TEST_F(ReconfigurationTest, ALeaderThatIsToGoHandsOverFirst) {
 TEST_F(ReconfigurationTest, OnlyTheLeaderTakesSteps) {
   steps_.SetWanted(ListOf({1, 2}));
   EXPECT_FALSE(steps_.Next(cluster_.raft(2)).propose.has_value());
+}
+
+TEST(BestHeir, IsAVoterThatStaysIsHeardKeepsUpAndHasMost) {
+  using raft::testing::Voters;
+  raft::testing::Solo solo(
+      raft::testing::WithLog({}, raft::testing::WithLearners({1, 3, 4, 5}, {2})));
+  solo.Lead();
+  solo.Propose();
+  for (const uint64_t peer : {2, 4, 5}) solo.Acknowledge(peer);
+  EXPECT_EQ(BestHeir(solo.raft, Voters({2, 3, 4, 5})), NodeId(4));
+  EXPECT_EQ(BestHeir(solo.raft, Voters({3, 5})), NodeId(5));
+  solo.Receive(3, raft::HeartbeatReply{.lags = true});
+  solo.Receive(5, raft::HeartbeatReply{.lags = true});
+  EXPECT_EQ(BestHeir(solo.raft, Voters({3})), NodeId(3));
+  solo.Receive(3, raft::HeartbeatReply{});
+  EXPECT_EQ(BestHeir(solo.raft, Voters({3, 5})), NodeId(3));
+  solo.TickWith(250, {3, 5});
+  EXPECT_EQ(BestHeir(solo.raft, Voters({4})), NodeId(0));
+}
+
+// Learner 4 has everything, learner 5 nothing.
+class TwoLearners : public testing::Test {
+ protected:
+  TwoLearners() {
+    solo_.Win();
+    for (const uint64_t peer : {2, 3, 4}) solo_.Acknowledge(peer);
+    solo_.raft.Compact({raft::Index(1), raft::Term(1), solo_.raft.configuration(), 0});
+    for (uint64_t id = 1; id <= 5; ++id) {
+      list_.members.push_back({NodeId(id), "", {"h" + std::to_string(id)}, {}, id > 3, {id}});
+    }
+  }
+
+  raft::testing::Solo solo_{
+      raft::testing::WithLog({}, raft::testing::WithLearners({1, 2, 3}, {4, 5}))};
+  raft::Options limits_;
+  MemberList list_;
+};
+
+TEST_F(TwoLearners, OnlyWhoHasCaughtUpGetsItsVote) {
+  for (Member& member : list_.members) member.is_learner = false;
+  Reconfiguration steps(NodeId(1), limits_);
+  steps.SetWanted(std::make_shared<const MemberList>(list_));
+  EXPECT_EQ(steps.Next(solo_.raft).propose, raft::testing::WithLearners({1, 2, 3, 4}, {5}));
+}
+
+TEST_F(TwoLearners, TheLeaderAddsWhatItSeesToAChange) {
+  NoTrace trace;
+  for (const uint64_t id : {5, 4}) {
+    const std::string change =
+        EncodeMemberChange({{{MemberStep::Kind::kPromote, list_.members[id - 1]}}});
+    const auto seen = [&](EnvelopeKind kind) {
+      const auto payload = std::make_shared<const std::string>(
+          EncodeEnvelope({kind, SessionId(1), RequestNumber(1), {}, {}, change}));
+      const raft::Payload longer =
+          WithWhatIsSeen(payload, solo_.raft, NodeId(1), limits_, GroupId(1), trace);
+      return std::string(DecodeEnvelope(*longer)->command);
+    };
+    EXPECT_EQ(seen(EnvelopeKind::kCommand), change) << "a user's command stays as it is";
+    EXPECT_EQ(Grant(seen(EnvelopeKind::kMembers), solo_.raft.configuration(), list_),
+              id == 4 ? MemberRefusal::kNone : MemberRefusal::kLearnerNotReady);
+  }
 }
 
 }  // namespace
