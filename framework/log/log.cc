@@ -146,6 +146,7 @@ absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* re
   segments_ = std::move(log.segments);
   last_batch_ = log.last_batch;
   opened_ = fiber.now();
+  segments_.NoteOpened(opened_);
   // Never behind a tail of unknown history: each incarnation begins a segment of its own.
   ASSIGN_OR_RETURN(file_, keeper_.Take(fiber, segments_.newest() + 1));
   environment_.trace.Emit(runtime::TraceLevel::kInfo, "log.open",
@@ -427,9 +428,7 @@ void Log::Core::NoteDurable() {
 }
 
 void Log::Core::DropSegments() {
-  MonoTime since = environment_.scheduler.now() - options_.kept_for_max;
-  // Segments of an earlier process have no time. They count as begun when this one opened the log.
-  if (since <= opened_) since = std::min(since, MonoTime());
+  const MonoTime since = environment_.scheduler.now() - options_.kept_for_max;
   while (const auto segment = segments_.TakeDroppable(options_.followers_bytes_max, since)) {
     // A file that rotted is not used again.
     if (is_anew_) {

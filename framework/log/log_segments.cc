@@ -73,6 +73,10 @@ std::optional<Segment> SegmentSet::TakeDroppable(uint64_t followers_bytes_max, M
   return segment;
 }
 
+void SegmentSet::NoteOpened(MonoTime now) {
+  for (Segment& segment : segments_) segment.begun = now;
+}
+
 uint64_t SegmentSet::bytes() const {
   uint64_t sum = 0;
   for (const Segment& segment : segments_) sum += segment.used_bytes;

@@ -24,7 +24,7 @@ struct GroupMark final {
 struct Segment final {
   uint64_t sequence = 0;
   uint64_t used_bytes = 0;
-  MonoTime begun;  // 0: by an earlier process
+  MonoTime begun;  // if by an earlier process: when this one opened the log
   std::map<GroupId, GroupMark> marks;
 };
 
@@ -55,6 +55,8 @@ class SegmentSet final {
   // Takes the oldest segment out if it is not the newest, nobody here needs it, and no follower
   // either, or the segments hold more than `followers_bytes_max`, or it was begun before `since`.
   std::optional<Segment> TakeDroppable(uint64_t followers_bytes_max, MonoTime since);
+  // The disk does not say when recovered segments were begun, so their age counts from `now`.
+  void NoteOpened(MonoTime now);
 
   const std::map<GroupId, GroupSummary>& groups() const { return groups_; }
   uint64_t newest() const { return segments_.empty() ? 0 : segments_.back().sequence; }
