@@ -97,7 +97,7 @@ class Forged final {
   }
   // Of the busy group, after Open: "2..4" for the entries 3 and 4.
   std::string Span() {
-    if (const std::string objection = Objection(); !objection.empty()) return objection;
+    if (std::string objection = Objection(); !objection.empty()) return objection;
     const RecoveredGroup& group = bench.recovered[kBusy];
     const uint64_t start = group.snapshot.index.value();
     return absl::StrCat(start, "..", start + group.entries.size());
