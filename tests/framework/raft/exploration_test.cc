@@ -44,7 +44,7 @@ TEST(Exhaustively, OneTermWithMessagesThatArriveTwice) {
   ExpectSafe({.terms = 1, .in_flight = 2, .campaigns = 1, .proposals = 1, .duplicates = true});
 }
 
-// These take a minute and a gigabyte: --gtest_also_run_disabled_tests.
+// These take 16 s and 270 MB: --gtest_also_run_disabled_tests.
 TEST(Exhaustively, DISABLED_TwoTermsWithThreeMessagesAndACrash) {
   ExpectSafe({.terms = 2, .in_flight = 3, .campaigns = 2, .crashes = 1});
 }
