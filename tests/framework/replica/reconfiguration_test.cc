@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "framework/members/envelope.h"
+#include "framework/members/member_change.h"
 #include "tests/framework/log/log_test_support.h"
 #include "tests/framework/raft/solo.h"
 
