@@ -24,7 +24,8 @@ option(LOCKSTEP_UNITY "Compile many sources of a target as one: a first build ta
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+  # Without this setting ccache keeps nothing that uses a precompiled header. No source of ours uses the time of its build.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
 endif()
 
@@ -61,6 +62,10 @@ if(LOCKSTEP_SANITIZE)
   if(LOCKSTEP_SANITIZE MATCHES address)
     # AddressSanitizer stops at such accesses too, and the two checks take a tenth of the compiler's time.
     target_compile_options(lockstep_flags INTERFACE -fno-sanitize=null,object-size)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+      # Long functions call their checks instead of having them inline, which compiles a fifth faster.
+      target_compile_options(lockstep_flags INTERFACE --param=asan-instrumentation-with-call-threshold=40)
+    endif()
   endif()
 endif()
 
@@ -87,6 +92,7 @@ if(LOCKSTEP_DEVELOPER)
   endforeach()
 endif()
 include(cmake/Unity.cmake)
+include(cmake/Precompiled.cmake)
 include(cmake/Install.cmake)
 if(NOT PROJECT_IS_TOP_LEVEL)
   include(cmake/Subproject.cmake)

@@ -106,7 +106,7 @@ class Programs:
         with open(listing, encoding="utf-8") as file:
             entries = json.load(file)
         for entry in entries:
-            words = shlex.split(entry["command"])
+            words = self._without_precompiled(shlex.split(entry["command"]))
             sources = [entry["file"]]
             if "/Unity/" in entry["file"]:
                 with open(entry["file"], encoding="utf-8") as unity:
@@ -119,6 +119,16 @@ class Programs:
         if not units:
             raise Refusal(f"the programs of part {self.part.name} in {self.build} compile none of its sources")
         return units
+
+    def _without_precompiled(self, words: list[str]) -> list[str]:
+        """libclang fails on a header that gcc has precompiled. Included through another file, it is read as text."""
+        def as_text(header: str) -> str:
+            if not os.path.exists(header + ".gch"):
+                return header
+            name = hashlib.sha256(header.encode()).hexdigest()[:12] + ".h"
+            return _write(os.path.join(self.directory, "precompiled", name), f'#include "{header}"\n'.encode())
+
+        return [as_text(word) if before == "-include" else word for before, word in zip(["", *words], words)]
 
     def _includes(self, output: str) -> list[str]:
         """Ninja knows them of what it has built."""
