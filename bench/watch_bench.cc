@@ -102,6 +102,7 @@ class WatchBench final {
 
   void Print() const {
     std::vector<std::string> lines;
+    lines.reserve(figures_.size());
     const bool is_json = options_.output == "json";
     for (const Figure& figure : figures_) {
       lines.push_back(is_json ? absl::StrFormat("\"%s\": %.6g", figure.name, figure.value)

@@ -23,6 +23,8 @@ from dataclasses import dataclass
 # GoogleTest declares a class of protobuf's in a namespace of its own, which hides nothing. The others are only wrong, or redundant,
 # because sources are put together.
 LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include,-readability-redundant-declaration"
+# Earlier versions also search the system's headers, which takes twice as long in all.
+CLANG_TIDY = "clang-tidy-22"
 SOURCES_MAX = 36
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
@@ -118,7 +120,7 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
         os.utime(known)
         return ""
     wanted = "|".join("/%s$" % re.escape(source) for source in sources)
-    done = subprocess.run(["clang-tidy", "--quiet", "--checks=" + LEFT_OUT, "--header-filter=%s|%s" % (header_filter, wanted), path, "--",
+    done = subprocess.run([CLANG_TIDY, "--quiet", "--checks=" + LEFT_OUT, "--header-filter=%s|%s" % (header_filter, wanted), path, "--",
                            "-std=c++20", *flags], capture_output=True, text=True, check=False)
     if done.returncode == 0:
         with open(known, "w", encoding="utf-8") as file:
@@ -133,7 +135,7 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
 def main() -> int:
     build, header_filter, sources = sys.argv[1], sys.argv[2], sys.argv[3:]
     with open(".clang-tidy", "rb") as file:
-        salt = file.read()
+        salt = file.read() + CLANG_TIDY.encode()
     with ThreadPoolExecutor(int(os.environ.get("LOCKSTEP_JOBS") or os.cpu_count() or 1)) as pool:
         found = list(pool.map(lambda batch: check(build, header_filter, batch, salt), batches(build, sources)))
     print("".join(found), end="")

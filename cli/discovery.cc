@@ -36,7 +36,7 @@ std::string QueryBlocking(const std::string& name) {
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> ParseSrvRecords(std::string_view answer) {
-  const absl::Status malformed = absl::InvalidArgumentError("a DNS server's answer is malformed");
+  absl::Status malformed = absl::InvalidArgumentError("a DNS server's answer is malformed");
   const auto* const bytes = reinterpret_cast<const unsigned char*>(answer.data());
   ns_msg message;
   if (ns_initparse(bytes, static_cast<int>(answer.size()), &message) != 0) return malformed;

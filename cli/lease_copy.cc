@@ -37,7 +37,7 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   grant.set_ttl(lease.grantedttl());
   etcdserverpb::LeaseGrantResponse answer;
   const MonoTime asked = fiber.now();
-  const absl::Status granted = target_.Call(fiber, "/etcdserverpb.Lease/LeaseGrant", grant, answer);
+  absl::Status granted = target_.Call(fiber, "/etcdserverpb.Lease/LeaseGrant", grant, answer);
   if (absl::IsUnimplemented(granted)) {
     is_unsupported_ = true;
     say_(absl::StrCat(target_.name(), " has no leases: keys that have one, such as those of lease ",

@@ -143,6 +143,7 @@ absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
                                                    "out"));
   }
   std::vector<LogPlace> places;
+  places.reserve(shards);
   for (uint32_t shard = 0; shard < shards; ++shard) places.emplace_back(data, wal, ShardId(shard));
   for (const LogPlace& place : places) RETURN_IF_ERROR(place.Check());
   PlacedLogs logs;

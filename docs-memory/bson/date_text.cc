@@ -118,7 +118,7 @@ absl::StatusOr<ParsedDate> ParseDate(std::string_view text) {
     const auto read = reader.Digits(2);
     if (!read || *read > 60) return Wrong("this is no time of a day");
     second = *read;
-    if (const absl::Status status = ReadFraction(reader, date); !status.ok()) return status;
+    if (absl::Status status = ReadFraction(reader, date); !status.ok()) return status;
   }
   const absl::StatusOr<int> offset = ReadOffset(reader);
   if (!offset.ok()) return offset.status();

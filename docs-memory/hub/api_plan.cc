@@ -166,7 +166,7 @@ absl::StatusOr<Document> PlanApiWrite(Fiber& fiber, const machine::StoreView& vi
   commit.request_id = request.request_id;
   commit.fingerprint = request.fingerprint;
   commit.options = request.options;
-  const absl::Status planned = WritePlanner(view, context, request, commit).Run(fiber);
+  absl::Status planned = WritePlanner(view, context, request, commit).Run(fiber);
   if (!planned.ok()) {
     if (!IsApiError(planned)) return planned;
     commit.error = ClientMessage(planned);

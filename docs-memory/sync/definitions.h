@@ -21,7 +21,6 @@ struct DefinitionName final {
   std::string collection;
   std::string index;  // empty: the collection's policy
 
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   auto operator<=>(const DefinitionName&) const = default;
   bool is_policy() const { return index.empty(); }
   // For messages.

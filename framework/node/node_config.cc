@@ -149,6 +149,7 @@ absl::Status AddMembers(const NodeSettings& settings, const std::vector<InitialM
                      settings.name, "=URL, or choose another --name"));
   }
   std::vector<NodeId> ids;
+  ids.reserve(config.node.members.size());
   for (const auto& [id, addresses] : config.node.members) ids.push_back(id);
   config.node.cluster = IdOfCluster(ids, settings.initial_cluster_token);
   return absl::OkStatus();

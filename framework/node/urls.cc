@@ -92,7 +92,7 @@ absl::StatusOr<runtime::Address> ParseUrl(const std::string& url) {
     return absl::InvalidArgumentError(absl::StrCat("URL scheme must be http, https or unix: '", url,
                                                    "'; write http://HOST:PORT"));
   }
-  const std::string address = url.substr(scheme.size());
+  std::string address = url.substr(scheme.size());
   if (address.find_first_of("/?#@ ") != std::string::npos) {
     return absl::InvalidArgumentError(
         absl::StrCat("URL must not contain a path: '", url, "'; write http://HOST:PORT"));

@@ -163,6 +163,7 @@ std::vector<int64_t> LeaseBook::living() const {
 
 std::vector<std::string> LeaseBook::keys() const {
   std::vector<std::string> names;
+  names.reserve(keys_.size());
   for (const auto& [key, lease] : keys_) names.push_back(key);
   return names;
 }

@@ -132,6 +132,7 @@ bool WatchSession::AwaitProgress(Fiber& fiber, int64_t revision, MonoTime deadli
 
 std::vector<WatchPlan> WatchSession::Rest() const {
   std::vector<WatchPlan> rest;
+  rest.reserve(asked_.size() + watches_.size());
   for (const Asked& asked : asked_) rest.push_back(asked.plan);
   for (const auto& [id, watch] : watches_) {
     if (!watch.is_leaving) rest.push_back(watch.plan);

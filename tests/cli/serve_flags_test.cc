@@ -29,7 +29,7 @@ absl::StatusOr<ServePlan> Read(const Words& words, const Words& environment = {}
   std::ostringstream output;
   std::ostringstream errors;
   if (ParseArguments(app, words, output, errors)) return absl::InvalidArgumentError(errors.str());
-  if (const absl::Status read = flags.Resolve(environment); !read.ok()) return read;
+  if (absl::Status read = flags.Resolve(environment); !read.ok()) return read;
   return PlanOf(flags.settings(), ".lockstep");
 }
 

@@ -79,6 +79,7 @@ inline std::optional<Document> ConditionOf(const FilterNode& node) {
     }
     case FilterOp::kBits: {
       std::vector<Value> positions;
+      positions.reserve(node.bits.size());
       for (const uint64_t position : node.bits)
         positions.emplace_back(static_cast<int64_t>(position));
       const char* const names[] = {"$bitsAllClear", "$bitsAllSet", "$bitsAnyClear", "$bitsAnySet"};

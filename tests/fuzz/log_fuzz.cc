@@ -61,7 +61,8 @@ class LogFuzz final {
     uint64_t numbers[3] = {};
     size_t count = 0;
     for (const absl::string_view word : absl::StrSplit(rest, absl::MaxSplits(' ', 3))) {
-      if (count < 3 && !absl::SimpleAtoi(word, &numbers[count++])) break;
+      if (count == 3 || !absl::SimpleAtoi(word, &numbers[count])) break;
+      ++count;
     }
     if (what == "flip") return Flip(numbers[0], numbers[1], static_cast<char>(numbers[2]));
     if (what == "cut") return Cut(numbers[0], numbers[1]);

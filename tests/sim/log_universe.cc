@@ -174,6 +174,7 @@ class LogUniverse final {
     auto log = replica::Log::Open(fiber, environment, options_, &found);
     if (absl::IsDataLoss(log.status()) && damage_ && DeviceErrors() == errors) {
       std::vector<GroupId> ids;
+      ids.reserve(groups_.size());
       for (const auto& [id, group] : groups_) ids.push_back(id);
       RETURN_IF_ERROR(
           replica::RepairLog(fiber, environment.disk, options_.directory, Identity(), ids)

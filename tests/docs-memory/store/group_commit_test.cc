@@ -62,7 +62,6 @@ TEST_F(GroupCommitTest, ReleasesAtOnceWhatWroteNothing) {
 }
 
 TEST_F(GroupCommitTest, WriterWaitsForRequestsAndForRoomInFlight) {
-  std::string runs;
   uint64_t write = 0;
   Start([&](Fiber& fiber) {
     while (writes.AwaitWork(fiber)) LaunchAll(++write);

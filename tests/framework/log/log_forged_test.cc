@@ -252,6 +252,7 @@ TEST(ForgedLog, ARepairIsRefusedIfAndOnlyIfAVoteMayBeLost) {
   for (uint64_t missing = 1; missing < 16; ++missing) {
     for (size_t choice = 0; choice < kFrom.size() * kFrom.size() * 2; ++choice) {
       std::vector<ForgedBatch> batches;
+      batches.reserve(5);
       for (uint64_t i = 0; i < 5; ++i) {
         batches.push_back({11 + i, (missing >> i & 1) != 0 ? Fate::kGone : Fate::kIntact, 0});
       }

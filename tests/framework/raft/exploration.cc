@@ -182,7 +182,7 @@ class Explorer final {
 
   static bool NoteCommitted(const NodeAutomaton::State& node, Past& past) {
     CHECK_LE(node.commit, kEntriesMax);
-    for (; past.commit < node.commit; ++past.commit) {
+    for (; past.commit < static_cast<uint8_t>(node.commit); ++past.commit) {
       past.committed[past.commit] = static_cast<uint8_t>(node.log[past.commit]);
       past.committed_in[past.commit] = static_cast<uint8_t>(node.term);
     }

@@ -17,7 +17,7 @@ class TextMachine final : public machine::StateMachine {
                                     machine::ApplyContext& context) override {
     fiber.Yield();
     ASSIGN_OR_RETURN(const std::string text, Query(fiber, "", context.store()));
-    const std::string longer = text + std::string(command);
+    std::string longer = text + std::string(command);
     context.store().Put(machine::Column::kPrimary, "text", longer);
     context.Publish(absl::StrCat(context.index(), ":", std::string(command)));
     return longer;
