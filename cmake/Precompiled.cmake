@@ -47,6 +47,8 @@ endfunction()
 
 # If gcc declines a precompiled header, it reads the text instead.
 target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-error=invalid-pch>)
+# libstdc++ turns off these false alarms about std::string with pragmas, which gcc 12 does not keep in a precompiled header.
+target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread>")
 
 set(kinds)
 lockstep_compiled_targets(targets)
