@@ -40,6 +40,15 @@ bool IsMiss(const rocksdb::Status& status, const rocksdb::PinnableSlice& value) 
   return status.ok() && value.empty() && !mutant::Enabled(mutant::kM188ClosedFileHoldsNothing);
 }
 
+// Runs `move`, which must not suspend, because RocksDB counts by thread.
+template <typename Move>
+void Counted(ScanCompaction* scans, const Move& move) {
+  if (scans == nullptr) return move();
+  const uint64_t before = ScanCompaction::RowsPassed();
+  move();
+  scans->NoteMove(ScanCompaction::RowsPassed() - before);
+}
+
 rocksdb::Slice ToSlice(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
 std::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
@@ -250,17 +259,17 @@ void RocksCursor::Position(rocksdb::Iterator& at, Move move, std::string_view ke
 void RocksCursor::Go(Fiber&, Move move, std::string_view key) {
   const PrefixedKey target(prefix_, key);
   if (at_ == nullptr) at_ = NewIterator();
-  Position(*at_, move, target.bytes());
+  Counted(reader_.scans(column_), [&] { Position(*at_, move, target.bytes()); });
 }
 
 void RocksCursor::Next(Fiber&) {
   CHECK(Valid());
-  at_->Next();
+  Counted(reader_.scans(column_), [&] { at_->Next(); });
 }
 
 void RocksCursor::Previous(Fiber&) {
   CHECK(Valid());
-  at_->Prev();
+  Counted(reader_.scans(column_), [&] { at_->Prev(); });
 }
 
 bool RocksCursor::Valid() const { return at_ != nullptr && at_->Valid(); }

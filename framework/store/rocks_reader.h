@@ -13,6 +13,7 @@
 #include "absl/container/inlined_vector.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/runtime/offload.h"
+#include "framework/store/scan_compaction.h"
 
 namespace rocksdb {
 class ColumnFamilyHandle;
@@ -50,15 +51,22 @@ class PrefixedKey final {
 class RocksReader final {
  public:
   using Handles = std::array<rocksdb::ColumnFamilyHandle*, machine::kColumnCount>;
+  using ScanAccounts = std::array<ScanCompaction, machine::kColumnCount>;
 
-  RocksReader(rocksdb::DB& db, const Handles& handles, runtime::Offload* offload)
-      : db_(db), handles_(handles), offload_(offload) {}
+  // Cursors note in `scans` what they skip. It outlives the reader, or is null.
+  RocksReader(rocksdb::DB& db, const Handles& handles, runtime::Offload* offload,
+              ScanAccounts* scans = nullptr)
+      : db_(db), handles_(handles), offload_(offload), scans_(scans) {}
   RocksReader(const RocksReader&) = delete;
   RocksReader& operator=(const RocksReader&) = delete;
 
   rocksdb::DB& db() const { return db_; }
   rocksdb::ColumnFamilyHandle* handle(machine::Column column) const;
   runtime::Offload* offload() const { return offload_; }
+  // Null if scans are not counted.
+  ScanCompaction* scans(machine::Column column) const {
+    return scans_ == nullptr ? nullptr : &(*scans_)[static_cast<size_t>(column)];
+  }
 
   // `key` has its prefix. `snapshot` may be null: the latest. Suspends for a miss only.
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
@@ -93,6 +101,7 @@ class RocksReader final {
   rocksdb::DB& db_;
   const Handles handles_;
   runtime::Offload* const offload_;
+  ScanAccounts* const scans_;
   mutable absl::Status failure_;  // views are const and read all the same
   mutable uint64_t batch_misses_ = 0;
 };

@@ -62,10 +62,12 @@ rocksdb::Status RewriteColumn(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* colu
   return db.CompactFiles(compaction, column, names, options.num_levels - 1);
 }
 
+class OpenStore;
+
 class SnapshotView final : public machine::StoreView {
  public:
-  SnapshotView(const RocksReader& reader, std::string_view prefix)
-      : reader_(reader), prefix_(prefix), snapshot_(reader.db().GetSnapshot()) {
+  SnapshotView(OpenStore& store, const RocksReader& reader, std::string_view prefix)
+      : store_(store), reader_(reader), prefix_(prefix), snapshot_(reader.db().GetSnapshot()) {
     CHECK(snapshot_ != nullptr);
   }
   SnapshotView(const SnapshotView&) = delete;
@@ -88,6 +90,7 @@ class SnapshotView final : public machine::StoreView {
   std::unique_ptr<machine::Iterator> NewIterator(Column column) const override;
 
  private:
+  OpenStore& store_;
   const RocksReader& reader_;
   const std::string prefix_;
   const rocksdb::Snapshot* const snapshot_;
@@ -112,10 +115,6 @@ class SnapshotIterator final : public machine::Iterator {
   RocksCursor cursor_;
 };
 
-std::unique_ptr<machine::Iterator> SnapshotView::NewIterator(Column column) const {
-  return std::make_unique<SnapshotIterator>(reader_, column, prefix_, snapshot_);
-}
-
 // Invariants:
 //   1. After the first failed write failed_ is set and nothing is written any more. A flush that
 //      found no space has not failed in this sense: it is tried again.
@@ -124,9 +123,13 @@ std::unique_ptr<machine::Iterator> SnapshotView::NewIterator(Column column) cons
 //   3. At most one flush is under way (rocks_options.h).
 class OpenStore final : public machine::OrderedStore {
  public:
-  OpenStore(std::unique_ptr<Database> database, const RocksStoreOptions& options)
+  enum class Access { kReadWrite, kReadOnly };
+
+  // An embedded store is read on any thread, so its scans are not counted.
+  OpenStore(std::unique_ptr<Database> database, const RocksStoreOptions& options, Access access)
       : database_(std::move(database)),
-        reader_(*database_->db, database_->handles, options.offload),
+        reader_(*database_->db, database_->handles, options.offload,
+                access == Access::kReadWrite && !options.embedded ? &scans_ : nullptr),
         files_(reader_, options),
         trace_(options.trace),
         write_buffer_bytes_(WriteBufferBytes(options)) {}
@@ -160,6 +163,8 @@ class OpenStore final : public machine::OrderedStore {
   const RocksReader& reader() const { return reader_; }
   // Writes what `fill` puts into the batch, all or nothing. Suspends if that is very much.
   absl::Status Write(Fiber& fiber, absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill);
+  // Starts what scan_compaction.h says is worth doing. Failures show in health().
+  void CompactForScans(Column column);
 
  private:
   // The sum over the columns.
@@ -176,6 +181,7 @@ class OpenStore final : public machine::OrderedStore {
   void Fail(absl::Status status);
 
   const std::unique_ptr<Database> database_;
+  RocksReader::ScanAccounts scans_;
   const RocksReader reader_;
   RocksFiles files_;
   runtime::Trace* const trace_;
@@ -187,13 +193,18 @@ class OpenStore final : public machine::OrderedStore {
   std::map<GroupId, bool> has_transaction_;  // nodes do not move
 };
 
+std::unique_ptr<machine::Iterator> SnapshotView::NewIterator(Column column) const {
+  store_.CompactForScans(column);
+  return std::make_unique<SnapshotIterator>(reader_, column, prefix_, snapshot_);
+}
+
 class RocksGroup final : public machine::GroupStore {
  public:
   RocksGroup(OpenStore& store, GroupId group, bool& has_transaction)
       : store_(store), prefix_(GroupPrefix(group)), has_transaction_(has_transaction) {}
 
   std::unique_ptr<machine::StoreView> Snapshot() override {
-    return std::make_unique<SnapshotView>(store_.reader(), prefix_);
+    return std::make_unique<SnapshotView>(store_, store_.reader(), prefix_);
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
     return std::make_unique<RocksTransaction>(store_.reader(), prefix_, has_transaction_);
@@ -404,6 +415,18 @@ absl::Status OpenStore::StartCompaction() {
   return absl::OkStatus();
 }
 
+void OpenStore::CompactForScans(Column column) {
+  ScanCompaction* const scans = reader_.scans(column);
+  if (scans == nullptr) return;
+  rocksdb::DB& db = *database_->db;
+  const ScanCompaction::Remedy remedy = scans->TakeRemedy(db, reader_.handle(column));
+  if (remedy == ScanCompaction::Remedy::kNone || !health().ok()) return;
+  if (remedy == ScanCompaction::Remedy::kFlushAndCompact) StartFlush().IgnoreError();
+  // This does not reach the file of the flush above. The next time does, if scans still pay for it.
+  rocksdb::experimental::SuggestCompactRange(&db, reader_.handle(column), nullptr, nullptr)
+      .PermitUncheckedError();
+}
+
 uint64_t OpenStore::Property(const std::string& name) const {
   uint64_t sum = 0;
   CHECK(database_->db->GetAggregatedIntProperty(name, &sum)) << name;
@@ -469,13 +492,13 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> RocksStore::Open(
     options.trace->Emit(runtime::TraceLevel::kInfo, "store.open",
                         {{"path", std::string_view(options.path)}});
   }
-  return std::make_unique<OpenStore>(std::move(database), options);
+  return std::make_unique<OpenStore>(std::move(database), options, OpenStore::Access::kReadWrite);
 }
 
 absl::StatusOr<std::unique_ptr<machine::OrderedStore>> RocksStore::OpenReadOnly(
     const RocksStoreOptions& options) {
   ASSIGN_OR_RETURN(auto database, OpenToRead(options));
-  return std::make_unique<OpenStore>(std::move(database), options);
+  return std::make_unique<OpenStore>(std::move(database), options, OpenStore::Access::kReadOnly);
 }
 
 absl::Status RocksStore::VerifyFiles(const RocksStoreOptions& options) {
