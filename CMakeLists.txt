@@ -33,6 +33,9 @@ find_package(absl REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS context)
 find_package(Threads REQUIRED)
 
+# CMake refuses an imported target whose include directory does not exist yet, and ccache has another key for the flag until it does.
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
+
 # Flags of our own code.
 add_library(lockstep_flags INTERFACE)
 target_include_directories(lockstep_flags INTERFACE

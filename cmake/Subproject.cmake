@@ -15,8 +15,6 @@ foreach(folder ${PROJECT_SOURCE_DIR} ${folders})
 endforeach()
 add_library(lockstep::docs_c ALIAS lockstep_docs_shared)
 
-# CMake refuses an imported target whose include directory does not exist yet.
-file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
 set(LOCKSTEP_TARGET_SCOPE GLOBAL)
 include(${CMAKE_CURRENT_LIST_DIR}/lockstep-products.cmake)
 # lockstep_sim_test reads it in the including project's folders.
