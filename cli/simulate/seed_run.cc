@@ -35,6 +35,7 @@ struct Summary final {
   uint64_t hash = 0;  // of all hashes, in no order
   sim::FaultCounters faults;
   std::map<std::string, uint64_t> marks;
+  sim::EventPairs pairs;
 
   void Add(const sim::RunResult& result) {
     ++seeds;
@@ -47,6 +48,7 @@ struct Summary final {
     virtual_seconds += std::chrono::duration<double>(result.virtual_time).count();
     hash += base::Mix64(result.hash ^ result.seed);
     for (const auto& [mark, count] : result.marks) marks[mark] += count;
+    pairs.Add(result.pairs);
     for (size_t i = 0; i < static_cast<size_t>(sim::FaultClass::kCount); ++i) {
       const auto fault = static_cast<sim::FaultClass>(i);
       faults.Add(fault, result.faults.of(fault));
@@ -178,6 +180,7 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
     std::printf("%zu fault class(es) never took effect\n", silent);
     return 1;
   }
+  std::printf("messages that arrived, by the receiver's role:\n%s", summary.pairs.Table().c_str());
   const size_t unreached = PrintMarks(summary);
   if (options.require_marks && unreached > 0) {
     std::printf("%zu mark(s) were never reached\n", unreached);

@@ -18,6 +18,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   void OnStarted(GroupId group, const raft::Raft& raft) override {
     State& state = groups_[group];
     state = {};
+    state.core = &raft;
     state.commit = raft.commit();
     state.applied = raft.applied();
     state.configuration = raft.configuration();
@@ -73,8 +74,11 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     if (oracle_.on_send_) oracle_.on_send_(group, message);
   }
 
-  void OnReceive(GroupId group, const raft::Message&) override {
-    groups_[group].rounds_unheard = 0;
+  void OnReceive(GroupId group, const raft::Message& message) override {
+    State& state = groups_[group];
+    state.rounds_unheard = 0;
+    if (state.core != nullptr)
+      oracle_.pairs_.Count(state.core->role(), state.core->term(), message);
   }
 
   void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) override {
@@ -89,6 +93,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
 
  private:
   struct State {
+    const raft::Raft* core = nullptr;  // valid only during a call from its replica
     std::deque<raft::Persist> writes;  // started and not yet durable
     raft::Index commit;
     raft::Term led;  // the last term that it led

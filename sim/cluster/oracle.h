@@ -19,6 +19,7 @@
 #include "checkers/raft_safety.h"
 #include "checkers/violation.h"
 #include "framework/replica/observer.h"
+#include "sim/cluster/event_pairs.h"
 
 namespace lockstep::sim {
 
@@ -58,6 +59,7 @@ class Oracle final {
   void Report(std::optional<checkers::Violation> violation);
   const std::optional<checkers::Violation>& violation() const { return violation_; }
   uint64_t applied_count() const { return applied_count_; }
+  const EventPairs& pairs() const { return pairs_; }
 
  private:
   class NodeObserver;
@@ -89,6 +91,7 @@ class Oracle final {
   uint64_t missing_max_ = raft::Options{}.unapplied_max;
   std::optional<checkers::Violation> violation_;
   uint64_t applied_count_ = 0;
+  EventPairs pairs_;
 };
 
 }  // namespace lockstep::sim

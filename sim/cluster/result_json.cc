@@ -36,6 +36,7 @@ std::string ToJson(const RunResult& result) {
   line["faults"] = FaultsOf(result.faults);
   json::object& marks = line["marks"].emplace_object();
   for (const auto& [mark, count] : result.marks) marks[mark] = count;
+  line["pairs"] = json::array(result.pairs.counts.begin(), result.pairs.counts.end());
   if (result.violation) {
     line["oracle"] = result.violation->oracle;
     line["verdict"] = result.violation->verdict;
@@ -69,6 +70,11 @@ std::optional<RunResult> FromJson(const std::string& text) {
   }
   for (const auto& [mark, count] : line.at("marks").as_object()) {
     result.marks[std::string(mark)] = count.to_number<uint64_t>();
+  }
+  if (const json::value* pairs = line.if_contains("pairs")) {
+    for (size_t i = 0; i < result.pairs.counts.size(); ++i) {
+      result.pairs.counts[i] = pairs->at(i).to_number<uint64_t>();
+    }
   }
   if (line.contains("oracle")) {
     result.violation = checkers::Violation{json::value_to<std::string>(line.at("oracle")),

@@ -332,6 +332,7 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) 
     result.completed += workload->completed();
   }
   result.applied = cluster.oracle().applied_count();
+  result.pairs = cluster.oracle().pairs();
   result.process_failures = cluster.process_failures();
   result.shards = shape.shards;
   result.faults = world.faults();

@@ -13,6 +13,7 @@
 #include "checkers/violation.h"
 #include "framework/base/time.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/event_pairs.h"
 #include "sim/cluster/workload.h"
 #include "sim/fault_class.h"
 #include "sim/fault_profile.h"
@@ -79,6 +80,7 @@ struct RunResult final {
   size_t unused_entries = 0;
   // With a violation: the last events of each node, as text.
   std::string last_events;
+  EventPairs pairs;
 };
 
 // The group that a verdict is about; the first one if it names none.
