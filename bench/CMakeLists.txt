@@ -29,12 +29,12 @@ target_link_libraries(check_bench PRIVATE lockstep_flags lockstep_checkers locks
 add_executable(check_history check_history.cc)
 target_link_libraries(check_history PRIVATE lockstep_flags lockstep_checkers lockstep_mutants_off)
 
-# The document store beside SQLite and raw RocksDB.
+# The document store beside SQLite, raw RocksDB and LMDB.
 find_package(SQLite3 REQUIRED)
 find_package(RocksDB CONFIG REQUIRED)
 add_executable(docs_bench docs_bench.cc)
 target_link_libraries(docs_bench PRIVATE
-  lockstep_flags lockstep_docs_blocking lockstep_docs_c lockstep_mutants_off SQLite::SQLite3 RocksDB::rocksdb-shared)
+  lockstep_flags lockstep_docs_blocking lockstep_docs_c lockstep_mutants_off SQLite::SQLite3 RocksDB::rocksdb-shared lmdb)
 
 # A vector index beside hnswlib alone.
 add_executable(vector_bench vector_bench.cc)
@@ -62,3 +62,7 @@ target_link_libraries(sync_bench PRIVATE
 add_executable(watch_bench watch_bench.cc)
 target_link_libraries(watch_bench PRIVATE
   lockstep_flags lockstep_bench lockstep_edge lockstep_kv_proto lockstep_net lockstep_mutants_off CLI11::CLI11)
+
+# Writes to ZooKeeper and Redis, for vs_peers.py.
+add_executable(peer_bench peer_bench.cc peer_writers.cc)
+target_link_libraries(peer_bench PRIVATE lockstep_flags lockstep_bench lockstep_mutants_off zookeeper_st hiredis)

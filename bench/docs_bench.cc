@@ -3,6 +3,7 @@
 //   docs_bench DIRECTORY [documents] [rounds]        # DIRECTORY is made and left behind
 //   docs_bench DIRECTORY documents rounds sqlite     # only with that one (docs: with none)
 //   docs_bench DIRECTORY documents rounds c          # with our own store through its C interface
+//   docs_bench DIRECTORY documents rounds lmdb       # gets by id only, beside LMDB
 //   docs_bench DIRECTORY documents rounds open       # how long our store takes to open
 //
 // Every store holds the same documents (about 1 kB, as agents remember) and an oplog row per write;
@@ -10,6 +11,7 @@
 // json_extract. RocksDB: one batch per write, synced log, keys made by hand. Rounds alternate
 // between the stores. A line has the median over the rounds of each round's median operation, the
 // spread of these, and the median of the rounds' ratios: medians bear a busy machine, means do not.
+#include <lmdb.h>
 #include <rocksdb/db.h>           // lint: allow(home) the other side of the comparison
 #include <rocksdb/write_batch.h>  // lint: allow(home) the other side of the comparison
 #include <sqlite3.h>
@@ -313,6 +315,55 @@ class Rocks final : public Contender {
   int sequence_ = 0;
 };
 
+// Documents by id, and nothing else: LMDB has no indexes or filters to compare.
+class Lmdb final {
+ public:
+  explicit Lmdb(const std::string& path) {
+    Check(mdb_env_create(&environment_));
+    Check(mdb_env_set_mapsize(environment_, size_t{64} << 30));
+    Check(mdb_env_open(environment_, path.c_str(), MDB_NOSUBDIR | MDB_NOTLS, 0600));
+    Check(mdb_txn_begin(environment_, nullptr, MDB_RDONLY, &reader_));
+    Check(mdb_dbi_open(reader_, nullptr, 0, &table_));
+    mdb_txn_reset(reader_);
+  }
+  Lmdb(const Lmdb&) = delete;
+  Lmdb& operator=(const Lmdb&) = delete;
+  ~Lmdb() {
+    mdb_txn_abort(reader_);
+    mdb_env_close(environment_);
+  }
+  void Insert(const std::vector<Document>& documents) {
+    MDB_txn* writer = nullptr;
+    Check(mdb_txn_begin(environment_, nullptr, 0, &writer));
+    for (const Document& document : documents) {
+      MDB_val key = ValueOf(document.Find("_id")->string());
+      MDB_val value = ValueOf(document.bytes());
+      Check(mdb_put(writer, table_, &key, &value, 0));
+    }
+    Check(mdb_txn_commit(writer));
+  }
+  // Of the newest state, and copied, as the others' answers are.
+  std::string Get(const std::string& id) {
+    MDB_val key = ValueOf(id);
+    MDB_val value{};
+    Check(mdb_txn_renew(reader_));
+    Check(mdb_get(reader_, table_, &key, &value));
+    std::string copy(static_cast<const char*>(value.mv_data), value.mv_size);
+    mdb_txn_reset(reader_);
+    return copy;
+  }
+
+ private:
+  static void Check(int outcome) { CHECK_EQ(outcome, MDB_SUCCESS) << mdb_strerror(outcome); }
+  static MDB_val ValueOf(std::string_view bytes) {
+    return {bytes.size(), const_cast<char*>(bytes.data())};
+  }
+
+  MDB_env* environment_ = nullptr;
+  MDB_txn* reader_ = nullptr;
+  MDB_dbi table_ = 0;
+};
+
 // What is on disk once all are closed.
 void PrintSizes(const std::string& directory) {
   std::map<std::string, uint64_t> bytes;
@@ -349,7 +400,7 @@ class Table final {
   void Print(const char* title) {
     std::printf("%s\n", title);
     const std::vector<double>& ours = rounds_["docs"];
-    for (const char* contender : {"docs", "c", "sealed", "sqlite", "rocksdb"}) {
+    for (const char* contender : {"docs", "c", "sealed", "sqlite", "rocksdb", "lmdb"}) {
       const std::vector<double>& all = rounds_[contender];
       if (all.empty()) continue;
       std::printf("  %-8s %10.1f us  [%.1f .. %.1f]", contender, Median(all),
@@ -429,6 +480,31 @@ struct Bench final {
   }
 };
 
+void CompareWithLmdb(const std::string& directory, int documents, const Bench& bench) {
+  Ours ours(directory + "/docs", std::nullopt);
+  Lmdb lmdb(directory + "/lmdb");
+  for (int n = 0; n < documents; n += kBatch) {
+    const std::vector<Document> batch = bench.Range(n, kBatch);
+    ours.Insert(batch);
+    lmdb.Insert(batch);
+  }
+  base::SequentialRandom random(1);
+  const auto median_of = [&](const std::function<bool(const std::string&)>& get) {
+    std::vector<double> took(100'000);
+    for (double& us : took) {
+      const std::string id = IdOf(static_cast<int>(random.Below(static_cast<uint64_t>(documents))));
+      us = Microseconds([&] { CHECK(get(id)); });
+    }
+    return Median(std::move(took));
+  };
+  Table table;
+  for (int round = 0; round < bench.rounds; ++round) {
+    table.Add("docs", median_of([&](const std::string& id) { return ours.Get(id); }));
+    table.Add("lmdb", median_of([&](const std::string& id) { return !lmdb.Get(id).empty(); }));
+  }
+  table.Print("get by id");
+}
+
 // How long a store with so many documents takes to open after it was closed in good order.
 void MeasureOpening(const std::string& directory, int documents, int rounds) {
   {
@@ -465,6 +541,7 @@ int main(int argc, char** argv) {
   const std::string only = argc > 4 ? argv[4] : "";
   if (only == "open")
     return MeasureOpening(directory + "/docs", std::atoi(argv[2]), bench.rounds), 0;
+  if (only == "lmdb") return CompareWithLmdb(directory, std::max(1, std::atoi(argv[2])), bench), 0;
   const auto wants = [&only](const char* name) {
     return only.empty() || only == name || std::string_view("docs") == name;
   };
