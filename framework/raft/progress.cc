@@ -56,7 +56,12 @@ bool Progress::Accepted(Index index) {
 
 bool Progress::Rejected(Index index, Index hint) {
   CHECK_LE(hint, index);
-  if (state_ == State::kSnapshot || index <= match_) return false;
+  if (index <= match_) return false;
+  if (state_ == State::kSnapshot) {
+    // The driver may be sending entries from its files instead, and has to know where they fit.
+    if (index == next_ - 1) next_ = std::max(std::min(index, hint + 1), match_ + 1);
+    return false;
+  }
   if (state_ == State::kReplicate) {
     if (index >= next_) return false;
     BecomeProbe();

@@ -75,7 +75,8 @@ class Progress final {
   void Sent(Index last, size_t bytes, Index commit);
   // It accepted everything up to `index`; false if that is no news.
   bool Accepted(Index index);
-  // It refused an append after `index`, and may agree at `hint`. False if the refusal is stale.
+  // It refused an append after `index`, and may agree at `hint`. False if the refusal is stale, or
+  // a snapshot is due.
   bool Rejected(Index index, Index hint);
   // It refused an append after `index` because it lost a part of its log, and may agree at `hint`:
   // what it accepted earlier does not count any more. False if the refusal is stale.

@@ -30,10 +30,7 @@ class Feed final {
 
   absl::Status Run(Fiber& fiber) {
     if (!StillNeeded()) return absl::FailedPreconditionError("it wants the state");
-    Begin(fiber.now());
-    if (log_.BytesFrom(replica_.group(), next_) > kTimesTheState * replica_.store_bytes()) {
-      return absl::OutOfRangeError("the state is less");
-    }
+    RETURN_IF_ERROR(BeginIfWorthIt(fiber.now()));
     while (StillNeeded()) {
       // What is not in memory any more is committed. The core has the rest.
       const bool has_more = next_ <= replica_.raft().snapshot().index;
@@ -57,10 +54,18 @@ class Feed final {
     return peer && peer->snapshot > raft::Index(0);
   }
 
+  absl::Status BeginIfWorthIt(MonoTime now) {
+    Begin(now);
+    const bool is_much =
+        log_.BytesFrom(replica_.group(), next_) > kTimesTheState * replica_.store_bytes();
+    return is_much ? absl::OutOfRangeError("the state is less") : absl::OkStatus();
+  }
+
   void Begin(MonoTime now) {
-    // What it has accepted is certain. A leader that has not heard of any has looked for the place.
+    // What it has accepted is certain. Without that, the core's guess is tried.
     const raft::PeerStatus peer = *replica_.Peer(to_);
     next_ = peer.match > raft::Index(0) ? peer.match + 1 : peer.next;
+    first_ = next_;
     before_.reset();
     ready_.clear();
     under_way_.clear();
@@ -112,8 +117,10 @@ class Feed final {
     const Duration patience = (1 + attempts_) * kResendAfter;
     replica_.AwaitReply(fiber, heard_at_ + patience);
     if (!StillNeeded()) return absl::OkStatus();
-    const raft::Index match = replica_.Peer(to_)->match;
-    while (!under_way_.empty() && under_way_.front() <= match) {
+    const raft::PeerStatus peer = *replica_.Peer(to_);
+    // It has refused the guess, as after an absence during which the leader changed.
+    if (peer.next < first_) return BeginIfWorthIt(fiber.now());
+    while (!under_way_.empty() && under_way_.front() <= peer.match) {
       under_way_.pop_front();
       heard_at_ = fiber.now();
       attempts_ = 0;
@@ -128,6 +135,7 @@ class Feed final {
   const Log& log_;
   const NodeId to_;
   const std::function<bool()>& is_wanted_;
+  raft::Index first_;                 // that was sent since Begin
   raft::Index next_;                  // to be sent
   std::optional<raft::Term> before_;  // of the entry before it, if that is known
   std::deque<raft::Entry> ready_;

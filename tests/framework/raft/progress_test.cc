@@ -107,6 +107,21 @@ TEST(Progress, SnapshotHoldsAppendsBackAndResumesByProbe) {
   EXPECT_FALSE(progress.Paused());
 }
 
+TEST(Progress, RefusalsFindThePlaceWhileASnapshotIsDue) {
+  Progress progress(Index(8), kLimits);
+  progress.BecomeSnapshot(Index(9));
+  EXPECT_FALSE(progress.Rejected(Index(8), Index(1)));
+  EXPECT_EQ(progress.next(), Index(8)) << "not of the first append";
+  EXPECT_FALSE(progress.Rejected(Index(7), Index(7)));
+  EXPECT_EQ(progress.next(), Index(7));
+  EXPECT_FALSE(progress.Rejected(Index(6), Index(4)));
+  EXPECT_EQ(progress.next(), Index(5));
+  progress.Accepted(Index(2));
+  EXPECT_FALSE(progress.Rejected(Index(4), Index(1)));
+  EXPECT_EQ(progress.next(), Index(3));
+  EXPECT_EQ(progress.state(), Progress::State::kSnapshot);
+}
+
 TEST(Progress, FailedSnapshotIsTriedAgainFromWhatMatched) {
   Progress progress(Index(3), kLimits);
   progress.BecomeSnapshot(Index(9));
