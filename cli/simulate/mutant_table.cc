@@ -198,6 +198,7 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM425HeirIgnored, "M425", "who hears a leader ignores its heir's vote request"},
       {mutant::kM426LostLeaderAwaited, "M426", "followers of a dead leader wait for their timeout"},
       {mutant::kM427ReadIdsRepeat, "M427", "a restarted follower uses the ids of earlier reads"},
+      {mutant::kM428ClosedSessionReopened, "M428", "a late registration opens a closed session"},
   };
   return all;
 }

@@ -22,6 +22,8 @@ constexpr size_t kRowBytesMax = 2048;
 // Rows of acknowledged results are deleted in runs of this many, by one range tombstone: which rows
 // there are is a function of the log, too.
 constexpr uint64_t kRowsPerSweep = 32;
+// Four restarts of each member of the largest cluster, while one message is on its way.
+constexpr size_t kClosedMax = 256;
 
 std::string SessionKey(SessionId session) {
   return absl::StrCat("S", BigEndian64(session.value()));
@@ -34,7 +36,24 @@ std::string RowKey(SessionId session, uint64_t row_number) {
 }  // namespace
 
 absl::Status ClientSessions::Load(Fiber& fiber, const machine::StoreView& view) {
-  sessions_.clear();
+  const std::map<SessionId, Session> before = std::exchange(sessions_, {});
+  RETURN_IF_ERROR(LoadTable(fiber, view));
+  for (const auto& [id, session] : before) {
+    if (!Knows(id)) NoteClosed(id);
+  }
+  return absl::OkStatus();
+}
+
+void ClientSessions::NoteClosed(SessionId session) {
+  if (closed_.size() == kClosedMax) closed_.erase(closed_.begin());
+  closed_.push_back(session);
+}
+
+bool ClientSessions::WasClosed(SessionId session) const {
+  return std::find(closed_.begin(), closed_.end(), session) != closed_.end();
+}
+
+absl::Status ClientSessions::LoadTable(Fiber& fiber, const machine::StoreView& view) {
   auto it = view.NewIterator(Column::kSystem);
   for (it->Seek(fiber, "S"); it->Valid() && it->key().starts_with("S"); it->Next(fiber)) {
     if (it->key().size() != 9 || it->value().size() != 24) {
@@ -106,6 +125,7 @@ void ClientSessions::Register(SessionId session, NodeId owner, machine::StoreTra
     }
     store.Delete(Column::kSystem, SessionKey(it->first));
     store.DeleteRange(Column::kSystem, RowKey(it->first, 0), RowKey(it->first + 1, 0));
+    NoteClosed(it->first);
     it = sessions_.erase(it);
   }
   Session& fresh = sessions_[session];

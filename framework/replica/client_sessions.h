@@ -56,6 +56,9 @@ class ClientSessions final {
   // The result of an applied request, or null.
   const std::string* Find(SessionId session, RequestNumber number) const;
   bool Knows(SessionId session) const { return sessions_.contains(session); }
+  // Whether this object has seen the session go, by Register or by Load. That is no replicated
+  // state: it is kept in memory, for the newest few hundred.
+  bool WasClosed(SessionId session) const;
   size_t size() const { return sessions_.size(); }
 
  private:
@@ -82,8 +85,11 @@ class ClientSessions final {
   static void WriteRows(SessionId id, Session& session, machine::StoreTransaction& store);
   static void SweepRows(SessionId id, Session& session, machine::StoreTransaction& store);
   void MoveFloor(Session& session, RequestNumber floor);
+  absl::Status LoadTable(Fiber& fiber, const machine::StoreView& view);
+  void NoteClosed(SessionId session);
 
   std::map<SessionId, Session> sessions_;
+  std::vector<SessionId> closed_;
 };
 
 }  // namespace lockstep::replica

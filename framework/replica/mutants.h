@@ -50,6 +50,8 @@ inline constexpr Id kM228UpkeepRefused{228};
 inline constexpr Id kM423BatchInTwoCommits{423};
 // A new process numbers its reads as the one before it did.
 inline constexpr Id kM427ReadIdsRepeat{427};
+// A late registration opens a session again that a newer one has closed.
+inline constexpr Id kM428ClosedSessionReopened{428};
 
 }  // namespace lockstep::mutant
 

@@ -296,11 +296,9 @@ void Proposals::OnApplied(std::vector<AppliedRequest>& requests) {
       registered_ = true;
       continue;
     }
-    if (request.admission == Admission::kUnknownSession) {
-      // Before our registration was applied this only means: too early, it is sent again.
-      if (registered_) return AbortAll();
-      continue;
-    }
+    // The registration comes before the requests, so the session was closed. A leader does not
+    // open it again (late_registration.h).
+    if (request.admission == Admission::kUnknownSession) return AbortAll();
     const auto it = pending_.find(Translate(request.number));
     if (it == pending_.end()) continue;
     Finish(*it->second, request.admission, std::move(request.result));

@@ -13,6 +13,7 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/late_registration.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -323,7 +324,10 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward) {
   std::vector<wire::ForwardItem>& items = forward.items;
-  std::erase_if(items, [this](const wire::ForwardItem& item) { return !MayPropose(item.payload); });
+  std::erase_if(items, [this](const wire::ForwardItem& item) {
+    return !MayPropose(item.payload) ||
+           ReopensClosedSession(item.payload, applier_->sessions(), *raft_);
+  });
   if (items.empty()) return raft::ProposeRefusal::kNone;
   const bool leads = raft_->role() == raft::Role::kLeader;
   if (leads && !backlog_->MayAppend(forward.is_upkeep))

@@ -4,8 +4,11 @@
 
 #include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "framework/base/mutant_on.h"
+#include "framework/members/keys.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "tests/framework/replica/support.h"
@@ -252,6 +255,84 @@ TEST_F(ClientSessionsTest, RowsOfAcknowledgedResultsGoEventually) {
       rows_max = std::max(rows_max, RowsInStore(fiber));
     }
     EXPECT_LT(rows_max, 1100u);
+  });
+}
+
+// Numbers come out of order, so a row's last result is not its greatest.
+TEST_F(ClientSessionsTest, ASweepLeavesEveryResultFromTheFloorOnAndFewOthers) {
+  RunInFiber([this](Fiber& fiber) {
+    Register(fiber, kSession, NodeId(1));
+    // Two results fill a row, and the floor rests on the greater one of a row that is swept next.
+    const std::string result(1024 - 16, 'r');
+    for (uint64_t high = 2; high <= 300; high += 2) {
+      const uint64_t floor = high - 2;
+      Execute(fiber, high, result, floor);
+      Execute(fiber, high - 1, result, floor);
+      ClientSessions loaded;
+      ASSERT_TRUE(loaded.Load(fiber, *group_->Snapshot()).ok());
+      for (uint64_t number = 1; number <= high + 1; ++number) {
+        const bool is_kept = number >= floor && number <= high;
+        ASSERT_EQ(loaded.Find(kSession, RequestNumber(number)) != nullptr, is_kept) << number;
+      }
+      const uint64_t below_floor = high / 2 - std::min<uint64_t>(high / 2, 2);
+      ASSERT_EQ(RowsInStore(fiber), 1 + high / 2 - below_floor / 32 * 32) << high;
+    }
+  });
+}
+
+// Members compare their rows, and members of different versions work together.
+TEST_F(ClientSessionsTest, ARowTakesThirtyTwoSmallResults) {
+  RunInFiber([this](Fiber& fiber) {
+    Register(fiber, kSession, NodeId(1));
+    for (uint64_t number = 1; number <= 65; ++number) {
+      Execute(fiber, number, "r");
+      ASSERT_EQ(RowsInStore(fiber), 1 + (number + 31) / 32);
+    }
+  });
+}
+
+TEST_F(ClientSessionsTest, AGapAndAnotherSessionHaveNoResult) {
+  RunInFiber([this](Fiber& fiber) {
+    Register(fiber, kSession, NodeId(1));
+    Execute(fiber, 3, "third");
+    Execute(fiber, 4, "fourth", /*acked_below=*/2);
+    EXPECT_EQ(*sessions_.Find(kSession, RequestNumber(3)), "third");
+    EXPECT_EQ(sessions_.Find(kSession, RequestNumber(2)), nullptr);
+    EXPECT_EQ(sessions_.Find(kSession + 1, RequestNumber(3)), nullptr);
+  });
+}
+
+TEST_F(ClientSessionsTest, EachKindOfDamagedRowIsDataLoss) {
+  const std::string session = BigEndian64(kSession.value());
+  const std::string result = BigEndian64(1) + BigEndian64(1) + "r";
+  const std::vector<std::pair<std::string, std::string>> rows = {
+      {"S" + session + "x", std::string(24, '\0')},
+      {"S" + session, std::string(25, '\0')},
+      {"s" + session + BigEndian64(0) + "x", result},
+      {"s" + session + BigEndian64(1), result},
+      {"s" + session + BigEndian64(0), ""},
+      {"s" + session + BigEndian64(0), result.substr(0, 16)}};
+  RunInFiber([&](Fiber& fiber) {
+    Register(fiber, kSession, NodeId(1));
+    for (const auto& [key, value] : rows) {
+      const auto damaged = group_->Begin();
+      damaged->Put(machine::Column::kSystem, key, value);
+      EXPECT_TRUE(absl::IsDataLoss(ClientSessions().Load(fiber, *damaged))) << key;
+    }
+    const auto others = group_->Begin();
+    others->Put(machine::Column::kSystem, "s" + BigEndian64(5) + BigEndian64(0), "of nobody");
+    others->Put(machine::Column::kSystem, "v", "3");
+    EXPECT_TRUE(ClientSessions().Load(fiber, *others).ok());
+  });
+}
+
+TEST_F(ClientSessionsTest, TheNewestClosedSessionsAreRemembered) {
+  RunInFiber([this](Fiber& fiber) {
+    for (uint64_t id = 1; id <= 258; ++id) Register(fiber, SessionId(id), NodeId(1));
+    ASSERT_TRUE(sessions_.Load(fiber, *group_->Snapshot()).ok());
+    for (const uint64_t id : {1U, 2U, 257U, 258U}) {
+      EXPECT_EQ(sessions_.WasClosed(SessionId(id)), id == 2 || id == 257) << id;
+    }
   });
 }
 

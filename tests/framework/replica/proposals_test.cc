@@ -554,14 +554,13 @@ TEST_F(ProposalsTest, ASupersededSessionAbortsItsCallsAndAFreshOneIsOpened) {
   EXPECT_EQ(Take(), "r 2:b");
 }
 
-TEST_F(ProposalsTest, BeforeTheRegistrationIsAppliedAnUnknownSessionOnlyMeansTooEarly) {
+// A snapshot may cover both the registration and its closing.
+TEST_F(ProposalsTest, ASessionThatWasNeverSeenOpenIsReplacedToo) {
   const Caller& caller = Propose("a");
   Take();
   Applied(1, Admission::kUnknownSession, "");
-  EXPECT_FALSE(caller.done);
-  Registered();
-  proposals_.ResendAll();
-  EXPECT_EQ(Take(), "1:a");
+  EXPECT_TRUE(caller.done);
+  EXPECT_NE(proposals_.session(), kSession);
 }
 
 TEST_F(ProposalsTest, ASnapshotAnswersWhatItCovers) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -195,6 +197,51 @@ TEST_F(SnapshotStoreTest, FlushedSnapshotsOfThatGroupAreRemovedAndNoOthers) {
     EXPECT_TRUE(ReadAll(fiber, kGroup, 11).ok());
     EXPECT_TRUE(ReadAll(fiber, GroupId(40), 9).ok());
   });
+}
+
+TEST(SnapshotSums, DependOnEveryPartOfEveryRow) {
+  const auto checksum = [](const wire::SnapshotRow& row) {
+    SnapshotSums sums;
+    sums.Add(row);
+    sums.Add({1, "last", "row"});
+    EXPECT_EQ(sums.end().rows, 2u);
+    return sums.end().checksum;
+  };
+  const std::set<uint64_t> all = {checksum({1, "k", "v"}), checksum({2, "k", "v"}),
+                                  checksum({1, "x", "v"}), checksum({1, "k", "x"})};
+  EXPECT_EQ(all.size(), 4u);
+}
+
+TEST_F(SnapshotStoreTest, NothingIsResumedBehindAFailedSyncOrOfAnotherSnapshot) {
+  RunInFiber([this](Fiber& fiber) {
+    wire::SnapshotBegin begin = BeginOf(kGroup, 9);
+    const auto chunks_found_then_one_staged = [&](uint64_t sequence = 0) {
+      auto partial = store_.Resume(fiber, begin);
+      CHECK_OK(partial->writer->Append(fiber, wire::SnapshotChunk{sequence, {{1, "k", "v"}}}));
+      if (disk_.hook) CHECK(!partial->writer->Commit(fiber).ok());
+      return partial->chunks;
+    };
+    chunks_found_then_one_staged();
+    EXPECT_EQ(chunks_found_then_one_staged(), 0u) << "a transfer without a name";
+    begin.transfer = 5;
+    chunks_found_then_one_staged();
+    EXPECT_EQ(chunks_found_then_one_staged(/*sequence=*/7), 1u);
+    EXPECT_EQ(chunks_found_then_one_staged(/*sequence=*/1), 1u) << "chunk 7 is out of order";
+    ++begin.meta.term;
+    disk_.hook = [](const std::string& operation, const std::string&) {
+      return operation == "sync" ? absl::DataLossError("gone") : absl::OkStatus();
+    };
+    EXPECT_EQ(chunks_found_then_one_staged(), 0u) << "another snapshot at the same index";
+    EXPECT_EQ(chunks_found_then_one_staged(), 0u) << "its sync has failed";
+  });
+}
+
+TEST_F(SnapshotStoreTest, FilesOfOtherNamesStay) {
+  const std::map<std::string, std::string> others = {
+      {"snapshots/1.snap", ""}, {"snapshots/g4-1", ""}, {"snapshots/g4-x.snap", ""}};
+  disk_.SetContents(others);
+  RunInFiber([this](Fiber& fiber) { CHECK_OK(store_.RemoveUpTo(fiber, kGroup, raft::Index(9))); });
+  EXPECT_EQ(disk_.Contents(), others);
 }
 
 }  // namespace

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "framework/store/memory_store.h"
 #include "tests/framework/fiber/run_in_fiber.h"
@@ -81,6 +83,67 @@ TEST_F(StoreSpaceTest, AStoreThatHasToBeOpenedAgainIsWhenThereIsRoom) {
     EXPECT_TRUE(absl::IsResourceExhausted(ended)) << ended;
   });
   EXPECT_TRUE(bench_.disk.Contents().empty()) << "the trial left a file";
+}
+
+TEST_F(StoreSpaceTest, AFlushIsAskedForOnlyWithSpaceAndItsOtherFailuresCount) {
+  store_.is_full = store_.must_be_reopened = true;
+  EXPECT_TRUE(StartFlushIfThereIsSpace(store_).ok());
+  EXPECT_EQ(store_.flushes, 0);
+  store_.is_full = false;
+  EXPECT_TRUE(absl::IsFailedPrecondition(StartFlushIfThereIsSpace(store_)));
+}
+
+// Operators alert on these lines.
+class SpaceLines : public StoreSpaceTest, protected runtime::Trace {
+ protected:
+  bool enabled(runtime::TraceLevel) const override { return true; }
+  void Emit(runtime::TraceLevel, std::string_view name,
+            absl::Span<const runtime::TraceField>) override {
+    lines_ += std::string(name) + " ";
+  }
+  std::string LinesOf(Fiber& fiber, Duration time) {
+    fiber.SleepFor(time);
+    return std::exchange(lines_, "");
+  }
+
+  const runtime::Environment& plain_ = bench_.environment;
+  runtime::Environment environment_{plain_.node,         plain_.shard,   plain_.scheduler,
+                                    plain_.clock,        plain_.random,  plain_.network,
+                                    plain_.disk,         plain_.offload, plain_.mailbox,
+                                    plain_.fault_points, *this};
+  std::string lines_;
+};
+
+TEST_F(SpaceLines, AStoreSaysOnceThatItLacksSpaceAndAfterFiveSecondsThatItHasSome) {
+  RunInFiber([&](Fiber& fiber) {
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("space", [&](Fiber& waiting) {
+      AwaitSpaceForStore(waiting, environment_, store_, "shard-0").IgnoreError();
+    });
+    EXPECT_EQ(LinesOf(fiber, Milliseconds(2500)), "");
+    for (int round = 0; round < 2; ++round) {
+      store_.is_full = true;
+      EXPECT_EQ(LinesOf(fiber, Seconds(3)), "store.no_space ");
+      store_.is_full = false;
+      EXPECT_EQ(LinesOf(fiber, Seconds(4)), "");
+      EXPECT_EQ(LinesOf(fiber, Seconds(3)), "store.has_space ");
+    }
+  });
+}
+
+// The memory disk says that nothing is free.
+TEST_F(SpaceLines, AShortDiskIsToldOnceThoughItCannotAlwaysBeAsked) {
+  RunInFiber([&](Fiber& fiber) {
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("none", [&](Fiber& watching) { WatchReserve(watching, environment_, 0); });
+    EXPECT_EQ(LinesOf(fiber, Milliseconds(2500)), "");
+    scope.Spawn("some", [&](Fiber& watching) { WatchReserve(watching, environment_, 1); });
+    EXPECT_EQ(LinesOf(fiber, Seconds(3)), "disk.short ");
+    bench_.disk.hook = [](const std::string&, const std::string&) {
+      return absl::UnavailableError("no answer");
+    };
+    EXPECT_EQ(LinesOf(fiber, Seconds(3)), "");
+  });
 }
 
 }  // namespace

@@ -1,0 +1,195 @@
+// Restarts, snapshots and the feed from the leader's files, through real replicas.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/framework/replica/replica_group.h"
+
+namespace lockstep::replica {
+namespace {
+
+using FeedEnds = std::vector<absl::StatusCode>;
+
+TEST(GroupRecovery, ALogThatWasCutGoesOnFromTheStore) {
+  ReplicaGroup group(1);
+  ASSERT_EQ(group.Propose(1, "a"), "a");
+  group[1].Compact();
+  const raft::Index cut = group[1]->raft().snapshot().index;
+  ASSERT_EQ(cut, group[1]->status().applied);
+  group[1].LosePower();
+  const int loads = group[1].heard["Load"];
+  ASSERT_TRUE(group[1].Start().ok());
+  EXPECT_EQ(group[1].heard["Load"], loads + 1);
+  EXPECT_EQ(group[1]->raft().snapshot().index, cut);
+  EXPECT_EQ(group.Propose(1, "b"), "ab");
+}
+
+TEST(GroupRecovery, ALostStateIsFetchedAndNotReadMeanwhile) {
+  ReplicaGroup group(2);
+  ASSERT_EQ(group.Propose(1, "a"), "a");
+  group[2].Compact();
+  group[2].LosePower();
+  group[2].store = std::make_unique<store::MemoryStore>();
+  ASSERT_TRUE(group[2].Start().ok());
+  EXPECT_TRUE(group[2]->status().awaits_state);
+  EXPECT_EQ(group[2].Text(), "<UNAVAILABLE>");
+  EXPECT_EQ(group.Read(2, Consistency::kLinearizable, Seconds(5)), "a");
+  EXPECT_EQ(group[1].feeds.size(), 1u);
+  EXPECT_EQ(group.Propose(2, "b"), "ab");
+}
+
+TEST(GroupRecovery, TheOnlyVoterCannotFetchALostState) {
+  ReplicaGroup group(1);
+  group[1].Compact();
+  group[1].LosePower();
+  group[1].store = std::make_unique<store::MemoryStore>();
+  EXPECT_TRUE(absl::IsDataLoss(group[1].Start()));
+}
+
+TEST(GroupRecovery, AStateThatTheLogDoesNotContainIsDamageUnlessTheLogWasMended) {
+  ReplicaGroup group;
+  ASSERT_EQ(group.Propose(1, "a"), "a");
+  const raft::Index applied = group[3]->status().applied;
+  group[3].LosePower();
+  const auto lose_last = [](RecoveredGroup& log) { log.entries.pop_back(); };
+  const auto replace_last = [](RecoveredGroup& log) { ++log.entries.back().term; };
+  EXPECT_TRUE(absl::IsDataLoss(group[3].Start(lose_last)));
+  EXPECT_TRUE(absl::IsDataLoss(group[3].Start(replace_last)));
+  const absl::Status mended = group[3].Start([&](RecoveredGroup& log) {
+    lose_last(log);
+    log.hard_state.abstains = true;
+  });
+  ASSERT_TRUE(mended.ok());
+  EXPECT_EQ(group[3]->raft().snapshot().index, applied);
+  EXPECT_EQ(group[3]->raft().last_index(), applied);
+  EXPECT_EQ(group.Propose(3, "b"), "ab");
+}
+
+// Node 3 misses entries of two terms, which the leader then has in its files alone.
+class LogFeedTest : public testing::Test {
+ protected:
+  static constexpr size_t kAppendBytes = 1000;
+
+  void Miss(char kind) {
+    group_[3].is_connected = false;
+    // As a shard does; a leader keeps files only for followers that it has seen behind.
+    group_[1].log->KeepFor(ReplicaGroup::kId, raft::Index(0));
+    for (const uint64_t leader : {2U, 1U}) {
+      for (int i = 0; i < 20; ++i) CHECK_EQ(group_.Propose(1, kind + std::string(300, 'x')), "");
+      group_.MakeLeader(leader);
+    }
+    CHECK_EQ(group_.Propose(1, "a"), "a");
+    group_[1].Compact();
+    group_[3].is_connected = true;
+  }
+  // Notes the appends that carry entries to node 3, since its last refusal.
+  void Watch(const std::function<bool(const Parcel&)>& loses) {
+    group_.loses = [this, loses](const Parcel& parcel) {
+      const auto* append = parcel.As<raft::AppendRequest>();
+      if (append != nullptr && parcel.to == 3 && !append->entries.empty()) {
+        appends_.push_back(*append);
+      }
+      const auto* reply = parcel.As<raft::AppendReply>();
+      if (reply != nullptr && reply->rejected) appends_.clear();
+      return loses && loses(parcel);
+    };
+  }
+  static bool IsAcknowledgement(const Parcel& parcel) {
+    const auto* reply = parcel.As<raft::AppendReply>();
+    return parcel.from == 3 && reply != nullptr && !reply->rejected;
+  }
+  bool CatchesUp(Duration limit = Seconds(20)) {
+    return group_.Await([&] { return group_[3].Text() == "a" && !group_[1].feeds.empty(); }, limit);
+  }
+  int Installations() { return group_[3].heard["replica.snapshot_installed"]; }
+
+  std::vector<raft::AppendRequest> appends_;
+  ReplicaGroup group_{
+      3, [](ReplicaOptions& options) { options.raft.append_bytes_max = kAppendBytes; }};
+};
+
+TEST_F(LogFeedTest, EachEntryIsSentOnceInAppendsThatFit) {
+  Miss('#');
+  const raft::Index has = group_[3]->status().last_index;
+  Watch({});
+  ASSERT_TRUE(CatchesUp(Milliseconds(100)));
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
+  EXPECT_EQ(Installations(), 0);
+  raft::Index next = has + 1;
+  for (const raft::AppendRequest& append : appends_) {
+    EXPECT_EQ(append.prev_index + 1, next);
+    EXPECT_EQ(append.commit, group_[1]->status().commit);
+    size_t bytes = 0;
+    for (const raft::Entry& entry : append.entries) bytes += entry.bytes();
+    EXPECT_LE(bytes, kAppendBytes);
+    next = append.entries.back().index + 1;
+  }
+  EXPECT_LT(appends_.size(), 30u) << "most appends carry two entries";
+  EXPECT_EQ(group_.Propose(3, "b"), "ab");
+}
+
+TEST_F(LogFeedTest, AStateThatIsFarLessIsSentInstead) {
+  Miss('.');
+  ASSERT_TRUE(CatchesUp());
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOutOfRange});
+  EXPECT_EQ(Installations(), 1);
+  EXPECT_EQ(group_.Propose(3, "b"), "ab");
+}
+
+TEST_F(LogFeedTest, ASnapshotAnswersTheRequestsThatItCovers) {
+  group_.loses = [](const Parcel& parcel) { return parcel.to == 3; };
+  const auto outcome = group_.BeginProposal(3, "#", Seconds(15));
+  group_.loses = nullptr;
+  Miss('.');
+  group_.loses = &Parcel::is_forward;
+  EXPECT_EQ(ReplicaGroup::Shown(group_.Finish(outcome)), "");
+  EXPECT_EQ(Installations(), 1);
+}
+
+TEST_F(LogFeedTest, EightAppendsAreUnderWayAndSilenceEndsInASnapshot) {
+  Miss('#');
+  Watch(IsAcknowledgement);
+  ASSERT_TRUE(group_.Await([&] { return !appends_.empty(); }));
+  const MonoTime began = group_.now();
+  group_.Pass(Milliseconds(180));
+  EXPECT_EQ(appends_.size(), 8u);
+  group_.Pass(Milliseconds(40));
+  EXPECT_EQ(appends_.size(), 16u);
+  EXPECT_EQ(appends_[8].prev_index, appends_[0].prev_index);
+  EXPECT_EQ(appends_[8].prev_term, appends_[0].prev_term);
+  ASSERT_TRUE(group_.Await([&] { return !group_[1].feeds.empty(); }));
+  EXPECT_EQ(group_[1].feeds[0], absl::StatusCode::kDeadlineExceeded);
+  EXPECT_EQ(group_.now() - began, (1 + 2 + 3 + 4 + 5 + 6) * Milliseconds(200));
+  group_.loses = nullptr;
+  EXPECT_TRUE(CatchesUp());
+}
+
+// More losses in all than the feed has attempts, but it makes progress between them.
+TEST_F(LogFeedTest, ItGoesOnBehindWhatWasAcknowledged) {
+  Miss('#');
+  MonoTime open_from;
+  Watch([&](const Parcel& parcel) {
+    if (parcel.to != 3 || parcel.As<raft::AppendRequest>() == nullptr) return false;
+    if (parcel.As<raft::AppendRequest>()->entries.empty()) return false;
+    if (group_.now() < open_from) return true;
+    open_from = group_.now() + Milliseconds(100);
+    return false;
+  });
+  ASSERT_TRUE(CatchesUp());
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
+  EXPECT_EQ(Installations(), 0);
+}
+
+TEST_F(LogFeedTest, ItEndsWithTheLeadersTerm) {
+  Miss('#');
+  Watch(IsAcknowledgement);
+  ASSERT_TRUE(group_.Await([&] { return !appends_.empty(); }));
+  group_.MakeLeader(2);
+  group_.Pass(Milliseconds(300));
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kAborted});
+}
+
+}  // namespace
+}  // namespace lockstep::replica
