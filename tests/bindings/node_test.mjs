@@ -156,6 +156,15 @@ storeTest("memory", async (_, store) => {
   assert.deepEqual([await memory.forget(tea), await memory.forget(tea), (await memory.summary()).count], [true, false, 1]);
 });
 
+storeTest("get finds ids of any length and script, in turn in several collections", async (_, store) => {
+  const ids = ["", "a", "\u00e4\u20ac\u{1f600}", "a\0b", "\u20ac".repeat(200), 7];
+  const collections = ["c", "a-longer-name"].map((name) => store.collection(name));
+  for (const [n, collection] of collections.entries()) await collection.insertMany(ids.map((_id) => ({ _id, n })));
+  for (const _id of ids) {
+    for (const [n, collection] of collections.entries()) assert.deepEqual(await collection.get(_id), { _id, n });
+  }
+});
+
 test("exit during writes", async () => {
   for (const [ending, expected] of [["process.exit(3)", 3], ["process.kill(process.pid, 9)", "SIGKILL"], [";", 0]]) {
     const directory = mkdtempSync("exit-");
