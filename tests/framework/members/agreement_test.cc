@@ -58,5 +58,28 @@ TEST(Agreement, GoesUpOnlyAndSurvives) {
   });
 }
 
+TEST(Agreement, WhatIsNoVersionProposesNone) {
+  for (const char* const text : {"0", "x", "99999999999"})
+    EXPECT_EQ(DecodeVersion(text), std::nullopt);
+  const auto payload = [](const std::string& bytes) {
+    return std::make_shared<const std::string>(bytes);
+  };
+  EXPECT_EQ(VersionProposed(nullptr), std::nullopt);
+  EXPECT_EQ(VersionProposed(payload("")), std::nullopt);
+  EXPECT_EQ(VersionProposed(payload(std::string(1, static_cast<char>(EnvelopeKind::kAgree)))),
+            std::nullopt);
+}
+
+TEST(Agreement, AStateWithoutOneHasTheOldestVersionAgain) {
+  RunInFiber([](Fiber& fiber) {
+    store::MemoryStore store;
+    const auto group = store.Group(GroupId(1));
+    Agreement agreement;
+    agreement.Apply("7", *group->Begin());
+    ASSERT_TRUE(agreement.Load(fiber, *group->Snapshot()).ok());
+    EXPECT_EQ(agreement.version(), wire::kProtocolVersionMin);
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -347,5 +347,44 @@ TEST(MemberBytes, ARefusalIsOneKnownByte) {
   for (const char* wrong : {"", "\x01\x01", "\x0d"}) EXPECT_FALSE(DecodeRefusal(wrong));
 }
 
+TEST_F(MemberChangeTest, AVoterThatTheLeaderSaysNothingOfIsNotAlive) {
+  EXPECT_EQ(Grant(EncodeMemberChange({{{Kind::kRemove, MemberOf(3)}}}), configuration_, list_),
+            MemberRefusal::kUnhealthy);
+  EXPECT_EQ(WithSights("no change", {}), std::nullopt);
+}
+
+// Members 5 and 6 are wanted as voters, but do not vote before they are alive.
+TEST_F(MemberChangeTest, OfTheNewVotersOnlyThePromotedOneCountsForHealth) {
+  ASSERT_EQ(Change({{Kind::kAdd, MemberOf(4, true)},
+                    {Kind::kRegister, MemberOf(4)},
+                    {Kind::kAdd, MemberOf(5)},
+                    {Kind::kAdd, MemberOf(6)}}),
+            MemberRefusal::kNone);
+  dead_ = {3, 5, 6};
+  EXPECT_EQ(Change({{Kind::kPromote, MemberOf(4)},
+                    {Kind::kPublish, MemberOf(5)},
+                    {Kind::kPublish, MemberOf(6)}}),
+            MemberRefusal::kNone);
+}
+
+TEST_F(MemberChangeTest, WhoIsReplacedWaitsForNoLearnerAndDoesNotComeBack) {
+  ASSERT_EQ(Change({{Kind::kAdd, MemberOf(4)}, {Kind::kRemove, MemberOf(1)}}),
+            MemberRefusal::kNone);
+  EXPECT_EQ(Next().voters, Nodes({1, 2, 3}));
+  configuration_.voters = Nodes({2, 3});
+  EXPECT_EQ(Next().voters, Nodes({2, 3}));
+  configuration_.voters = Nodes({1, 2, 3});
+  ASSERT_EQ(Change(Kind::kDemote, 4), MemberRefusal::kNone);
+  EXPECT_EQ(Next().voters, Nodes({2, 3}));
+}
+
+TEST(HasCaughtUp, NeedsAFollowerThatIsHeard) {
+  raft::PeerStatus peer;
+  peer.match = raft::Index(100);
+  EXPECT_FALSE(HasCaughtUp(peer, {}, raft::Index(100), {}));
+  peer.recently_active = true;
+  EXPECT_TRUE(HasCaughtUp(peer, {}, raft::Index(100), {}));
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -198,5 +198,36 @@ TEST_F(EffectRunnerTest, ASnapshotIsInstalledBehindTheLogAndBeforeLaterEntries) 
   EXPECT_LT(PlaceOf("installed 20"), PlaceOf("applied 21"));
 }
 
+// No snapshot is staged, so an applier that began would fail.
+TEST_F(EffectRunnerTest, ASnapshotIsNotInstalledBeforeTheLogHasItsRecord) {
+  Receive(NodeId(1), 1, raft::InstallSnapshot{Meta(5, 1)});
+  const auto run_applier = [this] {
+    absl::Status ended;
+    RunInFiber([&](Fiber& fiber) {
+      fiber::Scope scope(fiber.scheduler());
+      scope.Spawn("apply", [&](Fiber& applying) { ended = applier_.Run(applying); });
+      fiber.SleepFor(Seconds(1));
+    });
+    return ended;
+  };
+  EXPECT_TRUE(run_applier().ok());
+  bench_.Pump();
+  EXPECT_TRUE(absl::IsNotFound(run_applier()));
+}
+
+// The log writes this in place of segments that have rotted.
+TEST_F(EffectRunnerTest, TheWholeLogIsWhatTheCoreHas) {
+  LogClient& client = *runner_;
+  EXPECT_FALSE(client.WholeLog()->snapshot.has_value());
+  Receive(NodeId(1), 1, raft::InstallSnapshot{Meta(5, 1)});
+  Append(1, 5, {Command(6, 1, "a"), Command(7, 1, "b")}, 5);
+  const raft::Persist whole = *client.WholeLog();
+  EXPECT_EQ(whole.id, raft::WriteId(2));
+  EXPECT_EQ(whole.snapshot, Meta(5, 1));
+  EXPECT_EQ(whole.hard_state, raft_.hard_state());
+  ASSERT_EQ(whole.entries.size(), 2u);
+  EXPECT_EQ(*whole.entries[1].payload, "b");
+}
+
 }  // namespace
 }  // namespace lockstep::replica

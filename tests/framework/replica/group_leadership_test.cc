@@ -163,6 +163,9 @@ TEST_F(GroupMembers, ALearnerJoinsIsPromotedAndLeaves) {
   ExpectOnly(4, Place::kLearner);
   EXPECT_EQ(group_[2].heard["OnConfigurationChanged"], 1);
   EXPECT_EQ(Change(Kind::kPromote, fourth), MemberRefusal::kLearnerNotReady);
+  EXPECT_EQ(Change(Kind::kPublish, fourth), MemberRefusal::kNone);
+  EXPECT_EQ(Change(Kind::kPromote, ReplicaGroup::MemberWithId(3)), MemberRefusal::kNotLearner);
+  EXPECT_EQ(group_[1].heard["members.not_caught_up"], 1);
   group_.Join(4);
   ASSERT_EQ(Change(Kind::kRegister, fourth), MemberRefusal::kNone);
   ASSERT_TRUE(group_.Await([&] { return group_[4].Text() == "a"; }));

@@ -40,6 +40,26 @@ TEST(GroupRecovery, ALostStateIsFetchedAndNotReadMeanwhile) {
   EXPECT_EQ(group.Propose(2, "b"), "ab");
 }
 
+TEST(GroupRecovery, ALostStateDoesNotBringTheFirstVotersBack) {
+  ReplicaGroup group;
+  const auto removal = group.Do(1, [](Fiber& fiber, Replica& replica) {
+    const MemberStep step{MemberStep::Kind::kRemove, ReplicaGroup::MemberWithId(3)};
+    return replica.ChangeMembers(fiber, {{step}}, kNoDeadline);
+  });
+  ASSERT_EQ(removal.value(), MemberRefusal::kNone);
+  ASSERT_TRUE(group.Await([&] {
+    return group[2]->raft().configuration().voters.size() == 2 &&
+           !group[2]->raft().configuration().joint();
+  }));
+  for (const bool loses_state : {false, true}) {
+    if (loses_state) group[2].Compact();
+    group[2].LosePower();
+    if (loses_state) group[2].store = std::make_unique<store::MemoryStore>();
+    ASSERT_TRUE(group[2].Start().ok());
+    EXPECT_EQ(group[2]->raft().configuration().voters.size(), 2u) << loses_state;
+  }
+}
+
 TEST(GroupRecovery, TheOnlyVoterCannotFetchALostState) {
   ReplicaGroup group(1);
   group[1].Compact();
@@ -180,6 +200,14 @@ TEST_F(LogFeedTest, ItGoesOnBehindWhatWasAcknowledged) {
   ASSERT_TRUE(CatchesUp());
   EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
   EXPECT_EQ(Installations(), 0);
+}
+
+TEST_F(LogFeedTest, AnEntryThatIsLargerThanAnAppendGoesAlone) {
+  group_[3].is_connected = false;
+  ASSERT_EQ(group_.Propose(1, std::string(3 * kAppendBytes, '#')), "");
+  Miss('#');
+  ASSERT_TRUE(CatchesUp());
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
 }
 
 TEST_F(LogFeedTest, ItEndsWithTheLeadersTerm) {

@@ -592,5 +592,110 @@ TEST_F(ProposalsTest, TheFloorIsTheOldestCallThatWaits) {
   EXPECT_EQ(proposals_.acked_below(), RequestNumber(3));
 }
 
+TEST_F(ProposalsTest, ARequestTellsWhichResultsMayBeForgotten) {
+  Registered();
+  Propose("a");
+  Propose("b");
+  Take();
+  Applied(1, Admission::kNew, "");
+  Propose("c");
+  const Unsent unsent = proposals_.TakeUnsent(scheduler_.now(), 1 << 20);
+  EXPECT_EQ(DecodeEnvelope(*unsent.items.at(0).payload)->acked_below, RequestNumber(2));
+}
+
+TEST_F(ProposalsTest, ABatchEndsAtItsBytesAndLeavesOutWhoHasGone) {
+  Propose("gone", scheduler_.now() + Seconds(1));
+  Propose("b");
+  Propose("c");
+  scheduler_.AdvanceTo(scheduler_.now() + Seconds(1));
+  scheduler_.RunReady();
+  EXPECT_EQ(proposals_.TakeUnsent(scheduler_.now(), kEnvelopeHeaderBytes + 1).items.size(), 2u);
+  proposals_.ResendAll();
+  EXPECT_EQ(Take(), "r 2:b 3:c");
+  EXPECT_EQ(Take(), "");
+  Applied(1, Admission::kNew, "too late");
+  proposals_.OnRefused({RequestNumber(1)}, true);
+  EXPECT_EQ(proposals_.pending_count(), 2u);
+}
+
+TEST_F(ProposalsTest, WhatIsOverdueIsQueuedOnce) {
+  Registered();
+  Propose("a");
+  Take();
+  scheduler_.AdvanceTo(scheduler_.now() + Seconds(1));
+  for (int i = 0; i < 2; ++i) proposals_.ResendOverdue(scheduler_.now(), Milliseconds(500));
+  EXPECT_EQ(Take(), "1:a");
+}
+
+// The caller's fiber has not run between the two.
+TEST_F(ProposalsTest, AResultStandsWhateverComesBeforeItsCallerWakes) {
+  Registered();
+  const Caller& caller = Propose("a");
+  Take();
+  std::vector<AppliedRequest> requests = {{kSession, RequestNumber(1), Admission::kNew, "result"},
+                                          {kSession, RequestNumber(1), Admission::kStale, ""}};
+  proposals_.OnApplied(requests);
+  proposals_.OnRefused({RequestNumber(1)}, true);
+  proposals_.ResendAll();
+  EXPECT_FALSE(proposals_.has_unsent());
+  Applied(1, Admission::kUnknownSession, "");
+  EXPECT_EQ(caller.result.value_or("lost"), "result");
+}
+
+TEST_F(ProposalsTest, OnlyOverloadSendsAnybodyAwayAndNeverUpkeep) {
+  Registered();
+  const Caller& request = Propose("a");
+  scope_.Spawn("upkeep", [this](Fiber& fiber) {
+    ADD_FAILURE()
+        << proposals_.Propose(fiber, "u", kNoDeadline, machine::Purpose::kUpkeep).status();
+  });
+  scheduler_.RunReady();
+  EXPECT_EQ(Take(), "2:u");
+  EXPECT_EQ(Take(), "1:a");
+  proposals_.OnRefused({RequestNumber(1)}, /*is_overloaded=*/false);
+  proposals_.OnRefused({RequestNumber(2)}, /*is_overloaded=*/true);
+  scheduler_.RunReady();
+  EXPECT_FALSE(request.done);
+}
+
+TEST_F(ProposalsTest, OneBurstAfterAnotherFindsRoomToWait) {
+  Registered();
+  for (uint64_t first = 1; first < 100; first += 40) {
+    std::vector<const Caller*> callers(40);
+    for (const Caller*& caller : callers) caller = &Propose(std::string(1 << 20, 'c'));
+    for (uint64_t number = first; number < first + 40; ++number)
+      Applied(number, Admission::kNew, "");
+    for (const Caller* caller : callers)
+      ASSERT_TRUE(caller->result.ok()) << caller->result.status();
+  }
+}
+
+TEST_F(ProposalsTest, ALogThatWasCutInBetweenHasNotBeenFullForLong) {
+  bool is_full = true;
+  Proposals proposals(kSession, kOwner, {}, [&] { return is_full; });
+  fiber::Scope scope(scheduler_);
+  int ended = 0;
+  for (int round = 0; round < 3; ++round) {
+    is_full = true;
+    scope.Spawn("caller", [&](Fiber& fiber) {
+      proposals.Propose(fiber, "c", kNoDeadline).IgnoreError();
+      ++ended;
+    });
+    for (int half_seconds = 0; half_seconds < 3; ++half_seconds) {
+      scheduler_.RunReady();
+      scheduler_.AdvanceTo(scheduler_.now() + Milliseconds(500));
+    }
+    is_full = false;
+    proposals.OnLogCut();
+    scheduler_.RunReady();
+    ASSERT_EQ(ended, round);
+    std::vector<AppliedRequest> requests = {
+        {kSession, proposals.acked_below(), Admission::kNew, ""}};
+    proposals.OnApplied(requests);
+    scheduler_.RunReady();
+    scheduler_.AdvanceTo(scheduler_.now() + Seconds(2));
+  }
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -124,5 +124,33 @@ TEST_F(ReadsTest, AnAgeingAnswerIsRenewedBeforeItIsTooOld) {
   EXPECT_TRUE(reads_.has_work());
 }
 
+TEST_F(ReadsTest, WhoStartsRoundsIsWokenForEachThatIsDue) {
+  std::vector<raft::ReadId> started;
+  fiber::Scope scope(scheduler_);
+  scope.Spawn("rounds", [&](Fiber& fiber) {
+    for (;;) {
+      reads_.work().Wait(fiber);
+      if (const auto id = reads_.StartRound(fiber.now())) started.push_back(*id);
+    }
+  });
+  scheduler_.RunReady();
+  EXPECT_EQ(reads_.ConfirmedWithin(scheduler_.now(), Seconds(1)), std::nullopt);
+  scheduler_.RunReady();
+  ASSERT_EQ(started.size(), 1u);
+  Ask();
+  Ready(started[0], 1);
+  ASSERT_EQ(started.size(), 2u);
+  const Reader& waiting = Ask();
+  reads_.ConfirmedWithin(scheduler_.now() + Seconds(5), Seconds(1));
+  Ready(started[1], 2);
+  ASSERT_EQ(started.size(), 3u);
+  Ready(started[2], 3);
+  EXPECT_EQ(waiting.index, raft::Index(3));
+  // Late copies of the answer find no round.
+  Ready(started[2], 3);
+  reads_.OnFailed(started[2]);
+  EXPECT_FALSE(reads_.last_failed());
+}
+
 }  // namespace
 }  // namespace lockstep::replica

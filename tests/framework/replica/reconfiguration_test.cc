@@ -122,5 +122,13 @@ TEST_F(TwoLearners, TheLeaderAddsWhatItSeesToAChange) {
   }
 }
 
+TEST_F(TwoLearners, WhoHasTheSnapshotButLacksMuchOfTheLogGetsNoVote) {
+  for (int i = 0; i < 5; ++i) solo_.Propose();
+  for (Member& member : list_.members) member.is_learner = false;
+  Reconfiguration steps(NodeId(1), limits_);
+  steps.SetWanted(std::make_shared<const MemberList>(list_));
+  EXPECT_EQ(steps.Next(solo_.raft).propose, std::nullopt);
+}
+
 }  // namespace
 }  // namespace lockstep::replica

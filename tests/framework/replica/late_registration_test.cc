@@ -1,0 +1,54 @@
+#include "framework/replica/late_registration.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "framework/store/memory_store.h"
+#include "tests/framework/raft/solo.h"
+#include "tests/framework/replica/support.h"
+
+namespace lockstep::replica {
+namespace {
+
+// Whether the registration of node 2's session 7 is left out, behind these entries.
+bool IsLeftOut(const std::vector<std::string>& applied, const std::vector<std::string>& unapplied) {
+  raft::testing::Solo solo;
+  solo.Lead();
+  store::MemoryStore store;
+  const auto group = store.Group(GroupId(1));
+  const auto rows = group->Begin();
+  ClientSessions sessions;
+  for (const std::string& payload : applied) {
+    solo.Propose(payload);
+    solo.Acknowledge(2);
+    const Envelope registration = *DecodeEnvelope(payload);
+    sessions.Register(registration.session, registration.owner, *rows);
+  }
+  for (const std::string& payload : unapplied) solo.Propose(payload);
+  const auto reopens = [&](const std::string& payload) {
+    return ReopensClosedSession(std::make_shared<const std::string>(payload), sessions, solo.raft);
+  };
+  EXPECT_FALSE(reopens(CommandOf(7, 1, "a"))) << "a request opens nothing";
+  return reopens(RegistrationOf(7, 2));
+}
+
+TEST(LateRegistration, IsLeftOutWhereverTheSessionWasOpenedAndClosed) {
+  const std::string opens = RegistrationOf(7, 2);
+  const std::string closes = RegistrationOf(8, 2);
+  EXPECT_TRUE(IsLeftOut({opens, closes}, {}));
+  EXPECT_TRUE(IsLeftOut({opens}, {closes}));
+  EXPECT_TRUE(IsLeftOut({}, {opens, CommandOf(7, 1, "a"), closes}));
+}
+
+TEST(LateRegistration, OfANewOrOpenSessionIsTaken) {
+  const std::string opens = RegistrationOf(7, 2);
+  EXPECT_FALSE(IsLeftOut({RegistrationOf(6, 2)}, {RegistrationOf(5, 2)}));
+  EXPECT_FALSE(IsLeftOut({opens}, {RegistrationOf(8, 3), CommandOf(8, 1, "a")}));
+  EXPECT_FALSE(IsLeftOut({RegistrationOf(6, 2)}, {opens}));
+}
+
+}  // namespace
+}  // namespace lockstep::replica
