@@ -14,7 +14,7 @@ const READ_OPTIONS = { validation: { utf8: false }, bsonRegExp: true };
 const FOUND_HEADER = Buffer.from("\x03document\0");
 const FOUND_OPTIONS = { ...READ_OPTIONS, index: 4 + FOUND_HEADER.length, allowObjectSmallerThanBufferSize: true };
 
-// A get by a string is encoded here, because bson's serialize takes a fifth of the whole call.
+// A get by a string is encoded here, into one buffer and with the collection's name kept from the last call.
 const SHORT_STRING_MAX = 1024;
 const getSpace = Buffer.alloc(2 * 3 * SHORT_STRING_MAX + 32);
 let lastGet: { collection?: string; idAt: number } = { idAt: 0 };
