@@ -26,8 +26,10 @@ set_target_properties(lockstep_docs_shared PROPERTIES
   LINK_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/symbols.map;${PROJECT_SOURCE_DIR}/cmake/link_archives.sh")
 target_link_options(lockstep_docs_shared PRIVATE
   -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/symbols.map -Wl,-z,nodelete -Wl,--as-needed)
-# gold exports our copies of functions that libstdc++ has too, despite symbols.map. As a library, this flag follows that of lockstep_flags.
-target_link_libraries(lockstep_docs_shared PRIVATE -fuse-ld=bfd)
+if(PROJECT_IS_TOP_LEVEL)
+  # gold exports our copies of functions that libstdc++ has too, despite symbols.map. As a library, this flag follows that of lockstep_flags.
+  target_link_libraries(lockstep_docs_shared PRIVATE -fuse-ld=bfd)
+endif()
 if(NOT LOCKSTEP_SANITIZE)
   # Of Debian's archives, these can be in a shared library.
   set_target_properties(lockstep_docs_shared PROPERTIES
