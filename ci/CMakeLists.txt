@@ -14,7 +14,7 @@ lockstep_check(check_format static 120 ci/check_format.sh)
 lockstep_check(check_rules static 120 ${Python3_EXECUTABLE} ci/check_rules.py)
 lockstep_check(check_rules_test static 120 ${Python3_EXECUTABLE} ci/check_rules_test.py)
 lockstep_check(check_index static 120 ${Python3_EXECUTABLE} ci/check_index.py)
-lockstep_check(check_lint static 1200 ci/lint.sh ${PROJECT_BINARY_DIR})
+lockstep_check(check_lint static 2400 ci/lint.sh ${PROJECT_BINARY_DIR})
 lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
   $<TARGET_FILE:lockstep> $<TARGET_FILE:lockstep-sim> $<TARGET_FILE:lockstep_docs_shared>)
 

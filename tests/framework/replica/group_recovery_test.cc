@@ -97,7 +97,7 @@ class LogFeedTest : public testing::Test {
     // As a shard does; a leader keeps files only for followers that it has seen behind.
     group_[1].log->KeepFor(ReplicaGroup::kId, raft::Index(0));
     for (const uint64_t leader : {2U, 1U}) {
-      for (int i = 0; i < 20; ++i) CHECK_EQ(group_.Propose(1, kind + std::string(300, 'x')), "");
+      for (int i = 0; i < 20; ++i) CHECK(group_.Propose(1, kind + std::string(300, 'x')).empty());
       group_.MakeLeader(leader);
     }
     CHECK_EQ(group_.Propose(1, "a"), "a");

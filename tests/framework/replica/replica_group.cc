@@ -209,7 +209,7 @@ ReplicaGroup::ReplicaGroup(uint64_t voters, const std::function<void(ReplicaOpti
   if (adjust) adjust(options_);
   for (uint64_t id = 1; id <= voters; ++id) Join(id);
   MakeLeader(1);
-  CHECK_EQ(Propose(1, "."), "");
+  CHECK(Propose(1, ".").empty());
 }
 
 // A leader's fiber may be writing to a follower's disk, so no node goes before all have stopped.
