@@ -14,12 +14,6 @@ const READ_OPTIONS = { validation: { utf8: false }, bsonRegExp: true };
 const FOUND_HEADER = Buffer.from("\x03document\0");
 const FOUND_OPTIONS = { ...READ_OPTIONS, index: 4 + FOUND_HEADER.length, allowObjectSmallerThanBufferSize: true };
 
-// A get by a string is encoded here, into one buffer and with the collection's name kept from the last call.
-const SHORT_STRING_MAX = 1024;
-const getSpace = Buffer.alloc(2 * 3 * SHORT_STRING_MAX + 32);
-let lastGet: { collection?: string; idAt: number } = { idAt: 0 };
-const isShortString = (value: unknown): value is string => typeof value === "string" && value.length <= SHORT_STRING_MAX;
-
 /** Makes a copy that bson writes faithfully, and an upper bound of its size. */
 class Checker {
   bytes = 0;
@@ -110,26 +104,10 @@ export function decode(bytes: Uint8Array): Document {
   return deserialize(bytes, READ_OPTIONS);
 }
 
-/** Writes the rest of a string field, whose type and name end at `at`. Returns where it ends. */
-function writeString(text: string, at: number): number {
-  const size = getSpace.write(text, at + 4) + 1;
-  getSpace.writeInt32LE(size, at);
-  getSpace[at + 3 + size] = 0;
-  return at + 4 + size;
-}
-
-/** Encodes the command `get`. The bytes are valid until the next call. */
+/** Encodes the command `get`. Short strings and numbers need no check. */
 export function encodeGet(collection: string, id: unknown): Uint8Array {
-  if (isShortString(collection) && typeof id === "number") return serialize({ get: collection, id });
-  if (!isShortString(collection) || !isShortString(id)) return encode({ get: collection, id });
-  if (collection !== lastGet.collection) {
-    const end = writeString(collection, 4 + getSpace.write("\x02get\0", 4));
-    lastGet = { collection, idAt: end + getSpace.write("\x02id\0", end) };
-  }
-  const end = writeString(id, lastGet.idAt);
-  getSpace[end] = 0;
-  getSpace.writeInt32LE(end + 1, 0);
-  return new Uint8Array(getSpace.buffer, getSpace.byteOffset, end + 1);
+  const isPlain = (value: unknown) => typeof value === "number" || (typeof value === "string" && value.length <= 1024);
+  return isPlain(collection) && isPlain(id) ? serialize({ get: collection, id }) : encode({ get: collection, id });
 }
 
 /** The document in a reply of `get`, without the other fields. Undefined if the reply does not begin with one. */
