@@ -57,11 +57,6 @@ bool Progress::Accepted(Index index) {
 bool Progress::Rejected(Index index, Index hint) {
   CHECK_LE(hint, index);
   if (index <= match_) return false;
-  if (state_ == State::kSnapshot) {
-    // The driver may be sending entries from its files instead, and has to know where they fit.
-    if (index == next_ - 1) next_ = std::max(std::min(index, hint + 1), match_ + 1);
-    return false;
-  }
   if (state_ == State::kReplicate) {
     if (index >= next_) return false;
     BecomeProbe();
@@ -69,10 +64,11 @@ bool Progress::Rejected(Index index, Index hint) {
     return true;
   }
   if (index != next_ - 1) return false;  // answers an earlier probe
+  // Also while a snapshot is due: the driver may be sending entries from its files instead.
   next_ = std::max(std::min(index, hint + 1), match_ + 1);
   probe_sent_ = false;
   CHECK_LT(match_, next_);
-  return true;
+  return state_ == State::kProbe;
 }
 
 bool Progress::LogLost(Index index, Index hint) {
