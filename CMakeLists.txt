@@ -25,7 +25,8 @@ option(LOCKSTEP_UNITY "Compile many sources of a target as one: a first build ta
 find_program(CCACHE ccache)
 if(CCACHE)
   # Without this setting ccache keeps nothing that uses a precompiled header. No source of ours uses the time of its build.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  # Huge pages for the compiler's heap save a twentieth of its time.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
 endif()
 
@@ -55,22 +56,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # gcc collects its garbage from 128 MB on, which takes a sixth of its time here.
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-if(LOCKSTEP_SANITIZE)
-  # Checks that never return compile a quarter faster.
-  add_compile_options(-fno-sanitize-recover=all)
-  # (gcc's manual: with sanitizers, -Wmaybe-uninitialized and its like raise false alarms. The normal build has them all.)
-  target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-maybe-uninitialized>)
-  target_compile_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-omit-frame-pointer -fno-sanitize=vptr)
-  target_link_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-sanitize=vptr)
-  if(LOCKSTEP_SANITIZE MATCHES address)
-    # AddressSanitizer stops at such accesses too, and the two checks take a tenth of the compiler's time.
-    target_compile_options(lockstep_flags INTERFACE -fno-sanitize=null,object-size)
-    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-      # Long functions call their checks instead of having them inline, which compiles a fifth faster.
-      target_compile_options(lockstep_flags INTERFACE --param=asan-instrumentation-with-call-threshold=40)
-    endif()
-  endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
+  # From version 18 on, clang mangles some templates differently from the gcc that compiled Debian's Abseil.
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fclang-abi-compat=17>)
 endif()
+include(cmake/Sanitizers.cmake)
 
 include(cmake/Lockstep.cmake)
 

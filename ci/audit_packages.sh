@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=$1
 command -v dpkg-query >/dev/null && command -v apt-cache >/dev/null || { echo "skipped: no dpkg here"; exit 77; }
-tools=(g++ cc cmake ctest ninja ccache ld.gold objcopy clang-format python3 git capnp capnpc-c++ protoc etcdctl nm ldd setarch
+tools=(g++ cc cmake ctest ninja ccache ld.gold objcopy clang++-22 clang-format python3 git capnp capnpc-c++ protoc etcdctl nm ldd setarch
   bash sed awk find diff cmp od)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -26,6 +26,7 @@ LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include
 # Earlier versions also search the system's headers, which takes twice as long in all.
 CLANG_TIDY = "clang-tidy-22"
 SOURCES_MAX = 36
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # for its heap, which makes it faster
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
 DEFINITION = re.compile(r"^(?:(?:class|struct|enum|enum class) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"
@@ -121,7 +122,7 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
         return ""
     wanted = "|".join("/%s$" % re.escape(source) for source in sources)
     done = subprocess.run([CLANG_TIDY, "--quiet", "--checks=" + LEFT_OUT, "--header-filter=%s|%s" % (header_filter, wanted), path, "--",
-                           "-std=c++20", *flags], capture_output=True, text=True, check=False)
+                           "-std=c++20", *flags], capture_output=True, text=True, check=False, env=os.environ | HUGE_PAGES)
     if done.returncode == 0:
         with open(known, "w", encoding="utf-8") as file:
             file.write("\n".join(sources) + "\n")

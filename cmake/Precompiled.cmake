@@ -1,6 +1,6 @@
 # With LOCKSTEP_UNITY, the standard library, Abseil and GoogleTest are parsed once for all targets with the same flags. That saves two
 # to three seconds for each unit. None of our own headers is precompiled, so an edit rebuilds no more than without.
-if(NOT LOCKSTEP_UNITY OR NOT PROJECT_IS_TOP_LEVEL OR NOT CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+if(NOT LOCKSTEP_UNITY OR NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 set(LOCKSTEP_PRECOMPILED
@@ -12,7 +12,7 @@ list(TRANSFORM LOCKSTEP_PRECOMPILED REPLACE "^(.+)$" "<\\1>")
 # Precompiling takes as long as three units save.
 set(LOCKSTEP_PRECOMPILED_TARGETS_MIN 4)
 
-# gcc takes a precompiled header only with the flags that it was made with. Sets `result` to a name for the flags of `target`, or to
+# A compiler takes a precompiled header only with the flags that it was made with. Sets `result` to a name for the flags of `target`, or to
 # nothing if it is not compiled as our own C++ is.
 function(lockstep_kind_of_flags target result)
   get_target_property(libraries ${target} LINK_LIBRARIES)
@@ -45,10 +45,15 @@ function(lockstep_precompile_like example name)
   endif()
 endfunction()
 
-# If gcc declines a precompiled header, it reads the text instead.
-target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-error=invalid-pch>)
-# libstdc++ turns off these false alarms about std::string with pragmas, which gcc 12 does not keep in a precompiled header.
-target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread>")
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  # If gcc declines a precompiled header, it reads the text instead.
+  target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-error=invalid-pch>)
+  # libstdc++ turns off these false alarms about std::string with pragmas, which gcc 12 does not keep in a precompiled header.
+  target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread>")
+else()
+  # With the times of its sources in it, a precompiled header from ccache would be refused in a new checkout.
+  target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:SHELL:-Xclang -fno-pch-timestamp>")
+endif()
 
 set(kinds)
 lockstep_compiled_targets(targets)

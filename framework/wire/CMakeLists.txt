@@ -22,3 +22,9 @@ lockstep_library(wire
   HEADERS body_codec.h codec.h frames.h frame_format.h log_record.h
   DEPS lockstep_base lockstep_raft
   LIBS absl::status absl::statusor absl::strings absl::span lockstep_wire_schema)
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+  foreach(target lockstep_wire_schema lockstep_wire)
+    target_compile_options(${target} PRIVATE --include=${CMAKE_CURRENT_SOURCE_DIR}/kj_comparisons.h)
+  endforeach()
+endif()

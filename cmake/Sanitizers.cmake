@@ -1,0 +1,28 @@
+# The flags for LOCKSTEP_SANITIZE. They work with gcc and are tuned for clang, which ci/sanitize.sh uses (docs/decisions/0052).
+if(NOT LOCKSTEP_SANITIZE)
+  return()
+endif()
+
+# Checks that never return compile a quarter faster.
+add_compile_options(-fno-sanitize-recover=all)
+# The normal build judges warnings. With sanitizers gcc raises false alarms, and clang has warnings of its own.
+target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-w>)
+target_compile_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-omit-frame-pointer -fno-sanitize=vptr)
+target_link_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-sanitize=vptr)
+if(NOT LOCKSTEP_SANITIZE MATCHES address)
+  return()
+endif()
+
+# AddressSanitizer stops at such accesses too, and the two checks take a tenth of the compiler's time.
+target_compile_options(lockstep_flags INTERFACE -fno-sanitize=null,object-size)
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  target_compile_options(lockstep_flags INTERFACE
+    # Fibers swap stacks, so the use of one after its return cannot be told from a switch.
+    -fsanitize-address-use-after-return=never
+    # These take a third off the compiler's time, and tests run about as fast.
+    -fno-sanitize=function -fsanitize-address-outline-instrumentation "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false"
+    $<BUILD_INTERFACE:-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/sanitizer_ignorelist.txt>)
+  # gold warns about hundreds of symbols of the static runtime.
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} --print-runtime-dir OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
+  target_link_options(lockstep_flags INTERFACE -shared-libasan LINKER:-rpath,${runtime})
+endif()
