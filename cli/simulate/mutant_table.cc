@@ -199,6 +199,7 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM426LostLeaderAwaited, "M426", "followers of a dead leader wait for their timeout"},
       {mutant::kM427ReadIdsRepeat, "M427", "a restarted follower uses the ids of earlier reads"},
       {mutant::kM428ClosedSessionReopened, "M428", "a late registration opens a closed session"},
+      {mutant::kM429UnseenSessionReopened, "M429", "a leader reopens a session that it never saw"},
   };
   return all;
 }

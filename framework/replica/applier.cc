@@ -79,6 +79,7 @@ absl::Status Applier::LoadState(Fiber& fiber) {
     // Nothing was ever flushed, or an installation was cut short: whatever the log starts with.
     reached.configuration = bootstrap_;
   }
+  loaded_term_ = reached.term;
   RETURN_IF_ERROR(sessions_.Load(fiber, *view));
   RETURN_IF_ERROR(members_.Load(fiber, *view));
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));

@@ -101,6 +101,8 @@ class Applier final {
 
   // What is visible in the store.
   const raft::SnapshotMeta& applied() const { return applied_; }
+  // The term in which the state ended when it was last loaded, at the start or from a snapshot.
+  raft::Term loaded_term() const { return loaded_term_; }
   const ClientSessions& sessions() const { return sessions_; }
   const std::shared_ptr<const MemberList>& members() const { return visible_members_; }
   uint32_t agreed_version() const { return agreement_.version(); }
@@ -131,6 +133,7 @@ class Applier final {
   Parts parts_;
   raft::Configuration bootstrap_;
   raft::SnapshotMeta applied_;
+  raft::Term loaded_term_;
   ClientSessions sessions_;
   MemberBook members_;
   Agreement agreement_;

@@ -49,6 +49,11 @@ void ClientSessions::NoteClosed(SessionId session) {
   closed_.push_back(session);
 }
 
+bool ClientSessions::HasSessionOf(NodeId owner) const {
+  return std::any_of(sessions_.begin(), sessions_.end(),
+                     [owner](const auto& one) { return one.second.owner == owner; });
+}
+
 bool ClientSessions::WasClosed(SessionId session) const {
   return std::find(closed_.begin(), closed_.end(), session) != closed_.end();
 }

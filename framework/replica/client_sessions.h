@@ -56,6 +56,7 @@ class ClientSessions final {
   // The result of an applied request, or null.
   const std::string* Find(SessionId session, RequestNumber number) const;
   bool Knows(SessionId session) const { return sessions_.contains(session); }
+  bool HasSessionOf(NodeId owner) const;
   // Whether this object has seen the session go, by Register or by Load. That is no replicated
   // state: it is kept in memory, for the newest few hundred.
   bool WasClosed(SessionId session) const;

@@ -52,6 +52,8 @@ inline constexpr Id kM423BatchInTwoCommits{423};
 inline constexpr Id kM427ReadIdsRepeat{427};
 // A late registration opens a session again that a newer one has closed.
 inline constexpr Id kM428ClosedSessionReopened{428};
+// The same, by a leader that got the session's whole life in one snapshot.
+inline constexpr Id kM429UnseenSessionReopened{429};
 
 }  // namespace lockstep::mutant
 

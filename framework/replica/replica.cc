@@ -13,7 +13,6 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/raft/configuration.h"
-#include "framework/replica/late_registration.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -303,6 +302,7 @@ void Replica::Dispatch() {
     if (unsent.items.empty()) return;
     wire::Forward forward{options_.group, proposals_.session(), proposals_.acked_below(),
                           std::move(unsent.items), unsent.is_upkeep};
+    forward.session_term = session_term_.Of(forward.session, raft_->term());
     if (leader == environment_.node) {
       DispatchLocal(std::move(forward));
     } else {
@@ -324,9 +324,10 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward) {
   std::vector<wire::ForwardItem>& items = forward.items;
-  std::erase_if(items, [this](const wire::ForwardItem& item) {
+  std::erase_if(items, [&](const wire::ForwardItem& item) {
     return !MayPropose(item.payload) ||
-           ReopensClosedSession(item.payload, applier_->sessions(), *raft_);
+           ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
+                                applier_->loaded_term(), *raft_);
   });
   if (items.empty()) return raft::ProposeRefusal::kNone;
   const bool leads = raft_->role() == raft::Role::kLeader;

@@ -19,6 +19,7 @@
 #include "framework/replica/appended_requests.h"
 #include "framework/replica/applier.h"
 #include "framework/replica/effect_runner.h"
+#include "framework/replica/late_registration.h"
 #include "framework/replica/log_backlog.h"
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
@@ -299,6 +300,7 @@ class Replica final : private ApplySink, private EffectListener {
   std::unique_ptr<EffectRunner> effects_;
   std::unique_ptr<LogBacklog> backlog_;
   Proposals proposals_;
+  SessionTerm session_term_;
   AppendedRequests appended_;  // while this replica leads
   Reads reads_;
   Reconfiguration reconfiguration_;

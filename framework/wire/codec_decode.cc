@@ -269,11 +269,9 @@ RaftMessages BodyReader::Read(capnp::List<schema::Message>::Reader r) {
 }
 
 Forward BodyReader::Read(schema::Frame::Forward::Reader r) {
-  Forward f{GroupId(r.getGroup()),
-            SessionId(r.getSession()),
-            RequestNumber(r.getAckedBelow()),
-            {},
-            r.getIsUpkeep()};
+  Forward f{
+      GroupId(r.getGroup()), SessionId(r.getSession()),     RequestNumber(r.getAckedBelow()), {},
+      r.getIsUpkeep(),       raft::Term(r.getSessionTerm())};
   const auto items = r.getItems();
   f.items.reserve(items.size());
   PayloadMaker payloads(items.size());

@@ -277,6 +277,9 @@ struct FillFrame final {
     b.setSession(f.session.value());
     b.setAckedBelow(f.acked_below.value());
     b.setIsUpkeep(f.is_upkeep);
+    if (std::in_range<uint32_t>(f.session_term.value())) {
+      b.setSessionTerm(static_cast<uint32_t>(f.session_term.value()));
+    }
     auto list = b.initItems(Count(f.items.size()));
     for (capnp::uint i = 0; i < list.size(); ++i) {
       list[i].setNumber(f.items[i].number.value());

@@ -108,6 +108,9 @@ struct Forward final {
   RequestNumber acked_below;  // answers to all smaller numbers have been received
   std::vector<ForwardItem> items;
   bool is_upkeep = false;  // taken by a leader that refuses clients' requests
+  // The sender's term when it first sent anything of this session. 0: unknown, because the sender
+  // is older or the term does not fit into 32 bits.
+  raft::Term session_term{};
 };
 
 enum class ForwardRefusal : uint8_t {

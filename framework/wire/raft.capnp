@@ -158,6 +158,7 @@ struct Frame {
     ackedBelow @2 :UInt64;
     items @3 :List(Item);
     isUpkeep @4 :Bool;
+    sessionTerm @5 :UInt32;  # 0: unknown; fits into the padding behind isUpkeep
     struct Item {
       number @0 :UInt64;
       payload @1 :Data;

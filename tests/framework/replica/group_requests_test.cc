@@ -166,6 +166,51 @@ TEST_F(LateFirstForward, IsNotAppliedAgainByALeaderThatMissedTheNextSessionsEntr
   EXPECT_EQ(group_.Propose(2, "c"), "abc");
 }
 
+class ALeaderFromASnapshot : public GroupRequests {
+ protected:
+  // Node 1 is away during `meanwhile`, gets all of it in one snapshot, and leads again.
+  void Miss(const std::function<void()>& meanwhile) {
+    group_.MakeLeader(3);
+    group_[1].is_connected = false;
+    meanwhile();
+    for (int i = 0; i < 2; ++i) ASSERT_EQ(group_.Propose(3, std::string(4000, '.')), "");
+    group_[3].Compact();
+    group_[1].is_connected = true;
+    ASSERT_TRUE(group_.Await([&] { return group_[1].heard["replica.snapshot_installed"] == 1; }));
+    group_.MakeLeader(1);
+  }
+  void RestartNode2() {
+    group_[2].LosePower();
+    CHECK_OK(group_[2].Start());
+    group_.Pass(Milliseconds(100));
+  }
+};
+
+TEST_F(ALeaderFromASnapshot, DoesNotReopenASessionThatItNeverSaw) {
+  Parcel copy;
+  Miss([&] {
+    ASSERT_EQ(group_.Propose(2, "a"), "a");
+    copy = forward_;
+    RestartNode2();
+    ASSERT_EQ(group_.Propose(2, "b"), "ab");
+  });
+  forward_ = copy;
+  DeliverForward(1);
+  EXPECT_EQ(group_.Propose(2, "c"), "abc");
+}
+
+TEST_F(ALeaderFromASnapshot, CallsAFirstRequestOfThatTimeUnknownAndTakesTheNext) {
+  ReplicaGroup::Outcome<absl::StatusOr<std::string>> first;
+  Miss([&] {
+    ASSERT_EQ(group_.Propose(2, "a"), "a");
+    RestartNode2();
+    loses_ = [](const Parcel& parcel) { return parcel.is_forward() && parcel.to == 3; };
+    first = group_.BeginProposal(2, "b", Seconds(30));
+  });
+  EXPECT_EQ(ReplicaGroup::Shown(group_.Finish(first)), "<ABORTED>");
+  EXPECT_EQ(group_.Propose(2, "c"), "ac");
+}
+
 TEST_F(GroupRequests, AFollowerRefusesAForwardAndNamesTheLeader) {
   const auto outcome = BeginUnheard();
   DeliverForward(3);

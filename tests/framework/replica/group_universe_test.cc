@@ -57,8 +57,6 @@ class GroupUniverse final {
       DeliverALateOne();
     } else if (choice < 64) {
       node.LosePower();
-      // The connections to a process end with it. (Raft's messages may come all the same.)
-      std::erase_if(late_, [id](const Parcel& late) { return late.to == id && late.is_forward(); });
     } else if (choice < 68) {
       node.Compact();
     } else if (choice < 72) {
@@ -115,7 +113,7 @@ class GroupUniverse final {
     for (uint64_t id = 1; id <= 3; ++id) {
       const std::string before = newest_;
       std::string text = group_.Propose(id, absl::StrCat("end", id, ","), Seconds(15));
-      // An earlier process's first registration came late and closed this session.
+      // A late registration closed this session, or the leader cannot tell whether one did.
       if (text == "<ABORTED>") text = group_.Propose(id, absl::StrCat("again", id, ","));
       Require(!text.starts_with('<'), "the healed group takes no write: " + text);
       Saw(before, text);
@@ -149,8 +147,9 @@ TEST(GroupUniverses, DISABLED_ManyKeepEveryPromise) {
 }
 
 TEST(GroupUniverses, FindPlantedBugs) {
-  for (const mutant::Id bug : {mutant::kM70RetryWithFreshNumber, mutant::kM71SessionResultForgotten,
-                               mutant::kM428ClosedSessionReopened}) {
+  for (const mutant::Id bug :
+       {mutant::kM70RetryWithFreshNumber, mutant::kM71SessionResultForgotten,
+        mutant::kM428ClosedSessionReopened, mutant::kM429UnseenSessionReopened}) {
     mutant::Plant(bug);
     uint64_t seed = 1;
     while (seed <= 500 && GroupUniverse(seed).Run().empty()) ++seed;

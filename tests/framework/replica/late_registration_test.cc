@@ -14,7 +14,8 @@ namespace lockstep::replica {
 namespace {
 
 // Whether the registration of node 2's session 7 is left out, behind these entries.
-bool IsLeftOut(const std::vector<std::string>& applied, const std::vector<std::string>& unapplied) {
+bool IsLeftOut(const std::vector<std::string>& applied, const std::vector<std::string>& unapplied,
+               uint64_t session_term = 2, uint64_t loaded_term = 1) {
   raft::testing::Solo solo;
   solo.Lead();
   store::MemoryStore store;
@@ -29,7 +30,9 @@ bool IsLeftOut(const std::vector<std::string>& applied, const std::vector<std::s
   }
   for (const std::string& payload : unapplied) solo.Propose(payload);
   const auto reopens = [&](const std::string& payload) {
-    return ReopensClosedSession(std::make_shared<const std::string>(payload), sessions, solo.raft);
+    return ReopensClosedSession(std::make_shared<const std::string>(payload),
+                                raft::Term(session_term), sessions, raft::Term(loaded_term),
+                                solo.raft);
   };
   EXPECT_FALSE(reopens(CommandOf(7, 1, "a"))) << "a request opens nothing";
   return reopens(RegistrationOf(7, 2));
@@ -48,6 +51,23 @@ TEST(LateRegistration, OfANewOrOpenSessionIsTaken) {
   EXPECT_FALSE(IsLeftOut({RegistrationOf(6, 2)}, {RegistrationOf(5, 2)}));
   EXPECT_FALSE(IsLeftOut({opens}, {RegistrationOf(8, 3), CommandOf(8, 1, "a")}));
   EXPECT_FALSE(IsLeftOut({RegistrationOf(6, 2)}, {opens}));
+}
+
+TEST(LateRegistration, IsLeftOutIfTheLoadedStateMayHoldTheSessionsWholeLife) {
+  const std::string other = RegistrationOf(8, 2);
+  EXPECT_TRUE(IsLeftOut({other}, {}, 3, 3));
+  EXPECT_TRUE(IsLeftOut({other}, {}, 2, 3));
+  EXPECT_FALSE(IsLeftOut({other}, {}, 4, 3));
+  EXPECT_FALSE(IsLeftOut({RegistrationOf(8, 3)}, {}, 3, 3)) << "nothing can have closed it";
+  EXPECT_FALSE(IsLeftOut({RegistrationOf(7, 2)}, {}, 3, 3)) << "it is open";
+  EXPECT_FALSE(IsLeftOut({other}, {}, 0, 3)) << "an older sender names no term";
+}
+
+TEST(SessionTerm, StaysUntilTheSessionChanges) {
+  SessionTerm term;
+  EXPECT_EQ(term.Of(SessionId(7), raft::Term(2)), raft::Term(2));
+  EXPECT_EQ(term.Of(SessionId(7), raft::Term(3)), raft::Term(2));
+  EXPECT_EQ(term.Of(SessionId(8), raft::Term(3)), raft::Term(3));
 }
 
 }  // namespace

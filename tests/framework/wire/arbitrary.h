@@ -119,11 +119,14 @@ class Arbitrary final {
       case 1:
         return RaftMessages{Some<GroupMessage>([&] { return Message(); })};
       case 2:
-        return Forward{GroupId(Number()), SessionId(Number()), RequestNumber(Number()),
+        return Forward{GroupId(Number()),
+                       SessionId(Number()),
+                       RequestNumber(Number()),
                        Some<ForwardItem>([&] {
                          return ForwardItem{RequestNumber(Number()), Payload()};
                        }),
-                       Below(2) == 0};
+                       Below(2) == 0,
+                       raft::Term(Below(1000))};
       case 3:
         return ForwardRefused{GroupId(Number()), SessionId(Number()),
                               Some<RequestNumber>([&] { return RequestNumber(Number()); }),

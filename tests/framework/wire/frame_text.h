@@ -31,7 +31,7 @@ class FrameText final {
     for (const GroupMessage& m : f.messages) Put(m);
   }
   void operator()(const Forward& f) {
-    Line("forward", f.group, f.session, f.acked_below, f.is_upkeep);
+    Line("forward", f.group, f.session, f.acked_below, f.is_upkeep, f.session_term);
     for (const ForwardItem& i : f.items) Line("item", i.number, *i.payload);
   }
   void operator()(const ForwardRefused& f) {
