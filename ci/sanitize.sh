@@ -26,12 +26,11 @@ tests_matching() {
 }
 
 make_tree() {
-  local tree=$1 sanitizers=$2 optimize=$3; shift 3
+  local tree=$1 sanitizers=$2; shift 2
   export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
   # clang compiles these trees in about half of gcc's time (docs/decisions/0052).
   [ -f "$tree/build.ninja" ] ||
-    CC=clang-22 CXX=clang++-22 cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_OPTIMIZE="$optimize" \
-      -DLOCKSTEP_UNITY=ON >/dev/null
+    CC=clang-22 CXX=clang++-22 cmake -S . -B "$tree" -G Ninja -DLOCKSTEP_SANITIZE="$sanitizers" -DLOCKSTEP_UNITY=ON >/dev/null
   ninja -C "$tree" -j "$jobs" "$@"
 }
 
@@ -40,11 +39,11 @@ for kind in "${kinds[@]}"; do
     tree=$build-asan
     # What is built twice must be worth it: the folders whose code runs in nodes, and the oracles.
     mapfile -t tests < <(tests_matching '^(fiber|raft|wire|log|members|replica|replica_group|node|store|edge|net|disk|checkers|cluster|kv|docs_bson|docs_query|docs_store)_test$')
-    make_tree "$tree" address,undefined -O1 "${tests[@]}" lockstep-sim
+    make_tree "$tree" address,undefined "${tests[@]}" lockstep-sim
   else
     tree=$build-tsan
     mapfile -t tests < <(tests_matching '^(net|disk|fiber)_.*test$|^(net|disk|fiber|docs_c)_test$')
-    make_tree "$tree" thread -O0 "${tests[@]}"
+    make_tree "$tree" thread "${tests[@]}"
   fi
   [ -z "$build_only" ] || continue
   [ ${#tests[@]} -gt 0 ] || { echo "sanitize: no tests to run" >&2; exit 1; }

@@ -10,17 +10,19 @@ target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-w>)
 target_compile_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-omit-frame-pointer -fno-sanitize=vptr)
 target_link_options(lockstep_flags INTERFACE -fsanitize=${LOCKSTEP_SANITIZE} -fno-sanitize=vptr)
 if(NOT LOCKSTEP_SANITIZE MATCHES address)
+  add_compile_options(-O0)  # the tests with threads mostly wait
   return()
 endif()
 
+add_compile_options(-O1)
 # AddressSanitizer stops at such accesses too, and the two checks take a tenth of the compiler's time.
 target_compile_options(lockstep_flags INTERFACE -fno-sanitize=null,object-size)
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   target_compile_options(lockstep_flags INTERFACE
     # Fibers swap stacks, so the use of one after its return cannot be told from a switch.
     -fsanitize-address-use-after-return=never
-    # These take a third off the compiler's time, and tests run about as fast.
-    -fno-sanitize=function -fsanitize-address-outline-instrumentation "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false"
+    # These shorten the compilation, and tests run about as fast.
+    -fno-sanitize=function -fsanitize-address-outline-instrumentation
     $<BUILD_INTERFACE:-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/sanitizer_ignorelist.txt>)
   # gold warns about hundreds of symbols of the static runtime.
   execute_process(COMMAND ${CMAKE_CXX_COMPILER} --print-runtime-dir OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
