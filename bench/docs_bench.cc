@@ -475,7 +475,9 @@ struct Bench final {
       CHECK_EQ(contender.Newest("agent-" + std::to_string(below(kAgents))), 20u);
     });
     Compare("filter without an index, whole collection", 1, 1, [&](Contender& contender, int, int) {
-      CHECK_GT(contender.Filter(below(kSessions)), 0u);
+      // Of a stored document, since a small collection does not have every session.
+      const Document one = MakeDocument(below(all));
+      CHECK_GT(contender.Filter(FindField(*one.Find("source"), "session")->int64()), 0u);
     });
   }
 };
