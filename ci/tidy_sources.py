@@ -26,7 +26,7 @@ LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include
 # Earlier versions also search the system's headers, which takes twice as long in all.
 CLANG_TIDY = "clang-tidy-22"
 SOURCES_MAX = 36
-HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # for its heap, which makes it faster
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # as the compilers have them
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
 DEFINITION = re.compile(r"^(?:(?:class|struct|enum|enum class) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"

@@ -1,4 +1,4 @@
-# The flags for LOCKSTEP_SANITIZE. They work with gcc and are tuned for clang, which ci/sanitize.sh uses (docs/decisions/0052).
+# The flags for LOCKSTEP_SANITIZE. They are tuned for clang, which ci/sanitize.sh uses (docs/decisions/0052).
 if(NOT LOCKSTEP_SANITIZE)
   return()
 endif()
