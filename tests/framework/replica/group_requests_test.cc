@@ -38,6 +38,22 @@ class GroupRequests : public testing::Test {
     group_.Deliver({forward_.from, to, forward_.content});
     group_.Settle();
   }
+  // Node 1 is away during `meanwhile`, gets all of it in one snapshot, and leads again.
+  void Miss(const std::function<void()>& meanwhile) {
+    group_.MakeLeader(3);
+    group_[1].is_connected = false;
+    meanwhile();
+    for (int i = 0; i < 2; ++i) ASSERT_EQ(group_.Propose(3, std::string(4000, '.')), "");
+    group_[3].Compact();
+    group_[1].is_connected = true;
+    ASSERT_TRUE(group_.Await([&] { return group_[1].heard["replica.snapshot_installed"] == 1; }));
+    group_.MakeLeader(1);
+  }
+  void RestartNode2() {
+    group_[2].LosePower();
+    CHECK_OK(group_[2].Start());
+    group_.Pass(Milliseconds(100));
+  }
   absl::Status CatchUp(uint64_t id, Duration staleness) {
     return group_.Do(id, [staleness](Fiber& fiber, Replica& replica) {
       return replica.CatchUp(fiber, fiber.now() + Milliseconds(10), staleness);
@@ -126,9 +142,7 @@ class LateFirstForward : public GroupRequests {
   LateFirstForward() {
     CHECK_EQ(group_.Propose(2, "a"), "a");
     copy_ = forward_;
-    group_[2].LosePower();
-    CHECK_OK(group_[2].Start());
-    group_.Pass(Milliseconds(100));
+    RestartNode2();
   }
   void DeliverCopy() {
     group_.Deliver(copy_);
@@ -153,38 +167,14 @@ TEST_F(LateFirstForward, IsNotAppliedAgainBehindARegistrationThatIsNotAppliedYet
 }
 
 TEST_F(LateFirstForward, IsNotAppliedAgainByALeaderThatMissedTheNextSessionsEntries) {
-  group_.MakeLeader(3);
-  group_[1].is_connected = false;
-  ASSERT_EQ(group_.Propose(2, "b"), "ab");
-  for (int i = 0; i < 2; ++i) ASSERT_EQ(group_.Propose(3, std::string(4000, '.')), "");
-  group_[3].Compact();
-  group_[1].is_connected = true;
-  ASSERT_TRUE(group_.Await([&] { return group_[1].Text() == "ab"; }));
+  Miss([&] { ASSERT_EQ(group_.Propose(2, "b"), "ab"); });
+  ASSERT_EQ(group_[1].Text(), "ab");
   ASSERT_EQ(group_[1].heard["replica.snapshot_installed"], 1);
-  group_.MakeLeader(1);
   DeliverCopy();
   EXPECT_EQ(group_.Propose(2, "c"), "abc");
 }
 
-class ALeaderFromASnapshot : public GroupRequests {
- protected:
-  // Node 1 is away during `meanwhile`, gets all of it in one snapshot, and leads again.
-  void Miss(const std::function<void()>& meanwhile) {
-    group_.MakeLeader(3);
-    group_[1].is_connected = false;
-    meanwhile();
-    for (int i = 0; i < 2; ++i) ASSERT_EQ(group_.Propose(3, std::string(4000, '.')), "");
-    group_[3].Compact();
-    group_[1].is_connected = true;
-    ASSERT_TRUE(group_.Await([&] { return group_[1].heard["replica.snapshot_installed"] == 1; }));
-    group_.MakeLeader(1);
-  }
-  void RestartNode2() {
-    group_[2].LosePower();
-    CHECK_OK(group_[2].Start());
-    group_.Pass(Milliseconds(100));
-  }
-};
+using ALeaderFromASnapshot = GroupRequests;
 
 TEST_F(ALeaderFromASnapshot, DoesNotReopenASessionThatItNeverSaw) {
   Parcel copy;
