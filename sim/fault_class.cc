@@ -138,6 +138,8 @@ std::string_view NameOf(FaultClass fault) {
       return "ambush.between_commits";
     case FaultClass::kRestartInSilence:
       return "ambush.restart_in_silence";
+    case FaultClass::kStaleMessage:
+      return "ambush.stale_message";
     case FaultClass::kCount:
       break;
   }

@@ -83,6 +83,8 @@ enum class FaultClass : uint8_t {
   // Restarts from rare states
   kCrashBetweenCommits,  // a store was flushed between two commits, and its node died
   kRestartInSilence,     // clients paused, a store was flushed, and its node started again
+  // Late messages
+  kStaleMessage,  // a Raft message arrived again in a later term
   kCount,
 };
 

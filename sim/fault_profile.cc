@@ -113,6 +113,7 @@ constexpr Line kLines[] = {
     LOCKSTEP_LINE(89, commit_crash_ppm, 30, 200, 5'000, 0),
     LOCKSTEP_LINE(90, silence_percent, 30, 50, 100, 0),
     LOCKSTEP_LINE(91, drills, 50, 1, 1, 0),
+    LOCKSTEP_LINE(92, stale_message_percent, 30, 10, 100, 0),
     LOCKSTEP_LINE(63, member_change_every_ns, 0, 1 * kS, 10 * kS, 0),
     LOCKSTEP_LINE(78, upgrades, 0, 1, 1, 0),
     LOCKSTEP_LINE(85, states_given_up_every_ns, 0, 10 * kS, 60 * kS, 0),
@@ -294,6 +295,8 @@ bool MayTakeEffect(const FaultProfile& profile, FaultClass fault) {
       return on(profile.commit_crash_ppm);
     case FaultClass::kRestartInSilence:
       return on(profile.silence_percent);
+    case FaultClass::kStaleMessage:
+      return on(profile.stale_message_percent);
     case FaultClass::kFiberOrder:
       return on(profile.fiber_shuffle);
     case FaultClass::kFiberDelay:

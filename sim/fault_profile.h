@@ -140,6 +140,8 @@ struct FaultTable final {
   T commit_crash_ppm;  // per commit of a store: it is flushed first, and its node dies
   T silence_percent;   // of the silences that workloads suggest: clients pause, and nodes restart
   T drills;            // 1: in the end the leader hands over, is killed or is cut off
+  // --- Late messages (sim/cluster/stale_messages.h) ---
+  T stale_message_percent;  // of a term's first messages: those of earlier terms come back
 };
 
 using FaultProfile = FaultTable<Knob>;

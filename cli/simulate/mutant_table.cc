@@ -200,6 +200,8 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM427ReadIdsRepeat, "M427", "a restarted follower uses the ids of earlier reads"},
       {mutant::kM428ClosedSessionReopened, "M428", "a late registration opens a closed session"},
       {mutant::kM429UnseenSessionReopened, "M429", "a leader reopens a session that it never saw"},
+      {mutant::kM430AcknowledgedAcrossTerms, "M430", "acknowledgements of an earlier term count"},
+      {mutant::kM431AppendedAcrossTerms, "M431", "appends of an earlier term are taken"},
   };
   return all;
 }

@@ -64,6 +64,10 @@ inline constexpr Id kM262CaretakerStays{262};
 inline constexpr Id kM425HeirIgnored{425};
 // A closed connection to the leader does not shorten the election timeout.
 inline constexpr Id kM426LostLeaderAwaited{426};
+// A leader counts acknowledgements of an earlier term.
+inline constexpr Id kM430AcknowledgedAcrossTerms{430};
+// A follower takes entries from the leader of an earlier term.
+inline constexpr Id kM431AppendedAcrossTerms{431};
 
 }  // namespace lockstep::mutant
 

@@ -83,8 +83,12 @@ bool Raft::Core::ApplyTermRule(const Message& message) {
   }
   if (message.term < hard_.term) {
     AnswerStale(message);
-    return mutant::Enabled(mutant::kM13VoteCountedAcrossTerms) &&
-           std::holds_alternative<VoteReply>(message.body);
+    return (mutant::Enabled(mutant::kM13VoteCountedAcrossTerms) &&
+            std::holds_alternative<VoteReply>(message.body)) ||
+           (mutant::Enabled(mutant::kM430AcknowledgedAcrossTerms) &&
+            std::holds_alternative<AppendReply>(message.body)) ||
+           (mutant::Enabled(mutant::kM431AppendedAcrossTerms) &&
+            std::holds_alternative<AppendRequest>(message.body));
   }
   if (message.term > hard_.term) {
     // [Raft 6, thesis 4.2.3] A server that hears a leader does not let others depose it. It does

@@ -106,6 +106,11 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   }
   oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
     nemesis_->OnSent(message, group == kGroup);
+    nemesis_->stale_messages().OnSent(group, message);
+  });
+  nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
+    replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
+    if (replica != nullptr) oracle_.Report(ReceiveStale(*replica, std::move(message)));
   });
   oracle_.ExpectCaughtUp(shape.unapplied_max);
   oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });

@@ -32,6 +32,7 @@ Nemesis::Nemesis(World& world, SimNetwork& network, std::vector<SimNode*> nodes,
       ambush_(
           world, network, nodes_, [this](SimNode& node) { LosePower(node); }, boot_),
       store_ambush_(world, nodes_, ambush_),
+      stale_messages_(world, nodes_),
       atlas_(world, nodes_),
       rest_(world, network, nodes_, boot_) {
   CHECK(!nodes_.empty());
@@ -460,6 +461,7 @@ void Nemesis::Heal() {
   churn_.Stop();
   ambush_.Stop();
   store_ambush_.Stop();
+  stale_messages_.Stop();
   network_.RestoreAll();
   network_.UnclogAll();
   // What fails by chance fails no more, and no device is so slow that short election timeouts

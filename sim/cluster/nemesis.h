@@ -13,6 +13,7 @@
 #include "sim/cluster/atlas.h"
 #include "sim/cluster/broken_rest.h"
 #include "sim/cluster/churn.h"
+#include "sim/cluster/stale_messages.h"
 #include "sim/cluster/store_ambush.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
@@ -56,6 +57,7 @@ class Nemesis final {
     healthy_given_up_ = std::move(given_up);
   }
   StoreAmbush& store_ambush() { return store_ambush_; }
+  StaleMessages& stale_messages() { return stale_messages_; }
   // What was planned is off; plans again, from now.
   void PlanAfresh();
 
@@ -120,6 +122,7 @@ class Nemesis final {
   LeaderChurn churn_;
   Ambush ambush_;
   StoreAmbush store_ambush_;
+  StaleMessages stale_messages_;
   Atlas atlas_;
   BrokenRest rest_;
   std::vector<size_t> core_;
