@@ -38,7 +38,7 @@ inline constexpr Id kM280NamesSentAsTheyAre{280};
 inline constexpr Id kM281NamesStayAsOnTheWire{281};
 // An index that a store has dropped comes back from the hub.
 inline constexpr Id kM418DroppedIndexComesBack{418};
-// Changes get new revisions while an earlier attempt to push them may still be accepted.
+// Revisions are pushed before the hub's time is known to allow them.
 inline constexpr Id kM419RestampRacesWithOldPush{419};
 
 }  // namespace lockstep::mutant

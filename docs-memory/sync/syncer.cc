@@ -16,8 +16,6 @@
 namespace lockstep::docs {
 namespace {
 
-// How long after its sender gave up a push is assumed to reach the hub's log, at most.
-constexpr Duration kLatePushMax = Seconds(15);
 // A clock that is off by less is taken for right.
 constexpr int64_t kOffsetMsMin = 10'000;
 constexpr int kBackOffDoublingsMax = 20;
@@ -98,7 +96,6 @@ absl::Status Syncer::Prepare(Fiber& fiber) {
   RETURN_IF_ERROR(Write(fiber, Operation::Kind::kSyncEnable));
   while (!state().enqueued) RETURN_IF_ERROR(Write(fiber, Operation::Kind::kSyncEnqueue));
   reported_ = state().checkpoint;
-  push_unanswered_at_ = fiber.now();  // an earlier process may have left one
   return absl::OkStatus();
 }
 
@@ -107,9 +104,16 @@ absl::Status Syncer::Once(Fiber& fiber) {
   RETURN_IF_ERROR(Prepare(fiber));
   const int tries = 2 * static_cast<int>(options_.hub.addresses.size());
   hub_damage_ = absl::OkStatus();
+  const MonoTime patient_until = fiber.now() + options_.timeout;
   for (int failures = 0;;) {
+    is_throttled_ = false;
     const absl::Status status = OnceThrough(fiber);
     if (!IsHubFailure(status)) return status;
+    // A sync takes more requests than a token with a low rate may make at once.
+    if (is_throttled_ && fiber.now() < patient_until) {
+      fiber.SleepFor(std::max(options_.retry_min, Milliseconds(std::exchange(retry_after_ms_, 0))));
+      continue;
+    }
     // (A node that is damaged may end before it is asked again.)
     if (failures + 1 >= tries) return hub_damage_.ok() ? status : hub_damage_;
     BackOff(fiber, status, &failures);
@@ -180,6 +184,7 @@ void Syncer::BackOff(Fiber& fiber, const absl::Status& failure, int* failures) {
 absl::Status Syncer::Refused(const WireError& refusal, const runtime::Address& by) {
   ++status_.failures;
   retry_after_ms_ = refusal.retry_after_ms;
+  is_throttled_ = refusal.code == "E_RATE";
   const std::string text = absl::StrCat(refusal.code, ": ", refusal.message, " (so says ", by, ")");
   if (refusal.code == "E_DAMAGED")
     return hub_damage_ = HubFailure(absl::StatusCode::kDataLoss, text);
@@ -249,6 +254,15 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   ASSIGN_OR_RETURN(auto queued,
                    ReadQueue(fiber, *read, next, options_.push_count, options_.push_bytes));
   if (queued.empty()) return false;
+  // Planted bug M419: revisions are sent that the hub may refuse now and accept later.
+  const auto ahead = std::find_if(queued.begin(), queued.end(), [this](const QueuedChange& change) {
+    return IsAhead(change.mutation.rev) && !mutant::Enabled(mutant::kM419RestampRacesWithOldPush);
+  });
+  if (ahead == queued.begin()) {
+    RETURN_IF_ERROR(AskHubTime(fiber, ahead->mutation.rev));
+    return true;
+  }
+  queued.erase(ahead, queued.end());
   // Some of it may have been acknowledged before it was durable.
   // Planted bug M107: it is pushed all the same.
   if (!mutant::Enabled(mutant::kM107PushedBeforeDurable)) RETURN_IF_ERROR(store_.Sync(fiber));
@@ -261,9 +275,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   request.checkpoint = read->state.sync.checkpoint;
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
-  const MonoTime sent = fiber.now();
-  const auto answer = push_client_.Push(fiber, request, sent + options_.timeout);
-  if (!answer.ok() || answer->refusal.status >= 500) push_unanswered_at_ = fiber.now();
+  const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   // Planted bug M62: what was sent has arrived.
   if (mutant::Enabled(mutant::kM62MarkedSyncedWhenSent) && !answer.ok()) {
     std::vector<ChangeVerdict> made_up;
@@ -276,17 +288,11 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   // (They are asked for once more, with those before them.)
   // Planted bug M201: they count, and those before them are never asked for.
   if (IsPast(life) && !mutant::Enabled(mutant::kM201VerdictsOfBefore)) return true;
-  if (answer->refusal.code == "E_CLOCK_SKEW") {
-    const Duration pause = PauseBeforeRestamp(request, sent, answer->refusal.server_ms);
-    if (pause > Duration(0)) {
-      fiber.SleepFor(pause);
-      return true;
-    }
-  }
   if (!answer->refusal.code.empty()) {
     RETURN_IF_ERROR(OnPushRefused(fiber, life, answer->refusal));
     return true;
   }
+  hub_ms_ = answer->value.server_ms;
   // (Verdicts of another epoch would be compared with sequences of this one.)
   if (!IsKnown(answer->value.epoch)) {
     RETURN_IF_ERROR(StartReconciling(fiber, life));
@@ -312,6 +318,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
 }
 
 absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError& refusal) {
+  // The hub's time went back, as it can in a restore.
   if (refusal.code == "E_CLOCK_SKEW") return MendClock(fiber, refusal.server_ms);
   // The hub was restored from a backup, and knows the first of what is queued. (Under other numbers
   // it would not know them again, once it has forgotten these versions.)
@@ -321,29 +328,41 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
   // backup, or the store was, or there are two of it.
   if (refusal.code == "E_GAP" || refusal.code == "E_NODE_REGRESSED") return Rejoin(fiber, life);
   if (refusal.code == "E_EPOCH") return StartReconciling(fiber, life);
+  return PushRefused(refusal);
+}
+
+absl::Status Syncer::PushRefused(const WireError& refusal) {
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
   return Refused(refusal, by);
 }
 
-// The hub's limit moves with its clock. A delayed attempt with a revision just beyond it would be
-// accepted, and the change applied under both its old and its new revision.
-Duration Syncer::PauseBeforeRestamp(const PushRequest& request, MonoTime sent,
-                                    int64_t server_ms) const {
-  const Duration in_flight = push_unanswered_at_ + kLatePushMax - sent;
-  if (in_flight <= Duration(0) || mutant::Enabled(mutant::kM419RestampRacesWithOldPush))
-    return Duration(0);
-  const uint64_t limit = static_cast<uint64_t>(std::max<int64_t>(server_ms, 0)) + kClockSkewMsMax;
-  const uint64_t reach = limit + static_cast<uint64_t>(in_flight / Milliseconds(1));
-  uint64_t latest = limit;
-  for (const PushChange& change : request.changes) {
-    if (change.edit.head.rev.ms <= reach) latest = std::max(latest, change.edit.head.rev.ms);
-  }
-  return Milliseconds(static_cast<int64_t>(latest - limit));
+bool Syncer::IsAhead(const Revision& rev) const {
+  return !hub_ms_ ||
+         rev.ms > static_cast<uint64_t>(std::max<int64_t>(*hub_ms_, 0)) + kClockSkewMsMax;
+}
+
+// An empty push tells the time of the hub's log, which judges revisions. A pull tells only the
+// clock of the node that answers.
+absl::Status Syncer::AskHubTime(Fiber& fiber, const Revision& next) {
+  PushRequest request;
+  request.tenant = options_.scope.tenant;
+  request.space = options_.scope.space;
+  request.node = store_.state()->state.node;
+  ++status_.requests;
+  const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  if (!answer.ok()) ++status_.failures;
+  RETURN_IF_ERROR(answer.status());
+  if (!answer->refusal.code.empty()) return PushRefused(answer->refusal);
+  hub_ms_ = answer->value.server_ms;
+  return IsAhead(next) ? MendClock(fiber, *hub_ms_) : absl::OkStatus();
 }
 
 // Nobody has seen the changes whose revisions are ahead of time, so they may get others.
 absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
+  environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.clock",
+                          {{"error", "E_CLOCK_SKEW"}, {"ahead_ms", store_.now_ms() - server_ms}});
+  hub_ms_ = server_ms;
   const Held held(fiber, applying_);
   const SyncState& sync = state();
   SyncInput input;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -56,6 +57,8 @@ struct SyncStatus final {
 //      it applied the change, or when the hub has refused it: then it is a dead letter.
 //   4. Nothing that was asked before the store began anew, or numbered its queue anew, is believed
 //      afterwards: not a verdict, not a page, not a refusal.
+//   5. A revision is sent only after the hub has told a time at which it accepts it. So a revision
+//      that is ahead of the hub is in no push, however delayed, and can be replaced.
 // Borrows the store and the environment. Whatever takes a Fiber& suspends; either Once or Run is
 // under way, not both.
 class Syncer final {
@@ -88,15 +91,17 @@ class Syncer final {
   // Whether there may be more to push.
   absl::StatusOr<bool> PushSome(Fiber& fiber);
   absl::Status OnPushRefused(Fiber& fiber, uint64_t life, const WireError& refusal);
+  absl::Status PushRefused(const WireError& refusal);
   // Whether the store has begun anew since then: numbers and sequences of before mean nothing.
   bool IsPast(uint64_t life) const { return life != life_; }
   // Of the hub, as far as anything was heard of it; 0: nothing was.
   uint64_t KnownEpoch() const { return heard_epoch_ != 0 ? heard_epoch_ : state().epoch; }
   // Whether the hub that says this is the one that was heard of so far.
   bool IsKnown(uint64_t epoch) const { return KnownEpoch() == 0 || KnownEpoch() == epoch; }
-  // How long to wait before sending a push again that was refused with E_CLOCK_SKEW. 0: no earlier
-  // attempt can be accepted any more, so its changes may get new revisions.
-  Duration PauseBeforeRestamp(const PushRequest& request, MonoTime sent, int64_t server_ms) const;
+  // Whether the hub might refuse the revision with E_CLOCK_SKEW, by the last time that it told.
+  bool IsAhead(const Revision& rev) const;
+  // Replaces the queue's revisions that are ahead, if `next`, the one to push next, still is.
+  absl::Status AskHubTime(Fiber& fiber, const Revision& next);
   absl::Status MendClock(Fiber& fiber, int64_t server_ms);
   // Each nothing if the store has begun anew since `life`.
   absl::Status Rejoin(Fiber& fiber, uint64_t life);
@@ -164,8 +169,9 @@ class Syncer final {
   uint64_t reported_ = 0;   // checkpoint, to the hub
   uint64_t floor_ = 0;      // of the hub, when everything was begun to be pulled
   MonoTime reported_at_;
-  MonoTime push_unanswered_at_;  // when a push last ended with an unknown outcome
-  absl::Status hub_damage_;      // that a node told of, since Once began
+  std::optional<int64_t> hub_ms_;  // the hub's time in its last answer to a push
+  bool is_throttled_ = false;      // the last refusal was for the token's rate
+  absl::Status hub_damage_;        // that a node told of, since Once began
   SyncStatus status_;
 };
 

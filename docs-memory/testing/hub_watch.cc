@@ -193,8 +193,9 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
   const auto told = DecodeReply(reply);
   if (!push.ok() || !told.ok() || push->space != space_) return;
   const auto error = told->body.Find("error");
+  // A delayed attempt of such a push would be accepted later, beside the change's new revision.
   if (error && FindField(*error, "code")->string() == "E_CLOCK_SKEW")
-    ever_[push->tenant].early.insert(StoreOf(push->node));
+    Fail(absl::StrCat("node ", HexOf(push->node), " pushed a revision that is ahead of the hub"));
   if (told->status != 200) return;
   const auto answer = DecodePushAnswer(told->body.view());
   CHECK_OK(answer.status());

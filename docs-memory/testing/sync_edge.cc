@@ -151,7 +151,12 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
   if (!store.ok() && media_ != Media::kWell) Salvage(fiber, environment, **rows, options);
   if (!store.ok()) return FailUnlessInTrouble(absl::StrCat("open: ", store.status().ToString()));
   const uint64_t node = (*store)->state()->state.node;
-  if (std::exchange(is_copy_, false)) oracle_.Shared(node);
+  if (is_copy_) {
+    oracle_.Shared(node);
+    const absl::Status noted = oracle_.NoteCopiedQueue(fiber, *(*store)->state());
+    if (!noted.ok()) return FailUnlessInTrouble(absl::StrCat("queue: ", noted.ToString()));
+    is_copy_ = false;
+  }
   // (Of several, it is not known which of them told the hub.)
   const std::string behind = watch_.CheckTold(*(*store)->state());
   if (!behind.empty() && !oracle_.IsShared(node)) return Fail(behind);

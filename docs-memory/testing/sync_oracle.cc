@@ -256,15 +256,24 @@ std::string SyncOracle::CheckVersion(const std::string& tenant, const HubTruth::
   return wrong.empty() ? "" : absl::StrCat("hub: ", wrong);
 }
 
+absl::Status SyncOracle::NoteCopiedQueue(Fiber& fiber, const ReadState& state) {
+  const auto queued = ReadQueue(fiber, state, 0, SIZE_MAX, SIZE_MAX);
+  if (!queued.ok()) return queued.status();
+  for (const QueuedChange& change : *queued) {
+    if (change.mutation.op == MutationOp::kPut)
+      copied_while_queued_.insert(MarkOf(change.mutation.document));
+  }
+  return absl::OkStatus();
+}
+
 // (A version that is written once more has another mark.)
-std::string SyncOracle::CheckArrival(const Head& head, const std::set<uint64_t>& early) {
+std::string SyncOracle::CheckArrival(const Head& head) {
   if (head.deleted) return {};
   const auto [first, is_new] = arrived_.emplace(MarkOf(head.document), head.rev);
   // Of what was copied while it was queued, each copy may have to give it another revision.
-  const bool is_restamped =
-      early.count(StoreOf(head.rev.node)) != 0 || early.count(StoreOf(first->second.node)) != 0;
-  if (is_new || (!shared_.empty() && is_restamped)) return {};
-  return absl::StrCat("applied twice: ", first->first);
+  if (is_new || copied_while_queued_.contains(first->first)) return {};
+  return absl::StrCat("applied twice: ", first->first, ", as ", first->second.ToText(), " and ",
+                      head.rev.ToText());
 }
 
 std::string SyncOracle::CheckTruth(const std::string& tenant, const HubTruth& truth,
@@ -272,7 +281,7 @@ std::string SyncOracle::CheckTruth(const std::string& tenant, const HubTruth& tr
   for (const auto& [id, one] : ever.documents) {
     for (const auto& [rev, version] : one.versions) {
       std::string wrong = CheckVersion(tenant, version, one);
-      if (wrong.empty()) wrong = CheckArrival(version.head, ever.early);
+      if (wrong.empty()) wrong = CheckArrival(version.head);
       if (!wrong.empty()) return wrong;
     }
     const auto there = truth.documents.find(id);

@@ -31,7 +31,6 @@ struct HubTruth final {
     std::map<Revision, Version> versions;  // all that were applied
   };
   std::map<std::string, One> documents;  // by id
-  std::set<uint64_t> early;              // stores (StoreOf) that were told that their clock is
   uint64_t checkpoint = 0;               // when the heads were asked for
 };
 
@@ -77,6 +76,8 @@ class SyncOracle final {
   // A store has been opened that is a copy of another one, or comes from a backup of itself. Until
   // it learns of that, both are the same node.
   void Shared(uint64_t node) { shared_.insert(StoreOf(node)); }
+  // Before such a store syncs. Each copy may give these changes a revision of its own.
+  absl::Status NoteCopiedQueue(Fiber& fiber, const ReadState& state);
   bool IsShared(uint64_t node) const { return shared_.count(StoreOf(node)) != 0; }
   // Whether the hub may take the node for another one than it is.
   bool MayRejoin(uint64_t node) const { return has_restores_ || IsShared(node); }
@@ -97,13 +98,14 @@ class SyncOracle final {
                          const HubTruth::One& ever) const;
   std::string CheckVersion(const std::string& tenant, const HubTruth::Version& version,
                            const HubTruth::One& ever) const;
-  std::string CheckArrival(const Head& head, const std::set<uint64_t>& early);
+  std::string CheckArrival(const Head& head);
 
   std::map<std::string, std::pair<std::string, std::string>> written_;  // mark: tenant, body
   std::set<std::string> acknowledged_;                                  // marks
   std::set<std::string> rejected_;
   std::map<std::string, Revision> arrived_;
   std::set<uint64_t> shared_;
+  std::set<std::string> copied_while_queued_;  // marks
   std::set<std::string> lost_;
   std::set<std::string> forgiven_;
   bool has_restores_ = false;

@@ -42,8 +42,6 @@ sim::FaultProfile Profile() {
     CHECK(knob != nullptr) << name;
     knob->on_ppm = 0;
   }
-  // The seeds that tests name for planted bugs were found without these.
-  profile.commit_crash_ppm.on_ppm = profile.silence_percent.on_ppm = 0;
   return profile;
 }
 

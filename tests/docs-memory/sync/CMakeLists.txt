@@ -14,9 +14,10 @@ lockstep_test(docs_protocol_test
   SOURCES protocol_test.cc
   DEPS lockstep_docs_sync)
 lockstep_test(docs_sync_test
-  SOURCES damage_test.cc poison_test.cc
+  SOURCES clock_test.cc damage_test.cc poison_test.cc
   DEPS lockstep_docs_hub lockstep_docs_testing lockstep_sim_interpose
-  LIBS GTest::gmock)
+  LIBS GTest::gmock
+  MUTANTS)
 
 # In this universe the store compacts what was erased, and draws with which file to begin.
 add_test(NAME docs_universe_in_two_processes

@@ -8,13 +8,10 @@
 
 #include "absl/strings/match.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/hub/hub_machine.h"
-#include "docs-memory/hub/hub_request.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/syncer.h"
-#include "framework/edge/http_server.h"
-#include "framework/store/memory_store.h"
 #include "tests/docs-memory/store/device.h"
+#include "tests/docs-memory/sync/small_hub.h"
 
 namespace lockstep::docs {
 namespace {
@@ -22,105 +19,6 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Pair;
-
-class Context final : public machine::ApplyContext {
- public:
-  Context(machine::StoreTransaction& store, WallTime now) : store_(store), now_(now) {}
-  machine::StoreTransaction& store() override { return store_; }
-  uint64_t index() const override { return 1; }
-  uint64_t term() const override { return 1; }
-  WallTime time() const override { return now_; }
-  void Publish(std::string) override {}
-
- private:
-  machine::StoreTransaction& store_;
-  const WallTime now_;
-};
-
-// A hub of one node without a log: its state machine behind HTTP.
-class SmallHub final : public edge::HttpHandler {
- public:
-  // `on_pushed`: comes before each answer to a push.
-  SmallHub(Fiber& fiber, runtime::Clock& clock, std::function<void(Fiber&)> on_pushed)
-      : clock_(clock), on_pushed_(std::move(on_pushed)) {
-    Claims claims;
-    claims.tenant = "t";
-    claims.spaces = {"s"};
-    claims.permissions = kMayPush | kMayPull;
-    const Document token{{"hash", Value::Binary(0, TokenHash("mine"))},
-                         {"claims", Value(Encode(claims))}};
-    CHECK_EQ(Apply(fiber, CallOf("token", token)).status, 200);
-  }
-
-  edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    const auto envelope = EnvelopeOf(request);
-    HubReply reply = envelope.ok() ? HubReply() : Malformed(envelope.status());
-    if (envelope.ok() && request.path() == "/v1/push") {
-      reply = Apply(fiber, CallOf("push", FirstOf(*envelope)));
-      on_pushed_(fiber);
-    } else if (envelope.ok()) {
-      reply =
-          *DecodeReply(*hub_.Query(fiber, Encode(CallOf("pull", *envelope)), *group_->Snapshot()));
-    }
-    const bool is_bson = TypeOf(request, "Accept") == kBsonType;
-    edge::HttpResponse response;
-    response.status = reply.status;
-    response.headers.Add("Content-Type", is_bson ? kBsonType : kJsonType);
-    response.body = is_bson ? reply.body.bytes() : RenderJson(reply.body);
-    return response;
-  }
-  edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
-    edge::HttpResponse response;
-    response.status = refusal.status;
-    response.body = RenderJson(Fail(refusal.status, "E_TOO_LARGE", refusal.reason).body);
-    return response;
-  }
-
- private:
-  HubCall CallOf(const std::string& what, const Document& body) const {
-    HubCall call;
-    call.what = what;
-    call.token_hash = TokenHash("mine");
-    call.salt = 77;
-    call.now_ms = clock_.Wall().ns / 1'000'000;
-    call.body = body;
-    return call;
-  }
-  HubReply Apply(Fiber& fiber, const HubCall& call) {
-    auto transaction = group_->Begin();
-    Context context(*transaction, clock_.Wall());
-    const auto result = hub_.Apply(fiber, Encode(call), context);
-    CHECK_OK(result.status());
-    CHECK_OK(group_->Commit(fiber, std::move(transaction)));
-    return *DecodeReply(*result);
-  }
-
-  runtime::Clock& clock_;
-  const std::function<void(Fiber&)> on_pushed_;
-  store::MemoryStore store_;
-  const std::unique_ptr<machine::GroupStore> group_ = store_.Group(GroupId(1));
-  HubMachine hub_;
-};
-
-// On node 1.
-void BootHub(
-    sim::CalmUniverse& universe, std::function<void(Fiber&)> on_pushed = [](Fiber&) {}) {
-  universe.Boot(1, [on_pushed](Fiber& fiber, runtime::Environment& environment) {
-    SmallHub hub(fiber, environment.clock, on_pushed);
-    edge::HttpServer server(environment.scheduler, environment.trace, hub);
-    const auto listener = environment.network.Listen("n1:1");
-    CHECK_OK(listener.status());
-    server.Serve(fiber, **listener);
-  });
-}
-
-SyncOptions OptionsFor(bool speaks_json) {
-  SyncOptions options;
-  options.hub = {{"n1:1"}, "mine", speaks_json};
-  options.scope.tenant = "t";
-  options.scope.space = "s";
-  return options;
-}
 
 Document Nested(const std::string& id, int depth) {
   Document inner{{"n", 1}};
@@ -300,11 +198,13 @@ TEST(Poison, IsADeadLetterAlsoIfTheDiskWasFullWhenTheHubRefusedIt) {
   sim::CalmUniverse universe(2);
   sim::SimDiskCore& disk = universe.node(2).disk();
   bool fills = false, is_full = false;
-  BootHub(universe, [&](Fiber& fiber) {
-    if (!std::exchange(fills, false)) return;
+  BootHub(universe, [&](Fiber& fiber, const PushRequest& push, const SmallHub::Process& process) {
+    HubReply reply = process(fiber);
+    if (push.changes.empty() || !std::exchange(fills, false)) return reply;
     disk.set_capacity(disk.used_bytes());
     is_full = true;
     fiber.SleepFor(Seconds(1));
+    return reply;
   });
   universe.Run(2, [&](Fiber& fiber, runtime::Environment& environment) {
     auto rows = OpenSimulatedRows(fiber, environment, universe.node(2), "rows");

@@ -164,21 +164,21 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 286, 286), HasSubstr("converge"));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 30, 30), HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 639, 639), HasSubstr("believes the hub"));
+  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 177, 177), HasSubstr("believes the hub"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
   EXPECT_THAT(FirstFailure(mutant::kM250VerdictsOutliveNumbers, 1200, 221, 17), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
-  EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 272, 272), HasSubstr("is lost"));
+  EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsAVerdictOfACopysChange) {
-  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 255, 255), Not(IsEmpty()));
+  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 34, 34), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
@@ -197,10 +197,9 @@ TEST(SyncUniverse, FindsADeletionThatIsNeverTold) {
               AnyOf(HasSubstr("converge"), HasSubstr("no rest")));
 }
 
-TEST(SyncUniverse, ADelayedPushIsNotAppliedBesideItsRestampedCopy) {
-  const uint64_t seed = kFirstSeedWithHubWriters + 46;
-  EXPECT_EQ(RunSyncUniverse({.seed = seed}).failure, "");
-  EXPECT_THAT(FirstFailure(mutant::kM419RestampRacesWithOldPush, seed, seed), HasSubstr("twice"));
+TEST(SyncUniverse, FindsRevisionsThatArePushedAheadOfTheHub) {
+  EXPECT_THAT(FirstFailure(mutant::kM419RestampRacesWithOldPush, 10),
+              HasSubstr("ahead of the hub"));
 }
 
 TEST(SyncUniverse, ClientsOfTheJsonApiLoseAndDoubleNothing) {
