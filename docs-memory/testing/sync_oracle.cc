@@ -263,6 +263,13 @@ absl::Status SyncOracle::NoteCopiedQueue(Fiber& fiber, const ReadState& state) {
     if (change.mutation.op == MutationOp::kPut)
       copied_while_queued_.insert(MarkOf(change.mutation.document));
   }
+  if (state.state.sync.enqueued) return absl::OkStatus();
+  // The first sync has yet to queue the rows.
+  for (const auto& [name, info] : state.catalog->collections) {
+    RETURN_IF_ERROR(VisitRows(fiber, state, *info, [this](std::string_view, const Record& record) {
+      copied_while_queued_.insert(MarkOf(record.document));
+    }));
+  }
   return absl::OkStatus();
 }
 
