@@ -13,23 +13,10 @@
 #include "framework/base/check.h"
 #include "framework/edge/http_server.h"
 #include "framework/store/memory_store.h"
+#include "tests/docs-memory/hub/hub_fixture.h"
 #include "tests/sim/support.h"
 
 namespace lockstep::docs {
-
-class SmallHubContext final : public machine::ApplyContext {
- public:
-  SmallHubContext(machine::StoreTransaction& store, WallTime now) : store_(store), now_(now) {}
-  machine::StoreTransaction& store() override { return store_; }
-  uint64_t index() const override { return 1; }
-  uint64_t term() const override { return 1; }
-  WallTime time() const override { return now_; }
-  void Publish(std::string) override {}
-
- private:
-  machine::StoreTransaction& store_;
-  const WallTime now_;
-};
 
 // The hub's state machine behind HTTP.
 class SmallHub final : public edge::HttpHandler {
@@ -90,7 +77,7 @@ class SmallHub final : public edge::HttpHandler {
   }
   HubReply Apply(Fiber& fiber, const HubCall& call) {
     auto transaction = group_->Begin();
-    SmallHubContext context(*transaction, clock_.Wall());
+    Context context(*transaction, clock_.Wall().ns / 1'000'000);
     const auto result = hub_.Apply(fiber, Encode(call), context);
     CHECK_OK(result.status());
     CHECK_OK(group_->Commit(fiber, std::move(transaction)));
