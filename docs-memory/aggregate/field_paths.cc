@@ -45,9 +45,8 @@ absl::StatusOr<Path> ParseFieldPath(std::string_view stage, ValueRef text) {
   if (!text.is(Type::kString)) return BadOperand({stage, text}, "needs the name of a field");
   ASSIGN_OR_RETURN(Path path, ParsePath(text.string()));
   for (const std::string& part : path) {
-    if (part.starts_with('$') || part.find('\0') != std::string::npos)
-      return BadOperand({stage, text},
-                        "needs the name of a field, without a leading '$' or a zero byte");
+    if (part.starts_with('$'))
+      return BadOperand({stage, text}, "needs the name of a field, without a leading '$'");
   }
   return path;
 }

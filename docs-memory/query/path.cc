@@ -2,6 +2,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/bson/json.h"
 
 namespace lockstep::docs {
 namespace {
@@ -41,6 +42,9 @@ bool FromDocument(std::string_view document, const Path& path, size_t at, Visit 
 }  // namespace
 
 absl::StatusOr<Path> ParsePath(std::string_view text) {
+  // A zero byte ends a BSON name, so what follows it would be read as the field's value.
+  if (text.find('\0') != std::string_view::npos)
+    return Error(ErrorCode::kQuery, "", ToText(Value(text)), "a path may not contain a zero byte");
   Path path;
   size_t start = 0;
   for (;;) {

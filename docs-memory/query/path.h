@@ -17,7 +17,7 @@ using Path = std::vector<std::string>;
 
 inline constexpr size_t kPathDepthMax = 100;
 
-// E_QUERY for empty components. (An empty path is one empty component: refused.)
+// E_QUERY for an empty path, an empty component, a zero byte or more than kPathDepthMax components.
 absl::StatusOr<Path> ParsePath(std::string_view text);
 
 // Calls `visit` with what the path reaches in the document, until it says true; says whether it

@@ -193,7 +193,7 @@ absl::StatusOr<std::unique_ptr<const Operator>> MakeRename(const Element& elemen
   if (!element.value.is(Type::kString)) return Bad(element, "$rename needs the new name");
   std::string to(element.value.string());
   auto path = ParsePath(to);
-  if (!path.ok()) return Bad(element, "$rename needs a path");
+  if (!path.ok()) return Bad(element, "$rename needs a path: " + DetailOf(path.status())->reason);
   if (to == element.name) return Bad(element, "$rename to the same name");
   return std::make_unique<const Rename>(std::move(to), *std::move(path));
 }

@@ -164,6 +164,8 @@ constexpr UpdateCase kUpdates[] = {
     {R"({"a": 3, "b": 4})", R"({"$rename": {"a": "c.d", "x": "y"}})", R"({"b": 4, "c": {"d": 3}})"},
     {R"({"a": [{"b": 1}]})", R"({"$rename": {"a.0.b": "c"}})", "E_PATH_TYPE"},
     {R"({"a": 1})", R"({"$rename": {"a": "a"}})", "E_UPDATE"},
+    {R"({"a": 5})", R"({"$rename": {"a": "b\u0000"}})", "E_UPDATE"},
+    {R"({"a": 5})", R"({"$rename": {"a": "b\u0000ABCD\u0010c"}})", "E_UPDATE"},
     {R"({"a": [1]})", R"({"$push": {"a": 2, "b": 3}})", R"({"a": [1, 2], "b": [3]})"},
     {R"({"a": 1})", R"({"$push": {"a": 2}})", "E_TYPE"},
     {R"({"a": [5, 1]})", R"({"$push": {"a": {"$each": [3, 2], "$sort": 1, "$slice": 3}}})",
