@@ -69,7 +69,7 @@ absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& reques
     return outcome;
   }
   // All or nothing, and no number is used up: the node mends its clock and pushes again.
-  const auto limit = static_cast<uint64_t>(std::max<int64_t>(now_ms_, 0)) + kClockSkewMsMax;
+  const uint64_t limit = RevisionMsLimit(now_ms_);
   for (const PushChange& change : request.changes) {
     if (change.number <= node_.last || change.edit.head.rev.ms <= limit) continue;
     outcome.refusal = Refusal(409, "E_CLOCK_SKEW",

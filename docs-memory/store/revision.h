@@ -32,6 +32,10 @@ inline constexpr size_t kRevisionBytes = 16;
 inline constexpr uint64_t kRevisionMsMax = (uint64_t{1} << 48) - 1;
 // How far a revision may be ahead of the hub's clock.
 inline constexpr uint64_t kClockSkewMsMax = 120'000;
+// The newest time of a revision that a hub accepts when its log has the time `hub_ms`.
+constexpr uint64_t RevisionMsLimit(int64_t hub_ms) {
+  return (hub_ms < 0 ? 0 : static_cast<uint64_t>(hub_ms)) + kClockSkewMsMax;
+}
 
 // What a store's revisions say of their node: the store, with ten of its digits, and which of its
 // openings made them. (When its clock goes back, that counts as another opening.) A copy of a

@@ -153,7 +153,7 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
 
 absl::Status SyncWriter::Restamp(Fiber& fiber, int64_t hub_ms, WriteResult& result) {
   RETURN_IF_ERROR(CheckIsSynced());
-  const auto limit_ms = static_cast<uint64_t>(std::max<int64_t>(hub_ms, 0)) + kClockSkewMsMax;
+  const uint64_t limit_ms = RevisionMsLimit(hub_ms);
   ASSIGN_OR_RETURN(const Early early, FindEarly(fiber, limit_ms));
   if (early.numbers.empty()) return absl::OkStatus();
   // The clock goes back, and must not make a revision once more that is there already. It begins

@@ -228,10 +228,7 @@ absl::Status Syncer::Report(Fiber& fiber) {
     reported_at_ = fiber.now();  // a full store refuses at once, and would be asked without end
     return synced;
   }
-  PushRequest request;
-  request.tenant = options_.scope.tenant;
-  request.space = options_.scope.space;
-  request.node = read->state.node;
+  PushRequest request = EmptyPush(read->state.node);
   request.epoch = read->state.sync.epoch;
   request.checkpoint = read->state.sync.checkpoint;
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
@@ -266,10 +263,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   // Some of it may have been acknowledged before it was durable.
   // Planted bug M107: it is pushed all the same.
   if (!mutant::Enabled(mutant::kM107PushedBeforeDurable)) RETURN_IF_ERROR(store_.Sync(fiber));
-  PushRequest request;
-  request.tenant = options_.scope.tenant;
-  request.space = options_.scope.space;
-  request.node = read->state.node;
+  PushRequest request = EmptyPush(read->state.node);
   request.confirmed = first - 1;
   request.epoch = KnownEpoch();
   request.checkpoint = read->state.sync.checkpoint;
@@ -317,6 +311,14 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   return true;
 }
 
+PushRequest Syncer::EmptyPush(uint64_t node) const {
+  PushRequest request;
+  request.tenant = options_.scope.tenant;
+  request.space = options_.scope.space;
+  request.node = node;
+  return request;
+}
+
 absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError& refusal) {
   // The hub's time went back, as it can in a restore.
   if (refusal.code == "E_CLOCK_SKEW") return MendClock(fiber, refusal.server_ms);
@@ -328,32 +330,28 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
   // backup, or the store was, or there are two of it.
   if (refusal.code == "E_GAP" || refusal.code == "E_NODE_REGRESSED") return Rejoin(fiber, life);
   if (refusal.code == "E_EPOCH") return StartReconciling(fiber, life);
-  return PushRefused(refusal);
+  return FailPush(refusal);
 }
 
-absl::Status Syncer::PushRefused(const WireError& refusal) {
+absl::Status Syncer::FailPush(const WireError& refusal) {
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
   return Refused(refusal, by);
 }
 
 bool Syncer::IsAhead(const Revision& rev) const {
-  return !hub_ms_ ||
-         rev.ms > static_cast<uint64_t>(std::max<int64_t>(*hub_ms_, 0)) + kClockSkewMsMax;
+  return !hub_ms_ || rev.ms > RevisionMsLimit(*hub_ms_);
 }
 
 // An empty push tells the time of the hub's log, which judges revisions. A pull tells only the
 // clock of the node that answers.
 absl::Status Syncer::AskHubTime(Fiber& fiber, const Revision& next) {
-  PushRequest request;
-  request.tenant = options_.scope.tenant;
-  request.space = options_.scope.space;
-  request.node = store_.state()->state.node;
+  PushRequest request = EmptyPush(store_.state()->state.node);
   ++status_.requests;
   const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   if (!answer.ok()) ++status_.failures;
   RETURN_IF_ERROR(answer.status());
-  if (!answer->refusal.code.empty()) return PushRefused(answer->refusal);
+  if (!answer->refusal.code.empty()) return FailPush(answer->refusal);
   hub_ms_ = answer->value.server_ms;
   return IsAhead(next) ? MendClock(fiber, *hub_ms_) : absl::OkStatus();
 }

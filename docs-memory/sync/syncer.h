@@ -90,8 +90,9 @@ class Syncer final {
   absl::Status PushAll(Fiber& fiber);
   // Whether there may be more to push.
   absl::StatusOr<bool> PushSome(Fiber& fiber);
+  PushRequest EmptyPush(uint64_t node) const;
   absl::Status OnPushRefused(Fiber& fiber, uint64_t life, const WireError& refusal);
-  absl::Status PushRefused(const WireError& refusal);
+  absl::Status FailPush(const WireError& refusal);
   // Whether the store has begun anew since then: numbers and sequences of before mean nothing.
   bool IsPast(uint64_t life) const { return life != life_; }
   // Of the hub, as far as anything was heard of it; 0: nothing was.

@@ -22,10 +22,7 @@ absl::Status Syncer::Skip(Fiber& fiber, uint64_t life, uint64_t from) {
   const uint64_t next = queued.empty() ? read->state.sync.next_number : queued[0].number;
   // (What the hub has said of this one is not true any more.)
   if (next == from) return StartReconciling(fiber, life);
-  PushRequest request;
-  request.tenant = options_.scope.tenant;
-  request.space = options_.scope.space;
-  request.node = read->state.node;
+  PushRequest request = EmptyPush(read->state.node);
   request.epoch = KnownEpoch();
   for (uint64_t number = from; number < next; ++number) {
     if (request.changes.size() == options_.push_count) break;
