@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "checkers/check_file.h"
+#include "checkers/formats/saved_text.h"
 #include "cli/command.h"
 #include "cli/table.h"
 
@@ -19,6 +20,7 @@ namespace lockstep::cli {
 namespace {
 
 using checkers::CheckReport;
+using checkers::EscapeInvalidUtf8;
 using checkers::Verdict;
 
 constexpr char kCheckFooter[] = R"(
@@ -78,15 +80,17 @@ std::string AsTable(const CheckFlags& flags, const CheckReport& report, const Me
   return text;
 }
 
+// JSON is UTF-8, and a history may hold any bytes.
 std::string AsJson(const CheckFlags& flags, const CheckReport& report, const Measured& measured) {
   boost::json::array violations;
   for (const checkers::Violation& violation : report.violations) {
-    violations.push_back(
-        {{"oracle", violation.oracle}, {"where", violation.where}, {"verdict", violation.verdict}});
+    violations.push_back({{"oracle", violation.oracle},
+                          {"where", EscapeInvalidUtf8(violation.where)},
+                          {"verdict", EscapeInvalidUtf8(violation.verdict)}});
   }
   boost::json::array notes;
-  for (const std::string& note : report.notes) notes.emplace_back(note);
-  const boost::json::object json{{"file", flags.file},
+  for (const std::string& note : report.notes) notes.emplace_back(EscapeInvalidUtf8(note));
+  const boost::json::object json{{"file", EscapeInvalidUtf8(flags.file)},
                                  {"format", report.format},
                                  {"model", report.model},
                                  {"operations", report.operations},

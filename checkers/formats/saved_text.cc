@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
 
 namespace lockstep::checkers {
 namespace {
@@ -127,15 +128,15 @@ absl::StatusOr<std::string_view> PlainText(std::string_view bytes, std::string* 
   return std::string_view(*storage);
 }
 
-size_t FirstLineThatIsNotUtf8(std::string_view text) {
-  size_t line = 1;
+std::string EscapeInvalidUtf8(std::string_view text) {
+  std::string escaped;
   while (!text.empty()) {
     const size_t length = Utf8Length(text);
-    if (length == 0) return line;
-    line += text[0] == '\n' ? 1 : 0;
-    text.remove_prefix(length);
+    if (length == 0) absl::StrAppend(&escaped, "\\x", absl::Hex(static_cast<uint8_t>(text[0])));
+    escaped += text.substr(0, length);
+    text.remove_prefix(length == 0 ? 1 : length);
   }
-  return 0;
+  return escaped;
 }
 
 }  // namespace lockstep::checkers

@@ -2,7 +2,6 @@
 #ifndef LOCKSTEP_CHECKERS_FORMATS_SAVED_TEXT_H_
 #define LOCKSTEP_CHECKERS_FORMATS_SAVED_TEXT_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -17,8 +16,8 @@ namespace lockstep::checkers {
 // message says what it is and what to pass instead.
 absl::StatusOr<std::string_view> PlainText(std::string_view bytes, std::string* storage);
 
-// The first line that is not UTF-8; 0 if all of it is.
-size_t FirstLineThatIsNotUtf8(std::string_view text);
+// The same text as valid UTF-8: each byte that is part of no character becomes \xNN.
+std::string EscapeInvalidUtf8(std::string_view text);
 
 void AppendUtf8(uint32_t code, std::string* out);
 

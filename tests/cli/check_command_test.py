@@ -44,9 +44,9 @@ def look_at(path):
     expect("bars within the picture", right <= width, (right, width))
 
 
-def check(lockstep, directory, text, *flags):
+def check(lockstep, directory, text, *flags, encoding="utf-8"):
     path = os.path.join(directory, "history.edn")
-    with open(path, "w", encoding="utf-8") as file:
+    with open(path, "w", encoding=encoding) as file:
         file.write(text)
     done = subprocess.run([lockstep, "check", path] + list(flags), capture_output=True, text=True, check=False)
     return done.returncode, done.stdout, done.stderr.replace(path, "FILE")
@@ -67,6 +67,9 @@ def main():
         expect("a bad history", code == 1 and report["verdict"] == "violation", (code, out))
         expect("one violation in words", "before it only 1 was possible" in report["violations"][0]["verdict"], out)
         expect("time and memory", report["milliseconds"] > 0 and report["peak_bytes"] > 1 << 20, out)
+        code, out, _ = check(lockstep, directory, BAD.replace(":value 1", ':value "\u00e9"'), "-w", "json",
+                             encoding="cp1252")
+        expect("valid JSON from a code page", code == 1 and "\\xe9" in json.loads(out)["violations"][0]["verdict"], out)
         code, out, _ = check(lockstep, directory, ZERO)
         expect("what the file does not tell", code == 4 and "note: 0 was there before" in out, (code, out))
         code, out, _ = check(lockstep, directory, ZERO, "--initial", "0", "-w", "json")
