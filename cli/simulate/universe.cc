@@ -61,6 +61,9 @@ class AdaptedWorkload final : public sim::Workload {
     }
     inner_->RunClient(fiber, environment, plan);
   }
+  void OnApplied(std::string_view command, std::string_view result) override {
+    inner_->OnApplied(command, result);
+  }
   bool HasFailed() const override { return inner_->HasFailed(); }
   std::optional<checkers::Violation> Check() override { return inner_->Check(); }
   uint64_t invoked() const override { return inner_->invoked(); }

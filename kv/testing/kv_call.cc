@@ -100,17 +100,11 @@ KvOpResult ResultOf(const pb::ResponseOp& op) {
   return ResultOf(op.response_range());
 }
 
-// A request on the wire.
-struct Call final {
-  const char* method = "";
-  std::string body;
-};
-
 bool IsSingle(const KvRequest& request) {
   return request.compares.empty() && request.success.size() == 1 && request.failure.empty();
 }
 
-Call EncodeSingle(const KvOp& op, bool serializable) {
+EncodedCall EncodeSingle(const KvOp& op, bool serializable) {
   switch (op.kind) {
     case KvOp::Kind::kPut: {
       pb::PutRequest put;
@@ -130,7 +124,30 @@ Call EncodeSingle(const KvOp& op, bool serializable) {
   return {"/etcdserverpb.KV/Range", range.SerializeAsString()};
 }
 
-Call Encode(const KvRequest& request) {
+template <typename Message>
+bool DecodeSingle(const std::string& body, KvResponse* response) {
+  Message message;
+  if (!message.ParseFromString(body)) return false;
+  response->revision = message.header().revision();
+  response->results.push_back(ResultOf(message));
+  return true;
+}
+
+// A refusal that tells something about the state.
+std::optional<checkers::KvError> RefusalOf(const edge::GrpcResult& result) {
+  if (result.code != edge::GrpcCode::kOutOfRange) return std::nullopt;
+  return result.message.find("compacted") != std::string::npos ? checkers::KvError::kCompacted
+                                                               : checkers::KvError::kFutureRevision;
+}
+
+// A compaction changes no key, but what can be read.
+bool MayHaveEffect(const KvRequest& request) {
+  return request.kind == KvRequest::Kind::kCompact || checkers::MayWrite(request);
+}
+
+}  // namespace
+
+EncodedCall EncodeCall(const KvRequest& request) {
   if (request.kind == KvRequest::Kind::kCompact) {
     pb::CompactionRequest compact;
     compact.set_revision(request.compact_revision);
@@ -144,16 +161,7 @@ Call Encode(const KvRequest& request) {
   return {"/etcdserverpb.KV/Txn", txn.SerializeAsString()};
 }
 
-template <typename Message>
-bool DecodeSingle(const std::string& body, KvResponse* response) {
-  Message message;
-  if (!message.ParseFromString(body)) return false;
-  response->revision = message.header().revision();
-  response->results.push_back(ResultOf(message));
-  return true;
-}
-
-bool Decode(const KvRequest& request, const std::string& body, KvResponse* response) {
+bool DecodeResponse(const KvRequest& request, const std::string& body, KvResponse* response) {
   if (request.kind == KvRequest::Kind::kCompact) {
     pb::CompactionResponse compact;
     if (!compact.ParseFromString(body)) return false;
@@ -178,23 +186,9 @@ bool Decode(const KvRequest& request, const std::string& body, KvResponse* respo
   return true;
 }
 
-// A refusal that tells something about the state.
-std::optional<checkers::KvError> RefusalOf(const edge::GrpcResult& result) {
-  if (result.code != edge::GrpcCode::kOutOfRange) return std::nullopt;
-  return result.message.find("compacted") != std::string::npos ? checkers::KvError::kCompacted
-                                                               : checkers::KvError::kFutureRevision;
-}
-
-// A compaction changes no key, but what can be read.
-bool MayHaveEffect(const KvRequest& request) {
-  return request.kind == KvRequest::Kind::kCompact || checkers::MayWrite(request);
-}
-
-}  // namespace
-
 CallResult CallKv(Fiber& fiber, edge::GrpcChannel& channel, const KvRequest& request,
                   MonoTime deadline, Duration max_staleness) {
-  const Call call = Encode(request);
+  const EncodedCall call = EncodeCall(request);
   edge::Metadata metadata;
   if (max_staleness > Duration(0)) {
     metadata.Add("max-staleness-ms", absl::StrCat(max_staleness / Milliseconds(1)));
@@ -204,7 +198,8 @@ CallResult CallKv(Fiber& fiber, edge::GrpcChannel& channel, const KvRequest& req
   CallResult result;
   result.error = answer.message;
   if (answer.ok()) {
-    CHECK(Decode(request, answer.response, &result.response)) << "an answer that does not parse";
+    CHECK(DecodeResponse(request, answer.response, &result.response))
+        << "an answer that does not parse";
     result.outcome = CallOutcome::kAnswered;
   } else if (const auto refusal = RefusalOf(answer)) {
     result.response.error = *refusal;

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_KV_TESTING_KV_CALL_H_
 #define LOCKSTEP_KV_TESTING_KV_CALL_H_
 
+#include <compare>
 #include <optional>
 #include <string>
 
@@ -25,6 +26,17 @@ struct CallResult final {
   // or to another one.
   bool is_sent_again = false;
 };
+
+// A request on the wire.
+struct EncodedCall final {
+  std::string method;
+  std::string body;
+  auto operator<=>(const EncodedCall&) const = default;
+};
+EncodedCall EncodeCall(const checkers::KvRequest& request);
+// False if `body` is no response to this kind of request.
+bool DecodeResponse(const checkers::KvRequest& request, const std::string& body,
+                    checkers::KvResponse* response);
 
 // Makes the call; a read's answer may be so old, if that is not 0. Suspends until it is answered or
 // the deadline has passed.

@@ -21,8 +21,8 @@ using checkers::KvCompare;
 using checkers::KvOp;
 using checkers::KvRequest;
 
-// The certificate of revisions has judged most of the history by then; what the search adds is not
-// worth more than a moment, and many writes without an answer could make it take for ever.
+// The revision certificate proves the history, with the lost answers if it needs them. The search
+// is an independent second check and may give up: many writes without an answer make it very slow.
 checkers::LinearizabilityLimits SearchLimits() {
   checkers::LinearizabilityLimits limits;
   limits.configurations_max = 5'000;
@@ -450,17 +450,14 @@ std::optional<checkers::Violation> KvSimWorkload::Check() {
   if (comparison_.violation()) return comparison_.violation();
   if (alarms_.violation()) return alarms_.violation();
   if (is_told_first_) return certain_;
-  if (auto certificate = checkers::CheckRevisions(history); certificate.violation) {
-    return certificate.violation;
-  }
+  const checkers::RevisionResult certificate = checkers::CheckRevisions(history);
+  if (certificate.violation) return certificate.violation;
   const checkers::KvModel model(history);
-  const auto verdict = checkers::CheckLinearizability(model, model.Judged(history), SearchLimits());
-  // The certificate has judged every answer, and proves the history alone if each revision has a
-  // known author. What the search leaves undecided beside it is no failure.
-  if (verdict.verdict == checkers::Verdict::kUnknown) return certain_;
-  if (verdict.violation) return verdict.violation;
+  const auto search = checkers::CheckLinearizability(model, model.Judged(history), SearchLimits());
+  if (search.verdict == checkers::Verdict::kViolation) return search.violation;
   // (The monitor judges what the others do, in other words.)
-  return certain_;
+  if (certain_ || certificate.open_gaps == 0) return certain_;
+  return lost_answers_.Check(std::move(history));
 }
 
 }  // namespace lockstep::kv

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "checkers/kv_history.h"
@@ -18,6 +19,7 @@
 #include "kv/testing/alarm_log.h"
 #include "kv/testing/keys_comparison.h"
 #include "kv/testing/kv_call.h"
+#include "kv/testing/lost_answers.h"
 #include "kv/testing/retention_monitor.h"
 #include "kv/testing/staleness_monitor.h"
 #include "sim/cluster/workload.h"
@@ -53,6 +55,9 @@ class KvSimWorkload final : public sim::Workload {
   void Configure(replica::NodeOptions& options) override;
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override;
+  void OnApplied(std::string_view command, std::string_view result) override {
+    lost_answers_.OnApplied(command, result);
+  }
   bool HasFailed() const override {
     return certain_.has_value() || alarms_.violation().has_value() ||
            comparison_.violation().has_value();
@@ -121,6 +126,7 @@ class KvSimWorkload final : public sim::Workload {
   checkers::RevisionMonitor monitor_;
   std::optional<checkers::Violation> certain_;  // the first that a monitor found
   bool is_told_first_ = false;                  // nobody else says it better
+  LostAnswers lost_answers_;
   AlarmLog alarms_;
   StalenessMonitor staleness_;
   RetentionMonitor retention_;

@@ -105,8 +105,10 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
     });
   }
   oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
-    nemesis_->OnSent(message, group == kGroup);
-    nemesis_->stale_messages().OnSent(group, message);
+    nemesis_->OnSent(group, message, group == kGroup);
+  });
+  oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
+    if (group <= served_.back()) WorkloadOf(group).OnApplied(command, result);
   });
   nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
     replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);

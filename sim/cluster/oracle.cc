@@ -7,6 +7,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/members/envelope.h"
 #include "framework/raft/configuration.h"
 
 namespace lockstep::sim {
@@ -84,7 +85,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) override {
     ++oracle_.applied_count_;
     oracle_.Report(oracle_.safety_[group].Applied(node_, entry));
-    oracle_.CheckAnswer(node_, group, entry.index, result);
+    oracle_.CheckAnswer(node_, group, entry, result);
   }
 
   void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) override {
@@ -249,9 +250,20 @@ void Oracle::CheckLease(NodeId node, GroupId group, const raft::Raft& raft) {
       absl::StrCat("group ", group.value(), ", node ", node.value())});
 }
 
-void Oracle::CheckAnswer(NodeId node, GroupId group, raft::Index index, std::string_view result) {
+void Oracle::TellCommand(GroupId group, const raft::Entry& entry, std::string_view result) const {
+  if (!on_command_ || entry.kind != raft::EntryKind::kCommand) return;
+  const auto envelope = replica::DecodeEnvelope(*entry.payload);
+  if (envelope && envelope->kind == replica::EnvelopeKind::kCommand) {
+    on_command_(group, envelope->command, result);
+  }
+}
+
+void Oracle::CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry,
+                         std::string_view result) {
+  const raft::Index index = entry.index;
   const auto [it, is_first] =
       answers_.try_emplace({group, index}, Answer{std::string(result), node});
+  if (is_first) TellCommand(group, entry, result);
   if (is_first || it->second.result == result) return;
   const auto show = [](std::string_view bytes) {
     return absl::StrCat("'", absl::CHexEscape(absl::string_view(bytes.data(), bytes.size())), "'");

@@ -49,6 +49,9 @@ class Oracle final {
   void set_on_snapshot(std::function<void(NodeId, NodeId)> on_snapshot) {
     on_snapshot_ = std::move(on_snapshot);
   }
+  // Also hears of every command for a state machine, and its result, when it is first applied.
+  using OnCommand = std::function<void(GroupId, std::string_view command, std::string_view result)>;
+  void set_on_command(OnCommand on_command) { on_command_ = std::move(on_command); }
   // Clocks differ by no more than leaders believe: whoever holds a lease is the only one who leads.
   void ExpectLeases() { expects_leases_ = true; }
   // A leader that sends so many rounds of heartbeats and hears nobody leads no longer [thesis 6.2].
@@ -75,7 +78,8 @@ class Oracle final {
   void CheckElected(NodeId node, GroupId group, const raft::Raft& raft);
   // Nobody was elected while this leader would have answered a read without asking anybody.
   void CheckLease(NodeId node, GroupId group, const raft::Raft& raft);
-  void CheckAnswer(NodeId node, GroupId group, raft::Index index, std::string_view result);
+  void CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry, std::string_view result);
+  void TellCommand(GroupId group, const raft::Entry& entry, std::string_view result) const;
 
   std::map<GroupId, checkers::RaftSafety> safety_;
   checkers::DurabilityLedger ledger_;
@@ -86,6 +90,7 @@ class Oracle final {
   std::map<GroupId, std::pair<raft::Term, NodeId>> newest_leader_;
   std::function<void(GroupId, const raft::Message&)> on_send_;
   std::function<void(NodeId, NodeId)> on_snapshot_;
+  OnCommand on_command_;
   bool expects_leases_ = false;
   uint64_t rounds_unheard_max_ = std::numeric_limits<uint64_t>::max();
   uint64_t missing_max_ = raft::Options{}.unapplied_max;

@@ -13,7 +13,6 @@
 namespace lockstep::kv {
 namespace {
 
-using edge::GrpcCode;
 using edge::GrpcRequest;
 using edge::GrpcStatus;
 
@@ -41,7 +40,7 @@ CallResult Ask(const char* method, Handler handler, const checkers::KvRequest& r
   return result;
 }
 
-Handler Refuse(GrpcCode code, const std::string& message) {
+Handler Refuse(edge::GrpcCode code, const std::string& message) {
   return [=](Fiber&, const GrpcRequest&, std::string*) { return GrpcStatus(code, message); };
 }
 
@@ -77,14 +76,16 @@ TEST(KvCall, APutThatIsAnsweredCarriesItsRevision) {
 TEST(KvCall, ReadsThatFailHaveNoEffect) {
   EXPECT_EQ(Ask(kRange, Hang(), checkers::GetRequest("k")).outcome, CallOutcome::kNothing);
   EXPECT_EQ(
-      Ask(kRange, Refuse(GrpcCode::kUnavailable, "no leader"), checkers::GetRequest("k")).outcome,
+      Ask(kRange, Refuse(edge::GrpcCode::kUnavailable, "no leader"), checkers::GetRequest("k"))
+          .outcome,
       CallOutcome::kNothing);
 }
 
 TEST(KvCall, WritesWithoutAnAnswerMayHaveHappened) {
   EXPECT_EQ(Ask(kPut, Hang(), checkers::PutRequest("k", "v")).outcome, CallOutcome::kUnknown);
-  EXPECT_EQ(Ask(kPut, Refuse(GrpcCode::kUnavailable, "?"), checkers::PutRequest("k", "v")).outcome,
-            CallOutcome::kUnknown);
+  EXPECT_EQ(
+      Ask(kPut, Refuse(edge::GrpcCode::kUnavailable, "?"), checkers::PutRequest("k", "v")).outcome,
+      CallOutcome::kUnknown);
 }
 
 TEST(KvCall, WritesThatNobodySawDidNotHappen) {
@@ -92,7 +93,7 @@ TEST(KvCall, WritesThatNobodySawDidNotHappen) {
 }
 
 TEST(KvCall, RefusedForWantOfRoomMeansNotProposed) {
-  EXPECT_EQ(Ask(kPut, Refuse(GrpcCode::kResourceExhausted, "too many requests"),
+  EXPECT_EQ(Ask(kPut, Refuse(edge::GrpcCode::kResourceExhausted, "too many requests"),
                 checkers::PutRequest("k", "v"))
                 .outcome,
             CallOutcome::kNothing);
@@ -101,16 +102,16 @@ TEST(KvCall, RefusedForWantOfRoomMeansNotProposed) {
 TEST(KvCall, CompactedAndFutureRevisionsAreAnswers) {
   checkers::KvRequest read = checkers::GetRequest("k");
   read.success[0].revision = 3;
-  const CallResult compacted =
-      Ask(kRange,
-          Refuse(GrpcCode::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"),
-          read);
+  const CallResult compacted = Ask(
+      kRange,
+      Refuse(edge::GrpcCode::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"),
+      read);
   EXPECT_EQ(compacted.outcome, CallOutcome::kAnswered);
   EXPECT_EQ(compacted.response.error, checkers::KvError::kCompacted);
-  const CallResult future =
-      Ask(kRange,
-          Refuse(GrpcCode::kOutOfRange, "etcdserver: mvcc: required revision is a future revision"),
-          read);
+  const CallResult future = Ask(kRange,
+                                Refuse(edge::GrpcCode::kOutOfRange,
+                                       "etcdserver: mvcc: required revision is a future revision"),
+                                read);
   EXPECT_EQ(future.response.error, checkers::KvError::kFutureRevision);
 }
 
