@@ -52,6 +52,15 @@ TEST_F(BlockingStoreTest, KeepsDocumentsWithoutAClose) {
   EXPECT_EQ(*Open()->collection("c").Count(), 2u);
 }
 
+TEST_F(BlockingStoreTest, OtherUsersCannotEnterItsDirectories) {
+  namespace fs = std::filesystem;
+  const auto store = Open();
+  for (const char* name : {"/docs", "/rows", "/share"}) {
+    EXPECT_EQ(fs::status(directory_ + name).permissions() & fs::perms::all, fs::perms::owner_all)
+        << name;
+  }
+}
+
 // All bytes of all files below.
 std::string AllBytes(const std::string& directory) {
   std::string all;
