@@ -55,6 +55,9 @@ int ErrnoIf(bool failed) { return failed ? errno : 0; }
 
 uint64_t FreeBytes(const struct statvfs& status) { return status.f_bavail * status.f_frsize; }
 
+// ramfs, tmpfs without a limit and FUSE without statfs report zero for all numbers of blocks.
+bool HasSize(const struct statvfs& status) { return status.f_blocks > 0; }
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixDisk>> PosixDisk::OpenBlocking(runtime::Offload& offload,
@@ -175,9 +178,11 @@ absl::StatusOr<runtime::Space> PosixDisk::FreeSpace(Fiber& fiber) {
     const bool is_elsewhere =
         fstatat(root_fd_, log_directory_.c_str(), &log, AT_SYMLINK_NOFOLLOW) == 0 &&
         S_ISLNK(log.st_mode) && statvfs(FullPath(log_directory_).c_str(), &of_log) == 0;
-    if (is_elsewhere && FreeBytes(of_log) < FreeBytes(status)) status = of_log;
+    if (!is_elsewhere || !HasSize(of_log)) return;
+    if (!HasSize(status) || FreeBytes(of_log) < FreeBytes(status)) status = of_log;
   });
   RETURN_IF_ERROR(StatusOf(error, "statvfs", ""));
+  if (!HasSize(status)) return absl::UnimplementedError("the file system reports no size");
   return runtime::Space{.total_bytes = status.f_blocks * status.f_frsize,
                         .free_bytes = FreeBytes(status)};
 }

@@ -273,6 +273,7 @@ def nobody_gets_in_without_the_right_token(tools, directory):
                 check("green" not in answer[1], "a refusal tells nothing")
 
         expect(200, "green tea", pull, mine)
+        expect(200, "green tea", pull, dict(version, authorization="bearer " + token))
         expect(400, "E_PROTOCOL", pull, {})
         expect(401, "E_AUTH", pull, version)
         expect(403, "E_TENANT", "/v1/pull?tenant=other&ns=default", mine)

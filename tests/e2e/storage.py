@@ -117,6 +117,14 @@ def a_single_node_with_a_damaged_current_file_says_what_to_do(tools, directory):
         check(tools.get(node, "k") == "value", "something was lost")
 
 
+def an_empty_store_hardly_counts_against_the_quota(tools, directory):
+    with Cluster(tools.serve, 1, directory, extra=["--quota-backend-bytes", "100000"]) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        put = tools.put(cluster.nodes[0], "k", "v" * 50000)
+        check(put.returncode == 0, put.stderr)
+
+
 def inspect_tells_what_a_stopped_node_holds(tools, directory):
     def inspect(path, *words):
         return run([tools.lockstep, "inspect", path, *words])
@@ -146,5 +154,6 @@ def inspect_tells_what_a_stopped_node_holds(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_log_that_rotted_is_mended_counted_and_told, a_store_whose_current_file_is_damaged_comes_back_from_the_leader,
+    main([an_empty_store_hardly_counts_against_the_quota,
+          a_log_that_rotted_is_mended_counted_and_told, a_store_whose_current_file_is_damaged_comes_back_from_the_leader,
           a_single_node_with_a_damaged_current_file_says_what_to_do, inspect_tells_what_a_stopped_node_holds])
