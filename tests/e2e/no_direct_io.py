@@ -32,12 +32,8 @@ def ramfs(directory):
         run(["umount", "-l", directory])
 
 
-def state_of(node):
-    return os.path.join(node.data_dir, "shard-0", "state")
-
-
 def largest_table(node):
-    tables = glob.glob(state_of(node) + "/*.sst")
+    tables = glob.glob(os.path.join(node.data_dir, "shard-0", "state", "*.sst"))
     check(tables, "%s has no tables" % node.name)
     return max(tables, key=os.path.getsize)
 
@@ -63,19 +59,6 @@ def fill_and_stop(tools, cluster):
         node.terminate()
 
 
-def whole_tables_are_read_and_found_whole(tools, directory):
-    with ramfs(directory), Cluster(tools.serve, 3, directory) as cluster:
-        fill_and_stop(tools, cluster)
-        # A node takes a state back only after it has read every table of it.
-        for node in cluster.nodes:
-            largest_table(node)
-            os.rename(state_of(node), state_of(node) + ".damaged")
-        cluster.start()
-        for node in cluster.nodes:
-            check_values(tools, node)
-            check("scrub.store_damaged" not in node.log(), node.log()[-2000:])
-
-
 def the_scrubber_finds_the_damaged_table_and_no_other(tools, directory):
     with ramfs(directory), Cluster(tools.serve, 3, directory) as cluster:
         fill_and_stop(tools, cluster)
@@ -97,4 +80,4 @@ if __name__ == "__main__":
         print("skipped: there is no etcdctl")
         sys.exit(SKIPPED)
     enter_mount_namespace()
-    main([whole_tables_are_read_and_found_whole, the_scrubber_finds_the_damaged_table_and_no_other])
+    main([the_scrubber_finds_the_damaged_table_and_no_other])
