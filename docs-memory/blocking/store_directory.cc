@@ -87,9 +87,8 @@ absl::StatusOr<const runtime::Cipher*> StoreDirectory::OpenKeys(Fiber& fiber) {
 
 absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
     Fiber& fiber, const runtime::Cipher* keys) {
-  // RocksDB would let other users read the documents.
-  if (mkdirat(directory_.get(), kRowsName, S_IRWXU) != 0 && errno != EEXIST)
-    return disk::ErrnoStatus(errno, "create directory", path_ + "/" + kRowsName);
+  // The disk creates it for its owner only. RocksDB would let other users read the documents.
+  RETURN_IF_ERROR(environment_.disk.CreateDirectory(fiber, kRowsName));
   auto rows =
       store::RocksStore::Open(fiber, RowsOf(path_ + "/" + kRowsName, options_, environment_, keys));
   if (options_.on_rows_opened) options_.on_rows_opened();
