@@ -64,7 +64,7 @@ class Disk {
   // Names (no paths) of the files and directories in it, sorted.
   virtual absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& path) = 0;
   virtual absl::StatusOr<bool> Exists(Fiber& fiber, const std::string& path) = 0;
-  virtual absl::StatusOr<Space> FreeSpace(Fiber& fiber) = 0;
+  virtual absl::StatusOr<Space> FreeSpace(Fiber& fiber) = 0;  // UNIMPLEMENTED: no size is reported
 };
 
 }  // namespace lockstep::runtime

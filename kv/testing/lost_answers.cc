@@ -42,8 +42,8 @@ void LostAnswers::AddTo(checkers::KvHistory& history) const {
     for (const std::string& body : applied->second) {
       checkers::KvResponse response;
       CHECK(DecodeResponse(op.input, body, &response)) << "a response that does not parse";
-      // No answer depends on later revisions, and writers outside of the history may have made
-      // some.
+      // No client saw a later revision. Adding one could open a gap, because KeysComparison also
+      // writes and its writes are not in the history.
       if (response.revision > newest_revision) break;
       if (!checkers::DidWrite(op.input, response) || !authored.insert(response.revision).second) {
         continue;

@@ -59,9 +59,9 @@ class Workload {
   // One client's life; returns when plan.go_on() says no. May suspend.
   virtual void RunClient(Fiber& fiber, runtime::Environment& environment,
                          const ClientPlan& plan) = 0;
-  // Hears each command of the group's log and its result once, in the order of the log, when the
-  // first replica applies it. A command that a node proposed again comes again, with the same
-  // result or with none. Must not suspend.
+  // Called for each command entry of the group's log, in order, when the first replica applies it.
+  // A retried command has several entries; the later ones have the first result or an empty one.
+  // The views are valid only during the call. Must not suspend.
   virtual void OnApplied(std::string_view /*command*/, std::string_view /*result*/) {}
   // Whether what was recorded so far is certainly wrong. Asked now and then while the run goes on;
   // it ends then, and Check says what is wrong.
