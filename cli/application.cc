@@ -1,6 +1,7 @@
 #include "cli/application.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <utility>
@@ -28,6 +29,9 @@ Examples:
 Exit status: 0 done; 1 tried without success (standard error says why); 2 the command line makes no
 sense; 3 no endpoint can be reached; 4 a check reached its limits.)";
 
+constexpr std::string_view kFrequentClients[] = {"kv",  "status", "member", "get",
+                                                 "put", "del",    "txn"};
+
 bool IsEtcdctl(const std::string& program) {
   return program.substr(program.rfind('/') + 1) == "etcdctl";
 }
@@ -47,13 +51,14 @@ Command AddEtcdctlItself(CLI::App& root, const Manner& manner) {
 
 }  // namespace
 
-Application::Application(const std::vector<std::string>& environment, const std::string& program)
+Application::Application(const std::vector<std::string>& environment, const std::string& program,
+                         std::string_view first_word)
     : manner_(new Manner{.is_etcdctl = IsEtcdctl(program), .environment = environment}),
       app_(std::make_unique<CLI::App>("A replicated key-value store that speaks etcd's v3 API.",
                                       manner_->is_etcdctl ? "etcdctl" : "lockstep")) {
   app_->require_subcommand(1);
   app_->set_version_flag("-v,--version", VersionText(), "Print versions");
-  manner_->is_etcdctl ? AddAllOfEtcdctl() : AddAll();
+  manner_->is_etcdctl ? AddAllOfEtcdctl() : AddAll(first_word);
 }
 
 Application::~Application() = default;
@@ -62,17 +67,22 @@ void Application::Add(std::vector<Command> commands) {
   for (Command& command : commands) commands_.push_back(std::move(command));
 }
 
-void Application::AddAll() {
+void Application::AddAll(std::string_view first_word) {
   app_->footer(kFooter);
+  if (first_word == "serve") return Add({AddServe(*app_, manner_->environment)});
+  if (first_word == "docs") return Add(AddDocs(*app_));
+  // Clients get all of each other's commands, because they share one file of settings.
+  const bool is_client = std::ranges::count(kFrequentClients, first_word) != 0;
   Add(AddKv(*app_));
-  Add({AddServe(*app_, manner_->environment), AddStatus(*app_), AddInspect(*app_)});
+  if (!is_client) Add({AddServe(*app_, manner_->environment)});
+  Add({AddStatus(*app_), AddInspect(*app_)});
   Add(AddMember(*app_));
   Add({AddLeader(*app_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));
   Add(AddSnapshot(*app_));
   Add({AddImport(*app_), AddAuditLog(*app_)});
-  Add(AddDocs(*app_));
+  if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));
   Add({AddEtcdctlItself(*app_, *manner_), AddCompletion(*app_), AddVersion(*app_)});
 }

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cli/command.h"
@@ -19,9 +20,11 @@ struct Manner;
 class Application final {
  public:
   // `environment`: "NAME=value", the process's. `program`: as it was called. If that is `etcdctl`,
-  // in whatever directory, it has etcdctl's commands, errors and exit codes.
+  // in whatever directory, it has etcdctl's commands, errors and exit codes. `first_word`: of the
+  // command line, if known. Commands that it rules out may then be left out, because declaring all
+  // options takes longer than most commands run.
   explicit Application(const std::vector<std::string>& environment,
-                       const std::string& program = "lockstep");
+                       const std::string& program = "lockstep", std::string_view first_word = {});
   Application(const Application&) = delete;
   Application& operator=(const Application&) = delete;
   ~Application();
@@ -32,7 +35,7 @@ class Application final {
 
  private:
   void Add(std::vector<Command> commands);
-  void AddAll();
+  void AddAll(std::string_view first_word);
   void AddAllOfEtcdctl();
 
   const std::unique_ptr<const Manner> manner_;

@@ -14,8 +14,8 @@ int main(int argc, char** argv) {
   for (char** variable = environ; *variable != nullptr; ++variable) {
     environment.emplace_back(*variable);
   }
-  const int exit_code =
-      lockstep::cli::Application(environment, argv[0]).Run({argv + 1, argv + argc});
+  const int exit_code = lockstep::cli::Application(environment, argv[0], argc > 1 ? argv[1] : "")
+                            .Run({argv + 1, argv + argc});
   // What a full disk has cut short is no success.
   if (exit_code == lockstep::cli::kExitOk) lockstep::cli::FinishOutput();
   return exit_code;

@@ -66,7 +66,8 @@ Words WordsTaken(const CLI::App& command) {
 class Line final {
  public:
   Line(const Words& path, Words typed)
-      : application_({}), command_(Follow(application_.app(), path)) {
+      : application_({}, "lockstep", path.empty() ? "" : path.front()),
+        command_(Follow(application_.app(), path)) {
     typed.insert(typed.begin(), path.begin(), path.end());
     std::ostringstream output;
     std::ostringstream errors;
