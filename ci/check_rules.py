@@ -271,7 +271,9 @@ def check_bans(tree):
         rules = [(rule, pattern) for rule, pattern, free in OTHER_BANS if not in_folders(path, free)]
         if not in_folders(path, REAL_WORLD):
             rules += REAL_WORLD_BANS
-        for number, line in enumerate(code_only(text).split("\n"), 1):
+        code = code_only(text)
+        rules = [(rule, pattern) for rule, pattern in rules if re.search(pattern, code, re.M)]  # few are left for each line
+        for number, line in enumerate(code.split("\n"), 1):
             for rule, pattern in rules:
                 match = re.search(pattern, line)
                 if match and rule not in allowed.get(number, ()) and not tree.excepts(rule, path):
@@ -327,8 +329,10 @@ def check_words(tree):
     for path in tree.files:
         if not path.endswith(TEXT_ENDINGS):
             continue
-        for number, line in enumerate(tree.read(path).split("\n"), 1):
-            for word in MACHINE_PATHS:
+        text = tree.read(path)
+        words = [word for word in MACHINE_PATHS if word in text]
+        for number, line in enumerate(text.split("\n"), 1):
+            for word in words:
                 if re.search(r"(?<![\w.:/)}*-])" + re.escape(word), line):
                     findings.append(Finding(path, number, "words", "a path of one machine: " + word))
     return findings

@@ -25,7 +25,7 @@ from dataclasses import dataclass
 LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include,-readability-redundant-declaration"
 # Earlier versions also search the system's headers, which takes twice as long in all.
 CLANG_TIDY = "clang-tidy-22"
-SOURCES_MAX = 36
+SOURCES_MAX = 64
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # as the compilers have them
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.

@@ -23,6 +23,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
     -fsanitize-address-use-after-return=never
     # These shorten the compilation, and tests run about as fast.
     -fno-sanitize=function -fsanitize-address-outline-instrumentation
+    # Inlining only the smallest functions saves a third of the compiler's time, and removes no check.
+    "SHELL:-mllvm -inline-threshold=15" "SHELL:-mllvm -inlinehint-threshold=15"
     $<BUILD_INTERFACE:-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/sanitizer_ignorelist.txt>)
   # gold warns about hundreds of symbols of the static runtime.
   execute_process(COMMAND ${CMAKE_CXX_COMPILER} --print-runtime-dir OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)

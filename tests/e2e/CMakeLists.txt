@@ -5,19 +5,19 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(lockstep-chaos-client chaos_client_main.cc chaos_load.cc)
 target_link_libraries(lockstep-chaos-client PRIVATE
-  lockstep_flags lockstep_kv_call lockstep_checkers lockstep_edge lockstep_net lockstep_mutants_off
+  lockstep_flags lockstep_arguments lockstep_kv_call lockstep_checkers lockstep_edge lockstep_net lockstep_mutants_off
   Boost::json CLI11::CLI11)
 set_target_properties(lockstep-chaos-client PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 add_executable(lockstep-kube-client kube_client_main.cc)
 target_link_libraries(lockstep-kube-client PRIVATE
-  lockstep_flags lockstep_kv_kube lockstep_net lockstep_mutants_off Boost::json CLI11::CLI11)
+  lockstep_flags lockstep_arguments lockstep_kv_kube lockstep_net lockstep_mutants_off Boost::json CLI11::CLI11)
 set_target_properties(lockstep-kube-client PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 add_executable(lockstep-side-by-side side_by_side_main.cc watch_pair.cc ../kv/etcd_answers.cc)
 target_link_libraries(lockstep-side-by-side PRIVATE
-  lockstep_flags lockstep_edge lockstep_kv lockstep_kv_testing lockstep_mutants_off lockstep_net CLI11::CLI11)
+  lockstep_flags lockstep_arguments lockstep_edge lockstep_kv lockstep_kv_testing lockstep_mutants_off lockstep_net CLI11::CLI11)
 set_target_properties(lockstep-side-by-side PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 

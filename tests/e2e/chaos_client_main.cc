@@ -11,6 +11,7 @@
 #include "checkers/kv_text.h"
 #include "checkers/linearizability.h"
 #include "checkers/revision_certificate.h"
+#include "cli/arguments.h"
 #include "net/loop.h"
 #include "net/signals.h"
 #include "net/system_devices.h"
@@ -112,11 +113,7 @@ int Main(int argc, char** argv) {
   CLI::App* const check =
       app.add_subcommand("check", "Exit status 1: it breaks a promise; 3: unknown");
   check->add_option("history", path)->required();
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
-  }
+  if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   options.think_time = Milliseconds(think_ms);
   return check->parsed() ? Check(path) : Load(options, path);
 }

@@ -90,6 +90,7 @@ class Writers:
                 self.acknowledged[key] = hash(value)
             else:
                 self.refusals.append(done.stderr.strip())
+                self.stopped.wait(0.3)  # most refusals are alike, and each starts a process
 
     def stop(self):
         self.stopped.set()

@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "cli/arguments.h"
 #include "framework/base/random.h"
 #include "kv/testing/kube_api_server.h"
 #include "net/loop.h"
@@ -125,11 +126,7 @@ int Main(int argc, char** argv) {
       ->required();
   app.add_option("--servers", settings.servers)->check(CLI::Range(1, 100));
   app.add_option("--seed", settings.seed);
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
-  }
+  if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   return Run(settings);
 }
 

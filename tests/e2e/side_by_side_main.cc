@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "cli/arguments.h"
 #include "framework/base/random.h"
 #include "kv/testing/kv_workload.h"
 #include "net/loop.h"
@@ -201,10 +202,6 @@ int main(int argc, char** argv) {
   app.add_option("--lockstep", line.lockstep, "host:port of a fresh Lockstep")->required();
   app.add_option("--seed", line.seed, "Of the requests")->capture_default_str();
   app.add_option("--requests", line.requests, "How many")->capture_default_str();
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
-  }
+  if (const auto done = lockstep::cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   return lockstep::e2e::Run(line);
 }

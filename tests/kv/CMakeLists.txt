@@ -26,4 +26,4 @@ lockstep_test(kv_node_test
 # Needs a fresh etcd, so it is no test of ctest's.
 add_executable(kv_etcd_differential etcd_answers.cc etcd_differential_main.cc)
 target_link_libraries(kv_etcd_differential PRIVATE
-  lockstep_flags lockstep_edge lockstep_kv lockstep_kv_testing lockstep_mutants_off lockstep_net)
+  lockstep_flags lockstep_arguments lockstep_edge lockstep_kv lockstep_kv_testing lockstep_mutants_off lockstep_net)

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "cli/arguments.h"
 #include "framework/edge/grpc_client.h"
 #include "kv/testing/kv_model.h"
 #include "kv/testing/kv_workload.h"
@@ -101,10 +102,6 @@ int main(int argc, char** argv) {
   app.add_option("--endpoint", line.endpoint, "host:port of a fresh etcd")->capture_default_str();
   app.add_option("--seed", line.seed, "Of the requests")->capture_default_str();
   app.add_option("--requests", line.requests, "How many")->capture_default_str();
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
-  }
+  if (const auto done = lockstep::cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   return lockstep::kv::Run(line);
 }
