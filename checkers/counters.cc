@@ -12,7 +12,7 @@
 namespace lockstep::checkers {
 namespace {
 
-constexpr int64_t kNever = INT64_MAX;
+constexpr int64_t kNeverReturned = INT64_MAX;
 
 // --- counters ---------------------------------------------------------------------------------
 
@@ -34,7 +34,7 @@ class Returns final {
       --counts_[i];
     }
   }
-  // Of the one with `before` others before it; kNever: there are not so many.
+  // Of the one with `before` others before it; kNeverReturned: there are not so many.
   int64_t ReturnOf(size_t before) const {
     size_t at = 0;
     for (size_t step = std::bit_floor(counts_.size()); step > 0; step /= 2) {
@@ -42,7 +42,7 @@ class Returns final {
       at += step;
       before -= counts_[at];
     }
-    return at < all_.size() ? all_[at].first : kNever;
+    return at < all_.size() ? all_[at].first : kNeverReturned;
   }
 
  private:
@@ -85,7 +85,7 @@ class CounterCheck final {
   };
 
   const CounterOperation& Op(size_t place) const { return operations_[place]; }
-  int64_t Returned(size_t place) const { return Op(place).returned.value_or(kNever); }
+  int64_t Returned(size_t place) const { return Op(place).returned.value_or(kNeverReturned); }
 
   // False: increments differ.
   bool Sort() {
@@ -241,7 +241,7 @@ class ElementCheck final {
       if (Returned(place) < Returned(early)) early = place;
     }
     size_t late = remove_;  // whoever says so was called last
-    int64_t to = remove_ == kNoPlace ? kNever : operations_[remove_].call;
+    int64_t to = remove_ == kNoPlace ? kNeverReturned : operations_[remove_].call;
     for (const size_t place : present_) {
       if (remove_ == kNoPlace || operations_[place].call <= to) continue;
       late = place;

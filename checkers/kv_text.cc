@@ -93,9 +93,9 @@ std::string EncodeResponse(const KvResponse& response) {
 }
 
 // Reads the fields of one object; remembers whether anything was not as it should be.
-class Reader final {
+class KvTextReader final {
  public:
-  explicit Reader(const json::value& value) : object_(value.if_object()) {
+  explicit KvTextReader(const json::value& value) : object_(value.if_object()) {
     if (object_ == nullptr) ok_ = false;
   }
 
@@ -134,7 +134,7 @@ class Reader final {
     if (value == nullptr) return values;
     if (!value->is_array()) return Fail(), values;
     for (const json::value& item : value->get_array()) {
-      Reader reader(item);
+      KvTextReader reader(item);
       values.push_back(decode(reader));
       ok_ = ok_ && reader.ok();
     }
@@ -148,18 +148,18 @@ class Reader final {
   bool ok_ = true;
 };
 
-KvPair DecodePair(Reader& in) {
+KvPair DecodePair(KvTextReader& in) {
   return {in.Bytes("key"), in.Bytes("value"), in.Number("create"), in.Number("mod"),
           in.Number("version")};
 }
 
-KvCompare DecodeCompare(Reader& in) {
+KvCompare DecodeCompare(KvTextReader& in) {
   return {static_cast<KvCompare::Target>(in.Choice("target", kTargets)),
           static_cast<KvCompare::Relation>(in.Choice("is", kRelations)), in.Bytes("key"),
           in.Number("number"), in.Bytes("value")};
 }
 
-KvOp DecodeOp(Reader& in) {
+KvOp DecodeOp(KvTextReader& in) {
   KvOp op;
   int kinds = 0;
   for (size_t i = 0; i < kOps.size(); ++i) {
@@ -177,7 +177,7 @@ KvOp DecodeOp(Reader& in) {
   return op;
 }
 
-KvRequest DecodeRequest(Reader& in) {
+KvRequest DecodeRequest(KvTextReader& in) {
   KvRequest request;
   if (in.Find("compact") != nullptr) request.kind = KvRequest::Kind::kCompact;
   request.compact_revision = in.Number("compact");
@@ -188,21 +188,21 @@ KvRequest DecodeRequest(Reader& in) {
   return request;
 }
 
-KvOpResult DecodeResult(Reader& in) {
+KvOpResult DecodeResult(KvTextReader& in) {
   return {in.Number("count"), in.List<KvPair>("kvs", DecodePair)};
 }
 
-KvResponse DecodeResponse(Reader& in) {
+KvResponse DecodeResponse(KvTextReader& in) {
   return {static_cast<KvError>(in.Choice("error", kErrors)), in.Number("revision"),
           !in.Flag("failed"), in.List<KvOpResult>("results", DecodeResult)};
 }
 
 template <typename T>
-bool Decode(const std::string& text, T (*decode)(Reader&), T* out) {
+bool Decode(const std::string& text, T (*decode)(KvTextReader&), T* out) {
   json::error_code error;
   const json::value value = json::parse(text, error);
   if (error) return false;
-  Reader reader(value);
+  KvTextReader reader(value);
   *out = decode(reader);
   return reader.ok();
 }

@@ -9,11 +9,11 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = RegisterInput::Kind;
+using RegisterKind = RegisterInput::Kind;
 
 Access::Kind KindOf(const RegisterOperation& op) {
-  if (op.input.kind == Kind::kRead) return Access::Kind::kRead;
-  if (op.input.kind == Kind::kWrite) return Access::Kind::kWrite;
+  if (op.input.kind == RegisterKind::kRead) return Access::Kind::kRead;
+  if (op.input.kind == RegisterKind::kWrite) return Access::Kind::kWrite;
   return op.returned && !op.output.succeeded ? Access::Kind::kFailedCas : Access::Kind::kCas;
 }
 
@@ -23,7 +23,7 @@ int64_t ValueOf(const RegisterOperation& op, Access::Kind kind) {
 }
 
 // The accesses by key: those of key k are [begin[k], begin[k + 1]).
-class ByKey final {
+class OperationsByKey final {
  public:
   // False: something writes "nothing".
   bool Group(const std::vector<RegisterOperation>& operations) {
@@ -32,7 +32,7 @@ class ByKey final {
     for (const RegisterOperation& op : operations) {
       const Access::Kind kind = KindOf(op);
       if (kind != Access::Kind::kRead && op.input.to == kNoValue) return false;
-      has_cas = has_cas || op.input.kind == Kind::kCas;
+      has_cas = has_cas || op.input.kind == RegisterKind::kCas;
       keys = std::max(keys, op.input.key + 1);
       const int64_t value = ValueOf(op, kind);
       if (value == kNoValue) continue;
@@ -58,14 +58,14 @@ class ByKey final {
  private:
   // A read without an answer says nothing.
   static bool Says(const RegisterOperation& op) {
-    return op.returned.has_value() || op.input.kind != Kind::kRead;
+    return op.returned.has_value() || op.input.kind != RegisterKind::kRead;
   }
 
   void Expect(const std::vector<RegisterOperation>& operations) {
     expected_.reserve(operations.size());
     for (const RegisterOperation& op : operations) {
       expected_.push_back(op.input.from);
-      if (op.input.kind != Kind::kCas || op.input.from == kNoValue) continue;
+      if (op.input.kind != RegisterKind::kCas || op.input.from == kNoValue) continue;
       lowest_ = std::min(lowest_, op.input.from);
       highest_ = std::max(highest_, op.input.from);
     }
@@ -109,7 +109,7 @@ LinearizabilityResult InWords(const RegisterModel& model,
 // What the chains say of all keys; the keys of which they say nothing are added to `open`.
 LinearizabilityResult CheckKeys(const RegisterModel& model,
                                 const std::vector<RegisterOperation>& operations,
-                                const ByKey& by_key, const LinearizabilityLimits& limits,
+                                const OperationsByKey& by_key, const LinearizabilityLimits& limits,
                                 std::vector<uint32_t>* open) {
   VersionChains chains = by_key.Chains();
   for (uint32_t key = 0; key < by_key.keys(); ++key) {
@@ -124,7 +124,7 @@ LinearizabilityResult CheckKeys(const RegisterModel& model,
 
 std::optional<LinearizabilityResult> CheckZones(const RegisterModel& model,
                                                 const std::vector<RegisterOperation>& operations) {
-  ByKey by_key;
+  OperationsByKey by_key;
   if (!by_key.Group(operations)) return std::nullopt;
   std::vector<uint32_t> open;
   LinearizabilityResult result = CheckKeys(model, operations, by_key, {}, &open);
@@ -135,7 +135,7 @@ std::optional<LinearizabilityResult> CheckZones(const RegisterModel& model,
 LinearizabilityResult CheckRegisters(const RegisterModel& model,
                                      const std::vector<RegisterOperation>& operations,
                                      const LinearizabilityLimits& limits) {
-  ByKey by_key;
+  OperationsByKey by_key;
   if (!by_key.Group(operations)) return CheckLinearizability(model, operations, limits);
   std::vector<uint32_t> open;
   LinearizabilityResult result = CheckKeys(model, operations, by_key, limits, &open);

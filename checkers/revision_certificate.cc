@@ -14,7 +14,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Found = std::optional<Violation>;
+using MaybeViolation = std::optional<Violation>;
 
 Violation Make(std::string where, std::string verdict) {
   return {"revision certificate", std::move(verdict), std::move(where)};
@@ -51,7 +51,7 @@ class Certificate final {
       : history_(history), options_(options) {}
 
   RevisionResult Run() {
-    Found found = CollectAuthors();
+    MaybeViolation found = CollectAuthors();
     if (!found) found = CollectObservations();
     if (!found) found = PlaceObserved();
     if (!found) found = CheckGaps();
@@ -79,18 +79,19 @@ class Certificate final {
   }
   bool IsGap(int64_t revision) const { return authors_[Slot(revision)] == nullptr; }
 
-  Found CollectAuthors();
-  Found CollectObservations();
-  Found CheckObservation(const KvOperation& op, const KvPair& pair);
-  Found PlaceObserved();
-  Found NoAuthorFor(int64_t revision, const KvPair& pair) const;
-  Found CheckGaps();
-  Found CheckRealTime();
-  Found CheckAnswerTime(const KvOperation& op, int64_t floor, const KvOperation* floor_op) const;
-  Found CheckCompaction() const;
-  Found Replay();
-  Found ReplayWrite(int64_t revision);
-  Found Answer(const Question& question);
+  MaybeViolation CollectAuthors();
+  MaybeViolation CollectObservations();
+  MaybeViolation CheckObservation(const KvOperation& op, const KvPair& pair);
+  MaybeViolation PlaceObserved();
+  MaybeViolation NoAuthorFor(int64_t revision, const KvPair& pair) const;
+  MaybeViolation CheckGaps();
+  MaybeViolation CheckRealTime();
+  MaybeViolation CheckAnswerTime(const KvOperation& op, int64_t floor,
+                                 const KvOperation* floor_op) const;
+  MaybeViolation CheckCompaction() const;
+  MaybeViolation Replay();
+  MaybeViolation ReplayWrite(int64_t revision);
+  MaybeViolation Answer(const Question& question);
   std::vector<Question> Questions() const;
 
   const KvHistory& history_;
@@ -103,7 +104,7 @@ class Certificate final {
   KvReplay replay_;
 };
 
-Found Certificate::CollectAuthors() {
+MaybeViolation Certificate::CollectAuthors() {
   int64_t top = options_.initial_revision;
   std::vector<std::pair<int64_t, const KvOperation*>> writes;
   for (const KvOperation& op : history_) {
@@ -151,19 +152,19 @@ Found Certificate::CollectAuthors() {
   return std::nullopt;
 }
 
-Found Certificate::CollectObservations() {
+MaybeViolation Certificate::CollectObservations() {
   for (const KvOperation& op : history_) {
     if (!op.returned) continue;
     for (const KvOpResult& result : op.output.results) {
       for (const KvPair& pair : result.kvs) {
-        if (Found found = CheckObservation(op, pair)) return found;
+        if (MaybeViolation found = CheckObservation(op, pair)) return found;
       }
     }
   }
   return std::nullopt;
 }
 
-Found Certificate::CheckObservation(const KvOperation& op, const KvPair& pair) {
+MaybeViolation Certificate::CheckObservation(const KvOperation& op, const KvPair& pair) {
   const std::string seen = absl::StrCat(DescribeOperation(op), " saw ", pair.key, " = ", pair.value,
                                         " with mod revision ", pair.mod_revision);
   if (pair.mod_revision <= options_.initial_revision || pair.mod_revision > op.output.revision) {
@@ -187,7 +188,7 @@ Found Certificate::CheckObservation(const KvOperation& op, const KvPair& pair) {
 }
 
 // Unknown writes that answers have shown get their revision, where only one can be meant.
-Found Certificate::PlaceObserved() {
+MaybeViolation Certificate::PlaceObserved() {
   for (const auto& [revision, pairs] : observed_) {
     std::vector<size_t> candidates;
     for (size_t i = 0; i < unplaced_.size(); ++i) {
@@ -207,7 +208,7 @@ Found Certificate::PlaceObserved() {
   return std::nullopt;
 }
 
-Found Certificate::NoAuthorFor(int64_t revision, const KvPair& pair) const {
+MaybeViolation Certificate::NoAuthorFor(int64_t revision, const KvPair& pair) const {
   const std::string shown =
       absl::StrCat("answers show ", pair.key, " = ", pair.value, " written at revision ", revision);
   for (size_t i = 0; i < authors_.size(); ++i) {
@@ -229,7 +230,7 @@ Found Certificate::NoAuthorFor(int64_t revision, const KvPair& pair) const {
 
 // Every revision without author needs an unknown write of its own that was called in time. The
 // deadlines do not fall with the revision, so counting is enough.
-Found Certificate::CheckGaps() {
+MaybeViolation Certificate::CheckGaps() {
   size_t gaps = 0;
   size_t called = 0;
   for (size_t i = 0; i < authors_.size(); ++i) {
@@ -249,7 +250,7 @@ Found Certificate::CheckGaps() {
 }
 
 // One sweep over calls and returns; equal times overlap, so calls come first.
-Found Certificate::CheckRealTime() {
+MaybeViolation Certificate::CheckRealTime() {
   std::vector<std::tuple<int64_t, bool, size_t>> events;
   for (size_t i = 0; i < history_.size(); ++i) {
     events.emplace_back(history_[i].call, false, i);
@@ -266,14 +267,14 @@ Found Certificate::CheckRealTime() {
         floor_op = &op;
       }
     } else if (op.returned) {
-      if (Found found = CheckAnswerTime(op, floor, floor_op)) return found;
+      if (MaybeViolation found = CheckAnswerTime(op, floor, floor_op)) return found;
     }
   }
   return CheckCompaction();
 }
 
-Found Certificate::CheckAnswerTime(const KvOperation& op, int64_t floor,
-                                   const KvOperation* floor_op) const {
+MaybeViolation Certificate::CheckAnswerTime(const KvOperation& op, int64_t floor,
+                                            const KvOperation* floor_op) const {
   if (op.output.error == KvError::kFutureRevision && !op.input.serializable &&
       OldestAsked(op) <= floor) {
     return Make(AtRevision(floor), DescribeOperation(op) + " failed as a revision of the future");
@@ -291,7 +292,7 @@ Found Certificate::CheckAnswerTime(const KvOperation& op, int64_t floor,
                            floor_op ? DescribeOperation(*floor_op) : "the store began there"));
 }
 
-Found Certificate::CheckCompaction() const {
+MaybeViolation Certificate::CheckCompaction() const {
   std::vector<const KvOperation*> compactions;
   for (const KvOperation& op : history_) {
     if (op.input.kind != KvRequest::Kind::kCompact) continue;
@@ -336,15 +337,15 @@ std::vector<Certificate::Question> Certificate::Questions() const {
   return questions;
 }
 
-Found Certificate::Replay() {
+MaybeViolation Certificate::Replay() {
   const std::vector<Question> questions = Questions();
   size_t next = 0;
   for (int64_t revision = options_.initial_revision; revision <= MaxRevision(); ++revision) {
     if (revision > options_.initial_revision) {
-      if (Found found = ReplayWrite(revision)) return found;
+      if (MaybeViolation found = ReplayWrite(revision)) return found;
     }
     for (; next < questions.size() && questions[next].revision <= revision; ++next) {
-      if (Found found = Answer(questions[next])) return found;
+      if (MaybeViolation found = Answer(questions[next])) return found;
     }
   }
   if (next == questions.size()) return std::nullopt;
@@ -353,7 +354,7 @@ Found Certificate::Replay() {
                   " was answered from a revision that the store had not reached");
 }
 
-Found Certificate::ReplayWrite(int64_t revision) {
+MaybeViolation Certificate::ReplayWrite(int64_t revision) {
   const KvOperation* author = authors_[Slot(revision)];
   std::vector<KvPair> observed;
   if (const auto at = observed_.find(revision); at != observed_.end()) {
@@ -374,7 +375,7 @@ Found Certificate::ReplayWrite(int64_t revision) {
                                                  revision, ", but ", *reason));
 }
 
-Found Certificate::Answer(const Question& question) {
+MaybeViolation Certificate::Answer(const Question& question) {
   const KvOperation& op = history_[question.operation];
   KvReplay::Reason reason;
   if (question.revision < options_.initial_revision) {

@@ -9,17 +9,17 @@
 namespace lockstep::checkers {
 namespace {
 
-constexpr uint32_t kNone = UINT32_MAX;
+constexpr uint32_t kNoIndex = UINT32_MAX;
 
 // Gives equal keys equal numbers. Borrows the keys.
 class KeyNumbers final {
  public:
-  KeyNumbers() : slots_(1024, kNone) {}
+  KeyNumbers() : slots_(1024, kNoIndex) {}
 
   uint32_t Number(std::string_view key) {
     const uint64_t hash = base::Checksum64(key);
     size_t at = Find(hash, key);
-    if (slots_[at] != kNone) return slots_[at];
+    if (slots_[at] != kNoIndex) return slots_[at];
     slots_[at] = static_cast<uint32_t>(keys_.size());
     keys_.push_back({hash, key});
     if (keys_.size() * 2 > slots_.size()) Grow();
@@ -35,14 +35,14 @@ class KeyNumbers final {
 
   size_t Find(uint64_t hash, std::string_view key) const {
     size_t at = hash & (slots_.size() - 1);
-    while (slots_[at] != kNone &&
+    while (slots_[at] != kNoIndex &&
            (keys_[slots_[at]].hash != hash || keys_[slots_[at]].text != key)) {
       at = (at + 1) & (slots_.size() - 1);
     }
     return at;
   }
   void Grow() {
-    slots_.assign(slots_.size() * 2, kNone);
+    slots_.assign(slots_.size() * 2, kNoIndex);
     for (uint32_t i = 0; i < keys_.size(); ++i) slots_[Find(keys_[i].hash, keys_[i].text)] = i;
   }
 
@@ -56,7 +56,7 @@ class PlainProof final {
       : history_(history), initial_(initial_revision) {}
 
   std::optional<size_t> Run() {
-    if (history_.size() >= kNone || !Read() || !Place()) return std::nullopt;
+    if (history_.size() >= kNoIndex || !Read() || !Place()) return std::nullopt;
     Bucket();
     KnowReturns();
     for (size_t slot = 0; slot < begin_.size() - 1; ++slot) {
@@ -106,11 +106,11 @@ class PlainProof final {
 
   // Every write has a revision of its own, without gaps.
   bool Place() {
-    authors_.assign(writes_, kNone);
+    authors_.assign(writes_, kNoIndex);
     for (uint32_t i = 0; i < briefs_.size(); ++i) {
       const Brief& brief = briefs_[i];
       if (!brief.is_write) continue;
-      if (brief.slot == 0 || authors_[brief.slot - 1] != kNone) return false;
+      if (brief.slot == 0 || authors_[brief.slot - 1] != kNoIndex) return false;
       authors_[brief.slot - 1] = i;
     }
     return true;

@@ -13,26 +13,26 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = StringInput::Kind;
+using StringKind = StringInput::Kind;
 
 constexpr int64_t kEmpty = -1;  // the version that every key begins with
-constexpr uint32_t kNone = UINT32_MAX;
+constexpr uint32_t kNoPiece = UINT32_MAX;
 
 // A text that was put or appended, by whom.
 struct Piece final {
   std::string_view text;
   uint32_t first = 0;  // its operations are writers_[first, first + count), by time
   uint32_t count = 0;
-  uint32_t puts = 0;         // of them
-  uint32_t version = kNone;  // one that it made; the others are linked from there
+  uint32_t puts = 0;            // of them
+  uint32_t version = kNoPiece;  // one that it made; the others are linked from there
 };
 
 // A string that the key has held: `piece` behind the version `before`.
 struct StringVersion final {
   int64_t before = kEmpty;
   uint32_t piece = 0;
-  uint32_t other = kNone;            // the next version of the same piece
-  uint32_t writer = kNone;           // a place
+  uint32_t other = kNoPiece;         // the next version of the same piece
+  uint32_t writer = kNoPiece;        // a place
   int64_t seen_by = Access::kNever;  // it was there at this time
   int64_t missed_at = INT64_MIN;     // it was not there yet
 };
@@ -66,7 +66,7 @@ class StringVersions final {
     accesses_.reserve(places_.size());
     for (uint32_t read = 0; read < places_.size(); ++read) {
       const StringOperation& op = Op(read);
-      if (op.input.kind != Kind::kGet || !op.returned) continue;
+      if (op.input.kind != StringKind::kGet || !op.returned) continue;
       const std::optional<int64_t> version = VersionOf(read, op.output);
       if (!version) return std::move(finding_);
       accesses_.push_back({op.call, *op.returned, *version, read, Access::Kind::kRead});
@@ -100,7 +100,7 @@ class StringVersions final {
     constexpr uint32_t kSameMax = 8;
     for (uint32_t op = 0; op < places_.size(); ++op) {
       const StringInput& input = Op(op).input;
-      if (input.kind == Kind::kGet) continue;
+      if (input.kind == StringKind::kGet) continue;
       if (input.value.empty()) return false;
       writers_.push_back(op);
     }
@@ -113,21 +113,21 @@ class StringVersions final {
       const StringInput& input = Op(writers_[i]).input;
       const bool continues = !pieces_.empty() && input.value.starts_with(pieces_.back().text);
       if (continues && input.value.size() != pieces_.back().text.size()) return false;
-      if (!continues) pieces_.push_back({input.value, i, 0, 0, kNone});
+      if (!continues) pieces_.push_back({input.value, i, 0, 0, kNoPiece});
       Piece& piece = pieces_.back();
-      piece.puts += input.kind == Kind::kPut ? 1 : 0;
+      piece.puts += input.kind == StringKind::kPut ? 1 : 0;
       // Two puts of one text would be two chains of which the reads do not tell.
       if (++piece.count > kSameMax || piece.puts > 1) return false;
     }
     return true;
   }
 
-  // The piece that a text begins with, or kNone.
+  // The piece that a text begins with, or kNoPiece.
   uint32_t FirstPiece(std::string_view text) const {
     auto after =
         std::upper_bound(pieces_.begin(), pieces_.end(), text,
                          [](std::string_view t, const Piece& piece) { return t < piece.text; });
-    if (after == pieces_.begin() || !text.starts_with((after - 1)->text)) return kNone;
+    if (after == pieces_.begin() || !text.starts_with((after - 1)->text)) return kNoPiece;
     return static_cast<uint32_t>(after - pieces_.begin() - 1);
   }
 
@@ -139,11 +139,11 @@ class StringVersions final {
     while (marks_.empty() ? !text.empty() : marks_.back().end < text.size()) {
       const size_t end = marks_.empty() ? 0 : marks_.back().end;
       const uint32_t piece = FirstPiece(text.substr(end));
-      if (piece == kNone) return Refute(read, "a read shows what nobody put or appended");
+      if (piece == kNoPiece) return Refute(read, "a read shows what nobody put or appended");
       if (end != 0 && pieces_[piece].puts == pieces_[piece].count)
         return Refute(read, "a read shows a put behind others");
       const uint32_t version = Follow(marks_.empty() ? kEmpty : marks_.back().version, piece);
-      if (version == kNone) {
+      if (version == kNoPiece) {
         return Refute(read, "reads show a value more often than it was appended");
       }
       marks_.push_back({end + pieces_[piece].text.size(), version});
@@ -151,15 +151,15 @@ class StringVersions final {
     return marks_.empty() ? kEmpty : marks_.back().version;
   }
 
-  // The version that a piece makes of another; kNone if it has made too many already.
+  // The version that a piece makes of another; kNoPiece if it has made too many already.
   uint32_t Follow(int64_t before, uint32_t at) {
     Piece& piece = pieces_[at];
     uint32_t count = 0;
-    for (uint32_t i = piece.version; i != kNone; i = versions_[i].other) {
+    for (uint32_t i = piece.version; i != kNoPiece; i = versions_[i].other) {
       if (versions_[i].before == before) return i;
       ++count;
     }
-    if (count == piece.count) return kNone;
+    if (count == piece.count) return kNoPiece;
     // By a put, or at the very beginning by an append: it may even be two chains.
     is_guessed_ = is_guessed_ || (before == kEmpty && piece.puts != 0 && piece.puts != piece.count);
     const auto version = static_cast<uint32_t>(versions_.size());
@@ -210,7 +210,7 @@ class StringVersions final {
     const auto first = writers_.begin() + piece.first;
     std::vector<uint32_t> left(first, first + piece.count);
     std::vector<uint32_t> open;
-    for (uint32_t i = piece.version; i != kNone; i = versions_[i].other) open.push_back(i);
+    for (uint32_t i = piece.version; i != kNoPiece; i = versions_[i].other) open.push_back(i);
     std::sort(open.begin(), open.end(), [&](uint32_t a, uint32_t b) {
       return std::pair(versions_[a].seen_by, a) < std::pair(versions_[b].seen_by, b);
     });
@@ -237,7 +237,7 @@ class StringVersions final {
   }
 
   bool CanMake(uint32_t op, const StringVersion& version) const {
-    const bool is_put = Op(op).input.kind == Kind::kPut;
+    const bool is_put = Op(op).input.kind == StringKind::kPut;
     return (!is_put || version.before == kEmpty) && Op(op).call <= version.seen_by &&
            Op(op).returned.value_or(Access::kNever) >= version.missed_at;
   }
@@ -251,7 +251,7 @@ class StringVersions final {
       is_seen[version.writer] = true;
       expected_[version.writer] = version.before;
       AddWrite(version.writer, static_cast<int64_t>(i),
-               Op(version.writer).input.kind != Kind::kPut);
+               Op(version.writer).input.kind != StringKind::kPut);
     }
     values_ = static_cast<int64_t>(versions_.size());
     for (const uint32_t op : writers_) {
@@ -270,7 +270,7 @@ class StringVersions final {
     const std::string_view text = Op(read).output;
     const uint32_t piece = FirstPiece(text.substr(marks_.empty() ? 0 : marks_.back().end));
     for (const Access& access : accesses_) {
-      if (piece == kNone || access.value == kEmpty) continue;
+      if (piece == kNoPiece || access.value == kEmpty) continue;
       if (versions_[static_cast<size_t>(access.value)].piece == piece) AddWithWriters(access.place);
     }
     return std::nullopt;
@@ -293,9 +293,9 @@ class StringVersions final {
   // With a read, who may have written what it shows.
   void AddWithWriters(uint32_t op) {
     finding_.places.push_back(places_[op]);
-    if (Op(op).input.kind != Kind::kGet) return;
+    if (Op(op).input.kind != StringKind::kGet) return;
     std::string_view rest = Op(op).output;
-    for (uint32_t at = FirstPiece(rest); at != kNone; at = FirstPiece(rest)) {
+    for (uint32_t at = FirstPiece(rest); at != kNoPiece; at = FirstPiece(rest)) {
       const Piece& piece = pieces_[at];
       for (uint32_t i = 0; i < piece.count; ++i) {
         finding_.places.push_back(places_[writers_[piece.first + i]]);

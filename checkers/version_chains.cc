@@ -10,10 +10,10 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = Access::Kind;
+using AccessKind = Access::Kind;
 
 constexpr int64_t kBefore = INT64_MIN;  // all times of a history are later
-constexpr int64_t kNever = Access::kNever;
+constexpr int64_t kNoReturn = Access::kNever;
 
 size_t TableSize(int64_t lowest, int64_t highest, size_t table_max) {
   if (lowest > highest) return 1;
@@ -88,8 +88,8 @@ uint32_t VersionChains::Find(int64_t value) {
 // False if a value is written twice.
 bool VersionChains::AddWrites(const Access* begin, const Access* end) {
   for (const Access* access = begin; access != end; ++access) {
-    if (access->kind == Kind::kRead) continue;
-    if (access->kind == Kind::kFailedCas) {
+    if (access->kind == AccessKind::kRead) continue;
+    if (access->kind == AccessKind::kFailedCas) {
       has_failed_cas_ = true;
       continue;
     }
@@ -97,9 +97,9 @@ bool VersionChains::AddWrites(const Access* begin, const Access* end) {
     Version& version = versions_[at];
     if (version.is_written) return false;
     version.is_written = true;
-    version.is_cas = access->kind == Kind::kCas;
+    version.is_cas = access->kind == AccessKind::kCas;
     // A cas of unknown outcome has happened if what it wrote was seen.
-    version.has_happened = !version.is_cas || access->returned != kNever;
+    version.has_happened = !version.is_cas || access->returned != kNoReturn;
     version.writer = access->place;
     version.write_call = version.last_call = access->call;
     version.first_return = access->returned;
@@ -110,7 +110,7 @@ bool VersionChains::AddWrites(const Access* begin, const Access* end) {
 
 VersionChains::Finding* VersionChains::AddReads(const Access* begin, const Access* end) {
   for (const Access* access = begin; access != end; ++access) {
-    if (access->kind != Kind::kRead) continue;
+    if (access->kind != AccessKind::kRead) continue;
     const uint32_t at = Find(access->value);
     Version& version = versions_[at];
     if (!version.is_written) return Refute("a read shows what nobody wrote", {at});
@@ -181,7 +181,7 @@ VersionChains::Finding* VersionChains::BuildZones() {
       zone.last_call = std::max(zone.last_call, version.last_call);
     }
     // A write that nobody answered or read may not have happened.
-    if (zone.first_return == kNever) continue;
+    if (zone.first_return == kNoReturn) continue;
     (zone.first_return < zone.last_call ? forward_ : backward_).push_back(zone);
   }
   return FindCycle(in_chains);
@@ -225,17 +225,19 @@ void VersionChains::Settle(const Access* begin, const Access* end) {
     const uint32_t at = Find(access.value);
     const Version& version = versions_[at];
     if (!version.is_written || !version.has_happened) return true;
-    if (version.first_return == kNever && version.next == kNone) return true;
+    if (version.first_return == kNoReturn && version.next == kNone) return true;
     if (!is_scheduled) Schedule(false);
     is_scheduled = true;
-    const Period& period = at < periods_.size() ? periods_[at] : Period{kNever, kNever};
+    const Period& period = at < periods_.size() ? periods_[at] : Period{kNoReturn, kNoReturn};
     return period.from >= access.call || period.to <= access.returned;
   };
-  const auto refuses = [&](const Access& a) { return a.kind == Kind::kFailedCas && !has_room(a); };
+  const auto refuses = [&](const Access& a) {
+    return a.kind == AccessKind::kFailedCas && !has_room(a);
+  };
   const Access* const failed = std::find_if(begin, end, refuses);
   if (failed == end) return;
   for (const Access* access = failed; access != end; ++access) {
-    if (access->kind != Kind::kFailedCas) continue;
+    if (access->kind != AccessKind::kFailedCas) continue;
     const Version& version = versions_[Find(access->value)];
     if (!version.is_written || version.first_return >= access->call) continue;
     if (version.last_call <= access->returned) continue;
@@ -273,7 +275,7 @@ void VersionChains::Schedule(bool early) {
   std::sort(slots.begin(), slots.end(), [](const Slot& a, const Slot& b) {
     return std::tuple(a.from, a.is_forward, a.head) < std::tuple(b.from, b.is_forward, b.head);
   });
-  periods_.assign(versions_.size(), {kNever, kNever});
+  periods_.assign(versions_.size(), {kNoReturn, kNoReturn});
   int64_t end = kBefore;
   uint32_t last = kNone;  // version so far
   for (const Slot& slot : slots) {
@@ -335,7 +337,7 @@ void VersionChains::Illustrate(const Access* begin, const Access* end) {
     const Access* last = nullptr;
     for (const Access* access = begin; access != end; ++access) {
       const uint32_t at = Find(access->value);
-      if (access->kind == Kind::kFailedCas || at >= groups.size() || groups[at] != version) {
+      if (access->kind == AccessKind::kFailedCas || at >= groups.size() || groups[at] != version) {
         continue;
       }
       if (first == nullptr || access->returned < first->returned) first = access;

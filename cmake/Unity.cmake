@@ -3,7 +3,11 @@
 if(NOT LOCKSTEP_UNITY)
   return()
 endif()
-set(LOCKSTEP_UNIT_SOURCES_MAX 24)
+set(LOCKSTEP_UNIT_SOURCES_MAX 27)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  # gcc takes an included source for a header, where a member of a file-local type would be a fault.
+  target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-subobject-linkage>)
+endif()
 
 # Sets unit_of_<path> for each source of that file.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/compiled_apart.txt)

@@ -45,6 +45,7 @@ constexpr uint64_t KeyOf(uint64_t a, Rest... rest) {
 }
 
 inline constexpr uint32_t kMillion = 1'000'000;
+inline constexpr uint64_t kPercent = kMillion / 100;  // in millionths
 
 // Invariants:
 //   1. The n-th draw of a (stream, key) has the ordinal n, whatever it decided, recorded or

@@ -15,7 +15,6 @@ constexpr uint64_t kMs = 1'000'000;
 constexpr uint64_t kS = 1'000'000'000;
 constexpr uint64_t kKiB = 1024;
 constexpr uint64_t kMiB = 1024 * 1024;
-constexpr uint64_t kPercent = kMillion / 100;
 
 // One line of the table: where it lives in either form, and its default. The key is that of its
 // draw: seeds and tapes stay what they are, wherever the line stands. A new line takes the next

@@ -10,7 +10,6 @@ namespace {
 
 // Beyond this many unsynced versions of one page, the oldest but one is forgotten.
 constexpr size_t kVersionsMax = 8;
-constexpr uint64_t kPercent = kMillion / 100;
 
 const std::array<char, kPageBytes> kZeros{};
 

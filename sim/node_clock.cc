@@ -9,7 +9,7 @@
 namespace lockstep::sim {
 namespace {
 
-__extension__ typedef __int128 Wide;
+__extension__ typedef __int128 SignedWide;
 
 // 2026-01-01: when every universe begins, as far as an honest wall clock can tell.
 constexpr int64_t kEpochNs = 1'767'225'600'000'000'000;
@@ -47,7 +47,7 @@ NodeClock::NodeClock(World& world, NodeId node)
 
 int64_t NodeClock::MonotonicAt(VirtualTime when) const {
   const int64_t elapsed = std::max<int64_t>(0, when.ns - base_virtual_.ns);
-  const auto gained = static_cast<int64_t>(static_cast<Wide>(elapsed) * drift_ppm_ / kParts);
+  const auto gained = static_cast<int64_t>(static_cast<SignedWide>(elapsed) * drift_ppm_ / kParts);
   return base_monotonic_ns_ + elapsed + gained;
 }
 
@@ -75,9 +75,9 @@ void NodeClock::FreezeWall(Duration duration) {
 
 VirtualTime NodeClock::ToVirtual(MonoTime instant) const {
   if (instant == kNoDeadline) return kEndOfTime;
-  const Wide wanted = static_cast<Wide>(instant.ns) - base_monotonic_ns_;
+  const SignedWide wanted = static_cast<SignedWide>(instant.ns) - base_monotonic_ns_;
   if (wanted <= 0) return std::min(base_virtual_, world_.now());
-  const Wide elapsed = wanted * kParts / (kParts + drift_ppm_);
+  const SignedWide elapsed = wanted * kParts / (kParts + drift_ppm_);
   // Further away than any run lasts; also keeps the sum below from overflowing.
   if (elapsed > kEndOfTime.ns / 4) return kEndOfTime;
   VirtualTime when{base_virtual_.ns + static_cast<int64_t>(elapsed)};

@@ -14,8 +14,6 @@
 namespace lockstep::sim {
 namespace {
 
-constexpr uint64_t kPercent = kMillion / 100;
-
 std::vector<std::string> NamesOf(std::string_view path) {
   return absl::StrSplit(absl::string_view(path.data(), path.size()), '/', absl::SkipEmpty());
 }

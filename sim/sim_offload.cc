@@ -8,7 +8,7 @@
 namespace lockstep::sim {
 namespace {
 
-constexpr int64_t kTailFactor = 100;
+constexpr int64_t kWorkTailFactor = 100;
 
 // Outlives the waiting fiber, which may be unwound before the work starts.
 struct Task final {
@@ -30,7 +30,7 @@ void SimOffload::Run(Fiber& fiber, runtime::Lane lane, absl::FunctionRef<void()>
   Duration delay = half + world.draws().Exponential("offload.delay", key, half);
   if (world.draws().Chance("offload.tail", key, rates.offload_tail_ppm)) {
     world.CountFault(FaultClass::kSlowOffload);
-    delay *= kTailFactor;
+    delay *= kWorkTailFactor;
   }
   if (lane == runtime::Lane::kLog) {
     log_lane_free_ = std::max(log_lane_free_, world.now()) + delay;

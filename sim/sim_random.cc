@@ -3,7 +3,6 @@
 namespace lockstep::sim {
 
 bool SimFaultPoints::Fire(std::string_view site) {
-  constexpr uint64_t kPercent = kMillion / 100;
   const FaultRates& rates = world_.rates();
   Draws& draws = world_.draws();
   const uint64_t id = StreamId(site);

@@ -78,7 +78,7 @@ class Parser final {
   bool has_seed_ = false;
 };
 
-absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
+absl::string_view ToAbslView(std::string_view text) { return {text.data(), text.size()}; }
 
 }  // namespace
 
@@ -103,10 +103,11 @@ absl::StatusOr<Tape> Tape::Parse(std::string_view text, std::string_view file) {
   Parser parser;
   size_t number = 0;
   const auto refuse = [&](absl::string_view expected, absl::string_view found) {
-    return absl::InvalidArgumentError(absl::StrCat(View(file), ":", number, ": expected ", expected,
-                                                   ", found '", found.substr(0, 60), "'"));
+    return absl::InvalidArgumentError(absl::StrCat(ToAbslView(file), ":", number, ": expected ",
+                                                   expected, ", found '", found.substr(0, 60),
+                                                   "'"));
   };
-  for (absl::string_view line : absl::StrSplit(View(text), '\n')) {
+  for (absl::string_view line : absl::StrSplit(ToAbslView(text), '\n')) {
     ++number;
     const std::string expected = parser.TakeLine(line);
     if (!expected.empty()) return refuse(expected, line);

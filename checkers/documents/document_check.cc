@@ -21,7 +21,7 @@ constexpr int64_t kNotYet = INT64_MAX;
 
 std::string Shown(const DocName& doc) { return absl::StrCat(doc.first, "/", doc.second); }
 
-struct Verdict final {
+struct Judgement final {
   Status status;
   int64_t seq;
 };
@@ -162,7 +162,7 @@ class DocumentCheck final {
                                    ", which it had not made"));
     }
     const bool applied = event.status != Status::kRejected;
-    const Verdict verdict{applied ? Status::kApplied : Status::kRejected, event.seq};
+    const Judgement verdict{applied ? Status::kApplied : Status::kRejected, event.seq};
     const auto [known, is_new] = verdicts_.try_emplace({event.node, event.number}, verdict);
     if (!is_new && (known->second.status != verdict.status || known->second.seq != verdict.seq)) {
       Complain(event, "exactly once",
@@ -372,7 +372,7 @@ class DocumentCheck final {
   bool is_scoped_ = false;
   std::map<DocName, Document> docs_;
   std::map<WriteName, const DocumentEvent*> writes_;
-  std::map<WriteName, Verdict> verdicts_;
+  std::map<WriteName, Judgement> verdicts_;
   std::map<int64_t, const DocumentEvent*> applied_;  // writes by the hub's seq
   std::map<int64_t, WriteName> author_of_;           // the same as far as verdicts were seen
   std::map<std::string, Node> nodes_;

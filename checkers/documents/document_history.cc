@@ -15,7 +15,7 @@ namespace lockstep::checkers {
 namespace {
 
 namespace json = boost::json;
-using Kind = DocumentEvent::Kind;
+using EventKind = DocumentEvent::Kind;
 using Status = DocumentEvent::Status;
 
 constexpr std::array<const char*, 9> kKinds = {"scope",      "write",  "verdict", "state", "read",
@@ -69,7 +69,7 @@ class Fields final {
 };
 
 void ReadRevision(Fields& fields, DocumentEvent* event) {
-  event->rev = fields.Text("rev", event->kind != Kind::kRead);
+  event->rev = fields.Text("rev", event->kind != EventKind::kRead);
   event->deleted = fields.Flag("deleted", false);
   event->body = fields.Text("body", !event->deleted && !event->rev.empty());
 }
@@ -113,18 +113,19 @@ absl::StatusOr<DocumentEvent> ReadEvent(const json::object& object, size_t line)
   event.line = line;
   const std::optional<size_t> kind = Place(kKinds, fields.Text("event"));
   if (!kind) fields.Fail("event", absl::StrCat("one of ", absl::StrJoin(kKinds, ", ")));
-  if (kind) event.kind = static_cast<Kind>(*kind);
-  if (event.kind != Kind::kQuiet) {
-    if (event.kind != Kind::kPurge) event.node = fields.Text("node");
-    const bool has_tenant = event.kind != Kind::kVerdict && event.kind != Kind::kCheckpoint;
+  if (kind) event.kind = static_cast<EventKind>(*kind);
+  if (event.kind != EventKind::kQuiet) {
+    if (event.kind != EventKind::kPurge) event.node = fields.Text("node");
+    const bool has_tenant =
+        event.kind != EventKind::kVerdict && event.kind != EventKind::kCheckpoint;
     if (has_tenant) event.tenant = fields.Text("tenant");
-    if (has_tenant && event.kind != Kind::kScope) event.doc = fields.Text("doc");
+    if (has_tenant && event.kind != EventKind::kScope) event.doc = fields.Text("doc");
   }
-  if (event.kind == Kind::kRead) ReadRevision(fields, &event);
-  if (event.kind == Kind::kWrite) ReadWrite(fields, &event);
-  if (event.kind == Kind::kState) ReadState(fields, &event);
-  if (event.kind == Kind::kVerdict) ReadVerdict(fields, &event);
-  if (event.kind == Kind::kCheckpoint) {
+  if (event.kind == EventKind::kRead) ReadRevision(fields, &event);
+  if (event.kind == EventKind::kWrite) ReadWrite(fields, &event);
+  if (event.kind == EventKind::kState) ReadState(fields, &event);
+  if (event.kind == EventKind::kVerdict) ReadVerdict(fields, &event);
+  if (event.kind == EventKind::kCheckpoint) {
     event.seq = fields.Number("seq");
     event.epoch = fields.Text("epoch", false);
   }

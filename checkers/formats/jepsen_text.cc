@@ -103,9 +103,9 @@ absl::StatusOr<HistoryEvent> EventOf(size_t number, const LineParts& parts) {
   return event;
 }
 
-class Reader final {
+class JepsenTextReader final {
  public:
-  explicit Reader(HistoryFormat format)
+  explicit JepsenTextReader(HistoryFormat format)
       : joiner_(format), is_log_(format == HistoryFormat::kJepsenLog) {}
 
   absl::Status Add(size_t number, std::string_view line, bool is_whole) {
@@ -178,7 +178,7 @@ absl::StatusOr<std::optional<HistoryEvent>> EventOfMessage(size_t line, std::str
 }
 
 absl::StatusOr<RecordedHistory> ReadJepsenText(std::string_view text) {
-  Reader reader(DetectJepsenText(text).value_or(HistoryFormat::kJepsenLog));
+  JepsenTextReader reader(DetectJepsenText(text).value_or(HistoryFormat::kJepsenLog));
   RETURN_IF_ERROR(ForEachLine(text, [&](size_t number, std::string_view line, bool is_whole) {
     return reader.Add(number, line, is_whole);
   }));

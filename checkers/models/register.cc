@@ -10,7 +10,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = RegisterInput::Kind;
+using RegisterKind = RegisterInput::Kind;
 
 class Reader final {
  public:
@@ -69,14 +69,14 @@ class Reader final {
     }
     typed->input.key = static_cast<uint32_t>(keys_.Number(key));
     if (op.function == "read") {
-      typed->input.kind = Kind::kRead;
+      typed->input.kind = RegisterKind::kRead;
       if (op.returned) typed->output.value = Value(*result);
     } else if (op.function == "write") {
-      typed->input.kind = Kind::kWrite;
+      typed->input.kind = RegisterKind::kWrite;
       typed->input.to = Value(*value);
     } else if (op.function == "cas") {
       if (!value->is_vector() || value->items.size() != 2) return Expected(op, ":cas [from to]");
-      typed->input.kind = Kind::kCas;
+      typed->input.kind = RegisterKind::kCas;
       typed->input.from = Value(value->items[0]);
       typed->input.to = Value(value->items[1]);
     } else {
@@ -97,11 +97,11 @@ class Reader final {
 std::optional<RegisterModel::State> RegisterModel::Step(State state, const Input& in,
                                                         const Output* out) const {
   switch (in.kind) {
-    case Kind::kRead:
+    case RegisterKind::kRead:
       return !out || out->value == state ? std::optional<State>(state) : std::nullopt;
-    case Kind::kWrite:
+    case RegisterKind::kWrite:
       return in.to;
-    case Kind::kCas:
+    case RegisterKind::kCas:
       break;
   }
   const bool holds = state == in.from;
@@ -110,18 +110,19 @@ std::optional<RegisterModel::State> RegisterModel::Step(State state, const Input
 }
 
 bool RegisterModel::NeverMutates(const Input& in, const Output* out) const {
-  return in.kind == Kind::kRead || (in.kind == Kind::kCas && out && !out->succeeded);
+  return in.kind == RegisterKind::kRead ||
+         (in.kind == RegisterKind::kCas && out && !out->succeeded);
 }
 
 std::string RegisterModel::Describe(const Input& in, const Output* out) const {
   const std::string key = Key(in);
   const std::string of = key.empty() ? "" : absl::StrCat(" of ", key);
   switch (in.kind) {
-    case Kind::kRead:
+    case RegisterKind::kRead:
       return absl::StrCat("read", of, out ? " = " : "", out ? DescribeState(out->value) : "");
-    case Kind::kWrite:
+    case RegisterKind::kWrite:
       return absl::StrCat("write", of, " = ", DescribeState(in.to));
-    case Kind::kCas:
+    case RegisterKind::kCas:
       break;
   }
   return absl::StrCat("cas", of, " from ", DescribeState(in.from), " to ", DescribeState(in.to),
@@ -134,7 +135,7 @@ std::string RegisterModel::DescribeState(State state) const {
 
 std::optional<RegisterModel::State> RegisterModel::Observed(const Input& in,
                                                             const Output& out) const {
-  return in.kind == Kind::kRead ? std::optional<State>(out.value) : std::nullopt;
+  return in.kind == RegisterKind::kRead ? std::optional<State>(out.value) : std::nullopt;
 }
 
 absl::StatusOr<RegisterHistory> RegisterHistoryOf(const RecordedHistory& recorded,

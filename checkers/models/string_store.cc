@@ -7,7 +7,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = StringInput::Kind;
+using StringKind = StringInput::Kind;
 
 std::string Shown(const std::string& text) {
   constexpr size_t kShownMax = 80;
@@ -24,8 +24,8 @@ std::string TextOf(const Edn& value) {
 
 std::optional<StringModel::State> StringModel::Step(const State& state, const Input& in,
                                                     const Output* out) const {
-  if (in.kind == Kind::kPut) return in.value;
-  if (in.kind == Kind::kAppend) return state + in.value;
+  if (in.kind == StringKind::kPut) return in.value;
+  if (in.kind == StringKind::kAppend) return state + in.value;
   return !out || *out == state ? std::optional<State>(state) : std::nullopt;
 }
 
@@ -33,11 +33,11 @@ uint64_t StringModel::Hash(const State& state) const { return base::Checksum64(s
 
 std::string StringModel::Describe(const Input& in, const Output* out) const {
   switch (in.kind) {
-    case Kind::kGet:
+    case StringKind::kGet:
       return absl::StrCat("get of ", in.key, out ? " = " : "", out ? Shown(*out) : "");
-    case Kind::kPut:
+    case StringKind::kPut:
       return absl::StrCat("put of ", in.key, " = ", Shown(in.value));
-    case Kind::kAppend:
+    case StringKind::kAppend:
       break;
   }
   return absl::StrCat("append to ", in.key, " of ", Shown(in.value));
@@ -46,7 +46,7 @@ std::string StringModel::Describe(const Input& in, const Output* out) const {
 std::string StringModel::DescribeState(const State& state) const { return Shown(state); }
 
 std::optional<StringModel::State> StringModel::Observed(const Input& in, const Output& out) const {
-  return in.kind == Kind::kGet ? std::optional<State>(out) : std::nullopt;
+  return in.kind == StringKind::kGet ? std::optional<State>(out) : std::nullopt;
 }
 
 absl::StatusOr<std::vector<StringOperation>> StringHistoryOf(const RecordedHistory& recorded) {
@@ -58,9 +58,9 @@ absl::StatusOr<std::vector<StringOperation>> StringHistoryOf(const RecordedHisto
       return absl::InvalidArgumentError(
           absl::StrCat("line ", op.line, ": expected :get, :put or :append, found :", op.function));
     }
-    typed.input.kind = op.function == "get"   ? Kind::kGet
-                       : op.function == "put" ? Kind::kPut
-                                              : Kind::kAppend;
+    typed.input.kind = op.function == "get"   ? StringKind::kGet
+                       : op.function == "put" ? StringKind::kPut
+                                              : StringKind::kAppend;
     if (op.key) typed.input.key = TextOf(*op.key);
     typed.input.value = TextOf(op.input);
     typed.output = TextOf(op.output);

@@ -17,11 +17,11 @@ std::string Describe(const WatchEvent& event) {
   return absl::StrCat(what, before, " at revision ", event.revision);
 }
 
-Violation Broken(const char* guarantee, uint64_t watch, std::string text) {
+Violation BrokenWatch(const char* guarantee, uint64_t watch, std::string text) {
   return {absl::StrCat("watch: ", guarantee), std::move(text), absl::StrCat("watch ", watch)};
 }
 
-bool ByKey(const WatchEvent& a, const WatchEvent& b) { return a.key < b.key; }
+bool HasLowerKey(const WatchEvent& a, const WatchEvent& b) { return a.key < b.key; }
 
 }  // namespace
 
@@ -37,7 +37,7 @@ std::optional<Violation> WatchMonitor::OnCommit(std::vector<WatchEvent> events) 
   CHECK(!events.empty());
   const int64_t revision = events[0].revision;
   CHECK_GT(revision, head_);
-  std::stable_sort(events.begin(), events.end(), ByKey);
+  std::stable_sort(events.begin(), events.end(), HasLowerKey);
   head_ = revision;
   log_[revision] = std::move(events);
   for (auto& [id, watch] : watches_) {
@@ -67,13 +67,13 @@ std::optional<Violation> WatchMonitor::OnEvents(uint64_t id,
   Watch& watch = watches_.at(id);
   for (const WatchEvent& event : events) {
     if (!Wants(watch.request, event)) {
-      return Broken("filter", id,
-                    absl::StrCat("it delivered ", Describe(event), ", which it does not want"));
+      return BrokenWatch(
+          "filter", id, absl::StrCat("it delivered ", Describe(event), ", which it does not want"));
     }
   }
   for (size_t i = 1; i < events.size(); ++i) {
     if (events[i].revision < events[i - 1].revision) {
-      return Broken(
+      return BrokenWatch(
           "ordered", id,
           absl::StrCat("it delivered ", Describe(events[i]), " behind ", Describe(events[i - 1])));
     }
@@ -99,9 +99,9 @@ std::optional<Violation> WatchMonitor::Take(uint64_t id, Watch& watch, Batch bat
 std::optional<Violation> WatchMonitor::Judge(uint64_t id, Watch& watch, const Batch& batch) {
   if (batch.events.empty()) {
     if (const WatchEvent* missing = FirstWanted(watch, watch.done, batch.progress)) {
-      return Broken("bookmarkable", id,
-                    absl::StrCat("it announced that it is at revision ", batch.progress,
-                                 " and had not delivered ", Describe(*missing)));
+      return BrokenWatch("bookmarkable", id,
+                         absl::StrCat("it announced that it is at revision ", batch.progress,
+                                      " and had not delivered ", Describe(*missing)));
     }
     watch.done = std::max(watch.done, batch.progress);
     return std::nullopt;
@@ -119,17 +119,18 @@ std::optional<Violation> WatchMonitor::Judge(uint64_t id, Watch& watch, const Ba
 std::optional<Violation> WatchMonitor::JudgeRevision(uint64_t id, Watch& watch, int64_t revision,
                                                      std::vector<WatchEvent> events) {
   if (revision <= watch.done) {
-    return Broken("unique", id,
-                  absl::StrCat("it delivered ", Describe(events[0]), ", which is at or before ",
-                               watch.done, ", where it was already or need not begin"));
+    return BrokenWatch(
+        "unique", id,
+        absl::StrCat("it delivered ", Describe(events[0]), ", which is at or before ", watch.done,
+                     ", where it was already or need not begin"));
   }
   if (const WatchEvent* missing = FirstWanted(watch, watch.done, revision - 1)) {
     const bool is_first = watch.done == watch.request.start_revision - 1;
-    return Broken(is_first ? "resumable" : "reliable", id,
-                  absl::StrCat("it delivered ", Describe(events[0]), " and not ",
-                               Describe(*missing), " before it"));
+    return BrokenWatch(is_first ? "resumable" : "reliable", id,
+                       absl::StrCat("it delivered ", Describe(events[0]), " and not ",
+                                    Describe(*missing), " before it"));
   }
-  std::stable_sort(events.begin(), events.end(), ByKey);
+  std::stable_sort(events.begin(), events.end(), HasLowerKey);
   std::vector<WatchEvent> wanted;
   if (const auto at = log_.find(revision); at != log_.end()) {
     for (const WatchEvent& event : at->second) {
@@ -140,25 +141,26 @@ std::optional<Violation> WatchMonitor::JudgeRevision(uint64_t id, Watch& watch, 
   }
   auto at = wanted.begin();
   for (const WatchEvent& event : events) {
-    at = std::lower_bound(at, wanted.end(), event, ByKey);
+    at = std::lower_bound(at, wanted.end(), event, HasLowerKey);
     if (at == wanted.end() || at->key != event.key) {
-      const bool is_known = std::binary_search(wanted.begin(), wanted.end(), event, ByKey);
-      return is_known
-                 ? Broken("unique", id, absl::StrCat("it delivered ", Describe(event), " twice"))
-                 : Broken("reliable", id,
-                          absl::StrCat("it delivered ", Describe(event), ", which did not happen"));
+      const bool is_known = std::binary_search(wanted.begin(), wanted.end(), event, HasLowerKey);
+      return is_known ? BrokenWatch("unique", id,
+                                    absl::StrCat("it delivered ", Describe(event), " twice"))
+                      : BrokenWatch("reliable", id,
+                                    absl::StrCat("it delivered ", Describe(event),
+                                                 ", which did not happen"));
     }
     if (*at != event) {
-      return Broken("reliable", id,
-                    absl::StrCat("it delivered ", Describe(event),
-                                 " otherwise than it was: ", Describe(*at)));
+      return BrokenWatch("reliable", id,
+                         absl::StrCat("it delivered ", Describe(event),
+                                      " otherwise than it was: ", Describe(*at)));
     }
     ++at;
   }
   if (events.size() < wanted.size()) {
-    return Broken("atomic", id,
-                  absl::StrCat("it delivered ", events.size(), " of the ", wanted.size(),
-                               " events of revision ", revision, " together"));
+    return BrokenWatch("atomic", id,
+                       absl::StrCat("it delivered ", events.size(), " of the ", wanted.size(),
+                                    " events of revision ", revision, " together"));
   }
   watch.done = revision;
   return std::nullopt;
@@ -168,15 +170,16 @@ std::optional<Violation> WatchMonitor::OnSettled(uint64_t id) {
   const Watch& watch = watches_.at(id);
   if (!watch.waiting.empty()) {
     const Batch& batch = watch.waiting[0];
-    return Broken("reliable", id,
-                  batch.events.empty() ? absl::StrCat("it announced revision ", batch.progress,
-                                                      ", which the store never reached")
-                                       : absl::StrCat("it delivered ", Describe(batch.events[0]),
-                                                      " or what follows, which did not happen"));
+    return BrokenWatch("reliable", id,
+                       batch.events.empty()
+                           ? absl::StrCat("it announced revision ", batch.progress,
+                                          ", which the store never reached")
+                           : absl::StrCat("it delivered ", Describe(batch.events[0]),
+                                          " or what follows, which did not happen"));
   }
   const WatchEvent* missing = FirstWanted(watch, watch.done, head_);
   if (missing == nullptr) return std::nullopt;
-  return Broken("live", id, absl::StrCat("it never delivered ", Describe(*missing)));
+  return BrokenWatch("live", id, absl::StrCat("it never delivered ", Describe(*missing)));
 }
 
 const WatchEvent* WatchMonitor::FirstWanted(const Watch& watch, int64_t after,

@@ -36,12 +36,12 @@ constexpr std::array<Pattern, 5> kPatterns = {{
     {"G2-item", CycleDepth::kAll, EdgeKind::kRw, kWw | kWr | kRw, false, true},
 }};
 
-struct Order final {
+struct EdgeOrder final {
   std::string_view suffix;
   EdgeMask mask;  // a cycle must use it
 };
 
-constexpr std::array<Order, 3> kOrders = {{
+constexpr std::array<EdgeOrder, 3> kOrders = {{
     {"", 0},
     {"-process", MaskOf(EdgeKind::kProcess)},
     {"-realtime", MaskOf(EdgeKind::kRealtime)},
@@ -170,7 +170,7 @@ class Classifier final {
       if (pattern.depth > depth_) continue;
       all = static_cast<EdgeMask>(all | pattern.rest | MaskOf(pattern.first));
     }
-    for (const Order& order : kOrders) all = static_cast<EdgeMask>(all | order.mask);
+    for (const EdgeOrder& order : kOrders) all = static_cast<EdgeMask>(all | order.mask);
     const Components components = FindComponents(graph_, all);
     result_.cyclic_components = components.members.size();
     for (const std::vector<uint32_t>& members : components.members) {
@@ -183,7 +183,7 @@ class Classifier final {
  private:
   void Classify(const std::vector<uint32_t>& members) {
     std::set<std::string_view> found;
-    for (const Order& order : kOrders) {
+    for (const EdgeOrder& order : kOrders) {
       for (const Pattern& pattern : kPatterns) {
         if (pattern.depth > depth_ || found.contains(pattern.name)) continue;
         if (Search(members, pattern, order)) found.insert(pattern.name);
@@ -191,7 +191,8 @@ class Classifier final {
     }
   }
 
-  bool Search(const std::vector<uint32_t>& members, const Pattern& pattern, const Order& order) {
+  bool Search(const std::vector<uint32_t>& members, const Pattern& pattern,
+              const EdgeOrder& order) {
     const auto mask =
         static_cast<EdgeMask>(pattern.rest | MaskOf(pattern.first) | order.mask | kHelper);
     const Components parts = FindComponentsWithin(graph_, mask, members);

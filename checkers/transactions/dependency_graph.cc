@@ -8,10 +8,10 @@
 namespace lockstep::checkers {
 namespace {
 
-constexpr uint32_t kNone = Components::kNone;
+constexpr uint32_t kUnset = Components::kNone;
 
 // Tarjan's algorithm without recursion. `Local` maps a node to its place among those that take
-// part, or kNone.
+// part, or kUnset.
 template <typename Local, typename Global>
 class Tarjan final {
  public:
@@ -48,7 +48,7 @@ class Tarjan final {
         const Edge edge = out[next_[node]++];
         if ((edge.mask() & mask_) == 0) continue;
         const uint32_t to = local_(edge.to());
-        if (to == kNone) continue;
+        if (to == kUnset) continue;
         if (index_[to] == 0) {
           Open(to);
           descended = true;
@@ -90,7 +90,7 @@ class Tarjan final {
     Components components;
     if (found_.empty()) return components;
     std::sort(found_.begin(), found_.end());
-    components.of.assign(index_.size(), kNone);
+    components.of.assign(index_.size(), kUnset);
     for (uint32_t i = 0; i < found_.size(); ++i) {
       for (uint32_t& node : found_[i]) {
         components.of[node] = i;
@@ -202,19 +202,19 @@ void AddRealtimeOrder(const TxnHistory& history, DependencyGraph* graph) {
   }
   SortNearlySorted(&calls);
   SortNearlySorted(&returns);
-  uint32_t last = kNone;
+  uint32_t last = kUnset;
   size_t next = 0;
   for (const Event& call : calls) {
     // One helper for all returns since the call before this: nobody can tell them apart.
     if (next < returns.size() && returns[next].first < call.first) {
       const uint32_t helper = graph->AddHelper();
-      if (last != kNone) graph->Add(last, helper, EdgeKind::kHelper);
+      if (last != kUnset) graph->Add(last, helper, EdgeKind::kHelper);
       for (; next < returns.size() && returns[next].first < call.first; ++next) {
         graph->Add(returns[next].second, helper, EdgeKind::kRealtime);
       }
       last = helper;
     }
-    if (last != kNone) graph->Add(last, call.second, EdgeKind::kHelper);
+    if (last != kUnset) graph->Add(last, call.second, EdgeKind::kHelper);
   }
 }
 
@@ -227,7 +227,7 @@ Components FindComponentsWithin(const DependencyGraph& graph, EdgeMask mask,
                                 const std::vector<uint32_t>& nodes) {
   const auto local = [&](uint32_t node) {
     const auto at = std::lower_bound(nodes.begin(), nodes.end(), node);
-    return at != nodes.end() && *at == node ? static_cast<uint32_t>(at - nodes.begin()) : kNone;
+    return at != nodes.end() && *at == node ? static_cast<uint32_t>(at - nodes.begin()) : kUnset;
   };
   const auto global = [&](uint32_t node) { return nodes[node]; };
   return Tarjan(graph, mask, static_cast<uint32_t>(nodes.size()), local, global).Run();

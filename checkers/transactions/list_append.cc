@@ -10,7 +10,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = TxnOp::Kind;
+using TxnKind = TxnOp::Kind;
 
 bool SameStart(absl::Span<const int64_t> a, absl::Span<const int64_t> b) {
   const size_t size = std::min(a.size(), b.size());
@@ -26,7 +26,7 @@ void ListAppend::OrderVersions(Anomalies* anomalies) {
   for (const Txn& txn : history_.txns) {
     for (uint32_t i = txn.ops_begin; i < txn.ops_end; ++i) {
       const TxnOp& op = history_.ops[i];
-      if (op.kind != Kind::kRead) continue;
+      if (op.kind != TxnKind::kRead) continue;
       Key& key = keys_[op.key];
       if (key.longest != kNone && op.length <= key.length) continue;
       key.longest = i;
@@ -45,7 +45,7 @@ void ListAppend::OrderVersions(Anomalies* anomalies) {
     if (history_.txns[t].outcome != Outcome::kOk) continue;
     for (uint32_t i = history_.txns[t].ops_begin; i < history_.txns[t].ops_end; ++i) {
       const TxnOp& op = history_.ops[i];
-      if (op.kind != Kind::kWrite) continue;
+      if (op.kind != TxnKind::kWrite) continue;
       const uint32_t at = index_.PlaceOf(i);
       if (position_[at] != kNone || index_[at].writer != t) continue;
       unread_.emplace_back(op.key, t);
@@ -105,13 +105,13 @@ template <typename Visit>
 void ListAppend::ForEachFirstRead(const Txn& txn, Visit visit) const {
   const absl::Span<const TxnOp> ops = history_.OpsOf(txn);
   for (size_t i = 0; i < ops.size(); ++i) {
-    if (ops[i].kind != Kind::kRead) continue;
+    if (ops[i].kind != TxnKind::kRead) continue;
     uint32_t own = 0;
     bool again = false;
     for (size_t j = 0; j < i; ++j) {
       if (ops[j].key != ops[i].key) continue;
-      again = again || ops[j].kind == Kind::kRead;
-      own += ops[j].kind == Kind::kWrite ? 1 : 0;
+      again = again || ops[j].kind == TxnKind::kRead;
+      own += ops[j].kind == TxnKind::kWrite ? 1 : 0;
     }
     if (again) continue;
     visit(FirstRead{&ops[i], ops[i].length - std::min(own, ops[i].length), own > 0});
@@ -122,7 +122,7 @@ void ListAppend::ForEachFirstRead(const Txn& txn, Visit visit) const {
 void ListAppend::CheckTxn(uint32_t t, Anomalies* anomalies) {
   const absl::Span<const TxnOp> ops = history_.OpsOf(history_.txns[t]);
   for (size_t i = 1; i < ops.size(); ++i) {
-    if (ops[i].kind != Kind::kRead) {
+    if (ops[i].kind != TxnKind::kRead) {
       CheckFuture(t, i, anomalies);
       continue;
     }
@@ -132,7 +132,7 @@ void ListAppend::CheckTxn(uint32_t t, Anomalies* anomalies) {
     const TxnOp* before = nullptr;
     for (size_t j = i; j-- > 0 && before == nullptr;) {
       if (ops[j].key != ops[i].key) continue;
-      if (ops[j].kind == Kind::kRead) {
+      if (ops[j].kind == TxnKind::kRead) {
         before = &ops[j];
       } else if (++own > list.size() || list[list.size() - own] != ops[j].value) {
         fits = false;
@@ -161,7 +161,7 @@ void ListAppend::CheckFuture(uint32_t t, size_t append, Anomalies* anomalies) {
   const uint32_t position = position_[index_.PlaceOf(begin + static_cast<uint32_t>(append))];
   for (size_t i = 0; i < append; ++i) {
     if (ops[i].key != op.key) continue;
-    if (ops[i].kind == Kind::kWrite) {
+    if (ops[i].kind == TxnKind::kWrite) {
       const uint32_t before = position_[index_.PlaceOf(begin + static_cast<uint32_t>(i))];
       if (position == kNone || before < position || !anomalies->Wants("internal")) continue;
       anomalies->Keep("internal",
@@ -223,7 +223,7 @@ void ListAppend::CheckLostUpdates(Anomalies* anomalies) {
       if (read.has_own) return;
       const absl::Span<const TxnOp> ops = history_.OpsOf(txn);
       const bool updates = std::any_of(ops.begin(), ops.end(), [&](const TxnOp& op) {
-        return op.kind == Kind::kWrite && op.key == read.op->key;
+        return op.kind == TxnKind::kWrite && op.key == read.op->key;
       });
       if (!updates) return;
       const uint32_t k = read.op->key;
@@ -316,7 +316,7 @@ std::string ListAppend::Explain(uint32_t from, uint32_t to, EdgeKind kind) const
   std::string text;
   const auto is_unread_of = [&](uint32_t key, uint32_t txn, int64_t* value) {
     for (const TxnOp& op : history_.OpsOf(history_.txns[txn])) {
-      if (op.kind != Kind::kWrite || op.key != key) continue;
+      if (op.kind != TxnKind::kWrite || op.key != key) continue;
       *value = op.value;
       if (position_[index_.Find(key, op.value)] == kNone) return true;
     }
@@ -325,7 +325,7 @@ std::string ListAppend::Explain(uint32_t from, uint32_t to, EdgeKind kind) const
   int64_t value = 0;
   if (kind == EdgeKind::kWw) {
     for (const TxnOp& op : history_.OpsOf(history_.txns[from])) {
-      if (op.kind != Kind::kWrite) continue;
+      if (op.kind != TxnKind::kWrite) continue;
       const Key& key = keys_[op.key];
       const uint32_t position = position_[index_.Find(op.key, op.value)];
       if (position == kNone) continue;

@@ -7,7 +7,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = TxnOp::Kind;
+using TxnKind = TxnOp::Kind;
 
 }  // namespace
 
@@ -62,7 +62,7 @@ void RwRegister::CollectOf(uint32_t t, Anomalies* anomalies) {
     for (size_t j = i; j-- > 0 && before == nullptr;) {
       if (ops[j].key == ops[i].key) before = &ops[j];
     }
-    if (ops[i].kind == Kind::kWrite) {
+    if (ops[i].kind == TxnKind::kWrite) {
       const uint32_t version = index_.PlaceOf(txn.ops_begin + static_cast<uint32_t>(i));
       if (index_[version].is_intermediate || index_[version].writer != t) continue;
       collected_.push_back({ops[i].key, {t, version, true}});
@@ -292,7 +292,7 @@ void RwRegister::Infer(DependencyGraph* graph, Anomalies* anomalies) {
 
 std::string RwRegister::Explain(uint32_t from, uint32_t to, EdgeKind kind) const {
   for (const TxnOp& op : history_.OpsOf(history_.txns[kind == EdgeKind::kWr ? to : from])) {
-    if ((op.kind == Kind::kWrite) != (kind == EdgeKind::kWw)) continue;
+    if ((op.kind == TxnKind::kWrite) != (kind == EdgeKind::kWw)) continue;
     const uint32_t version =
         op.value == TxnOp::kNothing ? Nothing(op.key) : index_.Find(op.key, op.value);
     const std::string key = history_.key_names.Name(op.key);

@@ -16,9 +16,9 @@ absl::Status Expected(const RecordedOperation& op, const std::string& what, cons
                                                  WriteEdn(found).substr(0, 60)));
 }
 
-class Reader final {
+class TxnReader final {
  public:
-  Reader(const RecordedHistory& recorded, const std::string& initial)
+  TxnReader(const RecordedHistory& recorded, const std::string& initial)
       : recorded_(recorded), initial_(initial) {
     if (!initial.empty() && initial != "nil") history_.first = initial;
     history_.workload = Appends(recorded) ? TxnWorkload::kListAppend : TxnWorkload::kRegister;
@@ -162,7 +162,7 @@ bool Appends(const RecordedHistory& recorded) {
 
 absl::StatusOr<TxnHistory> TxnHistoryOf(const RecordedHistory& recorded,
                                         const std::string& initial) {
-  return Reader(recorded, initial).Run();
+  return TxnReader(recorded, initial).Run();
 }
 
 }  // namespace lockstep::checkers

@@ -7,7 +7,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = TxnOp::Kind;
+using TxnKind = TxnOp::Kind;
 
 }  // namespace
 
@@ -20,7 +20,7 @@ void WriteIndex::PlaceKeys() {
   };
   std::vector<Extent> extents(history_.keys);
   for (const TxnOp& op : history_.ops) {
-    if (op.kind != Kind::kWrite) continue;
+    if (op.kind != TxnKind::kWrite) continue;
     Extent& extent = extents[op.key];
     extent.lowest = std::min(extent.lowest, op.value);
     extent.highest = std::max(extent.highest, op.value);
@@ -63,7 +63,7 @@ void WriteIndex::Build(Anomalies* anomalies) {
   std::vector<uint32_t> filled(history_.keys, 0);
   for (uint32_t t = 0; t < history_.txns.size(); ++t) {
     for (const TxnOp& op : history_.OpsOf(history_.txns[t])) {
-      if (op.kind != Kind::kWrite) continue;
+      if (op.kind != TxnKind::kWrite) continue;
       Key& key = keys_[op.key];
       const auto offset =
           static_cast<uint32_t>(key.is_dense ? op.value - key.lowest : int64_t{filled[op.key]++});
@@ -103,7 +103,7 @@ void WriteIndex::PlaceWrites() {
   place_of_.assign(history_.ops.size(), kNone);
   for (size_t i = 0; i < history_.ops.size(); ++i) {
     const TxnOp& op = history_.ops[i];
-    if (op.kind == Kind::kWrite) place_of_[i] = Find(op.key, op.value);
+    if (op.kind == TxnKind::kWrite) place_of_[i] = Find(op.key, op.value);
   }
 }
 
@@ -111,10 +111,11 @@ void WriteIndex::MarkIntermediate(const Txn& txn) {
   const absl::Span<const TxnOp> ops = history_.OpsOf(txn);
   if (ops.size() < 2) return;
   for (size_t i = 0; i + 1 < ops.size(); ++i) {
-    if (ops[i].kind != Kind::kWrite) continue;
+    if (ops[i].kind != TxnKind::kWrite) continue;
     const bool again = std::any_of(
-        ops.begin() + static_cast<std::ptrdiff_t>(i) + 1, ops.end(),
-        [&](const TxnOp& later) { return later.kind == Kind::kWrite && later.key == ops[i].key; });
+        ops.begin() + static_cast<std::ptrdiff_t>(i) + 1, ops.end(), [&](const TxnOp& later) {
+          return later.kind == TxnKind::kWrite && later.key == ops[i].key;
+        });
     if (again) values_[place_of_[txn.ops_begin + i]].is_intermediate = true;
   }
 }

@@ -21,7 +21,7 @@ namespace {
 
 constexpr Duration kRunCpuMax = Seconds(20);
 // Of two searches for the same bug, repeats begin this many seeds apart.
-constexpr uint64_t kRepeatSeeds = 1'000'000;
+constexpr uint64_t kGuidedRepeatSeeds = 1'000'000;
 // Runs from which others go on; the newest stay.
 constexpr size_t kKeptMax = 64;
 
@@ -153,7 +153,7 @@ absl::StatusOr<size_t> CompareGuidance(const std::vector<MutantInfo>& mutants,
     Mean random;
     Mean guided;
     for (uint64_t repeat = 0; repeat < options.repeats; ++repeat) {
-      const uint64_t first = options.first_seed + repeat * kRepeatSeeds;
+      const uint64_t first = options.first_seed + repeat * kGuidedRepeatSeeds;
       random.Add(Search(info.id, first, false, options, run).Run());
       guided.Add(Search(info.id, first, true, options, run).Run());
     }

@@ -23,7 +23,7 @@ namespace lockstep::cli {
 namespace {
 
 // Totals of a run of many seeds.
-struct Summary final {
+struct RunSummary final {
   uint64_t seeds = 0;
   uint64_t failed = 0;
   uint64_t events = 0;
@@ -73,7 +73,7 @@ void PrintFailure(const Flags& flags, const sim::RunResult& result) {
 }
 
 // Returns how many classes never took effect although the profile has them.
-size_t PrintFaults(const Summary& summary, const sim::FaultProfile& profile) {
+size_t PrintFaults(const RunSummary& summary, const sim::FaultProfile& profile) {
   size_t silent = 0;
   std::printf("faults that took effect:\n");
   for (size_t i = 0; i < static_cast<size_t>(sim::FaultClass::kCount); ++i) {
@@ -89,7 +89,7 @@ size_t PrintFaults(const Summary& summary, const sim::FaultProfile& profile) {
   return silent;
 }
 
-size_t PrintMarks(const Summary& summary) {
+size_t PrintMarks(const RunSummary& summary) {
   size_t silent = 0;
   std::printf("marks that were reached:\n");
   for (const auto& [mark, count] : summary.marks) {
@@ -101,7 +101,7 @@ size_t PrintMarks(const Summary& summary) {
   return silent;
 }
 
-void PrintTotals(const Summary& summary, double wall, size_t jobs) {
+void PrintTotals(const RunSummary& summary, double wall, size_t jobs) {
   std::printf("%" PRIu64 " seeds (%" PRIu64 " with two shards per node, %" PRIu64
               " run twice), %" PRIu64 " failed; %" PRIu64 " of %" PRIu64 " operations answered\n",
               summary.seeds, summary.two_shards, summary.doubles, summary.failed, summary.completed,
@@ -148,7 +148,7 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
   for (size_t i = 0; i < jobs; ++i) {
     ranges.push_back({options.first + i, jobs, options.first + options.count, bug});
   }
-  Summary summary;
+  RunSummary summary;
   Follower follower(flags);
   uint64_t last_hash = 0;
   const auto start = std::chrono::steady_clock::now();

@@ -25,7 +25,7 @@
 namespace lockstep::cli {
 namespace {
 
-constexpr Duration kProcessorTimeMax = Seconds(60);  // of one universe
+constexpr Duration kTwinProcessorTimeMax = Seconds(60);  // of one universe
 constexpr size_t kPaddingBytes = 40'000;
 constexpr uint64_t kContext = 3;  // events shown before the first difference
 
@@ -199,7 +199,7 @@ int ServeTwin(const sim::RunOptions& options) {
   signal(SIGINT, SIG_IGN);  // the one who asks decides when to stop
   std::string request;
   while (std::getline(std::cin, request)) {
-    sim::LimitProcessorTime(kProcessorTimeMax);
+    sim::LimitProcessorTime(kTwinProcessorTimeMax);
     std::istringstream words(request);
     std::string verb;
     uint64_t seed = 0;

@@ -11,7 +11,7 @@ namespace lockstep::docs {
 namespace {
 
 constexpr uint64_t kExponentBits = 0x7FF0000000000000;
-constexpr uint64_t kSignBit = 0x8000000000000000;
+constexpr uint64_t kDoubleSignBit = 0x8000000000000000;
 
 // lint: allow(float) what users store, as text and back
 using Double = double;
@@ -28,13 +28,13 @@ void AppendDoubleText(ValueRef number, std::string& out) {
   CHECK(number.is(Type::kDouble));
   const uint64_t bits = number.double_bits();
   if (!IsFinite(number)) {
-    out += (bits & ~(kExponentBits | kSignBit)) != 0 ? "NaN"
-           : (bits & kSignBit) != 0                  ? "-Infinity"
-                                                     : "Infinity";
+    out += (bits & ~(kExponentBits | kDoubleSignBit)) != 0 ? "NaN"
+           : (bits & kDoubleSignBit) != 0                  ? "-Infinity"
+                                                           : "Infinity";
     return;
   }
   const auto value = std::bit_cast<Double>(bits);
-  const auto size = std::bit_cast<Double>(bits & ~kSignBit);
+  const auto size = std::bit_cast<Double>(bits & ~kDoubleSignBit);
   const bool is_plain = size == 0 || (size >= kPlainMin && size < kPlainEnd);
   char text[64];
   const auto written =

@@ -12,7 +12,7 @@ namespace {
 
 constexpr int kRecordSeparator = 0x1E;
 constexpr int kMarkStart = 0xEF;
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+constexpr std::string_view kUtf8ByteOrderMark = "\xEF\xBB\xBF";
 
 }  // namespace
 
@@ -22,7 +22,7 @@ absl::Status JsonDocuments::SkipBetween() {
     if (cursor_.Peek() == kRecordSeparator) {
       cursor_.TakeAsSpace();
     } else if (cursor_.Peek() == kMarkStart) {
-      for (const char c : kByteOrderMark) {
+      for (const char c : kUtf8ByteOrderMark) {
         if (cursor_.Peek() != static_cast<uint8_t>(c))
           return parser_.Unexpected("a byte-order mark");
         cursor_.TakeAsSpace();

@@ -16,6 +16,7 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
+#include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/hub/mutants.h"
@@ -44,15 +45,6 @@ HubReply Refuse(int status, std::string_view code, std::string_view message) {
   return {status, Encode(error)};
 }
 HubReply Refuse(const WireError& error) { return {error.status, Encode(error)}; }
-std::string CodeIn(const HubReply& reply) {
-  const auto error = reply.body.Find("error");
-  const auto code = error ? FindField(*error, "code") : std::nullopt;
-  return code ? std::string(code->string()) : std::string();
-}
-HubReply Malformed(const absl::Status& status) {
-  return Refuse(400, "E_PARSE", std::string(status.message()));
-}
-
 std::string Encode(const HubReply& reply) {
   return Document{{"status", Value(int64_t{reply.status})}, {"body", Value(reply.body)}}.bytes();
 }

@@ -17,7 +17,7 @@ using machine::Column;
 // What one step does at most, of each kind.
 constexpr uint64_t kStepMax = 500;
 
-bool HasPrefix(const machine::Iterator& iterator, std::string_view prefix) {
+bool IsWithin(const machine::Iterator& iterator, std::string_view prefix) {
   return iterator.Valid() && iterator.key().substr(0, prefix.size()) == prefix;
 }
 
@@ -45,7 +45,7 @@ absl::StatusOr<HubScope*> HubRetention::ScopeAt(Fiber& fiber, const std::string&
 
 absl::Status HubRetention::Expire(Fiber& fiber) {
   const auto iterator = store_.NewIterator(Column::kIndex);
-  for (iterator->Seek(fiber, kHubExpiryPrefix); HasPrefix(*iterator, kHubExpiryPrefix);
+  for (iterator->Seek(fiber, kHubExpiryPrefix); IsWithin(*iterator, kHubExpiryPrefix);
        iterator->Next(fiber)) {
     const std::string row(iterator->key());
     const int64_t expiry = TimeIn(std::string_view(row).substr(1, 8));
@@ -81,7 +81,7 @@ absl::Status HubRetention::ExpireOne(Fiber& fiber, const std::string& key, int64
 
 absl::Status HubRetention::TrimVersions(Fiber& fiber) {
   const auto iterator = store_.NewIterator(Column::kIndex);
-  for (iterator->Seek(fiber, kReplacedPrefix); HasPrefix(*iterator, kReplacedPrefix);
+  for (iterator->Seek(fiber, kReplacedPrefix); IsWithin(*iterator, kReplacedPrefix);
        iterator->Next(fiber)) {
     const std::string row(iterator->key());
     const int64_t due = TimeIn(std::string_view(row).substr(1, 8)) + policy_.history_ms;
@@ -105,7 +105,7 @@ absl::Status HubRetention::TrimVersions(Fiber& fiber) {
 absl::Status HubRetention::Purge(Fiber& fiber) {
   const auto iterator = store_.NewIterator(Column::kIndex);
   iterator->Seek(fiber, kGravePrefix);
-  while (HasPrefix(*iterator, kGravePrefix)) {
+  while (IsWithin(*iterator, kGravePrefix)) {
     const std::string scope = ScopeOfKey(iterator->key());
     RETURN_IF_ERROR(PurgeScope(fiber, scope));
     iterator->Seek(fiber, KeyAfterPrefix(GravePrefixOf(scope)));
@@ -118,7 +118,7 @@ absl::StatusOr<uint64_t> HubRetention::PulledByAll(Fiber& fiber, std::string_vie
   uint64_t pulled = UINT64_MAX;
   const std::string prefix = NodePrefix(scope);
   const auto iterator = store_.NewIterator(Column::kPrimary);
-  for (iterator->Seek(fiber, prefix); HasPrefix(*iterator, prefix); iterator->Next(fiber)) {
+  for (iterator->Seek(fiber, prefix); IsWithin(*iterator, prefix); iterator->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubNode node, DecodeHubNode(iterator->value()));
     if (now_ms_ - node.seen_ms <= policy_.node_ttl_ms) pulled = std::min(pulled, node.checkpoint);
   }
@@ -131,7 +131,7 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
   ASSIGN_OR_RETURN(HubScope* const counts, ScopeAt(fiber, scope));
   const std::string prefix = GravePrefixOf(scope);
   const auto iterator = store_.NewIterator(Column::kIndex);
-  for (iterator->Seek(fiber, prefix); HasPrefix(*iterator, prefix); iterator->Next(fiber)) {
+  for (iterator->Seek(fiber, prefix); IsWithin(*iterator, prefix); iterator->Next(fiber)) {
     const uint64_t sequence = FromBigEndian(iterator->key().substr(prefix.size()));
     const int64_t due = TimeIn(iterator->value()) + policy_.tombstones_ms;
     if (due > now_ms_) {

@@ -109,7 +109,7 @@ FieldBounds BoundsOf(const std::string& field, const Conditions& conditions, boo
 }
 
 // The range of one component behind a prefix, in the direction of the field.
-KeyRange Component(const std::string& prefix, const KeyRange& range, bool ascending) {
+KeyRange RangeOfComponent(const std::string& prefix, const KeyRange& range, bool ascending) {
   if (ascending) return {prefix + range.begin, prefix + range.end};
   std::string high = range.begin;
   std::string low = range.end;
@@ -143,7 +143,7 @@ IndexScan ScanOf(const IndexDefinition& index, const Conditions& conditions, siz
     if (bounds.range) {
       scan.score += kRangeScore;
       for (const std::string& prefix : prefixes) {
-        scan.ranges.push_back(Component(prefix, *bounds.range, field.ascending));
+        scan.ranges.push_back(RangeOfComponent(prefix, *bounds.range, field.ascending));
       }
     }
     break;

@@ -70,7 +70,7 @@ constexpr std::string_view kKnown =
     "no such projection; there are 1, 0, {$slice: ...}, {$elemMatch: {...}} and \"array.$\": 1 "
     "(scores and revisions come with the store's own facts, not by $meta)";
 
-absl::Status Bad(std::string_view field, ValueRef value, std::string_view reason) {
+absl::Status BadProjection(std::string_view field, ValueRef value, std::string_view reason) {
   return Error(ErrorCode::kProjection, field, ToText(value), reason);
 }
 
@@ -122,8 +122,8 @@ absl::StatusOr<Projection::Node*> Projection::NodeAt(std::string_view field) {
 
 absl::Status Projection::AddPositional(std::string_view field, ValueRef value) {
   const std::optional<bool> flag = AsFlag(value);
-  if (!flag || !*flag) return Bad(field, value, "an element can only be kept: 1");
-  if (is_positional()) return Bad(field, value, "a projection has one $");
+  if (!flag || !*flag) return BadProjection(field, value, "an element can only be kept: 1");
+  if (is_positional()) return BadProjection(field, value, "a projection has one $");
   const std::string_view array = field.substr(0, field.size() - 2);
   ASSIGN_OR_RETURN(Node * node, NodeAt(array));
   node->action = Node::Action::kPositional;
@@ -144,20 +144,21 @@ absl::Status Projection::Add(std::string_view field, ValueRef value) {
     if (slice->is(Type::kArray)) {
       const auto skip = AsInteger(FindField(*slice, "0"));
       const auto limit = AsInteger(FindField(*slice, "1"));
-      if (!skip || !limit || *limit <= 0) return Bad(field, value, "$slice needs [skip, limit]");
+      if (!skip || !limit || *limit <= 0)
+        return BadProjection(field, value, "$slice needs [skip, limit]");
       node->skip = *skip;
       node->limit = *limit;
       return absl::OkStatus();
     }
     const auto count = AsInteger(slice);
     if (!count || *count == std::numeric_limits<int64_t>::min())
-      return Bad(field, value, "$slice needs a whole number");
+      return BadProjection(field, value, "$slice needs a whole number");
     node->skip = std::min<int64_t>(0, *count);
     node->limit = *count < 0 ? -*count : *count;
     return absl::OkStatus();
   }
   const auto condition = FindField(value, "$elemMatch");
-  if (!condition || !condition->is(Type::kDocument)) return Bad(field, value, kKnown);
+  if (!condition || !condition->is(Type::kDocument)) return BadProjection(field, value, kKnown);
   node->action = Node::Action::kElemMatch;
   ASSIGN_OR_RETURN(node->filter, ValueFilter::Parse(condition->bytes));
   return absl::OkStatus();
@@ -170,14 +171,15 @@ absl::Status Projection::AddAll(std::string_view document, const std::string& pr
   while (reader.Next(&element)) {
     const std::string field = prefix + std::string(element.name);
     std::optional<bool> flag = AsFlag(element.value);
-    if (!flag && !element.value.is(Type::kDocument)) return Bad(field, element.value, kKnown);
+    if (!flag && !element.value.is(Type::kDocument))
+      return BadProjection(field, element.value, kKnown);
     if (!flag) {
       ElementReader inner(element.value);
       Element first;
-      if (!inner.Next(&first)) return Bad(field, element.value, kKnown);
+      if (!inner.Next(&first)) return BadProjection(field, element.value, kKnown);
       if (first.name.substr(0, 1) != "$") {
         if (std::count(field.begin(), field.end(), '.') >= static_cast<ptrdiff_t>(kPathDepthMax))
-          return Bad(field, ValueRef{}, "the path is too long");
+          return BadProjection(field, ValueRef{}, "the path is too long");
         RETURN_IF_ERROR(AddAll(element.value.bytes, field + ".", said));
         continue;
       }
@@ -188,7 +190,7 @@ absl::Status Projection::AddAll(std::string_view document, const std::string& pr
     }
     if (!flag && FindField(element.value, "$elemMatch")) flag = true;
     if (flag && said.including.value_or(*flag) != *flag)
-      return Bad(field, element.value, "fields to keep and to leave out are mixed");
+      return BadProjection(field, element.value, "fields to keep and to leave out are mixed");
     if (flag) said.including = flag;
     RETURN_IF_ERROR(Add(field, element.value));
   }

@@ -16,7 +16,7 @@ constexpr char kErasedVersion = 2;  // with the revision that erased the documen
 constexpr size_t kHeadBytes = kRevisionBytes + 1 + 8 + 8 + 4;
 
 template <typename T>
-void Put(T value, std::string& out) {
+void PutNumber(T value, std::string& out) {
   out.append(reinterpret_cast<const char*>(&value), sizeof(value));
 }
 
@@ -28,7 +28,7 @@ T Take(std::string_view& bytes) {
   return value;
 }
 
-absl::Status Damaged() { return absl::DataLossError("documents: damaged heads"); }
+absl::Status DamagedHeads() { return absl::DataLossError("documents: damaged heads"); }
 
 }  // namespace
 
@@ -62,24 +62,24 @@ bool Heads::Apply(const Edit& edit) {
 void EncodeHeads(const Heads& heads, std::string& out) {
   CHECK_LE(heads.all.size(), kHeadsMax);
   out.push_back(heads.erased.none() ? kVersion : kErasedVersion);
-  Put(heads.sequence, out);
-  Put(heads.evicted, out);
+  PutNumber(heads.sequence, out);
+  PutNumber(heads.evicted, out);
   if (!heads.erased.none()) heads.erased.AppendTo(out);
   out.push_back(static_cast<char>(heads.all.size()));
   for (const Head& head : heads.all) {
     head.rev.AppendTo(out);
     out.push_back(static_cast<char>(head.deleted));
-    Put(head.time_ms, out);
-    Put(head.expires_ms, out);
-    Put(static_cast<uint32_t>(head.document.size()), out);
+    PutNumber(head.time_ms, out);
+    PutNumber(head.expires_ms, out);
+    PutNumber(static_cast<uint32_t>(head.document.size()), out);
     out += head.document;
   }
 }
 
 absl::StatusOr<Heads> TakeHeads(std::string_view& bytes) {
   const bool is_erased = !bytes.empty() && bytes[0] == kErasedVersion;
-  if (bytes.size() < 18 + (is_erased ? kRevisionBytes : 0)) return Damaged();
-  if (!is_erased && bytes[0] != kVersion) return Damaged();
+  if (bytes.size() < 18 + (is_erased ? kRevisionBytes : 0)) return DamagedHeads();
+  if (!is_erased && bytes[0] != kVersion) return DamagedHeads();
   bytes.remove_prefix(1);
   Heads heads;
   heads.sequence = Take<uint64_t>(bytes);
@@ -90,7 +90,7 @@ absl::StatusOr<Heads> TakeHeads(std::string_view& bytes) {
   }
   const auto count = Take<uint8_t>(bytes);
   for (uint8_t i = 0; i < count; ++i) {
-    if (bytes.size() < kHeadBytes) return Damaged();
+    if (bytes.size() < kHeadBytes) return DamagedHeads();
     Head& head = heads.all.emplace_back();
     head.rev = Revision::FromBytes(bytes.substr(0, kRevisionBytes));
     bytes.remove_prefix(kRevisionBytes);
@@ -98,7 +98,7 @@ absl::StatusOr<Heads> TakeHeads(std::string_view& bytes) {
     head.time_ms = Take<int64_t>(bytes);
     head.expires_ms = Take<int64_t>(bytes);
     const auto size = Take<uint32_t>(bytes);
-    if (bytes.size() < size) return Damaged();
+    if (bytes.size() < size) return DamagedHeads();
     head.document = bytes.substr(0, size);
     bytes.remove_prefix(size);
   }
@@ -107,7 +107,7 @@ absl::StatusOr<Heads> TakeHeads(std::string_view& bytes) {
 
 absl::StatusOr<Heads> DecodeHeads(std::string_view row) {
   ASSIGN_OR_RETURN(Heads heads, TakeHeads(row));
-  if (!row.empty()) return Damaged();
+  if (!row.empty()) return DamagedHeads();
   return heads;
 }
 

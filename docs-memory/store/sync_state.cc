@@ -12,7 +12,7 @@
 namespace lockstep::docs {
 namespace {
 
-absl::Status Damaged(const char* what) {
+absl::Status DamagedSyncState(const char* what) {
   return absl::DataLossError(std::string("documents: damaged ") + what);
 }
 
@@ -78,7 +78,7 @@ std::string EncodeSyncState(const SyncState& state) {
 
 absl::StatusOr<SyncState> DecodeSyncState(std::string_view row) {
   auto document = ParseDocument(row);
-  if (!document.ok() || !document->Find("scope")) return Damaged("state of sync");
+  if (!document.ok() || !document->Find("scope")) return DamagedSyncState("state of sync");
   SyncState state;
   const std::string_view bytes = document->view();
   state.scope =
@@ -108,11 +108,11 @@ std::string EncodePulled(const PulledDocument& pulled) {
 
 absl::StatusOr<PulledDocument> DecodePulled(std::string_view bytes) {
   PulledDocument pulled;
-  if (bytes.size() < 5) return Damaged("document of the hub");
+  if (bytes.size() < 5) return DamagedSyncState("document of the hub");
   pulled.kind = static_cast<PulledDocument::Kind>(bytes[0]);
   const uint64_t count = FromBigEndian(bytes.substr(1, 4));
   bytes.remove_prefix(5);
-  if (bytes.size() / 8 < count) return Damaged("document of the hub");
+  if (bytes.size() / 8 < count) return DamagedSyncState("document of the hub");
   for (uint64_t i = 0; i < count; ++i) {
     pulled.dropped.push_back(FromBigEndian(bytes.substr(0, 8)));
     bytes.remove_prefix(8);
@@ -153,7 +153,7 @@ std::string EncodeRejected(const RejectedChange& rejected) {
 
 absl::StatusOr<RejectedChange> DecodeRejected(std::string_view row) {
   const auto document = ParseDocument(row);
-  if (!document.ok() || !document->Find("change")) return Damaged("dead letter");
+  if (!document.ok() || !document->Find("change")) return DamagedSyncState("dead letter");
   RejectedChange rejected;
   rejected.why.number = static_cast<uint64_t>(IntegerIn(document->view(), "number"));
   rejected.why.code = document->Find("code")->string();

@@ -10,7 +10,7 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr uint64_t kRoomyBytes = uint64_t{1} << 40;
+constexpr uint64_t kRoomyDiskBytes = uint64_t{1} << 40;
 
 Duration UpTo(base::SequentialRandom& random, int64_t ms_min, uint64_t ms_more) {
   return Milliseconds(ms_min + static_cast<int64_t>(random.Below(ms_more)));
@@ -123,7 +123,8 @@ void EdgeDisks::Fill(SyncEdge& edge, base::SequentialRandom& random) {
   ++report_.full;
   edge.ExpectTrouble();
   edge.node().disk().set_capacity(edge.node().disk().used_bytes() + random.Below(64 * 1024));
-  Later(edge, UpTo(random, 50, 1500), [&edge] { edge.node().disk().set_capacity(kRoomyBytes); });
+  Later(edge, UpTo(random, 50, 1500),
+        [&edge] { edge.node().disk().set_capacity(kRoomyDiskBytes); });
 }
 
 void EdgeDisks::Pinch(SyncEdge& edge) {
@@ -140,7 +141,7 @@ void EdgeDisks::Pinch(SyncEdge& edge) {
       // The next process finds what the system has made of it.
       edge.node().Kill();
       boot_later_(edge);
-      disk.set_capacity(kRoomyBytes);
+      disk.set_capacity(kRoomyDiskBytes);
     });
   });
 }

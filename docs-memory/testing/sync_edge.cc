@@ -14,7 +14,7 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr char kCollection[] = "facts";
+constexpr char kEdgeCollection[] = "facts";
 constexpr char kPrivate[] = "private";
 constexpr int kDeeper = 103;  // than the hub takes
 constexpr int kDeep = 97;     // as documents may be, but for JSON with what is around them
@@ -180,7 +180,7 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
   fiber::Scope writing(environment.scheduler);
   writing.Spawn("edge.client", [&](Fiber& acting) { Act(acting, **store); });
   if (plan_.has_private) {
-    sync.scope.collections = {kCollection};
+    sync.scope.collections = {kEdgeCollection};
     writing.Spawn("edge.private", [&](Fiber& acting) { WritePrivately(acting, **store); });
   }
   sync.shares_catalog = plan_.indexer != nullptr;
@@ -248,13 +248,13 @@ absl::Status SyncEdge::SetRules(Fiber& fiber, Store& store) const {
   if (plan_.ends) {
     const IndexOptions options{.name = "ends", .expire_after_seconds = 0};
     RETURN_IF_ERROR(
-        Collection(store, kCollection).CreateIndex(fiber, Document{{"ends", 1}}, options));
+        Collection(store, kEdgeCollection).CreateIndex(fiber, Document{{"ends", 1}}, options));
   }
-  const CollectionInfo* const info = store.state()->catalog->Find(kCollection);
+  const CollectionInfo* const info = store.state()->catalog->Find(kEdgeCollection);
   if (plan_.n_max == 0 || (info != nullptr && info->schema != nullptr)) return absl::OkStatus();
   CollectionPolicy policy;
   policy.schema = SchemaOf(plan_.n_max);
-  return Collection(store, kCollection).SetPolicy(fiber, policy);
+  return Collection(store, kEdgeCollection).SetPolicy(fiber, policy);
 }
 
 bool SyncEdge::Excuses(const absl::Status& status) const {
@@ -317,7 +317,7 @@ Document SyncEdge::Besides(const Document& document) const {
 
 // One write takes in every conflict that this store knows of.
 absl::Status SyncEdge::Resolve(Fiber& fiber, Store& store, const std::string& id) {
-  const auto heads = ReadHeads(fiber, *store.state(), kCollection, Value(id));
+  const auto heads = ReadHeads(fiber, *store.state(), kEdgeCollection, Value(id));
   if (!heads.ok() || heads->all.size() < 2) return heads.status();
   WriteOptions options;
   options.expect_rev = heads->winner()->rev;
@@ -325,7 +325,7 @@ absl::Status SyncEdge::Resolve(Fiber& fiber, Store& store, const std::string& id
   for (size_t i = 1; i < heads->all.size(); ++i) options.resolves.push_back(heads->all[i].rev);
   if (heads->winner()->deleted) options.expect_rev.reset();
   const Document document = Draw(id, false);
-  Operation replace = ReplaceOp(kCollection, Document{{"_id", Value(id)}}, document, options);
+  Operation replace = ReplaceOp(kEdgeCollection, Document{{"_id", Value(id)}}, document, options);
   const bool counts = store.state()->state.sync.enqueued;
   const auto done = store.Write(fiber, std::move(replace));
   if (counts && done.ok() && done->sequence != 0) oracle_.Acknowledged(document);
@@ -342,7 +342,7 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
   absl::Status status;
   switch (random_.Below(8)) {
     case 0: {
-      Operation remove = DeleteOp(kCollection, by_id, false);
+      Operation remove = DeleteOp(kEdgeCollection, by_id, false);
       remove.options.durability = durability;
       status = store.Write(fiber, std::move(remove)).status();
       break;
@@ -356,9 +356,9 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
       std::vector<Operation> operations;
       WriteOptions upsert;
       upsert.upsert = true;
-      operations.push_back(ReplaceOp(kCollection, by_id, one, upsert));
+      operations.push_back(ReplaceOp(kEdgeCollection, by_id, one, upsert));
       operations.push_back(
-          ReplaceOp(kCollection, Document{{"_id", Value(*two.Find("_id"))}}, two, upsert));
+          ReplaceOp(kEdgeCollection, Document{{"_id", Value(*two.Find("_id"))}}, two, upsert));
       status = store.WriteBatch(fiber, std::move(operations), durability).status();
       if (status.ok() && counts) {
         oracle_.Acknowledged(one);
@@ -373,7 +373,7 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
       upsert.durability = durability;
       if (plan_.expires && random_.Below(3) == 0)
         upsert.expires_at_ms = store.now_ms() + 200 + static_cast<int64_t>(random_.Below(3000));
-      status = store.Write(fiber, ReplaceOp(kCollection, by_id, document, upsert)).status();
+      status = store.Write(fiber, ReplaceOp(kEdgeCollection, by_id, document, upsert)).status();
       if (status.ok() && counts) oracle_.Acknowledged(document);
     }
   }

@@ -34,9 +34,9 @@ constexpr char kSecret[] = "-remembers-";
 constexpr char kKeys[] = "KEYS";
 constexpr ScryptCost kCheapScrypt{16, 1, 1};
 
-class Universe final {
+class StoreUniverse final {
  public:
-  explicit Universe(const UniverseOptions& options)
+  explicit StoreUniverse(const UniverseOptions& options)
       : options_(options),
         world_(options.seed, PowerLossProfile()),
         network_(world_),
@@ -448,6 +448,6 @@ class Universe final {
 
 }  // namespace
 
-UniverseReport RunUniverse(const UniverseOptions& options) { return Universe(options).Run(); }
+UniverseReport RunUniverse(const UniverseOptions& options) { return StoreUniverse(options).Run(); }
 
 }  // namespace lockstep::docs

@@ -14,7 +14,7 @@
 namespace lockstep::docs {
 namespace {
 
-absl::Status Bad(const Element& element, std::string_view reason) {
+absl::Status BadArrayUpdate(const Element& element, std::string_view reason) {
   return Error(ErrorCode::kUpdate, element.name, ToText(element.value), reason);
 }
 
@@ -78,30 +78,32 @@ class Push final : public Operator {
   static absl::Status NoModifiers(const Element& element) {
     if (!element.value.is(Type::kDocument)) return absl::OkStatus();
     for (const std::string_view name : {"$position", "$slice", "$sort"}) {
-      if (FindField(element.value, name)) return Bad(element, "modifiers of $push need $each");
+      if (FindField(element.value, name))
+        return BadArrayUpdate(element, "modifiers of $push need $each");
     }
     return absl::OkStatus();
   }
 
   absl::Status AddModifier(const Element& element, const Element& modifier) {
     if (modifier.name == "$each") {
-      if (!modifier.value.is(Type::kArray)) return Bad(element, "$each needs an array");
+      if (!modifier.value.is(Type::kArray)) return BadArrayUpdate(element, "$each needs an array");
       each_ = ElementsOf(modifier.value);
       return absl::OkStatus();
     }
     const std::optional<int64_t> number = AsInteger(modifier.value);
     if (modifier.name == "$position" || modifier.name == "$slice") {
-      if (!number) return Bad(element, "$position and $slice need whole numbers");
+      if (!number) return BadArrayUpdate(element, "$position and $slice need whole numbers");
       (modifier.name == "$slice" ? slice_ : position_) = number;
       return absl::OkStatus();
     }
-    if (modifier.name != "$sort") return Bad(element, "no such modifier of $push");
+    if (modifier.name != "$sort") return BadArrayUpdate(element, "no such modifier of $push");
     if (modifier.value.is(Type::kDocument)) {
       auto spec = SortSpec::Parse(modifier.value.bytes);
-      if (!spec.ok() || spec->empty()) return Bad(element, "$sort needs 1, -1 or {field: 1 or -1}");
+      if (!spec.ok() || spec->empty())
+        return BadArrayUpdate(element, "$sort needs 1, -1 or {field: 1 or -1}");
       sort_fields_ = *std::move(spec);
     } else if (number != 1 && number != -1) {
-      return Bad(element, "$sort needs 1, -1 or {field: 1 or -1}");
+      return BadArrayUpdate(element, "$sort needs 1, -1 or {field: 1 or -1}");
     }
     sorts_ = true;
     descending_ = number == -1;
@@ -226,7 +228,7 @@ absl::StatusOr<std::unique_ptr<const Operator>> MakeAddToSet(const Element& elem
   if (element.value.is(Type::kDocument)) {
     if (const auto each = FindField(element.value, "$each")) {
       if (!each->is(Type::kArray) || CountElements(element.value) != 1)
-        return Bad(element, "$each needs an array, alone");
+        return BadArrayUpdate(element, "$each needs an array, alone");
       return std::make_unique<const AddToSet>(ElementsOf(*each));
     }
   }
@@ -241,12 +243,12 @@ absl::StatusOr<std::unique_ptr<const Operator>> MakeArrayOperator(std::string_vi
   if (op == "$addToSet") return MakeAddToSet(element);
   if (op == "$pull") return MakePull(element);
   if (op == "$pullAll") {
-    if (!element.value.is(Type::kArray)) return Bad(element, "$pullAll needs an array");
+    if (!element.value.is(Type::kArray)) return BadArrayUpdate(element, "$pullAll needs an array");
     return std::make_unique<const Pull>(std::nullopt, ElementsOf(element.value));
   }
   if (op == "$pop") {
     const auto end = AsInteger(element.value);
-    if (end != 1 && end != -1) return Bad(element, "$pop needs 1 or -1");
+    if (end != 1 && end != -1) return BadArrayUpdate(element, "$pop needs 1 or -1");
     return std::make_unique<const Pop>(end == -1);
   }
   return Error(ErrorCode::kUpdate, element.name, op, "no such operator");

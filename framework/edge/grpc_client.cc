@@ -10,7 +10,7 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kWriteBytesMax = 256 * 1024;
+constexpr size_t kRequestWriteBytesMax = 256 * 1024;
 
 GrpcStatus DeadlineExceeded() {
   return GrpcStatus(GrpcCode::kDeadlineExceeded, "context deadline exceeded");
@@ -113,7 +113,7 @@ void GrpcChannel::Connection::WriteLoop(Fiber& fiber) {
   while (!broken_) {
     out.clear();
     to_write_.Reset();
-    absl::Status status = session_.Pull(&out, kWriteBytesMax);
+    absl::Status status = session_.Pull(&out, kRequestWriteBytesMax);
     if (status.ok() && !out.empty()) status = stream_->Write(fiber, out);
     if (!status.ok()) {
       failure_ = std::string(status.message());

@@ -10,15 +10,15 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kReadBytes = 16 * 1024;
+constexpr size_t kRequestReadBytes = 16 * 1024;
 // What the write timeout is for; a larger answer may take longer.
-constexpr size_t kWriteBytesMax = 1024 * 1024;
+constexpr size_t kAnswerWriteBytesMax = 1024 * 1024;
 // A body up to that size is copied behind its header, to be sent with it.
 constexpr size_t kCopiedBytesMax = 64 * 1024;
 // A handler that takes longer ends when its client does.
 constexpr Duration kPatience = Seconds(1);
 // A client that was refused still sends for a moment; a reset would swallow the answer.
-constexpr Duration kLinger = Seconds(1);
+constexpr Duration kRefusalLinger = Seconds(1);
 
 }  // namespace
 
@@ -85,7 +85,7 @@ void HttpServer::ServeConnection(Fiber& fiber, std::unique_ptr<runtime::Stream> 
 }
 
 bool HttpServer::ReadSome(Fiber& fiber, Connection& connection, MonoTime deadline) {
-  char bytes[kReadBytes];
+  char bytes[kRequestReadBytes];
   connection.stream->SetReadDeadline(deadline);
   const absl::StatusOr<size_t> count =
       connection.stream->Read(fiber, absl::MakeSpan(bytes, sizeof(bytes)));
@@ -204,7 +204,7 @@ bool HttpServer::Send(Fiber& fiber, Connection& connection, const HttpResponse& 
 
 bool HttpServer::Write(Fiber& fiber, Connection& connection, std::string_view bytes) {
   while (!bytes.empty()) {
-    const std::string_view some = bytes.substr(0, kWriteBytesMax);
+    const std::string_view some = bytes.substr(0, kAnswerWriteBytesMax);
     connection.stream->SetWriteDeadline(fiber.now() + options_.write_timeout);
     if (!connection.stream->Write(fiber, {some.data(), some.size()}).ok()) return false;
     bytes.remove_prefix(some.size());
@@ -213,7 +213,7 @@ bool HttpServer::Write(Fiber& fiber, Connection& connection, std::string_view by
 }
 
 void HttpServer::AwaitClientsEnd(Fiber& fiber, Connection& connection, Call& call) {
-  char bytes[kReadBytes];
+  char bytes[kRequestReadBytes];
   connection.stream->SetReadDeadline(kNoDeadline);
   const auto count = connection.stream->Read(fiber, absl::MakeSpan(bytes, sizeof(bytes)));
   if (!count.ok() || *count == 0) return call.over.Set();
@@ -225,8 +225,8 @@ void HttpServer::AwaitClientsEnd(Fiber& fiber, Connection& connection, Call& cal
 void HttpServer::Refuse(Fiber& fiber, Connection& connection, const HttpRefusal& refusal) {
   if (!Send(fiber, connection, handler_.Refuse(refusal), {.keep_alive = false})) return;
   connection.stream->CloseWrite();
-  connection.stream->SetReadDeadline(fiber.now() + kLinger);
-  char ignored[kReadBytes];
+  connection.stream->SetReadDeadline(fiber.now() + kRefusalLinger);
+  char ignored[kRequestReadBytes];
   for (;;) {
     const auto count = connection.stream->Read(fiber, absl::MakeSpan(ignored, sizeof(ignored)));
     if (!count.ok() || *count == 0) return;

@@ -19,11 +19,10 @@ namespace lockstep::edge {
 namespace {
 
 // One TLS record and its frame fit (RFC 8446 5.1).
-constexpr size_t kReceiveBytes = size_t{17} * 1024;
+constexpr size_t kRecordReceiveBytes = size_t{17} * 1024;
 // Of one Write at a time; bounds what waits in memory as ciphertext.
 constexpr size_t kEncryptBytesMax = size_t{64} * 1024;
 constexpr Duration kGoodbyeTimeout = Seconds(2);
-constexpr int64_t kNanosecondsPerSecond = 1'000'000'000;
 
 ssl_st* NewConnection(const TlsContext& context, const TlsStreamOptions& options, WallTime now) {
   SSL* const ssl = SSL_new(context.handle());
@@ -34,7 +33,7 @@ ssl_st* NewConnection(const TlsContext& context, const TlsStreamOptions& options
   BIO_set_mem_eof_return(in, -1);  // empty means "not yet", not the end
   SSL_set_bio(ssl, in, out);
   const TlsPolicy& policy = context.policy();
-  X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), now.ns / kNanosecondsPerSecond);
+  X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), now.ns / Seconds(1).count());
   if (options.side == TlsSide::kServer) {
     SSL_set_accept_state(ssl);
     SSL_set_verify(ssl,
@@ -185,8 +184,8 @@ absl::Status TlsStream::Write(Fiber& fiber, absl::string_view data) {
 }
 
 absl::Status TlsStream::ReceiveSome(Fiber& fiber) {
-  if (received_ == nullptr) received_ = std::make_unique<char[]>(kReceiveBytes);
-  const auto count = below_->Read(fiber, absl::MakeSpan(received_.get(), kReceiveBytes));
+  if (received_ == nullptr) received_ = std::make_unique<char[]>(kRecordReceiveBytes);
+  const auto count = below_->Read(fiber, absl::MakeSpan(received_.get(), kRecordReceiveBytes));
   if (!count.ok()) return count.status();
   if (*count == 0) return absl::OutOfRangeError("end of stream");
   BIO* const in = SSL_get_rbio(ssl_.get());

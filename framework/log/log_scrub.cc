@@ -12,11 +12,11 @@ namespace lockstep::replica {
 namespace {
 
 constexpr uint64_t kPieceBytes = 128 * 1024;
-constexpr int kAttempts = 3;
+constexpr int kScrubAttempts = 3;
 
 absl::Status ReadPiece(Fiber& fiber, runtime::File& file, uint64_t offset, absl::Span<char> into) {
   absl::Status failure;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kScrubAttempts; ++attempt) {
     const absl::StatusOr<size_t> read = file.Read(fiber, offset, into);
     if (read.ok() && *read == into.size()) return absl::OkStatus();
     failure = read.ok() ? absl::DataLossError("the file is too short") : read.status();
@@ -52,7 +52,7 @@ absl::Status CheckSegment(Fiber& fiber, runtime::Disk& disk, const std::string& 
                           Pace& pace) {
   absl::Status status;
   // What a read returns by mistake, once, is no damage.
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kScrubAttempts; ++attempt) {
     status = CheckOnce(fiber, disk, PathIn(directory, SegmentName(sequence)), identity, sequence,
                        used_bytes, pace);
     if (!absl::IsDataLoss(status)) return status;

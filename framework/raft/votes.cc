@@ -10,7 +10,7 @@
 namespace lockstep::raft {
 namespace {
 
-bool Contains(const std::vector<NodeId>& sorted, NodeId node) {
+bool IsAmong(const std::vector<NodeId>& sorted, NodeId node) {
   return std::binary_search(sorted.begin(), sorted.end(), node);
 }
 
@@ -22,14 +22,14 @@ Votes::Votes(Configuration configuration) : configuration_(std::move(configurati
 
 void Votes::Record(NodeId voter, std::vector<NodeId>& answers) {
   if (!IsVoter(configuration_, voter)) return;
-  if (Contains(granted_, voter) || Contains(refused_, voter)) return;
+  if (IsAmong(granted_, voter) || IsAmong(refused_, voter)) return;
   answers.insert(std::lower_bound(answers.begin(), answers.end(), voter), voter);
 }
 
 VoteOutcome Votes::Outcome() const {
   return raft::Outcome(configuration_, [this](NodeId voter) -> std::optional<bool> {
-    if (Contains(granted_, voter)) return true;
-    if (Contains(refused_, voter)) return false;
+    if (IsAmong(granted_, voter)) return true;
+    if (IsAmong(refused_, voter)) return false;
     return std::nullopt;
   });
 }
@@ -39,7 +39,7 @@ void Votes::CheckInvariants() const {
   CHECK(std::is_sorted(refused_.begin(), refused_.end()));
   for (NodeId voter : granted_) {
     CHECK(IsVoter(configuration_, voter));
-    CHECK(!Contains(refused_, voter));
+    CHECK(!IsAmong(refused_, voter));
   }
   for (NodeId voter : refused_) CHECK(IsVoter(configuration_, voter));
 }

@@ -18,7 +18,7 @@
 namespace lockstep::store {
 namespace {
 
-constexpr int kAttempts = 5;
+constexpr int kExaminationAttempts = 5;
 // Damage is proven when it is met so often.
 constexpr int kProofs = 2;
 
@@ -28,10 +28,10 @@ constexpr size_t kPieceBytes = 4096;
 constexpr int kPieceAttempts = 12;
 constexpr int kSignsOfLife = 6;
 
-using Files = rocksdb::FileSystem;
+using FileSystem = rocksdb::FileSystem;
 using File = std::unique_ptr<rocksdb::FSRandomAccessFile>;
 
-std::vector<std::string> PathsIn(Files& files, const std::string& directory) {
+std::vector<std::string> PathsIn(FileSystem& files, const std::string& directory) {
   std::vector<std::string> names;
   if (!files.GetChildren(directory, {}, &names, nullptr).ok()) return {};
   std::sort(names.begin(), names.end());
@@ -45,7 +45,7 @@ std::vector<std::string> PathsIn(Files& files, const std::string& directory) {
 }
 
 // What is read next comes from the medium, where that can be had.
-void DropCaches(Files& files, const std::string& directory) {
+void DropCaches(FileSystem& files, const std::string& directory) {
   for (const std::string& path : PathsIn(files, directory)) {
     File file;
     if (files.NewRandomAccessFile(path, {}, &file, nullptr).ok()) (void)file->InvalidateCache(0, 0);
@@ -64,7 +64,7 @@ struct Piece final {
   uint64_t offset = 0;
 };
 
-bool CanRead(Files& files, const Piece& piece, size_t bytes) {
+bool CanRead(FileSystem& files, const Piece& piece, size_t bytes) {
   File file;
   if (!files.NewRandomAccessFile(piece.path, {}, &file, nullptr).ok()) return false;
   (void)file->InvalidateCache(piece.offset, bytes);
@@ -74,7 +74,7 @@ bool CanRead(Files& files, const Piece& piece, size_t bytes) {
 }
 
 // A piece is lost if it cannot be read however often one tries, while the device gives back others.
-bool IsLost(Files& files, const Piece& piece, const Piece& other) {
+bool IsLost(FileSystem& files, const Piece& piece, const Piece& other) {
   int signs_of_life = 0;
   for (int attempt = 0; attempt < kPieceAttempts; ++attempt) {
     if (CanRead(files, piece, kPieceBytes)) return false;
@@ -85,13 +85,13 @@ bool IsLost(Files& files, const Piece& piece, const Piece& other) {
 
 // Something that the device should give back, where nothing of the store can be read. Empty if it
 // takes nothing. The caller removes the file; after a crash RocksDB does, because of its name.
-std::optional<Piece> WriteTrial(Files& files, const std::string& path) {
+std::optional<Piece> WriteTrial(FileSystem& files, const std::string& path) {
   const std::string text(kPieceBytes, 'x');
   if (!rocksdb::WriteStringToFile(&files, text, path, true).ok()) return std::nullopt;
   return Piece{path, 0};
 }
 
-std::optional<Piece> FindLostPiece(Files& files, const std::string& directory) {
+std::optional<Piece> FindLostPiece(FileSystem& files, const std::string& directory) {
   std::optional<Piece> good;
   std::vector<Piece> bad;
   for (const std::string& path : PathsIn(files, directory)) {
@@ -122,10 +122,10 @@ std::optional<Piece> FindLostPiece(Files& files, const std::string& directory) {
 }  // namespace
 
 absl::Status RocksStore::Examine(const RocksStoreOptions& options) {
-  Files& files = *options.env->GetFileSystem();
+  FileSystem& files = *options.env->GetFileSystem();
   absl::Status status;
   int damages = 0;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kExaminationAttempts; ++attempt) {
     DropCaches(files, options.path);
     status = CheckOnce(options);
     if (status.ok() || absl::IsNotFound(status)) return status;

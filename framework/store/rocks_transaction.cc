@@ -9,7 +9,7 @@ namespace {
 
 using machine::Column;
 
-rocksdb::Slice ToSlice(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
+rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
 
 }  // namespace
 
@@ -64,14 +64,14 @@ absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch
       const std::string_view end = range.end.substr(prefix_.size());
       rows.Seek(fiber, range.begin.substr(prefix_.size()));
       for (; rows.Valid() && rows.key() < end; rows.Next(fiber)) {
-        CHECK(batch.Delete(to, ToSlice(PrefixedKey(prefix_, rows.key()).bytes())).ok());
+        CHECK(batch.Delete(to, SliceOf(PrefixedKey(prefix_, rows.key()).bytes())).ok());
       }
       status.Update(rows.status());
     };
     const auto write = [&](const WriteOverlay::Change& change) {
-      const rocksdb::Slice key = ToSlice(change.key);
+      const rocksdb::Slice key = SliceOf(change.key);
       CHECK(
-          (change.value ? batch.Put(to, key, ToSlice(*change.value)) : batch.Delete(to, key)).ok());
+          (change.value ? batch.Put(to, key, SliceOf(*change.value)) : batch.Delete(to, key)).ok());
     };
     overlays_[slot]->ForEach(delete_rows, write);
   }

@@ -5,19 +5,19 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr size_t kRevisionBytes = 8;
+constexpr size_t kAuthRevisionBytes = 8;
 constexpr size_t kNameSizeBytes = 4;
 
 // An envelope with room for so much behind it.
 std::string OpenEnvelope(const Actor& actor, size_t command_bytes) {
   std::string out;
-  out.reserve(2 + kRevisionBytes + kNameSizeBytes + actor.name.size() + command_bytes);
+  out.reserve(2 + kAuthRevisionBytes + kNameSizeBytes + actor.name.size() + command_bytes);
   if (actor.kind != Actor::Kind::kNobody) {
     out.push_back(static_cast<char>(CommandKind::kAsUser));
     out.push_back(static_cast<char>(actor.kind));
   }
   if (actor.kind == Actor::Kind::kUser) {
-    base::AppendBigEndian(actor.revision, kRevisionBytes, out);
+    base::AppendBigEndian(actor.revision, kAuthRevisionBytes, out);
     base::AppendBigEndian(actor.name.size(), kNameSizeBytes, out);
     out.append(actor.name);
   }
@@ -50,10 +50,11 @@ bool TakeActor(std::string_view& command, Actor& actor) {
   command.remove_prefix(2);
   if (actor.kind == Actor::Kind::kNode) return true;
   if (actor.kind != Actor::Kind::kUser) return false;
-  if (command.size() < kRevisionBytes + kNameSizeBytes) return false;
-  actor.revision = base::ReadBigEndian(command.substr(0, kRevisionBytes));
-  const uint64_t name_bytes = base::ReadBigEndian(command.substr(kRevisionBytes, kNameSizeBytes));
-  command.remove_prefix(kRevisionBytes + kNameSizeBytes);
+  if (command.size() < kAuthRevisionBytes + kNameSizeBytes) return false;
+  actor.revision = base::ReadBigEndian(command.substr(0, kAuthRevisionBytes));
+  const uint64_t name_bytes =
+      base::ReadBigEndian(command.substr(kAuthRevisionBytes, kNameSizeBytes));
+  command.remove_prefix(kAuthRevisionBytes + kNameSizeBytes);
   if (command.size() < name_bytes) return false;
   actor.name = command.substr(0, name_bytes);
   command.remove_prefix(name_bytes);

@@ -10,7 +10,7 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr size_t kNumberBytes = 8;
+constexpr size_t kSpaceNumberBytes = 8;
 
 template <typename Request>
 absl::StatusOr<std::string> Answer(Fiber& fiber, const Rights& rights, std::string_view body,
@@ -31,17 +31,17 @@ absl::StatusOr<std::string> Answer(Fiber& fiber, const Rights& rights, std::stri
 
 std::string UserSpace::Encode() const {
   std::string out(1, static_cast<char>(is_limited));
-  base::AppendBigEndian(static_cast<uint64_t>(held_bytes), kNumberBytes, out);
-  base::AppendBigEndian(static_cast<uint64_t>(growth_bytes), kNumberBytes, out);
+  base::AppendBigEndian(static_cast<uint64_t>(held_bytes), kSpaceNumberBytes, out);
+  base::AppendBigEndian(static_cast<uint64_t>(growth_bytes), kSpaceNumberBytes, out);
   return out;
 }
 
 std::optional<UserSpace> UserSpace::Decode(std::string_view bytes) {
-  if (bytes.size() != 1 + 2 * kNumberBytes) return std::nullopt;
+  if (bytes.size() != 1 + 2 * kSpaceNumberBytes) return std::nullopt;
   const auto number = [&](size_t at) {
-    return static_cast<int64_t>(base::ReadBigEndian(bytes.substr(at, kNumberBytes)));
+    return static_cast<int64_t>(base::ReadBigEndian(bytes.substr(at, kSpaceNumberBytes)));
   };
-  return UserSpace{bytes.front() != 0, number(1), number(1 + kNumberBytes)};
+  return UserSpace{bytes.front() != 0, number(1), number(1 + kSpaceNumberBytes)};
 }
 
 absl::StatusOr<std::string> QueryUserSpace(Fiber& fiber, AuthBook& book, const Actor& actor,

@@ -31,7 +31,7 @@ constexpr NodeId kOddNode{2};
 
 constexpr Duration kInterval = Seconds(1);
 constexpr Duration kCallTimeout = Seconds(2);
-constexpr Duration kPause = Milliseconds(100);
+constexpr Duration kComparisonPause = Milliseconds(100);
 // That members which can talk to each other may take to find out.
 constexpr Duration kLimit = Seconds(15);
 
@@ -209,7 +209,7 @@ void KeysComparison::Try(Fiber& fiber, runtime::Environment& environment,
     }
     while (!client.Do(fiber, puts)) {
       if (fiber.now() > limit) return;
-      fiber.SleepFor(kPause);
+      fiber.SleepFor(kComparisonPause);
     }
   }
   // (So that little is left to be swept in the end.)
@@ -224,14 +224,14 @@ void KeysComparison::Try(Fiber& fiber, runtime::Environment& environment,
   put.compares.push_back(absent);
   is_tried_ = true;
   const std::optional<int64_t> revision = client.Do(fiber, put);
-  while (revision && !is_told_ && fiber.now() < limit) fiber.SleepFor(kPause);
+  while (revision && !is_told_ && fiber.now() < limit) fiber.SleepFor(kComparisonPause);
   if (revision && !is_told_ && HaveCompared(*revision) && client.ReadAll(fiber).size() > 1) {
     Accuse(absl::StrCat("a member has another value for ", kOddKey,
                         ", and nobody who compares them says so"));
   }
   // From here on all have the same. What they had goes with the change that superseded it.
   const KvRequest same = checkers::PutRequest(kOddKey, "the same");
-  for (;; fiber.SleepFor(kPause)) {
+  for (;; fiber.SleepFor(kComparisonPause)) {
     client.TakeBackAlarms(fiber);
     if (!client.Do(fiber, same)) continue;
     const std::optional<int64_t> last = client.Do(fiber, same);

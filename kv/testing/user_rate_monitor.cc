@@ -10,7 +10,7 @@ namespace {
 // A second by any clock.
 constexpr int64_t kSurelyASecondNs = 2'000'000'000;
 // What a cut link has held may arrive so much later.
-constexpr int64_t kLateNs = 20'000'000'000;
+constexpr int64_t kRateLateNs = 20'000'000'000;
 
 }  // namespace
 
@@ -30,7 +30,7 @@ void UserRateMonitor::OnReturned(size_t node, const std::string& user, int64_t n
                                  bool is_answered) {
   Place& place = places_[{node, user}];
   --place.calls;
-  place.admitted_ns = std::max(place.admitted_ns, is_answered ? now_ns : now_ns + kLateNs);
+  place.admitted_ns = std::max(place.admitted_ns, is_answered ? now_ns : now_ns + kRateLateNs);
 }
 
 }  // namespace lockstep::kv

@@ -12,7 +12,6 @@
 namespace lockstep::sim {
 namespace {
 
-constexpr uint64_t kPercent = kMillion / 100;
 // As short as Cluster lets election timeouts be.
 constexpr Duration kElectionMin = Milliseconds(100);
 // Long enough for what was sent already to arrive at most places.

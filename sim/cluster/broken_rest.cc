@@ -8,7 +8,6 @@
 namespace lockstep::sim {
 namespace {
 
-constexpr uint64_t kPercent = kMillion / 100;
 // Longer than any universe.
 constexpr Duration kForGood = Seconds(1'000'000);
 

@@ -8,11 +8,6 @@
 #include "sim/cluster/trace_fields.h"
 
 namespace lockstep::sim {
-namespace {
-
-constexpr uint64_t kPercent = kMillion / 100;
-
-}  // namespace
 
 LeaderChurn::LeaderChurn(World& world, SimNetwork& network, const std::vector<SimNode*>& nodes,
                          std::function<void(SimNode&)> lose_power,

@@ -7,7 +7,7 @@ namespace lockstep::sim {
 namespace {
 
 constexpr Duration kLookInterval = Milliseconds(20);
-constexpr Duration kAskTimeout = Seconds(3);
+constexpr Duration kUpgradeAskTimeout = Seconds(3);
 
 }  // namespace
 
@@ -32,7 +32,7 @@ void RollingUpgrade::Ask(Fiber& fiber, runtime::Environment& environment) {
     edge::GrpcChannel channel(environment.scheduler, environment.network,
                               cluster_.ClientAddressOf(NodeId(id)));
     edge::GrpcCallOptions options;
-    options.deadline = fiber.now() + kAskTimeout;
+    options.deadline = fiber.now() + kUpgradeAskTimeout;
     const edge::GrpcResult result = channel.Call(
         fiber, "/lockstep.Group/Agree", replica::EncodeVersion(wire::kAgreeingVersion), options);
     if (result.code == edge::GrpcCode::kFailedPrecondition ||

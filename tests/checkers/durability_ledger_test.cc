@@ -14,14 +14,14 @@ constexpr NodeId kNode{1};
 constexpr NodeId kOther{2};
 constexpr GroupId kGroup{9};
 
-raft::VoteReply MakeVote(bool pre_vote, bool granted) {
+raft::VoteReply LedgerVote(bool pre_vote, bool granted) {
   raft::VoteReply reply;
   reply.pre_vote = pre_vote;
   reply.granted = granted;
   return reply;
 }
 
-raft::Entry MakeEntry(uint64_t index, uint64_t term) {
+raft::Entry LedgerEntry(uint64_t index, uint64_t term) {
   raft::Entry entry;
   entry.index = Index(index);
   entry.term = Term(term);
@@ -62,7 +62,7 @@ class DurabilityLedgerTest : public testing::Test {
     return ledger_.OnSent(kGroup, {kNode, kOther, Term(term), reply});
   }
   DurabilityLedger::Found Vote(uint64_t term, NodeId candidate) {
-    return ledger_.OnSent(kGroup, {kNode, candidate, Term(term), MakeVote(false, true)});
+    return ledger_.OnSent(kGroup, {kNode, candidate, Term(term), LedgerVote(false, true)});
   }
 
   FakeImage image_;
@@ -75,7 +75,7 @@ void ExpectFound(const DurabilityLedger::Found& found, const std::string& words)
 }
 
 TEST_F(DurabilityLedgerTest, PromisesAboutDurableThingsAreKept) {
-  Durable({MakeEntry(1, 1), MakeEntry(2, 1)}, 1, kOther);
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 1)}, 1, kOther);
   EXPECT_FALSE(Accept(2, 1));
   EXPECT_FALSE(Vote(1, kOther));
   EXPECT_EQ(image_.reads, 2);
@@ -83,12 +83,12 @@ TEST_F(DurabilityLedgerTest, PromisesAboutDurableThingsAreKept) {
 }
 
 TEST_F(DurabilityLedgerTest, AnAppendAcknowledgedBeforeItsSyncIsFound) {
-  Durable({MakeEntry(1, 1)}, 1);
+  Durable({LedgerEntry(1, 1)}, 1);
   ExpectFound(Accept(2, 1), "accepted entries up to 2 in term 1; its durable log ends at 1");
 }
 
 TEST_F(DurabilityLedgerTest, AnAppendAcknowledgedInATermThatIsNotDurableIsFound) {
-  Durable({MakeEntry(1, 1)}, 1);
+  Durable({LedgerEntry(1, 1)}, 1);
   ExpectFound(Accept(1, 2), "accepted entries up to 1 in term 2; durable is only term 1");
 }
 
@@ -104,15 +104,15 @@ TEST_F(DurabilityLedgerTest, RefusalsAndPreVotesPromiseNothing) {
   refusal.rejected = true;
   refusal.index = Index(9);
   EXPECT_FALSE(ledger_.OnSent(kGroup, {kNode, kOther, Term(3), refusal}));
-  EXPECT_FALSE(ledger_.OnSent(kGroup, {kNode, kOther, Term(3), MakeVote(true, true)}));
-  EXPECT_FALSE(ledger_.OnSent(kGroup, {kNode, kOther, Term(3), MakeVote(false, false)}));
+  EXPECT_FALSE(ledger_.OnSent(kGroup, {kNode, kOther, Term(3), LedgerVote(true, true)}));
+  EXPECT_FALSE(ledger_.OnSent(kGroup, {kNode, kOther, Term(3), LedgerVote(false, false)}));
 }
 
 TEST_F(DurabilityLedgerTest, ALogThatReportsWhatTheDiskDoesNotHoldIsFound) {
-  Durable({MakeEntry(1, 1), MakeEntry(2, 1)}, 1);
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 1)}, 1);
   image_.state->entries.pop_back();
   ExpectFound(Accept(2, 1), "reported entry 2 of term 1 durable; the log on disk ends at 1");
-  image_.state->entries.push_back(MakeEntry(2, 1));
+  image_.state->entries.push_back(LedgerEntry(2, 1));
   image_.state->entries[0].timestamp_ns = 77;
   ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "the disk holds another one");
 }
@@ -124,10 +124,10 @@ TEST_F(DurabilityLedgerTest, ALostHardStateIsFound) {
 }
 
 TEST_F(DurabilityLedgerTest, TheDiskMayBeAheadOfWhatWasReported) {
-  Durable({MakeEntry(1, 1), MakeEntry(2, 1), MakeEntry(3, 1)}, 1);
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 1), LedgerEntry(3, 1)}, 1);
   image_.state->hard_state.term = Term(2);
   image_.state->entries.resize(1);
-  image_.state->entries.push_back(MakeEntry(2, 2));
+  image_.state->entries.push_back(LedgerEntry(2, 2));
   EXPECT_FALSE(ledger_.OnPowerLost(kNode, kGroup)) << "replaced by a newer leader's entry";
   image_.state->snapshot.index = Index(3);
   image_.state->entries.clear();
@@ -135,7 +135,7 @@ TEST_F(DurabilityLedgerTest, TheDiskMayBeAheadOfWhatWasReported) {
 }
 
 TEST_F(DurabilityLedgerTest, WhatARestartRecoversIsComparedWithWhatWasReported) {
-  Durable({MakeEntry(1, 1), MakeEntry(2, 1)}, 1);
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 1)}, 1);
   RecoveredState recovered = *image_.state;
   recovered.entries.pop_back();
   ExpectFound(ledger_.OnRecovered(kNode, kGroup, recovered), "the log on disk ends at 1");
@@ -143,7 +143,7 @@ TEST_F(DurabilityLedgerTest, WhatARestartRecoversIsComparedWithWhatWasReported) 
 }
 
 TEST_F(DurabilityLedgerTest, AnUnreadableImageIsFound) {
-  Durable({MakeEntry(1, 1)}, 1);
+  Durable({LedgerEntry(1, 1)}, 1);
   image_.state.reset();
   ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "cannot be read: " + image_.objection());
 }
@@ -151,10 +151,10 @@ TEST_F(DurabilityLedgerTest, AnUnreadableImageIsFound) {
 TEST_F(DurabilityLedgerTest, ACommitNeedsADurableQuorumOfBothConfigurations) {
   raft::Configuration configuration;
   configuration.voters = {NodeId(1), NodeId(2), NodeId(3)};
-  Durable({MakeEntry(1, 1)}, 1);
+  Durable({LedgerEntry(1, 1)}, 1);
   ExpectFound(ledger_.OnCommitted(kGroup, configuration, Index(1), Term(1)),
               "durable at 1 of 3 voters");
-  ledger_.OnDurable(kOther, kGroup, Write({MakeEntry(1, 1)}, {Term(1), {}, {}}));
+  ledger_.OnDurable(kOther, kGroup, Write({LedgerEntry(1, 1)}, {Term(1), {}, {}}));
   EXPECT_FALSE(ledger_.OnCommitted(kGroup, configuration, Index(1), Term(1)));
   configuration.outgoing = {NodeId(1), NodeId(4), NodeId(5)};
   ExpectFound(ledger_.OnCommitted(kGroup, configuration, Index(1), Term(1)),

@@ -13,7 +13,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Ops = std::vector<CellOp>;
+using CellOps = std::vector<CellOp>;
 
 CellOp Write(uint64_t client, int64_t call, std::optional<int64_t> returned, int value) {
   return {client, 0, call, returned, {CellInput::kWrite, 0, value, "x"}, {}};
@@ -25,7 +25,7 @@ CellOp Cas(uint64_t client, int64_t call, std::optional<int64_t> returned, int f
            bool succeeded) {
   return {client, 0, call, returned, {CellInput::kCas, from, to, "x"}, {succeeded, {}}};
 }
-Verdict Check(const Ops& ops) { return CheckLinearizability(CellModel(), ops).verdict; }
+Verdict Check(const CellOps& ops) { return CheckLinearizability(CellModel(), ops).verdict; }
 
 TEST(Linearizability, ConcurrentWriteMayBeSeenOrNot) {
   EXPECT_EQ(Check({Write(1, 1, 10, 5), Read(2, 2, 3, std::nullopt), Read(2, 4, 5, 5)}),
@@ -64,7 +64,7 @@ TEST(Linearizability, OnlyOneOfTwoEqualCompareAndSetsSucceeds) {
 
 TEST(Linearizability, TheTextNamesOperationKeyTimesAndWhatWasPossible) {
   const auto result = CheckLinearizability(
-      CellModel(), Ops{Write(1, 10, 20, 4), Write(1, 30, 40, 5), Read(3, 50, 60, 4)});
+      CellModel(), CellOps{Write(1, 10, 20, 4), Write(1, 30, 40, 5), Read(3, 50, 60, 4)});
   ASSERT_TRUE(result.violation);
   EXPECT_EQ(result.violation->where, "key x");
   EXPECT_EQ(result.violation->verdict,
@@ -74,7 +74,7 @@ TEST(Linearizability, TheTextNamesOperationKeyTimesAndWhatWasPossible) {
 }
 
 TEST(Linearizability, TheLimitGivesUnknownAndNeverAFalseOk) {
-  Ops ops;
+  CellOps ops;
   for (int i = 0; i < 14; ++i) ops.push_back(Write(static_cast<uint64_t>(i), 1, 100, i));
   ops.push_back(Read(99, 101, 102, 1000));
   LinearizabilityLimits limits;
@@ -130,7 +130,7 @@ TEST(Linearizability, OperationsThatTellTheStateBeforeThemDecideManyUnknownOnes)
 }
 
 TEST(Linearizability, MoreUnknownOperationsThanSlotsGiveUnknown) {
-  Ops ops;
+  CellOps ops;
   for (int i = 0; i < 2000; ++i) ops.push_back(Write(1, 1, std::nullopt, i));
   ops.push_back(Read(2, 2, 3, 7));
   EXPECT_EQ(Check(ops), Verdict::kOk);
@@ -139,7 +139,7 @@ TEST(Linearizability, MoreUnknownOperationsThanSlotsGiveUnknown) {
 }
 
 TEST(Linearizability, AnEasilyRefutedKeyIsFoundBesideAHardOne) {
-  Ops ops;
+  CellOps ops;
   for (int i = 0; i < 20; ++i) ops.push_back(Write(static_cast<uint64_t>(i), 1, 100, i));
   ops.push_back(Read(99, 101, 102, 1000));
   CellOp easy = Read(1, 1, 2, 9);
@@ -151,7 +151,8 @@ TEST(Linearizability, AnEasilyRefutedKeyIsFoundBesideAHardOne) {
 }
 
 // Ground truth: tries every order, with a pending operation anywhere after its call or nowhere.
-bool BruteForce(const CellModel& model, const Ops& ops, uint32_t used, std::optional<int> state) {
+bool BruteForce(const CellModel& model, const CellOps& ops, uint32_t used,
+                std::optional<int> state) {
   bool complete = true;
   int64_t earliest_return = INT64_MAX;
   for (size_t i = 0; i < ops.size(); ++i) {
@@ -182,7 +183,7 @@ CellOp ArbitraryOp() {
 }
 
 RC_GTEST_PROP(Linearizability, AgreesWithTryingEveryOrder, ()) {
-  Ops ops;
+  CellOps ops;
   const auto count = *rc::gen::inRange(1, 8);
   for (int i = 0; i < count; ++i) ops.push_back(ArbitraryOp());
   const bool truth = BruteForce(CellModel(), ops, 0, std::nullopt);
@@ -191,11 +192,12 @@ RC_GTEST_PROP(Linearizability, AgreesWithTryingEveryOrder, ()) {
 }
 
 // Clients of one register per key that take effect at a hidden instant inside each interval.
-Ops Simulate(uint64_t seed, int count, uint64_t clients, uint64_t keys, uint64_t unknown_percent) {
+CellOps Simulate(uint64_t seed, int count, uint64_t clients, uint64_t keys,
+                 uint64_t unknown_percent) {
   base::SequentialRandom random(seed);
   std::vector<int64_t> free_at(clients, 0);
   std::vector<std::pair<int64_t, size_t>> effects;
-  Ops ops;
+  CellOps ops;
   for (int i = 0; i < count; ++i) {
     const auto client =
         static_cast<size_t>(std::min_element(free_at.begin(), free_at.end()) - free_at.begin());
@@ -227,14 +229,14 @@ RC_GTEST_PROP(Linearizability, AcceptsWhatAnAtomicStoreDidUnderAnyOverlap, ()) {
   const auto seed = *rc::gen::arbitrary<uint64_t>();
   const auto clients = *rc::gen::inRange<uint64_t>(1, 7);
   const auto unknown = *rc::gen::inRange<uint64_t>(0, 10);
-  const Ops ops = Simulate(seed, 150, clients, 3, unknown);
+  const CellOps ops = Simulate(seed, 150, clients, 3, unknown);
   const auto result = CheckLinearizability(CellModel(), ops);
   RC_ASSERT(result.verdict == Verdict::kOk);
 }
 
 RC_GTEST_PROP(Linearizability, RejectsAStaleReadAddedToAValidHistory, ()) {
   const auto seed = *rc::gen::arbitrary<uint64_t>();
-  Ops ops = Simulate(seed, 60, *rc::gen::inRange<uint64_t>(1, 5), 1, 0);
+  CellOps ops = Simulate(seed, 60, *rc::gen::inRange<uint64_t>(1, 5), 1, 0);
   int64_t end = 0;
   for (const CellOp& op : ops) end = std::max(end, *op.returned);
   CellOp first = Write(50, end + 1, end + 2, 1000);
@@ -247,7 +249,7 @@ RC_GTEST_PROP(Linearizability, RejectsAStaleReadAddedToAValidHistory, ()) {
 
 TEST(Linearizability, ThreeThousandOperationsOfEightClientsTakeMilliseconds) {
   for (const uint64_t clients : {4u, 8u}) {
-    const Ops ops = Simulate(clients, 3000, clients, 10, 1);
+    const CellOps ops = Simulate(clients, 3000, clients, 10, 1);
     const auto start = std::chrono::steady_clock::now();
     const auto result = CheckLinearizability(CellModel(), ops);
     const std::chrono::duration<double, std::milli> took = std::chrono::steady_clock::now() - start;

@@ -317,45 +317,46 @@ TEST(RecordedForms, AFailedCasOfTodaysJepsenDidNotHappenForWhateverReason) {
   }
 }
 
-std::string ErrorOf(std::string_view text, const CheckOptions& options = {}) {
+std::string RefusalOf(std::string_view text, const CheckOptions& options = {}) {
   const auto report = CheckFileText(text, options);
   return report.ok() ? Name(report->verdict) : std::string(report.status().message());
 }
 
 TEST(RecordedForms, TheNemesisAndErrorsOfSeveralLinesSayNothingOfClients) {
-  EXPECT_EQ(ErrorOf(":nemesis\t:info\t:start\t#<Object not to be read\n"
-                    "0\t:invoke\t:write\t1\n0\t:info\t:write\t1\tjava.net.SocketException:\n"
-                    "  Connection reset\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\n"),
+  EXPECT_EQ(RefusalOf(":nemesis\t:info\t:start\t#<Object not to be read\n"
+                      "0\t:invoke\t:write\t1\n0\t:info\t:write\t1\tjava.net.SocketException:\n"
+                      "  Connection reset\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\n"),
             "ok");
-  EXPECT_EQ(ErrorOf("{\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"kill\",\"value\":null}\n"
-                    "{\"process\":\"0\",\"type\":\":invoke\",\"f\":\":write\",\"value\":1.0}\n"
-                    "{\"process\":0,\"type\":\"ok\",\"value\":1}"),
+  EXPECT_EQ(RefusalOf("{\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"kill\",\"value\":null}\n"
+                      "{\"process\":\"0\",\"type\":\":invoke\",\"f\":\":write\",\"value\":1.0}\n"
+                      "{\"process\":0,\"type\":\"ok\",\"value\":1}"),
             "ok");
-  EXPECT_EQ(ErrorOf("{\"@timestamp\":\"2026\",\"message\":\"started\",\"logger_name\":\"jepsen\"}\n"
-                    "{\"@timestamp\":\"2026\",\"message\":\"0\\t:invoke\\t:write\\t1\"}\n"
-                    "{\"@timestamp\":\"2026\",\"message\":\"0\\t:ok\\t:write\\t1\"}\n"),
-            "ok");
+  EXPECT_EQ(
+      RefusalOf("{\"@timestamp\":\"2026\",\"message\":\"started\",\"logger_name\":\"jepsen\"}\n"
+                "{\"@timestamp\":\"2026\",\"message\":\"0\\t:invoke\\t:write\\t1\"}\n"
+                "{\"@timestamp\":\"2026\",\"message\":\"0\\t:ok\\t:write\\t1\"}\n"),
+      "ok");
 }
 
 TEST(RecordedForms, ErrorsNameTheLineAndTheWayOut) {
   EXPECT_EQ(
-      ErrorOf("process type f value\n0\t:invoke\t:read\tnil\n"),
+      RefusalOf("process type f value\n0\t:invoke\t:read\tnil\n"),
       "line 1: expected an operation, as in \"0 :invoke :write 1\", found process type f value");
-  EXPECT_EQ(ErrorOf("0\t:invoke\t:read\tnil\n0\t:ok\t:read\n"),
+  EXPECT_EQ(RefusalOf("0\t:invoke\t:read\tnil\n0\t:ok\t:read\n"),
             "line 2: expected a function and a value behind the type, found \t:read");
-  EXPECT_EQ(ErrorOf("{\"process\":\"c1\",\"type\":\"invoke\",\"f\":\"read\",\"value\":null}"),
+  EXPECT_EQ(RefusalOf("{\"process\":\"c1\",\"type\":\"invoke\",\"f\":\"read\",\"value\":null}"),
             "line 1: expected a number as \"process\", or \"nemesis\", found \"c1\"");
-  EXPECT_EQ(ErrorOf("[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":null},\n"
-                    "{\"process\":0,\"type\":\"ok\",\"f\":\"re"),
+  EXPECT_EQ(RefusalOf("[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":null},\n"
+                      "{\"process\":0,\"type\":\"ok\",\"f\":\"re"),
             "line 2: expected a closing quote, found the end of the text");
-  EXPECT_EQ(ErrorOf("{:process 0 :type :invoke :f :read :value [1 nil]}\n"
-                    "{:process 1 :type :invoke :f :write :value 5}"),
+  EXPECT_EQ(RefusalOf("{:process 0 :type :invoke :f :read :value [1 nil]}\n"
+                      "{:process 1 :type :invoke :f :write :value 5}"),
             "line 2: expected [key value], as in line 1, found :write 5");
-  EXPECT_EQ(ErrorOf("\x1f\x8b\x08"), "the file is compressed: unpack it first (gunzip)");
+  EXPECT_EQ(RefusalOf("\x1f\x8b\x08"), "the file is compressed: unpack it first (gunzip)");
   CheckOptions options;
   options.initial = "1";
   EXPECT_EQ(
-      ErrorOf("{:process 0 :type :invoke :f :add :value 1}", options),
+      RefusalOf("{:process 0 :type :invoke :f :add :value 1}", options),
       "--initial says nothing about a linearizable set that grows (model set): it begins empty");
 }
 
@@ -383,7 +384,7 @@ TEST(RecordedForms, Utf16IsReadAsWhatItSays) {
         wide.push_back(c);
         if (!is_big) wide.push_back('\0');
       }
-      EXPECT_EQ(ErrorOf(wide), "ok") << has_mark << is_big;
+      EXPECT_EQ(RefusalOf(wide), "ok") << has_mark << is_big;
     }
   }
 }

@@ -11,7 +11,7 @@ namespace lockstep::checkers {
 namespace {
 
 // Puts, gets and deletes of single keys, under any overlap.
-KvHistory Plain(uint64_t seed, int count) {
+KvHistory PlainHistory(uint64_t seed, int count) {
   base::SequentialRandom random(seed);
   AtomicKv store;
   KvHistory history;
@@ -74,13 +74,13 @@ void Bend(KvHistory* history, uint64_t seed) {
 }
 
 RC_GTEST_PROP(RevisionFastPath, ProvesWhatAnAtomicStoreDid, ()) {
-  const auto history = Plain(*rc::gen::arbitrary<uint64_t>(), *rc::gen::inRange(1, 80));
+  const auto history = PlainHistory(*rc::gen::arbitrary<uint64_t>(), *rc::gen::inRange(1, 80));
   RC_ASSERT(ProvePlainHistory(history, 1).has_value());
   RC_ASSERT(!Refuted(history));
 }
 
 RC_GTEST_PROP(RevisionFastPath, ProvesNothingThatTheCertificateRefutes, ()) {
-  auto history = Plain(*rc::gen::arbitrary<uint64_t>(), *rc::gen::inRange(2, 40));
+  auto history = PlainHistory(*rc::gen::arbitrary<uint64_t>(), *rc::gen::inRange(2, 40));
   Bend(&history, *rc::gen::arbitrary<uint64_t>());
   const bool proven = ProvePlainHistory(history, 1).has_value();
   RC_CLASSIFY(!proven);
@@ -88,7 +88,7 @@ RC_GTEST_PROP(RevisionFastPath, ProvesNothingThatTheCertificateRefutes, ()) {
 }
 
 TEST(RevisionFastPath, LeavesEverythingElseToTheCertificate) {
-  KvHistory history = Plain(1, 10);
+  KvHistory history = PlainHistory(1, 10);
   const auto is_left = [&](KvOperation op) {
     KvHistory with = history;
     op.output.results.resize(op.input.success.size());

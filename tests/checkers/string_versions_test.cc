@@ -12,26 +12,26 @@
 namespace lockstep::checkers {
 namespace {
 
-using Kind = StringInput::Kind;
-using Ops = std::vector<StringOperation>;
+using StringKind = StringInput::Kind;
+using StringOps = std::vector<StringOperation>;
 
 StringOperation Get(int64_t call, std::optional<int64_t> returned, std::string value) {
-  return {1, 0, call, returned, {Kind::kGet, "k", ""}, std::move(value)};
+  return {1, 0, call, returned, {StringKind::kGet, "k", ""}, std::move(value)};
 }
 StringOperation Put(int64_t call, std::optional<int64_t> returned, std::string value) {
-  return {2, 0, call, returned, {Kind::kPut, "k", std::move(value)}, ""};
+  return {2, 0, call, returned, {StringKind::kPut, "k", std::move(value)}, ""};
 }
 StringOperation Append(int64_t call, std::optional<int64_t> returned, std::string value) {
-  return {3, 0, call, returned, {Kind::kAppend, "k", std::move(value)}, ""};
+  return {3, 0, call, returned, {StringKind::kAppend, "k", std::move(value)}, ""};
 }
 
-Verdict Truth(const Ops& ops) {
+Verdict Truth(const StringOps& ops) {
   Partition<StringModel> partition((StringModel()));
   for (const StringOperation& op : ops) partition.Add(op);
   return SearchFrontier(partition, partition.intervals(), {}).verdict;
 }
 // A search that gives up at once: what is decided was decided without it.
-Verdict WithoutSearch(const Ops& ops) {
+Verdict WithoutSearch(const StringOps& ops) {
   LinearizabilityLimits limits;
   limits.configurations_max = 0;
   limits.minimize = false;
@@ -39,7 +39,7 @@ Verdict WithoutSearch(const Ops& ops) {
 }
 
 TEST(StringVersions, ReadsTellTheOrderOfWhatOverlapped) {
-  Ops ops = {Append(1, 9, "a"), Append(1, 9, "b"), Get(10, 11, "ba"), Append(12, 13, "c")};
+  StringOps ops = {Append(1, 9, "a"), Append(1, 9, "b"), Get(10, 11, "ba"), Append(12, 13, "c")};
   EXPECT_EQ(WithoutSearch(ops), Verdict::kOk);
   ops.push_back(Get(14, 15, "bac"));
   EXPECT_EQ(WithoutSearch(ops), Verdict::kOk);
@@ -48,7 +48,7 @@ TEST(StringVersions, ReadsTellTheOrderOfWhatOverlapped) {
 }
 
 TEST(StringVersions, AnAppendThatIsMissingAfterItsReturnIsLost) {
-  const Ops ops = {Append(1, 2, "a"), Append(3, 4, "b"), Get(5, 6, "a")};
+  const StringOps ops = {Append(1, 2, "a"), Append(3, 4, "b"), Get(5, 6, "a")};
   const auto result = CheckStringStore(StringModel(), ops);
   ASSERT_EQ(result.verdict, Verdict::kViolation);
   EXPECT_EQ(result.culprit, 2u);
@@ -56,8 +56,8 @@ TEST(StringVersions, AnAppendThatIsMissingAfterItsReturnIsLost) {
 }
 
 TEST(StringVersions, APutBeginsAnewAndWhatWasBeforeDoesNotComeBack) {
-  const Ops ops = {Append(1, 2, "a"), Put(3, 6, "p"), Append(7, 8, "b")};
-  Ops more = ops;
+  const StringOps ops = {Append(1, 2, "a"), Put(3, 6, "p"), Append(7, 8, "b")};
+  StringOps more = ops;
   more.push_back(Get(9, 10, "pb"));
   EXPECT_EQ(WithoutSearch(more), Verdict::kOk);
   more.back().output = "ab";
@@ -71,8 +71,8 @@ TEST(StringVersions, APutBeginsAnewAndWhatWasBeforeDoesNotComeBack) {
 }
 
 TEST(StringVersions, WhatWasNeverReadMayBeAnywhereButInsideOfAChain) {
-  const Ops chain = {Put(1, 2, "p"), Get(3, 4, "p"), Append(9, 10, "a"), Get(11, 12, "pa")};
-  Ops ops = chain;
+  const StringOps chain = {Put(1, 2, "p"), Get(3, 4, "p"), Append(9, 10, "a"), Get(11, 12, "pa")};
+  StringOps ops = chain;
   ops.push_back(Append(5, 6, "b"));
   EXPECT_EQ(WithoutSearch(ops), Verdict::kViolation);
   ops.back().returned = 13;
@@ -88,7 +88,7 @@ TEST(StringVersions, ReadsOfWhatNobodyWroteAreRefuted) {
 }
 
 TEST(StringVersions, OfTwoAppendsOfOneTextTheTimeTellsWhichWasMeant) {
-  Ops ops = {Append(1, 2, "a"), Append(3, 4, "b"), Append(5, 6, "a"), Get(7, 8, "aba")};
+  StringOps ops = {Append(1, 2, "a"), Append(3, 4, "b"), Append(5, 6, "a"), Get(7, 8, "aba")};
   EXPECT_EQ(WithoutSearch(ops), Verdict::kOk);
   ops.back().output = "aab";
   EXPECT_NE(WithoutSearch(ops), Verdict::kOk);
@@ -96,20 +96,20 @@ TEST(StringVersions, OfTwoAppendsOfOneTextTheTimeTellsWhichWasMeant) {
 }
 
 TEST(StringVersions, OneTextPutAndAppendedMayBeginTwoChains) {
-  const Ops ops = {Append(1, 2, "a"), Append(3, 4, "b"),  Get(5, 6, "ab"),
-                   Put(7, 8, "a"),    Append(9, 10, "c"), Get(11, 12, "ac")};
+  const StringOps ops = {Append(1, 2, "a"), Append(3, 4, "b"),  Get(5, 6, "ab"),
+                         Put(7, 8, "a"),    Append(9, 10, "c"), Get(11, 12, "ac")};
   EXPECT_NE(WithoutSearch(ops), Verdict::kViolation);
   EXPECT_EQ(CheckStringStore(StringModel(), ops).verdict, Verdict::kOk);
 }
 
 TEST(StringVersions, WhereTextsCannotBeTakenApartTheSearchDecides) {
-  const Ops ops = {Append(1, 9, "a"), Append(1, 9, "ab"), Get(10, 11, "aba")};
+  const StringOps ops = {Append(1, 9, "a"), Append(1, 9, "ab"), Get(10, 11, "aba")};
   EXPECT_EQ(WithoutSearch(ops), Verdict::kUnknown);
   EXPECT_EQ(CheckStringStore(StringModel(), ops).verdict, Verdict::kOk);
 }
 
 TEST(StringVersions, TenThousandAppendsOfFiftyClientsNeedNoSearch) {
-  Ops ops;
+  StringOps ops;
   std::string text;
   base::SequentialRandom random(3);
   for (int64_t i = 0; i < 10'000; ++i) {
@@ -130,13 +130,13 @@ TEST(StringVersions, TenThousandAppendsOfFiftyClientsNeedNoSearch) {
 }
 
 // What an atomic store did, with some answers exchanged; or answers from nowhere.
-Ops Arbitrary() {
+StringOps Arbitrary() {
   base::SequentialRandom random(*rc::gen::arbitrary<uint64_t>());
   const uint64_t texts = *rc::gen::element<uint64_t>(26, 26, 4);
   const auto count = *rc::gen::inRange<size_t>(3, 12);
   const auto reach = *rc::gen::inRange<uint64_t>(1, 50);
   std::string state;
-  Ops ops;
+  StringOps ops;
   for (size_t i = 0; i < count; ++i) {
     const auto center = static_cast<int64_t>(i * 10);
     const int64_t call = center - static_cast<int64_t>(random.Below(reach));
@@ -162,7 +162,7 @@ Ops Arbitrary() {
 }
 
 RC_GTEST_PROP(StringVersions, AgreeWithTheSearch, ()) {
-  const Ops ops = Arbitrary();
+  const StringOps ops = Arbitrary();
   const Verdict truth = Truth(ops);
   const Verdict fast = WithoutSearch(ops);
   RC_CLASSIFY(truth == Verdict::kOk);

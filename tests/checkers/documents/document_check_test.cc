@@ -13,10 +13,10 @@
 namespace lockstep::checkers {
 namespace {
 
-using Lines = std::vector<std::string>;
+using DocumentLines = std::vector<std::string>;
 
 // Rules that are broken, in order, without their words.
-std::string Broken(const Lines& lines) {
+std::string Broken(const DocumentLines& lines) {
   const auto history = ReadDocumentHistory(absl::StrJoin(lines, "\n"));
   EXPECT_TRUE(history.ok()) << history.status();
   if (!history.ok()) return "";
@@ -38,8 +38,8 @@ std::string Applied(const std::string& node, int nseq, int seq,
   return absl::StrCat(R"({"event":"verdict","node":")", node, R"(","nseq":)", nseq,
                       R"(,"status":")", status, R"(","seq":)", seq, "}");
 }
-std::string State(const std::string& node, int seq, const Lines& heads, int evicted = 0) {
-  Lines list;
+std::string State(const std::string& node, int seq, const DocumentLines& heads, int evicted = 0) {
+  DocumentLines list;
   for (const std::string& rev : heads) {
     const bool deleted = rev.back() == '-';
     list.push_back(
@@ -60,20 +60,21 @@ std::string Checkpoint(const std::string& node, int seq, const std::string& epoc
 const std::string kQuiet = R"({"event":"quiet"})";
 
 // Two nodes write one document at once; both keep both.
-const Lines kConflict = {
+const DocumentLines kConflict = {
     Scope("a"),         Scope("b"),         Write("a", 1, "r1", ""),      Write("b", 1, "r2", ""),
     Applied("b", 1, 1), Applied("a", 1, 2), State("hub", 2, {"r1", "r2"})};
 
-Lines With(Lines lines, const Lines& more) {
+DocumentLines With(DocumentLines lines, const DocumentLines& more) {
   lines.insert(lines.end(), more.begin(), more.end());
   return lines;
 }
 
 TEST(Documents, NothingIsWrongWhereEverybodyHoldsBothSidesOfAConflict) {
-  const Lines both = With(kConflict, {State("a", 2, {"r1", "r2"}), State("b", 2, {"r1", "r2"})});
+  const DocumentLines both =
+      With(kConflict, {State("a", 2, {"r1", "r2"}), State("b", 2, {"r1", "r2"})});
   EXPECT_EQ(Broken(With(both, {kQuiet})), "");
-  const Lines resolved = {Write("a", 2, "r3", "r2", R"(,"body":"x","resolves":["r1"])"),
-                          Applied("a", 2, 3), State("a", 3, {"r3"}), State("b", 3, {"r3"})};
+  const DocumentLines resolved = {Write("a", 2, "r3", "r2", R"(,"body":"x","resolves":["r1"])"),
+                                  Applied("a", 2, 3), State("a", 3, {"r3"}), State("b", 3, {"r3"})};
   EXPECT_EQ(Broken(With(With(both, resolved), {State("hub", 3, {"r3"}), kQuiet})), "");
   EXPECT_EQ(Broken(With(With(both, resolved), {kQuiet})), "convergence")
       << "the hub's state is old";
@@ -88,7 +89,7 @@ TEST(Documents, ADroppedConflictIsNamed) {
 }
 
 TEST(Documents, AnAcknowledgedWriteMayNotBeLost) {
-  const Lines lines = {Scope("a"), Write("a", 1, "r1", "")};
+  const DocumentLines lines = {Scope("a"), Write("a", 1, "r1", "")};
   EXPECT_EQ(Broken(With(lines, {kQuiet})), "no lost write");
   EXPECT_EQ(Broken(With(lines, {Applied("a", 1, 0, "rejected"), kQuiet})), "") << "it was told";
   EXPECT_EQ(Broken(lines), "") << "it may still come";
@@ -96,15 +97,16 @@ TEST(Documents, AnAcknowledgedWriteMayNotBeLost) {
 }
 
 TEST(Documents, InTheEndAllNodesHoldTheSame) {
-  const Lines lines = With(kConflict, {State("a", 2, {"r1", "r2"}), State("b", 1, {"r2"})});
+  const DocumentLines lines = With(kConflict, {State("a", 2, {"r1", "r2"}), State("b", 1, {"r2"})});
   EXPECT_EQ(Broken(lines), "");
   EXPECT_EQ(Broken(With(lines, {kQuiet})), "convergence");
   EXPECT_EQ(Broken(With(kConflict, {kQuiet})), "convergence, convergence") << "they hold nothing";
 }
 
 TEST(Documents, WhatWasDeletedStaysDeleted) {
-  const Lines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1),
-                       Write("a", 2, "r2-", "r1", R"(,"deleted":true)"), Applied("a", 2, 2)};
+  const DocumentLines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1),
+                               Write("a", 2, "r2-", "r1", R"(,"deleted":true)"),
+                               Applied("a", 2, 2)};
   EXPECT_EQ(Broken(With(lines, {State("b", 2, {"r2-"})})), "");
   EXPECT_EQ(Broken(With(lines, {State("b", 2, {"r1", "r2-"})})), "tombstones stay");
   EXPECT_EQ(Broken(With(lines, {State("b", 2, {"r1"})})), "tombstones stay");
@@ -116,7 +118,8 @@ TEST(Documents, WhatWasDeletedStaysDeleted) {
 }
 
 TEST(Documents, ReadsNeverGoBack) {
-  const Lines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1), Write("a", 2, "r2", "r1")};
+  const DocumentLines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1),
+                               Write("a", 2, "r2", "r1")};
   EXPECT_EQ(Broken(With(lines, {Read("a", "r2")})), "");
   EXPECT_EQ(Broken(With(lines, {Read("a", "r1")})), "monotonic") << "not its own write";
   EXPECT_EQ(Broken(With(lines, {Read("a", "")})), "monotonic");
@@ -128,7 +131,7 @@ TEST(Documents, ReadsNeverGoBack) {
 }
 
 TEST(Documents, CheckpointsNeitherGoBackNorRunAhead) {
-  const Lines lines = {Scope("a"), Scope("b"), Write("b", 1, "r1", ""), Applied("b", 1, 5)};
+  const DocumentLines lines = {Scope("a"), Scope("b"), Write("b", 1, "r1", ""), Applied("b", 1, 5)};
   EXPECT_EQ(Broken(With(lines, {Checkpoint("a", 5)})), "checkpoints");
   EXPECT_EQ(Broken(With(lines, {State("a", 5, {"r1"}), Checkpoint("a", 5)})), "");
   EXPECT_EQ(Broken(With(lines, {Checkpoint("a", 4), Checkpoint("a", 3)})), "checkpoints");
@@ -142,7 +145,8 @@ TEST(Documents, TenantsNeverSeeEachOther) {
   const auto other = [](const std::string& line) {
     return absl::StrReplaceAll(line, {{R"("tenant":"t")", R"("tenant":"u")"}});
   };
-  const Lines lines = {Scope("a"), other(Scope("b")), Write("a", 1, "r1", ""), Applied("a", 1, 1)};
+  const DocumentLines lines = {Scope("a"), other(Scope("b")), Write("a", 1, "r1", ""),
+                               Applied("a", 1, 1)};
   EXPECT_EQ(Broken(With(lines, {State("b", 1, {"r1"})})), "isolation");
   EXPECT_EQ(Broken(With(lines, {Read("b", "r1")})), "isolation");
   EXPECT_EQ(Broken(With(lines, {other(State("b", 1, {"r1"}))})), "no invention")
@@ -151,7 +155,7 @@ TEST(Documents, TenantsNeverSeeEachOther) {
 }
 
 TEST(Documents, RevisionsAreWhatSomebodyWroteAndRise) {
-  const Lines lines = {Write("a", 1, "r5", ""), Applied("a", 1, 1)};
+  const DocumentLines lines = {Write("a", 1, "r5", ""), Applied("a", 1, 1)};
   EXPECT_EQ(Broken(With(lines, {State("b", 1, {"r6"})})), "no invention");
   EXPECT_EQ(Broken(With(lines, {absl::StrReplaceAll(State("b", 1, {"r5"}), {{"\"x\"", "\"y\""}})})),
             "no invention");
@@ -162,7 +166,8 @@ TEST(Documents, RevisionsAreWhatSomebodyWroteAndRise) {
 }
 
 TEST(Documents, AWriteHasOneVerdict) {
-  const Lines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1), Write("b", 1, "r2", "")};
+  const DocumentLines lines = {Write("a", 1, "r1", ""), Applied("a", 1, 1),
+                               Write("b", 1, "r2", "")};
   EXPECT_EQ(Broken(With(lines, {Applied("a", 1, 1, "duplicate")})), "");
   EXPECT_EQ(Broken(With(lines, {Applied("a", 1, 2, "duplicate")})), "exactly once");
   EXPECT_EQ(Broken(With(lines, {Applied("a", 1, 0, "rejected")})), "exactly once");

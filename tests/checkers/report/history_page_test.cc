@@ -9,7 +9,7 @@
 namespace lockstep::checkers {
 namespace {
 
-using Role = PageOperation::Role;
+using PageRole = PageOperation::Role;
 
 size_t Count(const std::string& text, const std::string& what) {
   size_t count = 0;
@@ -37,18 +37,18 @@ TEST(HistoryPage, ShowsTheCulpritWhatContradictsItAndTheOrderBefore) {
   const auto result = CheckLinearizability(model, ops);
   const PageSection section = SectionOf(model, ops, result.counterexample, result.culprit);
   ASSERT_EQ(section.operations.size(), 3u) << "what was called later is left out";
-  EXPECT_EQ(section.operations[0].role, Role::kWitness);
+  EXPECT_EQ(section.operations[0].role, PageRole::kWitness);
   EXPECT_EQ(section.operations[0].position, 1u);
-  EXPECT_EQ(section.operations[1].role, Role::kWitness);
+  EXPECT_EQ(section.operations[1].role, PageRole::kWitness);
   EXPECT_EQ(section.operations[1].position, 2u);
-  EXPECT_EQ(section.operations[2].role, Role::kCulprit);
+  EXPECT_EQ(section.operations[2].role, PageRole::kCulprit);
   EXPECT_FALSE(section.operations[2].position);
 }
 
 TEST(HistoryPage, IsOneFileThatFetchesNothing) {
   PageSection section;
   section.words = "first; second; third";
-  section.operations.push_back({1, "a", 1, 2, Role::kCulprit, std::nullopt});
+  section.operations.push_back({1, "a", 1, 2, PageRole::kCulprit, std::nullopt});
   const std::string html = WriteHistoryPage({"t", "s", {section}});
   EXPECT_NE(html.find("default-src 'none'"), std::string::npos);
   for (const char* remote : {"http://", "https://", "src=", "@import", "url(", "<link"}) {
@@ -62,7 +62,7 @@ TEST(HistoryPage, IsOneFileThatFetchesNothing) {
 TEST(HistoryPage, TextOfClientsCannotBecomeMarkupNorBreakTheEncoding) {
   PageSection section;
   section.operations.push_back(
-      {1, "<script>\"&\xFF\x01 \xC3\xA9</script>", 1, {}, Role::kContext, std::nullopt});
+      {1, "<script>\"&\xFF\x01 \xC3\xA9</script>", 1, {}, PageRole::kContext, std::nullopt});
   section.words = "<b>";
   const std::string html = WriteHistoryPage({"<i>", "", {section}});
   EXPECT_EQ(Count(html, "<script>"), 1u) << "its own";
@@ -72,17 +72,18 @@ TEST(HistoryPage, TextOfClientsCannotBecomeMarkupNorBreakTheEncoding) {
 
 TEST(HistoryPage, AnOpenOperationReachesTheEdge) {
   PageSection section;
-  section.operations.push_back({1, "a", 1, {}, Role::kContext, std::nullopt});
+  section.operations.push_back({1, "a", 1, {}, PageRole::kContext, std::nullopt});
   EXPECT_EQ(Count(WriteHistoryPage({"", "", {section}}), "class=\"bar context open\""), 1u);
 }
 
 TEST(HistoryPage, LongHistoriesAreCutToWhatMatters) {
   PageSection section;
   for (int64_t i = 0; i < 500; ++i) {
-    section.operations.push_back({1, absl::StrCat("op", i), i, i, Role::kContext, std::nullopt});
+    section.operations.push_back(
+        {1, absl::StrCat("op", i), i, i, PageRole::kContext, std::nullopt});
   }
-  section.operations[3].role = Role::kWitness;
-  section.operations[499].role = Role::kCulprit;
+  section.operations[3].role = PageRole::kWitness;
+  section.operations[499].role = PageRole::kCulprit;
   KeepLegible(&section);
   ASSERT_LT(section.operations.size(), 50u);
   EXPECT_EQ(section.operations.front().text, "op3");

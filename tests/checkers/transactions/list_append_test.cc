@@ -13,7 +13,7 @@ namespace lockstep::checkers {
 namespace {
 
 using Names = std::set<std::string>;
-using Lines = std::vector<TxnLine>;
+using TxnLines = std::vector<TxnLine>;
 
 TEST(ListAppend, ASerialHistoryIsFine) {
   EXPECT_EQ(AnomaliesOf({{0, 1, 2, "[[:append x 1] [:r x [1]]]"},
@@ -23,15 +23,15 @@ TEST(ListAppend, ASerialHistoryIsFine) {
 }
 
 TEST(ListAppend, WritesInOppositeOrdersAreG0) {
-  const Lines lines = {{0, 1, 9, "[[:append x 1] [:append y 1]]"},
-                       {1, 1, 9, "[[:append x 2] [:append y 2]]"},
-                       {2, 10, 11, "[[:r x [1 2]] [:r y [2 1]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:append x 1] [:append y 1]]"},
+                          {1, 1, 9, "[[:append x 2] [:append y 2]]"},
+                          {2, 10, 11, "[[:r x [1 2]] [:r y [2 1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G0"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadUncommitted), Names({"G0"}));
 }
 
 TEST(ListAppend, ReadingWhatFailedIsG1a) {
-  const Lines lines = {{0, 1, -2, "[[:append x 1]]"}, {1, 3, 4, "[[:r x [1]]]"}};
+  const TxnLines lines = {{0, 1, -2, "[[:append x 1]]"}, {1, 3, 4, "[[:r x [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G1a"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadUncommitted), Names());
   EXPECT_EQ(AnomaliesOf({{0, 1, -1, "[[:append x 1]]"}, {1, 3, 4, "[[:r x [1]]]"}}), Names())
@@ -49,26 +49,26 @@ TEST(ListAppend, ReadingHalfOfATransactionIsG1b) {
 }
 
 TEST(ListAppend, SeeingEachOtherIsG1c) {
-  const Lines lines = {{0, 1, 9, "[[:append x 1] [:r y [1]]]"},
-                       {1, 1, 9, "[[:append y 1] [:r x [1]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:append x 1] [:r y [1]]]"},
+                          {1, 1, 9, "[[:append y 1] [:r x [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G1c"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadCommitted), Names({"G1c"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadUncommitted), Names());
 }
 
 TEST(ListAppend, ReadSkewIsGSingle) {
-  const Lines lines = {{0, 1, 9, "[[:append x 1] [:append y 1]]"},
-                       {1, 1, 9, "[[:r x [1]] [:r y nil]]"},
-                       {2, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:append x 1] [:append y 1]]"},
+                          {1, 1, 9, "[[:r x [1]] [:r y nil]]"},
+                          {2, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G-single"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSnapshot), Names({"G-single"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadCommitted), Names());
 }
 
 TEST(ListAppend, WriteSkewIsG2AndAllowedBySnapshots) {
-  const Lines lines = {{0, 1, 9, "[[:r x nil] [:append y 1]]"},
-                       {1, 1, 9, "[[:r y nil] [:append x 1]]"},
-                       {2, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:r x nil] [:append y 1]]"},
+                          {1, 1, 9, "[[:r y nil] [:append x 1]]"},
+                          {2, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G2-item"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSnapshot), Names());
 }
@@ -80,17 +80,17 @@ TEST(ListAppend, WriteSkewIsSeenWhereNobodyReadsTheWrites) {
 }
 
 TEST(ListAppend, LongForkHasNoTwoMissedWritesInARow) {
-  const Lines lines = {{0, 1, 9, "[[:append x 1]]"},
-                       {1, 1, 9, "[[:append y 1]]"},
-                       {2, 1, 9, "[[:r x [1]] [:r y nil]]"},
-                       {3, 1, 9, "[[:r x nil] [:r y [1]]]"},
-                       {4, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:append x 1]]"},
+                          {1, 1, 9, "[[:append y 1]]"},
+                          {2, 1, 9, "[[:r x [1]] [:r y nil]]"},
+                          {3, 1, 9, "[[:r x nil] [:r y [1]]]"},
+                          {4, 10, 11, "[[:r x [1]] [:r y [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G-nonadjacent"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSnapshot), Names({"G-nonadjacent"}));
 }
 
 TEST(ListAppend, AStaleReadIsWrongOnlyInRealTime) {
-  const Lines lines = {
+  const TxnLines lines = {
       {0, 1, 2, "[[:append x 1]]"}, {1, 3, 4, "[[:r x nil]]"}, {2, 5, 6, "[[:r x [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G-single-realtime"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSerializable), Names());
@@ -105,17 +105,17 @@ TEST(ListAppend, EqualTimesOverlap) {
 }
 
 TEST(ListAppend, AClientThatForgetsWhatItDidBreaksItsSession) {
-  const Lines lines = {
+  const TxnLines lines = {
       {0, 1, 2, "[[:append x 1]]"}, {0, 3, 4, "[[:r x nil]]"}, {2, 5, 6, "[[:r x [1]]]"}};
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kStrongSession), Names({"G-single-process"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSerializable), Names());
 }
 
 TEST(ListAppend, TwoUpdatesOfOneVersionLoseOne) {
-  const Lines lines = {{0, 1, 9, "[[:r x [0]] [:append x 1]]"},
-                       {1, 1, 9, "[[:r x [0]] [:append x 2]]"},
-                       {2, 0, 0, "[[:append x 0]]"},
-                       {3, 10, 11, "[[:r x [0 1 2]]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:r x [0]] [:append x 1]]"},
+                          {1, 1, 9, "[[:r x [0]] [:append x 2]]"},
+                          {2, 0, 0, "[[:append x 0]]"},
+                          {3, 10, 11, "[[:r x [0 1 2]]]"}};
   EXPECT_EQ(AnomaliesOf(lines), Names({"G-single", "lost-update"}));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kReadCommitted), Names());
 }
@@ -207,7 +207,7 @@ bool BruteForce(const TxnHistory& history, bool realtime) {
 
 // Up to five transactions whose reads show prefixes of one order per key, and a read of all at the
 // end, so that every dependency can be inferred.
-Lines ArbitraryLines() {
+TxnLines ArbitraryLines() {
   std::vector<std::vector<std::vector<int>>> plan;  // per transaction: {is_append, key, element}
   std::vector<std::vector<int>> appended(2);
   const auto count = *rc::gen::inRange<size_t>(2, 6);
@@ -233,7 +233,7 @@ Lines ArbitraryLines() {
     for (size_t i = 0; i < length; ++i) absl::StrAppend(&text, order[key][i], " ");
     return text + "]]";
   };
-  Lines lines;
+  TxnLines lines;
   for (size_t t = 0; t < plan.size(); ++t) {
     std::string steps;
     for (const std::vector<int>& step : plan[t]) {
@@ -253,7 +253,7 @@ Lines ArbitraryLines() {
 }
 
 RC_GTEST_PROP(ListAppend, AgreesWithTryingEveryOrder, ()) {
-  const Lines lines = ArbitraryLines();
+  const TxnLines lines = ArbitraryLines();
   const bool strict = BruteForce(TxnsOf(lines), true);
   const bool serializable = BruteForce(TxnsOf(lines), false);
   RC_CLASSIFY(strict);
@@ -264,7 +264,7 @@ RC_GTEST_PROP(ListAppend, AgreesWithTryingEveryOrder, ()) {
 }
 
 RC_GTEST_PROP(ListAppend, EveryLevelForbidsWhatTheWeakerOnesForbid, ()) {
-  const Lines lines = ArbitraryLines();
+  const TxnLines lines = ArbitraryLines();
   bool violated = false;
   for (const std::string& name : IsolationNames()) {
     const bool here = CheckTxns(lines, *IsolationNamed(name)).verdict == Verdict::kViolation;

@@ -13,7 +13,7 @@ namespace lockstep::checkers {
 namespace {
 
 using Names = std::set<std::string>;
-using Lines = std::vector<TxnLine>;
+using TxnLines = std::vector<TxnLine>;
 
 TEST(RwRegister, ASerialHistoryIsFine) {
   EXPECT_EQ(AnomaliesOf({{0, 1, 2, "[[:w x 1] [:r x 1]]"},
@@ -39,14 +39,14 @@ TEST(RwRegister, SeeingEachOtherIsG1c) {
 }
 
 TEST(RwRegister, WhatIsReadComesBeforeWhatIsThenWritten) {
-  const Lines lines = {{0, 1, 9, "[[:w x 1] [:w y 1]]"},
-                       {1, 1, 9, "[[:r x 1] [:w x 2] [:w y 2]]"},
-                       {2, 1, 9, "[[:r y 1] [:r x 2]]"},
-                       {3, 1, 9, "[[:r y 1] [:w y 3]]"}};
+  const TxnLines lines = {{0, 1, 9, "[[:w x 1] [:w y 1]]"},
+                          {1, 1, 9, "[[:r x 1] [:w x 2] [:w y 2]]"},
+                          {2, 1, 9, "[[:r y 1] [:r x 2]]"},
+                          {3, 1, 9, "[[:r y 1] [:w y 3]]"}};
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSerializable), Names());
-  const Lines fractured = {{0, 1, 9, "[[:w x 1]]"},
-                           {1, 1, 9, "[[:r x 1] [:w x 2] [:w y 2]]"},
-                           {2, 1, 9, "[[:r x 1] [:r y 2]]"}};
+  const TxnLines fractured = {{0, 1, 9, "[[:w x 1]]"},
+                              {1, 1, 9, "[[:r x 1] [:w x 2] [:w y 2]]"},
+                              {2, 1, 9, "[[:r x 1] [:r y 2]]"}};
   EXPECT_EQ(AnomaliesOf(fractured, Isolation::kSerializable), Names({"G-single"}));
   EXPECT_EQ(AnomaliesOf(fractured, Isolation::kReadCommitted), Names());
 }
@@ -58,7 +58,8 @@ TEST(RwRegister, WriteSkewIsG2) {
 }
 
 TEST(RwRegister, AStaleReadIsWrongOnlyInRealTime) {
-  const Lines lines = {{0, 1, 2, "[[:w x 1]]"}, {0, 3, 4, "[[:w x 2]]"}, {1, 5, 6, "[[:r x 1]]"}};
+  const TxnLines lines = {
+      {0, 1, 2, "[[:w x 1]]"}, {0, 3, 4, "[[:w x 2]]"}, {1, 5, 6, "[[:r x 1]]"}};
   EXPECT_TRUE(AnomaliesOf(lines).contains("G-single-realtime") ||
               AnomaliesOf(lines).contains("cyclic-versions"));
   EXPECT_EQ(AnomaliesOf(lines, Isolation::kSerializable), Names());
@@ -82,7 +83,7 @@ TEST(RwRegister, ValuesOfNobodyOrOfTwoAreNamed) {
   EXPECT_EQ(AnomaliesOf({{0, 1, 9, "[[:r x 7] [:w x 7]]"}}), Names({"future-read"}));
 }
 
-bool BruteForce(const TxnHistory& history, bool realtime) {
+bool BruteForceRegisters(const TxnHistory& history, bool realtime) {
   std::vector<uint32_t> order(history.txns.size());
   std::iota(order.begin(), order.end(), 0u);
   do {
@@ -108,10 +109,10 @@ bool BruteForce(const TxnHistory& history, bool realtime) {
 }
 
 // Reads show any value that is written, or nothing.
-Lines ArbitraryLines() {
+TxnLines ArbitraryRegisterLines() {
   const auto count = *rc::gen::inRange<size_t>(2, 6);
   const auto values = static_cast<int>(count) * 2;
-  Lines lines;
+  TxnLines lines;
   int next = 0;
   for (size_t t = 0; t < count; ++t) {
     std::string steps;
@@ -134,9 +135,9 @@ Lines ArbitraryLines() {
 }
 
 RC_GTEST_PROP(RwRegister, NeverAccusesWhatSomeOrderExplains, ()) {
-  const Lines lines = ArbitraryLines();
-  const bool strict = BruteForce(TxnsOf(lines), true);
-  const bool serializable = BruteForce(TxnsOf(lines), false);
+  const TxnLines lines = ArbitraryRegisterLines();
+  const bool strict = BruteForceRegisters(TxnsOf(lines), true);
+  const bool serializable = BruteForceRegisters(TxnsOf(lines), false);
   RC_CLASSIFY(strict);
   RC_CLASSIFY(serializable && !strict);
   if (strict) RC_ASSERT(CheckTxns(lines).verdict == Verdict::kOk);
@@ -149,12 +150,12 @@ RC_GTEST_PROP(RwRegister, NeverAccusesWhatSomeOrderExplains, ()) {
 RC_GTEST_PROP(RwRegister, FindsEveryStaleReadBehindAChainOfUpdates, ()) {
   const auto count = *rc::gen::inRange<int>(3, 20);
   const auto stale = *rc::gen::inRange<int>(0, count - 1);
-  Lines lines;
+  TxnLines lines;
   for (int i = 0; i < count; ++i) {
     const std::string before = i == 0 ? "nil" : absl::StrCat(i - 1);
     lines.push_back({1, i * 10, i * 10 + 5, absl::StrCat("[[:r x ", before, "] [:w x ", i, "]]")});
   }
-  Lines good = lines;
+  TxnLines good = lines;
   good.push_back({2, count * 10, count * 10 + 5, absl::StrCat("[[:r x ", count - 1, "]]")});
   RC_ASSERT(CheckTxns(good).verdict == Verdict::kOk);
   lines.push_back({2, count * 10, count * 10 + 5, absl::StrCat("[[:r x ", stale, "]]")});

@@ -47,7 +47,7 @@ std::string ReadIn(const std::string& text, size_t bytes, bool goes_on) {
 }
 
 // The same in pieces of any size.
-std::string Read(const std::string& text, bool goes_on = false) {
+std::string ReadDocuments(const std::string& text, bool goes_on = false) {
   std::string whole = ReadIn(text, text.size() + 1, goes_on);
   for (size_t bytes = 1; bytes < 9; ++bytes)
     EXPECT_EQ(ReadIn(text, bytes, goes_on), whole) << bytes;
@@ -55,53 +55,58 @@ std::string Read(const std::string& text, bool goes_on = false) {
 }
 
 TEST(JsonDocuments, AreReadHoweverTheyAreLaidOut) {
-  EXPECT_EQ(Read(""), "");
-  EXPECT_EQ(Read("{\"n\":1}\n{\"n\":2}\n\n"), "1:1 2:2");
-  EXPECT_EQ(Read("{\"n\":1}\r\n{\"n\":2}"), "1:1 2:2");
-  EXPECT_EQ(Read("{\"n\":1}\r{\"n\":2}\r"), "1:1 2:2");
-  EXPECT_EQ(Read("{\"n\":1}{\"n\":2} {\"n\":3}\n{\"n\":4}"), "1:1 1:2 1:3 2:4");
-  EXPECT_EQ(Read("{\n  \"n\": 1\n}\n{\n  \"n\": 2\n}\n"), "1:1 4:2");
-  EXPECT_EQ(Read("[{\"n\":1},{\"n\":2}]"), "1:1 1:2");
-  EXPECT_EQ(Read("[\n  {\n    \"n\": 1\n  },\n  {\"n\": 2}\n]\n[]\n{\"n\": 3}"), "2:1 5:2 8:3");
-  EXPECT_EQ(Read("\xEF\xBB\xBF{\"n\":1}\n\xEF\xBB\xBF{\"n\":2}\n\x1E{\"n\":3}\n"), "1:1 2:2 3:3");
+  EXPECT_EQ(ReadDocuments(""), "");
+  EXPECT_EQ(ReadDocuments("{\"n\":1}\n{\"n\":2}\n\n"), "1:1 2:2");
+  EXPECT_EQ(ReadDocuments("{\"n\":1}\r\n{\"n\":2}"), "1:1 2:2");
+  EXPECT_EQ(ReadDocuments("{\"n\":1}\r{\"n\":2}\r"), "1:1 2:2");
+  EXPECT_EQ(ReadDocuments("{\"n\":1}{\"n\":2} {\"n\":3}\n{\"n\":4}"), "1:1 1:2 1:3 2:4");
+  EXPECT_EQ(ReadDocuments("{\n  \"n\": 1\n}\n{\n  \"n\": 2\n}\n"), "1:1 4:2");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1},{\"n\":2}]"), "1:1 1:2");
+  EXPECT_EQ(ReadDocuments("[\n  {\n    \"n\": 1\n  },\n  {\"n\": 2}\n]\n[]\n{\"n\": 3}"),
+            "2:1 5:2 8:3");
+  EXPECT_EQ(ReadDocuments("\xEF\xBB\xBF{\"n\":1}\n\xEF\xBB\xBF{\"n\":2}\n\x1E{\"n\":3}\n"),
+            "1:1 2:2 3:3");
 }
 
 TEST(JsonDocuments, AreAllOrAnError) {
-  EXPECT_EQ(Read("name,price\n{\"n\":1}"), "1!E_BSON");
-  EXPECT_EQ(Read("{\"n\":1},\n{\"n\":2}"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1},"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1}"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1},]"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1}{\"n\":2}]"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1},2]"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("[[{\"n\":1}]]"), "1!E_BSON");
-  EXPECT_EQ(Read("{\"n\":1}]"), "1:1 1!E_BSON");
-  EXPECT_EQ(Read("\"{}\""), "1!E_BSON");
-  EXPECT_EQ(Read("\xEF\xBB{\"n\":1}"), "1!E_BSON");
+  EXPECT_EQ(ReadDocuments("name,price\n{\"n\":1}"), "1!E_BSON");
+  EXPECT_EQ(ReadDocuments("{\"n\":1},\n{\"n\":2}"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1},"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1}"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1},]"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1}{\"n\":2}]"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1},2]"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("[[{\"n\":1}]]"), "1!E_BSON");
+  EXPECT_EQ(ReadDocuments("{\"n\":1}]"), "1:1 1!E_BSON");
+  EXPECT_EQ(ReadDocuments("\"{}\""), "1!E_BSON");
+  EXPECT_EQ(ReadDocuments("\xEF\xBB{\"n\":1}"), "1!E_BSON");
 }
 
 TEST(JsonDocuments, GoOnBehindALineThatIsNoJson) {
-  EXPECT_EQ(Read("title\n{\"n\":1}\n{\"n\":2,\"a\":{\n{\"n\":3}\nx\n{\"n\":4", true),
+  EXPECT_EQ(ReadDocuments("title\n{\"n\":1}\n{\"n\":2,\"a\":{\n{\"n\":3}\nx\n{\"n\":4", true),
             "1!E_BSON 2:1 3!E_BSON 4:3 5!E_BSON 6!E_BSON");
-  EXPECT_EQ(Read("[{\"n\":1},\n{\"n\":2x},\n{\"n\":3}]", true), "1:1 2!E_BSON 3:3");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1},\n{\"n\":2x},\n{\"n\":3}]", true), "1:1 2!E_BSON 3:3");
   // A first line that was cut off.
-  EXPECT_EQ(Read("{\"n\":1\n{\"n\":2}\n{\"n\":3}", true), "1!E_BSON 2:2 3:3");
+  EXPECT_EQ(ReadDocuments("{\"n\":1\n{\"n\":2}\n{\"n\":3}", true), "1!E_BSON 2:2 3:3");
 }
 
 TEST(JsonDocuments, GoOnBehindADocumentThatIsJson) {
   constexpr char kBad[] = "{\n \"n\": {\"$date\": \"yesterday\"}\n}";
-  EXPECT_EQ(Read(std::string("{\n \"n\": 1\n}\n") + kBad + "\n{\n \"n\": 3\n}", true),
+  EXPECT_EQ(ReadDocuments(std::string("{\n \"n\": 1\n}\n") + kBad + "\n{\n \"n\": 3\n}", true),
             "1:1 4!E_BSON 7:3");
-  EXPECT_EQ(Read(std::string("[\n{\"n\":\n1}, ") + kBad + ", {\"n\":3}]", true),
+  EXPECT_EQ(ReadDocuments(std::string("[\n{\"n\":\n1}, ") + kBad + ", {\"n\":3}]", true),
             "2:1 3!E_BSON 5:3");
-  EXPECT_EQ(Read("[{\"n\":1}, {\"n\":{\"$oid\":5}}, {\"n\":3}]", true), "1:1 1!E_BSON 1:3");
+  EXPECT_EQ(ReadDocuments("[{\"n\":1}, {\"n\":{\"$oid\":5}}, {\"n\":3}]", true),
+            "1:1 1!E_BSON 1:3");
 }
 
 // What is inside of a document that is laid out over lines must not become a document itself.
 TEST(JsonDocuments, StopWhereNobodyKnowsTheNextOne) {
-  EXPECT_EQ(Read("{\n \"n\": 1\n}\n{\n \"n\": 2x,\n \"a\":\n {\n  \"n\": 5\n }\n}\n", true),
-            "1:1 4!E_BSON stop");
-  EXPECT_EQ(Read("{\"rows\": [\n{\"n\":1},\n{\"n\":2x},\n{\"n\":3}\n]}", true), "1!E_BSON stop");
+  EXPECT_EQ(
+      ReadDocuments("{\n \"n\": 1\n}\n{\n \"n\": 2x,\n \"a\":\n {\n  \"n\": 5\n }\n}\n", true),
+      "1:1 4!E_BSON stop");
+  EXPECT_EQ(ReadDocuments("{\"rows\": [\n{\"n\":1},\n{\"n\":2x},\n{\"n\":3}\n]}", true),
+            "1!E_BSON stop");
 }
 
 TEST(JsonDocuments, TellTheKindOfFault) {

@@ -12,8 +12,8 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr ScryptCost kCheap{16, 1, 1};
-constexpr int kDocuments = 30;
+constexpr ScryptCost kRekeyCost{16, 1, 1};
+constexpr int kRekeyedDocuments = 30;
 constexpr char kKeys[] = "KEYS";
 constexpr char kPassphrase[] = "secret";
 
@@ -23,12 +23,12 @@ class RekeyedDevice final {
   explicit RekeyedDevice(uint64_t seed) : universe_(1, seed) {
     options_.log_segment_bytes = 16 * 1024;
     Run([&](Fiber& fiber, runtime::Environment& environment) {
-      ASSERT_TRUE(Keyring::Create(fiber, environment, kKeys, kPassphrase, kCheap).ok());
+      ASSERT_TRUE(Keyring::Create(fiber, environment, kKeys, kPassphrase, kRekeyCost).ok());
       for (int half = 0; half < 2; ++half) {
         WithStore(fiber, environment, [&](Store& store) {
           Collection c(store, "c");
           ASSERT_TRUE(c.CreateIndex(fiber, Json(R"({"n": 1})")).ok());
-          for (int i = half; i < kDocuments; i += 2) {
+          for (int i = half; i < kRekeyedDocuments; i += 2) {
             ASSERT_TRUE(c.InsertOne(fiber, Document{{"_id", i}, {"n", i}, {"t", Text(i)}}).ok());
           }
           if (half == 0) {
@@ -80,7 +80,7 @@ class RekeyedDevice final {
   void CheckAll() {
     Run([&](Fiber& fiber, runtime::Environment& environment) {
       WithStore(fiber, environment, [&](Store& store) {
-        for (int i = 0; i < kDocuments; ++i) {
+        for (int i = 0; i < kRekeyedDocuments; ++i) {
           const auto found = Collection(store, "c").FindOne(fiber, Document{{"n", i}});
           ASSERT_TRUE(found.ok() && *found) << i << " " << found.status();
           EXPECT_EQ((*found)->document.Find("t")->string(), Text(i));

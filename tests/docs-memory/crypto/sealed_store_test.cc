@@ -7,7 +7,7 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr ScryptCost kCheap{16, 1, 1};
+constexpr ScryptCost kStoreCost{16, 1, 1};
 constexpr int kDocuments = 40;
 
 // A sealed store with documents that are in its files.
@@ -15,7 +15,7 @@ class SealedDevice final {
  public:
   SealedDevice() {
     device.universe.Run(1, [this](Fiber& fiber, runtime::Environment& environment) {
-      keys = *Keyring::ForStore(fiber, environment, "KEYS", "secret", false, kCheap);
+      keys = *Keyring::ForStore(fiber, environment, "KEYS", "secret", false, kStoreCost);
     });
     device.options.cipher = keys.get();
     device.Live([](Fiber& fiber, Store& store) {

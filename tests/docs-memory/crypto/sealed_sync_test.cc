@@ -9,7 +9,7 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr ScryptCost kCheap{16, 1, 1};
+constexpr ScryptCost kSyncCost{16, 1, 1};
 constexpr char kSecret[] = "what nobody may read";
 
 Operation Enable() {
@@ -64,7 +64,7 @@ TEST(SealedSync, QueueConflictsAndDeadLettersAreSealedAndSurviveAPowerLoss) {
     Device device;
     std::unique_ptr<const Keyring> keys;
     device.universe.Run(1, [&](Fiber& fiber, runtime::Environment& environment) {
-      keys = *Keyring::ForStore(fiber, environment, "KEYS", "secret", false, kCheap);
+      keys = *Keyring::ForStore(fiber, environment, "KEYS", "secret", false, kSyncCost);
     });
     device.options.cipher = keys.get();
     device.options.eager_flush = flushes;

@@ -14,7 +14,7 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr char kAddress[] = "server:1";
+constexpr char kOverloadedAddress[] = "server:1";
 constexpr size_t kMebibyte = 1024 * 1024;
 
 class GrpcOverload : public testing::Test {
@@ -42,7 +42,7 @@ class GrpcOverload : public testing::Test {
 
   void Start(const GrpcServerOptions& options = {}) {
     server_ = std::make_unique<GrpcServer>(scheduler_, trace_, registry_, options);
-    listener_ = *network_.Listen(kAddress);
+    listener_ = *network_.Listen(kOverloadedAddress);
     serving_ = std::make_unique<fiber::Scope>(scheduler_);
     serving_->Spawn("serve", [this](Fiber& fiber) { server_->Serve(fiber, *listener_); });
   }
@@ -50,7 +50,7 @@ class GrpcOverload : public testing::Test {
   // A client that sends this and then nothing, and never reads.
   void AddSilentClient(const std::string& bytes) {
     users_.Spawn("silent", [this, bytes](Fiber& fiber) {
-      const auto stream = *network_.Dial(fiber, kAddress, kNoDeadline);
+      const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
       static_cast<void>(stream->Write(fiber, bytes));
       fiber::WaitQueue().Wait(fiber);
     });
@@ -67,7 +67,7 @@ class GrpcOverload : public testing::Test {
 
   GrpcResult Call(const std::string& method, const std::string& request,
                   Duration timeout = Seconds(20)) {
-    GrpcChannel channel(scheduler_, network_, kAddress, {});
+    GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
     GrpcResult result;
     bool is_done = false;
     fiber::Scope scope(scheduler_);
@@ -128,7 +128,7 @@ TEST_F(GrpcOverload, AHugeAnswerIsInTheWayOfNothingElseOfItsConnection) {
                            return GrpcStatus();
                          });
   Start();
-  GrpcChannel channel(scheduler_, network_, kAddress, {});
+  GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
   const auto left = [&] {
     return server_->budget().responses.used_bytes() + server_->budget().overflow.used_bytes();
   };
@@ -219,7 +219,7 @@ TEST_F(GrpcOverload, RunningCallsAreBoundedToo) {
 TEST_F(GrpcOverload, PingsAreNoExcuseForNotReading) {
   Start();
   users_.Spawn("pings", [&](Fiber& fiber) {
-    const auto stream = *network_.Dial(fiber, kAddress, kNoDeadline);
+    const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
     // The stream windows are tiny, so that the acknowledgements of its pings get through.
     std::string bytes = wire::Hello(/*window=*/1);
     for (uint32_t i = 0; i < 20; ++i) bytes += wire::Request(2 * i + 1, "/t.T/Read", "");
@@ -237,7 +237,7 @@ TEST_F(GrpcOverload, SlowReaderIsLeftAloneWhileNobodyNeedsItsRoom) {
   Start();
   size_t read = 0;
   users_.Spawn("slow", [&](Fiber& fiber) {
-    const auto stream = *network_.Dial(fiber, kAddress, kNoDeadline);
+    const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
     static_cast<void>(stream->Write(fiber, Reads(100)));
     std::vector<char> buffer(64 * 1024);
     for (;;) {

@@ -27,13 +27,13 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr int64_t kDay = 86'400;
-constexpr int64_t kNow = 1'800'000'000;
+constexpr int64_t kDaySeconds = 86'400;
+constexpr int64_t kNowSeconds = 1'800'000'000;
 
 class FixedClock final : public runtime::Clock {
  public:
   MonoTime Monotonic() override { return {}; }
-  WallTime Wall() override { return {kNow * 1'000'000'000}; }
+  WallTime Wall() override { return {kNowSeconds * 1'000'000'000}; }
 };
 
 template <typename Write>
@@ -68,7 +68,7 @@ struct Wish final {
   // As in OpenSSL's configuration files.
   std::vector<std::pair<int, std::string>> extensions;
   long serial = 1;
-  int64_t valid_until = kNow + kDay;
+  int64_t valid_until = kNowSeconds + kDaySeconds;
 };
 
 // Signs itself without an issuer.
@@ -77,7 +77,7 @@ Identity Make(const Wish& wish, const Identity* issuer, TlsHandle<EVP_PKEY> key 
   X509* const own = made.certificate.get();
   X509_set_version(own, 2);
   ASN1_INTEGER_set(X509_get_serialNumber(own), wish.serial);
-  ASN1_TIME_set(X509_getm_notBefore(own), kNow - 100 * kDay);
+  ASN1_TIME_set(X509_getm_notBefore(own), kNowSeconds - 100 * kDaySeconds);
   ASN1_TIME_set(X509_getm_notAfter(own), wish.valid_until);
   EXPECT_EQ(X509_set_pubkey(own, made.key.get()), 1);
   X509_NAME_add_entry_by_txt(X509_get_subject_name(own), "CN", MBSTRING_UTF8,
@@ -179,7 +179,7 @@ TlsHandle<X509_CRL> Revocation(const Identity& authority, const std::vector<long
   TlsHandle<X509_CRL> list(X509_CRL_new());
   X509_CRL_set_version(list.get(), 1);
   X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(authority.certificate.get()));
-  const TlsHandle<ASN1_TIME> time(ASN1_TIME_set(nullptr, kNow - 50 * kDay));
+  const TlsHandle<ASN1_TIME> time(ASN1_TIME_set(nullptr, kNowSeconds - 50 * kDaySeconds));
   X509_CRL_set1_lastUpdate(list.get(), time.get());
   X509_CRL_set1_nextUpdate(list.get(), time.get());  // (Nobody has renewed it.)
   for (const long serial : serials) {
@@ -277,7 +277,7 @@ TEST(TlsVerify, ARenewedAuthorityIsTheSame) {
   EXPECT_BELIEVED(Visit(leaf, after.pem(), "a"));
   // One that has ended beside it is in nobody's way.
   wish.serial = 3;
-  wish.valid_until = kNow - kDay;
+  wish.valid_until = kNowSeconds - kDaySeconds;
   EVP_PKEY_up_ref(before.key.get());
   const Identity ended = Make(wish, nullptr, TlsHandle<EVP_PKEY>(before.key.get()));
   EXPECT_BELIEVED(Visit(leaf, ended.pem() + after.pem(), "a"));
@@ -312,8 +312,8 @@ TEST(TlsVerify, WhoMayBeAServerIsOne) {
 
 TEST(TlsIssuer, AnyAuthorityMayIssue) {
   const Wish without_key_id = {"old", {{NID_basic_constraints, "critical,CA:TRUE"}}};
-  const WallTime now{kNow * 1'000'000'000};
-  const TlsSubject subject{"n1", {"a"}, now, now + Seconds(kDay)};
+  const WallTime now{kNowSeconds * 1'000'000'000};
+  const TlsSubject subject{"n1", {"a"}, now, now + Seconds(kDaySeconds)};
   for (const char* const type : {"ED25519", "ED448"}) {
     const Identity authority = Make(without_key_id, nullptr,
                                     TlsHandle<EVP_PKEY>(EVP_PKEY_Q_keygen(nullptr, nullptr, type)));

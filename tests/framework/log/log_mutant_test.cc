@@ -9,9 +9,6 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr GroupId kA(1);
-constexpr GroupId kB(2);
-
 class Planted final {
  public:
   explicit Planted(mutant::Id id) { mutant::Plant(id); }
@@ -20,7 +17,7 @@ class Planted final {
   ~Planted() { mutant::Plant(mutant::Id::kNone); }
 };
 
-LogOptions SmallSegments() {
+LogOptions TinySegments() {
   LogOptions options;
   options.segment_bytes = 1024;
   return options;
@@ -75,7 +72,7 @@ TEST(LogMutants, RecoveryGoesOnPastABadRecord) {
 TEST(LogMutants, TermIsForgottenWithTheSegmentThatHeldIt) {
   for (const bool plant : {false, true}) {
     const Planted planted(plant ? mutant::kM27TermBackwardAfterSnapshot : mutant::Id::kNone);
-    LogBench bench(SmallSegments());
+    LogBench bench(TinySegments());
     ASSERT_TRUE(bench.Start().ok());
     bench.Append(kB, Entries(1, 9, 1, 1));
     bench.Pump();

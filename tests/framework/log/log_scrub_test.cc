@@ -12,12 +12,10 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr GroupId kA(1);
-constexpr GroupId kB(2);
 constexpr uint64_t kBatches = 9;
-const LogIdentity kIdentity{ClusterId(7), NodeId(3), ShardId(0)};
+const LogIdentity kScrubbedIdentity{ClusterId(7), NodeId(3), ShardId(0)};
 
-LogOptions SmallSegments() {
+LogOptions ScrubbedSegments() {
   LogOptions options;
   options.segment_bytes = 1024;
   return options;
@@ -30,8 +28,8 @@ raft::Persist Whole(uint64_t term, uint64_t last, uint64_t commit) {
 }
 
 // Two groups that wrote kBatches batches together, and know what they wrote.
-struct Past final {
-  Past() {
+struct TwoGroups final {
+  TwoGroups() {
     bench.Listen(kA);
     bench.Listen(kB);
     CHECK_OK(bench.Start());
@@ -55,7 +53,7 @@ struct Past final {
     absl::Status status;
     RunInFiber([&](Fiber& fiber) {
       Pace pace(0);
-      status = CheckSegment(fiber, bench.disk, "wal", kIdentity, segment.sequence,
+      status = CheckSegment(fiber, bench.disk, "wal", kScrubbedIdentity, segment.sequence,
                             segment.used_bytes, pace);
     });
     return status;
@@ -68,18 +66,18 @@ struct Past final {
   }
   // What a restart after a power loss finds.
   std::string Recovered() {
-    LogBench after(SmallSegments());
+    LogBench after(ScrubbedSegments());
     bench.LosePower();
     after.disk.SetContents(bench.disk.Contents());
     const absl::Status opened = after.Open();
     return opened.ok() ? TextOf(after.recovered) : opened.ToString();
   }
 
-  LogBench bench{SmallSegments()};
+  LogBench bench{ScrubbedSegments()};
 };
 
 TEST(LogScrub, EveryFlippedBitOfWhatWasAcknowledgedIsFound) {
-  Past past;
+  TwoGroups past;
   const std::vector<SegmentExtent> segments = past.bench.log->segments();
   ASSERT_GE(segments.size(), 3u);
   ASSERT_TRUE(past.CheckAll().ok());
@@ -94,7 +92,7 @@ TEST(LogScrub, EveryFlippedBitOfWhatWasAcknowledgedIsFound) {
 }
 
 TEST(LogScrub, ASectorThatCannotBeReadIsDamageAndAnErrorOfAMomentIsNot) {
-  Past past;
+  TwoGroups past;
   const SegmentExtent first = past.bench.log->segments().front();
   int failures = 2;
   past.bench.disk.hook = [&](const std::string& operation, const std::string&) {
@@ -107,9 +105,9 @@ TEST(LogScrub, ASectorThatCannotBeReadIsDamageAndAnErrorOfAMomentIsNot) {
 }
 
 TEST(LogScrub, ALogThatIsWrittenAnewLosesNothingAndKeepsNoDamage) {
-  Past sound;
+  TwoGroups sound;
   const std::string expected = sound.Recovered();
-  Past past;
+  TwoGroups past;
   past.Damage(2, 300);
   ASSERT_FALSE(past.CheckAll().ok());
   past.bench.log->WriteAnew();
@@ -128,7 +126,7 @@ TEST(LogScrub, ALogThatIsWrittenAnewLosesNothingAndKeepsNoDamage) {
 }
 
 TEST(LogScrub, WritesThatWaitAreAcknowledgedWithTheWhole) {
-  Past past;
+  TwoGroups past;
   past.bench.Append(kA, Entries(kBatches + 1, 2, kBatches + 1, kBatches + 1));
   past.bench.whole = [](GroupId group) {
     return group == kA ? Whole(2, kBatches + 1, kBatches)
@@ -141,11 +139,11 @@ TEST(LogScrub, WritesThatWaitAreAcknowledgedWithTheWhole) {
 }
 
 TEST(LogScrub, ADeathAtAnyStepLeavesTheDamagedLogOrTheWholeOne) {
-  Past sound;
+  TwoGroups sound;
   const std::string expected = sound.Recovered();
   int wholes = 0;
   for (int steps = 0;; ++steps) {
-    Past past;
+    TwoGroups past;
     past.Damage(2, 300);
     int left = steps;
     past.bench.disk.hook = [&](const std::string&, const std::string&) {
@@ -169,7 +167,7 @@ TEST(LogScrub, ADeathAtAnyStepLeavesTheDamagedLogOrTheWholeOne) {
 }
 
 TEST(LogScrub, WhatNobodyKnowsEndsTheLogForARestartToMend) {
-  Past past;
+  TwoGroups past;
   past.bench.whole = nullptr;
   past.bench.log->WriteAnew();
   past.bench.Pump();
@@ -177,7 +175,7 @@ TEST(LogScrub, WhatNobodyKnowsEndsTheLogForARestartToMend) {
 }
 
 TEST(LogScrub, PlantedItComparesNothing) {
-  Past past;
+  TwoGroups past;
   past.Damage(2, 300);
   mutant::Plant(mutant::kM160ScrubberSkipsChecksums);
   EXPECT_TRUE(past.CheckAll().ok());
@@ -185,7 +183,7 @@ TEST(LogScrub, PlantedItComparesNothing) {
 }
 
 TEST(LogScrub, ItReadsNoFasterThanItMay) {
-  Past past;
+  TwoGroups past;
   uint64_t bytes = 0;
   for (const SegmentExtent& segment : past.bench.log->segments()) bytes += segment.used_bytes;
   RunInFiber([&](Fiber& fiber) {
@@ -193,7 +191,7 @@ TEST(LogScrub, ItReadsNoFasterThanItMay) {
     Pace pace(1000);
     for (const SegmentExtent& segment : past.bench.log->segments()) {
       if (segment.used_bytes == 0) continue;
-      EXPECT_TRUE(CheckSegment(fiber, past.bench.disk, "wal", kIdentity, segment.sequence,
+      EXPECT_TRUE(CheckSegment(fiber, past.bench.disk, "wal", kScrubbedIdentity, segment.sequence,
                                segment.used_bytes, pace)
                       .ok());
     }

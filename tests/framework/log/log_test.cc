@@ -11,9 +11,6 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr GroupId kA(1);
-constexpr GroupId kB(2);
-
 LogOptions SmallSegments(uint64_t bytes = 1024) {
   LogOptions options;
   options.segment_bytes = bytes;

@@ -16,6 +16,9 @@
 
 namespace lockstep::replica {
 
+inline constexpr GroupId kA(1);
+inline constexpr GroupId kB(2);
+
 // The parts of an Environment that a log has no business with: touching one aborts.
 class Forbidden final : public runtime::Clock,
                         public runtime::Random,

@@ -12,7 +12,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr ClusterId kCluster(7);
+constexpr ClusterId kPeersCluster(7);
 constexpr NodeId kSelf(1);
 constexpr NodeId kPeer(2);
 
@@ -36,7 +36,7 @@ class PeerTransportTest : public testing::Test, protected PeerHandler {
 
   static wire::Hello GoodHello() {
     return {wire::kProtocolVersion,
-            kCluster,
+            kPeersCluster,
             kPeer,
             ShardId(0),
             wire::Purpose::kRaft,
@@ -79,13 +79,22 @@ class PeerTransportTest : public testing::Test, protected PeerHandler {
 
   wire::HelloAnswer Admit(Fiber&, const wire::Hello& hello) override {
     if (hello.purpose == wire::Purpose::kJoin) return {wire::HelloRefusal::kNone, {}, "info"};
-    if (hello.node == kPeer && hello.cluster == kCluster) return {};
+    if (hello.node == kPeer && hello.cluster == kPeersCluster) return {};
     return {wire::HelloRefusal::kRemoved, "go away", {}};
   }
   bool StillAdmits(const wire::Hello&) override { return still_admits_; }
   wire::Hello MakeHello(NodeId to, wire::Purpose purpose) override {
-    return {
-        wire::kProtocolVersion, kCluster, kSelf, ShardId(0), purpose, to, 11, 0, "self:1", 0, {}};
+    return {wire::kProtocolVersion,
+            kPeersCluster,
+            kSelf,
+            ShardId(0),
+            purpose,
+            to,
+            11,
+            0,
+            "self:1",
+            0,
+            {}};
   }
   uint64_t DurableBatch() override { return durable_batch_; }
   void OnProgress(NodeId peer, const wire::Progress& progress) override {
@@ -397,7 +406,7 @@ TEST_F(PeerTransportTest, APeerIsDialedAgainAfterItsConnectionBroke) {
       wire::FrameDecoder decoder;
       const auto frame = ReadFrame(fiber, **stream, decoder);
       const auto* hello = frame.ok() ? std::get_if<wire::Hello>(&*frame) : nullptr;
-      if (hello != nullptr && hello->node == kSelf && hello->cluster == kCluster) ++hellos;
+      if (hello != nullptr && hello->node == kSelf && hello->cluster == kPeersCluster) ++hellos;
     }
   });
   EXPECT_TRUE(edge::RunUntil(scheduler_, [&] { return hellos == 3; }));

@@ -15,7 +15,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr NodeId kPeer(2);
+constexpr NodeId kStartedPeer(2);
 
 // A peer's data directory: what its processes write of themselves. Copied as a directory is.
 class StartRecordsTest : public testing::Test {
@@ -29,7 +29,7 @@ class StartRecordsTest : public testing::Test {
     MemoryDisk disk;
     disk.SetContents(files);
     wire::Hello hello;
-    hello.node = kPeer;
+    hello.node = kStartedPeer;
     RunInFiber([&](Fiber& fiber) {
       StartRecords records(disk, "shard-0");
       ASSERT_TRUE(records.Load(fiber).ok());
@@ -55,7 +55,7 @@ TEST_F(StartRecordsTest, WhoHasAllThatWasHeardOfItComesBack) {
   uint64_t batch = 0;
   for (int start = 0; start < 40; ++start) {
     EXPECT_TRUE(LetsIn(StartOn(files, batch))) << start;
-    records_.Heard(kPeer, batch + 3);
+    records_.Heard(kStartedPeer, batch + 3);
     batch += 3;
   }
   // While nobody listened it was started more often than it tells.
@@ -66,7 +66,7 @@ TEST_F(StartRecordsTest, WhoHasAllThatWasHeardOfItComesBack) {
 TEST_F(StartRecordsTest, WhatTheLogLostSinceIsNoticed) {
   Files files;
   ASSERT_TRUE(LetsIn(StartOn(files, 10)));
-  records_.Heard(kPeer, 12);
+  records_.Heard(kStartedPeer, 12);
   Files other = files;
   EXPECT_FALSE(LetsIn(StartOn(files, 11))) << "a copy, or a write that never reached its place";
   EXPECT_FALSE(LetsIn(StartOn(files, 30))) << "however much it wrote meanwhile with others";
@@ -121,7 +121,7 @@ TEST_F(StartRecordsTest, WhatWasHeardSurvivesARestart) {
     disk_.LosePower();
     StartRecords again(disk_, "shard-0");
     ASSERT_TRUE(again.Load(fiber).ok());
-    EXPECT_EQ(again.KeptOf(kPeer).number, 2u);
+    EXPECT_EQ(again.KeptOf(kStartedPeer).number, 2u);
     EXPECT_TRUE(again.IsOutdated(StartOn(copy, 10)));
     EXPECT_FALSE(again.IsOutdated(StartOn(files, 10)));
   });
@@ -129,7 +129,7 @@ TEST_F(StartRecordsTest, WhatWasHeardSurvivesARestart) {
 
 TEST_F(StartRecordsTest, AnOlderProgramDoesNotSay) {
   wire::Hello hello;
-  hello.node = kPeer;
+  hello.node = kStartedPeer;
   EXPECT_TRUE(LetsIn(hello));
   Files files;
   ASSERT_TRUE(LetsIn(StartOn(files, 10)));
@@ -140,7 +140,7 @@ TEST_F(StartRecordsTest, PlantedOlderCopyIsLetIn) {
   mutant::Plant(mutant::kM230OlderCopyLetIn);
   Files files;
   ASSERT_TRUE(LetsIn(StartOn(files, 10)));
-  records_.Heard(kPeer, 12);
+  records_.Heard(kStartedPeer, 12);
   EXPECT_TRUE(LetsIn(StartOn(files, 10)));
 }
 

@@ -9,8 +9,6 @@
 namespace lockstep::raft::testing {
 namespace {
 
-constexpr uint64_t kElection = 100;  // ticks, as in Options
-
 void PreferThree(Options& options) { options.priority = options.self == N(3) ? 5 : 1; }
 
 // How often anybody became leader so far.

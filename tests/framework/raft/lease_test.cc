@@ -10,7 +10,6 @@ namespace lockstep::raft::testing {
 namespace {
 
 constexpr int64_t kTickNs = 1000;
-constexpr uint64_t kElection = 100;
 
 // Three nodes whose clocks a test sets; node 1 leads.
 class Lease : public ::testing::Test {

@@ -8,8 +8,6 @@
 namespace lockstep::raft::testing {
 namespace {
 
-constexpr uint64_t kElection = 100;
-
 class Quiescence : public ::testing::Test {
  protected:
   Quiescence() {

@@ -27,7 +27,7 @@ std::unique_ptr<Raft> MakeRaft(HardState hard_state, std::vector<Entry> entries)
   return std::make_unique<Raft>(options, std::move(initial));
 }
 
-AppendRequest Append(uint64_t prev_index, uint64_t prev_term, std::vector<Entry> entries) {
+AppendRequest AppendAfter(uint64_t prev_index, uint64_t prev_term, std::vector<Entry> entries) {
   return AppendRequest{Index(prev_index), Term(prev_term), Index(0), std::move(entries)};
 }
 
@@ -79,7 +79,7 @@ TEST(Snapshot, NodeDoesNotCampaignWhileItInstalls) {
 TEST(Snapshot, EntriesBehindItAreHandedOverOnlyOnceItIsDurable) {
   auto raft = MakeRaft({Term(1), {}, {}}, {});
   const Effects install = raft->Step(MakeMessage(2, 1, 2, Snapshot(9, 2, Voters({1, 2, 3}))));
-  AppendRequest append = Append(9, 2, {MakeEntry(2, 10)});
+  AppendRequest append = AppendAfter(9, 2, {MakeEntry(2, 10)});
   append.commit = Index(10);
   const Effects effects = raft->Step(MakeMessage(2, 1, 2, append));
   EXPECT_TRUE(effects.committed.empty());
@@ -174,7 +174,7 @@ TEST(LostState, NothingIsAppliedButTheLogVotesAndGrows) {
   request.last_index = Index(6);
   effects = raft->Step(MakeMessage(2, 1, 4, request));
   EXPECT_TRUE(std::get<VoteReply>(effects.send_after_persist.at(0).message.body).granted);
-  effects = raft->Step(MakeMessage(2, 1, 4, Append(6, 2, {MakeEntry(4, 7)})));
+  effects = raft->Step(MakeMessage(2, 1, 4, AppendAfter(6, 2, {MakeEntry(4, 7)})));
   EXPECT_EQ(std::get<AppendReply>(effects.send_after_persist.at(0).message.body).index, Index(7));
   EXPECT_TRUE(raft->Persisted(effects.persist->id).committed.empty());
 }
@@ -287,9 +287,9 @@ TEST(Abstaining, ItEndsWhenTheLogReachesTheLeadersEnd) {
   Heartbeat heartbeat;
   heartbeat.last_index = Index(4);
   (void)raft->Step(MakeMessage(2, 1, 2, heartbeat));
-  (void)raft->Step(MakeMessage(2, 1, 2, Append(2, 1, {MakeEntry(2, 3)})));
+  (void)raft->Step(MakeMessage(2, 1, 2, AppendAfter(2, 1, {MakeEntry(2, 3)})));
   EXPECT_TRUE(raft->hard_state().abstains);
-  const Effects effects = raft->Step(MakeMessage(2, 1, 2, Append(3, 2, {MakeEntry(2, 4)})));
+  const Effects effects = raft->Step(MakeMessage(2, 1, 2, AppendAfter(3, 2, {MakeEntry(2, 4)})));
   EXPECT_FALSE(raft->hard_state().abstains);
   EXPECT_FALSE(effects.persist->hard_state->abstains) << "in the write of the entries, or later";
 }
@@ -301,7 +301,7 @@ TEST(Abstaining, ALeaderOfAnotherTermHasAnEndOfItsOwn) {
   (void)raft->Step(MakeMessage(2, 1, 2, heartbeat));
   heartbeat.last_index = Index(9);
   (void)raft->Step(MakeMessage(3, 1, 3, heartbeat));
-  (void)raft->Step(MakeMessage(3, 1, 3, Append(2, 1, {MakeEntry(3, 3)})));
+  (void)raft->Step(MakeMessage(3, 1, 3, AppendAfter(2, 1, {MakeEntry(3, 3)})));
   EXPECT_TRUE(raft->hard_state().abstains);
 }
 
@@ -349,12 +349,14 @@ TEST(Abstaining, EndsInAnIdleGroupWhoseLeaderBelievesThatNothingIsMissing) {
 
 TEST(WriteId, OldWriteDoesNotAcknowledgeWhatOverwroteIt) {
   auto raft = MakeRaft({Term(1), {}, {}}, {});
-  const Effects first = raft->Step(MakeMessage(2, 1, 1, Append(0, 0, {MakeEntry(1, 1, "old")})));
-  const Effects second = raft->Step(MakeMessage(3, 1, 2, Append(0, 0, {MakeEntry(2, 1, "new")})));
+  const Effects first =
+      raft->Step(MakeMessage(2, 1, 1, AppendAfter(0, 0, {MakeEntry(1, 1, "old")})));
+  const Effects second =
+      raft->Step(MakeMessage(3, 1, 2, AppendAfter(0, 0, {MakeEntry(2, 1, "new")})));
   ASSERT_LT(first.persist->id, second.persist->id);
   EXPECT_EQ(first.send_after_persist[0].after, first.persist->id);
   EXPECT_EQ(second.send_after_persist[0].after, second.persist->id);
-  AppendRequest commit = Append(1, 2, {});
+  AppendRequest commit = AppendAfter(1, 2, {});
   commit.commit = Index(1);
   EXPECT_TRUE(raft->Step(MakeMessage(3, 1, 2, commit)).committed.empty());
   // Write 1 becomes durable: the entry that is in the log now is not.
@@ -367,11 +369,11 @@ TEST(WriteId, OldWriteDoesNotAcknowledgeWhatOverwroteIt) {
 // A -> B -> A: the same entry is written, overwritten and written again.
 TEST(WriteId, EntryThatComesBackNeedsItsOwnWrite) {
   auto raft = MakeRaft({Term(1), {}, {}}, {});
-  const Effects a = raft->Step(MakeMessage(2, 1, 1, Append(0, 0, {MakeEntry(1, 1, "a")})));
-  const Effects b = raft->Step(MakeMessage(3, 1, 2, Append(0, 0, {MakeEntry(2, 1, "b")})));
-  const Effects again = raft->Step(MakeMessage(2, 1, 3, Append(0, 0, {MakeEntry(1, 1, "a")})));
+  const Effects a = raft->Step(MakeMessage(2, 1, 1, AppendAfter(0, 0, {MakeEntry(1, 1, "a")})));
+  const Effects b = raft->Step(MakeMessage(3, 1, 2, AppendAfter(0, 0, {MakeEntry(2, 1, "b")})));
+  const Effects again = raft->Step(MakeMessage(2, 1, 3, AppendAfter(0, 0, {MakeEntry(1, 1, "a")})));
   EXPECT_EQ(again.send_after_persist[0].after, again.persist->id);
-  AppendRequest commit = Append(1, 1, {});
+  AppendRequest commit = AppendAfter(1, 1, {});
   commit.commit = Index(1);
   (void)raft->Step(MakeMessage(2, 1, 3, commit));
   EXPECT_TRUE(raft->Persisted(a.persist->id).committed.empty());
@@ -381,7 +383,7 @@ TEST(WriteId, EntryThatComesBackNeedsItsOwnWrite) {
 
 TEST(WriteId, AnswerWithoutAWriteOfItsOwnWaitsForTheOneUnderWay) {
   auto raft = MakeRaft({Term(1), {}, {}}, {});
-  const Message append = MakeMessage(2, 1, 1, Append(0, 0, {MakeEntry(1, 1)}));
+  const Message append = MakeMessage(2, 1, 1, AppendAfter(0, 0, {MakeEntry(1, 1)}));
   const Effects first = raft->Step(append);
   const Effects copy = raft->Step(append);
   EXPECT_FALSE(copy.persist.has_value());
@@ -399,7 +401,7 @@ TEST(WriteId, DeposedLeadersWriteDoesNotCountInItsNextTerm) {
   const WriteId old = cluster.node(1).writes.back().id;
   cluster.network().clear();
   cluster.Handle(1, cluster.raft(1).Step(MakeMessage(
-                        2, 1, 2, Append(1, 1, {MakeEntry(2, 2, "new"), MakeEntry(2, 3)}))));
+                        2, 1, 2, AppendAfter(1, 1, {MakeEntry(2, 2, "new"), MakeEntry(2, 3)}))));
   cluster.network().clear();
   cluster.Handle(1, cluster.raft(1).Persisted(old));
   EXPECT_TRUE(cluster.network().empty()) << "nothing is acknowledged yet";

@@ -15,6 +15,8 @@
 
 namespace lockstep::raft::testing {
 
+inline constexpr uint64_t kElection = 100;  // ticks, as in Options
+
 inline NodeId N(uint64_t id) { return NodeId(id); }
 std::vector<NodeId> Nodes(const std::vector<uint64_t>& ids);
 Configuration Voters(const std::vector<uint64_t>& ids);

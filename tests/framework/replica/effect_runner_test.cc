@@ -15,7 +15,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr GroupId kGroup(4);
+constexpr GroupId kRunnerGroup(4);
 
 class EchoMachine final : public machine::StateMachine {
  public:
@@ -38,12 +38,12 @@ class EffectRunnerTest : public testing::Test,
  protected:
   EffectRunnerTest()
       : raft_(OptionsOf(), InitialOf()),
-        applier_({kGroup, *group_, machine_, snapshots_, *this, no_faults_, nullptr},
+        applier_({kRunnerGroup, *group_, machine_, snapshots_, *this, no_faults_, nullptr},
                  Meta(0, 0).configuration) {
     CHECK_OK(bench_.Start());
     runner_ = std::make_unique<EffectRunner>(
-        EffectRunner::Parts{kGroup, raft_, *bench_.log, *this, applier_, *this, nullptr});
-    bench_.log->Register(kGroup, *runner_);
+        EffectRunner::Parts{kRunnerGroup, raft_, *bench_.log, *this, applier_, *this, nullptr});
+    bench_.log->Register(kRunnerGroup, *runner_);
     bench_.disk.hook = [this](const std::string& operation, const std::string&) {
       if (operation == "write and sync") events_.push_back("sync");
       return absl::OkStatus();
@@ -51,7 +51,7 @@ class EffectRunnerTest : public testing::Test,
   }
   ~EffectRunnerTest() override {
     mutant::Plant(mutant::Id::kNone);
-    bench_.log->Unregister(kGroup);
+    bench_.log->Unregister(kRunnerGroup);
     bench_.Kill();
   }
 
@@ -116,7 +116,7 @@ class EffectRunnerTest : public testing::Test,
   Forbidden no_faults_;
   SnapshotStore snapshots_{bench_.disk, "snapshots"};
   store::MemoryStore store_;
-  const std::unique_ptr<machine::GroupStore> group_ = store_.Group(kGroup);
+  const std::unique_ptr<machine::GroupStore> group_ = store_.Group(kRunnerGroup);
   EchoMachine machine_;
   raft::Raft raft_;
   Applier applier_;
@@ -181,10 +181,10 @@ TEST_F(EffectRunnerTest, MessagesKeepTheOrderInWhichTheCoreMadeThem) {
 
 TEST_F(EffectRunnerTest, ASnapshotIsInstalledBehindTheLogAndBeforeLaterEntries) {
   RunInFiber([this](Fiber& fiber) {
-    auto writer = snapshots_.Begin(fiber, kGroup, raft::Index(20));
+    auto writer = snapshots_.Begin(fiber, kRunnerGroup, raft::Index(20));
     CHECK_OK(writer.status());
-    CHECK_OK((*writer)->Append(fiber,
-                               wire::SnapshotBegin{kGroup, Meta(20, 1), raft::Term(1), NodeId(1)}));
+    CHECK_OK((*writer)->Append(
+        fiber, wire::SnapshotBegin{kRunnerGroup, Meta(20, 1), raft::Term(1), NodeId(1)}));
     CHECK_OK((*writer)->Append(fiber, wire::SnapshotEnd{0, 0}));
     CHECK_OK((*writer)->Commit(fiber));
   });

@@ -16,7 +16,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr SessionId kSession(77);
+constexpr SessionId kProposerSession(77);
 constexpr NodeId kOwner(3);
 
 // Callers in fibers; the test is the leader and the applier.
@@ -53,7 +53,7 @@ class ProposalsTest : public testing::Test {
   }
 
   void Applied(uint64_t number, Admission admission, std::string result,
-               SessionId session = kSession) {
+               SessionId session = kProposerSession) {
     std::vector<AppliedRequest> requests{
         {session, RequestNumber(number), admission, std::move(result)}};
     proposals_.OnApplied(requests);
@@ -62,7 +62,7 @@ class ProposalsTest : public testing::Test {
   void Registered() { Applied(0, Admission::kNew, ""); }
 
   fiber::Scheduler scheduler_;
-  Proposals proposals_{kSession, kOwner};
+  Proposals proposals_{kProposerSession, kOwner};
   std::vector<std::unique_ptr<Caller>> callers_;
   fiber::Scope scope_{scheduler_};
 };
@@ -170,7 +170,7 @@ TEST_F(ProposalsTest, WhoHasTimeLeftIsSentAgainToAnOverloadedLeader) {
 // A burst of large requests fills the log before its first flush has ended.
 TEST_F(ProposalsTest, WhileTheLogIsFullRequestsWaitAndUpkeepDoesNot) {
   bool is_full = true;
-  Proposals proposals(kSession, kOwner, {}, [&] { return is_full; });
+  Proposals proposals(kProposerSession, kOwner, {}, [&] { return is_full; });
   fiber::Scope scope(scheduler_);
   std::vector<absl::Status> ended;
   const auto propose = [&](machine::Purpose purpose) {
@@ -197,7 +197,7 @@ TEST_F(ProposalsTest, WhileTheLogIsFullRequestsWaitAndUpkeepDoesNot) {
 }
 
 TEST_F(ProposalsTest, RequestsOutlastASlowFlushButNotALogThatStaysFull) {
-  Proposals proposals(kSession, kOwner, {}, [] { return true; });
+  Proposals proposals(kProposerSession, kOwner, {}, [] { return true; });
   fiber::Scope scope(scheduler_);
   std::optional<absl::Status> ended;
   scope.Spawn("caller", [&](Fiber& fiber) {
@@ -272,7 +272,7 @@ TEST_F(ProposalsTest, PlantedBugRefusesWhatAnEarlierLeaderMayHaveTaken) {
 // Callers come and go at random; what is held is what waits, and never more than the limits.
 TEST_F(ProposalsTest, NoMoreIsHeldThanTheLimitsSay) {
   constexpr ProposalLimits kLimits{.count_max = 5, .bytes_max = 2000, .waiting_bytes_max = 0};
-  Proposals proposals(kSession, kOwner, kLimits);
+  Proposals proposals(kProposerSession, kOwner, kLimits);
   base::SequentialRandom random(7);
   fiber::Scope scope(scheduler_);
   size_t waiting = 0;
@@ -465,7 +465,7 @@ TEST_F(ProposalsTest, ARestMakesUpForSlowness) {
 }
 
 TEST_F(ProposalsTest, ALargeRequestPassesAloneAndPlantedBugLetsEverybodyIn) {
-  Proposals proposals(kSession, kOwner,
+  Proposals proposals(kProposerSession, kOwner,
                       {.count_max = 100, .bytes_max = 10, .waiting_bytes_max = 0});
   fiber::Scope scope(scheduler_);
   size_t waiting = 0;
@@ -492,7 +492,7 @@ TEST_F(ProposalsTest, ALargeRequestPassesAloneAndPlantedBugLetsEverybodyIn) {
 
 TEST_F(ProposalsTest, UpkeepIsLetInHoweverManyRequestsArePending) {
   constexpr size_t kRequests = 3;
-  Proposals proposals(kSession, kOwner, {.count_max = kRequests * 4});
+  Proposals proposals(kProposerSession, kOwner, {.count_max = kRequests * 4});
   fiber::Scope scope(scheduler_);
   std::vector<absl::Status> results;
   const auto propose = [&](machine::Purpose purpose) {
@@ -549,7 +549,7 @@ TEST_F(ProposalsTest, ASupersededSessionAbortsItsCallsAndAFreshOneIsOpened) {
   Applied(1, Admission::kUnknownSession, "");
   ASSERT_TRUE(caller.done);
   EXPECT_TRUE(absl::IsAborted(caller.result.status()));
-  EXPECT_NE(proposals_.session(), kSession);
+  EXPECT_NE(proposals_.session(), kProposerSession);
   Propose("b");
   EXPECT_EQ(Take(), "r 2:b");
 }
@@ -560,7 +560,7 @@ TEST_F(ProposalsTest, ASessionThatWasNeverSeenOpenIsReplacedToo) {
   Take();
   Applied(1, Admission::kUnknownSession, "");
   EXPECT_TRUE(caller.done);
-  EXPECT_NE(proposals_.session(), kSession);
+  EXPECT_NE(proposals_.session(), kProposerSession);
 }
 
 TEST_F(ProposalsTest, ASnapshotAnswersWhatItCovers) {
@@ -571,8 +571,8 @@ TEST_F(ProposalsTest, ASnapshotAnswersWhatItCovers) {
   const auto group = store.Group(GroupId(1));
   const auto transaction = group->Begin();
   ClientSessions sessions;
-  sessions.Register(kSession, kOwner, *transaction);
-  sessions.Record(kSession, RequestNumber(1), "from the snapshot");
+  sessions.Register(kProposerSession, kOwner, *transaction);
+  sessions.Record(kProposerSession, RequestNumber(1), "from the snapshot");
   proposals_.OnSnapshotInstalled(sessions);
   scheduler_.RunReady();
   ASSERT_TRUE(covered.done);
@@ -632,8 +632,9 @@ TEST_F(ProposalsTest, AResultStandsWhateverComesBeforeItsCallerWakes) {
   Registered();
   const Caller& caller = Propose("a");
   Take();
-  std::vector<AppliedRequest> requests = {{kSession, RequestNumber(1), Admission::kNew, "result"},
-                                          {kSession, RequestNumber(1), Admission::kStale, ""}};
+  std::vector<AppliedRequest> requests = {
+      {kProposerSession, RequestNumber(1), Admission::kNew, "result"},
+      {kProposerSession, RequestNumber(1), Admission::kStale, ""}};
   proposals_.OnApplied(requests);
   proposals_.OnRefused({RequestNumber(1)}, true);
   proposals_.ResendAll();
@@ -672,7 +673,7 @@ TEST_F(ProposalsTest, OneBurstAfterAnotherFindsRoomToWait) {
 
 TEST_F(ProposalsTest, ALogThatWasCutInBetweenHasNotBeenFullForLong) {
   bool is_full = true;
-  Proposals proposals(kSession, kOwner, {}, [&] { return is_full; });
+  Proposals proposals(kProposerSession, kOwner, {}, [&] { return is_full; });
   fiber::Scope scope(scheduler_);
   int ended = 0;
   for (int round = 0; round < 3; ++round) {
@@ -690,7 +691,7 @@ TEST_F(ProposalsTest, ALogThatWasCutInBetweenHasNotBeenFullForLong) {
     scheduler_.RunReady();
     ASSERT_EQ(ended, round);
     std::vector<AppliedRequest> requests = {
-        {kSession, proposals.acked_below(), Admission::kNew, ""}};
+        {kProposerSession, proposals.acked_below(), Admission::kNew, ""}};
     proposals.OnApplied(requests);
     scheduler_.RunReady();
     scheduler_.AdvanceTo(scheduler_.now() + Seconds(2));

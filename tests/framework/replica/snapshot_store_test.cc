@@ -13,7 +13,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr GroupId kGroup(4);
+constexpr GroupId kSnapshotGroup(4);
 
 wire::SnapshotBegin BeginOf(GroupId group, uint64_t index) {
   wire::SnapshotBegin begin;
@@ -55,24 +55,24 @@ class SnapshotStoreTest : public testing::Test {
 
 TEST_F(SnapshotStoreTest, ACommittedSnapshotSurvivesPowerLoss) {
   RunInFiber([this](Fiber& fiber) {
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
     disk_.LosePower();
     ASSERT_TRUE(store_.Open(fiber).ok());
-    EXPECT_EQ(*ReadAll(fiber, kGroup, 9), "onetwo");
+    EXPECT_EQ(*ReadAll(fiber, kSnapshotGroup, 9), "onetwo");
   });
 }
 
 TEST_F(SnapshotStoreTest, ThereIsNoSnapshotAtAnotherIndex) {
   RunInFiber([this](Fiber& fiber) {
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
-    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kGroup, 8).status()));
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
+    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kSnapshotGroup, 8).status()));
     EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, GroupId(5), 9).status()));
   });
 }
 
 TEST_F(SnapshotStoreTest, PowerLossAtAnyStepLeavesAWholeSnapshotOrNone) {
   RunInFiber([this](Fiber& fiber) {
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
     const size_t steps = disk_.operations.size();
     ASSERT_GE(steps, 5u);
     for (size_t last = 0; last < steps; ++last) {
@@ -82,11 +82,11 @@ TEST_F(SnapshotStoreTest, PowerLossAtAnyStepLeavesAWholeSnapshotOrNone) {
         return disk_.operations.size() > last ? absl::UnavailableError("no power")
                                               : absl::OkStatus();
       };
-      EXPECT_FALSE(Stage(fiber, kGroup, 9).ok());
+      EXPECT_FALSE(Stage(fiber, kSnapshotGroup, 9).ok());
       disk_.LosePower();
       disk_.hook = nullptr;
       ASSERT_TRUE(store_.Open(fiber).ok());
-      const absl::StatusOr<std::string> values = ReadAll(fiber, kGroup, 9);
+      const absl::StatusOr<std::string> values = ReadAll(fiber, kSnapshotGroup, 9);
       EXPECT_TRUE(absl::IsNotFound(values.status()) || (values.ok() && *values == "onetwo"))
           << "step " << last << ": " << values.status();
     }
@@ -95,7 +95,7 @@ TEST_F(SnapshotStoreTest, PowerLossAtAnyStepLeavesAWholeSnapshotOrNone) {
 
 TEST_F(SnapshotStoreTest, WhatWasNotCommittedStaysForItsSenderAndForNobodyElse) {
   RunInFiber([this](Fiber& fiber) {
-    wire::SnapshotBegin begin = BeginOf(kGroup, 9);
+    wire::SnapshotBegin begin = BeginOf(kSnapshotGroup, 9);
     begin.transfer = 77;
     const wire::SnapshotRow row{1, "key", "one"};
     {
@@ -119,7 +119,7 @@ TEST_F(SnapshotStoreTest, WhatWasNotCommittedStaysForItsSenderAndForNobodyElse) 
 
 TEST_F(SnapshotStoreTest, APartialSnapshotThatIsCutOrDamagedAnywhereGoesOnBehindItsLastWholeChunk) {
   RunInFiber([this](Fiber& fiber) {
-    wire::SnapshotBegin begin = BeginOf(kGroup, 9);
+    wire::SnapshotBegin begin = BeginOf(kSnapshotGroup, 9);
     begin.transfer = 77;
     {
       auto partial = store_.Resume(fiber, begin);
@@ -146,7 +146,7 @@ TEST_F(SnapshotStoreTest, APartialSnapshotThatIsCutOrDamagedAnywhereGoesOnBehind
         }
         ASSERT_TRUE(partial->writer->Append(fiber, wire::SnapshotEnd{2, 0}).ok());
         ASSERT_TRUE(partial->writer->Commit(fiber).ok());
-        EXPECT_EQ(ReadAll(fiber, kGroup, 9).value_or("damaged"), "onetwo") << at;
+        EXPECT_EQ(ReadAll(fiber, kSnapshotGroup, 9).value_or("damaged"), "onetwo") << at;
       }
     }
     EXPECT_EQ(chunks_seen, 1u);
@@ -155,46 +155,47 @@ TEST_F(SnapshotStoreTest, APartialSnapshotThatIsCutOrDamagedAnywhereGoesOnBehind
 
 TEST_F(SnapshotStoreTest, ASecondAttemptReplacesTheFirst) {
   RunInFiber([this](Fiber& fiber) {
-    auto writer = store_.Begin(fiber, kGroup, raft::Index(9));
-    ASSERT_TRUE((*writer)->Append(fiber, BeginOf(kGroup, 9)).ok());
+    auto writer = store_.Begin(fiber, kSnapshotGroup, raft::Index(9));
+    ASSERT_TRUE((*writer)->Append(fiber, BeginOf(kSnapshotGroup, 9)).ok());
     writer->reset();
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
-    EXPECT_EQ(*ReadAll(fiber, kGroup, 9), "onetwo");
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
+    EXPECT_EQ(*ReadAll(fiber, kSnapshotGroup, 9), "onetwo");
   });
 }
 
 TEST_F(SnapshotStoreTest, ASnapshotThatIsCutShortAnywhereIsDataLoss) {
   RunInFiber([this](Fiber& fiber) {
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
     const auto [path, whole] = *disk_.Contents().begin();
     for (size_t bytes = 0; bytes < whole.size(); ++bytes) {
       disk_.SetContents({{path, whole.substr(0, bytes)}});
-      EXPECT_TRUE(absl::IsDataLoss(ReadAll(fiber, kGroup, 9).status())) << bytes << " bytes";
+      EXPECT_TRUE(absl::IsDataLoss(ReadAll(fiber, kSnapshotGroup, 9).status()))
+          << bytes << " bytes";
     }
   });
 }
 
 TEST_F(SnapshotStoreTest, EveryDamagedByteIsNoticed) {
   RunInFiber([this](Fiber& fiber) {
-    ASSERT_TRUE(Stage(fiber, kGroup, 9).ok());
+    ASSERT_TRUE(Stage(fiber, kSnapshotGroup, 9).ok());
     const auto [path, whole] = *disk_.Contents().begin();
     for (size_t at = 0; at < whole.size(); ++at) {
       std::string damaged = whole;
       damaged[at] = static_cast<char>(damaged[at] ^ 0x10);
       disk_.SetContents({{path, damaged}});
-      EXPECT_FALSE(ReadAll(fiber, kGroup, 9).ok()) << "byte " << at;
+      EXPECT_FALSE(ReadAll(fiber, kSnapshotGroup, 9).ok()) << "byte " << at;
     }
   });
 }
 
 TEST_F(SnapshotStoreTest, FlushedSnapshotsOfThatGroupAreRemovedAndNoOthers) {
   RunInFiber([this](Fiber& fiber) {
-    for (const uint64_t index : {9, 10, 11}) ASSERT_TRUE(Stage(fiber, kGroup, index).ok());
+    for (const uint64_t index : {9, 10, 11}) ASSERT_TRUE(Stage(fiber, kSnapshotGroup, index).ok());
     ASSERT_TRUE(Stage(fiber, GroupId(40), 9).ok());
-    ASSERT_TRUE(store_.RemoveUpTo(fiber, kGroup, raft::Index(10)).ok());
-    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kGroup, 9).status()));
-    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kGroup, 10).status()));
-    EXPECT_TRUE(ReadAll(fiber, kGroup, 11).ok());
+    ASSERT_TRUE(store_.RemoveUpTo(fiber, kSnapshotGroup, raft::Index(10)).ok());
+    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kSnapshotGroup, 9).status()));
+    EXPECT_TRUE(absl::IsNotFound(ReadAll(fiber, kSnapshotGroup, 10).status()));
+    EXPECT_TRUE(ReadAll(fiber, kSnapshotGroup, 11).ok());
     EXPECT_TRUE(ReadAll(fiber, GroupId(40), 9).ok());
   });
 }
@@ -214,7 +215,7 @@ TEST(SnapshotSums, DependOnEveryPartOfEveryRow) {
 
 TEST_F(SnapshotStoreTest, NothingIsResumedBehindAFailedSyncOrOfAnotherSnapshot) {
   RunInFiber([this](Fiber& fiber) {
-    wire::SnapshotBegin begin = BeginOf(kGroup, 9);
+    wire::SnapshotBegin begin = BeginOf(kSnapshotGroup, 9);
     const auto chunks_found_then_one_staged = [&](uint64_t sequence = 0) {
       auto partial = store_.Resume(fiber, begin);
       CHECK_OK(partial->writer->Append(fiber, wire::SnapshotChunk{sequence, {{1, "k", "v"}}}));
@@ -240,7 +241,8 @@ TEST_F(SnapshotStoreTest, FilesOfOtherNamesStay) {
   const std::map<std::string, std::string> others = {
       {"snapshots/1.snap", ""}, {"snapshots/g4-1", ""}, {"snapshots/g4-x.snap", ""}};
   disk_.SetContents(others);
-  RunInFiber([this](Fiber& fiber) { CHECK_OK(store_.RemoveUpTo(fiber, kGroup, raft::Index(9))); });
+  RunInFiber(
+      [this](Fiber& fiber) { CHECK_OK(store_.RemoveUpTo(fiber, kSnapshotGroup, raft::Index(9))); });
   EXPECT_EQ(disk_.Contents(), others);
 }
 

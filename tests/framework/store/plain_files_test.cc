@@ -28,7 +28,7 @@ namespace {
 using machine::Column;
 using machine::OrderedStore;
 
-std::unique_ptr<OrderedStore> MustOpen(Fiber& fiber, const RocksStoreOptions& options) {
+std::unique_ptr<OrderedStore> OpenStore(Fiber& fiber, const RocksStoreOptions& options) {
   auto store = RocksStore::Open(fiber, options);
   CHECK_OK(store.status());
   return *std::move(store);
@@ -64,7 +64,7 @@ class PlainFilesTest : public ::testing::Test {
 
 TEST_F(PlainFilesTest, WithoutDirectReadsNothingIsDamaged) {
   RunInFiber([&](Fiber& fiber) {
-    const auto store = MustOpen(fiber, options_);
+    const auto store = OpenStore(fiber, options_);
     PutOne(fiber, *store, 5000);
     ASSERT_TRUE(store->Flush(fiber).ok());
     for (const char* rule : {"direct * EINVAL", "direct * EOPNOTSUPP"}) {
@@ -79,7 +79,7 @@ TEST_F(PlainFilesTest, WithoutDirectReadsNothingIsDamaged) {
 
 TEST_F(PlainFilesTest, WhatThisProcessMayNotReadIsNotDamaged) {
   RunInFiber([&](Fiber& fiber) {
-    const auto store = MustOpen(fiber, options_);
+    const auto store = OpenStore(fiber, options_);
     PutOne(fiber, *store, 5000);
     ASSERT_TRUE(store->Flush(fiber).ok());
     for (const char* error : {"EMFILE", "EACCES", "ESTALE", "EPERM"}) {
@@ -104,7 +104,7 @@ TEST_F(PlainFilesTest, WhatThisProcessMayNotLookAtIsNotGone) {
   options_.path = directory + "/state";
   RunInFiber([&](Fiber& fiber) {
     {
-      const auto store = MustOpen(fiber, options_);
+      const auto store = OpenStore(fiber, options_);
       PutOne(fiber, *store, 5000);
       ASSERT_TRUE(store->Flush(fiber).ok());
     }
@@ -125,7 +125,7 @@ TEST_F(PlainFilesTest, AQuotaIsAFullDisk) {
       for (const char* call : {"open", "write", "sync"}) {
         faults_.Set("");
         options_.path = FreshDirectory();
-        const auto store = MustOpen(fiber, options_);
+        const auto store = OpenStore(fiber, options_);
         PutOne(fiber, *store, 5000);
         faults_.Set(absl::StrCat(call, " ", options_.path, "/*.sst ", error));
         EXPECT_FALSE(store->Flush(fiber).ok());
@@ -147,7 +147,7 @@ TEST_F(PlainFilesTest, AManifestThatCouldNotBeSyncedEndsWhereItIsDurable) {
     mutant::Plant(is_planted ? mutant::kM272TornManifestStays : mutant::Id::kNone);
     options_.path = FreshDirectory();
     RunInFiber([&](Fiber& fiber) {
-      const auto store = MustOpen(fiber, options_);
+      const auto store = OpenStore(fiber, options_);
       PutOne(fiber, *store, 5000);
       ASSERT_TRUE(store->Flush(fiber).ok());
       const uint64_t durable = SizeOfManifest(options_.path);
@@ -164,7 +164,7 @@ TEST_F(PlainFilesTest, AManifestThatCouldNotBeSyncedEndsWhereItIsDurable) {
 
 TEST_F(PlainFilesTest, WritingOutAheadOfTimeIsAHint) {
   RunInFiber([&](Fiber& fiber) {
-    const auto store = MustOpen(fiber, options_);
+    const auto store = OpenStore(fiber, options_);
     faults_.Set("range_sync * EPERM\nallocate * EOPNOTSUPP");
     std::string large;
     for (uint64_t i = 0; large.size() < (size_t{4} << 20); ++i) {
@@ -213,7 +213,7 @@ TEST_F(PlainFilesTest, SealedTablesAreReadPastTheCacheToo) {
   RunInFiber([&](Fiber& fiber) {
     const TestCipher cipher;
     options_.seal = {.cipher = &cipher, .high = 1, .low = 2};
-    const auto store = MustOpen(fiber, options_);
+    const auto store = OpenStore(fiber, options_);
     PutOne(fiber, *store, 50'000);
     ASSERT_TRUE(store->Flush(fiber).ok());
     EXPECT_TRUE(Scrub(fiber, *store, 10).ok()) << store->health();

@@ -9,7 +9,7 @@
 namespace lockstep::kv {
 namespace {
 
-const std::string kZero(1, '\0');
+const std::string kOpenEnd(1, '\0');
 
 OpList Repeat(const etcdserverpb::RequestOp& op, int count) {
   return OpList(static_cast<size_t>(count), op);
@@ -95,8 +95,10 @@ TEST(RequestChecks, DuplicatesAreFoundInEtcdsOrder) {
       {"a put at the end of a delete", {PutOp("c"), DeleteOp("a", "c")}, false},
       {"a put under a delete of one key", {PutOp("a"), DeleteOp("a")}, true},
       {"deletes that overlap", {DeleteOp("a", "c"), DeleteOp("b", "d")}, false},
-      {"an open end is the string of one zero byte", {PutOp("a"), DeleteOp(kZero, kZero)}, false},
-      {"an open end again", {DeleteOp("a", kZero), PutOp("b")}, false},
+      {"an open end is the string of one zero byte",
+       {PutOp("a"), DeleteOp(kOpenEnd, kOpenEnd)},
+       false},
+      {"an open end again", {DeleteOp("a", kOpenEnd), PutOp("b")}, false},
       {"a child's put and ours", {TxnOp({PutOp("a")}), PutOp("a")}, true},
       {"puts in both branches of a child", {TxnOp({PutOp("a")}, {PutOp("a")})}, false},
       {"both branches, then ours", {TxnOp({PutOp("a")}, {PutOp("a")}), PutOp("a")}, true},

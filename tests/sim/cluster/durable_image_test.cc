@@ -13,7 +13,7 @@ namespace lockstep::sim {
 namespace {
 
 constexpr ClusterId kCluster(7);
-constexpr GroupId kGroup(1);
+constexpr GroupId kImageGroup(1);
 constexpr char kDirectory[] = "shard/log";
 
 class Acks final : public replica::LogClient {
@@ -55,11 +55,11 @@ class LoggingNode final {
       std::map<GroupId, replica::RecoveredGroup> recovered;
       auto log = replica::Log::Open(fiber, environment, options, &recovered);
       CHECK(log.ok()) << log.status();
-      (*log)->Register(kGroup, acks);
+      (*log)->Register(kImageGroup, acks);
       fiber::Scope writer(environment.scheduler);
       writer.Spawn("log", [&](Fiber& writing) { (*log)->Run(writing).IgnoreError(); });
       for (uint64_t i = 1; i <= entries; ++i) {
-        (*log)->Append(kGroup, Write(i));
+        (*log)->Append(kImageGroup, Write(i));
         fiber.SleepFor(Milliseconds(5));
       }
       fiber.SleepFor(Seconds(1'000'000));
@@ -74,7 +74,7 @@ class LoggingNode final {
 
 TEST(LogImage, ANodeThatNeverLoggedHasAnEmptyImage) {
   LoggingNode node;
-  const auto state = node.image.Read(NodeId(1), kGroup);
+  const auto state = node.image.Read(NodeId(1), kImageGroup);
   ASSERT_TRUE(state);
   EXPECT_TRUE(state->entries.empty());
 }
@@ -83,7 +83,7 @@ TEST(LogImage, HoldsWhatTheLogReportedDurable) {
   LoggingNode node;
   node.Log(20);
   ASSERT_EQ(node.acks.last, raft::WriteId(20));
-  const auto state = node.image.Read(NodeId(1), kGroup);
+  const auto state = node.image.Read(NodeId(1), kImageGroup);
   ASSERT_TRUE(state);
   ASSERT_EQ(state->entries.size(), 20u);
   EXPECT_EQ(state->entries.back().index, raft::Index(20));
@@ -94,7 +94,7 @@ TEST(LogImage, DoesNotHoldWhatIsOnlyInTheCache) {
   LoggingNode node;
   node.u.node(1).disk().Hang(node.u.world.now() + Seconds(1'000));
   node.Log(3);
-  const auto state = node.image.Read(NodeId(1), kGroup);
+  const auto state = node.image.Read(NodeId(1), kImageGroup);
   ASSERT_TRUE(state);
   EXPECT_TRUE(state->entries.empty());
 }
@@ -114,15 +114,15 @@ TEST(LogImage, DamagedSegmentsCannotBeRead) {
     const auto again = disk.BeginSync(file);
     ASSERT_TRUE(disk.FinishSync(file, again).ok());
   }
-  EXPECT_FALSE(node.image.Read(NodeId(1), kGroup));
+  EXPECT_FALSE(node.image.Read(NodeId(1), kImageGroup));
 }
 
 TEST(LogImage, ReadingChangesNothing) {
   LoggingNode node;
   node.Log(5);
   const uint64_t used = node.u.node(1).disk().used_bytes();
-  ASSERT_TRUE(node.image.Read(NodeId(1), kGroup));
-  const auto again = node.image.Read(NodeId(1), kGroup);
+  ASSERT_TRUE(node.image.Read(NodeId(1), kImageGroup));
+  const auto again = node.image.Read(NodeId(1), kImageGroup);
   ASSERT_TRUE(again);
   EXPECT_EQ(again->entries.size(), 5u);
   EXPECT_EQ(node.u.node(1).disk().used_bytes(), used);

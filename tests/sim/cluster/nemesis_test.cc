@@ -19,9 +19,9 @@ FaultProfile Only(Knob FaultProfile::*knob, uint64_t value) {
 constexpr uint64_t kMs = 1'000'000;
 
 // Three idle nodes and somebody who is after them.
-class Arena final {
+class NemesisArena final {
  public:
-  explicit Arena(const FaultProfile& profile, uint64_t seed = 5)
+  explicit NemesisArena(const FaultProfile& profile, uint64_t seed = 5)
       : u(3, seed, /*shards=*/1, profile),
         nemesis(
             u.world, u.network, {&u.node(1), &u.node(2), &u.node(3)},
@@ -30,7 +30,7 @@ class Arena final {
     nemesis.Start();
   }
   // Nodes call back into the arena.
-  ~Arena() {
+  ~NemesisArena() {
     for (auto& node : u.nodes) node->Kill();
   }
 
@@ -68,14 +68,14 @@ class Arena final {
 };
 
 TEST(Nemesis, ACalmProfileBringsNoDisaster) {
-  Arena arena(CalmProfile());
+  NemesisArena arena(CalmProfile());
   arena.u.world.RunFor(Seconds(60));
   EXPECT_EQ(arena.boots, 3);
   EXPECT_TRUE(arena.AllRun());
 }
 
 TEST(Nemesis, NodesThatDieAreBootedAgain) {
-  Arena arena(Only(&FaultProfile::kill_every_ns, 2'000 * kMs));
+  NemesisArena arena(Only(&FaultProfile::kill_every_ns, 2'000 * kMs));
   arena.u.world.RunFor(Seconds(60));
   EXPECT_GT(arena.Count(FaultClass::kKill), 20u);
   EXPECT_GT(arena.boots, 20);
@@ -85,7 +85,7 @@ TEST(Nemesis, HealingEndsDisastersAndBootsEverybody) {
   FaultProfile profile = Only(&FaultProfile::kill_every_ns, 500 * kMs);
   profile.partition_every_ns = {kMillion, 500 * kMs, 500 * kMs, 0};
   profile.pause_every_ns = {kMillion, 500 * kMs, 500 * kMs, 0};
-  Arena arena(profile);
+  NemesisArena arena(profile);
   arena.u.world.RunFor(Seconds(20));
   arena.nemesis.Heal();
   arena.u.world.RunFor(Seconds(60));
@@ -99,7 +99,7 @@ TEST(Nemesis, HealingEndsDisastersAndBootsEverybody) {
 }
 
 TEST(Nemesis, PowerFailsDuringSyncsAndTheOracleHears) {
-  Arena arena(Only(&FaultProfile::power_loss_in_operation_ppm, 20'000));
+  NemesisArena arena(Only(&FaultProfile::power_loss_in_operation_ppm, 20'000));
   arena.u.world.RunFor(Seconds(30));
   EXPECT_GT(arena.power_losses, 10);
   EXPECT_EQ(static_cast<uint64_t>(arena.power_losses), arena.Count(FaultClass::kPowerLoss));
@@ -109,7 +109,7 @@ TEST(Nemesis, TraceEventsProvokeDisasters) {
   FaultProfile profile = Only(&FaultProfile::trigger_name_percent, 100);
   profile.trigger_fire_ppm = {kMillion, 100'000, 100'000, 0};
   profile.trigger_spacing_ns = {kMillion, 500 * kMs, 500 * kMs, 0};
-  Arena arena(profile);
+  NemesisArena arena(profile);
   arena.u.world.RunFor(Seconds(30));
   const uint64_t deaths = arena.Count(FaultClass::kKill) + arena.Count(FaultClass::kPowerLoss);
   EXPECT_GT(deaths, 5u);
@@ -120,14 +120,14 @@ TEST(Nemesis, TraceEventsProvokeDisasters) {
 TEST(Nemesis, DisksFillUpAndGetRoomAgain) {
   FaultProfile profile = Only(&FaultProfile::disk_full_every_ns, 1'000 * kMs);
   profile.disk_full_lasts_ns = {kMillion, 500 * kMs, 500 * kMs, 0};
-  Arena arena(profile);
+  NemesisArena arena(profile);
   arena.u.world.RunFor(Seconds(30));
   arena.nemesis.Heal();
   EXPECT_GT(arena.u.node(1).disk().FreeSpace().free_bytes, uint64_t{1} << 30);
 }
 
 std::vector<size_t> CoreAfter(const FaultProfile& profile, uint64_t seed) {
-  Arena arena(profile, seed);
+  NemesisArena arena(profile, seed);
   arena.u.world.RunFor(Seconds(20));
   arena.nemesis.Heal();
   arena.u.world.RunFor(Seconds(20));
@@ -157,7 +157,7 @@ TEST(Nemesis, BeyondTheBudgetNobodyHasToBeWhole) {
 
 TEST(Nemesis, OnlyACoreIsHealedWhileTheRestStaysBroken) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
-    Arena arena(Only(&FaultProfile::core_only, 1), seed);
+    NemesisArena arena(Only(&FaultProfile::core_only, 1), seed);
     arena.u.world.RunFor(Seconds(5));
     arena.nemesis.Heal();
     arena.u.world.RunFor(Seconds(10));
@@ -175,13 +175,13 @@ TEST(Nemesis, OnlyACoreIsHealedWhileTheRestStaysBroken) {
 // Seed 1001013, once: a core of two, one of which waited for what only the broken third had.
 TEST(Nemesis, WhoGaveUpItsStateIsNoPartOfALonelyCore) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
-    Arena arena(Only(&FaultProfile::core_only, 1), seed);
+    NemesisArena arena(Only(&FaultProfile::core_only, 1), seed);
     arena.gave_up = {NodeId(2)};
     arena.u.world.RunFor(Seconds(1));
     arena.nemesis.Heal();
     EXPECT_EQ(arena.nemesis.core(), (std::vector<size_t>{0, 2})) << "seed " << seed;
   }
-  Arena arena(Only(&FaultProfile::core_only, 1));
+  NemesisArena arena(Only(&FaultProfile::core_only, 1));
   arena.gave_up = {NodeId(1), NodeId(2)};
   arena.u.world.RunFor(Seconds(1));
   arena.nemesis.Heal();
@@ -200,14 +200,14 @@ void Claim(SimDiskCore& disk) {
 
 // Seed 40768: it would be a wiped node under its old identity.
 TEST(Nemesis, NoDiskIsSwappedForABlankOne) {
-  Arena arena(Only(&FaultProfile::disk_swap_every_ns, 2'000 * kMs));
+  NemesisArena arena(Only(&FaultProfile::disk_swap_every_ns, 2'000 * kMs));
   Claim(arena.u.nodes[1]->disk());
   arena.u.world.RunFor(Seconds(30));
   EXPECT_EQ(arena.Count(FaultClass::kDiskSwapped), 0u);
 }
 
 TEST(Nemesis, SwappedDisksAreGivenBack) {
-  Arena arena(Only(&FaultProfile::disk_swap_every_ns, 2'000 * kMs));
+  NemesisArena arena(Only(&FaultProfile::disk_swap_every_ns, 2'000 * kMs));
   for (uint64_t i = 0; i < 3; ++i) {
     SimDiskCore& disk = arena.u.nodes[i]->disk();
     CHECK_OK(disk.CreateDirectory(absl::StrCat("of-n", i + 1)));
@@ -225,7 +225,7 @@ TEST(Nemesis, SwappedDisksAreGivenBack) {
 
 TEST(Nemesis, DamageHitsWhatCanBeToldFromATornTail) {
   FaultProfile profile = Only(&FaultProfile::damage_every_ns, 500 * kMs);
-  Arena arena(profile);
+  NemesisArena arena(profile);
   // The nodes' one file is overwritten by each sync: all of it is tail.
   arena.u.world.RunFor(Seconds(20));
   EXPECT_EQ(arena.Count(FaultClass::kBitRot) + arena.Count(FaultClass::kLatentSector), 0u);
