@@ -149,6 +149,10 @@ def told(address, section):
     token, all_answers = "", []
     for path, body, *headers in section:
         given = {name: value.replace("TOKEN", token) for name, value in (headers[0] if headers else {}).items()}
+        if "/cluster/member/" in path:
+            # etcd 3.4 answers a change of members before its Raft counts it as applied, and drops a second one that comes in between.
+            # Listing alarms goes through the log, so it returns after that.
+            ask(address, "POST", "/v3/maintenance/alarm", {}, given)
         status, text, _ = ask(address, "POST", path, body, given)
         found = re.search(r'"token":"([^"]*)"', text)
         token = found.group(1) if found else token
