@@ -31,6 +31,8 @@ COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
 # A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
 DEFINITION = re.compile(r"^(?:(?:class|struct|enum|enum class) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"
                         r"|TEST(?:_F|_P)?\((\w+, \w+)\)|(?![\s#/})]|TEST|namespace|using)[^=({;]*?(?<!:)\b(\w+)(?=\(| =|\{|\[|;))", re.M)
+# Every fuzz target defines it. It gets a number, so that they can be checked together.
+FUZZ_ENTRY = "LLVMFuzzerTestOneInput"
 NOISE = re.compile(r"^\d+ warnings? (generated|treated)|^Suppressed|^Use -header-filter")
 
 
@@ -73,7 +75,7 @@ def read_unit(sources: list[str], flags: list[str]) -> Unit:
         with open(source, encoding="utf-8") as file:
             text += COMMENT_OR_STRING.sub("", file.read())
     defined = {next(filter(None, found.groups())) for found in DEFINITION.finditer(text)}
-    return Unit(sources, flags, defined, set(re.findall(r"\w+", text)))
+    return Unit(sources, flags, defined - {FUZZ_ENTRY}, set(re.findall(r"\w+", text)))
 
 
 def flags_of(entry: dict[str, str]) -> list[str]:
@@ -115,7 +117,8 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
     path = os.path.join(build, "tidy", hashlib.sha256("\n".join(sources).encode()).hexdigest()[:16] + ".cc")
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w", encoding="utf-8") as file:
-        file.writelines('#include "%s"\n' % os.path.abspath(source) for source in sources)
+        for number, source in enumerate(sources):
+            file.write(f'#define {FUZZ_ENTRY} Fuzz{number}\n#include "{os.path.abspath(source)}"\n#undef {FUZZ_ENTRY}\n')
     known = os.path.join(known_directory(), key_of(path, flags, salt + "\n".join(sources).encode()))
     if os.path.exists(known):
         os.utime(known)
@@ -129,7 +132,8 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
         return ""
     if len(batch) > 1 and "[clang-diagnostic-error]" in done.stdout:
         # They do not fit together after all, or one of them does not compile.
-        return "".join(check(build, header_filter, [unit], salt) for unit in batch)
+        half = len(batch) // 2
+        return check(build, header_filter, batch[:half], salt) + check(build, header_filter, batch[half:], salt)
     return "\n".join(line for line in (done.stdout + done.stderr).splitlines() if not NOISE.match(line)) + "\n"
 
 
