@@ -29,6 +29,27 @@ storeTest("values come back", async (items) => {
   assert.equal(bytes.buffer.toString(), "first");
 });
 
+// get has a reader of its own for plain values; findOne leaves everything to the package bson.
+storeTest("get and findOne agree on random documents", async (items) => {
+  let seed = 1;
+  const below = (count) => (seed = (seed * 48271) % 2147483647) % count;
+  const pick = (choices) => choices[below(choices.length)];
+  const names = ["a", "b", "ab", "é", "Ã©", "日", "0", "__proto__", "constructor", "x".repeat(300)];
+  const leaves = [null, true, false, 0, -1, 2 ** 31, -0.5, NaN, "", "a\0b", "é", "Ã©", "😀", "t".repeat(700), new Date(-1), new Date(8e15),
+    new ObjectId("0123456789abcdef01234567"), 2n ** 60n, Buffer.from("bytes")];
+  const object = (depth) => Object.fromEntries(range(below(5)).map(() => [pick(names), value(depth + 1)]));
+  const value = (depth) => (depth > 3 || below(3) ? pick(leaves) : below(2) ? object(depth) : range(below(12)).map(() => value(depth + 1)));
+  const documents = range(2000).map((n) => ({ _id: pick([n, `k${n}`, `\0${n}`, `ü${n}`, `Ā${n}`, `${n}`.padEnd(255 + below(3), "y")]), ...object(0) }));
+  await items.insertMany(documents);
+  const got = [];
+  for (const { _id } of documents) got.push(await items.get(_id));
+  for (const [n, { _id }] of documents.entries()) {
+    assert.notEqual(got[n], null);
+    assert.deepEqual(got[n], await items.findOne({ _id }));
+  }
+  assert.equal(await items.get("absent"), null);
+});
+
 storeTest("bad values are refused with their path", async (items) => {
   for (const value of [new Set(), () => 1, Symbol(), 2n ** 63n, new Date(NaN), Promise.resolve(), new Map([[1, 2]]), { "a\0": 1 }]) {
     await assert.rejects(items.insertMany([{}, { a: [0, value] }]), { code: "E_BSON", field: "a.1" });

@@ -3,6 +3,7 @@
 import { types } from "node:util";
 import { Binary, BSONRegExp, calculateObjectSize, deserialize, serialize, setInternalBufferSize, type Document } from "bson";
 import { LockstepError } from "./errors";
+import { decodePlain, encodePlainGet } from "./plain";
 
 // Both are above the limits of the library, which reports the exact ones.
 const DEPTH_MAX = 200;
@@ -104,14 +105,26 @@ export function decode(bytes: Uint8Array): Document {
   return deserialize(bytes, READ_OPTIONS);
 }
 
-/** Encodes the command `get`. Short strings and numbers need no check. */
+/** Encodes the command `get`. Short strings and numbers need no check. The next call may overwrite the result. */
 export function encodeGet(collection: string, id: unknown): Uint8Array {
+  const plain = encodePlainGet(collection, id);
+  if (plain) return plain;
   const isPlain = (value: unknown) => typeof value === "number" || (typeof value === "string" && value.length <= 1024);
   return isPlain(collection) && isPlain(id) ? serialize({ get: collection, id }) : encode({ get: collection, id });
 }
 
+function beginsWithDocument(reply: Uint8Array): boolean {
+  for (let at = 0; at < FOUND_HEADER.length; at++) if (reply[4 + at] !== FOUND_HEADER[at]) return false;
+  return true;
+}
+
+/** As decodeFound, for the first `size` bytes of a buffer that is used again. Also undefined if the document is not plain. */
+export function decodeFoundPlain(space: Buffer, size: number): Document | undefined {
+  return beginsWithDocument(space) ? decodePlain(space, size, FOUND_OPTIONS.index) : undefined;
+}
+
 /** The document in a reply of `get`, without the other fields. Undefined if the reply does not begin with one. */
 export function decodeFound(reply: Uint8Array): Document | undefined {
-  for (let at = 0; at < FOUND_HEADER.length; at++) if (reply[4 + at] !== FOUND_HEADER[at]) return undefined;
+  if (!beginsWithDocument(reply)) return undefined;
   return deserialize(reply, FOUND_OPTIONS);
 }

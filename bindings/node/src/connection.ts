@@ -1,6 +1,6 @@
 // Loads the native module, and runs commands on an open store.
 import type { Document } from "bson";
-import { decode, decodeFound, encode, encodeGet } from "./codec";
+import { decode, decodeFound, decodeFoundPlain, encode, encodeGet } from "./codec";
 import { LockstepError } from "./errors";
 
 /** Undefined if the library ran out of memory. */
@@ -27,6 +27,14 @@ function accept(bytes: Reply): Document {
   const reply = decode(bytes);
   if (!reply.ok) throw new LockstepError(reply);
   if (reply.warning) process.emitWarning(reply.warning.message ?? reply.warning, "LockstepWarning", reply.warning.code);
+  return reply;
+}
+
+/** The result of runInline, copied out of replySpace if it is there. */
+function ownedReply(result: number | Reply): Reply {
+  if (typeof result !== "number") return result;
+  const reply = Buffer.allocUnsafe(result);
+  replySpace.copy(reply, 0, 0, result);
   return reply;
 }
 
@@ -82,7 +90,7 @@ export class Connection {
 
   /** Runs a command on this thread. */
   runInline(command: Document): Document {
-    return accept(this.exchange(this.encode(command)));
+    return accept(ownedReply(native.runInline(this.handle, this.encode(command), replySpace)));
   }
 
   /** The reply of `get`. On this thread, the read takes a fraction of the time of a switch of threads. */
@@ -94,20 +102,15 @@ export class Connection {
   /** The same, but decodes only the document. */
   getDocument(collection: string, id: unknown): Document | null | Promise<Document | null> {
     if (!this.inlineReads || this.closed) return this.run({ get: collection, id }).then((reply) => reply.document);
-    const reply = this.exchange(encodeGet(collection, id));
+    const result = native.runInline(this.handle, encodeGet(collection, id), replySpace);
+    const plain = typeof result === "number" && decodeFoundPlain(replySpace, result);
+    if (plain) return this.fairly(plain);
+    const reply = ownedReply(result);
     return this.fairly((reply && decodeFound(reply)) ?? accept(reply).document);
   }
 
   close(): Promise<void> {
     return (this.closing ??= this.closeWhenIdle());
-  }
-
-  private exchange(command: Uint8Array): Reply {
-    const result = native.runInline(this.handle, command, replySpace);
-    if (typeof result !== "number") return result;
-    const reply = Buffer.allocUnsafe(result);
-    replySpace.copy(reply, 0, 0, result);
-    return reply;
   }
 
   private fairly<R>(result: R): R | Promise<R> {

@@ -1,0 +1,125 @@
+// A short way through `get` for the commonest values. The package bson takes half of the time of that call, so it gets only the rest.
+import { ObjectId, type Document } from "bson";
+
+const ASCII_BYTES_MAX = 256;
+const enum Type { Double = 1, String = 2, Document = 3, Array = 4, ObjectId = 7, Boolean = 8, Date = 9, Null = 10, Int32 = 16 }
+const DOLLAR = 0x24;
+const command = Buffer.alloc(2 * ASCII_BYTES_MAX + 32);
+const commandOfSize: Uint8Array[] = [];
+// Documents of a collection tend to have the same names in the same order, and V8 is faster with a string that it has used as a key.
+const NAMES_MAX = 64;
+const lastNames: string[] = [];
+
+/** Writes the text and a zero byte. Returns the position behind them, or -1 for a text that is not ASCII. */
+function writeAscii(text: string, at: number): number {
+  let bits = 0;
+  for (let index = 0; index < text.length; index++) bits |= command[at++] = Math.min(text.charCodeAt(index), 0xff);
+  command[at] = 0;
+  return bits < 0x80 ? at + 1 : -1;
+}
+
+function writeStringField(name: string, value: string, at: number): number {
+  command[at] = Type.String;
+  return writeAscii(value, command.writeInt32LE(value.length + 1, writeAscii(name, at + 1)));
+}
+
+/** The command `get` for short ASCII strings, otherwise undefined. The next call overwrites it. */
+export function encodePlainGet(collection: unknown, id: unknown): Uint8Array | undefined {
+  if (typeof collection !== "string" || typeof id !== "string" || Math.max(collection.length, id.length) > ASCII_BYTES_MAX) return undefined;
+  const idAt = writeStringField("get", collection, 4);
+  const end = idAt < 0 ? -1 : writeStringField("id", id, idAt);
+  if (end < 0) return undefined;
+  command[end] = 0;
+  command.writeInt32LE(end + 1, 0);
+  return (commandOfSize[end + 1] ??= command.subarray(0, end + 1));
+}
+
+/** Its methods return undefined for what they leave to the package bson. */
+class PlainReader {
+  // One conversion for all ASCII texts, because each call into Node costs more than a short text.
+  private readonly latin1: string;
+  private names = 0;
+
+  constructor(private readonly bytes: Buffer, size: number, private at: number) {
+    this.latin1 = bytes.toString("latin1", 0, size);
+  }
+
+  document(): Document | undefined {
+    const result: Document = {};
+    for (this.at += 4; this.bytes[this.at] !== 0;) {
+      const type = this.bytes[this.at];
+      // bson makes a DBRef of some names with a dollar sign.
+      if (this.bytes[this.at + 1] === DOLLAR) return undefined;
+      const name = this.name();
+      const value = this.value(type);
+      if (value === undefined || name === "__proto__") return undefined;
+      result[name] = value;
+    }
+    this.at++;
+    return result;
+  }
+
+  private array(): unknown[] | undefined {
+    const result = [];
+    for (this.at += 4; this.bytes[this.at] !== 0;) {
+      const type = this.bytes[this.at];
+      this.skipName();
+      const value = this.value(type);
+      if (value === undefined) return undefined;
+      result.push(value);
+    }
+    this.at++;
+    return result;
+  }
+
+  private skipName(): void {
+    while (this.bytes[this.at++] !== 0);
+  }
+
+  private name(): string {
+    const start = this.at + 1;
+    this.skipName();
+    const end = this.at - 1;
+    const place = this.names++ % NAMES_MAX;
+    const last = lastNames[place];
+    let isLast = last?.length === end - start;
+    for (let at = start; isLast && at < end; at++) isLast = this.bytes[at] < 0x80 && this.bytes[at] === last.charCodeAt(at - start);
+    return isLast ? last : (lastNames[place] = this.text(start, end));
+  }
+
+  private text(start: number, end: number): string {
+    let bits = 0;
+    for (let at = start; at < end; at++) bits |= this.bytes[at];
+    return bits < 0x80 ? this.latin1.substring(start, end) : this.bytes.toString("utf8", start, end);
+  }
+
+  private take(count: number): number {
+    return (this.at += count) - count;
+  }
+
+  private value(type: number): unknown {
+    switch (type) {
+      case Type.String: {
+        const start = this.take(4 + this.bytes.readInt32LE(this.at));
+        return this.text(start + 4, this.at - 1);
+      }
+      case Type.Int32: return this.bytes.readInt32LE(this.take(4));
+      case Type.Double: return this.bytes.readDoubleLE(this.take(8));
+      case Type.Boolean: return this.bytes[this.take(1)] === 1;
+      case Type.Null: return null;
+      case Type.Date: return new Date(Number(this.bytes.readBigInt64LE(this.take(8))));
+      case Type.ObjectId: return ObjectId.createFromHexString(this.bytes.toString("hex", this.take(12), this.at));
+      case Type.Document: return this.document();
+      case Type.Array: return this.array();
+      default: return undefined;
+    }
+  }
+}
+
+/**
+ * The document at `start` of the first `size` bytes, which the library has validated. It shares no memory with them.
+ * Undefined if it has a value that is not plain.
+ */
+export function decodePlain(bytes: Buffer, size: number, start: number): Document | undefined {
+  return new PlainReader(bytes, size, start).document();
+}
