@@ -75,6 +75,19 @@ bool DropUnreadableIdentity(rocksdb::Env& env, const std::string& path) {
   return read.IsIOError() && env.DeleteFile(file).ok();
 }
 
+rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Options& rocks,
+                                              const RocksStoreOptions& options,
+                                              Database& database) {
+  const auto column = static_cast<Column>(slot);
+  rocksdb::ColumnFamilyOptions to = ToColumnOptions(rocks, column, options.embedded);
+  if (options.profile == RocksProfile::kProduction && !options.embedded) {
+    database.flush_markers[slot] = AddFlushMarker(to);
+    // This gives the column a lower level, without which scans cannot have its files compacted.
+    if (column == Column::kPrimary) database.flush_markers[slot]();
+  }
+  return {ColumnNames()[slot], to};
+}
+
 }  // namespace
 
 Database::Database() = default;
@@ -111,8 +124,7 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
   if (!exists) RETURN_IF_ERROR(CheckCurrentFile(*rocks.env, options.path, is_sealed));
   std::vector<rocksdb::ColumnFamilyDescriptor> columns;
   for (size_t i = 0; i < (exists ? names.size() : 1); ++i) {
-    columns.emplace_back(names[i],
-                         ToColumnOptions(rocks, static_cast<Column>(i), options.embedded));
+    columns.push_back(ColumnToWrite(i, rocks, options, database));
   }
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::DB* db = nullptr;
@@ -125,8 +137,7 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
   database.db.reset(db);
   if (!exists) {
     for (size_t i = 1; i < names.size(); ++i) {
-      columns.emplace_back(names[i],
-                           ToColumnOptions(rocks, static_cast<Column>(i), options.embedded));
+      columns.push_back(ColumnToWrite(i, rocks, options, database));
     }
     std::vector<rocksdb::ColumnFamilyHandle*> created;
     status = db->CreateColumnFamilies({columns.begin() + 1, columns.end()}, &created);

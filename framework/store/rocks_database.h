@@ -2,10 +2,12 @@
 #ifndef LOCKSTEP_FRAMEWORK_STORE_ROCKS_DATABASE_H_
 #define LOCKSTEP_FRAMEWORK_STORE_ROCKS_DATABASE_H_
 
+#include <array>
 #include <memory>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "framework/store/flush_marker.h"
 #include "framework/store/rocks_errors.h"
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_store.h"
@@ -31,6 +33,8 @@ struct Database final {
   std::shared_ptr<rocksdb::WriteBufferManager> memory;
   std::unique_ptr<rocksdb::DB> db;
   RocksReader::Handles handles{};
+  // By column. Empty in the light profile and in embedded stores.
+  std::array<FlushMarker, machine::kColumnCount> flush_markers;
 };
 
 // Opens it, or creates it. Blocks.

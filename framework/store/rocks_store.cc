@@ -421,8 +421,13 @@ void OpenStore::CompactForScans(Column column) {
   rocksdb::DB& db = *database_->db;
   const ScanCompaction::Remedy remedy = scans->TakeRemedy(db, reader_.handle(column));
   if (remedy == ScanCompaction::Remedy::kNone || !health().ok()) return;
-  if (remedy == ScanCompaction::Remedy::kFlushAndCompact) StartFlush().IgnoreError();
-  // This does not reach the file of the flush above. The next time does, if scans still pay for it.
+  if (remedy == ScanCompaction::Remedy::kFlushAndCompact) {
+    const FlushMarker& mark = database_->flush_markers[static_cast<size_t>(column)];
+    if (mark) mark();
+    StartFlush().IgnoreError();
+    // The marked file takes the older ones along.
+    if (mark) return;
+  }
   rocksdb::experimental::SuggestCompactRange(&db, reader_.handle(column), nullptr, nullptr)
       .PermitUncheckedError();
 }

@@ -68,9 +68,9 @@ class ScanCompactionTest : public testing::Test {
       skipped += cost - kKeys;
     }
   }
-  // Four files make RocksDB compact by itself, so that a lower level exists.
+  // Leaves one version of each key, below level 0.
   void FillLowerLevel(Fiber& fiber) {
-    for (int i = 0; i < 4; ++i) {
+    for (int i = 0; i < 2; ++i) {
       PutAll(fiber, "old");
       CHECK_OK(store_->Flush(fiber));
     }
@@ -92,6 +92,35 @@ TEST_F(ScanCompactionTest, OverwrittenRowsLeaveMemoryAndFiles) {
     for (int i = 0; i < 3; ++i) PutAll(fiber, "new");
     EXPECT_EQ(CostOfScan(fiber, *group_->Snapshot(), kKeys, "new"), 5 * kKeys);
     EXPECT_TRUE(ScansBecomeCheap(fiber, kKeys, "new"));
+  });
+}
+
+TEST_F(ScanCompactionTest, OverwrittenRowsLeaveAYoungStore) {
+  RunInFiber([&](Fiber& fiber) {
+    Use(RocksStore::Open(fiber, options_));
+    // Too few files for RocksDB to compact by itself, and nothing in memory.
+    for (const char* const value : {"old", "newer", "new"}) {
+      PutAll(fiber, value);
+      CHECK_OK(store_->Flush(fiber));
+    }
+    EXPECT_TRUE(ScansBecomeCheap(fiber, kKeys, "new"));
+  });
+}
+
+TEST_F(ScanCompactionTest, OneRequestIsEnoughForMemoryAndFiles) {
+  RunInFiber([&](Fiber& fiber) {
+    Use(RocksStore::Open(fiber, options_));
+    FillLowerLevel(fiber);
+    for (int i = 0; i < 3; ++i) PutAll(fiber, "new");
+    // Each scan skips three rows for each key. The last one finds the account full.
+    for (uint64_t skipped = 0; skipped < ScanCompaction::kSkippedMin + 3 * kKeys;
+         skipped += 3 * kKeys) {
+      CostOfScan(fiber, *group_->Snapshot(), kKeys, "new");
+    }
+    // Walks of a transaction ask for nothing.
+    int scans = 0;
+    while (scans < kScansMax && CostOfScan(fiber, *group_->Begin(), kKeys, "new") > kKeys) ++scans;
+    EXPECT_LT(scans, kScansMax);
   });
 }
 
@@ -131,7 +160,8 @@ TEST_F(ScanCompactionTest, ScansThatSkipNothingAskForNothing) {
 TEST_F(ScanCompactionTest, AStoreForReadingStaysAsItIs) {
   RunInFiber([&](Fiber& fiber) {
     Use(RocksStore::Open(fiber, options_));
-    for (int i = 0; i < 3; ++i) {
+    FillLowerLevel(fiber);
+    for (int i = 0; i < 2; ++i) {
       PutAll(fiber, "same");
       CHECK_OK(store_->Flush(fiber));
     }
