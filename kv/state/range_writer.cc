@@ -55,6 +55,26 @@ void Append(char tag, std::string_view bytes, std::string& out) {
   out.append(bytes);
 }
 
+// Up to four tags with their numbers.
+class Prefix final {
+ public:
+  void Add(char tag, uint64_t number) {
+    bytes_[size_++] = tag;
+    for (; number >= 0x80; number >>= 7) bytes_[size_++] = static_cast<char>(number | 0x80);
+    bytes_[size_++] = static_cast<char>(number);
+  }
+  void AddUnlessZero(char tag, int64_t number) {
+    if (number != 0) Add(tag, static_cast<uint64_t>(number));
+  }
+  void MoveTo(std::string& out) { out.append(bytes_, std::exchange(size_, 0)); }
+
+ private:
+  static constexpr size_t kFieldBytesMax = 11;
+
+  char bytes_[4 * kFieldBytesMax];
+  size_t size_ = 0;
+};
+
 }  // namespace
 
 RangeWriter::RangeWriter(Fiber& fiber, int64_t revision, size_t& usual_bytes)
@@ -71,13 +91,18 @@ void RangeWriter::Add(std::string_view key, const Record& record, bool has_value
                       SizeOf(record.version) + SizeOf(value) + SizeOf(record.lease);
   if (full_bytes_ > kBytesMax) return;
   MakeRoom(size + kHeaderRoom);
-  last_.push_back(kKeyValue);
-  AppendVarint(size, last_);
-  Append(kKey, key, last_);
-  Append(kCreateRevision, record.create, last_);
-  Append(kModRevision, record.mod.main, last_);
-  Append(kVersion, record.version, last_);
-  Append(kValue, value, last_);
+  // Few appends, because each checks the capacity and ends the string.
+  Prefix prefix;
+  prefix.Add(kKeyValue, size);
+  if (!key.empty()) prefix.Add(kKey, key.size());
+  prefix.MoveTo(last_);
+  last_.append(key);
+  prefix.AddUnlessZero(kCreateRevision, record.create);
+  prefix.AddUnlessZero(kModRevision, record.mod.main);
+  prefix.AddUnlessZero(kVersion, record.version);
+  if (!value.empty()) prefix.Add(kValue, value.size());
+  prefix.MoveTo(last_);
+  last_.append(value);
   Append(kLease, record.lease, last_);
 }
 
@@ -92,7 +117,8 @@ void RangeWriter::MakeRoom(size_t bytes) {
     full_bytes_ += last_.size();
     full_.push_back(std::exchange(last_, {}));
   }
-  const bool is_large = !full_.empty() || last_.size() + bytes > kPieceBytes;
+  // A string doubles its capacity, so it would pass the size of a piece with this step.
+  const bool is_large = !full_.empty() || 2 * last_.size() + bytes > kPieceBytes;
   const size_t least = is_large ? std::max(kPieceBytes, full_.empty() ? usual_bytes_ : 0) : 0;
   last_.reserve(std::max(last_.size() + bytes, least));
 }

@@ -21,7 +21,12 @@ void AppendVarint(int64_t value, std::string& out) {
   base::AppendVarint(static_cast<uint64_t>(value), out);
 }
 
-bool ConsumeVarint(std::string_view& bytes, int64_t& out) {
+inline bool ConsumeVarint(std::string_view& bytes, int64_t& out) {
+  if (!bytes.empty() && static_cast<unsigned char>(bytes.front()) < 0x80) {  // most are that small
+    out = static_cast<unsigned char>(bytes.front());
+    bytes.remove_prefix(1);
+    return true;
+  }
   const std::optional<uint64_t> value = base::TakeVarint(bytes);
   if (value) out = static_cast<int64_t>(*value);
   return value.has_value();
