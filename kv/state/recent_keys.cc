@@ -8,9 +8,9 @@
 namespace lockstep::kv {
 
 RecentKeys::Place RecentKeys::PlaceOf(std::string_view key) {
-  if (sets_.empty()) sets_.resize(kSets);
+  if (sets_.empty()) sets_.resize(kSetsMin);
   const uint64_t hash = base::Checksum64(key);
-  Set& set = sets_[hash % kSets];
+  Set& set = sets_[hash & (sets_.size() - 1)];
   const auto tag = static_cast<uint16_t>(hash >> 48 | 1);
   size_t way = 0;
   while (way < kWays && (set.tags[way] != tag || (*set.rows)[way].key != key)) ++way;
@@ -26,16 +26,36 @@ const Newest* RecentKeys::Find(std::string_view key) {
   return &shown_;
 }
 
+RecentKeys::Row& RecentKeys::Occupy(const Place& place) {
+  Set& set = place.set;
+  if (set.rows == nullptr) set.rows = std::make_unique<std::array<Row, kWays>>();
+  const size_t way = std::exchange(set.next, (set.next + 1) % kWays);
+  if (std::exchange(set.tags[way], place.tag) == 0) ++count_;
+  return (*set.rows)[way];
+}
+
+void RecentKeys::Grow() {
+  std::vector<Set> old = std::exchange(sets_, std::vector<Set>(2 * sets_.size()));
+  count_ = 0;
+  for (Set& set : old) {
+    for (size_t age = 0; age < kWays; ++age) {
+      const size_t way = (set.next + age) % kWays;
+      if (set.tags[way] == 0) continue;
+      Row& row = (*set.rows)[way];
+      Row& moved = Occupy(PlaceOf(row.key));
+      moved = std::move(row);
+    }
+    set.rows.reset();
+  }
+}
+
 void RecentKeys::Put(std::string_view key, const Newest& newest) {
   if (key.size() > kKeyBytesMax) return;
-  auto [set, tag, way] = PlaceOf(key);
-  if (way == kWays) {
-    if (set.rows == nullptr) set.rows = std::make_unique<std::array<Row, kWays>>();
-    way = std::exchange(set.next, (set.next + 1) % kWays);
-    set.tags[way] = tag;
-    (*set.rows)[way].key.assign(key);
-  }
-  Row& row = (*set.rows)[way];
+  if (sets_.size() < kSetsMax && 3 * count_ > 2 * kWays * sets_.size()) Grow();
+  const Place place = PlaceOf(key);
+  const bool is_new = place.way == kWays;
+  Row& row = is_new ? Occupy(place) : (*place.set.rows)[place.way];
+  if (is_new) row.key.assign(key);
   row.older.assign(newest.older);
   row.newest = newest;
   row.newest.older = {};
@@ -45,7 +65,9 @@ void RecentKeys::Put(std::string_view key, const Newest& newest) {
 void RecentKeys::Erase(std::string_view key) {
   if (mutant::Enabled(mutant::kM77DeletedKeyRemembered)) return;
   const Place place = PlaceOf(key);
-  if (place.way != kWays) place.set.tags[place.way] = 0;
+  if (place.way == kWays) return;
+  place.set.tags[place.way] = 0;
+  --count_;
 }
 
 }  // namespace lockstep::kv

@@ -17,18 +17,19 @@
 namespace lockstep::kv {
 
 // A cache of rows in kPrimary: whatever it knows is what the store holds. A key has one set of
-// eight places, which is filled in turn. Memory is taken set by set: at most 16,384 rows. Does not
-// suspend.
+// eight places, which is filled in turn. Memory is taken set by set. The sets double when they are
+// two thirds full, up to 65,536 rows of about 150 bytes. Does not suspend.
 class RecentKeys final {
  public:
   // The row's content with an empty value, valid until the next call; null if it is not known.
   const Newest* Find(std::string_view key);
   void Put(std::string_view key, const Newest& newest);
   void Erase(std::string_view key);
-  void Clear() { sets_.clear(); }
+  void Clear() { *this = RecentKeys(); }
 
  private:
-  static constexpr size_t kSets = 2048;
+  static constexpr size_t kSetsMin = 2048;
+  static constexpr size_t kSetsMax = 8192;
   static constexpr size_t kWays = 8;
   // Longer keys are not worth their memory.
   static constexpr size_t kKeyBytesMax = 256;
@@ -51,8 +52,12 @@ class RecentKeys final {
   };
 
   Place PlaceOf(std::string_view key);
+  // Takes the set's next place for a key that is not there.
+  Row& Occupy(const Place& place);
+  void Grow();
 
-  std::vector<Set> sets_;
+  std::vector<Set> sets_;  // a power of two
+  size_t count_ = 0;       // of places that are taken
   Newest shown_;
 };
 

@@ -5,7 +5,7 @@ lockstep_test(kv_test
     api/user_quota_test.cc api/user_rates_test.cc api/watch_rights_test.cc api/watch_service_test.cc api/watcher_index_test.cc state/alarms_test.cc state/auth_rights_test.cc
     state/auth_test.cc state/change_query_test.cc state/command_test.cc state/compaction_test.cc
     state/key_codec_test.cc state/key_counts_test.cc state/key_sizes_test.cc state/kv_machine_test.cc state/lease_clock_test.cc
-    state/lessor_test.cc state/range_writer_test.cc state/request_checks_test.cc state/tick_pace_test.cc
+    state/lessor_test.cc state/range_writer_test.cc state/recent_keys_test.cc state/request_checks_test.cc state/tick_pace_test.cc
     state/hash_checks_test.cc state/user_space_test.cc
   MUTANTS DEPS lockstep_kv LABELS kv)
 lockstep_test(kv_backup_test SOURCES backup/etcd_export_test.cc backup/etcd_import_test.cc backup/sealed_snapshot_test.cc bbolt/bbolt_test.cc MUTANTS
