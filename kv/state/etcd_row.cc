@@ -1,8 +1,7 @@
 #include "kv/state/etcd_row.h"
 
 #include "framework/base/bytes.h"
-#include "kv/proto/rpc.pb.h"
-#include "kv/state/range.h"
+#include "kv/state/proto_fields.h"
 
 namespace lockstep::kv {
 namespace {
@@ -24,13 +23,11 @@ std::string EtcdRowKey(Revision revision, bool is_tombstone) {
 }
 
 std::string EtcdRowValue(const Change& change) {
-  mvccpb::KeyValue row;
-  if (change.is_tombstone) {
-    row.set_key(change.key.data(), change.key.size());
-  } else {
-    FillKeyValue(change.key, change.record, row);
-  }
-  return row.SerializeAsString();
+  const Record record = change.is_tombstone ? Record() : change.record;
+  std::string row;
+  row.reserve(KeyValueBytes(change.key, record));
+  AppendKeyValue(change.key, record, row);
+  return row;
 }
 
 absl::StatusOr<EtcdRowPlace> DecodeEtcdRowKey(std::string_view bytes) {
