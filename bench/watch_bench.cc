@@ -41,6 +41,7 @@ struct Options final {
   uint64_t keys = 1;
   uint64_t range_keys = 0;
   double rate = 100;
+  uint64_t writers = 0;
   double seconds = 5;
   uint64_t value_bytes = 256;
   std::string output = "text";
@@ -86,12 +87,15 @@ class WatchBench final {
     Note("bytes_per_watch", "resident bytes per watch",
          (idle.resident_bytes - empty.resident_bytes) / static_cast<double>(options_.watches));
     if (options_.rate <= 0) return absl::OkStatus();
-    RETURN_IF_ERROR(Put(fiber));
+    const MonoTime start = clock_.Monotonic();
+    RETURN_IF_ERROR(options_.writers > 0 ? PutInClosedLoop(fiber) : PutInOpenLoop(fiber));
     fiber.SleepFor(Milliseconds(500));
     const Usage end = UsageOf(options_.pid);
     const auto events = static_cast<double>(late_.count());
     if (events == 0) return absl::UnavailableError("no event has come");
     Note("events", "events", events);
+    Note("events_per_second", "events per second, until the last one came",
+         events * 1e9 / static_cast<double>((last_event_ - start).count()));
     Note("cpu_us_per_event", "processor time per event, puts included, us",
          (end.cpu_seconds - idle.cpu_seconds) * 1e6 / events);
     Note("p50_ms", "from put to event, p50, ms", Late(50));
@@ -189,12 +193,39 @@ class WatchBench final {
       for (const mvccpb::Event& event : response.events()) {
         const auto sent = base::ReadBigEndian(std::string_view(event.kv().value()).substr(0, 8));
         late_.Record(now - MonoTime{static_cast<int64_t>(sent)});
+        last_event_ = now;
       }
     }
   }
 
-  // In an open loop: each put is sent when it is due, whether or not others are answered.
-  absl::Status Put(Fiber& fiber) {
+  void Put(Fiber& fiber, uint64_t number) {
+    etcdserverpb::PutRequest put;
+    // (A prime, so that keys which are watched by several follow each other seldom.)
+    put.set_key(Key(number * 7919 % options_.keys));
+    std::string value = base::BigEndian64(static_cast<uint64_t>(clock_.Monotonic().ns));
+    value.resize(options_.value_bytes, 'x');
+    put.set_value(value);
+    const edge::GrpcResult result = channels_[number % channels_.size()]->Call(
+        fiber, "/etcdserverpb.KV/Put", put.SerializeAsString());
+    if (!result.ok()) refusal_ = absl::UnavailableError(result.message);
+  }
+
+  // Each writer sends its next put when the last one is answered.
+  absl::Status PutInClosedLoop(Fiber& fiber) {
+    uint64_t sent = 0;
+    fiber::Scope writers(loop_.scheduler());
+    const MonoTime start = clock_.Monotonic();
+    for (uint64_t i = 0; i < options_.writers; ++i) {
+      writers.Spawn("writer", [&](Fiber& writer) {
+        while (refusal_.ok() && SecondsSince(start) < options_.seconds) Put(writer, sent++);
+      });
+    }
+    while (writers.size() > 0) fiber.SleepFor(Milliseconds(10));
+    return refusal_;
+  }
+
+  // Each put is sent when it is due, whether or not others are answered.
+  absl::Status PutInOpenLoop(Fiber& fiber) {
     fiber::Scope puts(loop_.scheduler());
     const MonoTime start = clock_.Monotonic();
     const auto count = static_cast<uint64_t>(options_.rate * options_.seconds);
@@ -202,17 +233,7 @@ class WatchBench final {
       const MonoTime due =
           start + Nanoseconds(static_cast<int64_t>(static_cast<double>(i) * 1e9 / options_.rate));
       fiber.SleepUntil(due);
-      puts.Spawn("put", [this, i](Fiber& writer) {
-        etcdserverpb::PutRequest put;
-        // (A prime, so that keys which are watched by several follow each other seldom.)
-        put.set_key(Key(i * 7919 % options_.keys));
-        std::string value = base::BigEndian64(static_cast<uint64_t>(clock_.Monotonic().ns));
-        value.resize(options_.value_bytes, 'x');
-        put.set_value(value);
-        const edge::GrpcResult result = channels_[i % channels_.size()]->Call(
-            writer, "/etcdserverpb.KV/Put", put.SerializeAsString());
-        if (!result.ok()) refusal_ = absl::UnavailableError(result.message);
-      });
+      puts.Spawn("put", [this, i](Fiber& writer) { Put(writer, i); });
     }
     while (puts.size() > 0) fiber.SleepFor(Milliseconds(10));
     return refusal_;
@@ -229,6 +250,7 @@ class WatchBench final {
   absl::Status refusal_;  // the last
   std::vector<Figure> figures_;
   Histogram late_;
+  MonoTime last_event_;
   fiber::Scope users_;
 };
 
@@ -244,6 +266,8 @@ int Main(int argc, char** argv) {
   app.add_option("--range-keys", options.range_keys, "That every second watch has; 0: one")
       ->capture_default_str();
   app.add_option("--rate", options.rate, "Puts per second; 0: watch only")->capture_default_str();
+  app.add_option("--writers", options.writers,
+                 "So many put as fast as they can, instead of --rate");
   app.add_option("--seconds", options.seconds)->capture_default_str();
   app.add_option("--value-size", options.value_bytes)->check(CLI::Range(8, 1'000'000));
   app.add_option("-w,--write-out", options.output, "Format: text or json")
