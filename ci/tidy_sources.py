@@ -25,11 +25,11 @@ from dataclasses import dataclass
 LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include,-readability-redundant-declaration"
 # Earlier versions also search the system's headers, which takes twice as long in all.
 CLANG_TIDY = "clang-tidy-22"
-SOURCES_MAX = 64
+SOURCES_MAX = 36
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # as the compilers have them
 COMMENT_OR_STRING = re.compile(r'//.*|"(?:[^"\\\n]|\\.)*"')
-# A type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
-DEFINITION = re.compile(r"^(?:(?:class|struct|enum|enum class) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"
+# A macro, a type, a namespace's other name, a name from elsewhere, a test, a function or a variable.
+DEFINITION = re.compile(r"^(?:(?:#define|enum class|class|struct|enum) (\w+)|namespace (\w+) =|using (\w+) =|using [\w:]+::(\w+);"
                         r"|TEST(?:_F|_P)?\((\w+, \w+)\)|(?![\s#/})]|TEST|namespace|using)[^=({;]*?(?<!:)\b(\w+)(?=\(| =|\{|\[|;))", re.M)
 # Every fuzz target defines it. It gets a number, so that they can be checked together.
 FUZZ_ENTRY = "LLVMFuzzerTestOneInput"
