@@ -71,26 +71,22 @@ void HashedSkipList::Insert(char* entry) {
   Node* const node = reinterpret_cast<Node*>(entry) - 1;
   const Target target = node->target();
   const size_t bucket = BucketOf(target.key);
-  // Each other node that is read is a cache miss, so what is known of the last insert comes first.
-  const bool follows = FollowsLastInserted(target.key);
-  const bool has_highest_tag = target.tag > tag_max_;
-  tag_max_ = std::max(tag_max_, target.tag);
-  if (Node* const first = follows ? nullptr : FindKey(target.key, bucket)) {
+  if (Node* const first = FindKey(target.key, bucket)) {
     Node* const newest = first->older.load(std::memory_order_relaxed);
-    if (!has_highest_tag) CHECK_GT(target.tag, newest->target().tag);
+    CHECK_GT(target.tag, newest->target().tag);
     node->older.store(newest, std::memory_order_relaxed);
     newest->newer.store(node, std::memory_order_release);
     first->older.store(node, std::memory_order_release);
   } else {
     node->next_in_bucket = buckets_[bucket].load(std::memory_order_relaxed);
-    if (!follows) Search(target.key, last_inserted_);
-    LinkKey(node);
+    InsertKey(node, target.key);
     buckets_[bucket].store(node, std::memory_order_release);
   }
   size_.store(size() + 1, std::memory_order_relaxed);
 }
 
-void HashedSkipList::LinkKey(Node* node) {
+void HashedSkipList::InsertKey(Node* node, std::string_view key) {
+  if (!FollowsLastInserted(key)) Search(key, last_inserted_);
   // From the bottom up: a reader that meets the node on one level finds it on those below.
   for (size_t level = 0; level < reserved_height_; ++level) {
     Node*& before = last_inserted_[level];
@@ -103,12 +99,10 @@ void HashedSkipList::LinkKey(Node* node) {
 
 bool HashedSkipList::FollowsLastInserted(std::string_view key) const {
   Node* const last = last_inserted_[0];
-  if (last == nullptr || key <= last->key()) return false;
+  if (last == nullptr || key < last->key()) return false;
   const Node* const next = After(last, 0);
   // Planted bug M421: whatever is greater than the last new key goes right behind it.
-  if (mutant::Enabled(mutant::kM421KeyInsertedOutOfOrder)) {
-    return FindKey(key, BucketOf(key)) == nullptr;
-  }
+  if (mutant::Enabled(mutant::kM421KeyInsertedOutOfOrder)) return true;
   return next == nullptr || key < next->key();
 }
 

@@ -95,10 +95,8 @@ class HashedSkipList final {
   Node* FindKey(std::string_view key, size_t bucket) const;
   // The first version of the first key that is not before `key`, or null.
   Node* Search(std::string_view key, Predecessors& before) const;
-  // Whether the key lies strictly between the last new key and the next one, and so is new too.
   bool FollowsLastInserted(std::string_view key) const;
-  // Links a new key behind last_inserted_.
-  void LinkKey(Node* node);
+  void InsertKey(Node* node, std::string_view key);
 
   std::vector<Link> buckets_;
   std::array<Link, kHeightMax> head_{};
@@ -106,7 +104,6 @@ class HashedSkipList final {
   // The writer's alone.
   Predecessors last_inserted_{};  // of the place behind the last new key
   size_t reserved_height_ = 0;
-  uint64_t tag_max_ = 0;
 };
 
 }  // namespace lockstep::store
