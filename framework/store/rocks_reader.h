@@ -20,6 +20,7 @@ class ColumnFamilyHandle;
 class DB;
 class Iterator;
 class PinnableSlice;
+class Slice;
 class Snapshot;
 class Status;
 struct ReadOptions;
@@ -28,6 +29,8 @@ struct ReadOptions;
 namespace lockstep::store {
 
 absl::Status FromRocks(const rocksdb::Status& status);
+// Refers to the same bytes.
+rocksdb::Slice ToSlice(std::string_view bytes);
 
 inline constexpr size_t kPrefixBytes = 8;
 

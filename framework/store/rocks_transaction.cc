@@ -9,8 +9,6 @@ namespace {
 
 using machine::Column;
 
-rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
-
 }  // namespace
 
 RocksTransaction::RocksTransaction(const RocksReader& reader, std::string_view prefix,
@@ -64,14 +62,14 @@ absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch
       const std::string_view end = range.end.substr(prefix_.size());
       rows.Seek(fiber, range.begin.substr(prefix_.size()));
       for (; rows.Valid() && rows.key() < end; rows.Next(fiber)) {
-        CHECK(batch.Delete(to, SliceOf(PrefixedKey(prefix_, rows.key()).bytes())).ok());
+        CHECK(batch.Delete(to, ToSlice(PrefixedKey(prefix_, rows.key()).bytes())).ok());
       }
       status.Update(rows.status());
     };
     const auto write = [&](const WriteOverlay::Change& change) {
-      const rocksdb::Slice key = SliceOf(change.key);
+      const rocksdb::Slice key = ToSlice(change.key);
       CHECK(
-          (change.value ? batch.Put(to, key, SliceOf(*change.value)) : batch.Delete(to, key)).ok());
+          (change.value ? batch.Put(to, key, ToSlice(*change.value)) : batch.Delete(to, key)).ok());
     };
     overlays_[slot]->ForEach(delete_rows, write);
   }
