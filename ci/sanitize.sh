@@ -15,8 +15,8 @@ done
 jobs=${LOCKSTEP_JOBS:-$(nproc)}
 exec 9>"$build/sanitize.lock"
 flock 9  # ci/test.sh may still be building the trees
-# Fibers swap stacks, so that the use of one after its return cannot be told from a switch. Recording 30 frames for
-# each allocation, the default, takes a fifth of the time.
+# Fibers swap stacks, so that the use of one after its return cannot be told from a switch. Ten frames for each
+# allocation are cheaper to record than the default of 30.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=0:strict_string_checks=1:malloc_context_size=10}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1:halt_on_error=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:suppressions=$PWD/ci/tsan_suppressions.txt}
