@@ -52,7 +52,7 @@ std::optional<Decoded> Decode(std::string_view bytes) {
   in.List([&] {
     const uint8_t kind = in.U8();
     known &= kind >= static_cast<uint8_t>(MemberStep::Kind::kAdd) &&
-             kind <= static_cast<uint8_t>(MemberStep::Kind::kRegister);
+             kind <= static_cast<uint8_t>(MemberStep::Kind::kFound);
     decoded.change.steps.push_back({static_cast<MemberStep::Kind>(kind), in.ReadMember()});
   });
   if (!in.done() || !known || decoded.change.steps.empty()) return std::nullopt;
@@ -104,8 +104,19 @@ class Granting final {
         return Publish(step.member);
       case MemberStep::Kind::kRegister:
         return Register(step.member);
+      case MemberStep::Kind::kFound:
+        return Found();
     }
     return MemberRefusal::kMalformed;
+  }
+
+  // Not who is removed: the entry that drops it may be in the log already.
+  MemberRefusal Found() {
+    if (!list_.founders.empty()) return MemberRefusal::kNone;
+    for (const NodeId voter : configuration_.voters) {
+      if (list_.Find(voter) != nullptr) list_.founders.push_back(voter);
+    }
+    return list_.founders.empty() ? MemberRefusal::kNoVoterLeft : MemberRefusal::kNone;
   }
 
   MemberRefusal CheckPeers(const Member& member) const {
@@ -321,11 +332,11 @@ raft::Configuration Wanted(const MemberList& list, const raft::Configuration& cu
       wanted.voters.push_back(removed.member.id);
     }
   }
-  if (wanted.voters.empty()) return current;  // the floor, whatever the list says
   const bool stays = std::any_of(wanted.voters.begin(), wanted.voters.end(),
                                  [&](NodeId id) { return Contains(current.voters, id); });
   if (!stays) {
-    // Whoever leads could hand over to nobody: first the new ones join those of now.
+    // Whoever leads could hand over to nobody: first the new ones join those of now. If none is
+    // ready, they join as learners.
     wanted.voters.insert(wanted.voters.end(), current.voters.begin(), current.voters.end());
     std::erase_if(wanted.learners, [&](NodeId id) { return Contains(current.voters, id); });
   }
