@@ -33,6 +33,7 @@ endif()
 find_package(absl REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS context)
 find_package(Threads REQUIRED)
+find_package(Protobuf REQUIRED)
 
 # CMake refuses an imported target whose include directory does not exist yet, and ccache has another key for the flag until it does.
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
@@ -68,11 +69,12 @@ foreach(folder
     framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
     framework/store framework/edge framework/log framework/members framework/replica framework/node net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
+    ranges/proto ranges/state ranges/client ranges system/proto system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     docs-memory/memory docs-memory/mcp
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
-    kv/testing docs-memory/testing docs-memory/c
-    cli cli/etcdctl cli/simulate bindings)
+    kv/testing system/testing docs-memory/testing docs-memory/c
+    cli cli/etcdctl cli/partitions cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

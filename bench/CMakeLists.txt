@@ -12,7 +12,7 @@ find_package(CLI11 REQUIRED)
 lockstep_library(bench
   SOURCES histogram.cc load_generator.cc load_report.cc workload.cc
   HEADERS histogram.h load_generator.h load_options.h load_report.h workload.h
-  DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_edge
+  DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_ranges_proto
   LIBS lockstep_kv_proto absl::status absl::strings absl::str_format)
 
 add_executable(lockstep-bench load_generator_main.cc)

@@ -45,15 +45,15 @@ struct CommandLine final {
 Duration FromSeconds(double seconds) { return Duration(static_cast<int64_t>(seconds * 1e9)); }
 
 void AddLoadFlags(CLI::App& app, LoadOptions& load) {
-  const std::map<std::string, WorkloadKind> kinds = {{"put", WorkloadKind::kPut},
-                                                     {"range", WorkloadKind::kRange},
-                                                     {"mixed", WorkloadKind::kMixed},
-                                                     {"txn", WorkloadKind::kTxn},
-                                                     {"keep-alive", WorkloadKind::kKeepAlive}};
-  app.add_option("workload", load.workload, "put, range, mixed, txn, or keep-alive (of leases)")
+  const std::map<std::string, WorkloadKind> kinds = {
+      {"put", WorkloadKind::kPut},     {"range", WorkloadKind::kRange},
+      {"mixed", WorkloadKind::kMixed}, {"txn", WorkloadKind::kTxn},
+      {"pair", WorkloadKind::kPair},   {"keep-alive", WorkloadKind::kKeepAlive}};
+  app.add_option("workload", load.workload,
+                 "put, range, mixed, txn, pair, or keep-alive (of leases)")
       ->required()
       ->transform(CLI::CheckedTransformer(kinds))
-      ->option_text("put|range|mixed|txn|keep-alive");
+      ->option_text("put|range|mixed|txn|pair|keep-alive");
   app.add_option("--endpoints", load.endpoints, "host:port, several separated by commas")
       ->delimiter(',')
       ->capture_default_str();
@@ -75,6 +75,8 @@ void AddLoadFlags(CLI::App& app, LoadOptions& load) {
   app.add_option("--keys", load.keys, "Number of different keys")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
+  app.add_flag("--partitioned", load.is_partitioned,
+               "put, range, mixed or pair on Lockstep's partitioned keyspace");
   app.add_flag("--sequential", load.sequential_keys, "Keys in order instead of at random");
   app.add_flag("--preload", load.preload, "Put every key once before the run");
   app.add_option("--read-percent", load.read_percent, "Reads in the mixed workload")
@@ -153,6 +155,11 @@ int Main(int argc, char** argv) {
   }
   if (line.load.workload == WorkloadKind::kKeepAlive && line.load.leases == 0) {
     line.load.leases = line.load.clients;
+  }
+  if (line.load.is_partitioned &&
+      (line.load.workload == WorkloadKind::kTxn || line.load.leases > 0)) {
+    std::fputs("lockstep-bench: --partitioned goes with neither txn nor leases\n", stderr);
+    return kExitUsage;
   }
   line.load.serializable = line.consistency == "serializable";
   line.load.duration = FromSeconds(line.duration_seconds);

@@ -16,6 +16,7 @@ enum class WorkloadKind {
   kMixed,      // reads and puts
   kTxn,        // compare one key, then put and read it
   kKeepAlive,  // renewals of leases, each client on a stream of its own
+  kPair,       // one transaction that puts two keys, which are half of all keys apart
 };
 
 // What is asked of a run. A value; every field has a sensible default.
@@ -40,6 +41,7 @@ struct LoadOptions final {
   Duration warm_up = Seconds(1);
   Duration timeout = Seconds(5);
   uint64_t seed = 1;
+  bool is_partitioned = false;  // on the partitioned keyspace instead of etcd's
 };
 
 }  // namespace lockstep::bench

@@ -26,6 +26,8 @@ absl::string_view NameOf(WorkloadKind kind) {
       return "range";
     case WorkloadKind::kMixed:
       return "mixed";
+    case WorkloadKind::kPair:
+      return "pair";
     case WorkloadKind::kTxn:
       return "txn";
     case WorkloadKind::kKeepAlive:

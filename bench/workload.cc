@@ -5,6 +5,8 @@
 
 #include "framework/base/check.h"
 #include "kv/proto/rpc.pb.h"
+#include "ranges/proto/ranges.pb.h"
+#include "ranges/proto/terms.h"
 
 namespace lockstep::bench {
 
@@ -13,6 +15,8 @@ struct Workload::Messages final {
   etcdserverpb::RangeRequest range;
   etcdserverpb::TxnRequest txn;
   etcdserverpb::LeaseKeepAliveRequest keep_alive;
+  ranges::v1::CommitRequest commit;
+  ranges::v1::ReadRequest read;
 };
 
 Workload::Workload(const LoadOptions& options)
@@ -38,6 +42,8 @@ void Workload::Next(Operation* operation) {
       return Put(key, operation);
     case WorkloadKind::kTxn:
       return Txn(key, operation);
+    case WorkloadKind::kPair:
+      return Pair(key, operation);
     case WorkloadKind::kKeepAlive:
       return KeepAlive(operation);
   }
@@ -71,6 +77,7 @@ void Workload::SetValue() {
 }
 
 void Workload::Put(uint64_t key, Operation* operation) {
+  if (options_.is_partitioned) return CommitPuts({key}, operation);
   SetKey(key);
   SetValue();
   messages_->put.set_key(key_);
@@ -82,6 +89,7 @@ void Workload::Put(uint64_t key, Operation* operation) {
 }
 
 void Workload::Range(uint64_t key, Operation* operation) {
+  if (options_.is_partitioned) return ReadPartitioned(key, operation);
   SetKey(key);
   messages_->range.set_key(key_);
   if (options_.range_keys > 1) {
@@ -112,6 +120,53 @@ void Workload::Txn(uint64_t key, Operation* operation) {
   operation->method = "/etcdserverpb.KV/Txn";
   operation->is_read = false;
   CHECK(txn.SerializeToString(&operation->request));
+}
+
+void Workload::Pair(uint64_t key, Operation* operation) {
+  const uint64_t other = (key + options_.keys / 2) % options_.keys;
+  if (options_.is_partitioned) return CommitPuts({key, other}, operation);
+  SetValue();
+  messages_->txn.Clear();
+  for (const uint64_t one : {key, other}) {
+    SetKey(one);
+    etcdserverpb::PutRequest& put = *messages_->txn.add_success()->mutable_request_put();
+    put.set_key(key_);
+    put.set_value(value_);
+  }
+  operation->method = "/etcdserverpb.KV/Txn";
+  operation->is_read = false;
+  CHECK(messages_->txn.SerializeToString(&operation->request));
+}
+
+void Workload::CommitPuts(std::initializer_list<uint64_t> keys, Operation* operation) {
+  SetValue();
+  messages_->commit.Clear();
+  for (const uint64_t key : keys) {
+    SetKey(key);
+    ranges::v1::Write& put = *messages_->commit.add_writes();
+    put.set_key(key_);
+    put.set_value(value_);
+  }
+  operation->method = ranges::kCommitMethod;
+  operation->is_read = false;
+  CHECK(messages_->commit.SerializeToString(&operation->request));
+}
+
+void Workload::ReadPartitioned(uint64_t key, Operation* operation) {
+  ranges::v1::ReadRequest& read = messages_->read;
+  read.Clear();
+  SetKey(key);
+  if (options_.range_keys == 1) {
+    read.add_keys(key_);
+  } else {
+    ranges::v1::KeyRange& range = *read.add_ranges()->mutable_range();
+    range.set_begin(key_);
+    SetKey(key + options_.range_keys);
+    range.set_end(key_);
+  }
+  operation->method = ranges::kReadMethod;
+  operation->is_read = true;
+  CHECK(read.SerializeToString(&operation->request));
 }
 
 void Workload::KeepAlive(Operation* operation) {

@@ -2,6 +2,7 @@
 #define LOCKSTEP_BENCH_WORKLOAD_H_
 
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <string>
 #include <utility>
@@ -39,6 +40,9 @@ class Workload final {
   void Put(uint64_t key, Operation* operation);
   void Range(uint64_t key, Operation* operation);
   void Txn(uint64_t key, Operation* operation);
+  void Pair(uint64_t key, Operation* operation);
+  void CommitPuts(std::initializer_list<uint64_t> keys, Operation* operation);
+  void ReadPartitioned(uint64_t key, Operation* operation);
   void KeepAlive(Operation* operation);
   void SetKey(uint64_t key);
   void SetValue();

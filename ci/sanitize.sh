@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # ci/sanitize.sh BUILD [address|thread] [--build-only]: tests under sanitizers, in BUILD-asan (addresses and undefined
-# behaviour: unit tests, ten short seeds) and BUILD-tsan (threads: those of the folders that have any, and documents
+# behaviour: unit tests, 13 short seeds) and BUILD-tsan (threads: those of the folders that have any, and documents
 # through their C interface).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -51,5 +51,6 @@ for kind in "${kinds[@]}"; do
   ctest --test-dir "$tree" -j "$jobs" --output-on-failure --no-tests=error -R "^($(IFS='|'; echo "${tests[*]}"))\$"
   if [ "$kind" = address ]; then
     "$tree/bin/lockstep-sim" --short --seed 1 --seeds 10
+    "$tree/bin/lockstep-sim" --workload partitions --profile partitions --short --seed 1 --seeds 3
   fi
 done

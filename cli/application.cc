@@ -12,6 +12,7 @@
 #include "cli/completion.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/console.h"
+#include "cli/partitions/commands.h"
 
 namespace lockstep::cli {
 namespace {
@@ -22,12 +23,13 @@ Examples:
   lockstep put greeting hello
   lockstep watch greeting
   lockstep status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
+  lockstep admin partitions create --split-at g,n,t && lockstep ranges batch add a -1 add z 1
   lockstep sim --seeds 200
   lockstep check history.jsonl
   lockstep docs find data/memory facts '{"$text": {"$search": "green tea"}}'
 
 Exit status: 0 done; 1 tried without success (standard error says why); 2 the command line makes no
-sense; 3 no endpoint can be reached; 4 a check reached its limits.)";
+sense; 3 no endpoint can be reached; 4 a check reached its limits, or the outcome of a transaction is unknown.)";
 
 constexpr std::string_view kFrequentClients[] = {"kv",  "status", "member", "get",
                                                  "put", "del",    "txn"};
@@ -84,6 +86,9 @@ void Application::AddAll(std::string_view first_word) {
   Add({AddImport(*app_), AddAuditLog(*app_)});
   if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));
+  Add(AddTxnSteps(*app_->get_subcommand("txn"), manner_->environment));
+  if (!is_client) Add(AddRanges(*app_));
+  if (!is_client) Add(AddAdmin(*app_));
   Add({AddEtcdctlItself(*app_, *manner_), AddCompletion(*app_), AddVersion(*app_)});
 }
 

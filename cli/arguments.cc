@@ -87,7 +87,7 @@ class Marker final {
       : app_(&app), words_(words.begin(), words.end()) {}
 
   absl::StatusOr<std::vector<std::string>> Run(const Settings& settings) {
-    while (!words_.empty()) {
+    while (!words_.empty() || TakeEarlyOptions()) {
       const std::string word = Next();
       if (!only_words_ && word == "--") {
         RETURN_IF_ERROR(BeginWords());
@@ -109,6 +109,14 @@ class Marker final {
   const std::map<std::string, std::string>& sources() const { return sources_; }
 
  private:
+  // At the end of the line, for a command that runs by itself although it has commands below it.
+  bool TakeEarlyOptions() {
+    if (app_->get_require_subcommand_min() > 0 || std::exchange(took_early_, true)) return false;
+    only_words_ = false;
+    words_.assign(early_.begin(), early_.end());
+    return !words_.empty();
+  }
+
   std::string Next() {
     std::string word = std::move(words_.front());
     words_.pop_front();
@@ -341,6 +349,7 @@ class Marker final {
   int64_t word_count_ = 0;
   bool only_words_ = false;  // "--" has come
   bool wants_help_ = false;
+  bool took_early_ = false;
 };
 
 std::string Unmark(std::string value) {

@@ -16,14 +16,6 @@ const std::string kZero(1, '\0');
 
 absl::Status Bad(const std::string& text) { return absl::InvalidArgumentError(text); }
 
-// The first key behind all that begin with `prefix`.
-std::string EndOfPrefix(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (prefix.empty()) return kZero;
-  prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
 template <typename Request>
 absl::Status FillInterval(const std::vector<std::string>& words, const KvFlags& flags,
                           Request& request) {
@@ -34,7 +26,10 @@ absl::Status FillInterval(const std::vector<std::string>& words, const KvFlags& 
   const std::string& key = words.front();
   if (key.empty() && !is_open) return Bad("the key is empty; --prefix \"\" means all keys");
   request.set_key(key.empty() ? kZero : key);
-  if (flags.prefix) request.set_range_end(EndOfPrefix(key));
+  if (flags.prefix) {
+    const std::string end = EndOfPrefix(key);
+    request.set_range_end(end.empty() ? kZero : end);
+  }
   if (flags.from_key) request.set_range_end(kZero);
   if (words.size() == 2) request.set_range_end(words[1]);
   return absl::OkStatus();
@@ -81,6 +76,12 @@ absl::Status FillRevisions(const KvFlags& flags, RangeRequest& request) {
 }
 
 }  // namespace
+
+std::string EndOfPrefix(std::string prefix) {
+  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
+  return prefix;
+}
 
 absl::Status FillRange(const std::vector<std::string>& words, const KvFlags& flags,
                        RangeRequest& request) {

@@ -18,6 +18,9 @@ class TxnRequest;
 
 namespace lockstep::cli {
 
+// The first key behind all that begin with `prefix`. Empty if there is none.
+std::string EndOfPrefix(std::string prefix);
+
 // The flags of one operation; which ones mean something depends on it.
 struct KvFlags final {
   bool prefix = false;

@@ -33,6 +33,7 @@
 #include "net/environment.h"
 #include "net/signals.h"
 #include "net/system_devices.h"
+#include "system/system_node.h"
 
 namespace lockstep::cli {
 namespace {
@@ -135,10 +136,11 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
   replica::NodeOptions options = replica::ToNodeOptions(plan.config);
   if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
   if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
+  options.process = &ReadProcessFigures;
   if (plan.configure) {
     plan.configure(options);
   } else {
-    kv::Configure(options, plan.kv, plan.config);
+    system::Configure(options, kv::Prepare(options, plan.kv, plan.config));
   }
   options.open_store = [data_dir = plan.data_dir](Fiber& fiber, runtime::Environment& environment,
                                                   const std::string& directory) {
@@ -150,7 +152,6 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
     return store::RocksStore::Open(fiber, rocks);
   };
   options.store_reader = ReaderOfStores(plan.data_dir);
-  options.process = &ReadProcessFigures;
   ReportReadiness(options);
   return options;
 }
@@ -209,7 +210,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
                    PlaceLogsBlocking(directory->path(), plan.wal_dir, plan.config.shards));
   RETURN_IF_ERROR(
       NameSelfSignedBlocking(directory->path(), net::SystemClock().Wall(), plan.config));
-  RETURN_IF_ERROR(SettleIdentity(directory->path(), plan.config));
+  RETURN_IF_ERROR(SettleIdentity(directory->path(), plan.config, plan.join));
   ASSIGN_OR_RETURN(plan.kv.json_tokens, ReadJsonTokensBlocking(plan.kv));
   const auto open_disk =
       [&](ShardId shard,

@@ -3,10 +3,12 @@
 #define LOCKSTEP_CLI_SERVE_H_
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cli/client.h"
 #include "cli/open_ports.h"
 #include "framework/node/node_config.h"
 #include "framework/runtime/trace.h"
@@ -23,6 +25,7 @@ struct ServePlan final {
   std::vector<std::string> log_outputs{"stderr"};  // of ParseLogOutputs
   std::vector<std::string> ignored;                // flags that were given and have no effect
   std::vector<OpenPort> open_ports;
+  std::optional<ClientOptions> join;  // how to reach the cluster of --join
   // What the node serves, if not etcd's API.
   std::function<void(replica::NodeOptions&)> configure;
 };

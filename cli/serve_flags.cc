@@ -61,6 +61,10 @@ void ServeFlags::AddNodeFlags() {
                     "All members, NAME=PEER-URL,... (this one alone)"});
   flags_.push_back({"initial-cluster-state", &node.initial_cluster_state, false,
                     "new, or existing for a member that has data (new)"});
+  flags_.push_back({"join", &settings_.join, false,
+                    "Instead: client URLs of a running cluster, to which this node adds itself"});
+  flags_.push_back(
+      {"join-user", &settings_.join_user, false, "root:PASSWORD, if that cluster has users"});
   flags_.push_back({"initial-cluster-token", &node.initial_cluster_token, false,
                     "Tells clusters with equal URLs apart (etcd-cluster)"});
   flags_.push_back(

@@ -28,8 +28,10 @@ namespace lockstep::cli {
 struct ServeSettings final {
   replica::NodeSettings node;
   kv::KvSettings kv;
-  std::string data_dir;  // "": NAME.lockstep
-  std::string wal_dir;   // "": in data_dir
+  std::string data_dir;   // "": NAME.lockstep
+  std::string wal_dir;    // "": in data_dir
+  std::string join;       // client URLs, separated by commas
+  std::string join_user;  // NAME:PASSWORD
   std::string log_level = "info";
   std::string log_outputs;  // "": standard error
   std::string logger = "zap";

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/command_loop.h"
+#include "cli/serve_join.h"
 #include "cli/tls_files.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
@@ -150,12 +151,14 @@ absl::StatusOr<replica::JoinInfo> Ask(const replica::NodeConfig& config) {
 
 }  // namespace
 
-absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config) {
+absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config,
+                            const std::optional<ClientOptions>& join) {
   ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentity(data_dir));
   if (identity) {
     Resume(*identity, config);
-    return absl::OkStatus();
+    return join ? CheckSameClusterBlocking(*join, identity->cluster) : absl::OkStatus();
   }
+  if (join) RETURN_IF_ERROR(AddSelfBlocking(*join, config));
   if (config.is_new_cluster) {
     config.node.is_new_cluster = true;
     return absl::OkStatus();

@@ -40,6 +40,26 @@ void NoteUnusedAutoTls(const char* prefix, const replica::TlsSettings& tls,
   ignored.push_back(absl::StrCat("--", prefix, "auto-tls (there is a --", prefix, "cert-file)"));
 }
 
+// Towards that cluster's client port, the node trusts and shows what it does at its own.
+absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& settings) {
+  if (settings.join.empty()) return std::optional<ClientOptions>();
+  if (!settings.node.initial_cluster.empty()) {
+    return absl::InvalidArgumentError(
+        "--join and --initial-cluster both say who the members are: leave one out");
+  }
+  if (!settings.join_user.empty() && settings.join_user.find(':') == std::string::npos) {
+    return absl::InvalidArgumentError("--join-user has no password: write root:PASSWORD");
+  }
+  ClientOptions cluster;
+  cluster.endpoints = replica::SplitUrls(settings.join, "");
+  RETURN_IF_ERROR(replica::AddressesOf("--join", cluster.endpoints).status());
+  cluster.user = settings.join_user;
+  cluster.trusted_file = settings.node.client_tls.trusted_ca_file;
+  cluster.certificate_file = settings.node.client_tls.cert_file;
+  cluster.key_file = settings.node.client_tls.key_file;
+  return std::optional(std::move(cluster));
+}
+
 }  // namespace
 
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
@@ -48,6 +68,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
   ASSIGN_OR_RETURN(plan.config, replica::ParseNodeConfig(settings.node));
   RETURN_IF_ERROR(kv::Check(settings.kv));
+  ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
   plan.kv = settings.kv;
   plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
   plan.wal_dir = settings.wal_dir;

@@ -35,6 +35,17 @@ install(FILES ${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep/docs.h DESTINATION in
 configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT_BINARY_DIR}/lockstep-docs.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
+# The client of the partitions, likewise: only who links lockstep::ranges needs protobuf.
+foreach(name ranges_proto ranges_client)
+  set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  install(TARGETS lockstep_${name} EXPORT lockstep-ranges-targets
+    ARCHIVE DESTINATION lib
+    FILE_SET HEADERS DESTINATION include/lockstep)
+endforeach()
+install(TARGETS lockstep_ranges_messages EXPORT lockstep-ranges-targets ARCHIVE DESTINATION lib)
+install(EXPORT lockstep-ranges-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
+install(FILES ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto DESTINATION include/lockstep/ranges/proto)
+
 file(STRINGS ${PROJECT_SOURCE_DIR}/cmake/moved_headers.txt LOCKSTEP_MOVED REGEX "^[^#]")
 foreach(line ${LOCKSTEP_MOVED})
   string(REPLACE " " ";" names ${line})

@@ -15,6 +15,27 @@ function(lockstep_library name)
   endif()
 endfunction()
 
+# lockstep_messages(NAME FILE...): the target `lockstep_NAME` with the messages of this folder's FILE.proto. Their warnings are not ours.
+function(lockstep_messages name)
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  set(out ${PROJECT_BINARY_DIR}/generated)
+  foreach(file ${ARGN})
+    list(APPEND inputs ${CMAKE_CURRENT_SOURCE_DIR}/${file}.proto)
+    list(APPEND sources ${out}/${folder}/${file}.pb.cc)
+    list(APPEND headers ${out}/${folder}/${file}.pb.h)
+  endforeach()
+  add_custom_command(
+    OUTPUT ${sources} ${headers}
+    COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${out} ${inputs}
+    DEPENDS ${inputs}
+    COMMENT "${folder}: generating")
+  # Not sanitized, like protobuf itself: that would be the longest compilation of all.
+  add_library(lockstep_${name} STATIC ${sources})
+  target_include_directories(lockstep_${name} SYSTEM PUBLIC $<BUILD_INTERFACE:${out}>)
+  target_compile_options(lockstep_${name} PRIVATE -w)
+  target_link_libraries(lockstep_${name} PUBLIC protobuf::libprotobuf)
+endfunction()
+
 # lockstep_test(NAME SOURCES ... DEPS ... LIBS ... [MUTANTS] [LABELS ...]): one GoogleTest executable,
 # registered with ctest. MUTANTS links the planted bugs, to be chosen by the test.
 function(lockstep_test name)

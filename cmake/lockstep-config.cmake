@@ -1,6 +1,7 @@
 # find_package(lockstep): the targets lockstep::node (a replicated service on real sockets and disks)
 # and lockstep::sim_cluster (the simulator), and lockstep_sim_test; lockstep::docs_c (the document store
-# for C), and lockstep::docs (the same for C++) where there is libbson.
+# for C), and lockstep::docs (the same for C++) where there is libbson; lockstep::ranges (the client of
+# the partitions) where there is protobuf.
 include(CMakeFindDependencyMacro)
 find_dependency(Threads)
 find_dependency(absl)
@@ -14,6 +15,10 @@ include(${CMAKE_CURRENT_LIST_DIR}/lockstep-targets.cmake)
 find_package(bson-1.0 1.23 QUIET)
 if(bson-1.0_FOUND AND NOT TARGET lockstep::docs)
   include(${CMAKE_CURRENT_LIST_DIR}/lockstep-docs-targets.cmake)
+endif()
+find_package(Protobuf QUIET)
+if(Protobuf_FOUND AND NOT TARGET lockstep::ranges)
+  include(${CMAKE_CURRENT_LIST_DIR}/lockstep-ranges-targets.cmake)
 endif()
 if(NOT TARGET lockstep::docs_c)
   get_filename_component(LOCKSTEP_PREFIX ${CMAKE_CURRENT_LIST_DIR}/../../.. ABSOLUTE)

@@ -20,6 +20,11 @@ if(TARGET lockstep::docs_blocking AND NOT TARGET lockstep::docs)
   target_link_libraries(lockstep::docs INTERFACE lockstep::docs_blocking ${LOCKSTEP_NO_MUTANTS})
 endif()
 
+if(TARGET lockstep::ranges_client AND NOT TARGET lockstep::ranges)
+  add_library(lockstep::ranges INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
+  target_link_libraries(lockstep::ranges INTERFACE lockstep::ranges_client lockstep::net ${LOCKSTEP_NO_MUTANTS})
+endif()
+
 # lockstep_sim_test(NAME SOURCES ...): an executable with simulated tests (sim/cluster/sim_test.h),
 # known to ctest. Needs GoogleTest.
 function(lockstep_sim_test name)

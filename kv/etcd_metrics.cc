@@ -154,7 +154,8 @@ void AddStore(Fiber& fiber, Caller& caller, const ServiceOptions& options, Metri
                "What it would take if everything deleted were cleared away", *live);
   }
   // (Without a quota the store cannot come near it: no 0 to divide by.)
-  const Quota quota(options.quota_bytes);
+  const Quota quota(options.current_quota_bytes ? options.current_quota_bytes()
+                                                : options.quota_bytes);
   if (quota.is_limited()) {
     text.Gauge("etcd_server_quota_backend_bytes", "--quota-backend-bytes", quota.bytes_max());
   }

@@ -113,8 +113,8 @@ void SetClientPort(const KvSettings& settings, replica::NodeOptions& options) {
 
 }  // namespace
 
-void Configure(replica::NodeOptions& options, const KvSettings& settings,
-               const replica::NodeConfig& config) {
+KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
+                      const replica::NodeConfig& config) {
   const size_t request_bytes_max = RequestBytesMax(settings);
   AllowRequests(options, request_bytes_max);
   SetClientPort(settings, options);
@@ -143,7 +143,12 @@ void Configure(replica::NodeOptions& options, const KvSettings& settings,
   kv.corruption_check = CorruptionCheckPolicyOf(settings).value();  // (The same.)
   kv.gateway = {settings.enable_grpc_gateway, static_cast<size_t>(settings.max_concurrent_streams)};
   kv.http_access = ParseHttpAccess(settings.cors, settings.host_whitelist).value();  // (Checked.)
-  Configure(options, std::move(kv));
+  return kv;
+}
+
+void Configure(replica::NodeOptions& options, const KvSettings& settings,
+               const replica::NodeConfig& config) {
+  Configure(options, Prepare(options, settings, config));
 }
 
 }  // namespace lockstep::kv

@@ -28,7 +28,10 @@ struct KvNodeOptions final {
 // Sets what makes a node one of this service: state machine, services, alarms, upkeep, pages,
 // gateway.
 void Configure(replica::NodeOptions& options, KvNodeOptions kv);
-// The same with what an operator configured.
+// What an operator configured. Sets the limits and the client port in `options`.
+KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
+                      const replica::NodeConfig& config);
+// Both together.
 void Configure(replica::NodeOptions& options, const KvSettings& settings,
                const replica::NodeConfig& config);
 

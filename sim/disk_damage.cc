@@ -11,7 +11,8 @@ namespace lockstep::sim {
 
 uint64_t SimDiskCore::DamageEnd(std::string_view path, const Inode& file) {
   const bool is_checked_whole = path.ends_with(".snap") || path.ends_with("/IDENTITY") ||
-                                path.ends_with("/PEERS") || path.ends_with("/STARTS");
+                                path.ends_with("/PEERS") || path.ends_with("/STARTS") ||
+                                path.ends_with("/GROUPS");
   if (file.is_appended || is_checked_whole) return file.image.durable_size();
   return file.image.settled_end();
 }

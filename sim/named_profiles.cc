@@ -176,6 +176,22 @@ snapshot_break_percent 50% 30 100 0
 joint_split_percent 60% 50 100 0
 )";
 
+// For the workload of that name: gateways stall and die between the steps of a transaction, and
+// leaders go on while they are cut off.
+constexpr std::string_view kPartitions = R"(
+base default
+fault_point_site_percent 90% 30 100 0
+fault_point_fire_percent 100% 1 10 0
+kill_every_ns 80% 4s 30s 0
+down_ns 100% 5ms 1s
+partition_every_ns 60% 4s 20s 0
+partition_lasts_ns 100% 50ms 3s
+siege_every_ns 40% 4s 20s 0
+compaction_ns 60% 20ms 500ms
+disk_full_every_ns 10% 20s 60s 0
+hung_disk_every_ns 10% 20s 60s 0
+)";
+
 // Nothing is broken: what takes its time or comes in pieces has to be borne without a failure.
 constexpr std::string_view kUpgrade = R"(
 base calm
@@ -220,6 +236,8 @@ const std::vector<NamedProfile>& NamedProfiles() {
       {"upgrade", "nodes are upgraded and taken back one by one, and no request may fail",
        kUpgrade},
       {"groups", "many groups: some have clients, idle ones fall silent", kGroups},
+      {"partitions", "for --workload partitions: gateways stall and die, leaders are cut off",
+       kPartitions},
       {"overload", "more clients than the nodes' limits admit", kOverload},
       {"clock", "clocks that are off, drift and jump; uneven timers; pauses", kClock},
   };

@@ -11,8 +11,9 @@ void AddFlags(CLI::App& app, Flags& flags) {
   app.add_flag("--short", universe.is_short, "15 simulated seconds instead of 60");
   app.add_option("--profile", universe.profile,
                  "Faults: a name (default, calm, storm, disk, clock, ...) or a file");
-  app.add_option("--workload", universe.workload,
-                 "What clients do: kv, kubernetes, leases, users or watches");
+  app.add_option(
+      "--workload", universe.workload,
+      "What clients do: kv, keyspaces, kubernetes, leases, partitions, users or watches");
   app.add_option("--store", universe.store, "State in rocks (RocksDB) or memory");
   app.add_option("--nodes", universe.nodes, "Nodes of the cluster")->check(CLI::Range(1, 9));
   app.add_option("--shards", universe.shards, "Shards per node (default: drawn, 1 or 2)")

@@ -10,7 +10,10 @@
 #include "kv/api/mutants.h"
 #include "kv/mutants.h"
 #include "kv/state/mutants.h"
+#include "ranges/mutants.h"
+#include "ranges/state/mutants.h"
 #include "sim/cluster/mutants.h"
+#include "system/mutants.h"
 
 namespace lockstep::cli {
 
@@ -202,6 +205,54 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM429UnseenSessionReopened, "M429", "a leader reopens a session that it never saw"},
       {mutant::kM430AcknowledgedAcrossTerms, "M430", "acknowledgements of an earlier term count"},
       {mutant::kM431AppendedAcrossTerms, "M431", "appends of an earlier term are taken"},
+      {mutant::kM440ReadSkipsAccepted, "M440", "a read does not wait for writes accepted before it",
+       "partitions", false, "partitions"},
+      {mutant::kM441LatecomerSharesAnswer, "M441",
+       "a request takes an answer that was asked for before it came", "partitions", false,
+       "partitions"},
+      {mutant::kM442StampKeptForLater, "M442", "a leader keeps a stamp for the next request",
+       "partitions", false, "partitions"},
+      {mutant::kM443LeaderAnswersUnconfirmed, "M443",
+       "the clock answers without proof that it leads", "partitions", false, "partitions"},
+      {mutant::kM444ClockResumesFromMemory, "M444", "a new clock begins at its own old memory",
+       "partitions", false, "partitions"},
+      {mutant::kM445CommittedAtFirstVote, "M445", "committed at the first vote's stamp",
+       "partitions", false, "partitions"},
+      {mutant::kM446PartTakenAfterSettle, "M446",
+       "a part is taken after its transaction was settled", "partitions", false, "partitions"},
+      {mutant::kM447RefusalReplacesAnother, "M447", "one refusal replaces another transaction's",
+       "partitions", false, "partitions"},
+      {mutant::kM448VoteGoesWhenResolved, "M448", "a vote goes before all parts are resolved",
+       "partitions", false, "partitions"},
+      {mutant::kM449FollowerJudgesLock, "M449", "a reader judges a lock by replicas that lag",
+       "partitions", false, "partitions"},
+      {mutant::kM450ResentPartRunsAgain, "M450", "a part that is sent again takes effect again",
+       "partitions", false, "partitions"},
+      {mutant::kM451SilenceTakenForAbort, "M451",
+       "\"aborted\" is said although all votes may be there", "partitions", false, "partitions"},
+      {mutant::kM452ReadLocksIgnored, "M452", "two overlapping transactions are both validated",
+       "partitions", false, "partitions"},
+      {mutant::kM453ReadLocksNotLoaded, "M453", "read locks are forgotten at a restart",
+       "partitions", false, "partitions"},
+      {mutant::kM454ConflictRepeatedBlindly, "M454",
+       "the gateway repeats a conflict with the old reads", "partitions", false, "partitions"},
+      {mutant::kM455PagesOfDifferentStamps, "M455", "pages of one scan are of different stamps",
+       "partitions", false, "partitions"},
+      {mutant::kM456ReaderIgnoresLocks, "M456", "a reader sees one partition's half of a commit",
+       "partitions", false, "partitions"},
+      {mutant::kM457ResolutionEndsEarly, "M457", "a resolution counts as done after its first keys",
+       "partitions", false, "partitions"},
+      {mutant::kM458SnapshotOverOldRows, "M458", "old rows show through a snapshot", "partitions",
+       false, "partitions"},
+      {mutant::kM459HostedGroupBeginsWithMembersOfNow, "M459",
+       "a joiner begins a group with the members of today", "membership", false, "keyspaces"},
+      {mutant::kM460RangeDeletionIgnoresLocks, "M460",
+       "a range's deletion overlooks open transactions", "partitions", false, "partitions"},
+      {mutant::kM461ValidatedBehindHorizon, "M461",
+       "reads are validated although their versions are swept", "partitions", false, "partitions"},
+      {mutant::kM462RemovedMemberLeavesEarly, "M462",
+       "a removed member stops while a partition needs its vote", "membership", false,
+       "partitions"},
   };
   return all;
 }

@@ -22,8 +22,11 @@
 #include "kv/testing/kv_sim_workload.h"
 #include "kv/testing/lease_sim_workload.h"
 #include "kv/testing/watch_sim_workload.h"
+#include "ranges/state/marks.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/profile_text.h"
+#include "system/testing/keyspaces_sim_workload.h"
+#include "system/testing/ranges_sim_workload.h"
 
 namespace lockstep::cli {
 namespace {
@@ -63,6 +66,10 @@ class AdaptedWorkload final : public sim::Workload {
   }
   void OnApplied(std::string_view command, std::string_view result) override {
     inner_->OnApplied(command, result);
+  }
+  bool HostsGroups() const override { return inner_->HostsGroups(); }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
+    inner_->OnAppliedIn(group, command, result);
   }
   bool HasFailed() const override { return inner_->HasFailed(); }
   std::optional<checkers::Violation> Check() override { return inner_->Check(); }
@@ -106,10 +113,20 @@ std::unique_ptr<sim::Workload> MakeWatchWorkload(sim::World& world) {
   return make(world);
 }
 
+std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
+  return std::make_unique<system::KeyspacesSimWorkload>();
+}
+
+std::unique_ptr<sim::Workload> MakeRangesWorkload(sim::World& world) {
+  return std::make_unique<system::RangesSimWorkload>(world.seed());
+}
+
 constexpr WorkloadInfo kWorkloads[] = {
+    {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kubernetes", Make<kv::KubeSimWorkload>, {}},
     {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
+    {"partitions", MakeRangesWorkload, ranges::kStateMarks},
     {"users", MakeAuthWorkload, {}},
     {"watches", MakeWatchWorkload, {}},
 };

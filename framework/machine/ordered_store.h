@@ -121,6 +121,14 @@ class GroupStore {
   // memory only. Suspends, also for back-pressure. REQUIRES: no transaction of the group is open
   // meanwhile.
   virtual absl::Status Clear(Fiber& fiber) = 0;
+  // From now on the columns other than kSystem are those that OrderedStore::Group(prefix) has.
+  // Views that exist stay as they are. UNIMPLEMENTED: this store cannot. REQUIRES: no transaction
+  // of the group is open.
+  virtual absl::Status SetRowPrefix(GroupId /*prefix*/) {
+    return absl::UnimplementedError("this store keeps a group's rows under its id only");
+  }
+  // About what the group takes of OrderedStore::DiskBytes. Nothing: this store cannot tell.
+  virtual std::optional<uint64_t> DiskBytes() const { return std::nullopt; }
 };
 
 // A shard's store. Owned by the shard; survives as long as its groups.

@@ -20,6 +20,10 @@ inline constexpr std::string_view kMembersKey = "m";
 // The protocol version that the members have agreed on, in digits (agreement.h).
 inline constexpr std::string_view kAgreedKey = "v";
 
+// Where this replica keeps the rows of its service (framework/replica/row_segments.h). It differs
+// between replicas.
+inline constexpr std::string_view kSegmentsKey = "x";
+
 using base::BigEndian64;
 
 // The first 8 bytes.

@@ -19,6 +19,15 @@ bool Contains(const Nodes& nodes, NodeId id) {
   return std::find(nodes.begin(), nodes.end(), id) != nodes.end();
 }
 
+// Adds those of `nodes` that have no place yet.
+raft::Configuration WithLearners(raft::Configuration configuration, const Nodes& nodes) {
+  for (const NodeId node : nodes) {
+    if (!Contains(raft::Members(configuration), node)) configuration.learners.push_back(node);
+  }
+  std::ranges::sort(configuration.learners);
+  return configuration;
+}
+
 struct Decoded final {
   MemberChange change;
   std::vector<MemberSight> sights;
@@ -52,7 +61,7 @@ std::optional<Decoded> Decode(std::string_view bytes) {
   in.List([&] {
     const uint8_t kind = in.U8();
     known &= kind >= static_cast<uint8_t>(MemberStep::Kind::kAdd) &&
-             kind <= static_cast<uint8_t>(MemberStep::Kind::kRegister);
+             kind <= static_cast<uint8_t>(MemberStep::Kind::kFound);
     decoded.change.steps.push_back({static_cast<MemberStep::Kind>(kind), in.ReadMember()});
   });
   if (!in.done() || !known || decoded.change.steps.empty()) return std::nullopt;
@@ -104,8 +113,19 @@ class Granting final {
         return Publish(step.member);
       case MemberStep::Kind::kRegister:
         return Register(step.member);
+      case MemberStep::Kind::kFound:
+        return Found();
     }
     return MemberRefusal::kMalformed;
+  }
+
+  // Not who is removed: the entry that drops it may be in the log already.
+  MemberRefusal Found() {
+    if (!list_.founders.empty()) return MemberRefusal::kNone;
+    for (const NodeId voter : configuration_.voters) {
+      if (list_.Find(voter) != nullptr) list_.founders.push_back(voter);
+    }
+    return list_.founders.empty() ? MemberRefusal::kNoVoterLeft : MemberRefusal::kNone;
   }
 
   MemberRefusal CheckPeers(const Member& member) const {
@@ -321,7 +341,7 @@ raft::Configuration Wanted(const MemberList& list, const raft::Configuration& cu
       wanted.voters.push_back(removed.member.id);
     }
   }
-  if (wanted.voters.empty()) return current;  // the floor, whatever the list says
+  if (wanted.voters.empty()) return WithLearners(current, wanted.learners);  // the floor
   const bool stays = std::any_of(wanted.voters.begin(), wanted.voters.end(),
                                  [&](NodeId id) { return Contains(current.voters, id); });
   if (!stays) {

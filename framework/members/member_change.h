@@ -32,6 +32,7 @@ struct MemberStep final {
     kUpdate = 5,    // member.peers are its new ones
     kPublish = 6,   // the member itself: its name and client URLs
     kRegister = 7,  // the member itself: those of its directories that are not 0
+    kFound = 8,     // sets MemberList::founders, unless it is set; `member` says nothing
   };
   Kind kind = Kind::kAdd;
   Member member;

@@ -12,6 +12,7 @@ namespace lockstep::replica {
 namespace {
 
 constexpr uint8_t kListVersion = 1;
+constexpr uint8_t kListVersionWithFounders = 2;
 
 template <typename List>
 auto* FindIn(List& members, NodeId id) {
@@ -44,7 +45,7 @@ std::vector<Member> ReadMembers(MemberReader& in) {
 }
 
 void WriteList(MemberWriter& out, const MemberList& list) {
-  out.U8(kListVersion);
+  out.U8(list.founders.empty() ? kListVersion : kListVersionWithFounders);
   out.U64(list.version);
   WriteMembers(out, list.members);
   out.List(list.removed, [&](const RemovedMember& removed) {
@@ -52,12 +53,14 @@ void WriteList(MemberWriter& out, const MemberList& list) {
     out.List(removed.until, [&](NodeId id) { out.U64(id.value()); });
   });
   WriteMembers(out, list.initial);
+  if (!list.founders.empty()) out.List(list.founders, [&](NodeId id) { out.U64(id.value()); });
 }
 
 // Nothing if what was read is no list. The reader may be bad all the same.
 std::optional<MemberList> ReadList(MemberReader& in) {
   MemberList list;
-  if (in.U8() != kListVersion) return std::nullopt;
+  const uint8_t version = in.U8();
+  if (version != kListVersion && version != kListVersionWithFounders) return std::nullopt;
   list.version = in.U64();
   list.members = ReadMembers(in);
   in.List([&] {
@@ -67,6 +70,10 @@ std::optional<MemberList> ReadList(MemberReader& in) {
     list.removed.push_back(std::move(removed));
   });
   list.initial = ReadMembers(in);
+  if (version == kListVersionWithFounders) {
+    in.List([&] { list.founders.emplace_back(in.U64()); });
+    if (list.founders.empty()) return std::nullopt;
+  }
   if (!AreOrdered(list.members) || !AreOrdered(list.initial)) return std::nullopt;
   return list;
 }

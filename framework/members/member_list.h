@@ -52,6 +52,9 @@ struct MemberList final {
   std::vector<RemovedMember> removed;  // in the order of removal
   // Who the cluster began with; a node that joins starts from here, as they did.
   std::vector<Member> initial;
+  // Who voted when the cluster began to host further groups: the first of them starts with these.
+  // Empty until then; it never changes afterwards.
+  std::vector<NodeId> founders{};
 
   bool operator==(const MemberList&) const = default;
   const Member* Find(NodeId id) const;

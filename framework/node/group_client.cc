@@ -225,4 +225,16 @@ bool GroupClient::AwaitLeader(Fiber& fiber, MonoTime deadline) {
   return known.ok() && *known;
 }
 
+absl::StatusOr<uint64_t> GroupClient::AskLeader(Fiber& fiber, uint64_t count, MonoTime deadline) {
+  return Ask(fiber, deadline, [count, deadline](Fiber& serving, Replica& replica) {
+    return replica.AskLeader(serving, count, deadline);
+  });
+}
+
+absl::Status GroupClient::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline) {
+  return Ask(fiber, deadline, [stamp, deadline](Fiber& serving, Replica& replica) {
+    return replica.CatchUpWithAccepted(serving, stamp, deadline);
+  });
+}
+
 }  // namespace lockstep::replica

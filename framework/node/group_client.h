@@ -6,6 +6,7 @@
 #define LOCKSTEP_FRAMEWORK_NODE_GROUP_CLIENT_H_
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <type_traits>
@@ -34,6 +35,9 @@ class ShardDirectory final {
     fiber::Scope* requests = nullptr;  // where requests from other shards are served
     // The newest that another shard has told.
     std::shared_ptr<const MemberList> members;
+    // The hosted groups that shard 0 has asked for (group_host.h).
+    std::map<GroupId, HostedGroup> wanted;
+    fiber::WaitQueue more_wanted;
   };
   Slot& slot(ShardId id) { return slots_.at(id.value()); }
   // What the shard's disk has done, whether or not it is up. Only from that shard's thread.
@@ -80,6 +84,10 @@ class GroupClient {
       : environment_(environment), directory_(directory), group_(group) {}
   GroupClient(const GroupClient&) = default;
   virtual ~GroupClient() = default;
+
+  GroupId group() const { return group_; }
+  // A client of another group of this node.
+  GroupClient Of(GroupId other) const { return {environment_, directory_, other}; }
 
   // Calls `question(Fiber&, Replica&)` on the group's shard and returns its answer (AnswerTo): for
   // whatever has no method here. It may suspend. On another shard it may go on after the deadline
@@ -133,6 +141,9 @@ class GroupClient {
   virtual absl::StatusOr<ShardCounts> Counts(Fiber& fiber, MonoTime deadline);
   // False at the deadline.
   virtual bool AwaitLeader(Fiber& fiber, MonoTime deadline);
+  // See Replica.
+  virtual absl::StatusOr<uint64_t> AskLeader(Fiber& fiber, uint64_t count, MonoTime deadline);
+  virtual absl::Status CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline);
 
  private:
   // What `read` says on each shard's thread, by shard. DEADLINE_EXCEEDED: one is not up.

@@ -94,7 +94,8 @@ std::string ShardPath(ShardId shard) { return absl::StrCat("shard-", shard.value
 
 uint32_t FormatOf(uint32_t protocol_version) {
   if (protocol_version < wire::kAgreeingVersion) return Identity::kFormatVersionMin;
-  return protocol_version < wire::kLeasesAndUsersVersion ? 4 : 5;
+  if (protocol_version < wire::kLeasesAndUsersVersion) return 4;
+  return protocol_version < wire::kHostedGroupsVersion ? 5 : 6;
 }
 
 std::string EncodeIdentity(const Identity& identity) { return WithSum(BodyFor(identity)); }

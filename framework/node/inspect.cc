@@ -13,6 +13,7 @@
 #include "framework/members/keys.h"
 #include "framework/node/snapshot_transfer.h"
 #include "framework/replica/client_sessions.h"
+#include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/wire/codec.h"
 
@@ -144,7 +145,7 @@ class Inspection final {
   }
 
   absl::Status LookAtGroup(GroupReport& group) {
-    const auto store = options_.store->Group(group.group);
+    ASSIGN_OR_RETURN(const auto store, OpenGroupRows(fiber_, *options_.store, group.group));
     const auto view = store->Snapshot();
     for (size_t column = 0; column < machine::kColumnCount; ++column) {
       const auto walk = view->NewIterator(static_cast<machine::Column>(column));

@@ -28,6 +28,8 @@ inline constexpr Id kM241QuietGroupKeepsLog{241};
 inline constexpr Id kM293SpaceCountsAsFailure{293};
 // What was set aside is never looked at again.
 inline constexpr Id kM294NeverTakenBack{294};
+// A node begins a hosted group with the members of today, and not with its first voters.
+inline constexpr Id kM459HostedGroupBeginsWithMembersOfNow{459};
 
 }  // namespace lockstep::mutant
 

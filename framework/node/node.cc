@@ -5,9 +5,9 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_metrics.h"
 #include "framework/members/member_change.h"
 #include "framework/node/client_port.h"
+#include "framework/node/hosted_groups.h"
 #include "framework/node/identity.h"
 #include "framework/node/initial_cluster.h"
 #include "framework/node/mutants.h"
@@ -63,12 +63,14 @@ class NodeShard final {
     ASSIGN_OR_RETURN(shard_, Shard::Open(fiber, environment_, *store_, ShardOptionsOf(directory),
                                          options_.observer));
     RETURN_IF_ERROR(OpenGroups(fiber));
+    hosted_ = std::make_unique<HostedGroups>(networks_, directory_, options_, *shard_);
+    RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
     if (options_.add_pages) options_.add_pages(*metrics_, client_, environment_);
     RETURN_IF_ERROR(ListenForMetrics());
     RETURN_IF_ERROR(Listen());
-    if (metrics_ != nullptr) AddServiceMetrics();
+    metrics_->AddService(client_ports_.front()->calls());
     return absl::OkStatus();
   }
 
@@ -116,8 +118,19 @@ class NodeShard final {
         one.upkeep(keeping, client, environment_);
       });
     }
+    if (options_.describe_hosted) {
+      scope.Spawn("node.open_groups", [&](Fiber& opening) {
+        ended = hosted_->OpenWanted(opening);
+        over.Set();
+      });
+    }
+    if (environment_.shard == ShardId(0) && options_.host_groups) {
+      scope.Spawn("node.host_groups", [this](Fiber& hosting) {
+        options_.host_groups(hosting, *hosted_, client_, environment_);
+      });
+    }
     scope.Spawn("node.store", [&](Fiber& waiting) {
-      store_return_.Await(waiting, *shard_, Groups());
+      store_return_.Await(waiting, *shard_);
       takes_store_back_ = true;
       ended = absl::AbortedError("the store that was set aside is whole: it is taken back");
       over.Set();
@@ -244,6 +257,7 @@ class NodeShard final {
     ReplicaOptions replica = CommonReplicaOptions(options_);
     replica.group = group.group;
     replica.members = InitialList(identity_.initial);
+    replica.keeps_removed = options_.host_groups != nullptr;
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
     ASSIGN_OR_RETURN(Replica* const opened, shard_->AddGroup(fiber, replica, group.make_machine()));
     if (group.on_event) opened->SetSubscriber(group.on_event);
@@ -273,21 +287,14 @@ class NodeShard final {
     return absl::OkStatus();
   }
 
-  // Of the first group.
-  void AddServiceMetrics() {
-    const edge::GrpcRegistry& calls = client_ports_.front()->calls();
-    metrics_->metrics().AddGroup([this, &calls](Fiber& fiber, edge::MetricText& text) {
-      edge::WriteGrpcMetrics(calls, text);
-      if (options_.add_metrics) options_.add_metrics(fiber, client_, environment_, calls, text);
-    });
-  }
-
   void StopServing(Fiber& fiber, Duration timeout) {
     // Who comes now is refused at once and goes to another node.
     accepting_->Cancel();
     for (auto& port : client_ports_) port->StopListening();
     const MonoTime until = fiber.now() + timeout;
+    hosted_->StopServing(until);
     for (auto& port : client_ports_) port->Shutdown(fiber, until);
+    hosted_->AwaitStopped(fiber);
   }
 
   // First the leaderships, while everybody is served as ever; then the clients. The other shards
@@ -318,6 +325,7 @@ class NodeShard final {
   Identity identity_;
   std::unique_ptr<machine::OrderedStore> store_;
   std::unique_ptr<Shard> shard_;
+  std::unique_ptr<HostedGroups> hosted_;
   fiber::Scope* accepting_ = nullptr;  // on the stack of Run
   std::unique_ptr<NodeMetrics> metrics_;
   std::vector<std::unique_ptr<ClientPort>> client_ports_;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/edge/grpc_metrics.h"
 #include "framework/node/node.h"
 #include "framework/node/storage_watch.h"
 #include "framework/node/timeouts.h"
@@ -78,6 +79,13 @@ NodeMetrics::NodeMetrics(GroupClient& client, runtime::Environment& environment,
     return edge::PlainText(200, metrics_.Text(fiber));
   });
   health_.AddTo(*this);
+}
+
+void NodeMetrics::AddService(const edge::GrpcRegistry& calls) {
+  metrics_.AddGroup([this, &calls](Fiber& fiber, edge::MetricText& text) {
+    edge::WriteGrpcMetrics(calls, text);
+    if (options_.add_metrics) options_.add_metrics(fiber, client_, environment_, calls, text);
+  });
 }
 
 void NodeMetrics::Write(Fiber& fiber, edge::MetricText& text) {

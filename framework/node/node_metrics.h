@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_NODE_METRICS_H_
 #define LOCKSTEP_FRAMEWORK_NODE_NODE_METRICS_H_
 
+#include "framework/edge/grpc_service.h"
 #include "framework/edge/http_registry.h"
 #include "framework/edge/metric_registry.h"
 #include "framework/node/group_client.h"
@@ -23,6 +24,8 @@ class NodeMetrics final : public edge::HttpRegistry {
 
   // For whoever else counts something on this shard.
   edge::MetricRegistry& metrics() { return metrics_; }
+  // Adds the figures of the group's client port, whose `calls` are borrowed, and of its service.
+  void AddService(const edge::GrpcRegistry& calls);
 
  private:
   void Write(Fiber& fiber, edge::MetricText& text);

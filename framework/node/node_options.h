@@ -20,6 +20,7 @@
 #include "framework/machine/ordered_store.h"
 #include "framework/machine/state_machine.h"
 #include "framework/node/group_client.h"
+#include "framework/node/group_host.h"
 #include "framework/node/process_figures.h"
 #include "framework/node/scrubber.h"
 #include "framework/node/shard.h"
@@ -151,6 +152,13 @@ struct NodeOptions final {
       add_metrics;
   // For /metrics, on shard 0. (Without: no process_ metrics.)
   std::function<ProcessFigures()> process;
+  // What runs in a group that is opened at run time; called on the group's shard, at every start.
+  // A failure ends the node.
+  std::function<absl::StatusOr<HostedService>(const HostedGroup&, runtime::Environment&)>
+      describe_hosted;
+  // Decides which groups are opened at run time. Runs like the first group's `upkeep`, and gets
+  // that group's client. Needs `describe_hosted`.
+  std::function<void(Fiber&, GroupHost&, GroupClient&, runtime::Environment&)> host_groups;
 };
 
 // A group with that id, and otherwise the options of the node's first group.

@@ -439,6 +439,10 @@ void PeerTransport::Dispatch(NodeId from, wire::Frame frame) {
     handler_.OnProgress(from, *progress);
   } else if (const auto* echo = std::get_if<wire::Echo>(&frame)) {
     OnEcho(from, *echo);
+  } else if (const auto* question = std::get_if<wire::Question>(&frame)) {
+    handler_.OnQuestion(from, *question);
+  } else if (const auto* answer = std::get_if<wire::Answer>(&frame)) {
+    handler_.OnAnswer(*answer);
   }
 }
 

@@ -49,6 +49,8 @@ class PeerHandler {
   virtual void OnMessage(GroupId group, raft::Message message) = 0;
   virtual void OnForward(NodeId from, wire::Forward forward) = 0;
   virtual void OnForwardRefused(const wire::ForwardRefused& refused) = 0;
+  virtual void OnQuestion(NodeId /*from*/, const wire::Question& /*question*/) {}
+  virtual void OnAnswer(const wire::Answer& /*answer*/) {}
   // Our connection to the peer broke: what was under way to it is lost.
   virtual void OnUnreachable(NodeId peer) = 0;
   // The peer's connection to us ended: its process may be dead.

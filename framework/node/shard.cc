@@ -37,6 +37,7 @@ Shard::Shard(runtime::Environment& environment, machine::OrderedStore& store, Sh
       observer_(observer),
       snapshots_(environment.disk, absl::StrCat(options_.directory, "/snapshots")),
       identity_(environment.disk, absl::StrCat(options_.directory, "/", kIdentityName)),
+      hosted_(environment.disk, options_.directory),
       admission_(environment, options_.directory,
                  {options_.cluster, environment.node, environment.shard, options_.directory_id},
                  options_.advertised),
@@ -60,6 +61,9 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
   // (Whoever claimed the directory has judged it.)
   (void)shard->identity_.Read(fiber);
   RETURN_IF_ERROR(shard->admission_.Load(fiber));
+  RETURN_IF_ERROR(shard->hosted_.Load(fiber));
+  for (const HostedGroup& one : shard->hosted_.groups())
+    shard->options_.groups.push_back(one.group);
   shard->options_.log.cluster = shard->options_.cluster;
   shard->options_.log.directory = absl::StrCat(shard->options_.directory, "/log");
   RETURN_IF_ERROR(shard->OpenLog(fiber));
@@ -110,7 +114,8 @@ absl::Status Shard::OpenLog(Fiber& fiber) {
   scrubber_ = std::make_unique<Scrubber>(
       environment_, *log_, options_.log.directory,
       LogIdentity{options_.cluster, environment_.node, environment_.shard}, store_,
-      std::vector<TwinFile*>{&identity_, &admission_.records().file(), &admission_.starts().file()},
+      std::vector<TwinFile*>{&identity_, &admission_.records().file(), &admission_.starts().file(),
+                             &hosted_.file()},
       options_.scrub);
   return absl::OkStatus();
 }
@@ -129,9 +134,15 @@ absl::StatusOr<Replica*> Shard::AddGroup(Fiber& fiber, const ReplicaOptions& opt
   Replica* borrowed = replica.get();
   groups_[options.group] = std::move(replica);
   pulse_.Add(options.group, options.raft.heartbeat_ticks, options.raft.election_ticks);
+  if (options.is_hosted) borrowed->SetWanted(members());
   OnMembersChanged(options.group);
   FollowMembers();
+  if (work_ != nullptr) RunReplica(*borrowed);
   return borrowed;
+}
+
+void Shard::RunReplica(Replica& replica) {
+  work_->Spawn("shard.replica", [this, &replica](Fiber& running) { Fail(replica.Run(running)); });
 }
 
 absl::Status Shard::Run(Fiber& fiber) {
@@ -146,10 +157,7 @@ absl::Status Shard::Run(Fiber& fiber) {
   work_->Spawn("shard.accept",
                [&](Fiber& accepting) { fail(transport_.Serve(accepting, *listener_)); });
   work_->Spawn("shard.dial", [&](Fiber& dialing) { transport_.Run(dialing); });
-  for (auto& [id, replica] : groups_) {
-    Replica* one = replica.get();
-    work_->Spawn("shard.replica", [&fail, one](Fiber& running) { fail(one->Run(running)); });
-  }
+  for (auto& [id, replica] : groups_) RunReplica(*replica);
   work_->Spawn("shard.record", [&](Fiber& recording) { admission_.RecordDirectories(recording); });
   work_->Spawn("shard.keep", [&](Fiber& keeping) { KeepRecords(keeping); });
   work_->Spawn("shard.scrub", [&](Fiber& scrubbing) { fail(scrubber_->Run(scrubbing)); });
@@ -302,6 +310,7 @@ void Shard::HandOver(Fiber& fiber, MonoTime deadline) {
 void Shard::OnMembersChanged(GroupId id) {
   const Replica* replica = group(id);
   if (replica == nullptr) return;  // it is being opened
+  if (replica->is_hosted()) return;
   std::shared_ptr<const MemberList> list = replica->members();
   SetMembers(list, NodeMembers::Source::kOwnGroup);
   if (options_.on_members) options_.on_members(std::move(list));
@@ -363,6 +372,13 @@ Replica* Shard::group(GroupId id) {
   return it == groups_.end() ? nullptr : it->second.get();
 }
 
+std::vector<GroupId> Shard::group_ids() const {
+  std::vector<GroupId> ids;
+  ids.reserve(groups_.size());
+  for (const auto& [id, replica] : groups_) ids.push_back(id);
+  return ids;
+}
+
 void Shard::Send(GroupId group, raft::Message message) {
   const NodeId to = message.to;
   transport_.Send(to, wire::GroupMessage{group, std::move(message)});
@@ -388,6 +404,14 @@ void Shard::OnForward(NodeId from, wire::Forward forward) {
 
 void Shard::OnForwardRefused(const wire::ForwardRefused& refused) {
   if (Replica* replica = group(refused.group)) replica->ReceiveForwardRefused(refused);
+}
+
+void Shard::OnQuestion(NodeId from, const wire::Question& question) {
+  if (Replica* replica = group(question.group)) replica->ReceiveQuestion(from, question);
+}
+
+void Shard::OnAnswer(const wire::Answer& answer) {
+  if (Replica* replica = group(answer.group)) replica->ReceiveAnswer(answer);
 }
 
 void Shard::OnUnreachable(NodeId peer) {

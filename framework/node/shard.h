@@ -13,6 +13,7 @@
 #include "framework/log/log.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/machine/state_machine.h"
+#include "framework/node/group_records.h"
 #include "framework/node/peer_admission.h"
 #include "framework/node/peer_transport.h"
 #include "framework/node/pulse.h"
@@ -58,7 +59,8 @@ struct ShardOptions final {
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.
-// Use: Open, AddGroup for each group, then Run. Owned by the node's main.
+// Use: Open, AddGroup for each group, then Run. Hosted groups may be added later. Owned by the
+// node's main.
 class Shard final : private PeerHandler, public PeerLink {
  public:
   // Recovers the log, and mends it if it can be. Suspends. Errors as Log::Open and RepairLog, and
@@ -96,6 +98,9 @@ class Shard final : private PeerHandler, public PeerLink {
 
   // Null if it is not here.
   Replica* group(GroupId id);
+  std::vector<GroupId> group_ids() const;
+  // Of the groups that are opened at run time. The caller records each before it adds it.
+  GroupRecords& hosted() { return hosted_; }
   size_t awake_groups() const { return pulse_.awake_count(); }
   const Log& log() const { return *log_; }
   // Run ended because of the log: what the disk holds is not known any more.
@@ -112,6 +117,7 @@ class Shard final : private PeerHandler, public PeerLink {
   void Send(GroupId group, raft::Message message) override;
   void SendForward(NodeId to, wire::Forward forward) override;
   void SendForwardRefused(NodeId to, wire::ForwardRefused refused) override;
+  void SendFrame(NodeId to, wire::Frame frame) override { transport_.Send(to, std::move(frame)); }
   void StartSnapshot(GroupId group, NodeId to) override;
   void OnMembersChanged(GroupId group) override;
   void OnConfigurationChanged(GroupId group) override;
@@ -134,12 +140,15 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnMessage(GroupId group, raft::Message message) override;
   void OnForward(NodeId from, wire::Forward forward) override;
   void OnForwardRefused(const wire::ForwardRefused& refused) override;
+  void OnQuestion(NodeId from, const wire::Question& question) override;
+  void OnAnswer(const wire::Answer& answer) override;
   void OnUnreachable(NodeId peer) override;
   void OnConnectionLost(NodeId peer) override;
   void TakeSnapshot(Fiber& fiber, const wire::Hello& from, runtime::Stream& stream,
                     wire::FrameDecoder& decoder) override;
 
   absl::Status OpenLog(Fiber& fiber);
+  void RunReplica(Replica& replica);
   void TickGroups(Fiber& fiber);
   // Any of its groups.
   bool Leads() const;
@@ -168,6 +177,7 @@ class Shard final : private PeerHandler, public PeerLink {
   ReplicaObserver* observer_;
   SnapshotStore snapshots_;
   TwinFile identity_;
+  GroupRecords hosted_;
   PeerAdmission admission_;
   std::unique_ptr<runtime::Listener> listener_;
   PeerTransport transport_;

@@ -32,10 +32,11 @@ bool CanInstall(const ReplicaStatus& status, NodeId self) {
 
 }  // namespace
 
-void StoreReturn::Await(Fiber& fiber, Shard& shard, const std::vector<GroupId>& groups) {
+void StoreReturn::Await(Fiber& fiber, Shard& shard) {
   int rounds = 0;
   for (;;) {
     fiber.SleepFor(kPause);
+    const std::vector<GroupId> groups = shard.group_ids();
     const bool awaits = std::any_of(groups.begin(), groups.end(), [&](GroupId id) {
       const Replica* replica = shard.group(id);
       return replica != nullptr && replica->status().awaits_state;
@@ -69,7 +70,8 @@ bool StoreReturn::IsWanted(Fiber& fiber, Shard& shard, const std::vector<GroupId
   for (const GroupId id : waiting) {
     Replica* const replica = shard.group(id);
     if (replica == nullptr) continue;
-    if (!Install(fiber, *replica, *(*store)->Group(id)->Snapshot()).ok()) break;
+    const auto rows = OpenGroupRows(fiber, **store, id);
+    if (!rows.ok() || !Install(fiber, *replica, *(*rows)->Snapshot()).ok()) break;
   }
   return false;
 }

@@ -25,7 +25,7 @@ class StoreReturn final {
 
   // Returns when the store should be taken back, and never if it should not. Says now and then what
   // an operator has to do if no member sends a state. Suspends.
-  void Await(Fiber& fiber, Shard& shard, const std::vector<GroupId>& groups);
+  void Await(Fiber& fiber, Shard& shard);
 
  private:
   bool IsWanted(Fiber& fiber, Shard& shard, const std::vector<GroupId>& groups);

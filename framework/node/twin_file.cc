@@ -10,8 +10,6 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr size_t kBytesMax = 256 * 1024;
-
 struct Turn final {
   Turn(Fiber& fiber, fiber::Semaphore& turns) : semaphore(turns) { semaphore.Acquire(fiber); }
   ~Turn() { semaphore.Release(); }
@@ -32,7 +30,7 @@ absl::StatusOr<std::string> BodyOf(std::string_view text) {
 
 absl::StatusOr<std::string> TwinFile::ReadOne(Fiber& fiber, const std::string& path) const {
   ASSIGN_OR_RETURN(const auto file, disk_.Open(fiber, path, runtime::OpenMode::kReadMedium));
-  std::string text(kBytesMax, '\0');
+  std::string text(kTwinFileBytesMax, '\0');
   ASSIGN_OR_RETURN(const size_t n, file->Read(fiber, 0, absl::MakeSpan(text)));
   text.resize(n);
   return BodyOf(text);

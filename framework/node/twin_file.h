@@ -16,6 +16,8 @@
 
 namespace lockstep::replica {
 
+inline constexpr size_t kTwinFileBytesMax = size_t{256} * 1024;
+
 // The text of a file: `body`, " sum ", and the checksum of the body; and back. DATA_LOSS.
 std::string WithSum(std::string_view body);
 absl::StatusOr<std::string> BodyOf(std::string_view text);

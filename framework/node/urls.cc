@@ -10,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::replica {
@@ -79,6 +80,23 @@ absl::StatusOr<std::vector<runtime::Address>> ListenAddressesOf(const char* flag
 std::string UrlOf(absl::string_view scheme, const runtime::Address& address) {
   if (!absl::StartsWith(address, kUnixAddress)) return absl::StrCat(scheme, address);
   return absl::StrCat(kUnix, address.substr(kUnixAddress.size()));
+}
+
+std::vector<std::string> ShiftPorts(const std::vector<std::string>& places, int offset) {
+  constexpr int kPortMax = 65'535;
+  std::vector<std::string> shifted;
+  for (const std::string& place : places) {
+    const size_t colon = place.rfind(':');
+    int port = 0;
+    if (colon == std::string::npos || absl::StartsWith(place, "unix:") ||
+        !absl::SimpleAtoi(absl::StripSuffix(absl::string_view(place).substr(colon + 1), "/"),
+                          &port) ||
+        port < 1 || port > kPortMax || port + offset < 1 || port + offset > kPortMax) {
+      continue;
+    }
+    shifted.push_back(absl::StrCat(place.substr(0, colon + 1), port + offset));
+  }
+  return shifted;
 }
 
 bool IsHttps(const std::string& url) { return absl::StartsWith(url, kHttps); }

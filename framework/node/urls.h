@@ -23,6 +23,9 @@ using Urls = std::vector<std::string>;
 absl::StatusOr<runtime::Address> ParseUrl(const std::string& url);
 // The other way round; `scheme`: of what is no Unix socket.
 std::string UrlOf(absl::string_view scheme, const runtime::Address& address);
+// The URLs or addresses with their ports moved by `offset`. Left out: Unix sockets, and those whose
+// port would not be from 1 to 65535.
+std::vector<std::string> ShiftPorts(const std::vector<std::string>& places, int offset);
 bool IsHttps(const std::string& url);
 // Whether a host is an IP address and no name.
 bool IsLiteralHost(absl::string_view host);

@@ -1,5 +1,6 @@
 #include "framework/replica/applier.h"
 
+#include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -55,6 +56,12 @@ Applier::Applier(const Parts& parts, raft::Configuration bootstrap, MemberList m
       visible_members_(members_.list()) {}
 
 absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start) {
+  if (parts_.store_with_segments != nullptr) {
+    segments_ =
+        std::make_unique<RowSegments>(parts_.group, *parts_.store_with_segments, parts_.store,
+                                      std::bind_front(&Applier::CommitTo, this));
+    RETURN_IF_ERROR(segments_->Open(fiber));
+  }
   RETURN_IF_ERROR(LoadState(fiber));
   if (applied_.index >= log_start.index) return absl::OkStatus();
   // The log starts behind a snapshot that the store does not hold yet: the crash came between.
@@ -65,7 +72,8 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
 
 // Neither the store nor a staged snapshot has what the log continues.
 absl::Status Applier::Forget(Fiber& fiber) {
-  RETURN_IF_ERROR(parts_.store.Clear(fiber));
+  RETURN_IF_ERROR(segments_ != nullptr ? segments_->Replace(fiber, nullptr, {})
+                                       : parts_.store.Clear(fiber));
   return LoadState(fiber);
 }
 
@@ -245,9 +253,10 @@ void Applier::ShowMembers() {
   parts_.sink.OnMembersChanged();
 }
 
-absl::Status Applier::Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> store) {
+absl::Status Applier::CommitTo(Fiber& fiber, machine::GroupStore& to,
+                               std::unique_ptr<machine::StoreTransaction> store) {
   for (;;) {
-    absl::Status status = parts_.store.Commit(fiber, std::move(store));
+    absl::Status status = to.Commit(fiber, std::move(store));
     const bool waits = absl::IsResourceExhausted(status) ||
                        (absl::IsFailedPrecondition(status) && StoreLacksSpace());
     if (!waits) return status;
@@ -264,8 +273,12 @@ absl::Status Applier::InstallSnapshot(Fiber& fiber, const raft::SnapshotMeta& me
   ASSIGN_OR_RETURN(auto reader, parts_.snapshots.Read(fiber, parts_.group, meta.index));
   ASSIGN_OR_RETURN(const wire::SnapshotBegin begin, reader->ReadBegin(fiber));
   CHECK_EQ(begin.meta.index, meta.index) << "a staged snapshot under a wrong name";
-  RETURN_IF_ERROR(parts_.store.Clear(fiber));
-  RETURN_IF_ERROR(WriteRows(fiber, *reader, begin.meta));
+  if (segments_ != nullptr) {
+    RETURN_IF_ERROR(segments_->Replace(fiber, reader.get(), begin.meta));
+  } else {
+    RETURN_IF_ERROR(parts_.store.Clear(fiber));
+    RETURN_IF_ERROR(WriteRows(fiber, *reader, begin.meta));
+  }
   marks::Reach(kMarkSnapshotInstalled);
   return LoadState(fiber);
 }

@@ -28,6 +28,7 @@
 #include "framework/raft/types.h"
 #include "framework/replica/client_sessions.h"
 #include "framework/replica/observer.h"
+#include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/runtime/clock.h"
 #include "framework/runtime/fault_points.h"
@@ -78,6 +79,8 @@ class Applier final {
     const machine::OrderedStore* whole_store = nullptr;
     runtime::Clock* clock = nullptr;  // null: nothing is measured
     Duration slow_apply = Milliseconds(100);
+    // The shard's store if the group's rows have a local prefix (row_segments.h); otherwise null.
+    machine::OrderedStore* store_with_segments = nullptr;
   };
 
   // `bootstrap`, `members`: what holds before the first entry.
@@ -123,7 +126,11 @@ class Applier final {
                                               Context& context);
   void ShowMembers();
   absl::Status InstallSnapshot(Fiber& fiber, const raft::SnapshotMeta& meta);
-  absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> store);
+  absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> store) {
+    return CommitTo(fiber, parts_.store, std::move(store));
+  }
+  absl::Status CommitTo(Fiber& fiber, machine::GroupStore& to,
+                        std::unique_ptr<machine::StoreTransaction> store);
   // It is opened again when there is space; until then this replica reads what it has.
   bool StoreLacksSpace() const;
   absl::Status LoadState(Fiber& fiber);
@@ -131,6 +138,7 @@ class Applier final {
   absl::Status WriteRows(Fiber& fiber, SnapshotReader& reader, const raft::SnapshotMeta& meta);
 
   Parts parts_;
+  std::unique_ptr<RowSegments> segments_;  // null: the rows are under the group's id
   raft::Configuration bootstrap_;
   raft::SnapshotMeta applied_;
   raft::Term loaded_term_;

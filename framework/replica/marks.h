@@ -40,6 +40,11 @@ inline constexpr std::array kMarks = {kMarkRetryAnswered,         kMarkSentAgain
                                       kMarkCopyNotAppended,       kMarkTooManyPending,
                                       kMarkSnapshotGivesWay,      kMarkFedFromLog};
 
+// Reached only where groups are stamped.
+inline constexpr Mark kMarkConfirmedByQuestion{"replica.leader_confirmed_by_question"};
+inline constexpr Mark kMarkReadWaitsForStamps{"replica.read_waits_for_stamps"};
+inline constexpr Mark kMarkSnapshotInFreshPrefix{"replica.snapshot_in_fresh_prefix"};
+
 }  // namespace lockstep::replica
 
 #endif  // LOCKSTEP_FRAMEWORK_REPLICA_MARKS_H_

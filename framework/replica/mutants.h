@@ -54,6 +54,16 @@ inline constexpr Id kM427ReadIdsRepeat{427};
 inline constexpr Id kM428ClosedSessionReopened{428};
 // The same, by a leader that got the session's whole life in one snapshot.
 inline constexpr Id kM429UnseenSessionReopened{429};
+// A read waits for what is committed, and not for all that its leader has accepted.
+inline constexpr Id kM440ReadSkipsAccepted{440};
+// A caller takes the answer to a question that was asked before it came.
+inline constexpr Id kM441LatecomerSharesAnswer{441};
+// A leader draws a stamp more than it needs, and uses it for the next request.
+inline constexpr Id kM442StampKeptForLater{442};
+// A leader answers a question without proof that it leads.
+inline constexpr Id kM443LeaderAnswersUnconfirmed{443};
+// A snapshot is written over the rows of the old state.
+inline constexpr Id kM458SnapshotOverOldRows{458};
 
 }  // namespace lockstep::mutant
 

@@ -39,12 +39,22 @@ bool IsReady(const Member& member, const raft::Raft& leader, const raft::Options
 
 }  // namespace
 
+void Reconfiguration::KeepAsLearners(const raft::Configuration& current,
+                                     raft::Configuration& wanted) const {
+  for (const NodeId node : raft::Members(current)) {
+    const bool stays = raft::IsVoter(wanted, node) || raft::IsLearner(wanted, node);
+    if (!stays && !released_.contains(node)) wanted.learners.push_back(node);
+  }
+  std::ranges::sort(wanted.learners);
+}
+
 Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
   if (is_settled_ || wanted_ == nullptr || raft.role() != raft::Role::kLeader) return {};
   const raft::Configuration& current = raft.configuration();
   if (current.joint()) return {};
   raft::Configuration wanted = Wanted(
       *wanted_, current, [&](const Member& member) { return IsReady(member, raft, limits_); });
+  if (keeps_removed_ && !wanted_->founders.empty()) KeepAsLearners(current, wanted);
   if (wanted == current) {
     is_settled_ = IsFinal(*wanted_, current);
     return {};

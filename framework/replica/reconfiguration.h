@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "framework/base/ids.h"
@@ -23,8 +24,17 @@ class Reconfiguration final {
     wanted_ = std::move(list);
     is_settled_ = false;
   }
+  // Null: nobody has said.
+  const std::shared_ptr<const MemberList>& wanted() const { return wanted_; }
   // The configuration of the group is another one.
-  void OnChanged() { is_settled_ = false; }
+  void OnChanged() {
+    is_settled_ = false;
+    ++changes_;
+  }
+  uint64_t changes() const { return changes_; }
+  // See ReplicaOptions::keeps_removed.
+  void KeepRemoved() { keeps_removed_ = true; }
+  void Release(NodeId node) { released_.insert(node); }
 
   // What a leader does next; nothing of both: it is done, waits for somebody, or does not lead.
   struct Step final {
@@ -34,10 +44,15 @@ class Reconfiguration final {
   Step Next(const raft::Raft& raft);
 
  private:
+  void KeepAsLearners(const raft::Configuration& current, raft::Configuration& wanted) const;
+
   const NodeId self_;
   const raft::Options& limits_;
   std::shared_ptr<const MemberList> wanted_;  // null: nobody said
   bool is_settled_ = false;                   // the configuration is what is wanted, for good
+  uint64_t changes_ = 0;
+  bool keeps_removed_ = false;
+  std::set<NodeId> released_;
 };
 
 // Of the voters who stay voters in `wanted`: who is alive, keeps up with applying and has most of

@@ -90,7 +90,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
       Applier::Parts{options.group, *replica->group_store_, *replica->machine_, replica->snapshots_,
                      *replica, replica->environment_.fault_points, replica->observer_,
                      replica->options_.protocol_version_max, &replica->store_,
-                     &replica->environment_.clock, replica->options_.slow_apply},
+                     &replica->environment_.clock, replica->options_.slow_apply,
+                     options.has_segments ? &replica->store_ : nullptr},
       options.bootstrap, options.members);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
@@ -103,6 +104,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                         *replica->applier_, replica->log_, replica->store_, *replica->group_store_,
                         replica->snapshots_},
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
+  replica->OpenLeaderCalls();
+  if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
   if (replica->observer_ != nullptr) {
     replica->observer_->OnStarted(options.group, *replica->raft_);
@@ -201,6 +204,13 @@ absl::Status Replica::Run(Fiber& fiber) {
     }
   });
   scope.Spawn("replica.duty", [this](Fiber& managing) { ManageDuty(managing); });
+  if (calls_ != nullptr) scope.Spawn("replica.ask", [this](Fiber& asking) { calls_->Run(asking); });
+  if (stamping_ != nullptr) {
+    scope.Spawn("replica.stamp", [this](Fiber& stamping) { stamping_->Run(stamping); });
+  }
+  if (options_.newest_members) {
+    scope.Spawn("replica.members", [this](Fiber& confirming) { ConfirmWanted(confirming); });
+  }
   failed.Wait(fiber);
   return failure;
 }
@@ -304,7 +314,7 @@ void Replica::Dispatch() {
                           std::move(unsent.items), unsent.is_upkeep};
     forward.session_term = session_term_.Of(forward.session, raft_->term());
     if (leader == environment_.node) {
-      DispatchLocal(std::move(forward));
+      ReceiveForward(leader, std::move(forward));
     } else {
       peers_.SendForward(leader, std::move(forward));
     }
@@ -322,7 +332,7 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 
 }  // namespace
 
-raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward) {
+raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optional<int64_t> stamp) {
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
     return !MayPropose(item.payload) ||
@@ -333,13 +343,16 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward) {
   const bool leads = raft_->role() == raft::Role::kLeader;
   if (leads && !backlog_->MayAppend(forward.is_upkeep))
     return raft::ProposeRefusal::kTooMuchUncommitted;
+  if (stamping_ != nullptr && !stamp) {
+    return leads ? raft::ProposeRefusal::kTooMuchUncommitted : raft::ProposeRefusal::kNotLeader;
+  }
   std::vector<raft::Proposal> proposals;
   proposals.reserve(items.size());
   const int64_t now = environment_.clock.Wall().ns;
   for (wire::ForwardItem& item : items) {
     proposals.push_back({WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
                                         options_.group, environment_.trace),
-                         now});
+                         stamp ? (*stamp)++ : now});
   }
   raft::Effects effects = Core().Propose(std::move(proposals));
   const raft::ProposeRefusal refusal = effects.proposed.refusal;
@@ -348,28 +361,32 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward) {
   return refusal;
 }
 
-void Replica::DispatchLocal(wire::Forward forward) {
-  appended_.DropKnown(forward.session, forward.items);
-  const std::vector<RequestNumber> numbers = NumbersOf(forward.items);
-  const raft::ProposeRefusal refusal = AppendRequests(std::move(forward));
-  // Another refusal (a transfer) passes: what is overdue is sent again.
-  if (refusal == raft::ProposeRefusal::kNone) return;
-  proposals_.OnRefused(numbers, refusal == raft::ProposeRefusal::kTooMuchUncommitted,
-                       environment_.scheduler.now());
+void Replica::ReceiveForward(NodeId from, wire::Forward forward) {
+  if (stamping_ != nullptr && raft_->role() == raft::Role::kLeader) {
+    return stamping_->Accept(from, std::move(forward));
+  }
+  TakeForward(from, std::move(forward), std::nullopt);
 }
 
-void Replica::ReceiveForward(NodeId from, wire::Forward forward) {
+void Replica::TakeForward(NodeId from, wire::Forward forward, std::optional<int64_t> stamp) {
+  const bool is_own = from == environment_.node;
   const size_t count = forward.items.size();
   appended_.DropKnown(forward.session, forward.items);
-  marks::Sometimes(forward.items.size() < count, kMarkCopyNotAppended);
+  marks::Sometimes(!is_own && forward.items.size() < count, kMarkCopyNotAppended);
   std::vector<RequestNumber> numbers = NumbersOf(forward.items);
   raft::ProposeRefusal refusal = raft::ProposeRefusal::kNone;
   const SessionId session = forward.session;
   const bool overloaded =
-      log_.out_of_space() || environment_.fault_points.Fire("replica.forward_refused");
+      !is_own && (log_.out_of_space() || environment_.fault_points.Fire("replica.forward_refused"));
   if (!overloaded) {
-    refusal = AppendRequests(std::move(forward));
+    refusal = AppendRequests(std::move(forward), stamp);
     if (refusal == raft::ProposeRefusal::kNone) return;
+  }
+  if (is_own) {
+    // Another refusal (a transfer) passes: what is overdue is sent again.
+    if (session != proposals_.session()) return;
+    return proposals_.OnRefused(numbers, refusal == raft::ProposeRefusal::kTooMuchUncommitted,
+                                environment_.scheduler.now());
   }
   wire::ForwardRefusal reason = wire::ForwardRefusal::kOverloaded;
   if (refusal == raft::ProposeRefusal::kNotLeader) reason = wire::ForwardRefusal::kNotLeader;
@@ -466,6 +483,10 @@ void Replica::ManageDuty(Fiber& fiber) {
     fiber::Scope duty(environment_.scheduler);
     duty.Spawn("replica.leader_duty",
                [&](Fiber& leading) { machine_->LeaderDuty(leading, proposer); });
+    if (options_.office != nullptr) {
+      duty.Spawn("replica.office",
+                 [this](Fiber& holding) { options_.office->Hold(holding, *this); });
+    }
     while (raft_->role() == raft::Role::kLeader && raft_->term() == term) {
       waiters_.role.Wait(fiber);
     }
@@ -488,7 +509,15 @@ absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure) {
 
 absl::StatusOr<MemberRefusal> Replica::ChangeMembers(Fiber& fiber, const MemberChange& change,
                                                      MonoTime deadline) {
+  if (options_.is_hosted) {
+    return absl::UnimplementedError(
+        "all keyspaces have the same members: change them at the port of the main keyspace");
+  }
   if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
+  for (const MemberStep& step : change.steps) {
+    if (step.kind != MemberStep::Kind::kFound) continue;
+    RETURN_IF_ERROR(EnsureAgreed(fiber, wire::kHostedGroupsVersion, deadline));
+  }
   WakeUp();
   ASSIGN_OR_RETURN(const std::string result,
                    proposals_.Propose(fiber, EncodeMemberChange(change), deadline,
@@ -499,15 +528,42 @@ absl::StatusOr<MemberRefusal> Replica::ChangeMembers(Fiber& fiber, const MemberC
 }
 
 void Replica::SetWanted(std::shared_ptr<const MemberList> list) {
+  const std::shared_ptr<const MemberList>& known = reconfiguration_.wanted();
+  if (options_.is_hosted && known != nullptr && known->version > list->version) return;
   reconfiguration_.SetWanted(std::move(list));
   WakeUp();
 }
 
-void Replica::ApproachWanted() {
+void Replica::Release(NodeId node) {
+  reconfiguration_.Release(node);
+  WakeUp();
+}
+
+void Replica::ConfirmWanted(Fiber& fiber) {
+  constexpr Duration kConfirmTimeout = Seconds(2);
+  for (;;) {
+    waiters_.change_wanted.Wait(fiber);
+    const uint64_t changes = reconfiguration_.changes();
+    const auto list = options_.newest_members(fiber, fiber.now() + kConfirmTimeout);
+    // The next tick asks again.
+    WakeUp();
+    if (!list.ok()) continue;
+    SetWanted(*list);
+    if (changes == reconfiguration_.changes()) ApproachWanted(/*is_newest=*/true);
+  }
+}
+
+void Replica::ApproachWanted(bool is_newest) {
   Reconfiguration::Step next = reconfiguration_.Next(*raft_);
-  if (next.hand_over_to != NodeId(0)) Step(Core().TransferLeadership(next.hand_over_to));
-  if (next.propose) {
-    Step(Core().ProposeConfiguration(*std::move(next.propose), environment_.clock.Wall().ns));
+  const bool hands_over = next.hand_over_to != NodeId(0);
+  if ((hands_over || next.propose) && options_.newest_members && !is_newest) {
+    waiters_.change_wanted.WakeOne();
+  } else if (hands_over) {
+    Step(Core().TransferLeadership(next.hand_over_to));
+  } else if (next.propose) {
+    // Among stamps, the entry gets the time of the one before it.
+    const int64_t time = stamping_ != nullptr ? 0 : environment_.clock.Wall().ns;
+    Step(Core().ProposeConfiguration(*std::move(next.propose), time));
   }
 }
 
@@ -542,6 +598,12 @@ ReplicaStatus Replica::status() const {
           .disk_stalls = disk_stalls_,
           .agreed_version = agreed_version(),
           .store_no_space = store_lacks_space};
+}
+
+uint64_t Replica::store_bytes() const {
+  const bool is_one_of_many = options_.is_hosted || !members()->founders.empty();
+  const std::optional<uint64_t> own = is_one_of_many ? group_store_->DiskBytes() : std::nullopt;
+  return own ? *own : store_.DiskBytes();
 }
 
 ReplicaCounts Replica::counts() const {
@@ -625,6 +687,7 @@ void Replica::OnEvent(const raft::Event& event) {
                              {"leader", leader->leader.value()},
                              {"term", leader->term.value()}});
     waiters_.leader.WakeAll();
+    if (calls_ != nullptr) calls_->OnLeaderChanged();
     if (leader->leader == NodeId(0)) return;
     ++leaders_seen_;
     proposals_.ResendAll();

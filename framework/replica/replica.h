@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_REPLICA_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_REPLICA_H_
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -20,11 +21,14 @@
 #include "framework/replica/applier.h"
 #include "framework/replica/effect_runner.h"
 #include "framework/replica/late_registration.h"
+#include "framework/replica/leader_calls.h"
+#include "framework/replica/leader_office.h"
 #include "framework/replica/log_backlog.h"
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
 #include "framework/replica/reconfiguration.h"
 #include "framework/replica/snapshot_store.h"
+#include "framework/replica/stamping.h"
 #include "framework/runtime/environment.h"
 #include "framework/wire/frames.h"
 
@@ -51,6 +55,8 @@ class PeerLink : public MessageSink {
   virtual void OnAwake(GroupId group) = 0;
   // Its log has grown by more than should wait for the next round of CompactLog.
   virtual void OnLogGrown() = 0;
+  // A wire::Question or a wire::Answer. Only groups with an office or with stamps send them.
+  virtual void SendFrame(NodeId /*to*/, wire::Frame /*frame*/) {}
 };
 
 // How much the logs of all groups of a shard together may hold in memory, unless a node says more.
@@ -74,6 +80,22 @@ struct ReplicaOptions final {
   uint32_t protocol_version_max = wire::kProtocolVersion;
   // A command that takes longer to apply is a warning in the log.
   Duration slow_apply = kSlowApply;
+  // The group was opened at run time: it has no list of members but follows that of SetWanted, and
+  // all its members speak wire::kHostedGroupsVersion.
+  bool is_hosted = false;
+  // Of a hosted group: the list that it follows, no older than this call. Suspends. Its leader asks
+  // before each change, so that an old list cannot give a vote back to a member that has left.
+  std::function<absl::StatusOr<std::shared_ptr<const MemberList>>(Fiber&, MonoTime deadline)>
+      newest_members{};
+  // Once the list has founders, a removed member stays a learner until Replica::Release. It runs
+  // for so long, and hosted groups can count on its vote.
+  bool keeps_removed = false;
+  // Its rows have a prefix of this replica's own (row_segments.h).
+  bool has_segments = false;
+  // Null, or what its leader answers to AskLeader.
+  std::shared_ptr<LeaderOffice> office{};
+  // Null: an entry's time is the leader's wall clock. Excludes `office`.
+  DrawStamps draw_stamps{};
 };
 
 // What a replica holds for others, and its bounds.
@@ -162,19 +184,33 @@ class Replica final : private ApplySink, private EffectListener {
   // state is being replaced.
   absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request, Consistency consistency,
                                     MonoTime deadline);
+  // For a group with stamps. OK: every entry with that stamp or a smaller one is applied here or
+  // never will be. REQUIRES: the clock has handed out `stamp`; or it is the greatest time, which
+  // stands for all stamps that were handed out before this call. DEADLINE_EXCEEDED.
+  absl::Status CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline);
+  // For a group with an office: the first of `count` values from its leader, who answers after this
+  // call began. DEADLINE_EXCEEDED.
+  absl::StatusOr<uint64_t> AskLeader(Fiber& fiber, uint64_t count, MonoTime deadline);
   // Suspends until that entry, or a later one, is applied here: false at the deadline.
   bool AwaitApplied(Fiber& fiber, raft::Index index, MonoTime deadline);
   // Suspends until some leader is known: false at the deadline.
   bool AwaitLeader(Fiber& fiber, MonoTime deadline);
 
   // Has the members changed (member_change.h). Errors as Propose; a refusal is a value. Granted
-  // does not mean done: see AwaitPlace.
+  // does not mean done: see AwaitPlace. UNIMPLEMENTED: the group is hosted.
   absl::StatusOr<MemberRefusal> ChangeMembers(Fiber& fiber, const MemberChange& change,
                                               MonoTime deadline);
-  // The list as applied here.
-  const std::shared_ptr<const MemberList>& members() const { return applier_->members(); }
+  // The list as applied here; of a hosted group, the list that it follows.
+  const std::shared_ptr<const MemberList>& members() const {
+    const bool follows = options_.is_hosted && reconfiguration_.wanted() != nullptr;
+    return follows ? reconfiguration_.wanted() : applier_->members();
+  }
+  bool is_hosted() const { return options_.is_hosted; }
   // As leader, brings the group's configuration there, step by step.
   void SetWanted(std::shared_ptr<const MemberList> list);
+  // No hosted group has this removed member any more (ReplicaOptions::keeps_removed). Only this
+  // replica knows it, until it restarts.
+  void Release(NodeId node);
   // Suspends until the node has that place in the configuration as applied here: false at the
   // deadline.
   enum class Place { kNone, kLearner, kVoter, kAny };
@@ -190,12 +226,17 @@ class Replica final : private ApplySink, private EffectListener {
   // agreed. FAILED_PRECONDITION: a member does not speak it, or is not there to say so.
   absl::Status EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline);
   // As applied here.
-  uint32_t agreed_version() const { return applier_->agreed_version(); }
+  uint32_t agreed_version() const {
+    return std::max(applier_->agreed_version(),
+                    options_.is_hosted ? wire::kHostedGroupsVersion : 0);
+  }
 
   // From peers, by the Shard.
   void Receive(raft::Message message);
   void ReceiveForward(NodeId from, wire::Forward forward);
   void ReceiveForwardRefused(const wire::ForwardRefused& refused);
+  void ReceiveQuestion(NodeId from, const wire::Question& question);
+  void ReceiveAnswer(const wire::Answer& answer);
   void SnapshotSent(NodeId to, raft::Index index, bool ok);
   // As leader, how the member is; nothing: it is none, or this replica does not lead.
   std::optional<raft::PeerStatus> Peer(NodeId id) const;
@@ -233,9 +274,9 @@ class Replica final : private ApplySink, private EffectListener {
   HeldBytes held() const;
   ReplicaCounts counts() const;
   const raft::Raft& raft() const { return *raft_; }
-  // Of everything in the shard's store, not of this group alone.
-  uint64_t store_bytes() const { return store_.DiskBytes(); }
-  uint64_t store_live_bytes() const { return store_.LiveBytes(); }
+  // Of everything in the shard's store. Once the cluster hosts groups, of this group alone.
+  uint64_t store_bytes() const;
+  uint64_t store_live_bytes() const { return std::min(store_.LiveBytes(), store_bytes()); }
   // See OrderedStore.
   absl::Status StartCompaction() { return store_.StartCompaction(); }
   GroupId group() const { return options_.group; }
@@ -256,9 +297,14 @@ class Replica final : private ApplySink, private EffectListener {
   raft::Raft& Core();
   void Dispatch();
   void StartReadRound();
-  void DispatchLocal(wire::Forward forward);
+  // Appends the requests of a node, this one included, or tells it that they are refused. `stamp`:
+  // of the first request; a group with stamps refuses without it.
+  void TakeForward(NodeId from, wire::Forward forward, std::optional<int64_t> stamp);
   // Has the core append what is not in the log already. Nothing of it was, if that is refused.
-  raft::ProposeRefusal AppendRequests(wire::Forward forward);
+  raft::ProposeRefusal AppendRequests(wire::Forward forward, std::optional<int64_t> stamp);
+  void OpenLeaderCalls();
+  // At a leader: the last index of its log, once the stamps that it has asked for are in it.
+  absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
   // OK if every member, voter or learner, is known to speak this version now.
   absl::Status AllSpeak(uint32_t version) const;
@@ -268,7 +314,9 @@ class Replica final : private ApplySink, private EffectListener {
   // INVALID_ARGUMENT: it is too large, for all or for older members. Suspends.
   absl::Status AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline);
   absl::Status ProposeVersion(Fiber& fiber, uint32_t version, MonoTime deadline);
-  void ApproachWanted();
+  // `is_newest`: the wanted list was asked for after the configuration last changed.
+  void ApproachWanted(bool is_newest = false);
+  [[noreturn]] void ConfirmWanted(Fiber& fiber);
   absl::Status Recover(Fiber& fiber, raft::InitialState& initial);
   void LeaveIfFull();
   absl::Status CheckState(raft::InitialState& initial);
@@ -304,13 +352,16 @@ class Replica final : private ApplySink, private EffectListener {
   AppendedRequests appended_;  // while this replica leads
   Reads reads_;
   Reconfiguration reconfiguration_;
+  std::unique_ptr<Stamping> stamping_;  // null: the group has no stamps
+  std::unique_ptr<LeaderCalls> calls_;  // null: nor has it an office
   // Who waits for what.
   struct Waiters final {
     fiber::WaitQueue applied;  // a higher applied index
     fiber::WaitQueue leader;
     fiber::WaitQueue role;
     fiber::WaitQueue configuration;
-    fiber::WaitQueue reply;  // to an append
+    fiber::WaitQueue change_wanted;  // ConfirmWanted
+    fiber::WaitQueue reply;          // to an append
   };
   Waiters waiters_;
   std::function<void(raft::Index, const std::string&)> subscriber_;

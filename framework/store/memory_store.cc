@@ -69,9 +69,17 @@ class MemoryView final : public machine::StoreView {
   const MemoryStore::Columns columns_;
 };
 
+// Column::kSystem of the group, and the other columns of `rows`.
+MemoryStore::Columns ColumnsOf(const GroupState& group, const GroupState& rows) {
+  MemoryStore::Columns columns = rows.committed;
+  columns[Slot(Column::kSystem)] = group.committed[Slot(Column::kSystem)];
+  return columns;
+}
+
 class MemoryTransaction final : public machine::StoreTransaction {
  public:
-  explicit MemoryTransaction(GroupState& group) : group_(group), columns_(group.committed) {
+  MemoryTransaction(GroupState& group, const GroupState& rows)
+      : group_(group), columns_(ColumnsOf(group, rows)) {
     CHECK(!group_.has_transaction);
     group_.has_transaction = true;
   }
@@ -102,19 +110,20 @@ class MemoryTransaction final : public machine::StoreTransaction {
 
 class MemoryGroup final : public machine::GroupStore {
  public:
-  explicit MemoryGroup(GroupState& group) : group_(group) {}
+  MemoryGroup(std::map<GroupId, GroupState>& all, GroupId id)
+      : all_(all), group_(all[id]), rows_(&group_) {}
 
   std::unique_ptr<machine::StoreView> Snapshot() override {
-    return std::make_unique<MemoryView>(group_.committed);
+    return std::make_unique<MemoryView>(ColumnsOf(group_, *rows_));
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
-    return std::make_unique<MemoryTransaction>(group_);
+    return std::make_unique<MemoryTransaction>(group_, *rows_);
   }
   absl::Status Commit(Fiber&, std::unique_ptr<machine::StoreTransaction>&& transaction) override {
     auto* const ours = dynamic_cast<MemoryTransaction*>(transaction.get());
     CHECK(ours != nullptr);
     CHECK_EQ(ours->group(), &group_);
-    group_.committed = ours->TakeColumns();
+    Set(ours->TakeColumns());
     transaction.reset();
     return absl::OkStatus();
   }
@@ -123,18 +132,37 @@ class MemoryGroup final : public machine::GroupStore {
   }
   absl::Status Clear(Fiber&) override {
     CHECK(!group_.has_transaction);
-    group_.committed = {};
+    Set({});
     return absl::OkStatus();
+  }
+  absl::Status SetRowPrefix(GroupId prefix) override {
+    CHECK(!group_.has_transaction);
+    rows_ = &all_[prefix];
+    return absl::OkStatus();
+  }
+  std::optional<uint64_t> DiskBytes() const override {
+    uint64_t bytes = 0;
+    for (const PersistentMap& column : ColumnsOf(group_, *rows_)) bytes += column.bytes();
+    return bytes;
   }
 
  private:
+  void Set(MemoryStore::Columns columns) {
+    for (size_t slot = 0; slot < columns.size(); ++slot) {
+      GroupState& owner = slot == Slot(Column::kSystem) ? group_ : *rows_;
+      owner.committed[slot] = std::move(columns[slot]);
+    }
+  }
+
+  std::map<GroupId, GroupState>& all_;
   GroupState& group_;
+  GroupState* rows_;
 };
 
 }  // namespace
 
 std::unique_ptr<machine::GroupStore> MemoryStore::Group(GroupId group) {
-  return std::make_unique<MemoryGroup>(groups_[group]);
+  return std::make_unique<MemoryGroup>(groups_, group);
 }
 
 absl::Status MemoryStore::StartFlush() {

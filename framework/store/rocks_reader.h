@@ -39,6 +39,20 @@ std::string GroupPrefix(GroupId group);
 // What comes right after every key with this prefix. REQUIRES: not the last group's prefix.
 std::string PrefixEnd(std::string prefix);
 
+// The prefixes of one group: its id for Column::kSystem, and that of its rows for the others.
+class GroupPrefixes final {
+ public:
+  GroupPrefixes(GroupId group, GroupId rows) : own_(GroupPrefix(group)), rows_(GroupPrefix(rows)) {}
+  const std::string& Of(machine::Column column) const {
+    return column == machine::Column::kSystem ? own_ : rows_;
+  }
+  bool operator==(const GroupPrefixes&) const = default;
+
+ private:
+  std::string own_;
+  std::string rows_;
+};
+
 // Prefix and key side by side, without a trip to the heap for ordinary keys.
 class PrefixedKey final {
  public:

@@ -64,10 +64,21 @@ rocksdb::Status RewriteColumn(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* colu
 
 class OpenStore;
 
+struct GroupAccount final {
+  bool has_transaction = false;
+  // What the group committed since the last flush began, and what that flush took along. Our
+  // memtables cannot tell the size of a range.
+  uint64_t unflushed_bytes = 0;
+  uint64_t flushing_bytes = 0;
+};
+
 class SnapshotView final : public machine::StoreView {
  public:
-  SnapshotView(OpenStore& store, const RocksReader& reader, std::string_view prefix)
-      : store_(store), reader_(reader), prefix_(prefix), snapshot_(reader.db().GetSnapshot()) {
+  SnapshotView(OpenStore& store, const RocksReader& reader, GroupPrefixes prefixes)
+      : store_(store),
+        reader_(reader),
+        prefixes_(std::move(prefixes)),
+        snapshot_(reader.db().GetSnapshot()) {
     CHECK(snapshot_ != nullptr);
   }
   SnapshotView(const SnapshotView&) = delete;
@@ -76,23 +87,23 @@ class SnapshotView final : public machine::StoreView {
 
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, Column column,
                                                  std::string_view key) const override {
-    return reader_.Get(fiber, column, PrefixedKey(prefix_, key).bytes(), snapshot_);
+    return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), snapshot_);
   }
   absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
       Fiber& fiber, Column column, const std::vector<std::string>& keys) const override {
-    return reader_.GetMany(fiber, column, prefix_, keys, snapshot_);
+    return reader_.GetMany(fiber, column, prefixes_.Of(column), keys, snapshot_);
   }
   absl::StatusOr<std::vector<machine::Row>> ReadRows(Fiber& fiber, Column column,
                                                      std::string_view from,
                                                      size_t bytes_max) const override {
-    return reader_.ReadRows(fiber, column, prefix_, from, bytes_max, snapshot_);
+    return reader_.ReadRows(fiber, column, prefixes_.Of(column), from, bytes_max, snapshot_);
   }
   std::unique_ptr<machine::Iterator> NewIterator(Column column) const override;
 
  private:
   OpenStore& store_;
   const RocksReader& reader_;
-  const std::string prefix_;
+  const GroupPrefixes prefixes_;
   const rocksdb::Snapshot* const snapshot_;
 };
 
@@ -165,6 +176,7 @@ class OpenStore final : public machine::OrderedStore {
   absl::Status Write(Fiber& fiber, absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill);
   // Starts what scan_compaction.h says is worth doing. Failures show in health().
   void CompactForScans(Column column);
+  uint64_t BytesOf(const GroupPrefixes& prefixes, const GroupAccount& account) const;
 
  private:
   // The sum over the columns.
@@ -190,40 +202,52 @@ class OpenStore final : public machine::OrderedStore {
   rocksdb::WriteBatch batch_;  // reused: a fresh one costs page faults
   rocksdb::SequenceNumber flush_asked_ = 0;
   uint64_t refusals_ = 0;
-  std::map<GroupId, bool> has_transaction_;  // nodes do not move
+  std::map<GroupId, GroupAccount> accounts_;  // nodes do not move
 };
 
 std::unique_ptr<machine::Iterator> SnapshotView::NewIterator(Column column) const {
   store_.CompactForScans(column);
-  return std::make_unique<SnapshotIterator>(reader_, column, prefix_, snapshot_);
+  return std::make_unique<SnapshotIterator>(reader_, column, prefixes_.Of(column), snapshot_);
 }
 
 class RocksGroup final : public machine::GroupStore {
  public:
-  RocksGroup(OpenStore& store, GroupId group, bool& has_transaction)
-      : store_(store), prefix_(GroupPrefix(group)), has_transaction_(has_transaction) {}
+  RocksGroup(OpenStore& store, GroupId group, GroupAccount& account)
+      : store_(store), group_(group), prefixes_(group, group), account_(account) {}
 
   std::unique_ptr<machine::StoreView> Snapshot() override {
-    return std::make_unique<SnapshotView>(store_, store_.reader(), prefix_);
+    return std::make_unique<SnapshotView>(store_, store_.reader(), prefixes_);
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
-    return std::make_unique<RocksTransaction>(store_.reader(), prefix_, has_transaction_);
+    return std::make_unique<RocksTransaction>(store_.reader(), prefixes_, account_.has_transaction);
   }
   absl::Status Commit(Fiber& fiber,
                       std::unique_ptr<machine::StoreTransaction>&& transaction) override {
     const auto* const ours = dynamic_cast<const RocksTransaction*>(transaction.get());
     CHECK(ours != nullptr);
-    CHECK_EQ(ours->prefix(), prefix_);
-    RETURN_IF_ERROR(store_.Write(
-        fiber, [&](rocksdb::WriteBatch& batch) { return ours->AppendTo(fiber, batch); }));
+    CHECK(ours->prefixes() == prefixes_);
+    size_t bytes = 0;
+    RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
+      absl::Status appended = ours->AppendTo(fiber, batch);
+      bytes = batch.GetDataSize();
+      return appended;
+    }));
+    account_.unflushed_bytes += bytes;
     transaction.reset();
     return absl::OkStatus();
   }
   absl::StatusOr<std::optional<std::string>> GetFlushed(Fiber& fiber,
                                                         std::string_view key) override {
-    return store_.reader().GetFlushed(fiber, Column::kSystem, PrefixedKey(prefix_, key).bytes());
+    return store_.reader().GetFlushed(fiber, Column::kSystem,
+                                      PrefixedKey(prefixes_.Of(Column::kSystem), key).bytes());
   }
   absl::Status Clear(Fiber& fiber) override;
+  absl::Status SetRowPrefix(GroupId prefix) override {
+    CHECK(!account_.has_transaction);
+    prefixes_ = GroupPrefixes(group_, prefix);
+    return absl::OkStatus();
+  }
+  std::optional<uint64_t> DiskBytes() const override { return store_.BytesOf(prefixes_, account_); }
 
  private:
   // Deletes some rows at and behind `from`, moves it behind them and returns how many; 0: there are
@@ -231,14 +255,15 @@ class RocksGroup final : public machine::GroupStore {
   absl::StatusOr<size_t> ClearStep(Fiber& fiber, Column column, std::string& from);
 
   OpenStore& store_;
-  const std::string prefix_;
-  bool& has_transaction_;
+  const GroupId group_;
+  GroupPrefixes prefixes_;
+  GroupAccount& account_;
 };
 
 // Row by row, in steps that let others run: no range tombstones (rocks_reader.cc says why), and
 // files are not dropped either, since pinned views may still read them.
 absl::Status RocksGroup::Clear(Fiber& fiber) {
-  CHECK(!has_transaction_);
+  CHECK(!account_.has_transaction);
   for (size_t slot = 0; slot < machine::kColumnCount; ++slot) {
     std::string from;
     for (;;) {
@@ -260,10 +285,11 @@ absl::StatusOr<size_t> RocksGroup::ClearStep(Fiber& fiber, Column column, std::s
   size_t count = 0;
   std::string last;
   RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
-    RocksCursor rows(store_.reader(), column, prefix_, nullptr);
+    RocksCursor rows(store_.reader(), column, prefixes_.Of(column), nullptr);
     for (rows.Seek(fiber, from); rows.Valid() && count < kClearRows; rows.Next(fiber), ++count) {
       last = rows.key();
-      CHECK(batch.Delete(handle, rocksdb::Slice(PrefixedKey(prefix_, last).bytes())).ok());
+      CHECK(batch.Delete(handle, rocksdb::Slice(PrefixedKey(prefixes_.Of(column), last).bytes()))
+                .ok());
     }
     return rows.status();
   }));
@@ -272,7 +298,21 @@ absl::StatusOr<size_t> RocksGroup::ClearStep(Fiber& fiber, Column column, std::s
 }
 
 std::unique_ptr<machine::GroupStore> OpenStore::Group(GroupId group) {
-  return std::make_unique<RocksGroup>(*this, group, has_transaction_[group]);
+  return std::make_unique<RocksGroup>(*this, group, accounts_[group]);
+}
+
+uint64_t OpenStore::BytesOf(const GroupPrefixes& prefixes, const GroupAccount& account) const {
+  uint64_t sum = account.unflushed_bytes + (IsFlushing() ? account.flushing_bytes : 0);
+  for (size_t slot = 0; slot < machine::kColumnCount; ++slot) {
+    const auto column = static_cast<Column>(slot);
+    const std::string end = PrefixEnd(prefixes.Of(column));
+    const rocksdb::Range range(prefixes.Of(column), end);
+    uint64_t in_files = 0;
+    if (database_->db->GetApproximateSizes(reader_.handle(column), &range, 1, &in_files).ok()) {
+      sum += in_files;
+    }
+  }
+  return sum;
 }
 
 absl::Status OpenStore::Write(Fiber& fiber,
@@ -379,6 +419,10 @@ absl::Status OpenStore::StartFlush() {
     return RefusalToWrite();
   }
   flush_asked_ = latest;
+  for (auto& [id, account] : accounts_) {
+    account.flushing_bytes =
+        std::exchange(account.unflushed_bytes, 0) + (is_repeated ? account.flushing_bytes : 0);
+  }
   return absl::OkStatus();
 }
 

@@ -11,12 +11,14 @@ using machine::Column;
 
 }  // namespace
 
-RocksTransaction::RocksTransaction(const RocksReader& reader, std::string_view prefix,
-                                   bool& is_open)
-    : reader_(reader), prefix_(prefix), is_open_(is_open) {
+RocksTransaction::RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open)
+    : reader_(reader), prefixes_(std::move(prefixes)), is_open_(is_open) {
   CHECK(!is_open_) << "one transaction at a time";
   is_open_ = true;
-  for (auto& overlay : overlays_) overlay = std::make_unique<WriteOverlay>(arena_, prefix_);
+  for (size_t slot = 0; slot < overlays_.size(); ++slot) {
+    overlays_[slot] =
+        std::make_unique<WriteOverlay>(arena_, prefixes_.Of(static_cast<Column>(slot)));
+  }
 }
 
 RocksTransaction::~RocksTransaction() { is_open_ = false; }
@@ -35,11 +37,11 @@ absl::StatusOr<std::optional<std::string>> RocksTransaction::Get(Fiber& fiber, C
     return std::optional<std::string>(std::string(*change->value));
   }
   if (above.RangeOver(key)) return std::optional<std::string>();
-  return reader_.Get(fiber, column, PrefixedKey(prefix_, key).bytes(), nullptr);
+  return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), nullptr);
 }
 
 std::unique_ptr<machine::Iterator> RocksTransaction::NewIterator(Column column) const {
-  return std::make_unique<MergedIterator>(reader_, column, prefix_, overlay(column));
+  return std::make_unique<MergedIterator>(reader_, column, prefixes_.Of(column), overlay(column));
 }
 
 void RocksTransaction::Put(Column column, std::string_view key, std::string_view value) {
@@ -58,11 +60,12 @@ absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch
     const auto column = static_cast<Column>(slot);
     rocksdb::ColumnFamilyHandle* const to = reader_.handle(column);
     const auto delete_rows = [&](const WriteOverlay::Range& range) {
-      RocksCursor rows(reader_, column, prefix_, nullptr);
-      const std::string_view end = range.end.substr(prefix_.size());
-      rows.Seek(fiber, range.begin.substr(prefix_.size()));
+      RocksCursor rows(reader_, column, prefixes_.Of(column), nullptr);
+      const std::string_view end = range.end.substr(kPrefixBytes);
+      rows.Seek(fiber, range.begin.substr(kPrefixBytes));
       for (; rows.Valid() && rows.key() < end; rows.Next(fiber)) {
-        CHECK(batch.Delete(to, ToSlice(PrefixedKey(prefix_, rows.key()).bytes())).ok());
+        CHECK(
+            batch.Delete(to, ToSlice(PrefixedKey(prefixes_.Of(column), rows.key()).bytes())).ok());
       }
       status.Update(rows.status());
     };

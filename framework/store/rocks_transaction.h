@@ -23,7 +23,7 @@ namespace lockstep::store {
 class RocksTransaction final : public machine::StoreTransaction {
  public:
   // `is_open` is the group's mark that a transaction exists.
-  RocksTransaction(const RocksReader& reader, std::string_view prefix, bool& is_open);
+  RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open);
   ~RocksTransaction() override;
 
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
@@ -36,13 +36,13 @@ class RocksTransaction final : public machine::StoreTransaction {
   // Everything collected so far. A deleted range becomes the deletion of each row in it: there are
   // no range tombstones (rocks_reader.cc says why). Does not suspend.
   absl::Status AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch) const;
-  std::string_view prefix() const { return prefix_; }
+  const GroupPrefixes& prefixes() const { return prefixes_; }
 
  private:
   WriteOverlay& overlay(machine::Column column) const;
 
   const RocksReader& reader_;
-  const std::string prefix_;
+  const GroupPrefixes prefixes_;
   bool& is_open_;
   ByteArena arena_;
   std::array<std::unique_ptr<WriteOverlay>, machine::kColumnCount> overlays_;

@@ -316,6 +316,16 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
       return Read(r.getSnapshotBegin());
     case schema::Frame::PROGRESS:
       return Progress{r.getProgress().getBatch()};
+    case schema::Frame::QUESTION: {
+      const auto call = r.getQuestion();
+      return Question{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),
+                      call.getNumber()};
+    }
+    case schema::Frame::ANSWER: {
+      const auto call = r.getAnswer();
+      return Answer{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),
+                    call.getNumber()};
+    }
     case schema::Frame::ECHO:
       return Echo{r.getEcho().getSentNs(), r.getEcho().getIsAnswer()};
     case schema::Frame::SNAPSHOT_CHUNK:

@@ -81,6 +81,8 @@ struct FrameWords final {
   size_t operator()(const SnapshotChunk& f) const { return 2 + WordsOfAll(f.rows); }
   size_t operator()(const Progress&) const { return 1; }
   size_t operator()(const Echo&) const { return 2; }
+  size_t operator()(const Question&) const { return 4; }
+  size_t operator()(const Answer&) const { return 4; }
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
   size_t operator()(const HelloAnswer& f) const {
@@ -309,6 +311,15 @@ struct FillFrame final {
     b.setChecksum(f.checksum);
   }
   void operator()(const Progress& f) { out.initProgress().setBatch(f.batch); }
+  template <typename Call>
+  static void WriteCall(schema::Frame::Call::Builder b, const Call& f, uint64_t number) {
+    b.setGroup(f.group.value());
+    b.setId(f.id);
+    b.setTerm(f.term.value());
+    b.setNumber(number);
+  }
+  void operator()(const Question& f) { WriteCall(out.initQuestion(), f, f.count); }
+  void operator()(const Answer& f) { WriteCall(out.initAnswer(), f, f.value); }
   void operator()(const Echo& f) {
     schema::Frame::Echo::Builder echo = out.initEcho();
     echo.setSentNs(f.sent_ns);

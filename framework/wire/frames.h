@@ -23,7 +23,8 @@ namespace lockstep::wire {
 //      them.
 //   5: Echo comes back. The log may hold commands of services that came with it: leases and users
 //      of the key-value store.
-inline constexpr uint32_t kProtocolVersion = 5;     // the newest that this code speaks
+//   6: groups may be opened at run time. Their leaders answer a Question.
+inline constexpr uint32_t kProtocolVersion = 6;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;
 inline constexpr uint32_t kAgreeingVersion = 3;
@@ -31,6 +32,7 @@ inline constexpr uint32_t kProgressVersion = 3;
 inline constexpr uint32_t kLargeEntriesVersion = 4;
 inline constexpr uint32_t kLeasesAndUsersVersion = 5;
 inline constexpr uint32_t kEchoVersion = 5;
+inline constexpr uint32_t kHostedGroupsVersion = 6;
 
 // What a connection is for. Bulk never delays consensus: a snapshot has a connection of its own.
 enum class Purpose : uint8_t {
@@ -140,6 +142,21 @@ struct Echo final {
   bool is_answer = false;
 };
 
+// To the leader of a group (framework/replica/leader_calls.h).
+struct Question final {
+  GroupId group;
+  uint64_t id = 0;
+  raft::Term term;  // in which the sender follows the receiver; 0: it confirms nothing
+  uint64_t count = 0;
+};
+
+struct Answer final {
+  GroupId group;
+  uint64_t id = 0;
+  raft::Term term;  // the leader's; 0: there is no answer, ask again
+  uint64_t value = 0;
+};
+
 struct SnapshotBegin final {
   GroupId group;
   raft::SnapshotMeta meta;
@@ -181,9 +198,9 @@ struct SnapshotResult final {
   std::string error;  // for people; empty when ok
 };
 
-using Frame =
-    std::variant<Hello, RaftMessages, Forward, ForwardRefused, SnapshotBegin, SnapshotChunk,
-                 SnapshotEnd, SnapshotResult, HelloAnswer, SnapshotResume, Progress, Echo>;
+using Frame = std::variant<Hello, RaftMessages, Forward, ForwardRefused, SnapshotBegin,
+                           SnapshotChunk, SnapshotEnd, SnapshotResult, HelloAnswer, SnapshotResume,
+                           Progress, Echo, Question, Answer>;
 
 }  // namespace lockstep::wire
 

@@ -120,6 +120,8 @@ struct Frame {
     snapshotResume @9 :SnapshotResume;
     progress @10 :Progress;
     echo @11 :Echo;
+    question @12 :Call;
+    answer @13 :Call;
   }
 
   struct Hello {
@@ -146,6 +148,12 @@ struct Frame {
   struct Echo {
     sentNs @0 :Int64;
     isAnswer @1 :Bool;
+  }
+  struct Call {
+    group @0 :UInt64;
+    id @1 :UInt64;
+    term @2 :UInt64;
+    number @3 :UInt64;  # a question's count, an answer's value
   }
   struct HelloAnswer {
     refusal @0 :UInt8;

@@ -65,7 +65,10 @@ void DropSecrets(json::value& value) {
 
 }  // namespace
 
-AuditLog::AuditLog(Caller& caller) : caller_(caller), scope_(caller.environment().scheduler) {
+AuditLog::AuditLog(Caller& caller, const std::string& keyspace)
+    : caller_(caller),
+      path_(keyspace.empty() ? kAuditLogFile : "audit-" + keyspace + ".log"),
+      scope_(caller.environment().scheduler) {
   scope_.Spawn("kv.audit_log", [this](Fiber& fiber) { Run(fiber); });
 }
 
@@ -148,7 +151,7 @@ void AuditLog::Run(Fiber& fiber) {
       caller_.environment().trace.Emit(
           written.ok() ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kError,
           written.ok() ? "kv.audit_log_works" : "kv.audit_log_failed",
-          {{"file", kAuditLogFile}, {"status", text}});
+          {{"file", path_}, {"status", text}});
     }
     is_failing_ = !written.ok();
     done_.WakeAll();
@@ -190,9 +193,9 @@ absl::Status AuditLog::Write(Fiber& fiber) {
 
 absl::Status AuditLog::Open(Fiber& fiber) {
   runtime::Disk& disk = caller_.environment().disk;
-  auto file = disk.Open(fiber, kAuditLogFile, runtime::OpenMode::kReadWrite);
+  auto file = disk.Open(fiber, path_, runtime::OpenMode::kReadWrite);
   if (absl::IsNotFound(file.status())) {
-    file = disk.Open(fiber, kAuditLogFile, runtime::OpenMode::kCreate);
+    file = disk.Open(fiber, path_, runtime::OpenMode::kCreate);
     RETURN_IF_ERROR(file.status());
     RETURN_IF_ERROR(disk.SyncDirectory(fiber, ""));
   }

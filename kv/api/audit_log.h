@@ -25,7 +25,8 @@ inline constexpr char kAuditLogFile[] = "audit.log";
 // Borrows the caller.
 class AuditLog final {
  public:
-  explicit AuditLog(Caller& caller);
+  // `keyspace`: "" for the main one; the others have the file audit-NAME.log.
+  explicit AuditLog(Caller& caller, const std::string& keyspace = "");
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
 
@@ -60,6 +61,7 @@ class AuditLog final {
   absl::Status FindEnd(Fiber& fiber, runtime::File& file);
 
   Caller& caller_;
+  const std::string path_;
   MessageJson json_;
   std::unique_ptr<runtime::File> file_;  // null: to be opened
   bool has_end_ = false;                 // the next two are known

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "framework/node/timeouts.h"
+#include "framework/node/urls.h"
 #include "kv/api/errors.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"
@@ -34,7 +35,10 @@ template <typename Response>
 GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
   const auto list = caller_.group().Members(call.fiber, Caller::LocalDeadline(call.fiber));
   if (list.ok()) {
-    for (const replica::Member& member : (*list)->members) {
+    for (replica::Member member : (*list)->members) {
+      // Clients follow these URLs, and must stay in their keyspace.
+      if (port_offset_ != 0)
+        member.client_urls = replica::ShiftPorts(member.client_urls, port_offset_);
       FillMember(member, peer_scheme_, *response.add_members());
     }
   }

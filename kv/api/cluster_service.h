@@ -25,7 +25,7 @@ namespace lockstep::kv {
 class ClusterService final {
  public:
   ClusterService(Caller& caller, const ServiceOptions& options)
-      : caller_(caller), peer_scheme_(options.peer_scheme) {}
+      : caller_(caller), peer_scheme_(options.peer_scheme), port_offset_(options.port_offset) {}
   ClusterService(const ClusterService&) = delete;
   ClusterService& operator=(const ClusterService&) = delete;
 
@@ -47,6 +47,7 @@ class ClusterService final {
 
   Caller& caller_;
   std::string peer_scheme_;
+  int port_offset_;
 };
 
 }  // namespace lockstep::kv

@@ -11,6 +11,27 @@
 
 namespace lockstep::kv {
 
+namespace {
+
+void RefuseWrites(edge::GrpcRegistry& registry) {
+  constexpr std::string_view kReading[] = {
+      "/etcdserverpb.KV/Range",           "/etcdserverpb.KV/RangeStream",
+      "/etcdserverpb.Watch/Watch",        "/etcdserverpb.Cluster/MemberList",
+      "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
+      "/etcdserverpb.Auth/Authenticate",  "/grpc.health.v1.Health/Check",
+      "/grpc.health.v1.Health/Watch"};
+  for (const auto& [name, method] : registry.methods()) {
+    if (std::ranges::count(kReading, name) != 0) continue;
+    registry.AddGuard(name, [](Fiber&, const edge::GrpcRequest&) {
+      return edge::GrpcStatus(
+          edge::GrpcCode::kPermissionDenied,
+          "the system keyspace can only be read: change it with lockstep admin");
+    });
+  }
+}
+
+}  // namespace
+
 bool NeedsLeader(const Call& call) {
   const auto needs_leader = call.request.metadata.Find("hasleader");
   return needs_leader.has_value() && *needs_leader == "true";
@@ -40,6 +61,7 @@ void Gate::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const vo
           });
         });
   }
+  if (is_read_only_) RefuseWrites(registry);
 }
 
 void Gate::GuardGroup(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
@@ -56,6 +78,19 @@ void Gate::GuardGroup(edge::GrpcRegistry& registry, const std::shared_ptr<const 
                        [&] { return Admit(call, may_be_old ? Need::kRoot : Need::kRootNow); });
         });
   }
+  registry.AddGuard("/lockstep.admin.",
+                    [this, owner](Fiber& fiber, const edge::GrpcRequest& request) {
+                      const Call call{fiber, request, nullptr};
+                      const std::string_view method(request.method.data(), request.method.size());
+                      // The status is wanted most when there is no leader to catch up with.
+                      if (method.ends_with("/Status")) return Admit(call, Need::kRoot);
+                      return Noted(call, method, [&] { return Admit(call, Need::kRootNow); });
+                    });
+  // Roles know nothing of the partitioned keyspace, so it is root's alone.
+  registry.AddGuard("/lockstep.ranges.",
+                    [this, owner](Fiber& fiber, const edge::GrpcRequest& request) {
+                      return Admit({fiber, request, nullptr}, Need::kRoot);
+                    });
 }
 
 Gate::Need Gate::NeedOf(std::string_view method) {

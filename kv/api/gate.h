@@ -30,7 +30,10 @@ bool NeedsLeader(const Call& call);
 class Gate final {
  public:
   Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options)
-      : caller_(caller), audit_(audit), rates_(options.user_rate_max) {}
+      : caller_(caller),
+        audit_(audit),
+        is_read_only_(options.is_read_only),
+        rates_(options.user_rate_max) {}
   Gate(const Gate&) = delete;
   Gate& operator=(const Gate&) = delete;
 
@@ -84,11 +87,12 @@ class Gate final {
   edge::GrpcStatus Noted(const Call& call, std::string_view method,
                          absl::FunctionRef<edge::GrpcStatus()> serve);
   bool HasLeader(Fiber& fiber);
-  // Of the framework's own methods.
+  // Of the methods that others have added: the framework's, and those of the partitions.
   void GuardGroup(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
 
   Caller& caller_;
   AuditLog* const audit_;
+  const bool is_read_only_;
   UserRates rates_;
   std::vector<std::pair<std::string, Method>> methods_;
   std::vector<std::pair<std::string, StreamingMethod>> streaming_;

@@ -202,9 +202,14 @@ GrpcStatus MaintenanceService::HashKv(const Call& call) {
 GrpcStatus MaintenanceService::Snapshot(const Call& call, edge::GrpcServerStream& stream) {
   std::string request;  // says nothing
   if (!stream.Read(call.fiber, &request)) return ToGrpcStatus(kMalformed);
-  return GrpcStatus::Of(caller_.group().ReadState(
-      call.fiber, SnapshotMessages(peer_scheme_),
-      [&stream](Fiber& fiber, const std::string& message) { stream.Write(fiber, message); }));
+  uint64_t bytes = 0;
+  const absl::Status sent = caller_.group().ReadState(
+      call.fiber, SnapshotMessages(peer_scheme_), [&](Fiber& fiber, const std::string& message) {
+        stream.Write(fiber, message);
+        bytes += message.size();
+      });
+  if (sent.ok() && on_snapshot_) on_snapshot_(bytes);
+  return GrpcStatus::Of(sent);
 }
 
 GrpcStatus MaintenanceService::MoveLeader(const Call& call,

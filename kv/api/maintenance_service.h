@@ -29,7 +29,8 @@ class MaintenanceService final {
       : caller_(caller),
         space_(space),
         version_(options.version),
-        peer_scheme_(options.peer_scheme) {}
+        peer_scheme_(options.peer_scheme),
+        on_snapshot_(options.on_snapshot) {}
   MaintenanceService(const MaintenanceService&) = delete;
   MaintenanceService& operator=(const MaintenanceService&) = delete;
 
@@ -58,6 +59,7 @@ class MaintenanceService final {
   Space& space_;
   std::string version_;
   std::string peer_scheme_;
+  std::function<void(uint64_t)> on_snapshot_;
 };
 
 }  // namespace lockstep::kv

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -51,6 +52,16 @@ struct ServiceOptions final {
   WatchLimits watch_limits{};
   // Of peer URLs, as members are shown.
   std::string peer_scheme = "http://";
+  // Of a keyspace beside the main one: its name, and how far its client ports are from the main
+  // ones.
+  std::string keyspace{};
+  int port_offset = 0;
+  // Clients may only read and watch keys.
+  bool is_read_only = false;
+  // Null, or the quota of now, in place of `quota_bytes`.
+  std::function<int64_t()> current_quota_bytes{};
+  // Null, or hears of each snapshot that a client was sent whole. Must not suspend.
+  std::function<void(uint64_t bytes)> on_snapshot{};
 };
 
 }  // namespace lockstep::kv

@@ -17,7 +17,7 @@ edge::GrpcStatus Space::Admit(const Call& call, size_t put_cost) {
   Fiber& fiber = call.fiber;
   const MonoTime deadline = caller_.Deadline(call);
   if (IsShort(fiber)) return ToGrpcStatus(kNoSpace);
-  if (!quota_.is_limited()) return {};
+  if (!quota().is_limited()) return {};
   if (!quota_.is_stale(fiber.now()) && quota_.Admit(put_cost)) return {};
   // Re-read the size before refusing.
   const auto store_bytes = caller_.group().StoreBytes(fiber, Caller::LocalDeadline(fiber));
@@ -25,6 +25,13 @@ edge::GrpcStatus Space::Admit(const Call& call, size_t put_cost) {
   if (quota_.Admit(put_cost)) return {};
   RaiseAlarm(fiber, deadline);
   return ToGrpcStatus(kNoSpace);
+}
+
+const Quota& Space::quota() {
+  if (!current_quota_bytes_) return quota_;
+  const Quota current(current_quota_bytes_());
+  if (current.bytes_max() != quota_.bytes_max()) quota_ = current;
+  return quota_;
 }
 
 bool Space::IsShort(Fiber& fiber) {

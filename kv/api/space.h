@@ -21,6 +21,7 @@ class Space final {
   Space(Caller& caller, const ServiceOptions& options)
       : caller_(caller),
         disk_reserve_bytes_(options.disk_reserve_bytes),
+        current_quota_bytes_(options.current_quota_bytes),
         quota_(options.quota_bytes) {}
   Space(const Space&) = delete;
   Space& operator=(const Space&) = delete;
@@ -30,13 +31,14 @@ class Space final {
   edge::GrpcStatus Admit(const Call& call, size_t put_cost);
   // Whether this node's disk has less than the reserve left, as of a moment ago.
   bool IsShort(Fiber& fiber);
-  const Quota& quota() const { return quota_; }
+  const Quota& quota();
 
  private:
   void RaiseAlarm(Fiber& fiber, MonoTime deadline);
 
   Caller& caller_;
   uint64_t disk_reserve_bytes_;
+  std::function<int64_t()> current_quota_bytes_;
   Quota quota_;
   MonoTime enough_until_;  // on the disk
 };

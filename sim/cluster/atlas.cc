@@ -16,7 +16,8 @@ bool IsOfState(std::string_view path) {
 }
 // Of these files there is a copy, which is not damaged.
 bool IsKeptTwice(std::string_view path) {
-  return path.ends_with("/IDENTITY") || path.ends_with("/PEERS") || path.ends_with("/STARTS");
+  return path.ends_with("/IDENTITY") || path.ends_with("/PEERS") || path.ends_with("/STARTS") ||
+         path.ends_with("/GROUPS");
 }
 
 // Whether no batch begins behind the sector: it may hold a part of the last one.

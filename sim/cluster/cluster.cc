@@ -108,7 +108,11 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
     nemesis_->OnSent(group, message, group == kGroup);
   });
   oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
-    if (group <= served_.back()) WorkloadOf(group).OnApplied(command, result);
+    if (group <= served_.back()) {
+      WorkloadOf(group).OnApplied(command, result);
+    } else {
+      workloads_.front()->OnAppliedIn(group, command, result);
+    }
   });
   nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
     replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
@@ -159,7 +163,7 @@ void Cluster::Start() {
 void Cluster::CheckImage(SimNode& node) {
   if (members_[node.id().value() - 1]->is_wiped) return;
   if (nemesis_->has_swapped_disk(node.id())) return;
-  for (const GroupId group : served_) oracle_.CheckImage(node.id(), group);
+  for (const GroupId group : GroupsInUse()) oracle_.CheckImage(node.id(), group);
 }
 
 void Cluster::Heal() {
@@ -519,9 +523,11 @@ bool Cluster::MembersSettled() {
   if (newest == nullptr) return false;
   for (const replica::Member& member : newest->members) {
     if (members_[member.id.value() - 1]->is_wiped) return false;
-    replica::Replica* replica = ReplicaOf(*nodes_[member.id.value() - 1], kGroup);
-    if (replica == nullptr || !replica::IsFinal(*newest, replica->status().configuration)) {
-      return false;
+    for (const GroupId group : GroupsInUse()) {
+      replica::Replica* replica = ReplicaOf(*nodes_[member.id.value() - 1], group);
+      if (replica == nullptr || !replica::IsFinal(*newest, replica->status().configuration)) {
+        return false;
+      }
     }
   }
   return true;

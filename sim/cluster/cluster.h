@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -166,6 +167,10 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   Workload& WorkloadOf(GroupId group) { return *workloads_[group.value() - kGroup.value()]; }
   replica::Shard* ShardOf(SimNode& node, GroupId group);
   std::optional<checkers::Violation> CompareStatesOf(GroupId group, bool& met_damage);
+  // The groups that any node has opened at run time so far.
+  const std::set<GroupId>& Hosted();
+  // Those with clients, and the hosted ones.
+  std::vector<GroupId> GroupsInUse();
   std::optional<checkers::Violation> CheckScrubbed(SimNode& node, GroupId group);
   absl::Status ExamineLogOf(SimNode& node, GroupId group);
   bool HasSmallLogs(SimNode& node, bool is_aged) const;
@@ -204,6 +209,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::vector<Workload*> workloads_;
   std::vector<GroupId> served_;  // they have clients, and a workload each
   std::vector<GroupId> idle_;
+  std::set<GroupId> hosted_;
   StoreOpenerFactory open_stores_;
   LogImage log_image_;
   std::unique_ptr<PeerCertificates> certificates_;  // null: peers talk in the clear

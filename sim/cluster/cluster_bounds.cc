@@ -33,14 +33,18 @@ std::string BeyondBounds(const replica::HeldBytes& held, uint64_t append_bytes_m
 }  // namespace
 
 void Cluster::CheckBounds() {
+  const std::vector<GroupId> groups = GroupsInUse();
   for (auto& node : nodes_) {
-    for (const GroupId group : served_) {
+    for (const GroupId group : groups) {
       replica::Replica* replica = ReplicaOf(*node, group);
       if (replica == nullptr) continue;
       const std::string beyond = BeyondBounds(replica->held(), world_.rates().append_bytes_max);
       if (beyond.empty()) continue;
-      oracle_.Report(checkers::Violation{
-          "memory", absl::StrCat("node ", node->id().value(), " holds ", beyond), "cluster"});
+      oracle_.Report(
+          checkers::Violation{"memory",
+                              absl::StrCat("node ", node->id().value(), " holds, in group ",
+                                           group.value(), ", ", beyond),
+                              "cluster"});
       return;
     }
   }

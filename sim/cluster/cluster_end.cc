@@ -9,6 +9,7 @@
 #include "framework/base/checksum.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_recovery.h"
+#include "framework/members/keys.h"
 #include "framework/node/identity.h"
 #include "sim/cluster/cluster.h"
 
@@ -27,6 +28,7 @@ absl::StatusOr<uint64_t> HashView(Fiber& fiber, const machine::StoreView& view) 
   for (size_t column = 0; column < machine::kColumnCount; ++column) {
     auto it = view.NewIterator(static_cast<machine::Column>(column));
     for (it->Seek(fiber, ""); it->Valid(); it->Next(fiber)) {
+      if (column == 0 && it->key() == replica::kSegmentsKey) continue;  // not replicated
       hash = base::Checksum64(it->key(), hash + column);
       hash = base::Checksum64(it->value(), hash);
     }
@@ -50,7 +52,7 @@ void RunUntil(World& world, Duration limit, absl::FunctionRef<bool()> done) {
 }  // namespace
 
 std::optional<checkers::Violation> Cluster::CompareStates(bool& met_damage) {
-  for (const GroupId group : served_) {
+  for (const GroupId group : GroupsInUse()) {
     auto violation = CompareStatesOf(group, met_damage);
     if (violation || met_damage) return violation;
   }
@@ -62,6 +64,7 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     bool done = false;
     absl::StatusOr<uint64_t> hash{absl::UnknownError("not read")};
     absl::Status invariants;
+    raft::Index applied;
   };
   const std::vector<size_t> core = Core();
   std::vector<Digest> digests(core.size());
@@ -69,10 +72,16 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
   for (size_t i = 0; i < core.size(); ++i) {
     SimNode& node = *nodes_[core[i]];
     replica::Replica* replica = ReplicaOf(node, group);
+    // Comparing the group before may have met damage, for which the node starts again.
+    if (replica == nullptr && hosted_.contains(group)) {
+      met_damage = true;
+      return std::nullopt;
+    }
     CHECK(replica != nullptr);
     scopes.push_back(std::make_unique<fiber::Scope>(ShardOf(node, group)->environment().scheduler));
     scopes.back()->Spawn("oracle.digest", [replica, &digest = digests[i]](Fiber& fiber) {
       const auto view = replica->Snapshot();
+      digest.applied = replica->status().applied;
       digest.hash = HashView(fiber, *view);
       digest.invariants = replica->machine().CheckInvariants(fiber, *view);
       digest.done = true;
@@ -103,6 +112,8 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     if (!digests[i].invariants.ok()) {
       return checkers::Violation{"state invariants", digests[i].invariants.ToString(), where};
     }
+    // Hosted groups have upkeep that goes on without clients.
+    if (hosted_.contains(group) && digests[i].applied != digests.front().applied) continue;
     if (digests[i].hash.ok() && !hash) hash = *digests[i].hash;
     if (!digests[i].hash.ok() || *digests[i].hash != *hash) {
       return checkers::Violation{"convergence",
@@ -119,7 +130,7 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
 std::optional<checkers::Violation> Cluster::CheckReads() {
   for (const size_t target : Core()) {
     SimNode& node = *nodes_[target];
-    for (const GroupId group : served_) {
+    for (const GroupId group : GroupsInUse()) {
       // (A node that finds damage just now starts again.)
       bool is_answered = false;
       for (int attempt = 0; attempt < kReadAttempts && !is_answered; ++attempt) {

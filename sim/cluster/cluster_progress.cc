@@ -19,10 +19,31 @@ std::vector<size_t> Cluster::Core() {
   return core;
 }
 
+const std::set<GroupId>& Cluster::Hosted() {
+  if (!workloads_.front()->HostsGroups()) return hosted_;
+  for (auto& node : nodes_) {
+    for (uint32_t i = 0; i < shape_.shards; ++i) {
+      const replica::Shard* shard = ShardOf(*node, GroupId(i));
+      if (shard == nullptr) continue;
+      for (const GroupId group : shard->group_ids()) {
+        if (group != kGroup) hosted_.insert(group);
+      }
+    }
+  }
+  return hosted_;
+}
+
+std::vector<GroupId> Cluster::GroupsInUse() {
+  std::vector<GroupId> groups = served_;
+  for (const GroupId group : Hosted()) groups.push_back(group);
+  return groups;
+}
+
 bool Cluster::Converged() {
   if (!MembersSettled()) return false;
   const std::vector<size_t> core = Core();
-  return std::all_of(served_.begin(), served_.end(),
+  const std::vector<GroupId> used = GroupsInUse();
+  return std::all_of(used.begin(), used.end(),
                      [&](GroupId group) { return HasConverged(group, core); }) &&
          std::all_of(idle_.begin(), idle_.end(),
                      [&](GroupId group) { return IsFollowed(group, core); });
@@ -108,9 +129,12 @@ std::string Cluster::DescribeProgress() {
                     show(status.configuration.learners), " of list ", replica->members()->version);
   }
   const std::vector<size_t> core = Core();
-  for (uint32_t i = 1; i <= shape_.more_groups; ++i) {
-    const GroupId group = kGroup + i;
-    if (i < served_.size() ? HasConverged(group, core) : IsFollowed(group, core)) continue;
+  std::vector<GroupId> groups = GroupsInUse();
+  const size_t used = groups.size();
+  groups.insert(groups.end(), idle_.begin(), idle_.end());
+  for (size_t i = 1; i < groups.size(); ++i) {
+    const GroupId group = groups[i];
+    if (i < used ? HasConverged(group, core) : IsFollowed(group, core)) continue;
     absl::StrAppend(&out, "; group ", group.value(), ":");
     for (const size_t target : core) {
       replica::Replica* replica = ReplicaOf(*nodes_[target], group);

@@ -317,6 +317,7 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) 
   workloads.push_back(options.make_workload(world));
   ClusterShape shape = ShapeOf(world, options);
   shape.shown = options.shown;
+  if (workloads.front()->HostsGroups()) shape.more_groups = shape.busy_groups = 0;
   while (workloads.size() <= shape.busy_groups) workloads.push_back(options.make_workload(world));
   std::vector<Workload*> borrowed;
   for (const auto& workload : workloads) borrowed.push_back(workload.get());

@@ -67,6 +67,8 @@ class WatchedStore final : public machine::OrderedStore {
       installs_ = kCommitsOfInstallation;
       return group_->Clear(fiber);
     }
+    absl::Status SetRowPrefix(GroupId prefix) override { return group_->SetRowPrefix(prefix); }
+    std::optional<uint64_t> DiskBytes() const override { return group_->DiskBytes(); }
 
    private:
     WatchedStore& owner_;

@@ -63,6 +63,12 @@ class Workload {
   // A retried command has several entries; the later ones have the first result or an empty one.
   // The views are valid only during the call. Must not suspend.
   virtual void OnApplied(std::string_view /*command*/, std::string_view /*result*/) {}
+  // Whether the service opens groups at run time (framework/node/group_host.h). The universe then
+  // adds no groups of its own, and checks the hosted ones like the first.
+  virtual bool HostsGroups() const { return false; }
+  // As OnApplied, for those groups.
+  virtual void OnAppliedIn(GroupId /*group*/, std::string_view /*command*/,
+                           std::string_view /*result*/) {}
   // Whether what was recorded so far is certainly wrong. Asked now and then while the run goes on;
   // it ends then, and Check says what is wrong.
   virtual bool HasFailed() const { return false; }

@@ -6,7 +6,7 @@ import re
 import shutil
 
 from ports import free_ports
-from support import SKIPPED, check, main, run
+from support import SKIPPED, Node, check, main, run
 
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -94,12 +94,36 @@ def documents_are_remembered(directory):
         check('"runs" : 3' in printed(build + "/by-pkg-config", directory + "/documents"), "pkg-config")
 
 
+def money_is_transferred(tools, directory):
+    """examples/transfer: the installed client of the partitions."""
+    build = directory + "/transfer"
+    client, peer = free_ports(2)
+    node = Node(tools.serve, "bank", directory, client, peer, "bank=http://127.0.0.1:%d" % peer, "transfer")
+    at = ["--endpoints", node.client]
+    node.start()
+    try:
+        tools.await_leader([node])
+        for command in (["cmake", "-S", SOURCE + "/examples/transfer", "-B", build, "-G", "Ninja",
+                         "-DCMAKE_PREFIX_PATH=" + directory + "/lockstep"],
+                        ["cmake", "--build", build],
+                        [tools.lockstep, "admin", "partitions", "create", "--split-at", "n", *at],
+                        [tools.lockstep, "ranges", "put", "alice", "100", *at],
+                        [build + "/transfer", "alice", "zoe", "70", node.client]):
+            done = run(command, timeout=300)
+            check(done.returncode == 0, "%s:\n%s\n%s" % (command, done.stdout[-3000:], done.stderr[-3000:]))
+        check("not have enough" in run([build + "/transfer", "alice", "zoe", "70", node.client]).stderr, "an overdraft")
+        check(run([tools.lockstep, "ranges", "scan", *at]).stdout == "alice\n30\nzoe\n70\n", "not exactly one transfer")
+    finally:
+        node.kill()
+
+
 def with_tools(tools, directory):
     if shutil.which("cmake") is None or shutil.which("ninja") is None:
         print("skipped: no cmake or ninja here")
         raise SystemExit(SKIPPED)
     every_command_of_the_document_works(tools, directory)
     documents_are_remembered(directory)
+    money_is_transferred(tools, directory)
     the_released_example_works(directory)
 
 

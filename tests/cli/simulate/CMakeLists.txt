@@ -22,6 +22,13 @@ add_test(NAME sim_upgrade_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --profile upgrade --short --seed 1 --seeds 60 --require-faults)
 set_tests_properties(sim_upgrade_seeds PROPERTIES LABELS sim TIMEOUT 600)
 
+# Groups that are opened at run time: transactions over partitions, and a second etcd keyspace.
+add_test(NAME sim_partitions_seeds
+  COMMAND $<TARGET_FILE:lockstep-sim> --workload partitions --profile partitions --short --seed 1 --seeds 40)
+add_test(NAME sim_keyspaces_seeds
+  COMMAND $<TARGET_FILE:lockstep-sim> --workload keyspaces --profile membership --short --seed 100 --seeds 60)
+set_tests_properties(sim_partitions_seeds sim_keyspaces_seeds PROPERTIES LABELS sim TIMEOUT 600)
+
 # Every tape that was kept passes.
 add_test(NAME sim_kept_tapes
   COMMAND ${PROJECT_SOURCE_DIR}/ci/kept_tapes.sh $<TARGET_FILE:lockstep-sim>)

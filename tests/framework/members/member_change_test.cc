@@ -71,6 +71,29 @@ TEST_F(MemberChangeTest, AListSurvivesItsBytes) {
   EXPECT_FALSE(DecodeMemberList(bytes + "x").ok());
 }
 
+TEST_F(MemberChangeTest, TheFoundersAreSetOnceAndOnlyThenChangeTheFormat) {
+  EXPECT_EQ(EncodeMemberList(list_).front(), 1);
+  ASSERT_EQ(Change(Kind::kFound, MemberOf(1)), MemberRefusal::kNone);
+  configuration_.voters = Nodes({1, 2});
+  ASSERT_EQ(Change(Kind::kFound, MemberOf(1)), MemberRefusal::kNone);
+  EXPECT_EQ(list_.founders, Nodes({1, 2, 3}));
+  EXPECT_EQ(DecodeMemberList(EncodeMemberList(list_)).value(), list_);
+}
+
+// A group that follows the list of another one may see several changes at once.
+TEST_F(MemberChangeTest, WhenNoVoterStaysTheNewMembersJoinAsLearners) {
+  list_.removed = {{MemberOf(1), {}}, {MemberOf(2), {}}, {MemberOf(3), {}}};
+  list_.members = {MemberOf(4)};
+  const raft::Configuration next = Next({});
+  EXPECT_EQ(next.voters, Nodes({1, 2, 3}));
+  EXPECT_EQ(next.learners, Nodes({4}));
+}
+
+TEST_F(MemberChangeTest, WhoIsRemovedIsNoFounder) {
+  ASSERT_EQ(Change({{Kind::kRemove, MemberOf(3)}, {Kind::kFound, {}}}), MemberRefusal::kNone);
+  EXPECT_EQ(list_.founders, Nodes({1, 2}));
+}
+
 TEST_F(MemberChangeTest, ADamagedChangeIsRefusedOrReadAsAnother) {
   const std::string bytes = EncodeMemberChange({{{Kind::kAdd, MemberOf(4)}}});
   for (size_t cut = 0; cut < bytes.size(); ++cut) {
@@ -255,10 +278,10 @@ TEST_F(MemberChangeTest, EveryStepNamesAMemberOrANewId) {
   }
   EXPECT_EQ(Change(Kind::kAdd, 0), MemberRefusal::kMalformed);
   EXPECT_FALSE(DecodeMemberChange(EncodeMemberChange({})));
-  for (const int kind : {0, 1, 7, 8}) {
+  for (const int kind : {0, 1, 8, 9}) {
     const auto decoded =
         DecodeMemberChange(EncodeMemberChange({{{static_cast<Kind>(kind), MemberOf(4)}}}));
-    EXPECT_EQ(decoded.has_value(), kind == 1 || kind == 7);
+    EXPECT_EQ(decoded.has_value(), kind == 1 || kind == 8);
   }
 }
 

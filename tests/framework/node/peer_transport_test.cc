@@ -432,11 +432,12 @@ TEST_F(PeerTransportTest, APeerThatReadsOlderVersionsOnlyIsDialedSoUntilItComesW
       }
     }
   });
-  ASSERT_TRUE(edge::RunUntil(scheduler_, [&] { return versions.size() == 4; }));
-  EXPECT_EQ(versions,
-            (std::vector<uint32_t>{wire::kProtocolVersion, wire::kProtocolVersion - 1,
-                                   wire::kProtocolVersion - 2, wire::kProtocolVersionMin}))
-      << "one less each time";
+  std::vector<uint32_t> falling;
+  for (uint32_t one = wire::kProtocolVersion; one >= wire::kProtocolVersionMin; --one) {
+    falling.push_back(one);
+  }
+  ASSERT_TRUE(edge::RunUntil(scheduler_, [&] { return versions.size() == falling.size(); }));
+  EXPECT_EQ(versions, falling) << "one less each time";
   // The peer was upgraded.
   const size_t before = versions.size();
   ClosedAfter(Bytes(GoodHello()));

@@ -351,5 +351,29 @@ TYPED_TEST(OrderedStoreTest, StartedFlushEndsWithoutBeingWaitedFor) {
   });
 }
 
+TYPED_TEST(OrderedStoreTest, ARowPrefixMovesAllColumnsButTheSystemsAndNoOlderView) {
+  this->Run([](Fiber& fiber, OrderedStore& store, GroupStore& group) {
+    const GroupId prefix(uint64_t{1} << 63);
+    const std::unique_ptr<GroupStore> other = store.Group(prefix);
+    const auto fill = [&](GroupStore& rows, const std::string& value) {
+      Change(fiber, rows, [&](StoreTransaction& t) {
+        for (const Column column : kAllColumns) t.Put(column, "k", value);
+      });
+    };
+    fill(group, "own");
+    fill(*other, "other");
+    const auto before = group.Snapshot();
+    ASSERT_TRUE(group.SetRowPrefix(prefix).ok());
+    for (const Column column : kAllColumns) {
+      const Pairs rows = {{"k", column == Column::kSystem ? "own" : "other"}};
+      EXPECT_EQ(Scan(fiber, *group.Snapshot(), column), rows);
+      EXPECT_EQ(Read(fiber, *before, column, "k"), "own");
+    }
+    fill(group, "new");
+    EXPECT_EQ(Read(fiber, *other->Snapshot(), Column::kIndex, "k"), "new");
+    EXPECT_EQ(Read(fiber, *other->Snapshot(), Column::kSystem, "k"), "other");
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::store

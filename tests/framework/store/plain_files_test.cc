@@ -143,6 +143,8 @@ uint64_t SizeOfManifest(const std::string& path) {
 
 // What the system dropped of it would be damage when it is read again.
 TEST_F(PlainFilesTest, AManifestThatCouldNotBeSyncedEndsWhereItIsDurable) {
+  // Any other store compacts its first file, which would add to the manifest at some moment.
+  options_.embedded = true;
   for (const bool is_planted : {false, true}) {
     mutant::Plant(is_planted ? mutant::kM272TornManifestStays : mutant::Id::kNone);
     options_.path = FreshDirectory();

@@ -149,6 +149,10 @@ class Arbitrary final {
         return SnapshotResume{Number(), Number(), Number()};
       case 10:
         return Progress{Number()};
+      case 12:
+        return Question{GroupId(Number()), Number(), raft::Term(Number()), Number()};
+      case 13:
+        return Answer{GroupId(Number()), Number(), raft::Term(Number()), Number()};
       default:
         return Echo{static_cast<int64_t>(Number()), Flag()};
     }

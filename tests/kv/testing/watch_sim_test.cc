@@ -25,17 +25,32 @@ SIM_TEST(WatchSim, WatchesTellWhatHappened, 20, Universes())
 // For whoever has changed something: --gtest_also_run_disabled_tests.
 SIM_TEST(WatchSim, DISABLED_InManyUniverses, 1000, Universes())
 
-SIM_TEST_FINDS(WatchSim, NoticesDroppedEvents, 50, "watch: reliable",
-               Universes(mutant::kM311FullWatchDropsEvents))
-SIM_TEST_FINDS(WatchSim, NoticesASplitRevision, 50, "watch: reliable",
-               Universes(mutant::kM314RevisionSplitForWatches))
+// A lost event breaks several promises of a watch, and a universe ends at the first one. So other
+// oracles of watches may come before the one that is asked for.
+bool IsFoundBy(const std::string& oracle, uint64_t seeds, const sim::RunOptions& options) {
+  for (uint64_t seed = 1; seed <= seeds; ++seed) {
+    const sim::RunResult result = sim::RunSeed(seed, options);
+    if (!result.violation) continue;
+    if (result.violation->oracle == oracle) return true;
+    EXPECT_TRUE(result.violation->oracle.starts_with("watch: ")) << result.violation->verdict;
+  }
+  return false;
+}
+
+TEST(WatchSim, NoticesDroppedEvents) {
+  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, Universes(mutant::kM311FullWatchDropsEvents)));
+}
+TEST(WatchSim, NoticesASplitRevision) {
+  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, Universes(mutant::kM314RevisionSplitForWatches)));
+}
 
 SIM_TEST_FINDS(WatchSim, NoticesAPreviousVersionOfTheSameRevision, 50, "watch: reliable",
                Universes(mutant::kM315PreviousOfSameRevision))
 SIM_TEST_FINDS(WatchSim, NoticesRashPromises, 20, "watch: bookmarkable",
                Universes(mutant::kM312WatchPromisesTooMuch))
-SIM_TEST_FINDS(WatchSim, NoticesALostTombstone, 100, "watch: resumable",
-               Universes(mutant::kM313TombstoneLostToWatches))
+TEST(WatchSim, NoticesALostTombstone) {
+  EXPECT_TRUE(IsFoundBy("watch: resumable", 100, Universes(mutant::kM313TombstoneLostToWatches)));
+}
 SIM_TEST_FINDS(WatchSim, NoticesWatchesThatCountForEver, 50, "watch: limit",
                Universes(mutant::kM362EndedWatchCounts))
 SIM_TEST_FINDS(WatchSim, NoticesStreamsThatCountForEver, 50, "watch: room",
@@ -47,8 +62,9 @@ sim::RunOptions BusyUniverses(mutant::Id planted) {
   options.profile = sim::ProfileNamed("overload").value();
   return options;
 }
-SIM_TEST_FINDS(WatchSim, NoticesWhoJoinsTooEarly, 50, "watch: reliable",
-               BusyUniverses(mutant::kM310WatchJoinsTooEarly))
+TEST(WatchSim, NoticesWhoJoinsTooEarly) {
+  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, BusyUniverses(mutant::kM310WatchJoinsTooEarly)));
+}
 
 }  // namespace
 }  // namespace lockstep::kv

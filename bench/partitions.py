@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+"""The partitioned keyspace beside our etcd keyspace, etcd, and what no write can do without.
+
+    bench/partitions.py [--build DIR] [--rounds 3] [--seconds 3] [--partitions 16] [--before LOCKSTEP]
+
+Three nodes with data sync; every measure has a fresh cluster, and their order turns from round to round. One client's time is the
+mean of its medians at the three nodes, because partitions have their leaders anywhere. "pair" puts two keys in one transaction.
+--before names an older program, whose etcd keyspace is measured too.
+"""
+
+import argparse
+import json
+import os
+import re
+import shutil
+import statistics
+import sys
+import tempfile
+from typing import Any, Callable
+
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
+from support import Cluster, Tools, check, run  # noqa: E402
+
+KEYS = 100_000
+# What is compared: name, measure, by what it is divided, budget, whether more is better.
+RATIOS = [
+    ("one client's put", "partitions put (us)", "group put (us)", 1.3, False),
+    ("puts", "partitions put (op/s)", "group put (op/s)", 0.8, True),
+    ("reads", "partitions read (op/s)", "group read (op/s)", 0.8, True),
+    ("one client's pair", "partitions pair (us)", "partitions put (us)", 1.6, False),
+    ("pairs", "partitions pair (op/s)", "etcd pair (op/s)", 2.0, True),
+    ("the etcd keyspace", "group put (op/s)", "before put (op/s)", 0.97, True),
+]
+
+
+class Bench:
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+        self.tools = Tools(os.path.abspath(options.build))
+
+    def load(self, endpoints: str, *words: str, seconds: float) -> Any:
+        done = run([os.path.join(self.tools.build, "bin", "lockstep-bench"), *words, "--endpoints", endpoints, "--keys", str(KEYS),
+                    "--duration", str(seconds), "--warm-up", str(seconds / 3), "--quiet", "-w", "json"], timeout=300)
+        check(done.returncode == 0, "lockstep-bench %s: %s%s" % (" ".join(words), done.stdout, done.stderr))
+        return json.loads(done.stdout)
+
+    def measure(self, name: str, command: list[str], workload: str, is_partitioned: bool = False) -> dict[str, float]:
+        words = [{"read": "range"}.get(workload, workload)] + (["--partitioned"] if is_partitioned else [])
+        with tempfile.TemporaryDirectory(prefix="lockstep-partitions-") as directory, Cluster(command, 3, directory) as cluster:
+            cluster.start()
+            self.tools.await_leader(cluster.nodes)
+            if is_partitioned:
+                count = self.options.partitions
+                bounds = ",".join("%016d" % (KEYS * i // count) for i in range(1, count))
+                done = run([self.tools.lockstep, "admin", "partitions", "create", "--split-at", bounds, "--endpoints", cluster.endpoints()])
+                check(done.returncode == 0, done.stderr)
+            figures = {}
+            if workload == "read":
+                words.append("--preload")
+            else:
+                alone = [self.load(node.client, *words, "--clients", "1", "--connections", "1", seconds=self.options.seconds / 3)
+                         for node in cluster.nodes]
+                figures["%s %s (us)" % (name, workload)] = statistics.mean(one["latency"]["p50_us"] for one in alone)
+            many = self.load(cluster.endpoints(), *words, seconds=self.options.seconds)
+            figures["%s %s (op/s)" % (name, workload)] = many["operations_per_second"]
+            return figures
+
+    def floor(self) -> dict[str, float]:
+        with tempfile.TemporaryDirectory(prefix="lockstep-partitions-") as directory, Cluster(self.tools.serve, 1, directory) as cluster:
+            os.mkdir(os.path.join(directory, "bare"))
+            text = run([os.path.join(self.tools.build, "bin", "log_bench"), os.path.join(directory, "bare"), "1"]).stdout
+            sync = re.search(r"bare, +1 entries a write: durable in +([\d.]+) us", text)
+            assert sync is not None, text
+            cluster.start()
+            self.tools.await_leader(cluster.nodes)
+            call = self.load(cluster.endpoints(), "range", "--consistency", "serializable", "--clients", "1", seconds=1)
+            return {"floor: a data sync and a round trip (us)": float(sync.group(1)) + call["latency"]["p50_us"]}
+
+    def steps(self) -> list[Callable[[], dict[str, float]]]:
+        ours = self.tools.serve
+        plans = [("group", ours, "put", False), ("partitions", ours, "put", True), ("partitions", ours, "pair", True),
+                 ("group", ours, "pair", False), ("group", ours, "read", False), ("partitions", ours, "read", True)]
+        if self.options.before:
+            plans.insert(0, ("before", [self.options.before, "serve"], "put", False))
+        if shutil.which("etcd"):
+            plans.append(("etcd", ["etcd"], "pair", False))
+        chosen = [plan for plan in plans if not self.options.only or plan[2] in self.options.only.split(",")]
+        return [self.floor] + [lambda plan=plan: self.measure(*plan) for plan in chosen]  # type: ignore[misc]
+
+
+def spread(values: list[float], form: str) -> str:
+    return "%s (%s to %s)" % (form % statistics.median(values), form % min(values), form % max(values))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", default=os.path.join(ROOT, "build"))
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=3)
+    parser.add_argument("--partitions", type=int, default=16)
+    parser.add_argument("--before")
+    parser.add_argument("--only", help="some of put,pair,read")
+    options = parser.parse_args()
+    steps = Bench(options).steps()
+    rounds: list[dict[str, float]] = []
+    for number in range(options.rounds):
+        rounds.append({})
+        for step in steps[::-1] if number % 2 else steps:
+            rounds[-1].update(step())
+    print("| measure | median (lowest to highest) |\n|---|---:|")
+    for name in sorted(rounds[0]):
+        print("| %s | %s |" % (name, spread([figures[name] for figures in rounds], "%.0f")))
+    print("\n| ratio | | budget | |\n|---|---:|---:|---|")
+    for name, above, below, budget, is_more_better in RATIOS:
+        if above in rounds[0] and below in rounds[0]:
+            ratios = [figures[above] / figures[below] for figures in rounds]
+            is_met = statistics.median(ratios) >= budget if is_more_better else statistics.median(ratios) <= budget
+            print("| %s | %s | %s %g | %s |" % (name, spread(ratios, "%.2f"), "≥" if is_more_better else "≤", budget,
+                                                "met" if is_met else "missed"))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,236 @@
+// `lockstep admin`: keyspaces, partitions and settings of a running cluster.
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "cli/client.h"
+#include "cli/partitions/commands.h"
+#include "cli/partitions/status_text.h"
+#include "cli/printed_text.h"
+#include "system/proto/admin.pb.h"
+
+namespace lockstep::cli {
+namespace {
+
+constexpr char kAdminFooter[] = R"(
+Examples:
+  lockstep admin keyspace create events --port-offset 100 --quota-bytes 1000000000
+  lockstep admin partitions create --split-at g,n,t
+  lockstep admin cluster status
+  lockstep admin config set partitions/history-seconds 3600
+  lockstep admin meta list _/cluster/nodes/
+
+The first change starts the system group, for which all members must be up. With users, only root
+may run these commands.)";
+
+constexpr char kConfigRows[] = "_/config/";
+// Two hexadecimal digits tell so many partitions apart.
+constexpr int kEvenPartitionsMax = 256;
+
+struct AdminCommand final {
+  std::string what;  // "admin init"
+  ClientOptions client;
+  std::string name;
+  std::string value;
+  std::string form = "table";
+  int64_t port_offset = 0;
+  int64_t quota_bytes = 0;
+  std::vector<std::string> split_at;
+  int count = 0;
+  std::string prefix;
+  std::string from;
+  std::string to;
+};
+
+int CallAdmin(const AdminCommand& command, const char* method,
+              const google::protobuf::MessageLite& request, google::protobuf::MessageLite& response,
+              Client::Retry retry) {
+  return RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
+    return client.Call(fiber, command.what, absl::StrCat("/lockstep.admin.v1.Admin/", method),
+                       request, retry, response);
+  });
+}
+
+int ChangeCluster(const AdminCommand& command, const char* method,
+                  const google::protobuf::MessageLite& request, const std::string& done) {
+  admin::v1::Empty response;
+  const int code = CallAdmin(command, method, request, response, Client::Retry::kIfUnseen);
+  if (code == kExitOk) WriteOutput(done + "\n");
+  return code;
+}
+
+int RunAdminInit(const AdminCommand& command) {
+  return ChangeCluster(command, "Init", admin::v1::Empty(), "the system group runs");
+}
+
+int RunKeyspaceCreate(const AdminCommand& command) {
+  admin::v1::CreateKeyspaceRequest request;
+  request.set_name(command.name);
+  request.set_port_offset(command.port_offset);
+  request.set_quota_bytes(command.quota_bytes);
+  return ChangeCluster(command, "CreateKeyspace", request,
+                       absl::StrFormat("keyspace %s is served at each member's client port %+d\n"
+                                       "It has users of its own: whoever reaches the port may use "
+                                       "it until they are enabled there.",
+                                       command.name, command.port_offset));
+}
+
+int RunPartitionsCreate(const AdminCommand& command) {
+  if ((command.count == 0) == command.split_at.empty()) {
+    PrintError(command.what,
+               "give either --split-at or --count; the bounds cannot be changed later");
+    return kExitUsage;
+  }
+  admin::v1::CreatePartitionsRequest request;
+  request.add_bounds(command.from);
+  for (const std::string& key : command.split_at) request.add_bounds(command.prefix + key);
+  for (int i = 1; i < command.count; ++i)
+    request.add_bounds(
+        absl::StrFormat("%s%02x", command.prefix, i * kEvenPartitionsMax / command.count));
+  request.add_bounds(command.to);
+  return ChangeCluster(command, "CreatePartitions", request,
+                       absl::StrCat("created ", request.bounds_size() - 1, " partitions"));
+}
+
+int RunConfigSet(const AdminCommand& command) {
+  admin::v1::SetConfigRequest request;
+  request.set_name(command.name.starts_with(kConfigRows)
+                       ? command.name.substr(sizeof(kConfigRows) - 1)
+                       : command.name);
+  request.set_value(command.value);
+  return ChangeCluster(command, "SetConfig", request, "OK");
+}
+
+// Prints the value of the row `key` alone, or all rows that begin with it.
+int PrintSystemRows(const AdminCommand& command, const std::string& key, bool is_prefix,
+                    size_t hidden) {
+  admin::v1::ListRequest request;
+  request.set_prefix(key);
+  admin::v1::ListResponse response;
+  const int code = CallAdmin(command, "List", request, response, Client::Retry::kUntilAnswer);
+  if (code != kExitOk) return code;
+  std::string text;
+  for (const admin::v1::ListResponse::Row& row : response.rows()) {
+    if (is_prefix) absl::StrAppend(&text, row.key().substr(hidden), " ");
+    if (is_prefix || row.key() == key) absl::StrAppend(&text, row.value(), "\n");
+  }
+  WriteOutput(text);
+  if (is_prefix || !text.empty()) return kExitOk;
+  PrintError(command.what, GoQuote(key.substr(hidden)) + " is not set");
+  return kExitFailed;
+}
+
+int RunConfigGet(const AdminCommand& command) {
+  const std::string key =
+      command.name.starts_with(kConfigRows) ? command.name : kConfigRows + command.name;
+  return PrintSystemRows(command, key, command.name.empty(), sizeof(kConfigRows) - 1);
+}
+
+int RunMetaList(const AdminCommand& command) {
+  return PrintSystemRows(command, command.name, true, 0);
+}
+int RunMetaGet(const AdminCommand& command) {
+  return PrintSystemRows(command, command.name, false, 0);
+}
+
+template <StatusPart kPart>
+int RunAdminStatus(const AdminCommand& command) {
+  admin::v1::StatusResponse status;
+  const int code =
+      CallAdmin(command, "Status", admin::v1::Empty(), status, Client::Retry::kUntilAnswer);
+  if (code == kExitOk)
+    WriteOutput(command.form == "json" ? StatusAsJson(status, kPart)
+                                       : StatusAsTables(status, kPart));
+  return code;
+}
+
+void AddFormFlag(CLI::App& app, AdminCommand& command) {
+  app.add_option("-w,--write-out", command.form, "In which form to answer")
+      ->check(CLI::IsMember({"table", "json"}))
+      ->option_text("table|json (table)");
+}
+
+void AddKeyspaceFlags(CLI::App& app, AdminCommand& command) {
+  app.add_option("NAME", command.name, "Small letters, digits and dashes")->required();
+  app.add_option("--port-offset", command.port_offset,
+                 "Each member serves it at its client port plus this")
+      ->required();
+  app.add_option("--quota-bytes", command.quota_bytes,
+                 "Size at which its puts are refused; negative: none (0: 2 GiB)");
+}
+
+void AddPartitionFlags(CLI::App& app, AdminCommand& command) {
+  app.add_option("--split-at", command.split_at,
+                 "The keys at which partitions meet, in order, separated by commas")
+      ->delimiter(',');
+  app.add_option("--count", command.count,
+                 "Instead: so many, for keys that begin with two hexadecimal digits")
+      ->check(CLI::Range(1, kEvenPartitionsMax));
+  app.add_option("--prefix", command.prefix, "Goes in front of each key at which partitions meet");
+  app.add_option("--from", command.from, "Refuse keys before this one");
+  app.add_option("--to", command.to, "Refuse keys from this one on");
+}
+
+void AddSettingWords(CLI::App& app, AdminCommand& command) {
+  app.add_option(
+         "NAME", command.name,
+         "partitions/history-seconds, keyspaces/NAME/quota-bytes or keyspaces/NAME/port-offset")
+      ->required();
+  app.add_option("VALUE", command.value, "A whole number")->required();
+}
+
+void AddOptionalName(CLI::App& app, AdminCommand& command) {
+  app.add_option("NAME", command.name, "Without it: all");
+}
+void AddRowKey(CLI::App& app, AdminCommand& command) {
+  app.add_option("KEY", command.name, "Such as _/clock/bound")->required();
+}
+
+}  // namespace
+
+std::vector<Command> AddAdmin(CLI::App& root) {
+  const auto group = [](CLI::App& parent, const char* name, const char* help) {
+    CLI::App* const app = parent.add_subcommand(name, help);
+    app->require_subcommand(1);
+    return app;
+  };
+  CLI::App* const admin =
+      group(root, "admin", "Create and show keyspaces, partitions and settings");
+  admin->footer(kAdminFooter);
+  std::vector<Command> commands;
+  const auto add = [&](CLI::App* parent, const char* name, const char* help,
+                       void (*add_flags)(CLI::App&, AdminCommand&),
+                       int (*run)(const AdminCommand&)) {
+    const auto command = std::make_shared<AdminCommand>();
+    command->what = absl::StrCat(parent == admin ? "" : "admin ", parent->get_name(), " ", name);
+    CLI::App* const app = parent->add_subcommand(name, help);
+    if (add_flags != nullptr) add_flags(*app, *command);
+    AddClientFlags(*app, command->client);
+    commands.push_back({app, [command, run] { return run(*command); }});
+  };
+  add(admin, "init", "Start the system group; every other change does so too", nullptr,
+      RunAdminInit);
+  add(group(*admin, "cluster", "The cluster as a whole"), "status",
+      "Nodes and groups, as the node that is asked sees them", AddFormFlag,
+      RunAdminStatus<StatusPart::kAll>);
+  CLI::App* const keyspace = group(*admin, "keyspace", "Further keyspaces with etcd's API");
+  add(keyspace, "create", "Create one, on all members; it cannot be removed", AddKeyspaceFlags,
+      RunKeyspaceCreate);
+  add(keyspace, "list", "List them", AddFormFlag, RunAdminStatus<StatusPart::kKeyspaces>);
+  CLI::App* const partitions =
+      group(*admin, "partitions", "The partitions of the partitioned keyspace");
+  add(partitions, "create", "Create them, once; their bounds are fixed", AddPartitionFlags,
+      RunPartitionsCreate);
+  add(partitions, "list", "List them", AddFormFlag, RunAdminStatus<StatusPart::kPartitions>);
+  CLI::App* const config = group(*admin, "config", "Settings that change while the cluster runs");
+  add(config, "set", "Change one", AddSettingWords, RunConfigSet);
+  add(config, "get", "Print one, or all that are set", AddOptionalName, RunConfigGet);
+  CLI::App* const meta = group(*admin, "meta", "The rows of the system group");
+  add(meta, "list", "Print those that begin with NAME", AddOptionalName, RunMetaList);
+  add(meta, "get", "Print one", AddRowKey, RunMetaGet);
+  return commands;
+}
+
+}  // namespace lockstep::cli

@@ -1,0 +1,114 @@
+#include "framework/replica/leader_calls.h"
+
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "framework/raft/quorum.h"
+#include "framework/replica/marks.h"
+#include "framework/replica/mutants.h"
+
+namespace lockstep::replica {
+namespace {
+
+// A question or its answer may be lost; it is asked again after this.
+constexpr Duration kQuestionTimeout = Milliseconds(500);
+constexpr Duration kQuestionRetryPause = Milliseconds(20);
+// Each peer has one question under way, and a few that it has given up.
+constexpr size_t kOpenQuestionsMax = 256;
+
+}  // namespace
+
+// An answer may outlive the process that asked, so each process starts with an id of its own.
+LeaderCalls::LeaderCalls(Parts parts)
+    : parts_(std::move(parts)), last_id_(parts_.environment.random.Draw("question.id")) {}
+
+std::optional<LeaderAnswer> LeaderCalls::Ask(Fiber& fiber, uint64_t count, MonoTime deadline) {
+  if (running_ != nullptr && mutant::Enabled(mutant::kM441LatecomerSharesAnswer)) {
+    const std::shared_ptr<Round> round = running_;
+    if (round->done.Wait(fiber, deadline) && round->answer) return round->answer;
+  }
+  for (;;) {
+    if (waiting_ == nullptr) waiting_ = std::make_shared<Round>();
+    const std::shared_ptr<Round> round = waiting_;
+    const uint64_t offset = round->count;
+    round->count += count;
+    work_.WakeOne();
+    if (!round->done.Wait(fiber, deadline)) return std::nullopt;
+    if (round->answer) return LeaderAnswer{round->answer->term, round->answer->value + offset};
+  }
+}
+
+void LeaderCalls::Run(Fiber& fiber) {
+  fiber::Scope answering(parts_.environment.scheduler);
+  answering_ = &answering;
+  const absl::Cleanup forget = [this] { answering_ = nullptr; };
+  for (;;) {
+    while (waiting_ == nullptr) work_.Wait(fiber);
+    // Others that are ready may have a question too.
+    fiber.Yield();
+    running_ = std::exchange(waiting_, nullptr);
+    running_->answer = AskOnce(fiber, running_->count);
+    const bool is_answered = running_->answer.has_value();
+    std::exchange(running_, nullptr)->done.Set();
+    if (!is_answered) news_.Wait(fiber, fiber.now() + kQuestionRetryPause);
+  }
+}
+
+std::optional<LeaderAnswer> LeaderCalls::AskOnce(Fiber& fiber, uint64_t count) {
+  const raft::Raft& raft = parts_.raft;
+  const NodeId leader = raft.leader();
+  if (leader == NodeId(0)) return std::nullopt;
+  if (leader == parts_.environment.node) return AnswerHere(fiber, count, NodeId(0));
+  answer_.reset();
+  const raft::Term confirms = raft.hard_state().abstains ? raft::Term(0) : raft.term();
+  parts_.send(leader, wire::Question{parts_.group, ++last_id_, confirms, count});
+  const MonoTime deadline = fiber.now() + kQuestionTimeout;
+  while (!answer_ && raft.leader() == leader && news_.Wait(fiber, deadline)) {
+  }
+  if (!answer_ || answer_->term == raft::Term(0)) return std::nullopt;
+  return LeaderAnswer{answer_->term, answer_->value};
+}
+
+// As for a read index, the leader must have committed an entry of its term: only then is its
+// configuration the newest.
+bool LeaderCalls::IsQuorumWith(NodeId witness) const {
+  const raft::Raft& raft = parts_.raft;
+  if (witness == NodeId(0) || raft.TermAt(raft.commit()) != raft.term()) return false;
+  const auto confirms = [&](NodeId voter) -> std::optional<bool> {
+    return voter == witness || voter == parts_.environment.node;
+  };
+  return raft::Outcome(raft.configuration(), confirms) == raft::VoteOutcome::kWon;
+}
+
+std::optional<LeaderAnswer> LeaderCalls::AnswerHere(Fiber& fiber, uint64_t count, NodeId witness) {
+  const raft::Raft& raft = parts_.raft;
+  const raft::Term term = raft.term();
+  const auto leads = [&] { return raft.role() == raft::Role::kLeader && raft.term() == term; };
+  if (!leads()) return std::nullopt;
+  const MonoTime deadline = fiber.now() + kQuestionTimeout;
+  const bool is_confirmed = IsQuorumWith(witness);
+  marks::Sometimes(is_confirmed, kMarkConfirmedByQuestion);
+  if (!is_confirmed && !mutant::Enabled(mutant::kM443LeaderAnswersUnconfirmed)) {
+    if (!parts_.reads.Await(fiber, deadline) || !leads()) return std::nullopt;
+  }
+  const absl::StatusOr<uint64_t> value = parts_.answer(fiber, count, deadline);
+  if (!value.ok() || !leads()) return std::nullopt;
+  return LeaderAnswer{term, *value};
+}
+
+void LeaderCalls::OnQuestion(NodeId from, const wire::Question& question) {
+  if (answering_ == nullptr || answering_->size() >= kOpenQuestionsMax) return;
+  answering_->Spawn("replica.answer", [this, from, question](Fiber& fiber) {
+    const NodeId witness = question.term == parts_.raft.term() ? from : NodeId(0);
+    const LeaderAnswer answer = AnswerHere(fiber, question.count, witness).value_or(LeaderAnswer());
+    parts_.send(from, wire::Answer{parts_.group, question.id, answer.term, answer.value});
+  });
+}
+
+void LeaderCalls::OnAnswer(const wire::Answer& answer) {
+  if (answer.id != last_id_) return;
+  answer_ = answer;
+  news_.WakeAll();
+}
+
+}  // namespace lockstep::replica

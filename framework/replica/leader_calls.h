@@ -1,0 +1,83 @@
+// LeaderCalls: questions that a group's leader answers from its memory, such as the next stamps.
+//
+// The leader answers only when a quorum has confirmed it after the question was asked, so no later
+// leader can have answered an earlier question. A follower's question is that follower's
+// confirmation. With three voters it therefore needs no round of heartbeats.
+//
+// One question of a replica is under way at a time. Callers that arrive meanwhile share the next.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_LEADER_CALLS_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_LEADER_CALLS_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "framework/fiber/sync.h"
+#include "framework/raft/raft.h"
+#include "framework/replica/reads.h"
+#include "framework/runtime/environment.h"
+#include "framework/wire/frames.h"
+
+namespace lockstep::replica {
+
+struct LeaderAnswer final {
+  raft::Term term;  // of the leader
+  uint64_t value = 0;
+};
+
+// Owned by the Replica. Everything in Parts outlives it.
+class LeaderCalls final {
+ public:
+  struct Parts final {
+    GroupId group;
+    runtime::Environment& environment;
+    const raft::Raft& raft;
+    Reads& reads;
+    std::function<void(NodeId to, wire::Frame)> send;
+    // At a confirmed leader: the first of `count` consecutive values. May suspend.
+    std::function<absl::StatusOr<uint64_t>(Fiber&, uint64_t count, MonoTime deadline)> answer;
+  };
+
+  explicit LeaderCalls(Parts parts);
+  LeaderCalls(const LeaderCalls&) = delete;
+  LeaderCalls& operator=(const LeaderCalls&) = delete;
+
+  // The first of `count` values that are the caller's alone; with 0, a value that others may get
+  // too. Suspends. Nothing: no leader answered before the deadline.
+  std::optional<LeaderAnswer> Ask(Fiber& fiber, uint64_t count, MonoTime deadline);
+
+  // Sends questions and answers those of peers, until it is unwound.
+  [[noreturn]] void Run(Fiber& fiber);
+
+  // These do not suspend.
+  void OnQuestion(NodeId from, const wire::Question& question);
+  void OnAnswer(const wire::Answer& answer);
+  void OnLeaderChanged() { news_.WakeAll(); }
+
+ private:
+  struct Round final {
+    uint64_t count = 0;
+    std::optional<LeaderAnswer> answer;
+    fiber::Event done;
+  };
+
+  std::optional<LeaderAnswer> AskOnce(Fiber& fiber, uint64_t count);
+  // `witness` followed this leader after the question was asked; 0: nobody is known to.
+  std::optional<LeaderAnswer> AnswerHere(Fiber& fiber, uint64_t count, NodeId witness);
+  bool IsQuorumWith(NodeId witness) const;
+
+  Parts parts_;
+  std::shared_ptr<Round> waiting_;  // the callers of the next question
+  std::shared_ptr<Round> running_;
+  uint64_t last_id_;
+  std::optional<wire::Answer> answer_;  // to the question `last_id_`
+  fiber::WaitQueue work_;
+  fiber::WaitQueue news_;
+  fiber::Scope* answering_ = nullptr;  // on the stack of Run
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_LEADER_CALLS_H_

@@ -1,0 +1,66 @@
+// Stamping: requests that a leader has accepted and that wait for their stamps.
+//
+// In a stamped group an entry's time comes from a clock that all groups share, and the leader draws
+// it after it has accepted the request. A request that goes to the next leader is stamped anew.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_STAMPING_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_STAMPING_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "framework/fiber/sync.h"
+#include "framework/raft/raft.h"
+#include "framework/wire/frames.h"
+
+namespace lockstep::replica {
+
+// The first of `count` consecutive stamps, all greater than every stamp that any node was given
+// before this call. Suspends.
+using DrawStamps =
+    std::function<absl::StatusOr<int64_t>(Fiber&, uint64_t count, MonoTime deadline)>;
+
+// Invariant: one draw is under way at a time, and it covers only what was accepted before it began.
+// Owned by the Replica.
+class Stamping final {
+ public:
+  // `first`: the stamp of the forward's first item. Nothing: there are none, so refuse it.
+  using Deliver = std::function<void(NodeId from, wire::Forward, std::optional<int64_t> first)>;
+
+  Stamping(const raft::Raft& raft, DrawStamps draw, Deliver deliver)
+      : raft_(raft), draw_(std::move(draw)), deliver_(std::move(deliver)) {}
+
+  // Delivers the forward later, or at once without stamps if too much waits. Does not suspend.
+  void Accept(NodeId from, wire::Forward forward);
+  // Suspends until every stamp that was asked for by now is in the log or given up. False at the
+  // deadline.
+  bool AwaitDrawn(Fiber& fiber, MonoTime deadline);
+
+  [[noreturn]] void Run(Fiber& fiber);
+
+ private:
+  struct Accepted final {
+    NodeId from;
+    wire::Forward forward;
+  };
+
+  std::optional<int64_t> Draw(Fiber& fiber, uint64_t count);
+
+  const raft::Raft& raft_;
+  DrawStamps draw_;
+  Deliver deliver_;
+  std::vector<Accepted> waiting_;
+  size_t waiting_bytes_ = 0;
+  uint64_t draws_begun_ = 0;
+  uint64_t draws_ended_ = 0;
+  fiber::WaitQueue work_;
+  fiber::WaitQueue drawn_;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_STAMPING_H_

@@ -1,0 +1,255 @@
+#include "ranges/committer.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "ranges/mutants.h"
+#include "ranges/proto/limit_checks.h"
+#include "ranges/proto/partition.pb.h"
+#include "ranges/request_checks.h"
+
+namespace lockstep::ranges {
+namespace {
+
+constexpr Duration kFirstRetryPause = Milliseconds(1);
+constexpr Duration kLastRetryPause = Milliseconds(100);
+
+bool IsYes(const absl::StatusOr<internal::Result>& answer) {
+  if (!answer.ok()) return false;
+  return answer->code() == internal::Result::DONE || answer->code() == internal::Result::VOTED ||
+         answer->code() == internal::Result::COMMITTED;
+}
+
+bool HasReads(const v1::CommitRequest& request) {
+  return !request.read_keys().empty() || !request.read_ranges().empty();
+}
+
+}  // namespace
+
+// The transaction under one id.
+class Committer::Attempt final {
+ public:
+  Attempt(const Parts& parts, const PartitionMap& map, const v1::CommitRequest& request,
+          MonoTime deadline)
+      : gateway_(parts),
+        map_(map),
+        request_(request),
+        id_(request.transaction_id()),
+        deadline_(deadline) {}
+
+  absl::Status Run(Fiber& fiber, v1::CommitResponse& response) {
+    RETURN_IF_ERROR(Split());
+    // The rest of the time is for settling.
+    const MonoTime votes_until = fiber.now() + (deadline_ - fiber.now()) * 2 / 3;
+    answers_.resize(pieces_.size());
+    InParallel(fiber, pieces_.size(),
+               [&](Fiber& own, size_t i) { answers_[i] = Send(own, pieces_[i], votes_until); });
+    const bool has_all_results = std::ranges::all_of(answers_, [](const auto& answer) {
+      return IsYes(answer) && answer->code() != internal::Result::COMMITTED;
+    });
+    ASSIGN_OR_RETURN(const Stamp stamp, Conclude(fiber));
+    ++(pieces_.size() == 1 ? gateway_.counts.commits_in_one : gateway_.counts.commits_in_several);
+    response.set_stamp(stamp);
+    return has_all_results ? TakeResults(response) : ReadResults(fiber, response);
+  }
+
+ private:
+  struct Piece final {
+    const Partition* partition = nullptr;
+    internal::Command command;
+  };
+
+  // The part in that partition, whose anchor is `key` at most.
+  internal::Part& PartFor(const Partition* partition, const std::string& key) {
+    const auto precedes = [](const Piece& piece, const Partition* other) {
+      return piece.partition->range.begin < other->range.begin;
+    };
+    auto at = std::lower_bound(pieces_.begin(), pieces_.end(), partition, precedes);
+    const bool is_new = at == pieces_.end() || at->partition != partition;
+    if (is_new) at = pieces_.insert(at, {partition, {}});
+    internal::Part& part = *at->command.mutable_part();
+    if (is_new || key < part.anchor()) part.set_anchor(key);
+    return part;
+  }
+
+  absl::Status Split() {
+    for (const std::string& key : request_.read_keys()) {
+      ASSIGN_OR_RETURN(const Partition* const partition, map_.Find(key));
+      PartFor(partition, key).add_read_keys(key);
+    }
+    for (const v1::KeyRange& range : request_.read_ranges()) {
+      for (const auto& [partition, piece] : map_.Cut(Span::Of(range))) {
+        piece.CopyTo(*PartFor(partition, piece.begin).add_read_ranges());
+      }
+    }
+    for (const v1::Write& write : request_.writes()) RETURN_IF_ERROR(AddWrite(write));
+    if (pieces_.size() > kPartsMax) {
+      return absl::InvalidArgumentError(absl::StrCat("the transaction touches ", pieces_.size(),
+                                                     " partitions, and the limit is ", kPartsMax,
+                                                     ": split it"));
+    }
+    for (Piece& piece : pieces_) {
+      internal::Part& part = *piece.command.mutable_part();
+      part.set_id(id_);
+      part.set_read_stamp(request_.read_stamp());
+      part.set_sent_once(request_.sent_once());
+      if (pieces_.size() == 1) {
+        part.clear_anchor();
+      } else {
+        for (const Piece& other : pieces_) part.add_anchors(other.command.part().anchor());
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status AddWrite(const v1::Write& write) {
+    ASSIGN_OR_RETURN(const Partition* const first, map_.Find(write.key()));
+    if (write.op() != v1::Write::DELETE_RANGE) {
+      *PartFor(first, write.key()).add_writes() = write;
+      return absl::OkStatus();
+    }
+    for (const auto& [partition, piece] : map_.Cut({write.key(), write.value()})) {
+      v1::Write& cut = *PartFor(partition, piece.begin).add_writes();
+      cut.set_op(v1::Write::DELETE_RANGE);
+      cut.set_key(piece.begin);
+      cut.set_value(piece.end);
+    }
+    return absl::OkStatus();
+  }
+
+  // A part that met a lock has written nothing, so it may be sent again under the same id.
+  absl::StatusOr<internal::Result> Send(Fiber& fiber, Piece& piece, MonoTime until) {
+    const std::string waiter = pieces_.size() > 1 ? id_ : "";
+    for (;;) {
+      absl::StatusOr<internal::Result> answer =
+          gateway_.partitions.Propose(fiber, *piece.partition, piece.command, until);
+      const auto code = answer.ok() ? answer->code() : internal::Result::MALFORMED;
+      if (code == internal::Result::CONFLICT &&
+          mutant::Enabled(mutant::kM454ConflictRepeatedBlindly)) {
+        piece.command.mutable_part()->set_read_stamp(answer->stamp());
+        continue;
+      }
+      if (code == internal::Result::LOCKED && refusal_.ok() &&
+          gateway_.settler.AwaitUnlocked(fiber, map_, *piece.partition, answer->other(), waiter,
+                                         until)) {
+        continue;
+      }
+      if (answer.ok() && !IsYes(answer)) refusal_.Update(RefusalOf(*piece.partition, *answer));
+      if (!absl::IsDeadlineExceeded(answer.status())) refusal_.Update(answer.status());
+      return answer;
+    }
+  }
+
+  absl::StatusOr<Decision> SettleOthers(Fiber& fiber) {
+    InParallel(fiber, pieces_.size(), [&](Fiber& own, size_t i) {
+      if (IsYes(answers_[i])) return;
+      const internal::Part& part = pieces_[i].command.part();
+      const std::string& key = pieces_.size() == 1 ? part.writes(0).key() : part.anchor();
+      if (silent_.empty() && !answers_[i].ok()) silent_ = pieces_[i].partition->Name();
+      answers_[i] = gateway_.settler.SettlePart(own, *pieces_[i].partition, id_, key, deadline_);
+    });
+    return Decide(answers_);
+  }
+
+  // The stamp, or why there is none.
+  absl::StatusOr<Stamp> Conclude(Fiber& fiber) {
+    // A refused part never votes, unless the same id may come again.
+    const bool is_refused = !refusal_.ok() && request_.sent_once();
+    const bool gives_up = mutant::Enabled(mutant::kM451SilenceTakenForAbort) &&
+                          !std::ranges::all_of(answers_, IsYes) && request_.sent_once();
+    const absl::StatusOr<Decision> decision =
+        is_refused || gives_up ? Decision{Decision::Kind::kAborted} : SettleOthers(fiber);
+    if (decision.ok() && pieces_.size() > 1) {
+      std::vector<const Partition*> voters;
+      for (size_t i = 0; i < pieces_.size(); ++i) {
+        const bool may_have_voted = IsYes(answers_[i]) || !answers_[i].ok();
+        if (decision->stamp != 0 || may_have_voted) voters.push_back(pieces_[i].partition);
+      }
+      gateway_.concluder.Add(id_, decision->stamp, voters);
+    }
+    if (!decision.ok()) return Unknown(WithoutAssurance(decision.status()));
+    if (decision->kind == Decision::Kind::kTooOld)
+      return Unknown("its id is older than the history");
+    if (decision->kind == Decision::Kind::kCommitted) return decision->stamp;
+    gateway_.counts.conflicts += absl::IsAborted(refusal_) ? 1 : 0;
+    return refusal_.ok() ? Unavailable(silent_ + " did not answer in time") : refusal_;
+  }
+
+  absl::Status Unknown(const std::string& why) const {
+    ++gateway_.counts.unknown_outcomes;
+    return absl::DeadlineExceededError("the outcome is unknown, ask for it by its id: " + why);
+  }
+
+  absl::Status TakeResults(v1::CommitResponse& response) {
+    for (auto& answer : answers_) {
+      for (v1::Row& row : *answer->mutable_rows()) {
+        row.set_stamp(response.stamp());
+        *response.add_results() = std::move(row);
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  // A vote that was found again does not carry them.
+  absl::Status ReadResults(Fiber& fiber, v1::CommitResponse& response) {
+    v1::ReadRequest read;
+    read.set_read_stamp(response.stamp());
+    for (const v1::Write& write : request_.writes()) {
+      if (write.op() == v1::Write::ADD || write.op() == v1::Write::MAX) read.add_keys(write.key());
+    }
+    if (read.keys().empty()) return absl::OkStatus();
+    v1::ReadResponse found;
+    const absl::Status status = gateway_.reader.Read(fiber, read, kPageBytesMax, deadline_, found);
+    if (!status.ok()) return Unknown(WithoutAssurance(status));
+    response.mutable_results()->Swap(found.mutable_rows());
+    return absl::OkStatus();
+  }
+
+  const Parts& gateway_;
+  const PartitionMap& map_;
+  const v1::CommitRequest& request_;
+  const std::string& id_;
+  const MonoTime deadline_;
+  std::vector<Piece> pieces_;  // in key order
+  std::vector<absl::StatusOr<internal::Result>> answers_;
+  absl::Status refusal_;  // of the first part that has certainly not voted
+  std::string silent_;    // the name of the first partition that gave no answer
+};
+
+absl::Status Committer::Commit(Fiber& fiber, v1::CommitRequest request, MonoTime deadline,
+                               v1::CommitResponse& response) {
+  RETURN_IF_ERROR(CheckCommit(request));
+  Partitions& partitions = parts_.partitions;
+  ASSIGN_OR_RETURN(const auto map, partitions.Map(fiber, deadline));
+  if (request.read_stamp() != 0) {
+    RETURN_IF_ERROR(
+        partitions.CheckIsPast(fiber, request.read_stamp(), "the read stamp", deadline));
+  }
+  if (request.writes().empty()) {
+    // All its reads were at one stamp, which is its place in the order.
+    response.set_stamp(request.read_stamp());
+    return absl::OkStatus();
+  }
+  if (!request.transaction_id().empty()) {
+    RETURN_IF_ERROR(partitions.CheckIsPast(fiber, StampOfId(request.transaction_id()),
+                                           "the transaction id's stamp", deadline));
+    return Attempt(parts_, *map, request, deadline).Run(fiber, response);
+  }
+  ASSIGN_OR_RETURN(const Stamp begun, partitions.Recent(fiber, deadline));
+  request.set_sent_once(true);
+  const MonoTime retry_until = fiber.now() + (deadline - fiber.now()) / 2;
+  for (Duration pause = kFirstRetryPause;; pause = std::min(2 * pause, kLastRetryPause)) {
+    // With the same stamp it becomes the oldest in the end, and others give way to it.
+    request.set_transaction_id(MakeId(begun, parts_.random.Draw("ranges.id")));
+    absl::Status status = Attempt(parts_, *map, request, deadline).Run(fiber, response);
+    // Only the client can make its reads again.
+    if (!absl::IsAborted(status) || HasReads(request) || fiber.now() >= retry_until) return status;
+    fiber.SleepFor(Nanoseconds(static_cast<int64_t>(
+        parts_.random.Below("ranges.retry", static_cast<uint64_t>(pause.count())))));
+  }
+}
+
+}  // namespace lockstep::ranges

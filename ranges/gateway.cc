@@ -1,0 +1,154 @@
+#include "ranges/gateway.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "framework/base/status_macros.h"
+#include "framework/edge/grpc_method.h"
+#include "framework/node/timeouts.h"
+#include "ranges/mutants.h"
+#include "ranges/proto/partition.pb.h"
+#include "ranges/request_checks.h"
+#include "ranges/upkeep.h"
+
+namespace lockstep::ranges {
+
+Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
+                 Partitions::FindMap find_map, Duration request_timeout)
+    : environment_(environment),
+      request_timeout_(request_timeout),
+      partitions_(environment, clock, std::move(find_map)),
+      committer_({partitions_, settler_, concluder_, reader_, counts_, environment.random}) {}
+
+MonoTime Gateway::DeadlineOf(Fiber& fiber, const edge::GrpcRequest& call) const {
+  return edge::AnswerDeadline(fiber.now(), call, request_timeout_);
+}
+
+void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
+  edge::AddMethod<v1::BeginRequest, v1::BeginResponse>(
+      registry, kBeginMethod, [this, owner](Fiber& fiber, const auto& call, auto&, auto& response) {
+        return Begin(fiber, DeadlineOf(fiber, call), response);
+      });
+  edge::AddMethod<v1::ReadRequest, v1::ReadResponse>(
+      registry, kReadMethod,
+      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        RETURN_IF_ERROR(
+            reader_.Read(fiber, request, kPageBytesMax, DeadlineOf(fiber, call), response));
+        if (call.room.Reserve(fiber, response.ByteSizeLong())) return absl::OkStatus();
+        return absl::ResourceExhaustedError(
+            "this node has too many answers waiting: try again later");
+      });
+  edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
+      registry, kCommitMethod,
+      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        return committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
+      });
+  edge::AddMethod<v1::OutcomeRequest, v1::OutcomeResponse>(
+      registry, kOutcomeMethod,
+      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        return Outcome(fiber, request, DeadlineOf(fiber, call), response);
+      });
+  registry.AddStreaming(
+      kScanMethod,
+      [this, owner](Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream) {
+        return edge::GrpcStatus::Of(Scan(fiber, call, stream));
+      },
+      /*takes_one_message=*/true);
+}
+
+absl::Status Gateway::Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& response) {
+  RETURN_IF_ERROR(partitions_.Map(fiber, deadline).status());
+  ASSIGN_OR_RETURN(const Stamp stamp, partitions_.Draw(fiber, deadline));
+  response.set_read_stamp(stamp);
+  response.set_transaction_id(MakeId(stamp, environment_.random.Draw("ranges.id")));
+  return absl::OkStatus();
+}
+
+absl::Status Gateway::Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
+                              v1::OutcomeResponse& response) {
+  const std::string& id = request.transaction_id();
+  RETURN_IF_ERROR(CheckId(id));
+  if (request.key().size() > kKeyBytesMax)
+    return absl::InvalidArgumentError("no write has so long a key");
+  ASSIGN_OR_RETURN(const auto map, partitions_.Map(fiber, deadline));
+  RETURN_IF_ERROR(
+      partitions_.CheckIsPast(fiber, StampOfId(id), "the transaction id's stamp", deadline));
+  ASSIGN_OR_RETURN(const Decision decision,
+                   settler_.Settle(fiber, *map, id, request.key(), deadline));
+  response.set_stamp(decision.stamp);
+  if (decision.kind == Decision::Kind::kCommitted)
+    response.set_outcome(v1::OutcomeResponse::COMMITTED);
+  if (decision.kind == Decision::Kind::kAborted) response.set_outcome(v1::OutcomeResponse::NEVER);
+  return absl::OkStatus();
+}
+
+absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
+                           edge::GrpcServerStream& stream) {
+  std::string bytes;
+  v1::ScanRequest scan;
+  if (!stream.Read(fiber, &bytes) || !scan.ParseFromString(bytes)) {
+    return absl::InvalidArgumentError("the request is malformed");
+  }
+  const size_t page_bytes =
+      scan.page_bytes() == 0 ? kPageBytesMax : std::min<size_t>(scan.page_bytes(), kPageBytesMax);
+  v1::ReadRequest read;
+  read.set_read_stamp(scan.read_stamp());
+  *read.add_ranges()->mutable_range() = scan.range();
+  for (v1::ScanResponse page;;) {
+    v1::ReadResponse found;
+    RETURN_IF_ERROR(reader_.Read(fiber, read, page_bytes, DeadlineOf(fiber, call), found));
+    if (page.read_stamp() == 0) page.set_read_stamp(found.read_stamp());
+    if (!mutant::Enabled(mutant::kM455PagesOfDifferentStamps))
+      read.set_read_stamp(page.read_stamp());
+    page.mutable_rows()->Swap(found.mutable_ranges(0)->mutable_rows());
+    stream.Write(fiber, page.SerializeAsString());
+    if (!found.ranges(0).has_rest()) return absl::OkStatus();
+    *read.mutable_ranges(0)->mutable_range() = found.ranges(0).rest();
+    // Reading need not suspend, and others want the thread too.
+    fiber.Yield();
+  }
+}
+
+void Gateway::Run(Fiber& fiber, const PartitionMap& map, const std::function<Duration()>& history) {
+  fiber::Scope upkeep(fiber.scheduler());
+  upkeep.Spawn("ranges.settle",
+               [&](Fiber& own) { SettleForgottenVotes(own, partitions_, settler_, map); });
+  upkeep.Spawn("ranges.sweep", [&](Fiber& own) { SweepOldRows(own, partitions_, map, history); });
+  concluder_.Run(fiber);
+}
+
+void Gateway::WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricText& text) {
+  uint64_t locks = 0;
+  uint64_t votes = 0;
+  uint64_t leaderless = 0;
+  for (const Partition& partition : map.partitions()) {
+    const auto facts = FactsOf(fiber, partitions_, partition);
+    locks += facts.ok() ? facts->locks() : 0;
+    votes += facts.ok() ? facts->unfinished_votes() : 0;
+    const auto status =
+        partitions_.Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
+    leaderless += status.ok() && status->leader != NodeId(0) ? 0 : 1;
+  }
+  text.Gauge("lockstep_ranges_partitions", "Partitions of the keyspace", map.partitions().size());
+  text.Gauge("lockstep_ranges_partitions_without_leader",
+             "Partitions whose leader this node does not know", leaderless);
+  text.Gauge("lockstep_ranges_open_locks", "Locks in all partitions", locks);
+  text.Gauge("lockstep_ranges_unfinished_votes", "Votes that other parts may still need", votes);
+  text.Counter("lockstep_ranges_reads_total", "Reads and pages of scans", counts_.reads);
+  constexpr char kCommits[] = "lockstep_ranges_commits_total";
+  text.Counter(kCommits, "Commits, by how many partitions they touch", counts_.commits_in_one,
+               {{"parts", "one"}});
+  text.Counter(kCommits, "", counts_.commits_in_several, {{"parts", "several"}});
+  text.Counter("lockstep_ranges_conflicts_total", "Attempts that a conflict ended",
+               counts_.conflicts);
+  text.Counter("lockstep_ranges_unknown_outcomes_total", "Commits that were answered as unknown",
+               counts_.unknown_outcomes);
+  text.Counter("lockstep_ranges_lock_waits_total", "Reads and parts that met a lock",
+               counts_.lock_waits);
+  constexpr char kSettles[] = "lockstep_ranges_settles_total";
+  text.Counter(kSettles, "Transactions of others that this node has ended",
+               counts_.settled_committed, {{"outcome", "committed"}});
+  text.Counter(kSettles, "", counts_.settled_aborted, {{"outcome", "aborted"}});
+}
+
+}  // namespace lockstep::ranges

@@ -1,0 +1,58 @@
+// Gateway: the service lockstep.ranges.v1.Ranges of one node, and its upkeep.
+#ifndef LOCKSTEP_RANGES_GATEWAY_H_
+#define LOCKSTEP_RANGES_GATEWAY_H_
+
+#include <functional>
+#include <memory>
+
+#include "framework/edge/grpc_service.h"
+#include "framework/edge/metric_text.h"
+#include "framework/runtime/environment.h"
+#include "ranges/committer.h"
+#include "ranges/concluder.h"
+#include "ranges/counts.h"
+#include "ranges/partitions.h"
+#include "ranges/reader.h"
+#include "ranges/settler.h"
+
+namespace lockstep::ranges {
+
+// Belongs to shard 0, and borrows its environment. Keeps nothing that a client would miss.
+class Gateway final {
+ public:
+  // A call takes `request_timeout` at most, and so does each page of a scan.
+  Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
+          Partitions::FindMap find_map, Duration request_timeout);
+  Gateway(const Gateway&) = delete;
+  Gateway& operator=(const Gateway&) = delete;
+
+  // The handlers keep `owner`: whatever owns this.
+  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+  // Call it as soon as there is a map, which is borrowed. `history`: for how long the past can be
+  // read. Suspends until it is unwound.
+  void Run(Fiber& fiber, const PartitionMap& map, const std::function<Duration()>& history);
+  // Suspends.
+  void WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricText& text);
+
+  Partitions& partitions() { return partitions_; }
+
+ private:
+  MonoTime DeadlineOf(Fiber& fiber, const edge::GrpcRequest& call) const;
+  absl::Status Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& response);
+  absl::Status Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
+                       v1::OutcomeResponse& response);
+  absl::Status Scan(Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream);
+
+  runtime::Environment& environment_;
+  const Duration request_timeout_;
+  GatewayCounts counts_;
+  Partitions partitions_;
+  Concluder concluder_{partitions_};
+  Settler settler_{partitions_, concluder_, counts_};
+  Reader reader_{partitions_, settler_, counts_};
+  Committer committer_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_GATEWAY_H_

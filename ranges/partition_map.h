@@ -1,0 +1,45 @@
+// PartitionMap: which partition has which keys. It is a hint: only a partition's Apply decides.
+#ifndef LOCKSTEP_RANGES_PARTITION_MAP_H_
+#define LOCKSTEP_RANGES_PARTITION_MAP_H_
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "framework/base/ids.h"
+#include "ranges/proto/terms.h"
+
+namespace lockstep::ranges {
+
+struct Partition final {
+  GroupId group;
+  Span range;
+
+  // For messages: partition 7 ("a" to "m").
+  std::string Name() const;
+};
+
+// A value.
+class PartitionMap final {
+ public:
+  // REQUIRES: each begins where the one before it ends.
+  explicit PartitionMap(std::vector<Partition> partitions);
+
+  // INVALID_ARGUMENT: the key is outside every partition. The pointer is good as long as the map.
+  absl::StatusOr<const Partition*> Find(std::string_view key) const;
+  // The pieces of the span that lie in partitions, in key order.
+  std::vector<std::pair<const Partition*, Span>> Cut(const Span& span) const;
+
+  const std::vector<Partition>& partitions() const { return partitions_; }
+
+ private:
+  std::vector<Partition>::const_iterator FirstEndingAfter(std::string_view key) const;
+
+  std::vector<Partition> partitions_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_PARTITION_MAP_H_

@@ -1,0 +1,73 @@
+// Partitions: a node's way to the partitions and to their clock.
+#ifndef LOCKSTEP_RANGES_PARTITIONS_H_
+#define LOCKSTEP_RANGES_PARTITIONS_H_
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "framework/node/group_client.h"
+#include "ranges/partition_map.h"
+#include "ranges/proto/messages.h"
+
+namespace lockstep::ranges {
+
+// UNAVAILABLE, with a text that tells clients that nothing happened.
+absl::Status Unavailable(const std::string& why);
+
+// Runs `work(fiber, i)` for every i below `count` at the same time, and waits for all. Suspends.
+void InParallel(Fiber& fiber, size_t count, absl::FunctionRef<void(Fiber&, size_t)> work);
+
+// Used on shard 0. Methods with a Fiber suspend, and their errors name the partition.
+class Partitions final {
+ public:
+  // The map, or why there is none. May suspend.
+  using FindMap =
+      std::function<absl::StatusOr<std::shared_ptr<const PartitionMap>>(Fiber&, MonoTime deadline)>;
+
+  // `clock`: a client of the group whose office hands out stamps.
+  Partitions(runtime::Environment& environment, const replica::GroupClient& clock, FindMap find_map)
+      : environment_(environment), clock_(clock), find_map_(std::move(find_map)) {}
+
+  absl::StatusOr<std::shared_ptr<const PartitionMap>> Map(Fiber& fiber, MonoTime deadline) {
+    return find_map_(fiber, deadline);
+  }
+  replica::GroupClient Group(const Partition& partition) const {
+    return clock_.Of(partition.group);
+  }
+
+  // UNAVAILABLE, RESOURCE_EXHAUSTED: nothing happened. DEADLINE_EXCEEDED: it may still be applied.
+  absl::StatusOr<internal::Result> Propose(Fiber& fiber, const Partition& partition,
+                                           const internal::Command& command, MonoTime deadline,
+                                           machine::Purpose purpose = machine::Purpose::kRequest);
+  // Asks this node's replica as it is. UNAVAILABLE.
+  absl::StatusOr<internal::Answer> Query(Fiber& fiber, const Partition& partition,
+                                         const internal::Query& query);
+  // Afterwards this node's replica has all that the partition will ever have up to the stamp.
+  // UNAVAILABLE. REQUIRES: the stamp was handed out, or is kNewest.
+  absl::Status CatchUp(Fiber& fiber, const Partition& partition, Stamp stamp, MonoTime deadline);
+
+  // A stamp that is greater than all that were handed out before this call. UNAVAILABLE.
+  absl::StatusOr<Stamp> Draw(Fiber& fiber, MonoTime deadline);
+  // One that is a moment old at most.
+  absl::StatusOr<Stamp> Recent(Fiber& fiber, MonoTime deadline);
+  // INVALID_ARGUMENT: the clock has not handed out that stamp yet. `what` names it.
+  absl::Status CheckIsPast(Fiber& fiber, Stamp stamp, const char* what, MonoTime deadline);
+  // The greatest that this node has seen; 0 at first.
+  Stamp known() const { return known_; }
+
+ private:
+  void Note(Stamp stamp, MonoTime asked);
+
+  runtime::Environment& environment_;
+  replica::GroupClient clock_;
+  FindMap find_map_;
+  Stamp known_ = 0;
+  MonoTime known_at_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_PARTITIONS_H_

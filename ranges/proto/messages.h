@@ -1,0 +1,36 @@
+// The names of the generated messages, for headers. Sources include the .pb.h files.
+#ifndef LOCKSTEP_RANGES_PROTO_MESSAGES_H_
+#define LOCKSTEP_RANGES_PROTO_MESSAGES_H_
+
+namespace lockstep::ranges {
+
+namespace v1 {
+class BeginResponse;
+class CommitRequest;
+class CommitResponse;
+class KeyRange;
+class OutcomeRequest;
+class OutcomeResponse;
+class RangeRead;
+class RangeRows;
+class ReadRequest;
+class ReadResponse;
+}  // namespace v1
+
+namespace internal {
+class Answer;
+class Command;
+class Conclude;
+class Facts;
+class Part;
+class Query;
+class Query_Garbage;
+class Query_Read;
+class Result;
+class Settle;
+class Sweep;
+}  // namespace internal
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_PROTO_MESSAGES_H_

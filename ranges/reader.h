@@ -1,0 +1,37 @@
+// Reader: reads keys and ranges of any partitions at one stamp.
+//
+// Each partition is read at this node's replica, once that has all that its leader had accepted.
+// Whatever is accepted later is stamped later. A lock up to the stamp is waited for.
+#ifndef LOCKSTEP_RANGES_READER_H_
+#define LOCKSTEP_RANGES_READER_H_
+
+#include <cstddef>
+
+#include "absl/status/statusor.h"
+#include "ranges/counts.h"
+#include "ranges/partitions.h"
+#include "ranges/settler.h"
+
+namespace lockstep::ranges {
+
+// Borrows what it is made of.
+class Reader final {
+ public:
+  Reader(Partitions& partitions, Settler& settler, GatewayCounts& counts)
+      : partitions_(partitions), settler_(settler), counts_(counts) {}
+
+  // Each range gets about `page_bytes` at most. Errors as docs/partitions.md says. Suspends.
+  absl::Status Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
+                    MonoTime deadline, v1::ReadResponse& response);
+
+ private:
+  class Run;
+
+  Partitions& partitions_;
+  Settler& settler_;
+  GatewayCounts& counts_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_READER_H_

@@ -1,0 +1,25 @@
+// What is wrong with a request whatever the keys hold, and how a partition's refusal is told.
+#ifndef LOCKSTEP_RANGES_REQUEST_CHECKS_H_
+#define LOCKSTEP_RANGES_REQUEST_CHECKS_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "ranges/partition_map.h"
+#include "ranges/proto/messages.h"
+
+namespace lockstep::ranges {
+
+// INVALID_ARGUMENT names the limit.
+absl::Status CheckRead(const v1::ReadRequest& request);
+absl::Status CheckCommit(const v1::CommitRequest& request);
+absl::Status CheckId(const std::string& id);
+
+// For a part that was refused.
+absl::Status RefusalOf(const Partition& partition, const internal::Result& result);
+// The partition says that it does not have a key that the map gave it.
+absl::Status Misrouted(const Partition& partition);
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_REQUEST_CHECKS_H_

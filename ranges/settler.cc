@@ -1,0 +1,138 @@
+#include "ranges/settler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "framework/base/status_macros.h"
+#include "ranges/mutants.h"
+#include "ranges/proto/partition.pb.h"
+
+namespace lockstep::ranges {
+namespace {
+
+// A lock lasts about a millisecond if its gateway lives.
+constexpr Duration kLockPatience = Seconds(1);
+constexpr Duration kSettleAgainPause = Milliseconds(200);
+
+}  // namespace
+
+absl::StatusOr<Decision> Decide(const std::vector<absl::StatusOr<internal::Result>>& answers) {
+  using internal::Result;
+  absl::Status failure;
+  bool is_aborted = false;
+  bool is_too_old = false;
+  Stamp stamp = 0;
+  for (const absl::StatusOr<Result>& answer : answers) {
+    if (!answer.ok()) {
+      failure.Update(answer.status());
+    } else if (answer->code() == Result::COMMITTED || answer->code() == Result::DONE) {
+      return Decision{Decision::Kind::kCommitted, answer->stamp()};
+    } else if (answer->code() == Result::VOTED) {
+      const bool keeps_first = stamp != 0 && mutant::Enabled(mutant::kM445CommittedAtFirstVote);
+      if (!keeps_first) stamp = std::max(stamp, answer->stamp());
+    } else if (answer->code() == Result::ABORTED) {
+      is_aborted = true;
+    } else if (answer->code() == Result::TOO_OLD) {
+      is_too_old = true;
+    } else {
+      failure.Update(absl::InternalError("a partition does not have the keys that its map says"));
+    }
+  }
+  if (is_aborted) return Decision{Decision::Kind::kAborted};
+  if (is_too_old) return Decision{Decision::Kind::kTooOld};
+  if (!failure.ok()) return failure;
+  return Decision{Decision::Kind::kCommitted, stamp};
+}
+
+absl::StatusOr<internal::Result> Settler::SettlePart(Fiber& fiber, const Partition& partition,
+                                                     const std::string& id, const std::string& key,
+                                                     MonoTime deadline) {
+  internal::Command command;
+  command.mutable_settle()->set_id(id);
+  command.mutable_settle()->set_key(key);
+  return partitions_.Propose(fiber, partition, command, deadline);
+}
+
+absl::StatusOr<Decision> Settler::SettleAll(Fiber& fiber, const PartitionMap& map,
+                                            const std::string& id, const internal::Result& vote,
+                                            MonoTime deadline) {
+  std::vector<const Partition*> parts;
+  for (const std::string& anchor : vote.anchors()) {
+    ASSIGN_OR_RETURN(const Partition* const partition, map.Find(anchor));
+    parts.push_back(partition);
+  }
+  Decision decision{Decision::Kind::kCommitted, vote.stamp()};
+  if (vote.code() == internal::Result::VOTED) {
+    std::vector<absl::StatusOr<internal::Result>> answers(parts.size());
+    InParallel(fiber, parts.size(), [&](Fiber& own, size_t i) {
+      answers[i] = SettlePart(own, *parts[i], id, vote.anchors(static_cast<int>(i)), deadline);
+    });
+    ASSIGN_OR_RETURN(decision, Decide(answers));
+  }
+  // Votes of a committed transaction are kept until all its parts are resolved. So a vote that is
+  // still open, beside a part that knows nothing any more, is one of an aborted transaction.
+  ++(decision.stamp != 0 ? counts_.settled_committed : counts_.settled_aborted);
+  concluder_.Add(id, decision.stamp, parts);
+  return decision;
+}
+
+absl::StatusOr<Decision> Settler::Settle(Fiber& fiber, const PartitionMap& map,
+                                         const std::string& id, const std::string& key,
+                                         MonoTime deadline) {
+  ASSIGN_OR_RETURN(const Partition* const partition, map.Find(key));
+  ASSIGN_OR_RETURN(const internal::Result first, SettlePart(fiber, *partition, id, key, deadline));
+  if (first.code() != internal::Result::VOTED) return Decide({first});
+  return SettleAll(fiber, map, id, first, deadline);
+}
+
+absl::StatusOr<internal::Result> Settler::VoteOf(Fiber& fiber, const Partition& partition,
+                                                 const std::string& id) {
+  internal::Query query;
+  query.set_vote_of(id);
+  ASSIGN_OR_RETURN(internal::Answer answer, partitions_.Query(fiber, partition, query));
+  return std::move(*answer.mutable_result());
+}
+
+absl::Status Settler::SettleVote(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                                 const std::string& id, MonoTime deadline) {
+  ASSIGN_OR_RETURN(const internal::Result vote, VoteOf(fiber, partition, id));
+  if (vote.code() == internal::Result::DONE) return absl::OkStatus();
+  return SettleAll(fiber, map, id, vote, deadline).status();
+}
+
+bool Settler::HasAllVotes(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                          const std::string& holder) {
+  const absl::StatusOr<internal::Result> vote = VoteOf(fiber, partition, holder);
+  if (!vote.ok()) return false;
+  return std::ranges::all_of(vote->anchors(), [&](const std::string& anchor) {
+    const absl::StatusOr<const Partition*> other = map.Find(anchor);
+    if (!other.ok()) return false;
+    const absl::StatusOr<internal::Result> its = VoteOf(fiber, **other, holder);
+    return its.ok() && its->code() != internal::Result::DONE;
+  });
+}
+
+bool Settler::AwaitUnlocked(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                            const std::string& holder, const std::string& waiter,
+                            MonoTime deadline) {
+  ++counts_.lock_waits;
+  if (!waiter.empty() && waiter > holder && !HasAllVotes(fiber, map, partition, holder)) {
+    return false;
+  }
+  replica::GroupClient group = partitions_.Group(partition);
+  MonoTime settle_at = fiber.now() + kLockPatience;
+  while (fiber.now() < deadline) {
+    const absl::StatusOr<raft::Index> applied = group.AwaitApplied(fiber, raft::Index(0), deadline);
+    const absl::StatusOr<internal::Result> vote = VoteOf(fiber, partition, holder);
+    if (!applied.ok() || !vote.ok()) return false;
+    if (vote->code() != internal::Result::VOTED) return true;
+    if (fiber.now() >= settle_at) {
+      SettleAll(fiber, map, holder, *vote, deadline).IgnoreError();
+      settle_at = fiber.now() + kSettleAgainPause;
+    }
+    group.AwaitApplied(fiber, *applied + 1, std::min(deadline, settle_at)).IgnoreError();
+  }
+  return false;
+}
+
+}  // namespace lockstep::ranges

@@ -1,0 +1,69 @@
+// Settler: ends the transactions of others, and waits for their locks.
+//
+// There is no coordinator. Whoever asks all parts for their votes, and has "no" written where there
+// is none, comes to the same decision.
+#ifndef LOCKSTEP_RANGES_SETTLER_H_
+#define LOCKSTEP_RANGES_SETTLER_H_
+
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "ranges/concluder.h"
+#include "ranges/counts.h"
+#include "ranges/partitions.h"
+
+namespace lockstep::ranges {
+
+struct Decision final {
+  enum class Kind { kCommitted, kAborted, kTooOld };
+  Kind kind = Kind::kAborted;
+  Stamp stamp = 0;  // kCommitted
+};
+
+// What the answers of all parts add up to, in the order of the parts. Each is a vote, or what a
+// Settle returned. The first error is returned if the others do not decide.
+absl::StatusOr<Decision> Decide(const std::vector<absl::StatusOr<internal::Result>>& answers);
+
+// Borrows what it is made of. The methods suspend.
+class Settler final {
+ public:
+  Settler(Partitions& partitions, Concluder& concluder, GatewayCounts& counts)
+      : partitions_(partitions), concluder_(concluder), counts_(counts) {}
+
+  // Asks one partition, at an anchor or at a key that the transaction writes.
+  absl::StatusOr<internal::Result> SettlePart(Fiber& fiber, const Partition& partition,
+                                              const std::string& id, const std::string& key,
+                                              MonoTime deadline);
+  // Decides the transaction that writes the key, and has its parts resolved.
+  absl::StatusOr<Decision> Settle(Fiber& fiber, const PartitionMap& map, const std::string& id,
+                                  const std::string& key, MonoTime deadline);
+  // The same for one that has an unfinished vote at this node's replica; nothing if it has none.
+  absl::Status SettleVote(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                          const std::string& id, MonoTime deadline);
+
+  // Waits until `holder` has no locks in the partition, and settles it if that takes long. False:
+  // the deadline has come, or the waiter should give way. `waiter` is the id of a transaction that
+  // may hold locks elsewhere, or empty. It waits only for younger transactions and for those that
+  // wait for nobody, so there is no deadlock.
+  bool AwaitUnlocked(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                     const std::string& holder, const std::string& waiter, MonoTime deadline);
+  // By this node's replicas, which may lag: whether all parts of the holder have voted.
+  bool HasAllVotes(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                   const std::string& holder);
+
+ private:
+  absl::StatusOr<internal::Result> VoteOf(Fiber& fiber, const Partition& partition,
+                                          const std::string& id);
+  // `vote`: of any part.
+  absl::StatusOr<Decision> SettleAll(Fiber& fiber, const PartitionMap& map, const std::string& id,
+                                     const internal::Result& vote, MonoTime deadline);
+
+  Partitions& partitions_;
+  Concluder& concluder_;
+  GatewayCounts& counts_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_SETTLER_H_

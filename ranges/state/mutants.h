@@ -1,0 +1,32 @@
+// The bugs that can be planted in this folder: see framework/base/mutant.h.
+#ifndef LOCKSTEP_RANGES_STATE_MUTANTS_H_
+#define LOCKSTEP_RANGES_STATE_MUTANTS_H_
+
+#include "framework/base/mutant.h"
+
+namespace lockstep::mutant {
+
+// A part is taken although its transaction was settled as aborted.
+inline constexpr Id kM446PartTakenAfterSettle{446};
+// Settling a transaction removes the refusals of others at that key.
+inline constexpr Id kM447RefusalReplacesAnother{447};
+// A vote is dropped when its own part is resolved, although other parts may be open.
+inline constexpr Id kM448VoteGoesWhenResolved{448};
+// A part that is sent again is not looked for among those that are done.
+inline constexpr Id kM450ResentPartRunsAgain{450};
+// Writers do not look for read locks.
+inline constexpr Id kM452ReadLocksIgnored{452};
+// Read locks are not loaded at a restart.
+inline constexpr Id kM453ReadLocksNotLoaded{453};
+// Readers do not look for locks.
+inline constexpr Id kM456ReaderIgnoresLocks{456};
+// A resolution writes its first keys only.
+inline constexpr Id kM457ResolutionEndsEarly{457};
+// The deletion of a range overlooks keys that open transactions are about to insert.
+inline constexpr Id kM460RangeDeletionIgnoresLocks{460};
+// Reads are checked although the versions that would refute them are swept.
+inline constexpr Id kM461ValidatedBehindHorizon{461};
+
+}  // namespace lockstep::mutant
+
+#endif  // LOCKSTEP_RANGES_STATE_MUTANTS_H_

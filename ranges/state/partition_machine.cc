@@ -1,0 +1,113 @@
+#include "ranges/state/partition_machine.h"
+
+#include "framework/base/status_macros.h"
+#include "ranges/proto/partition.pb.h"
+#include "ranges/state/garbage.h"
+#include "ranges/state/invariants.h"
+#include "ranges/state/marks.h"
+#include "ranges/state/part.h"
+#include "ranges/state/reading.h"
+#include "ranges/state/settlement.h"
+
+namespace lockstep::ranges {
+
+std::string EncodeDescriptor(const Descriptor& descriptor) {
+  internal::Descriptor message;
+  descriptor.range.CopyTo(*message.mutable_range());
+  message.set_epoch(descriptor.epoch);
+  message.set_lifetime_ns(descriptor.lifetime.count());
+  return message.SerializeAsString();
+}
+
+std::optional<Descriptor> DecodeDescriptor(std::string_view bytes) {
+  internal::Descriptor message;
+  if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
+      message.lifetime_ns() <= 0) {
+    return std::nullopt;
+  }
+  return Descriptor{Span::Of(message.range()), message.epoch(), Nanoseconds(message.lifetime_ns())};
+}
+
+absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_view command,
+                                                    machine::ApplyContext& context) {
+  machine::StoreTransaction& store = context.store();
+  if (state_.head.index == 0) {
+    store.Put(machine::Column::kSystem, kDescriptorKey, EncodeDescriptor(state_.descriptor));
+  }
+  state_.head.index = context.index();
+  state_.head.time = context.time().ns;
+  internal::Command parsed;
+  internal::Result result;
+  if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) parsed.Clear();
+  if (parsed.has_part()) {
+    RETURN_IF_ERROR(ApplyPart(fiber, state_, store, *parsed.mutable_part(), result));
+  } else if (parsed.has_settle()) {
+    RETURN_IF_ERROR(ApplySettle(fiber, state_, store, parsed.settle(), result));
+  } else if (parsed.has_conclude()) {
+    RETURN_IF_ERROR(ApplyConclude(fiber, state_, store, parsed.conclude(), result));
+  } else if (parsed.has_sweep()) {
+    RETURN_IF_ERROR(ApplySweep(fiber, state_, store, parsed.sweep(), result));
+  }
+  store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
+  return result.SerializeAsString();
+}
+
+void PartitionMachine::TellFacts(uint32_t votes_max, internal::Facts& facts) const {
+  facts.set_locks(state_.locks.size());
+  facts.set_unfinished_votes(state_.votes.unfinished().size());
+  facts.set_has_unswept(state_.head.changed > state_.head.swept);
+  for (const auto& [id, vote] : state_.votes.unfinished()) {
+    if (static_cast<uint32_t>(facts.votes_size()) == votes_max) break;
+    facts.add_votes(id);
+  }
+}
+
+absl::StatusOr<std::string> PartitionMachine::Query(Fiber& fiber, std::string_view request,
+                                                    const machine::StoreView& view) {
+  internal::Query query;
+  internal::Answer answer;
+  if (!query.ParseFromArray(request.data(), static_cast<int>(request.size()))) query.Clear();
+  if (query.has_read()) {
+    RETURN_IF_ERROR(ReadRows(fiber, state_, view, query.read(), answer));
+  } else if (query.has_garbage()) {
+    RETURN_IF_ERROR(FindGarbage(fiber, view, query.garbage(), answer));
+  } else if (query.has_facts()) {
+    TellFacts(query.facts(), *answer.mutable_facts());
+  } else if (query.has_vote_of()) {
+    answer.mutable_result()->set_code(internal::Result::DONE);
+    const Vote* vote = state_.votes.Find(query.vote_of());
+    if (vote != nullptr) Describe(*vote, *answer.mutable_result());
+  }
+  return answer.SerializeAsString();
+}
+
+absl::StatusOr<PartitionState> PartitionMachine::StateOf(Fiber& fiber,
+                                                         const machine::StoreView& view) const {
+  PartitionState state;
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kDescriptorKey));
+  const std::optional<Descriptor> descriptor = row ? DecodeDescriptor(*row) : first_;
+  if (!descriptor) return MalformedRow("descriptor");
+  state.descriptor = *descriptor;
+  ASSIGN_OR_RETURN(state.head, ReadHead(fiber, view));
+  const std::unique_ptr<machine::Iterator> rows = view.NewIterator(kOpenRows);
+  for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
+    ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(rows->key()));
+    RETURN_IF_ERROR(place.suffix.starts_with(kVoteTag) ? state.votes.LoadRow(rows->value())
+                                                       : state.locks.LoadRow(place, rows->value()));
+  }
+  RETURN_IF_ERROR(rows->status());
+  return state;
+}
+
+absl::Status PartitionMachine::Load(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(state_, StateOf(fiber, view));
+  marks::Sometimes(state_.locks.size() > 0, kMarkLocksLoaded);
+  return absl::OkStatus();
+}
+
+absl::Status PartitionMachine::CheckInvariants(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const PartitionState state, StateOf(fiber, view));
+  return CheckPartition(fiber, state, view);
+}
+
+}  // namespace lockstep::ranges

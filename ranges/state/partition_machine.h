@@ -1,0 +1,39 @@
+// PartitionMachine: the state machine of one partition.
+//
+// Commands, queries and results are the messages of ranges/proto/partition.proto. An entry's time
+// is its stamp, so the group must be stamped (framework/replica/stamping.h).
+#ifndef LOCKSTEP_RANGES_STATE_PARTITION_MACHINE_H_
+#define LOCKSTEP_RANGES_STATE_PARTITION_MACHINE_H_
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "framework/machine/state_machine.h"
+#include "ranges/state/partition_state.h"
+
+namespace lockstep::ranges {
+
+class PartitionMachine final : public machine::StateMachine {
+ public:
+  // `first`: what the partition begins with, the same on all replicas. The first command stores it.
+  explicit PartitionMachine(Descriptor first) : first_(std::move(first)) {}
+
+  absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
+                                    machine::ApplyContext& context) override;
+  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
+                                    const machine::StoreView& view) override;
+  absl::Status Load(Fiber& fiber, const machine::StoreView& view) override;
+  absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override;
+
+ private:
+  absl::StatusOr<PartitionState> StateOf(Fiber& fiber, const machine::StoreView& view) const;
+  void TellFacts(uint32_t votes_max, internal::Facts& facts) const;
+
+  const Descriptor first_;
+  PartitionState state_;
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_STATE_PARTITION_MACHINE_H_

@@ -1,0 +1,39 @@
+// PartitionState: what a replica of a partition has in memory. All of it can be loaded from rows.
+#ifndef LOCKSTEP_RANGES_STATE_PARTITION_STATE_H_
+#define LOCKSTEP_RANGES_STATE_PARTITION_STATE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "ranges/state/lock_table.h"
+#include "ranges/state/rows.h"
+#include "ranges/state/vote_book.h"
+
+namespace lockstep::ranges {
+
+struct Descriptor final {
+  Span range;
+  uint64_t epoch = 1;
+  Duration lifetime = kTransactionLifetime;
+
+  bool operator==(const Descriptor&) const = default;
+};
+
+std::string EncodeDescriptor(const Descriptor& descriptor);
+// Nothing if it is malformed.
+std::optional<Descriptor> DecodeDescriptor(std::string_view bytes);
+
+// As of the last command, whose batch may not be visible in views yet.
+struct PartitionState final {
+  Descriptor descriptor;
+  Head head;
+  LockTable locks;
+  VoteBook votes;
+  uint64_t released_at = 0;  // the index of the last command that released locks; not replicated
+};
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_STATE_PARTITION_STATE_H_

@@ -1,0 +1,18 @@
+// Reads of one partition at a stamp.
+#ifndef LOCKSTEP_RANGES_STATE_READING_H_
+#define LOCKSTEP_RANGES_STATE_READING_H_
+
+#include "absl/status/status.h"
+#include "ranges/proto/messages.h"
+#include "ranges/state/partition_state.h"
+
+namespace lockstep::ranges {
+
+// Answers with the rows, or with a lock whose transaction may commit at or before the stamp.
+// REQUIRES: nothing has suspended since the view was taken. Suspends.
+absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::StoreView& view,
+                      const internal::Query_Read& read, internal::Answer& answer);
+
+}  // namespace lockstep::ranges
+
+#endif  // LOCKSTEP_RANGES_STATE_READING_H_

@@ -1,0 +1,117 @@
+#include "ranges/upkeep.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "framework/base/status_macros.h"
+#include "framework/node/timeouts.h"
+#include "ranges/proto/partition.pb.h"
+
+namespace lockstep::ranges {
+namespace {
+
+// A vote that two looks in a row have seen counts as forgotten.
+constexpr Duration kVoteLookPause = Seconds(2);
+constexpr uint32_t kVotesPerLook = 1000;
+constexpr size_t kSettledAtOnce = 16;
+constexpr Duration kUpkeepTimeout = Seconds(3);
+// Between two searches for garbage, so that a pass takes little of the disk and of the thread.
+constexpr Duration kSweepPause = Milliseconds(5);
+constexpr Duration kHistoryLookPause = Seconds(1);
+
+bool LeadsHere(Fiber& fiber, Partitions& partitions, const Partition& partition) {
+  const auto leads = partitions.Group(partition).Ask(
+      fiber, fiber.now() + replica::kLocalTimeout, [](Fiber&, replica::Replica& replica) {
+        return replica.raft().role() == raft::Role::kLeader;
+      });
+  return leads.ok() && *leads;
+}
+
+absl::Status ProposeSweep(Fiber& fiber, Partitions& partitions, const Partition& partition,
+                          const internal::Command& command) {
+  for (;;) {
+    ASSIGN_OR_RETURN(const internal::Result result,
+                     partitions.Propose(fiber, partition, command, fiber.now() + kUpkeepTimeout,
+                                        machine::Purpose::kUpkeep));
+    if (result.code() != internal::Result::MORE) return absl::OkStatus();
+  }
+}
+
+absl::Status SweepPartition(Fiber& fiber, Partitions& partitions, const Partition& partition,
+                            Duration history) {
+  ASSIGN_OR_RETURN(const Stamp now, partitions.Draw(fiber, fiber.now() + kUpkeepTimeout));
+  const Stamp horizon = now - history.count();
+  internal::Query query;
+  internal::Query::Garbage& search = *query.mutable_garbage();
+  search.set_horizon(horizon);
+  for (bool ends = false; !ends; fiber.SleepFor(kSweepPause)) {
+    ASSIGN_OR_RETURN(internal::Answer found, partitions.Query(fiber, partition, query));
+    ends = found.next().empty() && search.of_records();
+    search.set_from(found.next());
+    if (found.next().empty()) search.set_of_records(true);
+    if (!ends && found.garbage().keys().empty() && found.garbage().records().empty()) continue;
+    internal::Command command;
+    command.mutable_sweep()->Swap(found.mutable_garbage());
+    command.mutable_sweep()->set_horizon(horizon);
+    command.mutable_sweep()->set_ends_pass(ends);
+    RETURN_IF_ERROR(ProposeSweep(fiber, partitions, partition, command));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<internal::Facts> FactsOf(Fiber& fiber, Partitions& partitions,
+                                        const Partition& partition, uint32_t votes_max) {
+  internal::Query query;
+  query.set_facts(votes_max);
+  ASSIGN_OR_RETURN(internal::Answer answer, partitions.Query(fiber, partition, query));
+  return std::move(*answer.mutable_facts());
+}
+
+void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler,
+                          const PartitionMap& map) {
+  std::map<GroupId, std::set<std::string>> seen;
+  for (;;) {
+    fiber.SleepFor(kVoteLookPause);
+    for (const Partition& partition : map.partitions()) {
+      const std::set<std::string> before = std::exchange(seen[partition.group], {});
+      if (!LeadsHere(fiber, partitions, partition)) continue;
+      const auto facts = FactsOf(fiber, partitions, partition, kVotesPerLook);
+      if (!facts.ok()) continue;
+      seen[partition.group] = {facts->votes().begin(), facts->votes().end()};
+      // One partition without a leader must not hold up the votes that do not concern it.
+      const MonoTime deadline = fiber.now() + kUpkeepTimeout;
+      std::vector<std::string> forgotten;
+      std::ranges::copy_if(facts->votes(), std::back_inserter(forgotten),
+                           [&](const std::string& id) { return before.contains(id); });
+      InParallel(fiber, std::min(forgotten.size(), kSettledAtOnce), [&](Fiber& own, size_t first) {
+        for (size_t i = first; i < forgotten.size() && own.now() < deadline; i += kSettledAtOnce) {
+          settler.SettleVote(own, map, partition, forgotten[i], deadline).IgnoreError();
+        }
+      });
+    }
+  }
+}
+
+void SweepOldRows(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
+                  const std::function<Duration()>& history) {
+  for (;;) {
+    // In steps, because the history may be set anew.
+    for (const MonoTime since = fiber.now(); fiber.now() - since < history() / 2;) {
+      fiber.SleepFor(kHistoryLookPause);
+    }
+    for (const Partition& partition : map.partitions()) {
+      if (!LeadsHere(fiber, partitions, partition)) continue;
+      const auto facts = FactsOf(fiber, partitions, partition);
+      if (!facts.ok() || !facts->has_unswept()) continue;
+      SweepPartition(fiber, partitions, partition, history()).IgnoreError();
+    }
+  }
+}
+
+}  // namespace lockstep::ranges

@@ -1,0 +1,176 @@
+#include "system/admin_service.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/grpc_method.h"
+#include "system/cluster_status.h"
+#include "system/config.h"
+#include "system/proto/admin.pb.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr Duration kNewGroupPatience = Seconds(3);
+constexpr Duration kNewGroupPause = Milliseconds(20);
+
+absl::Status CheckBounds(const std::vector<std::string>& bounds) {
+  if (bounds.size() < 2 || bounds.size() > kPartitionsMax + 1) {
+    return absl::InvalidArgumentError(absl::StrCat("a cluster has from 1 to ", kPartitionsMax,
+                                                   " partitions: give fewer keys to split at"));
+  }
+  for (size_t i = 0; i < bounds.size(); ++i) {
+    if (bounds[i].size() > kBoundBytesMax) {
+      return absl::InvalidArgumentError(absl::StrCat("the bound ", ranges::Shown(bounds[i]),
+                                                     " has more than ", kBoundBytesMax,
+                                                     " bytes: a beginning of it will do"));
+    }
+    const bool is_open_end = i + 1 == bounds.size() && bounds[i].empty();
+    if (i == 0 || is_open_end || bounds[i - 1] < bounds[i]) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("the bound ", ranges::Shown(bounds[i]), " does not come after ",
+                     ranges::Shown(bounds[i - 1]), ": give them in the order of their bytes"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void AdminService::Register(edge::GrpcRegistry& registry,
+                            const std::shared_ptr<const void>& owner) {
+  using admin::v1::Empty;
+  const std::string service = "/lockstep.admin.v1.Admin/";
+  const auto until = [this, owner](Fiber& fiber, const edge::GrpcRequest& call) {
+    return edge::AnswerDeadline(fiber.now(), call, parts_.request_timeout);
+  };
+  edge::AddMethod<Empty, Empty>(
+      registry, service + "Init", [this, until](Fiber& fiber, const auto& call, auto&, auto&) {
+        RETURN_IF_ERROR(parts_.follower.Found(fiber, until(fiber, call)));
+        return parts_.follower.Refresh(fiber, until(fiber, call)).status();
+      });
+  edge::AddMethod<admin::v1::CreateKeyspaceRequest, Empty>(
+      registry, service + "CreateKeyspace",
+      [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
+        return CreateKeyspace(fiber, request, until(fiber, call));
+      });
+  edge::AddMethod<admin::v1::CreatePartitionsRequest, Empty>(
+      registry, service + "CreatePartitions",
+      [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
+        return CreatePartitions(fiber, {request.bounds().begin(), request.bounds().end()},
+                                until(fiber, call));
+      });
+  edge::AddMethod<admin::v1::SetConfigRequest, Empty>(
+      registry, service + "SetConfig",
+      [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
+        return SetConfig(fiber, request.name(), request.value(), until(fiber, call));
+      });
+  edge::AddMethod<admin::v1::ListRequest, admin::v1::ListResponse>(
+      registry, service + "List",
+      [this, until](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        return List(fiber, request.prefix(), until(fiber, call), response);
+      });
+  edge::AddMethod<Empty, admin::v1::StatusResponse>(
+      registry, service + "Status",
+      [this, owner](Fiber& fiber, const auto&, auto&, auto& response) {
+        response.set_cluster(parts_.cluster.value());
+        return FillClusterStatus(fiber, parts_.follower, parts_.ports, parts_.partitions, response);
+      });
+}
+
+void AdminService::AwaitLeaders(Fiber& fiber, MonoTime deadline) {
+  const MonoTime until = std::min(deadline, fiber.now() + kNewGroupPatience);
+  const std::vector<replica::HostedGroup> groups = parts_.follower.catalog().groups;
+  for (const replica::HostedGroup& group : groups) {
+    replica::GroupClient client = parts_.follower.main().Of(group.group);
+    while (!client.AwaitLeader(fiber, until)) {
+      if (fiber.now() + kNewGroupPause >= until) return;
+      fiber.SleepFor(kNewGroupPause);
+    }
+  }
+}
+
+absl::Status AdminService::CreateKeyspace(Fiber& fiber,
+                                          const admin::v1::CreateKeyspaceRequest& request,
+                                          MonoTime deadline) {
+  const std::string& name = request.name();
+  RETURN_IF_ERROR(CheckKeyspaceName(name));
+  ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
+  const auto plan = [&](Catalog catalog, const std::vector<NodeId>& voters, SystemChange& change) {
+    const GroupId group = catalog.NextGroup();
+    if (!catalog.keyspaces.emplace(name, group).second)
+      return absl::AlreadyExistsError("the keyspace " + name + " exists");
+    // The system keyspace is one of them.
+    if (catalog.keyspaces.size() > kKeyspacesMax + 1) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the cluster has ", kKeyspacesMax, " keyspaces, which is the limit"));
+    }
+    RETURN_IF_ERROR(CheckSetting(catalog, *members, parts_.transaction_lifetime,
+                                 PortOffsetSetting(name), request.port_offset()));
+    AddKeyspace(group, voters, name, change);
+    change.puts.emplace_back(kConfigPrefix + PortOffsetSetting(name),
+                             absl::StrCat(request.port_offset()));
+    change.puts.emplace_back(kConfigPrefix + QuotaSetting(name),
+                             absl::StrCat(request.quota_bytes()));
+    return absl::OkStatus();
+  };
+  RETURN_IF_ERROR(parts_.follower.Change(fiber, deadline, plan));
+  AwaitLeaders(fiber, deadline);
+  return absl::OkStatus();
+}
+
+absl::Status AdminService::CreatePartitions(Fiber& fiber, const std::vector<std::string>& bounds,
+                                            MonoTime deadline) {
+  RETURN_IF_ERROR(CheckBounds(bounds));
+  const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>& voters,
+                        SystemChange& change) {
+    if (!catalog.partitions.empty()) {
+      return absl::AlreadyExistsError(
+          absl::StrCat("the cluster has ", catalog.partitions.size(),
+                       " partitions, and their bounds cannot be changed: see lockstep admin "
+                       "partitions list"));
+    }
+    for (size_t i = 0; i + 1 < bounds.size(); ++i) {
+      AddPartition(catalog.NextGroup() + i, voters,
+                   {{bounds[i], bounds[i + 1]}, 1, parts_.transaction_lifetime}, change);
+    }
+    return absl::OkStatus();
+  };
+  RETURN_IF_ERROR(parts_.follower.Change(fiber, deadline, plan));
+  AwaitLeaders(fiber, deadline);
+  return absl::OkStatus();
+}
+
+absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
+                                     const std::string& value, MonoTime deadline) {
+  const std::optional<int64_t> number = ranges::ParseNumber(value);
+  if (!number)
+    return absl::InvalidArgumentError(ranges::Shown(value) +
+                                      " is no whole number, which every setting is");
+  ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
+  return parts_.follower.Change(
+      fiber, deadline,
+      [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
+        change.puts.emplace_back(kConfigPrefix + name, absl::StrCat(*number));
+        return CheckSetting(catalog, *members, parts_.transaction_lifetime, name, *number);
+      });
+}
+
+absl::Status AdminService::List(Fiber& fiber, const std::string& prefix, MonoTime deadline,
+                                admin::v1::ListResponse& response) {
+  const absl::StatusOr<std::vector<SystemRow>> rows = parts_.follower.Refresh(fiber, deadline);
+  if (absl::IsNotFound(rows.status())) {
+    return absl::FailedPreconditionError(
+        "the cluster has no system group yet: start it with lockstep admin init");
+  }
+  RETURN_IF_ERROR(rows.status());
+  for (const SystemRow& row : *rows) {
+    if (!row.key.starts_with(prefix)) continue;
+    admin::v1::ListResponse::Row& out = *response.add_rows();
+    out.set_key(row.key);
+    out.set_value(row.value);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,62 @@
+// AdminService: the gRPC service lockstep.admin.v1.Admin (system/proto/admin.proto).
+#ifndef LOCKSTEP_SYSTEM_ADMIN_SERVICE_H_
+#define LOCKSTEP_SYSTEM_ADMIN_SERVICE_H_
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "framework/edge/grpc_service.h"
+#include "ranges/partitions.h"
+#include "system/catalog_follower.h"
+#include "system/keyspace_ports.h"
+
+namespace lockstep::admin::v1 {
+class CreateKeyspaceRequest;
+class ListResponse;
+}  // namespace lockstep::admin::v1
+
+namespace lockstep::system {
+
+// Every node has every group, and all of a shard's fit into its file GROUPS.
+inline constexpr size_t kKeyspacesMax = 32;
+inline constexpr size_t kPartitionsMax = 256;
+inline constexpr size_t kBoundBytesMax = 128;
+
+// Has no state of its own. Used on shard 0.
+class AdminService final {
+ public:
+  // The references are borrowed.
+  struct Parts final {
+    CatalogFollower& follower;
+    const KeyspacePorts& ports;
+    ranges::Partitions& partitions;
+    ClusterId cluster;
+    Duration request_timeout;
+    Duration transaction_lifetime;
+  };
+
+  explicit AdminService(const Parts& parts) : parts_(parts) {}
+
+  // The handlers keep `owner`: whatever owns this.
+  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+
+ private:
+  absl::Status CreateKeyspace(Fiber& fiber, const admin::v1::CreateKeyspaceRequest& request,
+                              MonoTime deadline);
+  absl::Status CreatePartitions(Fiber& fiber, const std::vector<std::string>& bounds,
+                                MonoTime deadline);
+  absl::Status SetConfig(Fiber& fiber, const std::string& name, const std::string& value,
+                         MonoTime deadline);
+  absl::Status List(Fiber& fiber, const std::string& prefix, MonoTime deadline,
+                    admin::v1::ListResponse& response);
+  // So that the first request after a creation finds them. Gives up in silence.
+  void AwaitLeaders(Fiber& fiber, MonoTime deadline);
+
+  Parts parts_;
+};
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_ADMIN_SERVICE_H_

@@ -1,0 +1,57 @@
+// Catalog: the groups of a cluster and its settings, as the system group has them.
+//
+// docs/partitions.md lists the rows. Values are JSON or numbers, so that etcdctl shows them.
+#ifndef LOCKSTEP_SYSTEM_CATALOG_H_
+#define LOCKSTEP_SYSTEM_CATALOG_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "framework/node/group_host.h"
+#include "framework/runtime/environment.h"
+#include "ranges/partition_map.h"
+#include "ranges/state/partition_state.h"
+#include "system/system_rows.h"
+
+namespace lockstep::system {
+
+inline constexpr char kRowsPrefix[] = "_/";
+// Every change of the catalog writes it, and is guarded by its revision.
+inline constexpr char kCatalogKey[] = "_/catalog";
+inline constexpr char kConfigPrefix[] = "_/config/";
+// Names that no other keyspace can have.
+inline constexpr char kMainKeyspace[] = "main";
+inline constexpr char kSystemKeyspace[] = "system";
+
+// A value.
+struct Catalog final {
+  int64_t revision = 0;                      // of kCatalogKey
+  std::vector<replica::HostedGroup> groups;  // by id, without the system group
+  std::map<std::string, GroupId> keyspaces = {{kSystemKeyspace, kSystemGroup}};
+  std::vector<ranges::Partition> partitions;  // in key order
+  std::map<std::string, int64_t> config;      // by name (config.h)
+
+  int64_t Setting(const std::string& name, int64_t otherwise = 0) const;
+  GroupId NextGroup() const;
+};
+
+// From all rows of the system group. DATA_LOSS names a row that is malformed.
+absl::StatusOr<Catalog> ParseCatalog(const std::vector<SystemRow>& rows);
+
+// These add the rows of a new group to the change.
+void AddKeyspace(GroupId group, const std::vector<NodeId>& voters, const std::string& name,
+                 SystemChange& change);
+void AddPartition(GroupId group, const std::vector<NodeId>& voters,
+                  const ranges::Descriptor& descriptor, SystemChange& change);
+
+replica::HostedGroup SystemGroup(std::vector<NodeId> founders);
+// For NodeOptions::describe_hosted.
+absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
+                                                     runtime::Environment& environment);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_CATALOG_H_

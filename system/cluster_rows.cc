@@ -1,0 +1,89 @@
+#include "system/cluster_rows.h"
+
+#include <boost/json.hpp>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/time.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/urls.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr char kClusterPrefix[] = "_/cluster/";
+constexpr char kMembersVersionKey[] = "_/cluster/members-version";
+constexpr Duration kRowsLookPause = Milliseconds(500);
+constexpr Duration kRowsTimeout = Seconds(2);
+
+std::string NodeRow(const replica::Member& member, const std::string& peer_scheme) {
+  boost::json::array peers;
+  for (const runtime::Address& address : member.peers)
+    peers.emplace_back(replica::UrlOf(peer_scheme, address));
+  return boost::json::serialize(boost::json::object{
+      {"name", member.name},
+      {"peer_urls", std::move(peers)},
+      {"client_urls", boost::json::array(member.client_urls.begin(), member.client_urls.end())},
+      {"is_learner", member.is_learner}});
+}
+
+}  // namespace
+
+void ClusterRows::NoteBackup(const std::string& keyspace, uint64_t bytes) {
+  const absl::Time now = absl::FromUnixNanos(environment_.clock.Wall().ns);
+  backups_["_/backups/" + keyspace] = boost::json::serialize(boost::json::object{
+      {"time", absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", now, absl::UTCTimeZone())},
+      {"member", absl::StrCat(absl::Hex(environment_.node.value()))},
+      {"bytes_sent", bytes}});
+  work_.WakeOne();
+}
+
+void ClusterRows::WriteBackups(Fiber& fiber) {
+  if (backups_.empty()) return;
+  std::map<std::string, std::string> rows = std::exchange(backups_, {});
+  const std::string command = ChangeCommand({{rows.begin(), rows.end()}});
+  const auto written = follower_.system().Propose(fiber, command, fiber.now() + kRowsTimeout,
+                                                  machine::Purpose::kUpkeep);
+  // Newer rows of the same keyspaces stay.
+  if (!written.ok()) backups_.merge(rows);
+}
+
+absl::Status ClusterRows::WriteNodes(Fiber& fiber) {
+  replica::GroupClient& system = follower_.system();
+  const MonoTime deadline = fiber.now() + kRowsTimeout;
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, system.Status(fiber, deadline));
+  if (status.role != raft::Role::kLeader) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto list, follower_.main().Members(fiber, deadline));
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,
+                   RowsOfAnswer(system.Query(fiber, RowsQuery(kClusterPrefix),
+                                             replica::Consistency::kSerializable, deadline)));
+  std::map<std::string, std::string> wanted = {{kMembersVersionKey, SortableNumber(list->version)}};
+  for (const replica::Member& member : list->members) {
+    wanted[absl::StrFormat("%snodes/%016x", kClusterPrefix, member.id.value())] =
+        NodeRow(member, peer_scheme_);
+  }
+  SystemChange change{{wanted.begin(), wanted.end()}};
+  int64_t revision = 0;
+  for (const SystemRow& row : rows) {
+    if (!wanted.contains(row.key)) change.deletes.push_back(row.key);
+    if (row.key != kMembersVersionKey) continue;
+    // This node's list may be the older one.
+    if (row.value >= wanted[row.key]) return absl::OkStatus();
+    revision = row.revision;
+  }
+  return system
+      .Propose(fiber, ChangeIfUnchangedCommand(change, kMembersVersionKey, revision), deadline,
+               machine::Purpose::kUpkeep)
+      .status();
+}
+
+void ClusterRows::Run(Fiber& fiber) {
+  for (;;) {
+    WriteNodes(fiber).IgnoreError();
+    WriteBackups(fiber);
+    work_.Wait(fiber, fiber.now() + kRowsLookPause);
+  }
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,27 @@
+// The settings that an operator changes while the cluster runs: their names, and what they may be.
+#ifndef LOCKSTEP_SYSTEM_CONFIG_H_
+#define LOCKSTEP_SYSTEM_CONFIG_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "framework/base/time.h"
+#include "framework/members/member_list.h"
+#include "system/catalog.h"
+
+namespace lockstep::system {
+
+inline constexpr char kHistorySetting[] = "partitions/history-seconds";
+std::string PortOffsetSetting(const std::string& keyspace);
+std::string QuotaSetting(const std::string& keyspace);
+
+// INVALID_ARGUMENT says what is allowed.
+absl::Status CheckKeyspaceName(const std::string& name);
+// `lifetime`: of a transaction.
+absl::Status CheckSetting(const Catalog& catalog, const replica::MemberList& members,
+                          Duration lifetime, const std::string& name, int64_t value);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_CONFIG_H_

@@ -1,0 +1,85 @@
+#include "system/departures.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "framework/base/status_macros.h"
+#include "framework/raft/configuration.h"
+#include "system/mutants.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr Duration kDepartureLookPause = Milliseconds(100);
+constexpr Duration kDepartureTimeout = Seconds(2);
+
+// Removed members that the main group still has, if this node leads it.
+absl::StatusOr<std::vector<NodeId>> Departing(Fiber& fiber, replica::GroupClient& main) {
+  return main.Ask(fiber, fiber.now() + kDepartureTimeout, [](Fiber&, replica::Replica& replica) {
+    std::vector<NodeId> nodes;
+    if (replica.raft().role() != raft::Role::kLeader) return nodes;
+    for (const NodeId node : raft::Members(replica.raft().configuration())) {
+      if (replica.members()->FindRemoved(node) != nullptr) nodes.push_back(node);
+    }
+    return nodes;
+  });
+}
+
+// Drops from `nodes` who has a place in the group.
+absl::Status KeepAbsent(Fiber& fiber, replica::GroupClient group, std::vector<NodeId>& nodes) {
+  if (nodes.empty()) return absl::OkStatus();
+  const MonoTime deadline = fiber.now() + kDepartureTimeout;
+  RETURN_IF_ERROR(group.CatchUp(fiber, deadline));
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, group.Status(fiber, deadline));
+  for (const NodeId member : raft::Members(status.configuration)) std::erase(nodes, member);
+  return absl::OkStatus();
+}
+
+// Drops from `nodes` who has a place in any group but the main one.
+absl::Status KeepAbsentFromAll(Fiber& fiber, CatalogFollower& follower,
+                               std::vector<NodeId>& nodes) {
+  RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
+  if (nodes.empty()) return absl::OkStatus();
+  const auto check_catalog = [&]() -> absl::Status {
+    for (const replica::HostedGroup& one : std::vector(follower.catalog().groups)) {
+      RETURN_IF_ERROR(KeepAbsent(fiber, follower.main().Of(one.group), nodes));
+    }
+    return absl::OkStatus();
+  };
+  // First without a write, because a group may take long.
+  RETURN_IF_ERROR(check_catalog());
+  if (nodes.empty()) return absl::OkStatus();
+  // New groups begin with the voters of the system group. After this change, which changes nothing,
+  // one that was planned with the old voters is in the catalog or is planned again.
+  RETURN_IF_ERROR(
+      follower.Change(fiber, fiber.now() + kDepartureTimeout,
+                      [](const auto&, const auto&, auto&) { return absl::OkStatus(); }));
+  return check_catalog();
+}
+
+absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower) {
+  ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, follower.main()));
+  if (!mutant::Enabled(mutant::kM462RemovedMemberLeavesEarly)) {
+    RETURN_IF_ERROR(KeepAbsentFromAll(fiber, follower, nodes));
+  }
+  for (const NodeId node : nodes) {
+    const auto release = [node](Fiber&, replica::Replica& replica) {
+      replica.Release(node);
+      return absl::OkStatus();
+    };
+    RETURN_IF_ERROR(follower.main().Ask(fiber, fiber.now() + kDepartureTimeout, release));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower) {
+  for (;;) {
+    // A group without a leader has its own signs: lockstep admin cluster status, and the metrics.
+    ReleaseOnce(fiber, follower).IgnoreError();
+    fiber.SleepFor(kDepartureLookPause);
+  }
+}
+
+}  // namespace lockstep::system

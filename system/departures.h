@@ -1,0 +1,17 @@
+// Departures: a removed member leaves the main group last.
+//
+// A node stops when the main group has dropped it, and other groups may still need its vote then.
+// So the main group keeps it as a learner until its leader has seen all other groups without it.
+#ifndef LOCKSTEP_SYSTEM_DEPARTURES_H_
+#define LOCKSTEP_SYSTEM_DEPARTURES_H_
+
+#include "system/catalog_follower.h"
+
+namespace lockstep::system {
+
+// Does that whenever this node leads the main group. For shard 0, once there is a system group.
+[[noreturn]] void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_DEPARTURES_H_

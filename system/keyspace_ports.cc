@@ -1,0 +1,88 @@
+#include "system/keyspace_ports.h"
+
+#include <utility>
+
+#include "framework/node/urls.h"
+#include "system/config.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr Duration kListenRetryPause = Seconds(1);
+
+}  // namespace
+
+replica::NodeOptions KeyspacePorts::OptionsOf(const std::string& keyspace, GroupId group,
+                                              int offset) const {
+  replica::NodeOptions options = parts_.node;
+  options.group = group;
+  options.client_listen = replica::ShiftPorts(options.client_listen, offset);
+  options.client_listen_plain = replica::ShiftPorts(options.client_listen_plain, offset);
+  kv::KvNodeOptions kv = parts_.kv;
+  kv.service.keyspace = keyspace;
+  kv.service.port_offset = offset;
+  kv.service.current_quota_bytes = [&follower = parts_.follower, name = QuotaSetting(keyspace)] {
+    return follower.catalog().Setting(name);
+  };
+  kv.service.on_snapshot = [this, keyspace](uint64_t bytes) {
+    parts_.on_snapshot(keyspace, bytes);
+  };
+  if (group == kSystemGroup) {
+    // Its upkeep does not depend on whether it has a port (cluster_rows.h).
+    kv.service.is_read_only = true;
+    kv.service.has_audit_log = false;
+    kv.compaction = {};
+    kv.corruption_check = {};
+  }
+  kv::Configure(options, std::move(kv));
+  return options;
+}
+
+// A port that cannot be opened must not end the node, which serves other keyspaces too.
+void KeyspacePorts::Serve(Fiber& fiber, replica::GroupHost& host, const std::string& keyspace,
+                          const replica::NodeOptions& options) {
+  for (std::string told;;) {
+    problems_.erase(keyspace);
+    const absl::Status served = host.Serve(fiber, options);
+    if (served.ok()) return;
+    problems_[keyspace] = "its port is not open: " + std::string(served.message());
+    if (std::exchange(told, problems_[keyspace]) != problems_[keyspace]) {
+      parts_.trace.Emit(runtime::TraceLevel::kError, "keyspace.port_failed",
+                        {{"keyspace", keyspace},
+                         {"status", served.ToString()},
+                         {"advice", "free the port, or set " + PortOffsetSetting(keyspace) +
+                                        " with lockstep admin config set"}});
+    }
+    fiber.SleepFor(kListenRetryPause);
+  }
+}
+
+void KeyspacePorts::Run(Fiber& fiber, replica::GroupHost& host) {
+  struct Served final {
+    int offset = 0;
+    std::unique_ptr<fiber::Scope> scope;
+  };
+  std::map<std::string, Served> served;
+  for (;;) {
+    const Catalog& catalog = parts_.follower.catalog();
+    for (const auto& [keyspace, group] : catalog.keyspaces) {
+      const auto offset = static_cast<int>(catalog.Setting(PortOffsetSetting(keyspace)));
+      Served& one = served[keyspace];
+      if (std::exchange(one.offset, offset) == offset) continue;
+      one.scope = std::make_unique<fiber::Scope>(fiber.scheduler());
+      problems_.erase(keyspace);
+      if (offset == 0) continue;
+      one.scope->Spawn("system.keyspace",
+                       [this, &host, name = keyspace, options = OptionsOf(keyspace, group, offset)](
+                           Fiber& own) { Serve(own, host, name, options); });
+    }
+    parts_.follower.changed().Wait(fiber);
+  }
+}
+
+std::string KeyspacePorts::ProblemOf(const std::string& keyspace) const {
+  const auto found = problems_.find(keyspace);
+  return found == problems_.end() ? "" : found->second;
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,1 @@
+lockstep_messages(system_proto admin)

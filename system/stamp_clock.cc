@@ -1,0 +1,97 @@
+#include "system/stamp_clock.h"
+
+#include <algorithm>
+
+#include "absl/strings/numbers.h"
+#include "framework/base/status_macros.h"
+#include "framework/replica/replica.h"
+#include "system/mutants.h"
+#include "system/system_rows.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr char kBoundKey[] = "_/clock/bound";
+// How far the bound is ahead, and so how far stamps jump at an election.
+constexpr Duration kBoundAhead = Seconds(3);
+// While nobody asks, the bound still follows the clock. An election sets it back by so much at
+// most.
+constexpr Duration kIdleRaisePause = Seconds(30);
+constexpr Duration kRaiseTimeout = Seconds(2);
+constexpr Duration kRaiseRetryPause = Milliseconds(50);
+constexpr int64_t kPullDivisor = 10;
+
+}  // namespace
+
+void StampClock::Advance() {
+  const MonoTime now = clock_.Monotonic();
+  const int64_t passed = (now - std::exchange(next_at_, now)).count();
+  next_ += passed;
+  next_ += std::clamp(clock_.Wall().ns - next_, -passed / kPullDivisor, passed / kPullDivisor);
+}
+
+absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, raft::Term term) {
+  ASSIGN_OR_RETURN(
+      const std::vector<SystemRow> rows,
+      RowsOfAnswer(replica.Query(fiber, RowsQuery(kBoundKey), replica::Consistency::kLinearizable,
+                                 fiber.now() + kRaiseTimeout)));
+  if (rows.empty() && !wanted_.is_set()) return false;
+  int64_t first = std::max<int64_t>(1, clock_.Wall().ns);
+  if (!rows.empty() && !absl::SimpleAtoi(rows.front().value, &first)) {
+    return absl::DataLossError("the clock's bound is malformed");
+  }
+  if (next_ == 0 || !mutant::Enabled(mutant::kM444ClockResumesFromMemory)) next_ = first;
+  next_at_ = clock_.Monotonic();
+  bound_ = 0;
+  term_ = term;
+  return true;
+}
+
+absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term) {
+  Advance();
+  const int64_t bound = next_ + kBoundAhead.count();
+  // The command may reach a later leader, whose bound it must not lower.
+  const std::string command =
+      ChangeIfGreaterCommand({{{kBoundKey, SortableNumber(static_cast<uint64_t>(bound))}}});
+  RETURN_IF_ERROR(TookEffect(replica.Propose(fiber, command, fiber.now() + kRaiseTimeout,
+                                             machine::Purpose::kUpkeep))
+                      .status());
+  // A later leader may have read the bound before it committed this one.
+  if (replica.raft().term() != term) return absl::AbortedError("the term has ended");
+  bound_ = bound;
+  return absl::OkStatus();
+}
+
+void StampClock::Hold(Fiber& fiber, replica::Replica& replica) {
+  const raft::Term term = replica.raft().term();
+  for (;;) {
+    absl::StatusOr<bool> runs = term_ == term ? true : Begin(fiber, replica, term);
+    if (runs.ok() && *runs) {
+      if (const absl::Status raised = RaiseBound(fiber, replica, term); !raised.ok()) runs = raised;
+    }
+    if (!runs.ok()) {
+      fiber.SleepFor(kRaiseRetryPause);
+      continue;
+    }
+    if (*runs) wanted_.Reset();
+    raised_.WakeAll();
+    wanted_.Wait(fiber, *runs ? fiber.now() + kIdleRaisePause : kNoDeadline);
+  }
+}
+
+absl::StatusOr<uint64_t> StampClock::Answer(Fiber& fiber, replica::Replica& replica, uint64_t count,
+                                            MonoTime deadline) {
+  const raft::Term term = replica.raft().term();
+  for (;;) {
+    if (term_ == term) Advance();
+    const int64_t left = term_ == term ? bound_ - next_ - static_cast<int64_t>(count) : -1;
+    // Early enough that nobody waits for it under load.
+    if (left < kBoundAhead.count() / 2) wanted_.Set();
+    if (left >= 0)
+      return static_cast<uint64_t>(std::exchange(next_, next_ + static_cast<int64_t>(count)));
+    if (!raised_.Wait(fiber, deadline))
+      return absl::DeadlineExceededError("the clock's bound was not raised in time");
+  }
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,44 @@
+// StampClock: the office of the system group's leader, which hands out the stamps of all
+// partitions.
+//
+// Stamps come from memory and stay below a bound that is a row of the group. A new leader begins
+// above that bound. They advance with the leader's monotonic clock and are pulled towards its wall
+// clock by a tenth at most, so a wrong clock makes their time of day wrong and nothing else.
+#ifndef LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
+#define LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
+
+#include <cstdint>
+
+#include "framework/fiber/sync.h"
+#include "framework/raft/types.h"
+#include "framework/replica/leader_office.h"
+#include "framework/runtime/clock.h"
+
+namespace lockstep::system {
+
+class StampClock final : public replica::LeaderOffice {
+ public:
+  explicit StampClock(runtime::Clock& clock) : clock_(clock) {}
+
+  void Hold(Fiber& fiber, replica::Replica& replica) override;
+  absl::StatusOr<uint64_t> Answer(Fiber& fiber, replica::Replica& replica, uint64_t count,
+                                  MonoTime deadline) override;
+
+ private:
+  // Starts the clock for this term. False: nobody has ever asked for a stamp.
+  absl::StatusOr<bool> Begin(Fiber& fiber, replica::Replica& replica, raft::Term term);
+  absl::Status RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term);
+  void Advance();
+
+  runtime::Clock& clock_;
+  raft::Term term_;      // for which the next three hold; 0: none
+  int64_t next_ = 0;     // no stamp from here on was handed out
+  MonoTime next_at_;     // when it was last advanced
+  int64_t bound_ = 0;    // applied in this term; stamps stay below it
+  fiber::Event wanted_;  // a higher bound
+  fiber::WaitQueue raised_;
+};
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_STAMP_CLOCK_H_

@@ -1,0 +1,146 @@
+#include "system/system_node.h"
+
+#include <memory>
+#include <utility>
+
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+#include "kv/api/caller.h"
+#include "kv/auto_compaction.h"
+#include "ranges/gateway.h"
+#include "system/admin_service.h"
+#include "system/catalog_follower.h"
+#include "system/cluster_rows.h"
+#include "system/config.h"
+#include "system/departures.h"
+#include "system/keyspace_ports.h"
+
+namespace lockstep::system {
+namespace {
+
+// The clock's bound alone makes forty revisions a minute.
+constexpr int64_t kSystemRevisionsKept = 1000;
+
+class SystemNode;
+
+// What the callbacks in NodeOptions share. All of them that use `running` are called on shard 0.
+struct Setup final {
+  replica::NodeOptions node;  // without a service
+  kv::KvNodeOptions kv;
+  SystemOptions system;
+  std::weak_ptr<SystemNode> running;
+};
+
+// Lives as long as the handlers of the main client port.
+class SystemNode final {
+ public:
+  SystemNode(std::shared_ptr<const Setup> setup, replica::GroupClient& main,
+             runtime::Environment& environment)
+      : setup_(std::move(setup)),
+        environment_(environment),
+        follower_(main, environment.trace),
+        rows_(follower_, environment, setup_->kv.service.peer_scheme),
+        ports_(
+            {follower_, setup_->node, setup_->kv, environment.trace,
+             [this](const std::string& keyspace, uint64_t bytes) { NoteBackup(keyspace, bytes); }}),
+        gateway_(
+            environment, follower_.system(),
+            [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
+            setup_->kv.service.request_timeout),
+        admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
+                setup_->kv.service.request_timeout, setup_->system.transaction_lifetime}) {}
+
+  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
+    gateway_.Register(registry, owner);
+    admin_.Register(registry, owner);
+  }
+
+  void Run(Fiber& fiber, replica::GroupHost& host) {
+    follower_.AwaitFounding(fiber, host);
+    fiber::Scope work(environment_.scheduler);
+    work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
+    work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
+    work.Spawn("system.departures", [this](Fiber& own) { ReleaseRemovedMembers(own, follower_); });
+    work.Spawn("system.compact", [this](Fiber& own) {
+      kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
+      kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept});
+    });
+    work.Spawn("system.gateway", [this](Fiber& own) {
+      while (KnownMap() == nullptr) follower_.changed().Wait(own);
+      gateway_.Run(own, *map_, [this] {
+        const int64_t seconds = follower_.catalog().Setting(kHistorySetting);
+        return seconds > 0 ? Seconds(seconds) : setup_->system.history;
+      });
+    });
+    follower_.Follow(fiber, host);
+  }
+
+  void NoteBackup(const std::string& keyspace, uint64_t bytes) {
+    rows_.NoteBackup(keyspace, bytes);
+  }
+
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text) {
+    if (KnownMap() != nullptr) gateway_.WriteMetrics(fiber, *map_, text);
+  }
+
+ private:
+  // Partitions are fixed, so the first map is the only one.
+  const std::shared_ptr<const ranges::PartitionMap>& KnownMap() {
+    if (map_ == nullptr && !follower_.catalog().partitions.empty()) {
+      map_ = std::make_shared<const ranges::PartitionMap>(follower_.catalog().partitions);
+    }
+    return map_;
+  }
+
+  absl::StatusOr<std::shared_ptr<const ranges::PartitionMap>> FindMap(Fiber& fiber,
+                                                                      MonoTime deadline) {
+    if (KnownMap() != nullptr) return map_;
+    const absl::Status status = follower_.Refresh(fiber, deadline).status();
+    if (KnownMap() != nullptr) return map_;
+    if (!status.ok() && !absl::IsNotFound(status))
+      return ranges::Unavailable("this node cannot read the system group: ask another node");
+    return absl::FailedPreconditionError(
+        "the cluster has no partitions: make them with lockstep admin partitions create");
+  }
+
+  const std::shared_ptr<const Setup> setup_;
+  runtime::Environment& environment_;
+  std::shared_ptr<const ranges::PartitionMap> map_;
+  CatalogFollower follower_;
+  ClusterRows rows_;
+  KeyspacePorts ports_;
+  ranges::Gateway gateway_;
+  AdminService admin_;
+};
+
+}  // namespace
+
+void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const SystemOptions& system) {
+  CHECK(options.group < kSystemGroup && options.more_groups.empty() && options.groups.empty());
+  const auto setup = std::make_shared<Setup>(Setup{options, kv, system, {}});
+  kv.service.on_snapshot = [setup](uint64_t bytes) {
+    if (const auto node = setup->running.lock()) node->NoteBackup(kMainKeyspace, bytes);
+  };
+  kv::Configure(options, std::move(kv));
+  options.add_services = [setup, add_kv = std::move(options.add_services)](
+                             edge::GrpcRegistry& registry, replica::GroupClient& main,
+                             runtime::Environment& environment) {
+    const auto node = std::make_shared<SystemNode>(setup, main, environment);
+    setup->running = node;
+    // First, because etcd's services put their guard in front of what is there.
+    node->Register(registry, node);
+    add_kv(registry, main, environment);
+  };
+  options.add_metrics = [setup, add_kv = std::move(options.add_metrics)](
+                            Fiber& fiber, replica::GroupClient& main,
+                            runtime::Environment& environment, const edge::GrpcRegistry& calls,
+                            edge::MetricText& text) {
+    add_kv(fiber, main, environment, calls, text);
+    if (const auto node = setup->running.lock()) node->WriteMetrics(fiber, text);
+  };
+  options.describe_hosted = DescribeGroup;
+  options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
+                                runtime::Environment&) { setup->running.lock()->Run(fiber, host); };
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,29 @@
+// The node of `lockstep serve`: etcd's keyspace, and all that the system group adds to it.
+//
+// Nothing here knows which world it runs in: production and the simulator configure alike.
+#ifndef LOCKSTEP_SYSTEM_SYSTEM_NODE_H_
+#define LOCKSTEP_SYSTEM_SYSTEM_NODE_H_
+
+#include "framework/base/time.h"
+#include "framework/node/node_options.h"
+#include "kv/kv_node.h"
+#include "ranges/proto/terms.h"
+
+namespace lockstep::system {
+
+struct SystemOptions final {
+  // Of the partitions that are created through this node.
+  Duration transaction_lifetime = ranges::kTransactionLifetime;
+  // Unless the setting partitions/history-seconds says.
+  Duration history = ranges::kDefaultHistory;
+};
+
+// As kv::Configure, and adds the services Admin and Ranges to the client port. Until one of them
+// starts the system group, the node has no other group. Call it when the addresses are set.
+// REQUIRES: the node has one group, with the id 1.
+void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv,
+               const SystemOptions& system = {});
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_SYSTEM_NODE_H_

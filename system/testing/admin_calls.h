@@ -1,0 +1,23 @@
+// What both workloads do as the operator of a simulated cluster.
+#ifndef LOCKSTEP_SYSTEM_TESTING_ADMIN_CALLS_H_
+#define LOCKSTEP_SYSTEM_TESTING_ADMIN_CALLS_H_
+
+#include <string>
+
+#include "framework/node/node_options.h"
+#include "sim/cluster/workload.h"
+#include "system/system_node.h"
+
+namespace lockstep::system {
+
+// A node as `lockstep serve` has it, in a cluster whose members all speak the newest protocol.
+void ConfigureSimulatedNode(replica::NodeOptions& options, const SystemOptions& system);
+
+// Calls the method of the service Admin at node after node, until it is done or was done before.
+// False: the universe had other plans first. Suspends.
+bool InsistOnAdmin(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
+                   const std::string& method, const std::string& request);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_TESTING_ADMIN_CALLS_H_

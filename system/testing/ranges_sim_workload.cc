@@ -1,0 +1,94 @@
+#include "system/testing/ranges_sim_workload.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/random.h"
+#include "system/proto/admin.pb.h"
+#include "system/system_rows.h"
+#include "system/testing/admin_calls.h"
+#include "system/testing/ranges_sim_client.h"
+
+namespace lockstep::system {
+namespace {
+
+// A burst is about thirty calls.
+constexpr int64_t kThinkTimesPerBurst = 12;
+constexpr Duration kRestLookPause = Milliseconds(200);
+
+}  // namespace
+
+RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
+  base::SequentialRandom random(base::KeyedDraw(seed, "ranges.shape", 0, 0));
+  constexpr int64_t kLifetimesMs[] = {1000, 1000, 4000, 60'000};
+  options_.transaction_lifetime = Milliseconds(kLifetimesMs[random.Below(std::size(kLifetimesMs))]);
+  options_.history = 2 * options_.transaction_lifetime;
+  std::set<std::string> cuts = {absl::StrCat("8", 3 + random.Below(4))};
+  for (const uint64_t count = 2 + random.Below(4); cuts.size() < count;) {
+    cuts.insert(absl::StrCat(1 + random.Below(kKeyDigits - 1), random.Below(2) == 0 ? "" : "l"));
+  }
+  bounds_ = {""};
+  bounds_.insert(bounds_.end(), cuts.begin(), cuts.end());
+  bounds_.emplace_back();
+}
+
+void RangesSimWorkload::Configure(replica::NodeOptions& options) {
+  ConfigureSimulatedNode(options, options_);
+}
+
+void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
+                                  const sim::ClientPlan& plan) {
+  admin::v1::CreatePartitionsRequest request;
+  request.mutable_bounds()->Add(bounds_.begin(), bounds_.end());
+  if (!InsistOnAdmin(fiber, environment, plan, "CreatePartitions", request.SerializeAsString()))
+    return;
+  RangesSimClient client(environment, plan, history_, options_.history);
+  base::SequentialRandom random(plan.seed);
+  const auto longest = static_cast<uint64_t>(2 * kThinkTimesPerBurst * plan.think_time.count());
+  ++clients_at_work_;
+  while (plan.turns->Await(fiber, Nanoseconds(static_cast<int64_t>(random.Below(longest + 1))))) {
+    client.RunBurst(fiber);
+    random = plan.turns->Random();
+  }
+  if (--clients_at_work_ > 0) return;
+  // If these never end, the run fails for its liveness.
+  while (plan.go_on()) fiber.SleepFor(kRestLookPause);
+  AwaitRest(fiber, environment, plan);
+  while (!client.ReadAll(fiber)) fiber.SleepFor(kRestLookPause);
+}
+
+void RangesSimWorkload::AwaitRest(Fiber& fiber, runtime::Environment& environment,
+                                  const sim::ClientPlan& plan) {
+  const ranges::Endpoints nodes =
+      ranges::Connect(environment.scheduler, environment.network, plan.endpoints);
+  const auto is_at_rest = [](const admin::v1::StatusResponse::Group& group) {
+    return group.leader() != 0 && group.locks() == 0 && group.unfinished_votes() == 0;
+  };
+  for (size_t node = 0;; ++node) {
+    const edge::GrpcResult result = nodes.call(
+        fiber, node % nodes.count, "/lockstep.admin.v1.Admin/Status", "", fiber.now() + Seconds(1));
+    admin::v1::StatusResponse status;
+    // (A node that has just started knows the main and the system group only.)
+    if (result.ok() && status.ParseFromString(result.response) && status.groups_size() > 2 &&
+        std::ranges::all_of(status.groups(), is_at_rest)) {
+      return;
+    }
+    fiber.SleepFor(kRestLookPause);
+  }
+}
+
+void RangesSimWorkload::OnAppliedIn(GroupId group, std::string_view command,
+                                    std::string_view result) {
+  if (group != kSystemGroup) history_.votes().OnApplied(command, result);
+}
+
+std::optional<checkers::Violation> RangesSimWorkload::Check() {
+  if (clients_at_work_ > 0 && !history_.HasFailed()) {
+    return checkers::Violation{checkers::kUndecided, "the run has ended with commits under way",
+                               "clients"};
+  }
+  return history_.Check();
+}
+
+}  // namespace lockstep::system

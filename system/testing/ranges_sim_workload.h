@@ -1,0 +1,48 @@
+// RangesSimWorkload: transactions over 3 to 6 partitions, which are made while the cluster runs.
+//
+// Oracles: the votes (vote_monitor.h), the stamp certificate, list-append without stamps, and the
+// sum of a bank. In the end all keys must be readable, and no lock and no unfinished vote is left.
+#ifndef LOCKSTEP_SYSTEM_TESTING_RANGES_SIM_WORKLOAD_H_
+#define LOCKSTEP_SYSTEM_TESTING_RANGES_SIM_WORKLOAD_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sim/cluster/workload.h"
+#include "system/system_node.h"
+#include "system/testing/ranges_history.h"
+
+namespace lockstep::system {
+
+class RangesSimWorkload final : public sim::Workload {
+ public:
+  // `seed`: of the universe; it decides the partitions, and how short lifetime and history are.
+  explicit RangesSimWorkload(uint64_t seed);
+
+  void Configure(replica::NodeOptions& options) override;
+  void RunClient(Fiber& fiber, runtime::Environment& environment,
+                 const sim::ClientPlan& plan) override;
+  bool HostsGroups() const override { return true; }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override;
+  bool HasFailed() const override { return history_.HasFailed(); }
+  std::optional<checkers::Violation> Check() override;
+  uint64_t invoked() const override { return history_.invoked; }
+  uint64_t completed() const override { return history_.completed; }
+
+ private:
+  // Returns when some node has neither locks nor unfinished votes.
+  static void AwaitRest(Fiber& fiber, runtime::Environment& environment,
+                        const sim::ClientPlan& plan);
+
+  SystemOptions options_;
+  std::vector<std::string> bounds_;
+  RangesHistory history_;
+  uint32_t clients_at_work_ = 0;
+};
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_TESTING_RANGES_SIM_WORKLOAD_H_

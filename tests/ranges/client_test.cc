@@ -1,0 +1,128 @@
+// When the client repeats a transaction, against nodes that answer from a script.
+#include "ranges/client/client.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "net/system_devices.h"
+#include "ranges/proto/ranges.pb.h"
+#include "tests/framework/fiber/run_in_fiber.h"
+
+namespace lockstep::ranges {
+namespace {
+
+using edge::GrpcCode;
+using edge::GrpcOutcome;
+
+edge::GrpcResult Failing(GrpcOutcome outcome, GrpcCode code, std::string message = "failed") {
+  edge::GrpcResult result;
+  result.outcome = outcome;
+  result.code = code;
+  result.message = std::move(message);
+  return result;
+}
+
+edge::GrpcResult Answering(const google::protobuf::MessageLite& message) {
+  edge::GrpcResult result = Failing(GrpcOutcome::kAnswered, GrpcCode::kOk, "");
+  result.response = message.SerializeAsString();
+  return result;
+}
+
+edge::GrpcResult CommittedAt(Stamp stamp) {
+  v1::CommitResponse response;
+  response.set_stamp(stamp);
+  return Answering(response);
+}
+
+edge::GrpcResult OutcomeIs(v1::OutcomeResponse::Outcome outcome, Stamp stamp = 0) {
+  v1::OutcomeResponse response;
+  response.set_outcome(outcome);
+  response.set_stamp(stamp);
+  return Answering(response);
+}
+
+struct Exchange final {
+  absl::StatusOr<Committed> committed;
+  std::string calls;  // C for a commit, O for a question about its outcome
+  std::set<std::string> ids;
+};
+
+// One addition. The last answer is repeated.
+Exchange AddWith(std::deque<edge::GrpcResult> answers) {
+  Exchange exchange;
+  const auto call = [&](Fiber&, size_t, std::string_view method, const std::string& request,
+                        MonoTime) {
+    if (method == kBeginMethod) {
+      v1::BeginResponse begun;
+      begun.set_read_stamp(1);
+      begun.set_transaction_id(MakeId(1, 0));
+      return Answering(begun);
+    }
+    exchange.calls += method == kCommitMethod ? "C" : "O";
+    if (method == kCommitMethod) exchange.ids.insert(Transaction::Parse(request).value().id());
+    edge::GrpcResult answer = answers.front();
+    if (answers.size() > 1) answers.pop_front();
+    return answer;
+  };
+  RunInFiber([&](Fiber& fiber) {
+    net::SystemRandom random;
+    Client client({2, call}, random, {.patience = Seconds(1)});
+    exchange.committed = client.Apply(fiber, {{Write::Op::kAdd, "k", "1"}});
+  });
+  return exchange;
+}
+
+// A proxy says UNAVAILABLE also when the node has got the call.
+edge::GrpcResult LostAnswer() { return Failing(GrpcOutcome::kAnswered, GrpcCode::kUnavailable); }
+
+TEST(RangesClient, ACommitWhoseAnswerIsLostIsNotSentAgain) {
+  const Exchange exchange = AddWith({LostAnswer(), OutcomeIs(v1::OutcomeResponse::COMMITTED, 7)});
+  EXPECT_EQ(exchange.committed.value().stamp, 7);
+  EXPECT_EQ(exchange.calls, "CO");
+}
+
+TEST(RangesClient, WhatNeverHappenedIsRepeatedUnderANewId) {
+  const Exchange exchange =
+      AddWith({LostAnswer(), OutcomeIs(v1::OutcomeResponse::NEVER),
+               Failing(GrpcOutcome::kAnswered, GrpcCode::kAborted), CommittedAt(9)});
+  EXPECT_EQ(exchange.committed.value().stamp, 9);
+  EXPECT_EQ(exchange.calls, "COCC");
+  EXPECT_EQ(exchange.ids.size(), 3u);
+}
+
+TEST(RangesClient, AnUnknownOutcomeIsReportedAndNotRepeated) {
+  for (const edge::GrpcResult& answer : {LostAnswer(), OutcomeIs(v1::OutcomeResponse::TOO_OLD)}) {
+    const Exchange exchange = AddWith({LostAnswer(), answer});
+    EXPECT_TRUE(absl::IsDeadlineExceeded(exchange.committed.status()));
+    EXPECT_EQ(exchange.calls.rfind('C'), 0u);
+  }
+}
+
+TEST(RangesClient, ARefusalEndsIt) {
+  const Exchange exchange = AddWith({Failing(GrpcOutcome::kAnswered, GrpcCode::kInvalidArgument)});
+  EXPECT_TRUE(absl::IsInvalidArgument(exchange.committed.status()));
+  EXPECT_EQ(exchange.calls, "C");
+}
+
+TEST(RangesTransaction, ReadsSeeItsWritesInTheirOrder) {
+  Transaction transaction(MakeId(1, 0), 1);
+  transaction.Add("a", 2);
+  transaction.Put("b", "gone");
+  transaction.Append({Write::Op::kDeleteRange, "b", "d"});
+  transaction.Add("c", 1);
+  transaction.Put("z", "outside");
+  std::map<std::string, Row> rows = {{"a", {"a", "5", 1}}, {"c", {"c", "5", 1}}};
+  ASSERT_TRUE(transaction.Overlay({"a", "e"}, rows).ok());
+  EXPECT_EQ(rows, (std::map<std::string, Row>{{"a", {"a", "7"}}, {"c", {"c", "1"}}}));
+  EXPECT_FALSE(transaction.Overwrites("a"));
+  EXPECT_TRUE(transaction.Overwrites("c"));
+  EXPECT_EQ(Transaction::Parse(transaction.Serialize()).value(), transaction);
+}
+
+}  // namespace
+}  // namespace lockstep::ranges
