@@ -168,7 +168,7 @@ TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 177, 177), HasSubstr("believes the hub"));
+  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 44, 44), HasSubstr("believes the hub"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
