@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
+#include <memory>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -23,6 +25,7 @@ namespace {
 constexpr int kVerifyAttempts = 5;
 constexpr int kUnreadablePasses = 3;
 constexpr int kUnreadableCalls = 6;
+constexpr size_t kOtherFilesTried = 10;
 
 // Blocks. Reads the whole file, and not from the cache of the operating system if that can be had.
 rocksdb::Status VerifyFile(rocksdb::DB& db, const std::string& path) {
@@ -35,6 +38,17 @@ rocksdb::Status VerifyFile(rocksdb::DB& db, const std::string& path) {
   rocksdb::SstFileReader file(options);
   const rocksdb::Status opened = file.Open(path);
   return opened.ok() ? file.VerifyChecksum(read) : opened;
+}
+
+// Blocks. Not from the cache of the operating system, if that can be had.
+bool GivesFirstByte(rocksdb::FileSystem& files, const std::string& path) {
+  rocksdb::FileOptions options;
+  options.use_direct_reads = true;
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+  char byte = 0;
+  rocksdb::Slice read;
+  return files.NewRandomAccessFile(path, options, &file, nullptr).ok() &&
+         file->Read(0, 1, options.io_options, &read, &byte, nullptr).ok() && !read.empty();
 }
 
 // Whether the medium says that it has lost what was asked for. Whatever else keeps a file from
@@ -74,7 +88,7 @@ absl::Status RocksFiles::CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaDat
       if (status.ok() || status.IsNotFound() || status.IsPathNotFound()) return;
     }
     // A device that gives back nothing at all is gone, and may come back with everything.
-    gives_rest = status.IsCorruption() || ReadsManifest();
+    gives_rest = status.IsCorruption() || ReadsAnotherFile(file.name);
   };
   Run(fiber, verify);
   // A compaction may have removed it meanwhile.
@@ -96,10 +110,18 @@ absl::Status RocksFiles::CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaDat
   return damage;
 }
 
-bool RocksFiles::ReadsManifest() const {
-  const bool is_sealed = options_.seal.cipher != nullptr;
-  const auto read = CheckManifest(*reader_.db().GetEnv(), options_.path, is_sealed);
-  return read.ok() || absl::IsDataLoss(read.status());
+// Several are tried, because the medium may have lost more than one place.
+bool RocksFiles::ReadsAnotherFile(const std::string& table) const {
+  rocksdb::FileSystem& files = *reader_.db().GetFileSystem();
+  std::vector<std::string> names;
+  if (!files.GetChildren(options_.path, {}, &names, nullptr).ok()) return false;
+  std::erase_if(names, [&](const std::string& name) { return "/" + name == table; });
+  // CURRENT and the manifest come before the tables.
+  std::ranges::sort(names, std::greater());
+  names.resize(std::min(names.size(), kOtherFilesTried));
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return GivesFirstByte(files, absl::StrCat(options_.path, "/", name));
+  });
 }
 
 absl::StatusOr<uint64_t> RocksFiles::CheckTheManifest(Fiber& fiber) {

@@ -32,8 +32,8 @@ class RocksFiles final {
   // Reads a live file whole. OK also if it is gone. UNAVAILABLE: it cannot be read. DATA_LOSS: it
   // is damaged, or the medium has said so many times in a row that it has lost some of it.
   absl::Status CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaData& file, int attempts_max);
-  // Blocks.
-  bool ReadsManifest() const;
+  // Whether the device gives bytes of a file other than `table`. Blocks.
+  bool ReadsAnotherFile(const std::string& table) const;
   // How many bytes it read.
   absl::StatusOr<uint64_t> CheckTheManifest(Fiber& fiber);
   // In the Offload, if there is one.

@@ -95,6 +95,20 @@ TEST_F(PlainFilesTest, WhatThisProcessMayNotReadIsNotDamaged) {
   });
 }
 
+TEST_F(PlainFilesTest, ALostTableIsDamageAlsoIfTheManifestIsLostWithIt) {
+  for (const char* other : {"MANIFEST-*", "CURRENT"}) {
+    options_.path = FreshDirectory();
+    RunInFiber([&](Fiber& fiber) {
+      const auto store = OpenStore(fiber, options_);
+      PutOne(fiber, *store, 5000);
+      ASSERT_TRUE(store->Flush(fiber).ok());
+      faults_.Set(absl::StrCat("read ", options_.path, "/*.sst EIO\nread ", options_.path, "/",
+                               other, " EIO"));
+      EXPECT_TRUE(absl::IsDataLoss(Scrub(fiber, *store, 10))) << other;
+    });
+  }
+}
+
 // RocksDB says that a file is not there if this process may not look: a CURRENT that is gone from
 // among tables would be damage.
 TEST_F(PlainFilesTest, WhatThisProcessMayNotLookAtIsNotGone) {
