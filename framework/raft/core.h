@@ -187,6 +187,7 @@ class Raft::Core final {
   bool DiskStalls() const { return vitals_.stalled >= options_.election_ticks; }
   // Whether a quorum could write without this node's disk.
   bool OthersGoOn(const Leader& leader) const;
+  void ProbeDisk(Leader& leader);
   // False if this node no longer leads.
   bool LeadsWithItsDisk(Leader& leader);
 
@@ -213,6 +214,8 @@ class Raft::Core final {
   void OnRejected(NodeId from, Progress& progress, const AppendReply& reply);
   // Stamps and appends; the caller sends.
   void AppendAsLeader(Leader& leader, std::vector<Entry> entries);
+  // Appends and sends it.
+  void AppendNoop(Leader& leader);
   // As many appends as flow control admits; then the news of commit if nothing else carries it.
   void SendAppends(NodeId to, Progress& progress);
   void SendAppendsToAll(Leader& leader);

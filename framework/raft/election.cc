@@ -77,6 +77,7 @@ void Raft::Core::AwaitLostLeader() {
 
 void Raft::Core::TickLeader(Leader& leader, uint64_t number) {
   if (!LeadsWithItsDisk(leader)) return;
+  ProbeDisk(leader);
   if (++leader.quorum_elapsed >= options_.election_ticks) {
     leader.quorum_elapsed = 0;
     // [thesis 6.2] Somebody else may lead by now, and clients should look for him.
@@ -295,13 +296,8 @@ void Raft::Core::BecomeLeader() {
   UpdatePeers(leader);
   for (auto& [id, progress] : leader.peers) progress.set_recently_active(false);
   // [Raft 8] The no-op commits what earlier terms left behind.
-  Entry noop;
-  noop.kind = EntryKind::kNoop;
-  std::vector<Entry> entries;
-  entries.push_back(std::move(noop));
-  AppendAsLeader(leader, std::move(entries));
+  AppendNoop(leader);
   CHECK_EQ(log_.last_index(), leader.noop);
-  SendAppendsToAll(leader);
 }
 
 // ---- voting

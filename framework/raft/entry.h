@@ -11,7 +11,7 @@
 namespace lockstep::raft {
 
 enum class EntryKind : uint8_t {
-  kNoop = 0,           // a new leader's first entry [Raft 8]
+  kNoop = 0,           // a new leader's first entry [Raft 8], or its probe of its disk
   kCommand = 1,        // for the state machine
   kConfiguration = 2,  // `configuration`; effective when applied
 };

@@ -13,6 +13,11 @@
 #include "framework/raft/quorum.h"
 
 namespace lockstep::raft {
+namespace {
+
+constexpr Ticks kIdleTimeoutsPerProbe = 4;
+
+}  // namespace
 
 // ---- transfer
 
@@ -177,6 +182,19 @@ bool Raft::Core::OthersGoOn(const Leader& leader) const {
     return is_ahead || (progress.state() == Progress::State::kSnapshot && progress.seen_lately());
   });
   return has_heir && others == VoteOutcome::kWon;
+}
+
+// A follower that waits for a snapshot waits for this node's disk, and only a write shows that the
+// disk hangs. An idle group has none.
+void Raft::Core::ProbeDisk(Leader& leader) {
+  if (vitals_.idle < kIdleTimeoutsPerProbe * options_.election_ticks) return;
+  if (log_.commit() < log_.last_index() || RefusalToPropose(0) != ProposeRefusal::kNone) return;
+  const bool is_awaited = std::ranges::any_of(leader.peers, [](const auto& peer) {
+    return peer.second.state() == Progress::State::kSnapshot || peer.second.snapshot_offered();
+  });
+  if (!is_awaited) return;
+  vitals_.idle = 0;
+  AppendNoop(leader);
 }
 
 bool Raft::Core::LeadsWithItsDisk(Leader& leader) {

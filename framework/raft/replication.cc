@@ -149,6 +149,11 @@ void Raft::Core::AppendAsLeader(Leader& leader, std::vector<Entry> entries) {
   log_.AppendOwn(std::move(entries));
 }
 
+void Raft::Core::AppendNoop(Leader& leader) {
+  AppendAsLeader(leader, std::vector<Entry>(1));
+  SendAppendsToAll(leader);
+}
+
 // ---- leader: sending
 
 void Raft::Core::SendAppendsToAll(Leader& leader) {

@@ -167,6 +167,22 @@ TEST(StalledDisk, ALeaderLeavesWhenAVoterWaitsForItsSnapshot) {
   EXPECT_EQ(cluster.leader(), 6 - leader - behind);
 }
 
+TEST(StalledDisk, AnIdleLeaderWritesToFindOutWhyItsSnapshotTakesLong) {
+  Cluster cluster(3);
+  const uint64_t leader = cluster.RunUntilLeader();
+  const uint64_t behind = leader % 3 + 1;
+  cluster.Isolate(behind);
+  cluster.Propose(leader, "x");
+  cluster.Settle();
+  for (const uint64_t id : {leader, 6 - leader - behind}) cluster.Compact(id);
+  cluster.Heal();
+  const Index last = cluster.raft(leader).last_index();
+  RunWithHungDisk(cluster, leader, 3 * kElection);
+  EXPECT_EQ(cluster.raft(leader).last_index(), last) << "most snapshots take less";
+  RunWithHungDisk(cluster, leader, 4 * kElection);
+  EXPECT_EQ(cluster.leader(), 6 - leader - behind);
+}
+
 // As RunTicks, but the state machine of one node is stuck: what is committed waits there.
 void RunWithStuckMachine(Cluster& cluster, uint64_t stuck, uint64_t ticks) {
   for (uint64_t i = 0; i < ticks; ++i) {
