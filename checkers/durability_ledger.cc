@@ -127,7 +127,7 @@ DurabilityLedger::Found DurabilityLedger::CheckImage(Key key, const Mirror& mirr
 }
 
 // The image may be ahead of what was reported, by writes whose completion is on its way. It may not
-// be behind, and where it differs a newer term must have replaced the entry.
+// be behind, and where it differs the leader of a newer term must have replaced the entry.
 DurabilityLedger::Found DurabilityLedger::CompareLogs(Key key, const Mirror& mirror,
                                                       const RecoveredState& image) const {
   const raft::HardState& reported = mirror.hard_state;
@@ -149,7 +149,10 @@ DurabilityLedger::Found DurabilityLedger::CompareLogs(Key key, const Mirror& mir
     }
     const raft::Entry& entry = image.entries[index - image.snapshot.index - 1];
     if (entry.term == fact.term && HashEntry(entry) == fact.hash) continue;
-    if (entry.term > fact.term && entry.term <= found.term) return std::nullopt;
+    // [Raft 5.4.2, fig. 8] A later leader may also put an entry of an older term there. Then one of
+    // its own term follows.
+    const Term newest = entry.term == fact.term ? entry.term : image.entries.back().term;
+    if (newest > fact.term && newest <= found.term) return std::nullopt;
     return Make(key,
                 absl::StrCat("reported entry ", index.value(), " of term ", fact.term.value(),
                              " durable; the disk holds another one, of term ", entry.term.value()));

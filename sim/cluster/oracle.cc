@@ -43,7 +43,8 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
       oracle_.CheckElected(node_, group, raft);
     }
     CheckHeard(group, raft, effects, state);
-    if (oracle_.expects_leases_ && KnowsTheTime(effects)) oracle_.CheckLease(node_, group, raft);
+    const bool is_timed = !std::exchange(state.is_told_durable, false) && AsksForPromises(effects);
+    if (oracle_.expects_leases_ && is_timed) oracle_.CheckLease(node_, group, raft);
     if (oracle_.on_snapshot_) {
       for (const NodeId to : effects.send_snapshot_to) oracle_.on_snapshot_(node_, to);
     }
@@ -57,6 +58,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   }
 
   void OnDurable(GroupId group, raft::WriteId id) override {
+    groups_[group].is_told_durable = true;
     std::deque<raft::Persist>& writes = groups_[group].writes;
     while (!writes.empty() && writes.front().id <= id) {
       oracle_.ledger_.OnDurable(node_, group, writes.front());
@@ -99,6 +101,9 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     raft::Index commit;
     raft::Term led;  // the last term that it led
     uint64_t rounds_unheard = 0;
+    // The next step is Raft::Persisted, which is not told the time. After a pause it has an old
+    // one.
+    bool is_told_durable = false;
     raft::Index applied;
     raft::Configuration configuration;
   };
@@ -172,9 +177,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
                             absl::StrCat("group ", group.value(), ", node ", node_.value())});
   }
 
-  // A core that was only told of a durable write, say, has not been told the time; one that asks
-  // for promises has.
-  static bool KnowsTheTime(const raft::Effects& effects) {
+  static bool AsksForPromises(const raft::Effects& effects) {
     return std::any_of(effects.send_now.begin(), effects.send_now.end(), [](const auto& message) {
       const auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body);
       return heartbeat != nullptr && heartbeat->stamp_ns > 0;

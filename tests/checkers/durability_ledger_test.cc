@@ -134,6 +134,15 @@ TEST_F(DurabilityLedgerTest, TheDiskMayBeAheadOfWhatWasReported) {
   EXPECT_FALSE(ledger_.OnPowerLost(kNode, kGroup)) << "covered by a snapshot";
 }
 
+TEST_F(DurabilityLedgerTest, ALaterLeaderMayReplaceAnEntryByOneOfAnOlderTerm) {
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 3)}, 3);
+  image_.state->hard_state.term = Term(4);
+  image_.state->entries.back() = LedgerEntry(2, 2);
+  ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "the disk holds another one, of term 2");
+  image_.state->entries.push_back(LedgerEntry(3, 4));
+  EXPECT_FALSE(ledger_.OnPowerLost(kNode, kGroup));
+}
+
 TEST_F(DurabilityLedgerTest, WhatARestartRecoversIsComparedWithWhatWasReported) {
   Durable({LedgerEntry(1, 1), LedgerEntry(2, 1)}, 1);
   RecoveredState recovered = *image_.state;
