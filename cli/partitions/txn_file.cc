@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -53,7 +54,9 @@ std::string EncodeSavedTransaction(const SavedTransaction& saved) {
 }
 
 absl::StatusOr<SavedTransaction> DecodeSavedTransaction(const std::string& text) {
-  ASSIGN_OR_RETURN(const std::string body, replica::BodyOf(text));
+  // A script that passes the file on may change how its line ends.
+  const std::string line = absl::StrCat(absl::StripTrailingAsciiWhitespace(text), "\n");
+  ASSIGN_OR_RETURN(const std::string body, replica::BodyOf(line));
   const std::vector<std::string> words = absl::StrSplit(body, ' ');
   std::string request;
   absl::Status malformed = absl::DataLossError("malformed");

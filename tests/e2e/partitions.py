@@ -223,6 +223,8 @@ def transactions_span_processes(tools, directory):
             check(cluster.txn_ok(name, "get", "alice") == "alice\n100\n", "a read in a transaction")
             cluster.txn_ok(name, "put", "alice", "70")
             cluster.txn_ok(name, "add", "zoe", "30")
+        with open(os.path.join(directory, "one"), "r+") as saved:
+            saved.truncate(len(saved.read().rstrip()))  # as $(cat FILE) passes it on
         check(cluster.txn_ok("one", "range") == "alice\n70\nzoe\n30\n", "a transaction does not see its own writes")
         check(cluster.ok("ranges", "get", "zoe") == "zoe\n0\n", "others see what is not committed")
         check("commit or abort it" in cluster.txn("one", "begin").stderr, "a second begin replaces the transaction")
