@@ -14,8 +14,9 @@
 namespace lockstep::ranges {
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
-                 Partitions::FindMap find_map, Duration request_timeout)
+                 Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout)
     : environment_(environment),
+      is_disk_short_(std::move(is_disk_short)),
       request_timeout_(request_timeout),
       partitions_(environment, clock, std::move(find_map)),
       committer_({partitions_, settler_, concluder_, reader_, counts_, environment.random}) {}
@@ -41,6 +42,7 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        RETURN_IF_ERROR(CheckSpace(fiber, request));
         return committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
       });
   edge::AddMethod<v1::OutcomeRequest, v1::OutcomeResponse>(
@@ -62,6 +64,17 @@ absl::Status Gateway::Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& 
   response.set_read_stamp(stamp);
   response.set_transaction_id(MakeId(stamp, environment_.random.Draw("ranges.id")));
   return absl::OkStatus();
+}
+
+// Deletions pass, because they are how room is made.
+absl::Status Gateway::CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const {
+  const bool only_deletes = std::ranges::all_of(request.writes(), [](const v1::Write& write) {
+    return write.op() == v1::Write::DELETE || write.op() == v1::Write::DELETE_RANGE;
+  });
+  if (only_deletes || !is_disk_short_(fiber)) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      "this node's disk has too little space left: delete keys, or enlarge the disk" +
+      std::string(kNothingHappened));
 }
 
 absl::Status Gateway::Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,

@@ -20,9 +20,12 @@ namespace lockstep::ranges {
 // Belongs to shard 0, and borrows its environment. Keeps nothing that a client would miss.
 class Gateway final {
  public:
+  // Whether this node's disk is too full for new values. May suspend.
+  using IsDiskShort = std::function<bool(Fiber&)>;
+
   // A call takes `request_timeout` at most, and so does each page of a scan.
   Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
-          Partitions::FindMap find_map, Duration request_timeout);
+          Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout);
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
@@ -39,11 +42,13 @@ class Gateway final {
  private:
   MonoTime DeadlineOf(Fiber& fiber, const edge::GrpcRequest& call) const;
   absl::Status Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& response);
+  absl::Status CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const;
   absl::Status Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
                        v1::OutcomeResponse& response);
   absl::Status Scan(Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream);
 
   runtime::Environment& environment_;
+  const IsDiskShort is_disk_short_;
   const Duration request_timeout_;
   GatewayCounts counts_;
   Partitions partitions_;

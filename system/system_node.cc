@@ -6,6 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "kv/api/caller.h"
+#include "kv/api/space.h"
 #include "kv/auto_compaction.h"
 #include "ranges/gateway.h"
 #include "system/admin_service.h"
@@ -39,6 +40,8 @@ class SystemNode final {
       : setup_(std::move(setup)),
         environment_(environment),
         follower_(main, environment.trace),
+        main_caller_(main, environment, setup_->kv.cluster, setup_->kv.service),
+        space_(main_caller_, {.disk_reserve_bytes = setup_->node.disk_reserve_bytes}),
         rows_(follower_, environment, setup_->kv.service.peer_scheme),
         ports_(
             {follower_, setup_->node, setup_->kv, environment.trace,
@@ -46,6 +49,7 @@ class SystemNode final {
         gateway_(
             environment, follower_.system(),
             [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
+            [this](Fiber& fiber) { return space_.IsShort(fiber); },
             setup_->kv.service.request_timeout),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime}) {}
@@ -107,6 +111,8 @@ class SystemNode final {
   runtime::Environment& environment_;
   std::shared_ptr<const ranges::PartitionMap> map_;
   CatalogFollower follower_;
+  kv::Caller main_caller_;
+  kv::Space space_;
   ClusterRows rows_;
   KeyspacePorts ports_;
   ranges::Gateway gateway_;

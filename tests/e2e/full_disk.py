@@ -202,10 +202,58 @@ def three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing(tools, direct
     filled(tools, directory, 200, ["--disk-reserve-bytes", "0"], is_filled_up=True)
 
 
+def partitions_leave_the_reserve_and_outlive_full_disks(tools, directory):
+    disks = [SmallDisk(os.path.join(directory, name), 200) for name in ("n1", "n2", "n3")]
+    try:
+        with Cluster(tools.serve, 3, directory) as cluster:
+            cluster.start()
+            tools.await_leader(cluster.nodes)
+            fill_partitions(tools, cluster, disks)
+    finally:
+        for disk in disks:
+            disk.unmount()
+
+
+def fill_partitions(tools, cluster, disks):
+    def call(*words, stdin="", endpoints=cluster.endpoints()):
+        return run([tools.lockstep, *words, "--endpoints", endpoints], stdin=stdin)
+
+    check(call("admin", "partitions", "create", "--split-at", "m").returncode == 0, "no partitions")
+    acknowledged = {}
+    for count in range(300):
+        key, value = "az"[count % 2] + str(count), os.urandom(VALUE_BYTES // 2).hex()
+        done = call("ranges", "put", key, stdin=value)
+        if done.returncode != 0:
+            break
+        acknowledged[key] = value
+    check("too little space" in done.stderr and "nothing happened" in done.stderr, "the refusal says: " + done.stderr)
+    check(len(acknowledged) > 20, "hardly anything was put")
+    check(call("ranges", "delete", "a0").returncode == 0, "a deletion is refused, too")
+    del acknowledged["a0"]
+
+    for disk in disks:
+        disk.fill()
+    # Their outcomes may be unknown. The two counters must stay equal.
+    for _ in range(3):
+        call("ranges", "batch", "add", "a", "1", "add", "z", "1")
+    for disk in disks:
+        disk.empty()
+        disk.grow(800)
+    for node in cluster.nodes:
+        wait_until("it takes writes again",
+                   lambda: call("ranges", "batch", "add", "a", "1", "add", "z", "1", endpoints=node.client).returncode == 0, 60)
+    _, left, _, right = call("ranges", "get", "a", "z").stdout.split()
+    check(left == right, "half of a transaction is there: %s and %s" % (left, right))
+    for key, value in acknowledged.items():
+        check(call("ranges", "get", key).stdout.split() == [key, value], key + " is lost")
+    check(call("ranges", "get", "a0").stdout == "", "a deleted key is back")
+
+
 if __name__ == "__main__":
     if shutil.which("etcdctl") is None:
         print("skipped: there is no etcdctl")
         sys.exit(SKIPPED)
     enter_mount_namespace()
     main([three_nodes_with_default_flags_on_small_disks_lose_nothing,
-          three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing])
+          three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing,
+          partitions_leave_the_reserve_and_outlive_full_disks])
