@@ -29,9 +29,13 @@ absl::StatusOr<std::vector<NodeId>> Departing(Fiber& fiber, replica::GroupClient
 absl::Status KeepAbsent(Fiber& fiber, replica::GroupClient group, std::vector<NodeId>& nodes) {
   if (nodes.empty()) return absl::OkStatus();
   const MonoTime deadline = fiber.now() + kDepartureTimeout;
-  RETURN_IF_ERROR(group.CatchUp(fiber, deadline));
-  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, group.Status(fiber, deadline));
-  for (const NodeId member : raft::Members(status.configuration)) std::erase(nodes, member);
+  const auto newest_members =
+      [deadline](Fiber& serving, replica::Replica& replica) -> absl::StatusOr<std::vector<NodeId>> {
+    RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
+    return raft::Members(replica.status().configuration);
+  };
+  ASSIGN_OR_RETURN(const std::vector<NodeId> members, group.Ask(fiber, deadline, newest_members));
+  for (const NodeId member : members) std::erase(nodes, member);
   return absl::OkStatus();
 }
 

@@ -6,8 +6,18 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
+#include "framework/node/mutants.h"
 
 namespace lockstep::replica {
+
+absl::Status ShardDirectory::Slot::CheckNotSetBack(const Replica& replica) const {
+  const auto found = shown.find(replica.group());
+  if (found == shown.end() || replica.raft().applied() >= found->second ||
+      mutant::Enabled(mutant::kM463ReopenedShardAnswersFromOlderState)) {
+    return absl::OkStatus();
+  }
+  return absl::UnavailableError("the state of this node is being rebuilt");
+}
 
 absl::Status GroupClient::NotUp(GroupId group) {
   return absl::UnavailableError(absl::StrCat("group ", group.value(), " is not up on this node"));
@@ -42,7 +52,11 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
         if (slot.shard == nullptr || slot.requests == nullptr || slot.requests->cancelled()) return;
         slot.requests->Spawn("group.request", [&slot, group, reply, run](Fiber& serving) {
           Replica* const replica = slot.shard->group(group);
-          if (replica != nullptr) run(serving, *replica);
+          if (replica != nullptr) {
+            run(serving, *replica);
+            raft::Index& shown = slot.shown[group];
+            shown = std::max(shown, replica->raft().applied());
+          }
           reply(slot.shard->environment().mailbox,
                 replica != nullptr ? absl::OkStatus() : NotUp(group));
         });
@@ -64,11 +78,15 @@ absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string comma
 
 absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request,
                                                Consistency consistency, MonoTime deadline) {
-  return Ask(
-      fiber, deadline,
-      [request = std::move(request), consistency, deadline](Fiber& serving, Replica& replica) {
-        return replica.Query(serving, request, consistency, deadline);
-      });
+  return Ask(fiber, deadline,
+             [request = std::move(request), consistency, deadline,
+              &slot = directory_.slot(directory_.ShardOf(group_))](
+                 Fiber& serving, Replica& replica) -> absl::StatusOr<std::string> {
+               if (consistency != Consistency::kLinearizable) {
+                 RETURN_IF_ERROR(slot.CheckNotSetBack(replica));
+               }
+               return replica.Query(serving, request, consistency, deadline);
+             });
 }
 
 absl::Status GroupClient::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {

@@ -38,6 +38,12 @@ class ShardDirectory final {
     // The hosted groups that shard 0 has asked for (group_host.h).
     std::map<GroupId, HostedGroup> wanted;
     fiber::WaitQueue more_wanted;
+    // How far each group had applied when it last answered another shard.
+    std::map<GroupId, raft::Index> shown;
+
+    // A shard that opens its store again starts from an older state, while requests on other shards
+    // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
+    absl::Status CheckNotSetBack(const Replica& replica) const;
   };
   Slot& slot(ShardId id) { return slots_.at(id.value()); }
   // What the shard's disk has done, whether or not it is up. Only from that shard's thread.
@@ -101,7 +107,7 @@ class GroupClient {
   virtual absl::StatusOr<std::string> Query(Fiber& fiber, std::string request,
                                             Consistency consistency, MonoTime deadline);
   // See Replica. A linearizable Query in two steps, for whoever has to wait for something else in
-  // between: the serializable Query that follows is as good as a linearizable one.
+  // between: the serializable Query that follows is as good as a linearizable one, or UNAVAILABLE.
   virtual absl::Status CatchUp(Fiber& fiber, MonoTime deadline,
                                Duration max_staleness = Duration(0));
   // Calls `read` on the group's shard with the state as it is then, which stays as it is for as

@@ -52,8 +52,13 @@ class PieceSender final {
     });
   }
 
-  void Run(Fiber& fiber, Replica* replica, const StateReader& read) {
+  void Run(Fiber& fiber, const ShardDirectory::Slot& slot, GroupId group, const StateReader& read) {
+    Replica* const replica = slot.shard->group(group);
     if (replica == nullptr) return;
+    if (absl::Status behind = slot.CheckNotSetBack(*replica); !behind.ok()) {
+      end_ = std::move(behind);
+      return;
+    }
     end_ = ReadFrom(fiber, *replica, read, [this](Fiber& giving, std::string piece) {
       return Give(giving, std::move(piece));
     });
@@ -142,7 +147,7 @@ absl::Status GroupClient::ReadState(Fiber& fiber, StateReader read,
       link->news.WakeAll();
     });
     slot.requests->Spawn("group.state", [&slot, &mailbox, group, link, taker, read](Fiber& giving) {
-      PieceSender(link, mailbox, taker).Run(giving, slot.shard->group(group), read);
+      PieceSender(link, mailbox, taker).Run(giving, slot, group, read);
     });
   });
   return receiver.Run(fiber, take);

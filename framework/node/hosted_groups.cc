@@ -40,8 +40,14 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
       [first = GroupClient(environment, directory_, options_.group)](
           Fiber& asking,
           MonoTime deadline) mutable -> absl::StatusOr<std::shared_ptr<const MemberList>> {
-    RETURN_IF_ERROR(first.CatchUp(asking, deadline));
-    return first.Members(asking, deadline);
+    // In one question, because the shard may open its store again between two.
+    return first.Ask(
+        asking, deadline,
+        [deadline](Fiber& serving,
+                   Replica& main) -> absl::StatusOr<std::shared_ptr<const MemberList>> {
+          RETURN_IF_ERROR(main.CatchUp(serving, deadline));
+          return main.members();
+        });
   };
   replica.bootstrap.voters = group.voters;
   if (mutant::Enabled(mutant::kM459HostedGroupBeginsWithMembersOfNow)) {

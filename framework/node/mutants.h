@@ -30,6 +30,8 @@ inline constexpr Id kM293SpaceCountsAsFailure{293};
 inline constexpr Id kM294NeverTakenBack{294};
 // A node begins a hosted group with the members of today, and not with its first voters.
 inline constexpr Id kM459HostedGroupBeginsWithMembersOfNow{459};
+// A shard that has opened its store again answers from a state older than the one it has shown.
+inline constexpr Id kM463ReopenedShardAnswersFromOlderState{463};
 
 }  // namespace lockstep::mutant
 

@@ -8,6 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/mutant_on.h"
+#include "framework/node/group_client.h"
+#include "framework/node/mutants.h"
 #include "framework/store/memory_store.h"
 #include "tests/framework/edge/memory_network.h"
 #include "tests/framework/log/log_test_support.h"
@@ -16,21 +19,20 @@
 namespace lockstep::replica {
 namespace {
 
+// Between two shards on one scheduler.
+class DirectMailbox final : public runtime::Mailbox {
+ public:
+  void Post(ShardId /*to*/, absl::AnyInvocable<void()> deliver) override { deliver(); }
+  uint32_t shard_count() const override { return 2; }
+};
+
 // Shards of nodes that share a clock and a network in memory.
 class ShardTest : public testing::Test, protected runtime::Clock, protected runtime::Random {
  protected:
   struct Node final {
     Node(ShardTest& test, uint64_t number)
-        : environment{NodeId(number),
-                      ShardId(0),
-                      test.scheduler_,
-                      test,
-                      test,
-                      test.network_,
-                      disk,
-                      test.forbidden_,
-                      test.forbidden_,
-                      test.forbidden_,
+        : environment{NodeId(number), ShardId(0), test.scheduler_, test,          test,
+                      test.network_,  disk,       test.forbidden_, test.mailbox_, test.forbidden_,
                       test.trace_} {}
 
     MemoryDisk disk;
@@ -90,16 +92,20 @@ class ShardTest : public testing::Test, protected runtime::Clock, protected runt
     for (auto& node : nodes_) Kill(*node);
   }
 
-  absl::StatusOr<std::string> Propose(Node& node, GroupId group, const std::string& command) {
-    std::optional<absl::StatusOr<std::string>> result;
+  template <typename Work>
+  auto Run(Work work) {
+    std::optional<std::invoke_result_t<Work&, Fiber&>> result;
     fiber::Scope scope(scheduler_);
-    scope.Spawn("test", [&](Fiber& fiber) {
-      result = node.shard->group(group)->Propose(fiber, command, fiber.now() + Seconds(20));
-    });
+    scope.Spawn("test", [&](Fiber& fiber) { result = work(fiber); });
     for (scheduler_.RunReady(); !result.has_value(); scheduler_.RunReady()) {
       scheduler_.AdvanceTo(scheduler_.next_deadline());
     }
     return *std::move(result);
+  }
+  absl::StatusOr<std::string> Propose(Node& node, GroupId group, const std::string& command) {
+    return Run([&](Fiber& fiber) {
+      return node.shard->group(group)->Propose(fiber, command, fiber.now() + Seconds(20));
+    });
   }
 
   // Clock, Random
@@ -110,6 +116,7 @@ class ShardTest : public testing::Test, protected runtime::Clock, protected runt
   fiber::Scheduler scheduler_;
   edge::MemoryNetwork network_;
   Forbidden forbidden_;
+  DirectMailbox mailbox_;
   NoTrace trace_;
   uint64_t drawn_ = 0;
   std::shared_ptr<const MemberList> members_;
@@ -147,6 +154,47 @@ TEST_F(ShardTest, NodesAnswerForEachOtherAndGoOnWithoutOne) {
   Kill(*leader);
   Node& other = leader == nodes_[0].get() ? *nodes_[1] : *nodes_[0];
   EXPECT_EQ(Propose(other, kFirst, "z").value(), text + "z");
+}
+
+// A linearizable read in two steps, from shard 0, while shard 1 opens its store again between them.
+TEST_F(ShardTest, AShardThatStartsAgainShowsNoOlderStateThanBefore) {
+  Start(3, {kFirst});
+  Node& node = *nodes_[0];
+  CHECK_OK(Propose(*nodes_[1], kFirst, "a").status());
+  ShardDirectory directory(2);
+  fiber::Scope requests(scheduler_);
+  ShardDirectory::Slot& slot = directory.slot(ShardId(1));
+  slot.shard = node.shard.get();
+  slot.requests = &requests;
+  GroupClient client(node.environment, directory, kFirst);
+  const auto catch_up = [&](Fiber& fiber) {
+    return client.CatchUp(fiber, fiber.now() + Seconds(20));
+  };
+  const auto query = [&](Fiber& fiber) {
+    return client.Query(fiber, "", Consistency::kSerializable, fiber.now() + Seconds(1));
+  };
+  const auto read_state = [&](Fiber& fiber) {
+    return client.ReadState(
+        fiber, [](Fiber&, const auto&, const auto&) { return absl::OkStatus(); },
+        [](Fiber&, const std::string&) {});
+  };
+  CHECK_OK(Run(catch_up));
+  EXPECT_EQ(Run(query).value(), "a");
+
+  for (auto& one : nodes_) Kill(*one);
+  CHECK_OK(Run([&](Fiber& fiber) { return node.store.Group(kFirst)->Clear(fiber); }));
+  Boot(node, {kFirst});
+  slot.shard = node.shard.get();
+  EXPECT_TRUE(absl::IsUnavailable(Run(query).status()));
+  EXPECT_TRUE(absl::IsUnavailable(Run(read_state)));
+  mutant::Plant(mutant::kM463ReopenedShardAnswersFromOlderState);
+  EXPECT_EQ(Run(query).value(), "") << "the write is missing";
+  mutant::Plant(mutant::Id::kNone);
+
+  Boot(*nodes_[1], {kFirst});
+  CHECK_OK(Run(catch_up));
+  EXPECT_EQ(Run(query).value(), "a");
+  EXPECT_TRUE(Run(read_state).ok());
 }
 
 TEST_F(ShardTest, ADamagedLogIsAnErrorWhereNobodyHasTheRest) {
