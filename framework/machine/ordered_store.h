@@ -32,8 +32,9 @@ inline constexpr size_t kColumnCount = 4;
 
 // Walks keys in byte order. Sees one instant of the store (plus the batch, for transactions).
 // Every move may suspend. Errors (I/O, corruption) end the walk: Valid() is false and status() says
-// why. The key and value stay valid until the next move. Must not outlive its view. In a
-// transaction, each move sees the changes made until then, so a walk may delete what it walks over.
+// why, also after another seek. The key and value stay valid until the next move. Must not outlive
+// its view. In a transaction, each move sees the changes made until then, so a walk may delete what
+// it walks over.
 class Iterator {
  public:
   virtual ~Iterator() = default;

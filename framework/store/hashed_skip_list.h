@@ -1,8 +1,8 @@
 // HashedSkipList: all versions of all keys of one memtable, in RocksDB's order.
 //
-// A skip list orders the distinct keys, a hash table finds one, and each key has a list of its
-// versions. So an overwrite and a point read search nothing, and neither does a key that directly
-// follows the one inserted before it. docs/decisions/0049-a-memtable-of-our-own.md has the reasons.
+// A hash table finds a key, and each key has a list of its versions. So neither a write nor a point
+// read searches. New keys are sorted into a skip list when somebody seeks; for a memtable that
+// nobody scans, the flush's thread does that. docs/decisions/0049 has the reasons.
 #ifndef LOCKSTEP_FRAMEWORK_STORE_HASHED_SKIP_LIST_H_
 #define LOCKSTEP_FRAMEWORK_STORE_HASHED_SKIP_LIST_H_
 
@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <string_view>
 #include <vector>
 
@@ -21,8 +22,9 @@ namespace lockstep::store {
 // (little-endian; a higher tag is newer), and a value that this class never reads. Entries are
 // ordered by key, then newest first.
 //
-// One thread writes; any number read at the same time, without a lock. Nothing is ever removed. The
-// memory of entries is the caller's and outlives the list. Does not suspend.
+// One thread writes; any number read at the same time. A thread waits only while another one sorts
+// new keys. Nothing is ever removed. The memory of entries is the caller's and outlives the list.
+// Does not suspend.
 class HashedSkipList final {
   struct Node;
 
@@ -65,11 +67,12 @@ class HashedSkipList final {
   // The newest version of the key whose tag is at most the target's; the end if there is none.
   // Walks over the newer versions.
   Position Find(Target target) const;
-  // The first entry that is not before the target.
+  // The first entry that is not before the target. A walk from one of these three positions meets
+  // all entries that were inserted before the call, and may miss later ones.
   Position Seek(Target target) const;
   Position First() const;
   Position Last() const;
-  // REQUIRES, all three: !at.is_end().
+  // REQUIRES, all three: !at.is_end(). The first two take no position that Find returned.
   Position Next(Position at) const;
   Position Previous(Position at) const;
   // The next older version of the same key, or the end.
@@ -82,28 +85,46 @@ class HashedSkipList final {
   static constexpr size_t kHeightMax = 12;
   // Users choose keys, so a bucket may hold any number. Beyond this many the skip list is asked.
   static constexpr size_t kBucketStepsMax = 8;
+  // The writer sorts after so many new keys, which bounds the pause of the next seek.
+  static constexpr size_t kUnsortedKeysMax = 65'536;
 
   using Link = std::atomic<Node*>;
   // The last node before some key at each level; null stands for the head.
   using Predecessors = std::array<Node*, kHeightMax>;
 
+  struct Hash final {
+    size_t bucket;
+    uint16_t filter_bits;
+  };
+
   static Position AtOrBelow(Node* first, uint64_t tag);
   static Position NewestOf(Node* first);
-  size_t BucketOf(std::string_view key) const;
+  Hash HashOf(std::string_view key) const;
   Node* After(Node* node, size_t level) const;
   // The first version of the key; null if the key is not there.
-  Node* FindKey(std::string_view key, size_t bucket) const;
-  // The first version of the first key that is not before `key`, or null.
+  Node* FindKey(std::string_view key, Hash hash) const;
+  // The first version of the first key that is not before `key`, or null. Of sorted keys only.
   Node* Search(std::string_view key, Predecessors& before) const;
-  bool FollowsLastInserted(std::string_view key) const;
-  void InsertKey(Node* node, std::string_view key);
+  void AddKey(Node* node, Hash hash);
+  // Links all keys into the skip list that are not in it yet.
+  void SortNewKeys() const;
+  // REQUIRES, both: sorting_ is held.
+  bool FollowsLastLinked(std::string_view key) const;
+  void LinkKey(Node* node, std::string_view key) const;
 
   std::vector<Link> buckets_;
-  std::array<Link, kHeightMax> head_{};
+  // A Bloom filter for each bucket: reading the keys of a bucket costs a cache miss each.
+  std::vector<std::atomic<uint16_t>> filters_;
+  Link newest_key_{nullptr};
   std::atomic<uint64_t> size_{0};
   // The writer's alone.
-  Predecessors last_inserted_{};  // of the place behind the last new key
-  size_t reserved_height_ = 0;
+  uint64_t keys_ = 0;
+  uint64_t highest_tag_ = 0;
+
+  mutable std::mutex sorting_;  // held to change what follows, and the links of the skip list
+  mutable std::array<Link, kHeightMax> head_{};
+  mutable Link newest_sorted_key_{nullptr};
+  mutable Predecessors last_linked_{};  // of the place behind the key that was linked last
 };
 
 }  // namespace lockstep::store

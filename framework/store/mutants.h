@@ -24,6 +24,12 @@ inline constexpr Id kM272TornManifestStays{272};
 inline constexpr Id kM420ViewReadsNewestVersion{420};
 // A new key is linked behind the one before it, without a look at what follows there.
 inline constexpr Id kM421KeyInsertedOutOfOrder{421};
+// A memtable leaves out a new key when it sorts them, so that only point reads find it.
+inline constexpr Id kM470NewKeyNotSorted{470};
+// A walk over a batch does not see the batch's latest changes.
+inline constexpr Id kM471WalkSkipsLatestChanges{471};
+// A seek forgets that the walk before it failed.
+inline constexpr Id kM473SeekClearsError{473};
 
 }  // namespace lockstep::mutant
 

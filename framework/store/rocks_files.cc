@@ -10,10 +10,12 @@
 #include <cerrno>
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/manifest_check.h"
 #include "framework/store/mutants.h"
@@ -61,24 +63,33 @@ bool IsLost(const rocksdb::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<uint64_t> RocksFiles::VerifyNext(Fiber& fiber, std::string* after) {
+// A listing copies the keys of all files under RocksDB's mutex, which is too much for every step of
+// a pass.
+void RocksFiles::ListTables() {
+  uint64_t version = 0;
+  CHECK(reader_.db().GetAggregatedIntProperty(rocksdb::DB::Properties::kCurrentSuperVersionNumber,
+                                              &version));
+  if (std::exchange(listed_version_, version) == version) return;
   std::vector<rocksdb::LiveFileMetaData> files;
   reader_.db().GetLiveFilesMetaData(&files);
-  const rocksdb::LiveFileMetaData* next = nullptr;
-  for (const rocksdb::LiveFileMetaData& file : files) {
-    if (file.name > *after && (next == nullptr || file.name < next->name)) next = &file;
-  }
-  *after = next == nullptr ? "" : next->name;
-  if (next == nullptr) return CheckTheManifest(fiber);
-  const absl::Status status = CheckTable(fiber, *next, kUnreadablePasses);
-  if (absl::IsDataLoss(status)) return status;
-  // A device that does not answer now may do so in the next pass.
-  return next->size;
+  tables_.clear();
+  for (const rocksdb::LiveFileMetaData& file : files) tables_[file.name] = file.size;
 }
 
-absl::Status RocksFiles::CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaData& file,
-                                    int attempts_max) {
-  const std::string path = file.db_path + file.name;
+absl::StatusOr<uint64_t> RocksFiles::VerifyNext(Fiber& fiber, std::string* after) {
+  ListTables();
+  const auto next = tables_.upper_bound(*after);
+  *after = next == tables_.end() ? "" : next->first;
+  if (after->empty()) return CheckTheManifest(fiber);
+  const uint64_t bytes = next->second;
+  const absl::Status status = CheckTable(fiber, *after, kUnreadablePasses);
+  if (absl::IsDataLoss(status)) return status;
+  // A device that does not answer now may do so in the next pass.
+  return bytes;
+}
+
+absl::Status RocksFiles::CheckTable(Fiber& fiber, const std::string& name, int attempts_max) {
+  const std::string path = options_.path + name;
   rocksdb::Status status;
   bool gives_rest = false;
   const auto verify = [&] {
@@ -88,21 +99,21 @@ absl::Status RocksFiles::CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaDat
       if (status.ok() || status.IsNotFound() || status.IsPathNotFound()) return;
     }
     // A device that gives back nothing at all is gone, and may come back with everything.
-    gives_rest = status.IsCorruption() || ReadsAnotherFile(file.name);
+    gives_rest = status.IsCorruption() || ReadsAnotherFile(name);
   };
   Run(fiber, verify);
   // A compaction may have removed it meanwhile.
   const bool is_gone =
       !status.ok() && reader_.db().GetFileSystem()->FileExists(path, {}, nullptr).IsNotFound();
   if (status.ok() || is_gone) {
-    unreadable_.erase(file.name);
+    unreadable_.erase(name);
     return absl::OkStatus();
   }
   if (!status.IsCorruption()) {
     // Planted bug M270: any failure will do.
     const bool counts =
         (IsLost(status) && gives_rest) || mutant::Enabled(mutant::kM270DirectReadsDemanded);
-    if (!counts || ++unreadable_[file.name] < attempts_max) return FromRocks(status);
+    if (!counts || ++unreadable_[name] < attempts_max) return FromRocks(status);
   }
   const absl::Status damage = absl::DataLossError(
       absl::StrCat("the file ", path, " is damaged: ", FromRocks(status).message()));
@@ -160,7 +171,7 @@ absl::Status RocksFiles::ReadAgain(Fiber& fiber) {
   absl::Status found;
   for (const rocksdb::LiveFileMetaData& file : files) {
     if (knows && !is_named(file)) continue;
-    const absl::Status status = CheckTable(fiber, file, kUnreadableCalls);
+    const absl::Status status = CheckTable(fiber, file.name, kUnreadableCalls);
     if (absl::IsDataLoss(status)) return status;
     if (!status.ok()) found = status;
   }

@@ -12,10 +12,6 @@
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_store.h"
 
-namespace rocksdb {
-struct LiveFileMetaData;
-}
-
 namespace lockstep::store {
 
 // What it finds damaged the reader is told of. Owned by the store; the reader outlives it.
@@ -29,9 +25,11 @@ class RocksFiles final {
   absl::Status ReadAgain(Fiber& fiber);
 
  private:
+  // Brings tables_ up to date.
+  void ListTables();
   // Reads a live file whole. OK also if it is gone. UNAVAILABLE: it cannot be read. DATA_LOSS: it
   // is damaged, or the medium has said so many times in a row that it has lost some of it.
-  absl::Status CheckTable(Fiber& fiber, const rocksdb::LiveFileMetaData& file, int attempts_max);
+  absl::Status CheckTable(Fiber& fiber, const std::string& name, int attempts_max);
   // Whether the device gives bytes of a file other than `table`. Blocks.
   bool ReadsAnotherFile(const std::string& table) const;
   // How many bytes it read.
@@ -41,6 +39,8 @@ class RocksFiles final {
 
   const RocksReader& reader_;
   const RocksStoreOptions options_;
+  std::map<std::string, uint64_t> tables_;  // names with a leading slash, and sizes
+  uint64_t listed_version_ = 0;
   std::map<std::string, int> unreadable_;  // files, and in how many passes by now
 };
 

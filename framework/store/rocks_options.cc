@@ -7,6 +7,7 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/store/file_cuts.h"
 #include "framework/store/rocks_memtable.h"
 #include "framework/store/table_check.h"
 
@@ -204,6 +206,15 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
   if (column == machine::Column::kIndex && embedded) {
     // Small rows: merging files early costs little, and a walk looks into fewer of them.
     to.level0_file_num_compaction_trigger = 2;
+  }
+  if (column == machine::Column::kIndex && !embedded) {
+    to.sst_partitioner_factory = CutsBetweenKindsOfRows();
+    // A flush is one file, which may overlap all of level 1. So little is kept there.
+    to.max_bytes_for_level_base /= 8;
+    // The deletions of old revisions are too small to fill a level, and would stay above their
+    // rows.
+    to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(
+        /*sliding_window_size=*/0, /*deletion_trigger=*/0, /*deletion_ratio=*/0.75));
   }
   return to;
 }

@@ -3,6 +3,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
+#include <rocksdb/perf_context.h>
 
 #include <algorithm>
 
@@ -10,6 +11,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/mutants.h"
+#include "framework/store/prefetch.h"
 #include "framework/store/rocks_errors.h"
 
 namespace lockstep::store {
@@ -17,6 +19,7 @@ namespace {
 
 // How many misses of a batch are read on the shard's thread before one goes to the Offload.
 constexpr uint64_t kBatchMissesAtOnce = 16;
+constexpr size_t kPrefetchBytes = 768;
 
 using machine::Column;
 
@@ -44,9 +47,10 @@ bool IsMiss(const rocksdb::Status& status, const rocksdb::PinnableSlice& value) 
 template <typename Move>
 void Counted(ScanCompaction* scans, const Move& move) {
   if (scans == nullptr) return move();
-  const uint64_t before = ScanCompaction::RowsPassed();
+  const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+  const uint64_t before = ScanCompaction::RowsPassed(counts);
   move();
-  scans->NoteMove(ScanCompaction::RowsPassed() - before);
+  scans->NoteMove(ScanCompaction::RowsPassed(counts) - before);
 }
 
 std::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
@@ -260,29 +264,40 @@ void RocksCursor::Position(rocksdb::Iterator& at, Move move, std::string_view ke
 void RocksCursor::Go(Fiber&, Move move, std::string_view key) {
   const PrefixedKey target(prefix_, key);
   if (at_ == nullptr) at_ = NewIterator();
+  // RocksDB's seek clears an error. A caller that checks the status after several walks would then
+  // take a walk that failed for a complete one.
+  if (!at_->status().ok() && !mutant::Enabled(mutant::kM473SeekClearsError)) return;
   Counted(reader_.scans(column_), [&] { Position(*at_, move, target.bytes()); });
+  NoteKey();
 }
 
 void RocksCursor::Next(Fiber&) {
   CHECK(Valid());
   Counted(reader_.scans(column_), [&] { at_->Next(); });
+  NoteKey();
 }
 
 void RocksCursor::Previous(Fiber&) {
   CHECK(Valid());
   Counted(reader_.scans(column_), [&] { at_->Prev(); });
+  NoteKey();
 }
 
-bool RocksCursor::Valid() const { return at_ != nullptr && at_->Valid(); }
+void RocksCursor::NoteKey() {
+  key_ = at_->Valid() ? std::optional(ToView(at_->key()).substr(kPrefixBytes)) : std::nullopt;
+}
 
 std::string_view RocksCursor::key() const {
   CHECK(Valid());
-  return ToView(at_->key()).substr(kPrefixBytes);
+  return *key_;
 }
 
 std::string_view RocksCursor::value() const {
   CHECK(Valid());
-  return ToView(at_->value());
+  const std::string_view value = ToView(at_->value());
+  // In a file's block the next rows follow this one.
+  Prefetch(value.data(), kPrefetchBytes, std::min(value.size(), kPrefetchBytes));
+  return value;
 }
 
 absl::Status RocksCursor::status() const {

@@ -143,7 +143,7 @@ class RocksCursor final {
   void Next(Fiber& fiber);
   void Previous(Fiber& fiber);
 
-  bool Valid() const;
+  bool Valid() const { return key_.has_value(); }
   std::string_view key() const;  // without the prefix
   std::string_view value() const;
   absl::Status status() const;
@@ -155,6 +155,7 @@ class RocksCursor final {
   std::unique_ptr<rocksdb::Iterator> NewIterator() const;
   static void Position(rocksdb::Iterator& at, Move move, std::string_view key);
   void Go(Fiber& fiber, Move move, std::string_view key);
+  void NoteKey();
 
   const RocksReader& reader_;
   const machine::Column column_;
@@ -162,6 +163,7 @@ class RocksCursor final {
   const std::unique_ptr<const Bounds> bounds_;  // of the group; at_ refers to them
   const rocksdb::Snapshot* const snapshot_;
   std::unique_ptr<rocksdb::Iterator> at_;
+  std::optional<std::string_view> key_;  // of at_, which takes several virtual calls to ask
 };
 
 }  // namespace lockstep::store

@@ -450,6 +450,10 @@ absl::Status OpenStore::Flush(Fiber& fiber) {
 
 // Never the waiting CompactRange: files are marked, and the background takes them in its own time.
 absl::Status OpenStore::StartCompaction() {
+  // The latest deletions are in memory, and their files come too late for the request below.
+  for (const FlushMarker& mark : database_->flush_markers) {
+    if (mark) mark();
+  }
   RETURN_IF_ERROR(StartFlush());
   for (rocksdb::ColumnFamilyHandle* const column : database_->handles) {
     const rocksdb::Status status =

@@ -2,6 +2,8 @@
 
 #include <rocksdb/write_batch.h>
 
+#include <functional>
+
 #include "framework/base/check.h"
 
 namespace lockstep::store {
@@ -74,7 +76,7 @@ absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch
       CHECK(
           (change.value ? batch.Put(to, key, ToSlice(*change.value)) : batch.Delete(to, key)).ok());
     };
-    overlays_[slot]->ForEach(delete_rows, write);
+    overlays_[slot]->ForEach(std::cref(delete_rows), std::cref(write), WriteOverlay::Order::kAny);
   }
   return status;
 }

@@ -33,8 +33,7 @@ uint64_t RowsInFiles(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* column) {
 
 }  // namespace
 
-uint64_t ScanCompaction::RowsPassed() {
-  const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+uint64_t ScanCompaction::RowsPassed(const rocksdb::PerfContext& counts) {
   return counts.internal_key_skipped_count + counts.internal_delete_skipped_count;
 }
 

@@ -11,6 +11,7 @@
 namespace rocksdb {
 class ColumnFamilyHandle;
 class DB;
+struct PerfContext;
 }  // namespace rocksdb
 
 namespace lockstep::store {
@@ -23,8 +24,8 @@ class ScanCompaction final {
 
   enum class Remedy { kNone, kCompact, kFlushAndCompact };
 
-  // RocksDB's count of the rows that iterators of this thread have stepped over, visible ones too.
-  static uint64_t RowsPassed();
+  // RocksDB's count of the rows that iterators of a thread have stepped over, visible ones too.
+  static uint64_t RowsPassed(const rocksdb::PerfContext& counts);
 
   // One move of an iterator has stepped over so many rows.
   void NoteMove(uint64_t rows_passed) { skipped_ += rows_passed > 1 ? rows_passed - 1 : 0; }

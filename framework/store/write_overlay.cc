@@ -4,12 +4,17 @@
 #include <cstring>
 
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
+#include "framework/store/mutants.h"
 
 namespace lockstep::store {
 namespace {
 
 // Small enough that the allocator keeps freed blocks for the next batch.
 constexpr size_t kBlockBytesMax = 64 * 1024;
+constexpr size_t kLatestReserved = 16;
+
+char HashByte(std::string_view key) { return static_cast<char>(base::Checksum64(key)); }
 
 }  // namespace
 
@@ -43,18 +48,34 @@ void WriteOverlay::Put(std::string_view key, std::string_view value) {
 void WriteOverlay::Delete(std::string_view key) { Set(key, std::nullopt); }
 
 void WriteOverlay::Set(std::string_view key, std::optional<std::string_view> value) {
-  // Revisions and other numbered rows come in order.
-  const bool is_last = changes_.empty() || changes_.rbegin()->first < key;
-  const auto at = is_last ? changes_.end() : changes_.lower_bound(key);
-  if (at != changes_.end() && at->first == key) {
-    at->second = value;
-  } else {
-    changes_.insert(at, {Keep(key), value});
+  const char hash = HashByte(key);
+  if (Change* const known = FindLatest(key, hash)) {
+    known->value = value;
+    return;
   }
+  if (latest_.size() == kLatestMax) SortLatest();
+  latest_.reserve(kLatestReserved);
+  latest_hashes_[latest_.size()] = hash;
+  latest_.push_back({Keep(key), value});
+}
+
+WriteOverlay::Change* WriteOverlay::FindLatest(std::string_view key, char hash) const {
+  const std::string_view hashes(latest_hashes_.data(), latest_.size());
+  for (size_t at = hashes.find(hash); at != hashes.npos; at = hashes.find(hash, at + 1)) {
+    if (latest_[at].key == key) return &latest_[at];
+  }
+  return nullptr;
+}
+
+void WriteOverlay::SortLatest() const {
+  // The hint is right for revisions and other numbered rows.
+  for (const auto& [key, value] : latest_) changes_.insert_or_assign(changes_.end(), key, value);
+  latest_.clear();
 }
 
 void WriteOverlay::DeleteRange(std::string_view begin, std::string_view end) {
   if (begin >= end) return;
+  SortLatest();
   changes_.erase(changes_.lower_bound(begin), changes_.lower_bound(end));
   begin = Keep(begin);
   end = Keep(end);
@@ -71,18 +92,22 @@ void WriteOverlay::DeleteRange(std::string_view begin, std::string_view end) {
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::Find(std::string_view key) const {
+  if (const Change* const latest = FindLatest(key, HashByte(key))) return *latest;
   return At(changes_.find(key));
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::FirstAtOrAfter(std::string_view key) const {
+  if (!mutant::Enabled(mutant::kM471WalkSkipsLatestChanges)) SortLatest();
   return At(changes_.lower_bound(key));
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::FirstAfter(std::string_view key) const {
+  SortLatest();
   return At(changes_.upper_bound(key));
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::LastBefore(std::string_view key) const {
+  SortLatest();
   const auto at = changes_.lower_bound(key);
   if (at == changes_.begin()) return std::nullopt;
   return At(std::prev(at));
@@ -98,9 +123,11 @@ std::optional<WriteOverlay::Range> WriteOverlay::RangeOver(std::string_view key)
 }
 
 void WriteOverlay::ForEach(const std::function<void(const Range&)>& on_range,
-                           const std::function<void(const Change&)>& on_change) const {
+                           const std::function<void(const Change&)>& on_change, Order order) const {
+  if (order == Order::kByKey || !changes_.empty()) SortLatest();
   for (const auto& [begin, end] : ranges_) on_range({WithPrefix(begin), WithPrefix(end)});
   for (const auto& [key, value] : changes_) on_change({WithPrefix(key), value});
+  for (const auto& [key, value] : latest_) on_change({WithPrefix(key), value});
 }
 
 // A copy that has the prefix right before it.

@@ -3,10 +3,12 @@
 // Why not RocksDB's indexed batch: an entry of a key-value service does a few reads and a few
 // writes, and its skip list of offsets into a serialised batch costs several times a B-tree of
 // views (README.md has the figures). The serialised batch is built once, at commit, from what is
-// left: overwritten values never reach it.
+// left: overwritten values never reach it. The latest changes wait in a short list until
+// somebody needs their order, which a batch of puts and point reads never does.
 #ifndef LOCKSTEP_FRAMEWORK_STORE_WRITE_OVERLAY_H_
 #define LOCKSTEP_FRAMEWORK_STORE_WRITE_OVERLAY_H_
 
+#include <array>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -42,6 +44,7 @@ class ByteArena final {
 //   1. Ranges are disjoint, not empty and do not touch.
 //   2. A range hides what lies below the overlay, never a change in it: DeleteRange drops the
 //      changes it covers, and later changes are newer than the range.
+//   3. A key is in latest_ at most once, and that change is newer than the one in changes_.
 // Keys are given without the group's prefix and kept behind it. Views handed out stay valid until
 // the arena is destroyed.
 class WriteOverlay final {
@@ -72,15 +75,23 @@ class WriteOverlay final {
   // The range that hides the base's `key`, if any.
   std::optional<Range> RangeOver(std::string_view key) const;
 
-  // All ranges, then all changes, each in order; executed in this order on the base they have the
-  // overlay's effect. The views given have the prefix.
+  enum class Order { kByKey, kAny };
+  // All ranges in order, then one change for each key; executed in this order on the base they have
+  // the overlay's effect. The views given have the prefix.
   void ForEach(const std::function<void(const Range&)>& on_range,
-               const std::function<void(const Change&)>& on_change) const;
-  bool empty() const { return changes_.empty() && ranges_.empty(); }
+               const std::function<void(const Change&)>& on_change,
+               Order order = Order::kByKey) const;
+  bool empty() const { return latest_.empty() && changes_.empty() && ranges_.empty(); }
 
  private:
   using Changes = absl::btree_map<std::string_view, std::optional<std::string_view>>;
 
+  static constexpr size_t kLatestMax = 256;
+
+  // Null if the key is not in latest_.
+  Change* FindLatest(std::string_view key, char hash) const;
+  // Moves latest_ into changes_.
+  void SortLatest() const;
   void Set(std::string_view key, std::optional<std::string_view> value);
   std::string_view Keep(std::string_view key);
   std::string_view WithPrefix(std::string_view kept) const;
@@ -88,7 +99,9 @@ class WriteOverlay final {
 
   ByteArena& arena_;
   const std::string_view prefix_;
-  Changes changes_;
+  mutable std::vector<Change> latest_;
+  std::array<char, kLatestMax> latest_hashes_;  // a byte for each key of latest_
+  mutable Changes changes_;
   absl::btree_map<std::string_view, std::string_view> ranges_;  // begin to end
 };
 

@@ -105,6 +105,8 @@ int FirstMemtableDifference(uint64_t seed, size_t write_buffer_bytes, bool flush
       if (kind == 994 && flushes) one->Flush();
     }
     if (ours.Get(view, key) != theirs.Get(view, key)) return step;
+    // Every other stretch has few walks, so that many keys are sorted at once.
+    if (step / 500 % 2 == 1 && random() % 100 != 0) continue;
     if (ours.Walk(view, key, moves) != theirs.Walk(view, key, moves)) return step;
   }
   return -1;
@@ -126,7 +128,15 @@ TEST(HashedMemtable, TheComparisonFindsAViewThatReadsTooMuch) {
   EXPECT_GE(step, 0);
 }
 
-TEST(HashedMemtable, AReaderSeesOneInstantWhileAnotherThreadWrites) {
+TEST(HashedMemtable, TheComparisonFindsAKeyThatIsNotSorted) {
+  mutant::Plant(mutant::kM470NewKeyNotSorted);
+  const int step = FirstMemtableDifference(1, size_t{1} << 20, /*flushes=*/false);
+  mutant::Plant(mutant::Id::kNone);
+  EXPECT_GE(step, 0);
+}
+
+// Both readers sort new keys, and so does the writer, whose buckets overflow.
+TEST(HashedMemtable, ReadersSeeOneInstantWhileAnotherThreadWrites) {
   constexpr int kRounds = 20'000;
   MemtableDatabase database(HashedMemtables(size_t{1} << 20));
   std::atomic<bool> is_done = false;
@@ -138,19 +148,24 @@ TEST(HashedMemtable, AReaderSeesOneInstantWhileAnotherThreadWrites) {
     }
     is_done = true;
   });
-  for (bool is_last = false; !is_last;) {
-    is_last = is_done;
-    rocksdb::ReadOptions reads;
-    reads.snapshot = database.db().GetSnapshot();
-    std::string count;
-    if (!database.db().Get(reads, "count", &count).ok()) count = "0";
-    std::unique_ptr<rocksdb::Iterator> at(database.db().NewIterator(reads));
-    int keys = 0;
-    for (at->Seek("k"); at->Valid(); at->Next()) ++keys;
-    EXPECT_TRUE(keys == std::stoi(count) || keys == std::stoi(count) + 1) << keys << " " << count;
-    at.reset();
-    database.db().ReleaseSnapshot(reads.snapshot);
-  }
+  const auto read = [&] {
+    for (bool is_last = false; !is_last;) {
+      is_last = is_done;
+      rocksdb::ReadOptions reads;
+      reads.snapshot = database.db().GetSnapshot();
+      std::string count;
+      if (!database.db().Get(reads, "count", &count).ok()) count = "0";
+      std::unique_ptr<rocksdb::Iterator> at(database.db().NewIterator(reads));
+      int keys = 0;
+      for (at->Seek("k"); at->Valid(); at->Next()) ++keys;
+      EXPECT_TRUE(keys == std::stoi(count) || keys == std::stoi(count) + 1) << keys << " " << count;
+      at.reset();
+      database.db().ReleaseSnapshot(reads.snapshot);
+    }
+  };
+  std::thread reader(read);
+  read();
+  reader.join();
   writer.join();
 }
 

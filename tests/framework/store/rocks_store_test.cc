@@ -493,6 +493,36 @@ TEST(RocksStore, WhatCannotBeReadIsReadAgainUntilItCanOrCountsAsDamage) {
   });
 }
 
+// The status of an iterator whose first seek cannot read its file, after a second one that can.
+absl::Status StatusAfterSecondSeek(Fiber& fiber) {
+  const auto files = std::make_shared<BrokenFiles>();
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(files);
+  RocksStoreOptions options = Options();
+  options.env = env.get();
+  const auto store = MustOpen(fiber, options);
+  const auto group = store->Group(GroupId(1));
+  Change(fiber, *group,
+         [](StoreTransaction& t) { t.Put(Column::kSystem, "k", std::string(5000, 'v')); });
+  CHECK_OK(store->Flush(fiber));
+  const auto transaction = group->Begin();
+  const auto rows = transaction->NewIterator(Column::kSystem);
+  files->is_broken = true;
+  rows->Seek(fiber, "a");
+  CHECK(!rows->Valid());
+  files->is_broken = false;
+  rows->Seek(fiber, "z");
+  return rows->status();
+}
+
+TEST(RocksStore, ASeekDoesNotHideTheErrorOfTheWalkBefore) {
+  RunInFiber([](Fiber& fiber) {
+    EXPECT_TRUE(absl::IsUnavailable(StatusAfterSecondSeek(fiber)));
+    mutant::Plant(mutant::kM473SeekClearsError);
+    EXPECT_TRUE(StatusAfterSecondSeek(fiber).ok());
+    mutant::Plant(mutant::Id::kNone);
+  });
+}
+
 TEST(RocksStore, OneDirectoryIsOpenedOnce) {
   RunInFiber([](Fiber& fiber) {
     const RocksStoreOptions options = Options();

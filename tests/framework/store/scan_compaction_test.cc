@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 #include <rocksdb/env.h>
+#include <rocksdb/perf_context.h>
 
 #include <memory>
 #include <string>
@@ -48,11 +49,11 @@ class ScanCompactionTest : public testing::Test {
   // How many rows RocksDB steps over in a scan, which must find `keys` rows with this value.
   uint64_t CostOfScan(Fiber& fiber, const machine::StoreView& view, uint64_t keys,
                       const std::string& value) {
-    const uint64_t before = ScanCompaction::RowsPassed();
+    const uint64_t before = ScanCompaction::RowsPassed(*rocksdb::get_perf_context());
     const Pairs rows = Scan(fiber, view, kColumn);
     CHECK_EQ(rows.size(), keys);
     for (const auto& row : rows) CHECK_EQ(row.second, value);
-    return ScanCompaction::RowsPassed() - before;
+    return ScanCompaction::RowsPassed(*rocksdb::get_perf_context()) - before;
   }
   bool ScansBecomeCheap(Fiber& fiber, uint64_t keys, const std::string& value) {
     for (int i = 0; i < kScansMax; ++i) {
@@ -131,6 +132,19 @@ TEST_F(ScanCompactionTest, DeletedRowsLeave) {
     DeleteAll(fiber);
     EXPECT_EQ(CostOfScan(fiber, *group_->Snapshot(), 0, ""), 2 * kKeys);
     EXPECT_TRUE(ScansBecomeCheap(fiber, 0, ""));
+  });
+}
+
+TEST_F(ScanCompactionTest, OneDefragmentationTakesDeletionsThatAreInMemory) {
+  RunInFiber([&](Fiber& fiber) {
+    Use(RocksStore::Open(fiber, options_));
+    FillLowerLevel(fiber);
+    DeleteAll(fiber);
+    CHECK_OK(store_->StartCompaction());
+    // Walks of a transaction ask for nothing.
+    int scans = 0;
+    while (scans < kScansMax && CostOfScan(fiber, *group_->Begin(), 0, "") > 0) ++scans;
+    EXPECT_LT(scans, kScansMax);
   });
 }
 
