@@ -39,6 +39,8 @@ struct AppendRequest final {
   Term prev_term;
   Index commit;
   std::vector<Entry> entries;  // contiguous from prev_index + 1
+  // The leader knows already what an acceptance would say, so only a refusal is sent.
+  bool is_commit_notice = false;
 };
 
 struct AppendReply final {

@@ -68,6 +68,8 @@ inline constexpr Id kM426LostLeaderAwaited{426};
 inline constexpr Id kM430AcknowledgedAcrossTerms{430};
 // A follower takes entries from the leader of an earlier term.
 inline constexpr Id kM431AppendedAcrossTerms{431};
+// Every append without entries goes unanswered.
+inline constexpr Id kM472ProbeTakenForCommitNotice{472};
 
 }  // namespace lockstep::mutant
 

@@ -35,6 +35,7 @@ void Raft::Core::OnAppendRequest(const Envelope& envelope, AppendRequest& reques
   // old leader.
   log_.CommitTo(std::min({request.commit, last, log_.last_index()}));
   NoteMatched(last);
+  if (request.is_commit_notice) return;
   AppendReply reply;
   reply.index = last;
   SendAfterPersist(envelope.from, reply);
@@ -181,6 +182,10 @@ void Raft::Core::SendOneAppend(NodeId to, Progress& progress) {
   request.prev_term = log_.TermAt(prev);
   request.commit = log_.commit();
   request.entries = log_.Copy(prev + 1, options_.append_bytes_max);
+  request.is_commit_notice = progress.nothing_in_flight() && progress.match() == log_.last_index();
+  // Planted bug M472: a probe is not answered either.
+  if (mutant::Enabled(mutant::kM472ProbeTakenForCommitNotice))
+    request.is_commit_notice = request.entries.empty();
   size_t bytes = 0;
   for (const Entry& entry : request.entries) bytes += entry.bytes();
   progress.Sent(prev + request.entries.size(), bytes, request.commit);

@@ -174,6 +174,7 @@ std::vector<raft::Entry> BodyReader::Read(capnp::List<schema::Entry>::Reader r) 
 
 raft::AppendRequest BodyReader::Read(schema::Message::AppendRequest::Reader r) {
   raft::AppendRequest m;
+  m.is_commit_notice = r.getIsCommitNotice();
   m.prev_index = raft::Index(r.getPrevIndex());
   m.prev_term = raft::Term(r.getPrevTerm());
   m.commit = raft::Index(r.getCommit());

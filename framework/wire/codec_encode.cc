@@ -194,6 +194,7 @@ struct FillBody final {
   }
   void operator()(const raft::AppendRequest& m) {
     auto b = out.initAppendRequest();
+    b.setIsCommitNotice(m.is_commit_notice);
     b.setPrevIndex(m.prev_index.value());
     b.setPrevTerm(m.prev_term.value());
     b.setCommit(m.commit.value());

@@ -72,6 +72,7 @@ struct Message {
     prevTerm @1 :UInt64;
     commit @2 :UInt64;
     entries @3 :List(Entry);
+    isCommitNotice @4 :Bool;  # older members do not read it, and answer
   }
   struct AppendReply {
     rejected @0 :Bool;

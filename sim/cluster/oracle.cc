@@ -72,6 +72,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
       oracle_.votes_[{group, message.term, message.to}].insert(message.from);
     }
     CheckReadId(group, message);
+    CheckCommitNotice(group, message);
     oracle_.Report(oracle_.safety_[group].Sent(message));
     oracle_.Report(oracle_.ledger_.OnSent(group, message));
     if (oracle_.on_send_) oracle_.on_send_(group, message);
@@ -80,6 +81,11 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   void OnReceive(GroupId group, const raft::Message& message) override {
     State& state = groups_[group];
     state.rounds_unheard = 0;
+    const auto* reply = std::get_if<raft::AppendReply>(&message.body);
+    if (reply != nullptr && !reply->rejected) {
+      auto& known = state.acknowledged[message.from];
+      known = std::max(known, std::pair(message.term, reply->index));
+    }
     if (state.core != nullptr)
       oracle_.pairs_.Count(state.core->role(), state.core->term(), message);
   }
@@ -106,6 +112,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     bool is_told_durable = false;
     raft::Index applied;
     raft::Configuration configuration;
+    std::map<NodeId, std::pair<raft::Term, raft::Index>> acknowledged;  // the most, by follower
   };
 
   // A configuration is in force when its entry is applied, or with a snapshot; and nobody is made a
@@ -157,6 +164,20 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
         "read id",
         absl::StrCat("node ", node_.value(), " asks the leader of term ", message.term.value(),
                      " for a read index under an id that it has used before"),
+        absl::StrCat("group ", group.value(), ", node ", node_.value())});
+  }
+
+  // A leader that waives an answer which it still needs waits for ever, but only in a group that
+  // nobody writes to again. Hardly any seed has that.
+  void CheckCommitNotice(GroupId group, const raft::Message& message) {
+    const auto* append = std::get_if<raft::AppendRequest>(&message.body);
+    if (append == nullptr || !append->is_commit_notice) return;
+    const raft::Index last = append->prev_index + append->entries.size();
+    if (groups_[group].acknowledged[message.to] >= std::pair(message.term, last)) return;
+    oracle_.Report(checkers::Violation{
+        "commit notice",
+        absl::StrCat("node ", node_.value(), " wants no answer from node ", message.to.value(),
+                     ", which has not acknowledged index ", last.value()),
         absl::StrCat("group ", group.value(), ", node ", node_.value())});
   }
 

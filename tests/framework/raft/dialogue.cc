@@ -51,7 +51,7 @@ struct BodyPrinter final {
     for (size_t i = 0; i < m.entries.size(); ++i) {
       out << (i == 0 ? "" : " ") << m.entries[i].index << "/" << m.entries[i].term;
     }
-    out << "]";
+    out << "]" << (m.is_commit_notice ? " notice" : "");
   }
   void operator()(const AppendReply& m) const {
     out << (m.rejected ? "refused after " : "accepted to ") << m.index;

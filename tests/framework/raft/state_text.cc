@@ -77,6 +77,7 @@ class StateWriter final {
   }
   void Write(const AppendRequest& m) {
     Put("AppendRequest after", m.prev_index, m.prev_term, "commit", m.commit, m.entries);
+    if (m.is_commit_notice) Put("notice");
   }
   void Write(const AppendReply& m) {
     Put("AppendReply rejected", m.rejected, "index", m.index, "hint", m.hint_index, m.hint_term);

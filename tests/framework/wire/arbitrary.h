@@ -177,6 +177,7 @@ class Arbitrary final {
     raft::AppendRequest m{
         raft::Index(Number() / 2), raft::Term(Number() / 2), raft::Index(Number()), {}};
     m.entries = Entries(m.prev_index, m.prev_term);
+    m.is_commit_notice = m.entries.empty() && Below(2) == 0;
     return m;
   }
   template <typename T, typename Make>

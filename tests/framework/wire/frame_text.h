@@ -62,7 +62,7 @@ class FrameText final {
     Line("vote reply", m.pre_vote, m.granted, m.commit, m.commit_term);
   }
   void operator()(const raft::AppendRequest& m) {
-    Line("append", m.prev_index, m.prev_term, m.commit);
+    Line("append", m.prev_index, m.prev_term, m.commit, m.is_commit_notice);
     for (const raft::Entry& e : m.entries) Put(e);
   }
   void operator()(const raft::AppendReply& m) {
