@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_BASE_BYTES_H_
 #define LOCKSTEP_FRAMEWORK_BASE_BYTES_H_
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -14,7 +15,8 @@ namespace lockstep::base {
 // The last `bytes` bytes of the value. REQUIRES: bytes <= 8.
 inline void AppendBigEndian(uint64_t value, size_t bytes, std::string& out) {
   CHECK_LE(bytes, sizeof(value));
-  for (size_t i = bytes; i-- > 0;) out.push_back(static_cast<char>(value >> (8 * i)));
+  if constexpr (std::endian::native == std::endian::little) value = __builtin_bswap64(value);
+  out.append(reinterpret_cast<const char*>(&value) + sizeof(value) - bytes, bytes);
 }
 
 inline std::string BigEndian64(uint64_t value) {

@@ -30,10 +30,9 @@ absl::StatusOr<std::string> BodyOf(std::string_view text) {
 
 absl::StatusOr<std::string> TwinFile::ReadOne(Fiber& fiber, const std::string& path) const {
   ASSIGN_OR_RETURN(const auto file, disk_.Open(fiber, path, runtime::OpenMode::kReadMedium));
-  std::string text(kTwinFileBytesMax, '\0');
-  ASSIGN_OR_RETURN(const size_t n, file->Read(fiber, 0, absl::MakeSpan(text)));
-  text.resize(n);
-  return BodyOf(text);
+  const auto text = std::make_unique_for_overwrite<char[]>(kTwinFileBytesMax);
+  ASSIGN_OR_RETURN(const size_t n, file->Read(fiber, 0, {text.get(), kTwinFileBytesMax}));
+  return BodyOf({text.get(), n});
 }
 
 absl::StatusOr<std::string> TwinFile::Read(Fiber& fiber) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/bytes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
@@ -19,7 +20,7 @@ using machine::Column;
 // A row is full with so many results or bytes.
 constexpr uint32_t kRowResultsMax = 32;
 constexpr size_t kRowBytesMax = 2048;
-// Rows of acknowledged results are deleted in runs of this many, by one range tombstone: which rows
+// Rows of acknowledged results are deleted in runs of this many: which rows
 // there are is a function of the log, too.
 constexpr uint64_t kRowsPerSweep = 32;
 // Four restarts of each member of the largest cluster, while one message is on its way.
@@ -81,8 +82,9 @@ absl::Status ClientSessions::LoadTable(Fiber& fiber, const machine::StoreView& v
 
 // A row is a sequence of number:8 bytes:8 result.
 void ClientSessions::AppendToRow(Session& session, RequestNumber number, std::string_view result) {
-  absl::StrAppend(&session.open_row, BigEndian64(number.value()), BigEndian64(result.size()),
-                  absl::string_view(result.data(), result.size()));
+  base::AppendBigEndian(number.value(), 8, session.open_row);
+  base::AppendBigEndian(result.size(), 8, session.open_row);
+  session.open_row.append(result);
   ++session.open_results;
   session.open_greatest = std::max(session.open_greatest, number);
   session.open_changed = true;
@@ -92,6 +94,7 @@ void ClientSessions::CloseRowIfFull(Session& session) {
   if (session.open_results < kRowResultsMax && session.open_row.size() < kRowBytesMax) return;
   session.rows.push_back(session.open_greatest);
   session.filled.push_back(std::exchange(session.open_row, {}));
+  session.open_row.reserve(std::min(session.filled.back().size(), kRowBytesMax));
   session.open_results = 0;
   session.open_greatest = RequestNumber(0);
   session.open_changed = false;
@@ -193,7 +196,8 @@ void ClientSessions::SweepRows(SessionId id, Session& session, machine::StoreTra
   while (below < session.rows.size() && session.rows[below] < session.floor) ++below;
   const uint64_t swept = (session.first_row + below) / kRowsPerSweep * kRowsPerSweep;
   if (swept <= session.first_row) return;
-  store.DeleteRange(Column::kSystem, RowKey(id, 0), RowKey(id, swept));
+  // Not from row 0: the store would walk over the tombstones of all earlier sweeps.
+  store.DeleteRange(Column::kSystem, RowKey(id, session.first_row), RowKey(id, swept));
   const uint64_t gone = swept - session.first_row;
   session.rows.erase(session.rows.begin(), session.rows.begin() + static_cast<ptrdiff_t>(gone));
   session.first_row = swept;

@@ -66,7 +66,8 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       machine_(std::move(parts.machine)),
       proposals_(DrawSession(parts.environment), parts.environment.node, options.proposals,
                  [this] { return backlog_->IsFull(); }),
-      reconfiguration_(parts.environment.node, options_.raft) {
+      reconfiguration_(parts.environment.node, options_.raft),
+      counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
   options_.raft.self = environment_.node;
   options_.raft.precedence_seed = base::Mix64(options_.group.value());
@@ -255,7 +256,7 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
       proposals_.Propose(fiber, std::move(command), deadline, purpose);
   // (What is refused has not failed: it never began.)
   const bool has_failed = !result.ok() && !absl::IsResourceExhausted(result.status());
-  failed_proposals_ += has_failed ? 1 : 0;
+  counts_.failed_proposals += has_failed ? 1 : 0;
   return result;
 }
 
@@ -282,7 +283,7 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
   struct Open {
     uint64_t& count;
     ~Open() { --count; }
-  } const open{++open_queries_};
+  } const open{++counts_.open_queries};
   const MonoTime begun = environment_.clock.Monotonic();
   ASSIGN_OR_RETURN(std::string answer, machine_->Query(fiber, request, *view));
   machine_->NoteTime(request, answer, environment_.clock.Monotonic() - begun);
@@ -607,14 +608,10 @@ uint64_t Replica::store_bytes() const {
 }
 
 ReplicaCounts Replica::counts() const {
-  return {.leaders_seen = leaders_seen_,
-          .failed_proposals = failed_proposals_,
-          .pending_proposals = proposals_.pending_count(),
-          .slow_applies = slow_applies_,
-          .slow_reads = slow_reads_,
-          .failed_reads = failed_reads_,
-          .open_queries = open_queries_,
-          .commit_times = applier_->commit_times()};
+  ReplicaCounts counts = counts_;
+  counts.pending_proposals = proposals_.pending_count();
+  counts.commit_times = applier_->commit_times();
+  return counts;
 }
 
 void Replica::SetSubscriber(std::function<void(raft::Index, const std::string&)> subscriber) {
@@ -654,8 +651,9 @@ void Replica::OnMembersChanged() {
 }
 
 void Replica::OnReads(std::vector<raft::ReadReady> ready, std::vector<raft::ReadId> failed) {
-  failed_reads_ += failed.size();
-  if (reads_.RunningFor(environment_.scheduler.now()) > kSlowRead) slow_reads_ += ready.size();
+  counts_.failed_reads += failed.size();
+  if (reads_.RunningFor(environment_.scheduler.now()) > kSlowRead)
+    counts_.slow_reads += ready.size();
   for (const raft::ReadReady& read : ready) {
     reads_.OnReady({Masked(read.id, options_.raft), read.index});
   }
@@ -663,7 +661,7 @@ void Replica::OnReads(std::vector<raft::ReadReady> ready, std::vector<raft::Read
 }
 
 void Replica::OnSlowApply(raft::Index index, std::string_view command, Duration took) {
-  ++slow_applies_;
+  ++counts_.slow_applies;
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.slow_apply",
                           {{"group", options_.group.value()},
                            {"index", index.value()},
@@ -689,7 +687,7 @@ void Replica::OnEvent(const raft::Event& event) {
     waiters_.leader.WakeAll();
     if (calls_ != nullptr) calls_->OnLeaderChanged();
     if (leader->leader == NodeId(0)) return;
-    ++leaders_seen_;
+    ++counts_.leaders_seen;
     proposals_.ResendAll();
   } else if (const auto* changed = std::get_if<raft::ConfigurationChanged>(&event)) {
     environment_.trace.Emit(

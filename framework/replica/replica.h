@@ -368,12 +368,7 @@ class Replica final : private ApplySink, private EffectListener {
   raft::Ticks full_ticks_ = 0;  // for so long the log has been waiting for space
   bool is_asleep_ = false;      // nobody ticks it
   uint64_t disk_stalls_ = 0;
-  uint64_t leaders_seen_ = 0;
-  uint64_t failed_proposals_ = 0;
-  uint64_t slow_applies_ = 0;
-  uint64_t slow_reads_ = 0;
-  uint64_t failed_reads_ = 0;
-  uint64_t open_queries_ = 0;
+  ReplicaCounts counts_;  // counts() adds what others count
 };
 
 }  // namespace lockstep::replica

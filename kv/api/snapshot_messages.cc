@@ -7,13 +7,16 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/digest.h"
 #include "kv/backup/etcd_export.h"
-#include "kv/proto/rpc.pb.h"
+#include "kv/state/proto_fields.h"
 
 namespace lockstep::kv {
 namespace {
 
 // As etcd's.
 constexpr size_t kBlobBytes = size_t{32} * 1024;
+// [rpc.proto] SnapshotResponse
+constexpr char kRemainingBytesTag = NumberTag(2);
+constexpr char kBlobTag = BytesTag(3);
 
 // Cuts the file into blobs. On the stack of the fiber that reads the state.
 class BlobWriter final {
@@ -40,14 +43,16 @@ class BlobWriter final {
   absl::Status Send() {
     hash_.Add(blob_);
     left_ -= blob_.size();
-    return Give(std::exchange(blob_, {}));
+    absl::Status given = Give(blob_);
+    blob_.clear();
+    return given;
   }
 
-  absl::Status Give(std::string blob) {
-    etcdserverpb::SnapshotResponse message;
-    message.set_remaining_bytes(left_);
-    message.set_blob(std::move(blob));
-    return give_(fiber_, message.SerializeAsString());
+  absl::Status Give(std::string_view blob) {
+    std::string message;
+    AppendField(kRemainingBytesTag, static_cast<int64_t>(left_), message);
+    AppendField(kBlobTag, blob, message);
+    return give_(fiber_, std::move(message));
   }
 
   Fiber& fiber_;

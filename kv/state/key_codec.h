@@ -7,9 +7,9 @@
 //             00 "auth", 00 "role", 00 "user"  users and their rights (auth_rows.h)
 //             00 "hashes"                      what members have compared (hash_checks.h)
 //   kIndex    'r' main:8 sub:4                 every stored version, in the order of the changes
+//             'l' ...                          leases (lease_rows.h)
 //   kHistory  escaped(key) ~main:8 ~sub:4      blocks of revisions of older versions and
 //                                              tombstones, by the oldest of each, newest first
-//             'l' ...                          leases (lease_rows.h)
 //
 // Integers are big-endian; ~ inverts the bits, so that newer sorts first. escaped() writes 00 as
 // 00 FF and ends with 00 01, which keeps the order of keys whatever follows.

@@ -1,7 +1,8 @@
 #include "kv/state/proto_fields.h"
 
-#include <utility>
+#include <algorithm>
 
+#include "framework/base/check.h"
 #include "framework/base/varint.h"
 
 namespace lockstep::kv {
@@ -22,33 +23,26 @@ size_t FieldBytes(std::string_view bytes) {
   return FieldBytes(static_cast<int64_t>(bytes.size())) + bytes.size();
 }
 
-// Up to four tags with their numbers. Gathering them saves appends, each of which checks the
-// capacity and ends the string.
-class TaggedNumbers final {
- public:
-  void Add(char tag, int64_t number) {
-    if (number == 0) return;
-    bytes_[size_++] = tag;
-    auto rest = static_cast<uint64_t>(number);
-    for (; rest >= 0x80; rest >>= 7) bytes_[size_++] = static_cast<char>(rest | 0x80);
-    bytes_[size_++] = static_cast<char>(rest);
-  }
-  void MoveTo(std::string& out) { out.append(bytes_, std::exchange(size_, 0)); }
-
- private:
-  static constexpr size_t kFieldBytesMax = 11;
-
-  char bytes_[4 * kFieldBytesMax];
-  size_t size_ = 0;
-};
+// These write FieldBytes() bytes and return their end.
+char* WriteField(char tag, int64_t number, char* to) {
+  if (number == 0) return to;
+  *to++ = tag;
+  auto rest = static_cast<uint64_t>(number);
+  for (; rest >= 0x80; rest >>= 7) *to++ = static_cast<char>(rest | 0x80);
+  *to++ = static_cast<char>(rest);
+  return to;
+}
+char* WriteField(char tag, std::string_view bytes, char* to) {
+  return std::copy(bytes.begin(), bytes.end(),
+                   WriteField(tag, static_cast<int64_t>(bytes.size()), to));
+}
 
 }  // namespace
 
 void AppendField(char tag, int64_t number, std::string& out) {
   if (number == 0) return;
-  TaggedNumbers numbers;
-  numbers.Add(tag, number);
-  numbers.MoveTo(out);
+  out.push_back(tag);
+  base::AppendVarint(static_cast<uint64_t>(number), out);
 }
 
 void AppendField(char tag, std::string_view bytes, std::string& out) {
@@ -56,14 +50,18 @@ void AppendField(char tag, std::string_view bytes, std::string& out) {
   out.append(bytes);
 }
 
-void AppendKeyValue(std::string_view key, const Record& record, std::string& out) {
-  AppendField(kKeyTag, key, out);
-  TaggedNumbers numbers;
-  numbers.Add(kCreateRevisionTag, record.create);
-  numbers.Add(kModRevisionTag, record.mod.main);
-  numbers.Add(kVersionTag, record.version);
-  numbers.Add(kValueTag, static_cast<int64_t>(record.value.size()));
-  numbers.MoveTo(out);
+// All fields before the bytes of the value are written in place: each append would check the
+// capacity and end the string.
+[[gnu::flatten]] void AppendKeyValue(std::string_view key, const Record& record, std::string& out) {
+  const auto value_bytes = static_cast<int64_t>(record.value.size());
+  const size_t at = out.size();
+  out.resize(at + KeyValueBytes(key, record) - record.value.size() - FieldBytes(record.lease));
+  char* to = WriteField(kKeyTag, key, out.data() + at);
+  to = WriteField(kCreateRevisionTag, record.create, to);
+  to = WriteField(kModRevisionTag, record.mod.main, to);
+  to = WriteField(kVersionTag, record.version, to);
+  to = WriteField(kValueTag, value_bytes, to);
+  CHECK(to == out.data() + out.size());
   out.append(record.value);
   AppendField(kLeaseTag, record.lease, out);
 }

@@ -1,5 +1,6 @@
 #include "kv/state/recent_keys.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "framework/base/checksum.h"
@@ -13,7 +14,7 @@ RecentKeys::Place RecentKeys::PlaceOf(std::string_view key) {
   Set& set = sets_[hash & (sets_.size() - 1)];
   const auto tag = static_cast<uint16_t>(hash >> 48 | 1);
   size_t way = 0;
-  while (way < kWays && (set.tags[way] != tag || (*set.rows)[way].key != key)) ++way;
+  while (way < kWays && (set.tags[way] != tag || (*set.rows)[way].key() != key)) ++way;
   return {set, tag, way};
 }
 
@@ -21,8 +22,7 @@ const Newest* RecentKeys::Find(std::string_view key) {
   const Place place = PlaceOf(key);
   if (place.way == kWays) return nullptr;
   const Row& row = (*place.set.rows)[place.way];
-  shown_ = row.newest;
-  shown_.older = row.older;
+  shown_ = {{row.mod, row.create, row.version, row.lease, {}}, row.older_count, row.older()};
   return &shown_;
 }
 
@@ -42,7 +42,7 @@ void RecentKeys::Grow() {
       const size_t way = (set.next + age) % kWays;
       if (set.tags[way] == 0) continue;
       Row& row = (*set.rows)[way];
-      Row& moved = Occupy(PlaceOf(row.key));
+      Row& moved = Occupy(PlaceOf(row.key()));
       moved = std::move(row);
     }
     set.rows.reset();
@@ -55,11 +55,15 @@ void RecentKeys::Put(std::string_view key, const Newest& newest) {
   const Place place = PlaceOf(key);
   const bool is_new = place.way == kWays;
   Row& row = is_new ? Occupy(place) : (*place.set.rows)[place.way];
-  if (is_new) row.key.assign(key);
-  row.older.assign(newest.older);
-  row.newest = newest;
-  row.newest.older = {};
-  row.newest.record.value = {};
+  row.mod = newest.record.mod;
+  row.create = newest.record.create;
+  row.version = newest.record.version;
+  row.lease = newest.record.lease;
+  row.older_count = static_cast<uint32_t>(newest.older_count);
+  row.key_bytes = static_cast<uint32_t>(key.size());
+  row.key_and_older.resize(key.size() + newest.older.size());
+  std::copy(newest.older.begin(), newest.older.end(),
+            std::copy(key.begin(), key.end(), row.key_and_older.begin()));
 }
 
 void RecentKeys::Erase(std::string_view key) {

@@ -8,17 +8,18 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "kv/state/record.h"
 
 namespace lockstep::kv {
 
 // A cache of rows in kPrimary: whatever it knows is what the store holds. A key has one set of
-// eight places, which is filled in turn. Memory is taken set by set. The sets double when they are
-// two thirds full, up to 65,536 rows of about 150 bytes. Does not suspend.
+// sixteen places, which is filled in turn. Memory is taken set by set. The sets double when they
+// are two thirds full, up to 65,536 rows of 128 bytes, or more for keys of over 40 bytes. Does not
+// suspend.
 class RecentKeys final {
  public:
   // The row's content with an empty value, valid until the next call; null if it is not known.
@@ -28,18 +29,28 @@ class RecentKeys final {
   void Clear() { *this = RecentKeys(); }
 
  private:
-  static constexpr size_t kSetsMin = 2048;
-  static constexpr size_t kSetsMax = 8192;
-  static constexpr size_t kWays = 8;
+  static constexpr size_t kSetsMin = 1024;
+  static constexpr size_t kSetsMax = 4096;
+  static constexpr size_t kWays = 16;
   // Longer keys are not worth their memory.
   static constexpr size_t kKeyBytesMax = 256;
 
+  // Two cache lines, so that finding a usual key follows no pointer.
   struct Row final {
-    std::string key;
-    Newest newest;  // refers to nothing
-    std::string older;
+    Revision mod;
+    int64_t create = 0;
+    int64_t version = 0;
+    int64_t lease = 0;
+    uint32_t older_count = 0;
+    uint32_t key_bytes = 0;
+    absl::InlinedVector<char, 72> key_and_older;
+
+    std::string_view key() const { return {key_and_older.data(), key_bytes}; }
+    std::string_view older() const {
+      return {key_and_older.data() + key_bytes, key_and_older.size() - key_bytes};
+    }
   };
-  // A search reads the tags, which are one cache line, and then only a row whose tag matches.
+  // A search reads the tags, and then only a row whose tag matches.
   struct Set final {
     std::array<uint16_t, kWays> tags{};  // a part of each key's hash; 0: the place is free
     size_t next = 0;                     // to be filled

@@ -120,7 +120,8 @@ std::string EncodeNewest(const Newest& newest) {
   return out;
 }
 
-absl::StatusOr<Newest> DecodeNewest(std::string_view bytes) {
+// Flattened, so that `bytes` stays in registers: a range calls this for every key.
+[[gnu::flatten]] absl::StatusOr<Newest> DecodeNewest(std::string_view bytes) {
   Newest newest;
   Record& record = newest.record;
   uint8_t flags = 0;
@@ -175,7 +176,7 @@ std::string EncodeChange(const Change& change, Revision mod) {
   return out;
 }
 
-absl::StatusOr<Change> DecodeChange(std::string_view bytes, Revision mod) {
+[[gnu::flatten]] absl::StatusOr<Change> DecodeChange(std::string_view bytes, Revision mod) {
   Change change;
   uint8_t flags = 0;
   bool ok = ConsumeFlags(bytes, flags);

@@ -20,11 +20,11 @@ absl::Status MalformedRow(std::string_view what) {
 std::string RowsOf(std::string_view key) {
   std::string out;
   out.reserve(key.size() + 3 + kIdBytes);
-  for (const char c : key) {
-    out.push_back(c);
-    if (c == '\0') out.push_back('\xff');
+  for (size_t zero = key.find('\0'); zero != key.npos; zero = key.find('\0')) {
+    out.append(key.substr(0, zero + 1)).push_back('\xff');
+    key.remove_prefix(zero + 1);
   }
-  out.append({'\0', '\1'});
+  out.append(key).append({'\0', '\1'});
   return out;
 }
 

@@ -40,6 +40,19 @@ TEST(RecentKeys, GrowsToKeepMostOfFiftyThousandKeys) {
   }
 }
 
+TEST(RecentKeys, KeepsAllFieldsOfShortAndLongKeys) {
+  RecentKeys keys;
+  for (const size_t key_bytes : {1U, 60U, 256U}) {
+    const std::string key(key_bytes, 'k');
+    for (const std::string& older : {std::string(40, 'o'), std::string(), std::string("ab")}) {
+      keys.Put(key, {{{9, 1}, 2, 3, 4, "value"}, older.size() / 2, older});
+      ASSERT_NE(keys.Find(key), nullptr);
+      EXPECT_EQ(EncodeNewest(*keys.Find(key)),
+                EncodeNewest({{{9, 1}, 2, 3, 4, ""}, older.size() / 2, older}));
+    }
+  }
+}
+
 TEST(RecentKeys, StopsGrowing) {
   RecentKeys keys;
   PutRecent(keys, 200'000, 1);
