@@ -18,6 +18,10 @@ lockstep_library(bench
 add_executable(lockstep-bench load_generator_main.cc)
 target_link_libraries(lockstep-bench PRIVATE
   lockstep_flags lockstep_bench lockstep_net lockstep_mutants_off CLI11::CLI11)
+if(NOT LOCKSTEP_SANITIZE)
+  # glibc maps and unmaps the memory of each large answer, which takes a third of a core from the servers.
+  target_link_libraries(lockstep-bench PRIVATE ${JEMALLOC})
+endif()
 
 add_executable(lockstep-bench-baseline baseline_server_main.cc)
 target_link_libraries(lockstep-bench-baseline PRIVATE
