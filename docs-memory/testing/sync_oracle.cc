@@ -322,8 +322,10 @@ std::string SyncOracle::CheckConverged(Fiber& fiber, const ReadState& state, con
     const Head& winner = one.heads.all[0];
     // (The hub has deleted it meanwhile: it was its time.)
     if (winner.expires_ms != 0 && !heads->all.empty() && heads->all[0].rev.node == 0) continue;
-    // (Who has begun anew since has never heard of it.)
-    if (heads->all.empty() && is_gone(id)) continue;
+    // A store that began anew after the purge hears nothing of the document. It may keep a
+    // tombstone from before the hub was restored.
+    const bool is_deleted = heads->all.size() == 1 && heads->all[0].deleted;
+    if ((heads->all.empty() || is_deleted) && is_gone(id)) continue;
     const bool is_seen = winner.deleted || fits->Matches(std::string_view(winner.document));
     if (!is_seen && heads->all.empty()) continue;
     if (!is_seen) return absl::StrCat("outside of the filter, and there: ", id);

@@ -55,6 +55,7 @@ std::string FirstFailure(const RunOptions& options, uint64_t seeds, uint64_t onl
 
 std::string MissedBug(const RunOptions& options, uint64_t seeds, const std::string& oracle) {
   uint64_t undecided = 0;
+  std::string by_another;
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     const RunResult result = RunSeed(seed, options);
     if (!result.violation) continue;
@@ -63,9 +64,12 @@ std::string MissedBug(const RunOptions& options, uint64_t seeds, const std::stri
       ++undecided;
       continue;
     }
-    return absl::StrCat("universe ", seed, " fails by another oracle, ", result.violation->oracle,
-                        ": ", result.violation->verdict);
+    // Which oracle notices a bug first depends on the universe, so the others are still tried.
+    if (!by_another.empty()) continue;
+    by_another = absl::StrCat("universe ", seed, " fails by another oracle, ",
+                              result.violation->oracle, ": ", result.violation->verdict);
   }
+  if (!by_another.empty()) return by_another;
   return absl::StrCat("none of ", seeds, " universes fails",
                       undecided == 0 ? "" : absl::StrCat(", and ", undecided, " are undecided"));
 }

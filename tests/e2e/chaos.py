@@ -40,6 +40,7 @@ class Load:
     def __init__(self, tools, cluster, directory, seed):
         self.client = os.path.join(tools.build, "tests", "lockstep-chaos-client")
         self.history = os.path.join(directory, "history.jsonl")
+        self.compactions = getattr(cluster, "compactions", [])  # those of `administer`
         self.process = subprocess.Popen(
             [self.client, "load", "--endpoints", cluster.endpoints(), "--seed", str(seed),
              "--history", self.history], stdout=subprocess.PIPE, text=True)
@@ -56,7 +57,8 @@ class Load:
             self.process.communicate()
 
     def judge(self):
-        done = subprocess.run([self.client, "check", self.history], capture_output=True, text=True,
+        told = ["--compaction=%d@%d" % one for one in self.compactions]
+        done = subprocess.run([self.client, "check", self.history, *told], capture_output=True, text=True,
                               timeout=500)
         check(done.returncode == 0, "the history breaks a promise: " + done.stdout + done.stderr)
         return done.stdout.strip()
@@ -203,6 +205,7 @@ def administer(rng, tools, cluster, number):
     if leader is None:
         return "had nobody to administer", None
     revision = max(1, tools.status(leader)["revision"] - rng.randrange(20))
+    cluster.compactions.append((revision, time.monotonic_ns()))
     done = run_command([tools.lockstep, "compaction", str(revision), "--endpoints", leader.client])
     check(done.returncode == 0 or "has been compacted" in done.stderr, "compaction: %s" % done)
     done = run_command([tools.lockstep, "defrag", "--endpoints", cluster.endpoints()])
@@ -311,6 +314,7 @@ def run(tools, arguments, directory):
 
 
 def run_load(rng, tools, arguments, cluster, directory, disasters):
+    cluster.compactions = []
     cluster.start()
     tools.await_leader(cluster.nodes)
     load = WORKLOADS.get(arguments.workload, Load)(tools, cluster, directory, arguments.seed)

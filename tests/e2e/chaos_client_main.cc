@@ -2,6 +2,7 @@
 #include <signal.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <boost/json.hpp>
 #include <cstdio>
 #include <fstream>
@@ -67,7 +68,20 @@ checkers::KvHistory OfSingleKeys(const checkers::KvHistory& history) {
   return kept;
 }
 
-int Check(const std::string& path) {
+// Compactions of other processes explain why a read of the past was refused.
+checkers::KvHistory With(const std::vector<std::string>& compactions, checkers::KvHistory history) {
+  uint64_t id = history.back().id;
+  for (const std::string& one : compactions) {
+    checkers::KvOperation& op = history.emplace_back();
+    op.client = op.id = ++id;
+    op.call = std::stoll(one.substr(one.find('@') + 1));
+    op.input = checkers::CompactRequest(std::stoll(one));
+  }
+  std::ranges::stable_sort(history, {}, &checkers::KvOperation::call);
+  return history;
+}
+
+int Check(const std::string& path, const std::vector<std::string>& compactions) {
   std::ifstream file(path, std::ios::binary);
   std::ostringstream text;
   text << file.rdbuf();
@@ -77,7 +91,7 @@ int Check(const std::string& path) {
                  std::string(history.status().message()).c_str());
     return 2;
   }
-  const checkers::RevisionResult revisions = checkers::CheckRevisions(*history);
+  const checkers::RevisionResult revisions = checkers::CheckRevisions(With(compactions, *history));
   if (revisions.violation) {
     std::cout << *revisions.violation << "\n";
     return 1;
@@ -113,9 +127,11 @@ int Main(int argc, char** argv) {
   CLI::App* const check =
       app.add_subcommand("check", "Exit status 1: it breaks a promise; 3: unknown");
   check->add_option("history", path)->required();
+  std::vector<std::string> compactions;
+  check->add_option("--compaction", compactions, "REVISION@NANOSECONDS of the monotonic clock");
   if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   options.think_time = Milliseconds(think_ms);
-  return check->parsed() ? Check(path) : Load(options, path);
+  return check->parsed() ? Check(path, compactions) : Load(options, path);
 }
 
 }  // namespace

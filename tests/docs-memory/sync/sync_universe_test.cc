@@ -81,7 +81,7 @@ TEST(SyncUniverse, WhatIsReadOrWrittenElsewhereIsDamageThatIsTold) {
 
 TEST(SyncUniverse, BeginsAnewWithAHubThatIsRestoredAgainAndAgain) {
   uint64_t restored = 0;
-  for (const uint64_t seed : {2, 9, 16, 93, 275, 20190, 30060, 30340}) {
+  for (const uint64_t seed : {2, 9, 16, 93, 275, 2326, 20190, 30060, 30340}) {
     const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
     EXPECT_EQ(report.failure, "");
     restored += report.restored;
@@ -164,11 +164,11 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 30, 30), HasSubstr("converge"));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 72, 72), HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 44, 44), HasSubstr("believes the hub"));
+  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 107, 107), HasSubstr("believes the hub"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
@@ -178,7 +178,7 @@ TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
   EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsAVerdictOfACopysChange) {
-  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 34, 34), Not(IsEmpty()));
+  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 51, 51), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
