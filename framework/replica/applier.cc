@@ -22,6 +22,13 @@ using machine::Column;
 // Waiting for a store that pushes back.
 constexpr Duration kStoreRetryPause = Milliseconds(2);
 
+// Rows without an applied index are what an interrupted installation left. A log that was mended
+// may not know of that snapshot any more, and would have its first entries applied on top of them.
+absl::Status ClearIncompleteState(Fiber& fiber, machine::GroupStore& store) {
+  ASSIGN_OR_RETURN(const auto applied, store.Snapshot()->Get(fiber, Column::kSystem, kAppliedKey));
+  return applied ? absl::OkStatus() : store.Clear(fiber);
+}
+
 }  // namespace
 
 // One batch, as the state machine sees it.
@@ -61,6 +68,8 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
         std::make_unique<RowSegments>(parts_.group, *parts_.store_with_segments, parts_.store,
                                       std::bind_front(&Applier::CommitTo, this));
     RETURN_IF_ERROR(segments_->Open(fiber));
+  } else if (!mutant::Enabled(mutant::kM474PartOfSnapshotKept)) {
+    RETURN_IF_ERROR(ClearIncompleteState(fiber, parts_.store));
   }
   RETURN_IF_ERROR(LoadState(fiber));
   if (applied_.index >= log_start.index) return absl::OkStatus();

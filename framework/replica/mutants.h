@@ -64,6 +64,8 @@ inline constexpr Id kM442StampKeptForLater{442};
 inline constexpr Id kM443LeaderAnswersUnconfirmed{443};
 // A snapshot is written over the rows of the old state.
 inline constexpr Id kM458SnapshotOverOldRows{458};
+// Rows of a snapshot that was never installed whole count as the state before the first entry.
+inline constexpr Id kM474PartOfSnapshotKept{474};
 
 }  // namespace lockstep::mutant
 

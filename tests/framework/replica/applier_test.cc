@@ -41,7 +41,8 @@ class BreakingGroup final : public machine::GroupStore {
     return inner_->GetFlushed(fiber, key);
   }
   absl::Status Clear(Fiber& fiber) override {
-    RETURN_IF_ERROR(Change());
+    // Clearing a new group writes nothing.
+    if (changes > 0) RETURN_IF_ERROR(Change());
     return inner_->Clear(fiber);
   }
 
@@ -272,6 +273,28 @@ TEST_F(ApplierTest, AnInstallationThatIsInterruptedAtAnyStepIsFinishedAtTheNextS
     if (HasFatalFailure()) return;
   }
   EXPECT_GE(steps, 6) << "the clearing, three chunks and the applied index are a step each";
+}
+
+TEST_F(ApplierTest, AnInterruptedInstallationThatTheLogHasForgottenIsClearedAway) {
+  RunInFiber([this](Fiber& fiber) {
+    StageSnapshot(fiber);
+    Applier old = Make();
+    ASSERT_TRUE(old.Recover(fiber, Meta(0, 0)).ok());
+    group_.changes_max = 3;  // the chunks, and not the applied index
+    old.EnqueueInstall(Meta(20, 3));
+    ASSERT_FALSE(Drain(fiber, old).ok());
+    group_.changes_max = -1;
+
+    mutant::Plant(mutant::kM474PartOfSnapshotKept);
+    EXPECT_TRUE(Make().Recover(fiber, Meta(0, 0)).ok());
+    mutant::Plant(mutant::Id::kNone);
+    EXPECT_EQ(Text(fiber), "snapshot");
+
+    Applier applier = Make();
+    ASSERT_TRUE(applier.Recover(fiber, Meta(0, 0)).ok());
+    EXPECT_EQ(Text(fiber), "");
+    EXPECT_FALSE(applier.sessions().Knows(SessionId(77)));
+  });
 }
 
 TEST_F(ApplierTest, AStateThatEndsBeforeTheLogBeginsIsClearedAway) {
