@@ -57,7 +57,7 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM45PreVoteResetsTimer, "M45", "a pre-vote request resets the election timer"},
       {mutant::kM46NoPreVote, "M46", "elections without pre-vote, leaders without check-quorum"},
       {mutant::kM47ResumedChunkSkipped, "M47", "a resumed snapshot skips a chunk, unverified",
-       "membership"},
+       "decay"},
       {mutant::kM50FailedReadsForgotten, "M50", "reads whose round failed wait on"},
       {mutant::kM68NemesisIdle, "M68", "the nemesis never strikes", "default", true},
       {mutant::kM70RetryWithFreshNumber, "M70", "a retry goes out under a fresh request number"},
