@@ -1,6 +1,5 @@
 #include "disk/posix_file.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,16 +14,6 @@
 
 namespace lockstep::disk {
 namespace {
-
-constexpr size_t kWritebackBytesMin = size_t{128} * 1024;
-
-// Megabytes that reach the device in one data sync hold up the log's syncs for milliseconds. This
-// call promises nothing, and it leaves the errors of the writeback for the next data sync: only
-// its WAIT flags would take them (Linux, fs/sync.c).
-void StartWriteback(int fd, uint64_t offset, size_t bytes) {
-  (void)sync_file_range(fd, static_cast<off_t>(offset), static_cast<off_t>(bytes),
-                        SYNC_FILE_RANGE_WRITE);
-}
 
 bool Fits(uint64_t offset, size_t bytes) {
   constexpr auto kMax = static_cast<uint64_t>(std::numeric_limits<off_t>::max());
@@ -67,10 +56,7 @@ absl::StatusOr<size_t> PosixFile::Read(Fiber& fiber, uint64_t offset, absl::Span
 absl::Status PosixFile::Write(Fiber& fiber, uint64_t offset, absl::string_view data) {
   CHECK(Fits(offset, data.size())) << path_;
   int error = 0;
-  offload_.Run(fiber, runtime::Lane::kGeneral, [&] {
-    error = WriteAll(offset, data);
-    if (error == 0 && data.size() >= kWritebackBytesMin) StartWriteback(fd_, offset, data.size());
-  });
+  offload_.Run(fiber, runtime::Lane::kGeneral, [&] { error = WriteAll(offset, data); });
   unsynced_from_ = std::min(unsynced_from_, offset);
   return error == 0 ? absl::OkStatus() : ErrnoStatus(error, "write", path_);
 }
