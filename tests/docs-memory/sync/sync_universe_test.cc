@@ -115,7 +115,7 @@ TEST(SyncUniverse, FindsChangesThatAreDroppedOnceTheyAreProcessed) {
   EXPECT_THAT(FirstFailure(mutant::kM100DroppedWhenProcessed, 5), HasSubstr("went back"));
 }
 TEST(SyncUniverse, FindsChangesThatAreDroppedAtTheCheckpoint) {
-  EXPECT_THAT(FirstFailure(mutant::kM101DroppedAtPageCheckpoint, 5), HasSubstr("went back"));
+  EXPECT_THAT(FirstFailure(mutant::kM101DroppedAtPageCheckpoint, 20, 7), HasSubstr("went back"));
 }
 TEST(SyncUniverse, FindsConflictsThatAreNotTold) {
   EXPECT_THAT(FirstFailure(mutant::kM64ConflictsNotPulled, 5), HasSubstr("heads"));
@@ -164,7 +164,7 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 72, 72), HasSubstr("converge"));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 314, 314), HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
@@ -178,7 +178,7 @@ TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
   EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsAVerdictOfACopysChange) {
-  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 51, 51), Not(IsEmpty()));
+  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 306, 306), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
