@@ -80,7 +80,7 @@ def _run_part(plan: Plan, part: Part, equivalents: list[Entry], options: argpars
             pool.shutdown(cancel_futures=True)
     results = [Result(bug, campaign.verdicts.get(bug.name, Verdict(bug.name)), bug in listed) for bug in bugs]
     files = {bug.file for bug in programs.bugs}
-    wrong = [f"{plan.equivalent}:{entry.line}: no such bug is generated; correct the line or delete it" for entry in equivalents
+    wrong = [f"{entry.place}: no such bug is generated; correct the line or delete it" for entry in equivalents
              if entry.fields[0] in files and not any(entry.matches(bug) for bug in programs.bugs)]
     return results, wrong
 

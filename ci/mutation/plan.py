@@ -33,7 +33,7 @@ class Part:
 class Plan:
     root: str
     ignored: re.Pattern[str]  # statements and conditions that get no bug
-    equivalent: str | None  # path of the list
+    equivalent: str | None  # path of the list, or of a folder of lists
     parts: list[Part]
 
 
