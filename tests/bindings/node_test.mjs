@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { BSONRegExp, Decimal128, Long, ObjectId, open, Timestamp, UUID } from "lockstep-docs";
@@ -29,18 +30,38 @@ storeTest("values come back", async (items) => {
   assert.equal(bytes.buffer.toString(), "first");
 });
 
-// get has a reader of its own for plain values; findOne leaves everything to the package bson.
-storeTest("get and findOne agree on random documents", async (items) => {
+function randomDocuments(count) {
   let seed = 1;
-  const below = (count) => (seed = (seed * 48271) % 2147483647) % count;
+  const below = (bound) => (seed = (seed * 48271) % 2147483647) % bound;
   const pick = (choices) => choices[below(choices.length)];
   const names = ["a", "b", "ab", "é", "Ã©", "日", "0", "__proto__", "constructor", "x".repeat(300)];
-  const leaves = [null, true, false, 0, -1, 2 ** 31, -0.5, NaN, "", "a\0b", "é", "Ã©", "😀", "t".repeat(700), new Date(-1), new Date(8e15),
-    new ObjectId("0123456789abcdef01234567"), 2n ** 60n, Buffer.from("bytes")];
+  const leaves = [null, undefined, true, false, 0, -0, -1, 2 ** 31, -(2 ** 31), -0.5, NaN, "", "a\0b", "é", "Ã©", "😀", "a\ud800", "t".repeat(700),
+    new Date(-1), new Date(8e15), new ObjectId("0123456789abcdef01234567"), 2n ** 60n, 2n ** 53n + 1n, -(2n ** 40n) - 1n, Buffer.from("bytes"),
+    Buffer.alloc(16), new UUID("01234567-89ab-cdef-0123-456789abcdef")];
   const object = (depth) => Object.fromEntries(range(below(5)).map(() => [pick(names), value(depth + 1)]));
   const value = (depth) => (depth > 3 || below(3) ? pick(leaves) : below(2) ? object(depth) : range(below(12)).map(() => value(depth + 1)));
-  const documents = range(2000).map((n) => ({ _id: pick([n, `k${n}`, `\0${n}`, `ü${n}`, `Ā${n}`, `${n}`.padEnd(255 + below(3), "y")]), ...object(0) }));
-  await items.insertMany(documents);
+  return range(count).map((n) => ({ _id: pick([n, `k${n}`, `\0${n}`, `ü${n}`, `Ā${n}`, `${n}`.padEnd(31 + below(3), "y")]), ...object(0) }));
+}
+
+test("the writer of plain values makes the bytes of the package bson", () => {
+  const internal = createRequire(createRequire(import.meta.url).resolve("lockstep-docs"));
+  const { encodePlain } = internal("./plain_writer");
+  const { encode } = internal("./codec");
+  const nested = (depth, leaf) => (depth === 0 ? leaf : { a: nested(depth - 1, leaf) });
+  const atLimits = range(100).flatMap((n) => [nested(n + 1, 1), nested(16, ["日".repeat(5350 + n), 0.5])]);
+  let plain = 0;
+  for (const document of [...randomDocuments(5000), ...atLimits, { a: { toBSON: () => 1 } }, { get a() { return encodePlain({ b: 1 }), 2; } }]) {
+    const expected = encode(document);
+    const bytes = encodePlain(document);
+    if (bytes) assert.deepEqual(bytes, expected, `plain document ${plain++}`);
+  }
+  assert.ok(plain > 2000);
+});
+
+// get has a reader of its own for plain values; findOne leaves its reply to the package bson.
+storeTest("get and findOne agree on random documents", async (items) => {
+  const documents = randomDocuments(2000);
+  await Promise.all(documents.map((document) => items.insertOne(document)));
   const got = [];
   for (const { _id } of documents) got.push(await items.get(_id));
   for (const [n, { _id }] of documents.entries()) {
@@ -53,6 +74,7 @@ storeTest("get and findOne agree on random documents", async (items) => {
 storeTest("bad values are refused with their path", async (items) => {
   for (const value of [new Set(), () => 1, Symbol(), 2n ** 63n, new Date(NaN), Promise.resolve(), new Map([[1, 2]]), { "a\0": 1 }]) {
     await assert.rejects(items.insertMany([{}, { a: [0, value] }]), { code: "E_BSON", field: "a.1" });
+    await assert.rejects(items.insertOne({ a: [0, value] }), { code: "E_BSON", field: "documents.0.a.1" });
   }
   const cycle = {};
   cycle.self = cycle;

@@ -3,7 +3,7 @@
 import { types } from "node:util";
 import { Binary, BSONRegExp, calculateObjectSize, deserialize, serialize, setInternalBufferSize, type Document } from "bson";
 import { LockstepError } from "./errors";
-import { decodePlain, encodePlainGet } from "./plain";
+import { decodePlain } from "./plain_reader";
 
 // Both are above the limits of the library, which reports the exact ones.
 const DEPTH_MAX = 200;
@@ -103,14 +103,6 @@ export function encode(document: Document): Uint8Array {
 /** Binary values of the result share memory with `bytes`. */
 export function decode(bytes: Uint8Array): Document {
   return deserialize(bytes, READ_OPTIONS);
-}
-
-/** Encodes the command `get`. Short strings and numbers need no check. The next call may overwrite the result. */
-export function encodeGet(collection: string, id: unknown): Uint8Array {
-  const plain = encodePlainGet(collection, id);
-  if (plain) return plain;
-  const isPlain = (value: unknown) => typeof value === "number" || (typeof value === "string" && value.length <= 1024);
-  return isPlain(collection) && isPlain(id) ? serialize({ get: collection, id }) : encode({ get: collection, id });
 }
 
 function beginsWithDocument(reply: Uint8Array): boolean {

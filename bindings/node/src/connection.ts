@@ -1,7 +1,9 @@
 // Loads the native module, and runs commands on an open store.
 import type { Document } from "bson";
-import { decode, decodeFound, decodeFoundPlain, encode, encodeGet } from "./codec";
+import { decode, decodeFound, decodeFoundPlain, encode } from "./codec";
 import { LockstepError } from "./errors";
+import { decodePlain } from "./plain_reader";
+import { encodePlain } from "./plain_writer";
 
 /** Undefined if the library ran out of memory. */
 type Reply = Buffer | undefined;
@@ -38,6 +40,12 @@ function ownedReply(result: number | Reply): Reply {
   return reply;
 }
 
+/** As accept, and faster for a short reply, such as that of a write. */
+function acceptShort(result: number | Reply): Document {
+  const reply = typeof result === "number" ? decodePlain(replySpace, result, 0) : result && decodePlain(result, result.length, 0);
+  return reply?.ok && !reply.warning ? reply : accept(ownedReply(result));
+}
+
 export class Connection {
   private running = 0;
   // A queue as two stacks, because shift() is slow on long arrays.
@@ -67,12 +75,20 @@ export class Connection {
   }
 
   /** Runs a command on another thread. */
-  async run(command: Document): Promise<Document> {
-    const bytes = this.encode(command);
-    if (this.running < THREADS_MAX) this.running++;
-    else await new Promise<void>((resolve) => this.arrived.push(resolve));
+  run(command: Document): Promise<Document> {
+    return this.runOnThread(command, accept);
+  }
+
+  private async runOnThread(command: Document, read: (reply: Reply) => Document): Promise<Document> {
+    let bytes = this.encode(command);
+    if (this.running < THREADS_MAX) {
+      this.running++;
+    } else {
+      bytes = Buffer.from(bytes);
+      await new Promise<void>((resolve) => this.arrived.push(resolve));
+    }
     try {
-      return accept(await native.run(this.handle, bytes));
+      return read(await native.run(this.handle, bytes));
     } finally {
       this.passThreadOn();
     }
@@ -80,7 +96,8 @@ export class Connection {
 
   /** Runs a write of one statement, on this thread if the program has asked for that. */
   write(command: Document): Document | Promise<Document> {
-    return this.inlineWrites ? this.fairly(this.runInline(command)) : this.run(command);
+    if (!this.inlineWrites) return this.runOnThread(command, acceptShort);
+    return this.fairly(acceptShort(native.runInline(this.handle, this.encode(command), replySpace)));
   }
 
   /** Runs a command that waits for others. It delays neither them nor close(). */
@@ -102,7 +119,7 @@ export class Connection {
   /** The same, but decodes only the document. */
   getDocument(collection: string, id: unknown): Document | null | Promise<Document | null> {
     if (!this.inlineReads || this.closed) return this.run({ get: collection, id }).then((reply) => reply.document);
-    const result = native.runInline(this.handle, encodeGet(collection, id), replySpace);
+    const result = native.runInline(this.handle, this.encode({ get: collection, id }), replySpace);
     const plain = typeof result === "number" && decodeFoundPlain(replySpace, result);
     if (plain) return this.fairly(plain);
     const reply = ownedReply(result);
@@ -122,9 +139,10 @@ export class Connection {
     accept(await native.close(this.handle));
   }
 
+  /** The next call may overwrite the result. */
   private encode(command: Document): Uint8Array {
     if (this.closed) throw new LockstepError({ code: "E_CLOSED", message: "E_CLOSED: the store was closed", advice: "open it again" });
-    return encode(command);
+    return encodePlain(command) ?? encode(command);
   }
 
   private passThreadOn(): void {

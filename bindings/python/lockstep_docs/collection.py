@@ -37,9 +37,13 @@ class Collection(Generic[D]):
 
     def insert_one(self, /, document: Any, **options: Any) -> InsertOneResult:
         """Inserts a dict or a dataclass. Without an _id it gets a UUID, which is also added to the dict."""
-        reply = self._run({"insert": self.name, "documents": [document_of(document)], **fields(**options)})
-        set_id(document, reply["ids"][0])
-        return InsertOneResult(reply["ids"][0], reply["rev"])
+        command: Document = {"insert": self.name, "documents": [document_of(document)]}
+        if options:
+            command.update(fields(**options))
+        reply = self._run(command)
+        id = reply["ids"][0]
+        set_id(document, id)
+        return InsertOneResult(id, reply["rev"])
 
     def insert_many(self, /, documents: Iterable[Any], ordered: bool = True, **options: Any) -> InsertManyResult:
         """Stops at the first refused document and raises BulkWriteError. ordered=False goes on; atomic=True inserts all or none."""

@@ -1,38 +1,14 @@
-// A short way through `get` for the commonest values. The package bson takes half of the time of that call, so it gets only the rest.
-import { ObjectId, type Document } from "bson";
+// Decodes small replies that hold only the commonest values. The package bson takes half of the time of a `get`, so it gets only the rest.
+import { Binary, ObjectId, UUID, type Document } from "bson";
 
-const ASCII_BYTES_MAX = 256;
-const enum Type { Double = 1, String = 2, Document = 3, Array = 4, ObjectId = 7, Boolean = 8, Date = 9, Null = 10, Int32 = 16 }
+export const enum Type {
+  Double = 1, String = 2, Document = 3, Array = 4, Binary = 5, ObjectId = 7, Boolean = 8, Date = 9, Null = 10, Int32 = 16, Int64 = 18,
+}
 const DOLLAR = 0x24;
-const command = Buffer.alloc(2 * ASCII_BYTES_MAX + 32);
-const commandOfSize: Uint8Array[] = [];
+const UUID_BYTES = 16;
 // Documents of a collection tend to have the same names in the same order, and V8 is faster with a string that it has used as a key.
 const NAMES_MAX = 64;
 const lastNames: string[] = [];
-
-/** Writes the text and a zero byte. Returns the position behind them, or -1 for a text that is not ASCII. */
-function writeAscii(text: string, at: number): number {
-  let bits = 0;
-  for (let index = 0; index < text.length; index++) bits |= command[at++] = Math.min(text.charCodeAt(index), 0xff);
-  command[at] = 0;
-  return bits < 0x80 ? at + 1 : -1;
-}
-
-function writeStringField(name: string, value: string, at: number): number {
-  command[at] = Type.String;
-  return writeAscii(value, command.writeInt32LE(value.length + 1, writeAscii(name, at + 1)));
-}
-
-/** The command `get` for short ASCII strings, otherwise undefined. The next call overwrites it. */
-export function encodePlainGet(collection: unknown, id: unknown): Uint8Array | undefined {
-  if (typeof collection !== "string" || typeof id !== "string" || Math.max(collection.length, id.length) > ASCII_BYTES_MAX) return undefined;
-  const idAt = writeStringField("get", collection, 4);
-  const end = idAt < 0 ? -1 : writeStringField("id", id, idAt);
-  if (end < 0) return undefined;
-  command[end] = 0;
-  command.writeInt32LE(end + 1, 0);
-  return (commandOfSize[end + 1] ??= command.subarray(0, end + 1));
-}
 
 /** Its methods return undefined for what they leave to the package bson. */
 class PlainReader {
@@ -104,6 +80,13 @@ class PlainReader {
         return this.text(start + 4, this.at - 1);
       }
       case Type.Int32: return this.bytes.readInt32LE(this.take(4));
+      case Type.Int64: {
+        const value = this.bytes.readUInt32LE(this.take(4)) + this.bytes.readInt32LE(this.take(4)) * 2 ** 32;
+        return Number.isSafeInteger(value) ? value : undefined;
+      }
+      case Type.Binary:
+        if (this.bytes.readInt32LE(this.take(4)) !== UUID_BYTES || this.bytes[this.take(1)] !== Binary.SUBTYPE_UUID) return undefined;
+        return new UUID(Buffer.from(this.bytes.subarray(this.take(UUID_BYTES), this.at)));
       case Type.Double: return this.bytes.readDoubleLE(this.take(8));
       case Type.Boolean: return this.bytes[this.take(1)] === 1;
       case Type.Null: return null;
