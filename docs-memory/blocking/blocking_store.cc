@@ -195,22 +195,25 @@ void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::
 
 void BlockingStore::Core::OnLoop(absl::FunctionRef<void(Fiber&)> call) {
   struct Pending final {
-    std::promise<void> promise;
-    bool done = false;  // for who has the loop's turn
-  };
-  auto pending = std::make_shared<Pending>();
-  const std::future<void> result = pending->promise.get_future();
-  const auto start = [this, pending, call] {
-    calls_->Spawn("docs.call", [pending, call](Fiber& fiber) {
-      call(fiber);
-      pending->promise.set_value();
-      pending->done = true;
+    absl::FunctionRef<void(Fiber&)> call;
+    // Not a promise, which makes a system call even if nobody waits.
+    std::mutex mutex = {};
+    std::condition_variable ended = {};
+    bool done = false;  // who has the loop's turn may read it without the mutex
+  } pending{call};
+  const auto start = [this, &pending] {
+    calls_->Spawn("docs.call", [&pending](Fiber& fiber) {
+      pending.call(fiber);
+      const std::lock_guard<std::mutex> lock(pending.mutex);
+      pending.done = true;
+      pending.ended.notify_one();
     });
   };
   net::Loop& loop = runtime_->shard(ShardId(0)).loop();
   // Who comes alone does it all on its own thread; others queue, and become durable together.
-  if (!loop.RunHere(start, [&] { return pending->done; })) loop.Post(start);
-  result.wait();
+  if (!loop.RunHere(start, [&] { return pending.done; })) loop.Post(start);
+  std::unique_lock<std::mutex> lock(pending.mutex);
+  pending.ended.wait(lock, [&] { return pending.done; });
 }
 
 absl::StatusOr<WriteResult> BlockingStore::Core::Write(std::vector<Operation> operations,

@@ -1,6 +1,7 @@
 #include "docs-memory/bson/compare.h"
 
 #include "docs-memory/bson/number.h"
+#include "framework/base/bytes.h"
 #include "framework/base/check.h"
 
 namespace lockstep::docs {
@@ -50,18 +51,13 @@ int CompareBinaries(std::string_view a, std::string_view b) {
   return CompareBytes(a.substr(4), b.substr(4));
 }
 
-void AppendBigEndian(uint64_t value, std::string& out) {
-  for (int shift = 56; shift >= 0; shift -= 8)
-    out.push_back(static_cast<char>((value >> shift) & 0xFF));
-}
-
 // Zero bytes inside are followed by 0xFF; two zero bytes end it.
 void AppendEscaped(std::string_view bytes, std::string& out) {
-  for (const char c : bytes) {
-    out.push_back(c);
-    if (c == '\0') out.push_back('\xFF');
+  for (size_t zero = bytes.find('\0'); zero != bytes.npos; zero = bytes.find('\0')) {
+    out.append(bytes.substr(0, zero + 1)).push_back('\xFF');
+    bytes.remove_prefix(zero + 1);
   }
-  out.append(2, '\0');
+  out.append(bytes).append(2, '\0');
 }
 
 void AppendElements(ValueRef container, bool with_names, std::string& out) {
@@ -78,7 +74,7 @@ void AppendElements(ValueRef container, bool with_names, std::string& out) {
 }
 
 void AppendBinary(ValueRef value, std::string& out) {
-  AppendBigEndian(value.bytes.size(), out);
+  base::AppendBigEndian(value.bytes.size(), 8, out);
   out.append(value.bytes.substr(4));
 }
 
@@ -177,9 +173,10 @@ void AppendKey(ValueRef value, std::string& out) {
     case Type::kBinary:
       return AppendBinary(value, out);
     case Type::kDate:
-      return AppendBigEndian(static_cast<uint64_t>(value.int64()) ^ (uint64_t{1} << 63), out);
+      return base::AppendBigEndian(static_cast<uint64_t>(value.int64()) ^ (uint64_t{1} << 63), 8,
+                                   out);
     case Type::kTimestamp:
-      return AppendBigEndian(value.timestamp(), out);
+      return base::AppendBigEndian(value.timestamp(), 8, out);
     case Type::kDbPointer: {
       const size_t name = value.bytes.size() - 13;
       AppendEscaped(value.bytes.substr(4, name - 4), out);

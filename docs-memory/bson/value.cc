@@ -30,7 +30,7 @@ void Store(T value, std::string& out) {
 }
 
 // A length that counts `own` bytes of itself, the least it may be, and what follows uncounted.
-std::optional<size_t> Prefixed(std::string_view rest, size_t least, size_t uncounted) {
+inline std::optional<size_t> Prefixed(std::string_view rest, size_t least, size_t uncounted) {
   if (rest.size() < 4) return std::nullopt;
   const int32_t length = Load<int32_t>(rest);
   if (length < 0 || static_cast<size_t>(length) < least) return std::nullopt;

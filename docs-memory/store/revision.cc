@@ -30,6 +30,7 @@ std::optional<uint64_t> ParseHex(std::string_view text) {
 
 std::string Revision::ToText() const {
   std::string text;
+  text.reserve(34);
   AppendHex(ms, 12, text);
   text.push_back('-');
   AppendHex(counter, 4, text);
@@ -48,11 +49,8 @@ std::optional<Revision> Revision::FromText(std::string_view text) {
 }
 
 void Revision::AppendTo(std::string& out) const {
-  const uint64_t first = ms << 16 | counter;
-  for (const uint64_t half : {first, node}) {
-    for (int shift = 56; shift >= 0; shift -= 8)
-      out.push_back(static_cast<char>((half >> shift) & 0xFF));
-  }
+  base::AppendBigEndian(ms << 16 | counter, 8, out);
+  base::AppendBigEndian(node, 8, out);
 }
 
 Revision Revision::FromBytes(std::string_view bytes) {
