@@ -52,8 +52,7 @@ absl::Status RefusalOf(const Partition& partition, const internal::Result& resul
   const std::string other = absl::BytesToHexString(result.other());
   switch (result.code()) {
     case Result::LOCKED:
-      return absl::AbortedError(absl::StrCat("conflict: transaction ", other,
-                                             " has locked the key ", key, ": try again"));
+      return LockConflict(result.other(), result.key());
     case Result::CONFLICT:
       return absl::AbortedError(absl::StrCat("conflict: transaction ", other,
                                              " has written the key ", key,

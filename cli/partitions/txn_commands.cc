@@ -122,11 +122,15 @@ absl::Status StepRange(TxnStep& step) {
 }
 
 // An id is sent once, so a transaction that has not happened goes on under another.
-absl::Status Reopen(TxnStep& step) {
+absl::Status RenewId(TxnStep& step) {
   step.transaction().set_id(ranges::MakeId(ranges::StampOfId(step.transaction().id()),
                                            net::SystemRandom().Draw("ranges.id")));
-  step.saved->is_sent = false;
   return step.file.Write(*step.saved);
+}
+
+absl::Status Reopen(TxnStep& step) {
+  step.saved->is_sent = false;
+  return RenewId(step);
 }
 
 absl::Status EndCommitted(TxnStep& step, const ranges::Committed& committed) {
@@ -156,8 +160,9 @@ absl::Status StepCommit(TxnStep& step) {
   if (was_committed) return absl::OkStatus();
   step.saved->is_sent = !step.transaction().writes().empty();
   RETURN_IF_ERROR(step.file.Write(*step.saved));
+  // Even its own earlier attempt may hold locks for a few seconds after it was given up.
   const absl::StatusOr<ranges::Committed> committed =
-      step.client.Commit(step.fiber, step.transaction());
+      step.client.CommitPastLocks(step.fiber, step.transaction(), [&] { return RenewId(step); });
   if (committed.ok()) return EndCommitted(step, *committed);
   const absl::Status& status = committed.status();
   const auto with = [&](const char* advice) {
@@ -165,7 +170,8 @@ absl::Status StepCommit(TxnStep& step) {
   };
   if (absl::IsDeadlineExceeded(status))
     return with("; run lockstep txn commit again, which is safe");
-  const bool is_over = absl::IsAborted(status) || absl::IsOutOfRange(status);
+  const bool is_over =
+      (absl::IsAborted(status) && !ranges::IsLockConflict(status)) || absl::IsOutOfRange(status);
   RETURN_IF_ERROR(is_over ? step.file.Remove() : Reopen(step));
   return with(is_over ? "; the transaction is aborted" : "; the transaction is still open");
 }

@@ -240,6 +240,17 @@ absl::StatusOr<Committed> Client::Commit(Fiber& fiber, const Transaction& transa
                                 std::string(kNothingHappened));
 }
 
+absl::StatusOr<Committed> Client::CommitPastLocks(Fiber& fiber, const Transaction& transaction,
+                                                  absl::FunctionRef<absl::Status()> renew) {
+  const MonoTime until = fiber.now() + options_.patience;
+  for (Duration pause = kShortestPause;; pause = std::min(2 * pause, kLongestPause)) {
+    absl::StatusOr<Committed> committed = Commit(fiber, transaction);
+    if (!IsLockConflict(committed.status()) || fiber.now() >= until) return committed;
+    Pause(fiber, pause);
+    RETURN_IF_ERROR(renew());
+  }
+}
+
 absl::StatusOr<Committed> Client::Repeat(Fiber& fiber,
                                          absl::FunctionRef<absl::StatusOr<Committed>()> attempt) {
   const MonoTime until = fiber.now() + options_.patience;

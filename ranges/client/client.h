@@ -82,6 +82,11 @@ class Client final {
   // Call it once for a transaction. DEADLINE_EXCEEDED: no node could tell the outcome; AskOutcome
   // may later. With any other error nothing happened, and nothing will.
   absl::StatusOr<Committed> Commit(Fiber& fiber, const Transaction& transaction);
+  // As Commit, for a transaction that cannot make its reads again. While it meets locks of others,
+  // it is sent again, for ClientOptions::patience. `renew` has to give it a new id each time; an
+  // error of that ends it.
+  absl::StatusOr<Committed> CommitPastLocks(Fiber& fiber, const Transaction& transaction,
+                                            absl::FunctionRef<absl::Status()> renew);
   // Its stamp, or nothing: it is not committed and never will be. OUT_OF_RANGE: it is older than
   // the history. REQUIRES: it has a write.
   absl::StatusOr<std::optional<Stamp>> AskOutcome(Fiber& fiber, const Transaction& transaction);

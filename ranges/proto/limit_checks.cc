@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "ranges/proto/ranges.pb.h"
@@ -55,6 +57,18 @@ std::string WithoutAssurance(const absl::Status& status) {
   std::string text(status.message());
   if (text.ends_with(kNothingHappened)) text.resize(text.size() - kNothingHappened.size());
   return text;
+}
+
+constexpr char kLockAdvice[] = ": try again";
+
+absl::Status LockConflict(const std::string& holder, std::string_view key) {
+  return absl::AbortedError(absl::StrCat("conflict: transaction ", absl::BytesToHexString(holder),
+                                         " has locked the key ", Shown(key), kLockAdvice));
+}
+
+// By the end of the text, because the key inside it may say anything.
+bool IsLockConflict(const absl::Status& status) {
+  return absl::IsAborted(status) && absl::EndsWith(status.message(), kLockAdvice);
 }
 
 }  // namespace lockstep::ranges

@@ -23,6 +23,11 @@ absl::Status CheckTransactionBytes(size_t bytes);
 // The status's text without kNothingHappened: for the reason of an outcome that is unknown.
 std::string WithoutAssurance(const absl::Status& status);
 
+// ABORTED for a commit that gave way to the lock of transaction `holder`. Its reads may still hold,
+// so it can be sent again as it is, under a new id.
+absl::Status LockConflict(const std::string& holder, std::string_view key);
+bool IsLockConflict(const absl::Status& status);
+
 }  // namespace lockstep::ranges
 
 #endif  // LOCKSTEP_RANGES_PROTO_LIMIT_CHECKS_H_

@@ -228,7 +228,7 @@ absl::StatusOr<ranges::Committed> RangesSimClient::CommitBesideQuestion(
 }
 
 Outcome RangesSimClient::Commit(Strand& strand, const Open& open) {
-  const ranges::Transaction& transaction = open.transaction;
+  ranges::Transaction transaction = open.transaction;
   if (transaction.writes().empty()) return Outcome::kOk;
   CommitRecord record{transaction.id(), Outcome::kUnknown,
                       Call(strand, OperationKind::kCommit, "commit")};
@@ -237,11 +237,21 @@ Outcome RangesSimClient::Commit(Strand& strand, const Open& open) {
     record.operation.writes.push_back(
         {static_cast<checkers::StampedWrite::Kind>(write.op), write.key, write.value});
   }
+  const auto renew = [&] {
+    CommitRecord refused = record;
+    refused.outcome = Outcome::kFailed;
+    refused.operation.returned = plan_.universe_ns();
+    history_.AddCommit(std::move(refused));
+    record.id = ranges::MakeId(ranges::StampOfId(record.id), strand.Below(UINT64_MAX));
+    transaction.set_id(record.id);
+    return absl::OkStatus();
+  };
   const uint64_t way = strand.Below(10);
   const absl::StatusOr<ranges::Committed> committed =
       transaction.id().empty() ? CommitWithoutId(strand, transaction)
       : way < 2                ? CommitRepeatedly(strand, transaction)
       : way < 3                ? CommitBesideQuestion(strand, transaction)
+      : way < 4                ? strand.client.CommitPastLocks(strand.fiber, transaction, renew)
                                : strand.client.Commit(strand.fiber, transaction);
   if (!absl::IsDeadlineExceeded(committed.status())) {
     ++history_.completed;

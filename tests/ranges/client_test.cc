@@ -10,7 +10,10 @@
 #include <utility>
 
 #include "net/system_devices.h"
+#include "ranges/proto/limit_checks.h"
+#include "ranges/proto/partition.pb.h"
 #include "ranges/proto/ranges.pb.h"
+#include "ranges/request_checks.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 
 namespace lockstep::ranges {
@@ -52,8 +55,22 @@ struct Exchange final {
   std::set<std::string> ids;
 };
 
+absl::StatusOr<Committed> ByApply(Fiber& fiber, Client& client) {
+  return client.Apply(fiber, {{Write::Op::kAdd, "k", "1"}});
+}
+
+absl::StatusOr<Committed> PastLocks(Fiber& fiber, Client& client) {
+  uint64_t attempt = 0;
+  Transaction transaction(MakeId(1, attempt), 1);
+  transaction.Add("k", 1);
+  return client.CommitPastLocks(fiber, transaction, [&] {
+    transaction.set_id(MakeId(1, ++attempt));
+    return absl::OkStatus();
+  });
+}
+
 // One addition. The last answer is repeated.
-Exchange AddWith(std::deque<edge::GrpcResult> answers) {
+Exchange AddWith(std::deque<edge::GrpcResult> answers, decltype(&ByApply) add = ByApply) {
   Exchange exchange;
   const auto call = [&](Fiber&, size_t, std::string_view method, const std::string& request,
                         MonoTime) {
@@ -72,7 +89,7 @@ Exchange AddWith(std::deque<edge::GrpcResult> answers) {
   RunInFiber([&](Fiber& fiber) {
     net::SystemRandom random;
     Client client({2, call}, random, {.patience = Seconds(1)});
-    exchange.committed = client.Apply(fiber, {{Write::Op::kAdd, "k", "1"}});
+    exchange.committed = add(fiber, client);
   });
   return exchange;
 }
@@ -107,6 +124,28 @@ TEST(RangesClient, ARefusalEndsIt) {
   const Exchange exchange = AddWith({Failing(GrpcOutcome::kAnswered, GrpcCode::kInvalidArgument)});
   EXPECT_TRUE(absl::IsInvalidArgument(exchange.committed.status()));
   EXPECT_EQ(exchange.calls, "C");
+}
+
+edge::GrpcResult RefusedAs(internal::Result::Code code) {
+  internal::Result result;
+  result.set_code(code);
+  result.set_key("k: try again");
+  return Failing(GrpcOutcome::kAnswered, GrpcCode::kAborted,
+                 std::string(RefusalOf(Partition(), result).message()));
+}
+
+TEST(RangesClient, ACommitPassesLocksUnderNewIds) {
+  const edge::GrpcResult locked = RefusedAs(internal::Result::LOCKED);
+  const Exchange exchange = AddWith({locked, locked, CommittedAt(9)}, PastLocks);
+  EXPECT_EQ(exchange.committed.value().stamp, 9);
+  EXPECT_EQ(exchange.ids.size(), 3u);
+  EXPECT_TRUE(IsLockConflict(AddWith({locked}, PastLocks).committed.status()));
+}
+
+TEST(RangesClient, OtherConflictsAreNotTakenForLocks) {
+  for (const auto code : {internal::Result::CONFLICT, internal::Result::ABORTED}) {
+    EXPECT_EQ(AddWith({RefusedAs(code), CommittedAt(9)}, PastLocks).calls, "C");
+  }
 }
 
 TEST(RangesTransaction, ReadsSeeItsWritesInTheirOrder) {
