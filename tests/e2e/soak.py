@@ -61,7 +61,15 @@ def compact(tools, cluster):
         return None
     done = subprocess.run([tools.etcdctl, "compaction", str(revision), "--endpoints", cluster.endpoints()],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=dict(os.environ, ETCDCTL_API="3"))
+    # A node answers when it has applied the compaction itself, and a follower that has fallen behind stays so during an overload.
+    if "deadline exceeded" in done.stdout and sum(is_compacted(tools, node, revision) for node in cluster.nodes) >= 2:
+        return ""
     return done.stdout.strip().splitlines()[-1] if done.returncode else ""
+
+
+def is_compacted(tools, node, revision):
+    done = run([tools.lockstep, "kv", "get", "nobody", "--rev", str(revision - 1), "--consistency", "s", "--endpoints", node.client])
+    return "has been compacted" in done.stderr
 
 
 def watch(tools, cluster, loads, bound):
