@@ -171,7 +171,13 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
   }
   initial.snapshot = applied;
   initial.entries.clear();
-  log_.Compact(options_.group, applied);
+  if (applied.index < last) {
+    // A compaction would keep the entries behind it, which a later leader replaced. Write 0 comes
+    // before all of Raft's, so its acknowledgement changes nothing.
+    log_.Append(options_.group, {raft::WriteId(0), applied, {}, {}});
+  } else {
+    log_.Compact(options_.group, applied);
+  }
   return absl::OkStatus();
 }
 

@@ -5,6 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "framework/log/log_names.h"
+#include "framework/log/log_repair.h"
+#include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/replica/replica_group.h"
 
 namespace lockstep::replica {
@@ -85,6 +88,36 @@ TEST(GroupRecovery, AStateThatTheLogDoesNotContainIsDamageUnlessTheLogWasMended)
   EXPECT_EQ(group[3]->raft().snapshot().index, applied);
   EXPECT_EQ(group[3]->raft().last_index(), applied);
   EXPECT_EQ(group.Propose(3, "b"), "ab");
+}
+
+TEST(GroupRecovery, ReplacedEntriesThatARepairBringsBackAreDroppedForGood) {
+  ReplicaGroup group;
+  GroupNode& node = group[1];
+  node.is_connected = false;
+  for (int i = 0; i < 20; ++i) group.BeginProposal(1, "x");
+  const raft::Index stale_end = node->raft().last_index();
+  const uint64_t replacing = node.log->segments().back().sequence + 1;
+  node.LosePower();
+  ASSERT_EQ(group.Propose(2, "a"), "a");
+  node.is_connected = true;
+  ASSERT_TRUE(node.Start().ok());
+  ASSERT_EQ(group.Propose(1, "b"), "ab");
+  const raft::Index applied = node->status().applied;
+  ASSERT_LT(applied, stale_end);
+
+  node.LosePower();
+  node.disk.names.at(PathIn("wal", SegmentName(replacing)))->bytes[sizeof(SegmentHeader)] ^= 1;
+  RunInFiber([&](Fiber& fiber) {
+    CHECK_OK(RepairLog(fiber, node.disk, "wal", {ClusterId(7), NodeId(1), ShardId(0)}).status());
+  });
+  ASSERT_TRUE(node.Start().ok());
+  // As any batch of the shard does, also one of another group.
+  node.log->RecordCompactions();
+  group.Settle();
+  node.LosePower();
+  ASSERT_TRUE(node.Start().ok());
+  EXPECT_EQ(node->raft().last_index(), applied);
+  EXPECT_EQ(group.Propose(1, "c"), "abc");
 }
 
 // Node 3 misses entries of two terms, which the leader then has in its files alone.
