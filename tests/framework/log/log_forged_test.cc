@@ -268,5 +268,46 @@ TEST(ForgedLog, ARepairIsRefusedIfAndOnlyIfAVoteMayBeLost) {
   }
 }
 
+TEST(ForgedLog, ASegmentWithoutABatchBetweenTwoOthersIsNoDamage) {
+  EXPECT_EQ(Forged({{1, 1, {{1}}}, {2, 2, {}}, {3, 2, {{2}}}}).Span(), "0..2");
+}
+
+TEST(ForgedLog, ABatchBehindAZeroedHeaderShowsThatUnreadableSectorsMayHoldMore) {
+  Forged log({{1, 1, {{1}}}, {2, 2, {{2}}}});
+  log.File(2).replace(0, sizeof(SegmentHeader), sizeof(SegmentHeader), '\0').resize(2048);
+  log.bench.disk.unreadable = {ForgedPath(2), 1024};
+  EXPECT_THAT(log.Objection(), HasSubstr("does not give back all of it"));
+}
+
+TEST(ForgedLog, ARepairIgnoresANewBeginningThatIsTorn) {
+  for (const bool has_header : {true, false}) {
+    const Fate fate = has_header ? Fate::kBadBody : Fate::kIntact;
+    Forged log(
+        {{1, 1, {{1}, {2, Fate::kGone}, {3}}}, {2, 4, {{4, fate}}, kBeginsAnew, has_header}});
+    EXPECT_TRUE(log.Repair().ok());
+    EXPECT_EQ(log.Span(), "0..1");
+  }
+}
+
+TEST(ForgedLog, ARefusedRepairNamesTheNewestBatchThatMayHideAVote) {
+  Forged start({{4, 11, {{11, Fate::kGone}, {12, Fate::kIntact, 12}}, 0, false}});
+  EXPECT_THAT(start.Repair({kIdle}).status().message(), HasSubstr("batch 11 is damaged"));
+  Forged silent({{4, 11, {{11, Fate::kGone}, {12, Fate::kIntact, 0}}, 0, false}});
+  EXPECT_THAT(silent.Repair({kIdle}).status().message(), HasSubstr("batch 11 is damaged"));
+  Forged middle({{4, 11, {{11}, {12, Fate::kGone}, {13, Fate::kGone}, {14, Fate::kIntact, 13}}}});
+  EXPECT_THAT(middle.Repair({kIdle}).status().message(), HasSubstr("batch 12 is damaged"));
+}
+
+TEST(ForgedLog, SettingSegmentsAsideGoesOnWhereItStopped) {
+  Forged log({{1, 1, {{1}}}, {2, 2, {{2}}}});
+  log.bench.InFiber([&](Fiber& fiber) {
+    EXPECT_TRUE(SetSegmentsAside(fiber, log.bench.disk, "wal", {1}).ok());
+    EXPECT_TRUE(SetSegmentsAside(fiber, log.bench.disk, "wal", {1, 2}).ok());
+  });
+  for (const uint64_t sequence : {1U, 2U}) {
+    EXPECT_TRUE(log.bench.disk.durable_names.contains(ForgedPath(sequence) + ".damaged"));
+  }
+}
+
 }  // namespace
 }  // namespace lockstep::replica

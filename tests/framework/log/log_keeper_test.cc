@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "framework/log/log_names.h"
@@ -33,6 +34,14 @@ struct Keeping final {
       scope.Spawn("keeper", [this](Fiber& working) { keeper.Run(working); });
       body(fiber);
     });
+  }
+  // Has the segment prepared, and returns what a power loss would leave of it; empty if it is not.
+  std::string PrepareAndTake(Fiber& fiber, uint64_t sequence) {
+    keeper.Prepare(sequence);
+    fiber.SleepFor(Seconds(5));
+    if (!keeper.IsPrepared(sequence)) return "";
+    CHECK_OK(keeper.Take(fiber, sequence).status());
+    return disk.durable_names.at(PathOfSegment(sequence))->durable;
   }
 
   LogBench bench{KeeperOptions()};
@@ -180,6 +189,124 @@ TEST(SegmentKeeper, WhileNothingCanBePreparedTakeDoesWithout) {
     fiber.SleepFor(Seconds(2));
     EXPECT_TRUE(it.keeper.IsPrepared(6));
   });
+}
+
+TEST(SegmentKeeper, TakeReturnsTheErrorOfWhicheverStepFails) {
+  for (const bool is_left_over : {false, true}) {
+    for (size_t failing = 1;; ++failing) {
+      Keeping it;
+      if (is_left_over) it.disk.SetContents({{PathOfSegment(5), "left over"}});
+      it.disk.hook = [&](const std::string&, const std::string&) {
+        return it.disk.operations.size() == failing ? absl::ResourceExhaustedError("full")
+                                                    : absl::OkStatus();
+      };
+      absl::Status taken;
+      RunInFiber([&](Fiber& fiber) { taken = it.keeper.Take(fiber, 5).status(); });
+      if (failing > it.disk.operations.size()) break;
+      EXPECT_TRUE(absl::IsResourceExhausted(taken)) << "the log waits only for this error";
+      EXPECT_EQ(it.disk.operations.size(), failing);
+    }
+  }
+}
+
+TEST(SegmentKeeper, PreparesAndRecyclesAgainWhicheverStepsFail) {
+  const std::string spare = PathIn("wal", kSpareName);
+  for (const size_t in_a_row : {1U, 2U}) {
+    bool has_failed = true;
+    for (size_t failing = 1; has_failed; ++failing) {
+      SCOPED_TRACE(absl::StrCat(in_a_row, " from step ", failing));
+      Keeping it;
+      it.disk.SetContents(
+          {{PathOfSegment(1), "a"}, {PathOfSegment(2), std::string(kKeptSegmentBytes, 'b')}});
+      it.disk.hook = [&](const std::string&, const std::string&) {
+        const size_t step = it.disk.operations.size();
+        return step >= failing && step < failing + in_a_row ? absl::UnavailableError("I/O")
+                                                            : absl::OkStatus();
+      };
+      it.Beside([&](Fiber& fiber) {
+        it.keeper.Drop(1);
+        it.keeper.Prepare(5);
+        fiber.SleepFor(Seconds(5));
+        has_failed = failing <= it.disk.operations.size();
+        it.disk.hook = nullptr;
+        // A spare that could not be removed costs the next recycled file one more attempt.
+        if (in_a_row == 2 && failing == 1) {
+          it.keeper.Prepare(5);
+          fiber.SleepFor(Seconds(5));
+        }
+        EXPECT_EQ(it.PrepareAndTake(fiber, 5).size(), kKeptSegmentBytes);
+        it.keeper.Drop(2);
+        EXPECT_TRUE(it.PrepareAndTake(fiber, 6).ends_with('b'));
+        EXPECT_FALSE(it.disk.names.contains(spare));
+      });
+    }
+  }
+}
+
+TEST(SegmentKeeper, OnAFullDiskItGivesItsRoomBackAndWaitsToBeAskedAgain) {
+  Keeping it;
+  it.disk.hook = [failures = 1](const std::string& operation, const std::string&) mutable {
+    return operation == "sync" && failures-- > 0 ? absl::ResourceExhaustedError("full")
+                                                 : absl::OkStatus();
+  };
+  it.Beside([&](Fiber& fiber) { EXPECT_TRUE(it.PrepareAndTake(fiber, 5).empty()); });
+  EXPECT_TRUE(it.disk.names.empty());
+}
+
+TEST(SegmentKeeper, PausesLongerForABrokenDiskThanForAFullOne) {
+  for (const bool is_full : {true, false}) {
+    Keeping it;
+    std::vector<MonoTime> attempts;
+    it.Beside([&](Fiber& fiber) {
+      it.disk.hook = [&](const std::string& operation, const std::string&) {
+        if (operation != "create") return absl::OkStatus();
+        attempts.push_back(fiber.now());
+        return is_full ? absl::ResourceExhaustedError("full") : absl::UnavailableError("I/O");
+      };
+      while (attempts.size() < 2) {
+        it.keeper.Prepare(5);
+        fiber.SleepFor(Milliseconds(30));
+      }
+    });
+    EXPECT_EQ(attempts[1] - attempts[0], is_full ? it.bench.options.no_space_pause : Seconds(1));
+  }
+}
+
+TEST(SegmentKeeper, WritesOneChunkForEachPauseAndPreparesAFileOnce) {
+  Keeping it;
+  const LogOptions& options = it.bench.options;
+  it.Beside([&](Fiber& fiber) {
+    const MonoTime start = fiber.now();
+    it.keeper.Prepare(5);
+    fiber.SleepFor(Nanoseconds(1));
+    for (size_t chunks = 1; !it.keeper.IsPrepared(5); ++chunks) {
+      ASSERT_EQ(it.disk.Contents()[PathIn("wal", kSpareName)].size(),
+                chunks * options.prewrite_chunk_bytes);
+      fiber.SleepFor(options.prewrite_pause);
+    }
+    EXPECT_GE(fiber.now() - start, 8 * options.prewrite_pause);
+    it.disk.operations.clear();
+    EXPECT_EQ(it.PrepareAndTake(fiber, 5).size(), kKeptSegmentBytes);
+    EXPECT_TRUE(it.disk.operations.empty());
+  });
+}
+
+TEST(SegmentKeeper, FinishesTheSpareOfAnEarlierProcess) {
+  Keeping it;
+  it.disk.SetContents({{PathIn("wal", kSpareName), std::string(1024, '\0')}});
+  it.Beside(
+      [&](Fiber& fiber) { EXPECT_EQ(it.PrepareAndTake(fiber, 5).size(), kKeptSegmentBytes); });
+}
+
+TEST(SegmentKeeper, RecyclesOnlyTheFirstDroppedFileThatExists) {
+  Keeping it;
+  it.disk.SetContents({{PathOfSegment(2), std::string(kKeptSegmentBytes, 'b')},
+                       {PathOfSegment(3), std::string(kKeptSegmentBytes, 'c')}});
+  it.Beside([&](Fiber& fiber) {
+    for (const uint64_t sequence : {1U, 2U, 3U}) it.keeper.Drop(sequence);
+    EXPECT_TRUE(it.PrepareAndTake(fiber, 5).ends_with('b'));
+  });
+  EXPECT_EQ(it.keeper.recycled(), 1U);
 }
 
 }  // namespace

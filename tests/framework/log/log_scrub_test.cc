@@ -200,5 +200,45 @@ TEST(LogScrub, ItReadsNoFasterThanItMay) {
   });
 }
 
+TEST(LogScrub, ReadsASoundSegmentOnceAndAMisreadOneAgain) {
+  TwoGroups past;
+  MemoryDisk& disk = past.bench.disk;
+  for (const uint64_t misreads : {0U, 1U}) {
+    disk.operations.clear();
+    disk.reads_until_misread = misreads;
+    EXPECT_TRUE(past.Check(past.bench.log->segments().front()).ok());
+    EXPECT_EQ(disk.operations.size(), 2 * (1 + misreads)) << "each attempt opens and reads";
+  }
+}
+
+TEST(LogScrub, AShortFileIsDamageAndABusyDiskIsNot) {
+  TwoGroups past;
+  const SegmentExtent first = past.bench.log->segments().front();
+  past.bench.disk.names[PathIn("wal", SegmentName(first.sequence))]->bytes.resize(first.used_bytes -
+                                                                                  1);
+  EXPECT_EQ(past.Check(first), absl::DataLossError("the file is too short"));
+  past.bench.disk.hook = [](const std::string& operation, const std::string&) {
+    return operation == "read" ? absl::UnavailableError("busy") : absl::OkStatus();
+  };
+  EXPECT_EQ(past.Check(first), absl::UnavailableError("busy"));
+}
+
+TEST(LogScrub, WaitsForItsTurnBeforeItReads) {
+  TwoGroups past;
+  const SegmentExtent first = past.bench.log->segments().front();
+  RunInFiber([&](Fiber& fiber) {
+    const MonoTime turn = fiber.now() + Seconds(1);
+    Pace pace(1000);
+    pace.Spend(fiber, 1000);
+    past.bench.disk.hook = [&](const std::string& operation, const std::string&) {
+      EXPECT_TRUE(operation != "read" || fiber.now() >= turn);
+      return absl::OkStatus();
+    };
+    EXPECT_TRUE(CheckSegment(fiber, past.bench.disk, "wal", kScrubbedIdentity, first.sequence,
+                             first.used_bytes, pace)
+                    .ok());
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -7,6 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "framework/log/log_names.h"
+#include "tests/framework/fiber/run_in_fiber.h"
+#include "tests/framework/log/memory_disk.h"
+
 namespace lockstep::replica {
 namespace {
 
@@ -68,6 +72,52 @@ TEST(BatchSealer, BatchesOfOneStartShareAStreamAndNoPiece) {
   BatchSealer sealer(&cipher, random);
   for (uint64_t piece = 0; piece < 3; ++piece) EXPECT_EQ(HeaderOfNextBatch(sealer).piece, piece);
   EXPECT_EQ(cipher.streams.size(), 1u);
+}
+
+std::string SealedWithKey(uint32_t key) {
+  const SealedBody header{key, 0, 0, 0, 0};
+  return {reinterpret_cast<const char*>(&header), sizeof(header)};
+}
+
+TEST(BatchOpener, SaysWhyABatchDoesNotOpen) {
+  RecordingCipher cipher;
+  BatchOpener opener(&cipher);
+  const std::string body = SealedWithKey(5);
+  EXPECT_EQ(opener.Open(1, {64, 9, body, false}).status(),
+            absl::FailedPreconditionError("the log is not sealed"));
+  EXPECT_EQ(opener.Open(1, {64, 9, {body.data(), body.size() - 1}, true}).status(),
+            absl::DataLossError("not a sealed batch"));
+  EXPECT_EQ(opener.Open(1, {64, 9, body, true}).status(),
+            absl::DataLossError("batch 9 is not what was sealed: it was changed"));
+}
+
+TEST(BatchOpener, AsksForAStreamOnlyWhenItChanges) {
+  RecordingCipher cipher;
+  BatchOpener opener(&cipher);
+  for (const uint32_t key : {0U, 0U, 5U, 5U, 0U}) {
+    opener.Open(1, {64, 9, SealedWithKey(key), true}).IgnoreError();
+  }
+  EXPECT_EQ(cipher.streams, (std::vector<runtime::SealedStreamId>{{0}, {5}, {0}}));
+}
+
+TEST(LogKeys, ComeOnlyFromSealedBatchesOfSegments) {
+  const LogIdentity identity{};
+  std::string bytes;
+  for (const auto& [body, is_sealed] : {std::pair(SealedWithKey(1), false),
+                                        {SealedWithKey(2).substr(0, 24), true},
+                                        {SealedWithKey(3), true}}) {
+    const BatchHeader header =
+        MakeBatchHeader(PlaceSeed(identity, 1, bytes.size()), 1, body, is_sealed);
+    bytes.append(reinterpret_cast<const char*>(&header), sizeof(header)).append(body);
+  }
+  MemoryDisk disk;
+  disk.SetContents({{PathIn("wal", SegmentName(1)), bytes}, {"wal/other", ""}});
+  disk.hook = [](const std::string&, const std::string& path) {
+    return path == "wal/other" ? absl::PermissionDeniedError(path) : absl::OkStatus();
+  };
+  RunInFiber([&](Fiber& fiber) {
+    EXPECT_EQ(KeysOfLog(fiber, disk, "wal", identity).value(), std::set<uint32_t>{3});
+  });
 }
 
 }  // namespace

@@ -163,5 +163,24 @@ TEST_F(SegmentSetTest, WhatIsInTheNewestSegmentAsAWholeIsNotNeededInOlderOnes) {
   EXPECT_EQ(set_.BytesNeededBy(kBusy), kEntryBytes);
 }
 
+TEST_F(SegmentSetTest, AnOlderCompactionMakesNoSegmentNeededAgain) {
+  set_.Add(1);
+  Write(kBusy, 1, 1, 3);
+  set_.Add(2);
+  Compact(kBusy, 3);
+  Compact(kBusy, 2);
+  EXPECT_EQ(Drop(), 1u);
+}
+
+TEST_F(SegmentSetTest, SegmentsOfOtherGroupsAddNoBytes) {
+  for (uint64_t i = 1; i <= 3; ++i) {
+    set_.Add(i);
+    set_.AddBytes(1000);
+    Write(kBusy, 1, i, i);
+  }
+  Write(kQuiet, 1, 1, 1);
+  EXPECT_EQ(set_.BytesFrom(kQuiet, raft::Index(1)), kEntryBytes);
+}
+
 }  // namespace
 }  // namespace lockstep::replica

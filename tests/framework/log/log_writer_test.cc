@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "framework/log/log_ballots.h"
+#include "framework/log/log_entries.h"
 #include "framework/log/log_names.h"
 #include "tests/framework/log/log_test_support.h"
 
@@ -192,6 +193,97 @@ TEST(LogWriter, CountsBytesAndSlowDataSyncs) {
   EXPECT_EQ(stats.slow_sync_until, bench.environment.scheduler.now());
   EXPECT_EQ(stats.bytes_written, bench.disk.names.begin()->second->bytes.size());
   EXPECT_EQ(stats.bytes_retained, stats.bytes_written);
+}
+
+TEST(LogWriter, MakesTheNameOfItsDirectoryDurable) {
+  for (const auto& [directory, parent] : {std::pair("wal", "."), {"data/0/wal", "data/0"}}) {
+    LogBench bench;
+    bench.options.directory = directory;
+    ASSERT_TRUE(bench.Open().ok());
+    EXPECT_EQ(bench.disk.operations.at(1), absl::StrCat("sync directory ", parent));
+  }
+}
+
+TEST(LogWriter, FillsABatchUpToItsLimit) {
+  constexpr size_t kRecordBytes = 64;
+  for (const size_t lacking : {0U, 1U}) {
+    LogBench bench;
+    bench.options.batch_bytes_max =
+        2 * (kRecordBytes + Entries(1, 1, 1, 1).entries[0].bytes()) - lacking;
+    ASSERT_TRUE(bench.Start().ok());
+    bench.Append(kOne, Entries(1, 1, 1, 1));
+    WriteNow(bench, kTwo, Entries(1, 1, 1, 1));
+    EXPECT_EQ(bench.log->stats().batches, 1 + lacking);
+  }
+}
+
+TEST(LogWriter, PausesOnlyOnAFullDiskAndTimesOnlyTheDataSyncThatSucceeds) {
+  LogBench bench;
+  ASSERT_TRUE(bench.Start().ok());
+  int failures = 2;
+  bench.disk.hook = [&](const std::string& operation, const std::string& /*path*/) {
+    if (operation != "write and sync") return absl::OkStatus();
+    bench.Sleep(Milliseconds(7));
+    return failures-- > 0 ? absl::ResourceExhaustedError("full") : absl::OkStatus();
+  };
+  const MonoTime start = bench.environment.scheduler.now();
+  WriteNow(bench, kOne, Entries(1, 1, 1, 1));
+  EXPECT_EQ(bench.environment.scheduler.now() - start,
+            3 * Milliseconds(7) + 2 * bench.options.no_space_pause);
+  EXPECT_EQ(bench.log->sync_times().sum(), 7000);
+}
+
+TEST(LogWriter, KeepsTheOnlyCopyOfAVoteUntilTheNextSegmentRepeatsIt) {
+  LogBench bench;
+  ASSERT_TRUE(bench.Start().ok());
+  WriteNow(bench, kOne, Entries(1, 5, 1, 0));
+  ASSERT_TRUE(bench.Start().ok());
+  bench.disk.hook = [&](const std::string& operation, const std::string& /*path*/) {
+    if (operation != "write and sync") return absl::OkStatus();
+    bench.log->KeepFor(kOne, std::nullopt);
+    return absl::DataLossError("EIO");
+  };
+  WriteNow(bench, kOne, Entries(1, 5, 1, 1));
+  bench.disk.hook = nullptr;
+  bench.LosePower();
+  ASSERT_TRUE(bench.Open().ok());
+  EXPECT_EQ(bench.recovered[kOne].hard_state.term, raft::Term(5));
+}
+
+TEST(LogWriter, RecordsTheCompactionOfAGroupThatWroteNothing) {
+  LogBench bench;
+  ASSERT_TRUE(bench.Start().ok());
+  WriteNow(bench, kOne, Entries(1, 1, 1, 3));
+  bench.log->KeepFor(kOne, raft::Index(0));
+  bench.log->Compact(kTwo, Meta(1, 1));
+  WriteNow(bench, kOne, Entries(2, 1, 4, 4));
+  ASSERT_TRUE(bench.Open().ok());
+  EXPECT_EQ(bench.recovered[kTwo].snapshot.index, raft::Index(1));
+}
+
+TEST(LogWriter, ReadsNothingBackThatASnapshotReplaced) {
+  LogBench bench;
+  ASSERT_TRUE(bench.Start().ok());
+  WriteNow(bench, kOne, Entries(1, 1, 1, 5));
+  raft::Persist installed = Entries(2, 2, 4, 3);
+  installed.snapshot = Meta(3, 2);
+  WriteNow(bench, kOne, installed);
+  EXPECT_EQ(ReadBack(bench, kOne, 2).status(),
+            absl::NotFoundError("the log does not go back as far"));
+  WriteNow(bench, kOne, Entries(3, 2, 4, 4));
+  EXPECT_TRUE(absl::IsNotFound(ReadBack(bench, kOne, 2).status()));
+  EXPECT_EQ(ReadBack(bench, kOne, 4).value(), "e4t2 ");
+}
+
+TEST(LogEntries, AreNotFoundInASegmentWithoutTheirGroup) {
+  LogBench bench;
+  ASSERT_TRUE(bench.Start().ok());
+  WriteNow(bench, kOne, Entries(1, 1, 1, 1));
+  const LogIdentity identity{bench.options.cluster, bench.environment.node, ShardId(0)};
+  const EntryRange range{identity, kTwo, bench.log->segments()[0], raft::Index(1), raft::Index(1)};
+  bench.InFiber([&](Fiber& fiber) {
+    EXPECT_TRUE(absl::IsNotFound(ReadEntries(fiber, bench.disk, bench.options, range).status()));
+  });
 }
 
 }  // namespace
