@@ -99,6 +99,7 @@ void AppendVerdicts(Writer& writer, std::string_view name,
 
 void TakeVerdicts(Fields& fields, std::string_view name, std::vector<ChangeVerdict>& verdicts) {
   fields.ForEach(name, [&](ValueRef value) -> absl::Status {
+    if (!value.is(Type::kDocument)) return ParseError(name, ToText(value), "no document");
     Fields one(value.bytes);
     ChangeVerdict& verdict = verdicts.emplace_back();
     verdict.number = one.Number("nseq");

@@ -128,6 +128,16 @@ TEST(Protocol, SurvivesWhateverBytesCome) {
   }
 }
 
+TEST(Protocol, RefusesAVerdictThatIsNoDocument) {
+  const Document answer =
+      FromJson(R"({"epoch": "000000000000000e", "checkpoint": "", "results": [1], "own": [null]})")
+          .value();
+  EXPECT_EQ(DecodePushAnswer(answer.view()).status().message(),
+            "E_PARSE: field 'results', value 1: no document");
+  EXPECT_EQ(DecodePullAnswer(answer.view()).status().message(),
+            "E_PARSE: field 'own', value null: no document");
+}
+
 TEST(SyncMetrics, TellTheLagOnceTheStoreHasEverCaughtUp) {
   SyncStatus status;
   status.pushed = 7;
