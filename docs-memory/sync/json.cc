@@ -1,4 +1,5 @@
 // Envelopes as JSON, and bodies as envelopes.
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -12,6 +13,17 @@ namespace {
 
 bool IsExtended(std::string_view name) { return name == "doc" || name == "id" || name == "filter"; }
 
+// Names of envelopes are plain, but those in a schema are the user's.
+void RenderName(std::string_view name, std::string& out) {
+  const auto needs_escape = [](unsigned char c) { return c < ' ' || c == '"' || c == '\\'; };
+  if (std::any_of(name.begin(), name.end(), needs_escape)) {
+    AppendCanonicalJson(Value(name), out);
+  } else {
+    out.append("\"").append(name).append("\"");
+  }
+  out += ':';
+}
+
 void Render(ValueRef value, std::string& out) {
   if (value.is(Type::kInt64)) {
     absl::StrAppend(&out, value.int64());
@@ -24,8 +36,7 @@ void Render(ValueRef value, std::string& out) {
     Element element;
     for (bool first = true; reader.Next(&element); first = false) {
       if (!first) out += ",";
-      // (Names of envelopes are ours, and plain.)
-      if (!is_array) out.append("\"").append(element.name).append("\":");
+      if (!is_array) RenderName(element.name, out);
       if (!is_array && IsExtended(element.name)) {
         AppendCanonicalJson(element.value, out);
       } else {

@@ -138,6 +138,11 @@ TEST(Protocol, RefusesAVerdictThatIsNoDocument) {
             "E_PARSE: field 'own', value null: no document");
 }
 
+TEST(Protocol, EscapesTheNamesOfASchema) {
+  const Document envelope{{"schema", Document{{"a\"", 1}, {"b\\", 2}, {"c\n", 3}}}};
+  EXPECT_EQ(RenderJson(envelope), R"({"schema":{"a\"":1,"b\\":2,"c\n":3}})");
+}
+
 TEST(SyncMetrics, TellTheLagOnceTheStoreHasEverCaughtUp) {
   SyncStatus status;
   status.pushed = 7;
