@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/bson/utf8.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -144,7 +145,9 @@ std::string_view NameOf(Verdict verdict) { return kVerdictNames[static_cast<size
 
 absl::Status ParseError(std::string_view field, std::string_view value, std::string_view reason) {
   std::string text = absl::StrCat("E_PARSE: field '", std::string(field), "'");
-  if (!value.empty()) absl::StrAppend(&text, ", value ", std::string(value.substr(0, 120)));
+  // The message travels as BSON, which takes only whole characters.
+  value = value.substr(0, Utf8PrefixBytes(value.substr(0, 120)));
+  if (!value.empty()) absl::StrAppend(&text, ", value ", std::string(value));
   return absl::InvalidArgumentError(absl::StrCat(text, ": ", std::string(reason)));
 }
 

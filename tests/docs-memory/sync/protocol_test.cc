@@ -143,6 +143,12 @@ TEST(Protocol, EscapesTheNamesOfASchema) {
   EXPECT_EQ(RenderJson(envelope), R"({"schema":{"a\"":1,"b\\":2,"c\n":3}})");
 }
 
+TEST(Protocol, CutsALongValueBetweenCharacters) {
+  const std::string head(119, 'a');
+  EXPECT_EQ(ParseError("f", head + "é", "why").message(),
+            "E_PARSE: field 'f', value " + head + ": why");
+}
+
 TEST(SyncMetrics, TellTheLagOnceTheStoreHasEverCaughtUp) {
   SyncStatus status;
   status.pushed = 7;
