@@ -23,3 +23,5 @@ lockstep_test(docs_sync_test
 add_test(NAME docs_universe_in_two_processes
   COMMAND ${CMAKE_COMMAND} -DPROGRAM=$<TARGET_FILE:docs_sync_universes> "-DARGUMENTS=20;1"
     -P ${PROJECT_SOURCE_DIR}/tests/sim/compare_runs.cmake)
+
+add_subdirectory(dialogue)
