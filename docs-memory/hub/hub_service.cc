@@ -18,6 +18,8 @@ namespace {
 // News that come right after each other are told together.
 constexpr Duration kNewsPause = Milliseconds(10);
 constexpr size_t kBucketsMax = 100'000;
+// No node serves more requests a second, and a bucket of this rate cannot overflow.
+constexpr int64_t kRateMax = 1'000'000'000;
 constexpr std::string_view kEventsType = "text/event-stream";
 
 }  // namespace
@@ -265,7 +267,8 @@ std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& to
   const HubReply reply = Ask(fiber, std::move(call));
   const auto rate = reply.body.Find("rate");
   if (reply.status != 200 || !rate || rate->int64() <= 0) return std::nullopt;
-  const int64_t full = rate->int64() * 1000;
+  const int64_t per_second = std::min(rate->int64(), kRateMax);
+  const int64_t full = per_second * 1000;
   auto found = buckets_.find(token_hash);
   if (found == buckets_.end()) {
     if (buckets_.size() >= kBucketsMax) buckets_.clear();
@@ -273,8 +276,7 @@ std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& to
   }
   Bucket& bucket = found->second;
   const int64_t passed_ms = (fiber.now() - bucket.filled) / Milliseconds(1);
-  bucket.tokens =
-      std::min(full, bucket.tokens + std::min<int64_t>(passed_ms, 1000) * rate->int64());
+  bucket.tokens = std::min(full, bucket.tokens + std::min<int64_t>(passed_ms, 1000) * per_second);
   bucket.filled = bucket.filled + Milliseconds(passed_ms);
   if (bucket.tokens < 1000) return Fail(429, "E_RATE", "the token's rate is used up", true);
   bucket.tokens -= 1000;
