@@ -45,7 +45,7 @@ class Stage final {
  public:
   Stage() {
     const Part prelude = ReadParts(TESTDATA "/prelude").at(0);
-    for (const Line& line : prelude) CHECK_EQ(Play(line), "");
+    for (const Line& line : prelude) CHECK(Play(line).empty()) << line.text;
   }
   ~Stage() { script_.Stop(); }
 
