@@ -141,5 +141,17 @@ TEST_F(HashChecksTest, ReportsThatBelongToNoCheckArePassedOver) {
   EXPECT_EQ(Alarms(), "");
 }
 
+TEST(HashPart, TellsVersionsWithTheSameValueApart) {
+  TestKv kv;
+  const auto put_and_hash = [&] {
+    internal::HashPartRequest request;
+    request.set_revision(kv.Put("a", "v").revision());
+    request.set_keys_max(1);
+    return kv.machine.Query(EncodeCommand(CommandKind::kHashPart, request));
+  };
+  const std::string first = put_and_hash();
+  EXPECT_NE(put_and_hash(), first);
+}
+
 }  // namespace
 }  // namespace lockstep::kv

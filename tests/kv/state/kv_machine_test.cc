@@ -347,5 +347,37 @@ TEST(KvCommand, HeaderIsCompletedInPlace) {
   EXPECT_EQ(response.SerializeAsString(), complete) << "one field, in canonical order";
 }
 
+TEST(KvHash, CoversWhatACompactionLeftOfKeysThatAreAllDeleted) {
+  const auto hash = [](const char* value, int64_t revision) {
+    TestKv kv;
+    kv.Compact(kv.Put("a", value).revision());
+    kv.Delete("a");
+    etcdserverpb::HashKVRequest request;
+    request.set_revision(revision);
+    return kv.machine.Query(EncodeCommand(CommandKind::kHashKv, request));
+  };
+  EXPECT_NE(hash("1", 2), hash("2", 2));
+  EXPECT_NE(hash("1", 3), hash("2", 3));
+}
+
+TEST(KvRange, EqualValuesStayInKeyOrderUnderTheLargestLimit) {
+  TestKv kv;
+  for (const char* key : {"a", "b", "c"}) kv.Put(key, "v");
+  etcdserverpb::RangeRequest request = RangeOp("a").request_range();
+  request.set_range_end("z");
+  request.set_sort_target(etcdserverpb::RangeRequest::VALUE);
+  request.set_limit(INT64_MAX);
+  EXPECT_EQ(Show(kv.Range(request).response), "a=v b=v c=v");
+}
+
+TEST(KvRange, ALimitedRangeInATransactionCountsManyKeys) {
+  TestKv kv;
+  for (int i = 0; i < 4200; ++i) kv.Put("a" + std::to_string(i), "v");
+  auto range = RangeOp("a");
+  range.mutable_request_range()->set_range_end("b");
+  range.mutable_request_range()->set_limit(1);
+  EXPECT_EQ(kv.Txn(MakeTxn({range})).response.responses(0).response_range().count(), 4200);
+}
+
 }  // namespace
 }  // namespace lockstep::kv

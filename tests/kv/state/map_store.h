@@ -73,7 +73,7 @@ class MachineOnMap final {
  public:
   class Context final : public machine::ApplyContext {
    public:
-    explicit Context(MapStore& store) : store_(store) {}
+    explicit Context(machine::StoreTransaction& store) : store_(store) {}
     machine::StoreTransaction& store() override { return store_; }
     uint64_t index() const override { return 1; }
     uint64_t term() const override { return 1; }
@@ -81,7 +81,7 @@ class MachineOnMap final {
     void Publish(std::string) override {}
 
    private:
-    MapStore& store_;
+    machine::StoreTransaction& store_;
   };
 
   MachineOnMap() { Load(); }

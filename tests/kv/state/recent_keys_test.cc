@@ -69,5 +69,12 @@ TEST(RecentKeys, AnErasedKeyDoesNotComeBackWhenItGrows) {
   EXPECT_EQ(CountRecent(keys, 30'000, 1), 0);
 }
 
+TEST(RecentKeys, DoesNotKeepVeryLongKeys) {
+  RecentKeys keys;
+  const std::string key(257, 'k');
+  keys.Put(key, Newest());
+  EXPECT_EQ(keys.Find(key), nullptr);
+}
+
 }  // namespace
 }  // namespace lockstep::kv

@@ -137,5 +137,15 @@ TEST(PutCost, CountsEveryPutOfTheCostlierBranch) {
   EXPECT_EQ(PutCost(MakeTxn({DeleteOp("k"), RangeOp("k")})), 0u);
 }
 
+TEST(TxnKinds, EveryBranchAndDepthCounts) {
+  auto deletion = DeleteOp("a");
+  deletion.mutable_request_delete_range()->set_prev_kv(true);
+  EXPECT_TRUE(AnswersKeys(MakeTxn({TxnOp({deletion})})));
+  auto range = RangeOp("a");
+  range.mutable_request_range()->set_serializable(true);
+  EXPECT_TRUE(IsSerializable(MakeTxn({}, {range})));
+  EXPECT_FALSE(IsSerializable(MakeTxn({})));
+}
+
 }  // namespace
 }  // namespace lockstep::kv
