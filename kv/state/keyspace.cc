@@ -166,7 +166,7 @@ absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRang
     std::optional<std::string_view> row;
     if (in_newest) row = newest.row();
     ASSIGN_OR_RETURN(const bool more, old.Visit(fiber, key, row, history));
-    if (!more) return absl::OkStatus();
+    if (!more) break;  // A cursor may have failed before, and hidden keys.
     history.SkipKey(fiber, key);
     if (in_newest) newest.Next(fiber);
   }
