@@ -409,5 +409,37 @@ TEST(HasCaughtUp, NeedsAFollowerThatIsHeard) {
   EXPECT_TRUE(HasCaughtUp(peer, {}, raft::Index(100), {}));
 }
 
+TEST_F(MemberChangeTest, WhenNoVoterStaysEachLearnerIsListedOnceAndInOrder) {
+  configuration_.learners = Nodes({5});
+  list_.members = {MemberOf(4), MemberOf(5)};
+  EXPECT_EQ(Next().learners, Nodes({4, 5}));
+  EXPECT_EQ(Change(Kind::kFound, 4), MemberRefusal::kNoVoterLeft);
+}
+
+TEST_F(MemberChangeTest, TheFirstMemberOfAListNeedsAnAddressAndMayBeALearner) {
+  list_ = {};
+  Member member = MemberOf(4);
+  member.peers.clear();
+  EXPECT_EQ(Change(Kind::kAdd, member), MemberRefusal::kBadPeers);
+  EXPECT_EQ(Change(Kind::kAdd, MemberOf(4, /*is_learner=*/true)), MemberRefusal::kNone);
+}
+
+TEST_F(MemberChangeTest, AListOfAnUnknownVersionOrWithoutItsFoundersIsMalformed) {
+  std::string bytes = EncodeMemberList(list_);
+  bytes[0] = 3;
+  EXPECT_FALSE(DecodeMemberList(bytes).ok());
+  bytes[0] = 2;
+  EXPECT_FALSE(DecodeMemberList(bytes + std::string(8, '\0')).ok());
+}
+
+TEST(DrawMemberId, IsTheDrawnNumberButNeverZero) {
+  struct Tens final : runtime::Random {
+    uint64_t Draw(std::string_view) override { return std::exchange(next, next + 10); }
+    uint64_t next = 0;
+  } random;
+  EXPECT_EQ(DrawMemberId(random), NodeId(1));
+  EXPECT_EQ(DrawMemberId(random), NodeId(10));
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -15,6 +15,7 @@
 #include "framework/store/memory_store.h"
 #include "framework/wire/codec.h"
 #include "tests/framework/log/log_test_support.h"
+#include "tests/framework/replica/full_store.h"
 #include "tests/framework/replica/support.h"
 #include "tests/framework/replica/text_machine.h"
 
@@ -49,10 +50,11 @@ class BreakingGroup final : public machine::GroupStore {
   int changes = 0;
   int changes_max = -1;  // -1: never breaks
   int push_back = 0;     // so many commits are refused first
+  absl::Status refusal = absl::ResourceExhaustedError("busy");
 
  private:
   absl::Status Change() {
-    if (push_back > 0 && push_back-- > 0) return absl::ResourceExhaustedError("busy");
+    if (push_back > 0 && push_back-- > 0) return refusal;
     if (changes == changes_max) return absl::AbortedError("died");
     ++changes;
     return absl::OkStatus();
@@ -392,6 +394,86 @@ TEST_F(ApplierTest, ABatchHasLimitsOfEntriesAndBytes) {
     EXPECT_EQ(commits_for(limits::kApplyBatchEntriesMax, 100), 1);
     EXPECT_EQ(commits_for(limits::kApplyBatchEntriesMax + 1, 100), 2);
     EXPECT_EQ(commits_for(3, limits::kApplyBatchBytesMax / 2), 2);
+  });
+}
+
+TEST_F(ApplierTest, AStoreThatHasToBeReopenedIsWaitedForOnlyIfItLacksSpace) {
+  RunInFiber([&](Fiber& fiber) {
+    const auto waits = [&](const absl::Status& refusal, const machine::OrderedStore* whole) {
+      Applier applier({kGroup, group_, machine_, snapshots_, *this, no_faults_, nullptr,
+                       wire::kProtocolVersion, whole},
+                      {});
+      group_.refusal = refusal;
+      group_.push_back = 10'000;
+      applier.Enqueue({EntryOf(1, RegistrationOf(77, 1))});
+      return Drain(fiber, applier).ok();
+    };
+    const absl::Status reopen = absl::FailedPreconditionError("reopen it");
+    FullStore whole;
+    EXPECT_FALSE(waits(reopen, nullptr));
+    EXPECT_FALSE(waits(reopen, &whole));
+    whole.is_full = true;
+    EXPECT_FALSE(waits(absl::DataLossError("damaged"), &whole));
+    EXPECT_TRUE(waits(reopen, &whole));
+    EXPECT_GT(group_.push_back, 0) << "it pauses between attempts";
+  });
+}
+
+TEST_F(ApplierTest, AProgramStopsAtAnEntryThatItIsTooOldFor) {
+  const std::string agreement =
+      EncodeEnvelope({EnvelopeKind::kAgree, SessionId(77), RequestNumber(1), {}, {}, "3"});
+  RunInFiber([&](Fiber& fiber) {
+    for (const uint32_t version : {wire::kAgreeingVersion - 1, wire::kAgreeingVersion}) {
+      Applier applier({kGroup, group_, machine_, snapshots_, *this, no_faults_, nullptr, version},
+                      {});
+      applier.Enqueue({EntryOf(1, RegistrationOf(77, 1)), EntryOf(2, agreement)});
+      EXPECT_EQ(absl::IsFailedPrecondition(Drain(fiber, applier)),
+                version < wire::kAgreeingVersion);
+    }
+    EXPECT_EQ(members_changed_, 0);
+  });
+}
+
+TEST_F(ApplierTest, AStagedSnapshotThatIsDamagedLeavesALostState) {
+  RunInFiber([&](Fiber& fiber) {
+    StageSnapshot(fiber);
+    disk_.names.begin()->second->bytes.pop_back();
+    Applier applier = Make();
+    ASSERT_TRUE(applier.Recover(fiber, Meta(20, 3)).ok());
+    EXPECT_EQ(applier.applied().index, raft::Index(0));
+    EXPECT_EQ(Text(fiber), "");
+  });
+}
+
+TEST_F(ApplierTest, ASnapshotThatArrivesDuringACommandEndsTheBatch) {
+  RunInFiber([&](Fiber& fiber) {
+    StageSnapshot(fiber);
+    Applier applier = Make();
+    CHECK_OK(applier.Recover(fiber, Meta(0, 0)));
+    applier.Enqueue({EntryOf(1, RegistrationOf(5, 1)), EntryOf(2, CommandOf(5, 1, "old"))});
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("leader", [&](Fiber& leading) {
+      leading.Yield();
+      applier.EnqueueInstall(Meta(20, 3));
+      applier.Enqueue({EntryOf(21, CommandOf(77, 9, "+"))});
+    });
+    CHECK_OK(Drain(fiber, applier));
+    EXPECT_EQ(requests_.size(), 3u);
+    EXPECT_EQ(Text(fiber), "snapshot+");
+  });
+}
+
+TEST_F(ApplierTest, AServicesRowMayHaveTheKeyOfTheAppliedIndex) {
+  RunInFiber([&](Fiber& fiber) {
+    const auto writer = snapshots_.Begin(fiber, kGroup, raft::Index(20)).value();
+    CHECK_OK(
+        writer->Append(fiber, wire::SnapshotBegin{kGroup, Meta(20, 3), raft::Term(3), NodeId(1)}));
+    CHECK_OK(
+        writer->Append(fiber, wire::SnapshotChunk{0, {{1, std::string(kAppliedKey), "mine"}}}));
+    CHECK_OK(writer->Append(fiber, wire::SnapshotEnd{1, 0}));
+    CHECK_OK(writer->Commit(fiber));
+    CHECK_OK(Make().Recover(fiber, Meta(20, 3)));
+    EXPECT_EQ(*group_.Snapshot()->Get(fiber, Column::kPrimary, kAppliedKey), "mine");
   });
 }
 

@@ -336,5 +336,13 @@ TEST_F(ClientSessionsTest, TheNewestClosedSessionsAreRemembered) {
   });
 }
 
+TEST_F(ClientSessionsTest, ASessionThatALoadedStateLacksWasClosed) {
+  RunInFiber([this](Fiber& fiber) {
+    Register(fiber, kSession, NodeId(1));
+    CHECK_OK(sessions_.Load(fiber, *store_.Group(GroupId(2))->Snapshot()));
+    EXPECT_TRUE(sessions_.WasClosed(kSession));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -1,6 +1,7 @@
 // Hand-overs, idle groups, members and agreed versions, through real replicas.
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 
 #include "absl/strings/match.h"
@@ -241,6 +242,91 @@ TEST_F(GroupMembers, ALargeCommandNeedsMembersThatCanReadIt) {
   EXPECT_EQ(group_[1]->agreed_version(), wire::kProtocolVersionMin);
   EXPECT_EQ(group_.Propose(1, of_size(limits::kEntryBytesForAll + 1)), "");
   EXPECT_EQ(group_[1]->agreed_version(), wire::kLargeEntriesVersion);
+}
+
+TEST_F(GroupMembers, ALateRequestForWhatIsAgreedNeedsNobodyToBeThere) {
+  group_.Hold(&Parcel::is_forward);
+  const auto outcome = group_.Begin(2, [](Fiber& fiber, Replica& replica) {
+    return replica.EnsureAgreed(fiber, 5, fiber.now() + Seconds(2));
+  });
+  ASSERT_TRUE(AgreeOn(1, 5).ok());
+  group_[3].is_connected = false;
+  group_.Release();
+  EXPECT_TRUE(group_.Finish(outcome).ok());
+}
+
+TEST_F(IdleGroup, UpkeepWakesItAlsoIfTheFirstForwardIsLost) {
+  for (const bool agrees : {false, true}) {
+    ASSERT_TRUE(AllFallAsleep());
+    group_.loses = &Parcel::is_forward;
+    const auto outcome = group_.Begin(2, [agrees](Fiber& fiber, Replica& replica) {
+      const MonoTime deadline = fiber.now() + Seconds(2);
+      const MemberStep step{MemberStep::Kind::kPublish, ReplicaGroup::MemberWithId(2)};
+      return agrees ? replica.EnsureAgreed(fiber, 5, deadline)
+                    : replica.ChangeMembers(fiber, {{step}}, deadline).status();
+    });
+    group_.loses = nullptr;
+    EXPECT_TRUE(group_.Finish(outcome).ok()) << agrees;
+  }
+}
+
+TEST_F(IdleGroup, TheShardHearsOnceThatItWokeForAnUnreachableFollower) {
+  ASSERT_TRUE(AllFallAsleep());
+  group_[1]->PeerUnreachable(NodeId(9));
+  EXPECT_EQ(group_[1].heard["OnAwake"], 0);
+  group_[1]->PeerUnreachable(NodeId(2));
+  group_.Settle();
+  EXPECT_EQ(group_[1].heard["OnAwake"], 1);
+}
+
+TEST(GroupLeadership, APreferredLeaderThatStopsDoesNotGetItBack) {
+  ReplicaGroup group;
+  group[2].options.raft.priority = 5;
+  group[2].Restart();
+  ASSERT_TRUE(group.Await([&] { return group.leader() == 2; }));
+  group[2]->PrepareToStop();
+  EXPECT_FALSE(group.Await([&] { return group.leader() == 2; }));
+}
+
+TEST(GroupLeadership, WhoStopsWithoutALeaderStaysToVote) {
+  ReplicaGroup group;
+  group[1].is_connected = false;
+  group.Pass(Seconds(1));
+  EXPECT_EQ(group.Finish(BeginToStop(group)), Seconds(2));
+}
+
+TEST(GroupLeadership, TheGroupsOfALostNodeGoToDifferentHeirs) {
+  std::set<uint64_t> heirs;
+  for (uint64_t number = 1; number <= 8; ++number) {
+    ReplicaGroup group(3, [&](ReplicaOptions& options) { options.group = GroupId(number); });
+    group[1].LosePower();
+    for (const uint64_t id : {2U, 3U}) group[id]->PeerConnectionLost(NodeId(1));
+    group.Pass(Milliseconds(100));
+    heirs.insert(group.leader());
+  }
+  EXPECT_EQ(heirs, (std::set<uint64_t>{2, 3}));
+}
+
+TEST(GroupLeadership, EachTimeItsDiskFillsALeaderHandsOverAtTheNextTick) {
+  ReplicaGroup group;
+  for (int round = 0; round < 2; ++round) {
+    group.MakeLeader(1);
+    group[1].FillDisk(true);
+    group.BeginProposal(1, ".");
+    group.Pass(ReplicaGroup::kTick);
+    EXPECT_GT(group.leader(), 1u);
+    group[1].FillDisk(false);
+    group.Pass(Seconds(3));
+  }
+}
+
+TEST_F(GroupMembers, TheLargestCommandIsTooLargeOnlyForOlderMembers) {
+  ASSERT_TRUE(RestartWithVersion(3, wire::kLargeEntriesVersion - 1).ok());
+  const absl::Status refusal = group_.Do(1, [](Fiber& fiber, Replica& replica) {
+    const size_t bytes = limits::kEntryBytesMax - kEnvelopeHeaderBytes;
+    return replica.Propose(fiber, std::string(bytes, '.'), kNoDeadline).status();
+  });
+  EXPECT_TRUE(absl::StrContains(refusal.message(), "needs newer members")) << refusal;
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 
 #include "framework/log/log_names.h"
 #include "framework/log/log_repair.h"
+#include "framework/members/keys.h"
+#include "framework/replica/log_feed.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/replica/replica_group.h"
 
@@ -14,6 +16,14 @@ namespace lockstep::replica {
 namespace {
 
 using FeedEnds = std::vector<absl::StatusCode>;
+
+void AddLearner(ReplicaGroup& group, uint64_t id) {
+  CHECK(group.Do(1, [id](Fiber& fiber, Replica& replica) {
+    const MemberStep step{MemberStep::Kind::kAdd, ReplicaGroup::MemberWithId(id, true)};
+    return replica.ChangeMembers(fiber, {{step}}, kNoDeadline).ok() &&
+           replica.AwaitPlace(fiber, NodeId(id), Replica::Place::kLearner, kNoDeadline);
+  }));
+}
 
 TEST(GroupRecovery, ALogThatWasCutGoesOnFromTheStore) {
   ReplicaGroup group(1);
@@ -250,6 +260,127 @@ TEST_F(LogFeedTest, ItEndsWithTheLeadersTerm) {
   group_.MakeLeader(2);
   group_.Pass(Milliseconds(300));
   EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kAborted});
+}
+
+TEST_F(LogFeedTest, ASnapshotWakesWhoWaitsForAnIndexInIt) {
+  const auto waiting = group_.Begin(3, [](Fiber& fiber, Replica& replica) {
+    return replica.AwaitApplied(fiber, raft::Index(20), fiber.now() + Seconds(5));
+  });
+  Miss('.');
+  EXPECT_TRUE(group_.Finish(waiting));
+}
+
+TEST_F(LogFeedTest, ASlowFollowerThatKeepsAnsweringGetsNothingTwice) {
+  Miss('#');
+  Watch([&](const Parcel& parcel) {
+    if (IsAcknowledgement(parcel)) group_.held.push_back(parcel);
+    return IsAcknowledgement(parcel);
+  });
+  for (int round = 0; round < 5; ++round) {
+    group_.Pass(Milliseconds(150));
+    for (const Parcel& parcel : std::exchange(group_.held, {})) group_.Deliver(parcel);
+  }
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
+  for (size_t i = 1; i < appends_.size(); ++i) {
+    EXPECT_GT(appends_[i].prev_index, appends_[i - 1].prev_index);
+  }
+}
+
+// The feed begins again, and one acknowledgement arrives while it reads what is gone by then.
+TEST_F(LogFeedTest, AFailedReadOfWhatALateAnswerCoversDoesNotMatter) {
+  Miss('#');
+  group_.Hold(IsAcknowledgement);
+  ASSERT_TRUE(group_.Await([&] { return !group_.held.empty(); }));
+  group_[1].disk.hook = [&](const std::string& operation, const std::string&) {
+    if (operation != "read" || group_.held.empty()) return absl::OkStatus();
+    group_.Deliver(std::exchange(group_.held, {}).front());
+    appends_.clear();
+    Watch({});
+    return absl::NotFoundError("gone");
+  };
+  const raft::Index acknowledged = group_.held.front().As<raft::AppendReply>()->index;
+  ASSERT_TRUE(CatchesUp());
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
+  EXPECT_EQ(appends_.at(0).prev_index, acknowledged);
+}
+
+TEST_F(LogFeedTest, NothingIsSentIfNobodyWantsIt) {
+  Miss('#');
+  Watch(IsAcknowledgement);
+  ASSERT_TRUE(group_.Await([&] { return !appends_.empty(); }));
+  appends_.clear();
+  EXPECT_FALSE(group_.Do(1, [&](Fiber& fiber, Replica& replica) {
+    return FeedFromLog(fiber, replica, *group_[1].log, NodeId(3), [] { return false; }).ok();
+  }));
+  EXPECT_TRUE(appends_.empty());
+}
+
+TEST_F(LogFeedTest, ANewMemberIsFedFromTheFirstEntryToTheLast) {
+  Miss('#');
+  AddLearner(group_, 4);
+  ASSERT_EQ(group_.Propose(1, std::string(kAppendBytes, '#')), "");
+  group_[1].Compact();
+  group_.Join(4);
+  ASSERT_TRUE(
+      group_.Await([&] { return group_[4]->status().applied == group_[1]->status().applied; }));
+  EXPECT_EQ(group_[4].heard["replica.snapshot_installed"], 0);
+}
+
+TEST(GroupRecovery, ALogThatWasBegunAnewBehindTheStateStartsThereNextTime) {
+  ReplicaGroup group;
+  const raft::Index applied = group[3]->status().applied;
+  group[3].LosePower();
+  CHECK_OK(group[3].Start([](RecoveredGroup& log) {
+    log.entries.pop_back();
+    log.hard_state.abstains = true;
+  }));
+  ASSERT_EQ(group.Propose(3, "a"), "a");
+  group[3].Restart();
+  EXPECT_EQ(group[3]->raft().snapshot().index, applied);
+}
+
+TEST(GroupRecovery, RowsWithSegmentsMoveToAFreshPrefixWithASnapshot) {
+  ReplicaGroup group(3, [](ReplicaOptions& options) { options.has_segments = true; });
+  const auto generation = [&] {
+    return group.Do(3, [](Fiber& fiber, Replica& replica) {
+      const auto row = replica.Snapshot()->Get(fiber, machine::Column::kSystem, kSegmentsKey);
+      return DecodeSegments(row.value().value()).value().generation;
+    });
+  };
+  ASSERT_EQ(group.Propose(1, "a"), "a");
+  EXPECT_EQ(generation(), 1u);
+  group[3].LosePower();
+  ASSERT_EQ(group.Propose(1, std::string(8000, '.')), "");
+  group[1].Compact();
+  CHECK_OK(group[3].Start());
+  ASSERT_EQ(group.Propose(3, "b"), "ab");
+  EXPECT_EQ(generation(), 2u);
+  group[3].Restart();
+  EXPECT_EQ(group[3].Text(), "ab");
+}
+
+TEST(GroupRecovery, TheLeadersFilesServeTheFollowerThatIsFurthestBehind) {
+  ReplicaGroup group(5);
+  group[1].log->KeepFor(ReplicaGroup::kId, raft::Index(0));
+  for (const uint64_t id : {4U, 5U}) {
+    group[id].is_connected = false;
+    for (int i = 0; i < 5; ++i) ASSERT_EQ(group.Propose(1, std::string(3000, '#')), "");
+  }
+  group[1].Compact();
+  group[4].is_connected = true;
+  group.Pass(Seconds(1));
+  EXPECT_EQ(group[1].feeds, FeedEnds{absl::StatusCode::kOk});
+}
+
+TEST_F(LogFeedTest, ItEndsWhenItsFollowerIsRemoved) {
+  Miss('#');
+  Watch(IsAcknowledgement);
+  ASSERT_TRUE(group_.Await([&] { return !appends_.empty(); }));
+  MemberList list = *group_[1]->members();
+  list.members.pop_back();
+  group_[1]->SetWanted(std::make_shared<const MemberList>(list));
+  group_.Pass(Milliseconds(300));
+  EXPECT_EQ(group_[1].feeds, FeedEnds{absl::StatusCode::kOk});
 }
 
 }  // namespace

@@ -50,8 +50,7 @@ class GroupRequests : public testing::Test {
     group_.MakeLeader(1);
   }
   void RestartNode2() {
-    group_[2].LosePower();
-    CHECK_OK(group_[2].Start());
+    group_[2].Restart();
     group_.Pass(Milliseconds(100));
   }
   absl::Status CatchUp(uint64_t id, Duration staleness) {
@@ -360,6 +359,71 @@ TEST_F(GroupWithSmallLogs, AFullFollowerTakesNoEntriesUntilItsLogIsCut) {
   EXPECT_EQ(group_[3].Text(), "");
   group_[3].Compact();
   EXPECT_TRUE(group_.Await([&] { return group_[3].Text() == "a"; }));
+}
+
+TEST_F(GroupWithSmallLogs, AFullFollowerStillSaysThatItDoesNotLead) {
+  BeginUnheard();
+  ASSERT_EQ(group_.Propose(1, Padding(5200)), "");
+  DeliverForward(3);
+  EXPECT_EQ(refusals_.at(0).reason, wire::ForwardRefusal::kNotLeader);
+}
+
+TEST_F(GroupWithLeases, ARestartedNodeKeepsThePromiseThatItMayHaveGiven) {
+  group_.Pass(Seconds(1));
+  group_[2].is_connected = false;
+  group_[2].Restart();
+  const raft::Term term = group_[2]->raft().term();
+  for (const raft::Term expected : {term, term + 1}) {
+    group_[2]->Receive({NodeId(3), NodeId(2), term + 1, raft::VoteRequest{}});
+    EXPECT_EQ(group_[2]->raft().term(), expected);
+    group_.Pass(Milliseconds(110));
+  }
+}
+
+TEST_F(GroupRequests, CallersThatAreReadyShareOneForwardAndOneRound) {
+  int asked = 0;
+  loses_ = [&](const Parcel& parcel) {
+    asked += parcel.is_forward() || parcel.As<raft::ReadIndexRequest>() != nullptr ? 1 : 0;
+    return false;
+  };
+  for (const bool reads : {false, true, true}) {
+    for (const bool is_second : {false, true}) {
+      group_[2].Spawn([this, reads, is_second](Fiber& fiber) {
+        if (is_second) fiber.Yield();
+        CHECK_OK(reads ? group_[2]->CatchUp(fiber, kNoDeadline)
+                       : group_[2]->Propose(fiber, "a", kNoDeadline).status());
+      });
+    }
+    group_.Settle();
+    EXPECT_EQ(std::exchange(asked, 0), 1) << reads;
+  }
+}
+
+TEST_F(GroupRequests, NothingIsForwardedForACallerWhoseTimeIsOver) {
+  ASSERT_EQ(group_.Propose(2, "a"), "a");
+  group_.Hold(&Parcel::is_forward);
+  EXPECT_EQ(group_.Propose(2, "b", Duration(0)), "<DEADLINE_EXCEEDED>");
+  EXPECT_TRUE(group_.held.empty());
+}
+
+TEST(GroupWithFewUnapplied, AWaitingRequestGoesOnAsSoonAsThoseOfOthersAreApplied) {
+  ReplicaGroup group(3, [](ReplicaOptions& options) { options.raft.unapplied_max = 2; });
+  group.Hold([](const Parcel& parcel) { return parcel.As<raft::AppendReply>() != nullptr; });
+  for (int i = 0; i < 2; ++i) group.BeginProposal(2, "a");
+  const auto outcome = group.BeginProposal(1, "b");
+  ASSERT_EQ(group[1]->held().pending_count, 0u);
+  group.Release();
+  EXPECT_TRUE(outcome->has_value());
+}
+
+// The leader's memory would grow with every request otherwise.
+TEST_F(GroupRequests, ALeaderForgetsARequestOnceItIsApplied) {
+  ASSERT_EQ(group_.Propose(2, "a"), "a");
+  ASSERT_EQ(group_.Propose(2, "b"), "ab");
+  const raft::Index last = group_[1]->status().last_index;
+  DeliverForward(1);
+  EXPECT_EQ(group_[1]->status().last_index, last + 1);
+  EXPECT_EQ(group_.Read(1), "ab");
 }
 
 }  // namespace

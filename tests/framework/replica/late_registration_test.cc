@@ -70,5 +70,23 @@ TEST(SessionTerm, StaysUntilTheSessionChanges) {
   EXPECT_EQ(term.Of(SessionId(8), raft::Term(3)), raft::Term(3));
 }
 
+TEST(LateRegistration, IsLeftOutWhileASnapshotOfItsTimeIsNotInstalled) {
+  raft::Options options;
+  options.self = NodeId(1);
+  raft::InitialState initial;
+  initial.hard_state.term = raft::Term(4);
+  initial.configuration = raft::testing::Voters({1, 2, 3});
+  initial.snapshot = {raft::Index(9), raft::Term(3), initial.configuration, 0};
+  const raft::Raft raft(options, initial);
+  store::MemoryStore store;
+  ClientSessions sessions;
+  const auto payload = std::make_shared<const std::string>(RegistrationOf(7, 2));
+  for (const bool is_known : {false, true}) {
+    if (is_known) sessions.Register(SessionId(7), NodeId(2), *store.Group(GroupId(1))->Begin());
+    EXPECT_TRUE(ReopensClosedSession(payload, raft::Term(3), sessions, raft::Term(0), raft));
+    EXPECT_FALSE(ReopensClosedSession(payload, raft::Term(4), sessions, raft::Term(0), raft));
+  }
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "framework/members/keys.h"
-#include "framework/store/memory_store.h"
 #include "framework/wire/codec.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/log/log_test_support.h"
 #include "tests/framework/raft/support.h"
+#include "tests/framework/replica/full_store.h"
 
 namespace lockstep::replica {
 namespace {
@@ -63,6 +63,8 @@ class LogBacklogTest : public testing::Test, protected ApplySink {
     Append(requests);
     cluster_.Settle();
   }
+  // With the leader's first entry that makes 100 bytes.
+  void RoundUp() { cluster_.Propose(1, "xxxx"); }
   // What node 1 has applied is durable.
   void Flush() {
     RunInFiber([this](Fiber& fiber) {
@@ -95,7 +97,7 @@ class LogBacklogTest : public testing::Test, protected ApplySink {
 
   LogBench bench_{SmallSegments()};
   SnapshotStore snapshots_{bench_.disk, "snapshots"};
-  store::MemoryStore store_;
+  FullStore store_;
   const std::unique_ptr<machine::GroupStore> group_ = store_.Group(kLogged);
   Machine machine_;
   Applier applier_{
@@ -289,6 +291,76 @@ TEST_F(LogBacklogTest, ASnapshotWaitsForRequestsWhileTheLogGrowsNoFasterThanItIs
   EXPECT_FALSE(backlog.SnapshotMayWait(taken, 45, 100)) << "the log would be cut before it arrives";
   EXPECT_FALSE(backlog.SnapshotMayWait(taken, 100, 100));
   EXPECT_FALSE(backlog.SnapshotMayWait(taken - 1, 50, 100)) << "what follows it is gone already";
+}
+
+TEST_F(LogBacklogTest, CompactionAndFlushBeginExactlyAtTheirLimits) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  RoundUp();
+  Commit(4);
+  Flush();
+  Commit(5);
+  EXPECT_FALSE(Compact(backlog)) << "half of what it retains is not flushed";
+  EXPECT_EQ(Forgotten(), 6u);
+  EXPECT_TRUE(Compact(backlog, LogPressure::kHigh));
+}
+
+TEST_F(LogBacklogTest, WhatIsKeptForFollowersCountsTowardsTheBoundOfAll) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  RoundUp();
+  LetNode3Lag();
+  Commit(64);
+  Flush();
+  Compact(backlog);
+  ASSERT_EQ(Forgotten(), 0u) << "exactly 8 times what it retains";
+  Commit(39);
+  EXPECT_TRUE(backlog.MayAppend(/*is_upkeep=*/false));
+  Commit(1);
+  EXPECT_FALSE(backlog.MayAppend(/*is_upkeep=*/true));
+}
+
+TEST_F(LogBacklogTest, AStagedSnapshotGoesOnceItsStateIsFlushed) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  bench_.disk.names["snapshots/g4-5.snap"] = std::make_shared<MemoryInode>();
+  Commit(10);
+  Compact(backlog);
+  EXPECT_TRUE(bench_.disk.names.contains("snapshots/g4-5.snap"));
+  Flush();
+  Compact(backlog);
+  EXPECT_FALSE(bench_.disk.names.contains("snapshots/g4-5.snap"));
+}
+
+TEST_F(LogBacklogTest, TheFilesKeepWhatTheLastFollowerLacksUnlessSpaceIsShort) {
+  const auto first_kept = [this] {
+    bench_.log->RecordCompactions();
+    bench_.Pump();
+    uint64_t index = 1;
+    bench_.InFiber([&](Fiber& fiber) {
+      while (index <= 16 && !bench_.log->Read(fiber, kLogged, raft::Index(index)).ok()) ++index;
+    });
+    return index;
+  };
+  for (uint64_t i = 1; i <= 16; ++i) {
+    raft::Persist persist = Entries(i, 1, i, i);
+    persist.entries = {Command(i, 1, std::string(1024, 'x'))};
+    bench_.Append(kLogged, persist);
+    bench_.Pump();
+  }
+  LogBacklog backlog = Make(cluster_.raft(1));
+  LetNode3Lag();
+  Compact(backlog, LogPressure::kTooHigh);
+  EXPECT_EQ(first_kept(), 6u);
+  store_.is_full = true;
+  Compact(backlog);
+  EXPECT_GT(first_kept(), 7u);
+}
+
+TEST_F(LogBacklogTest, ASnapshotWaitsWhileItKeepsPaceUntilTheRoomIsUsedUp) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  Append(59);
+  EXPECT_TRUE(backlog.SnapshotMayWait(raft::Index(1), 251, 256));
+  EXPECT_FALSE(backlog.SnapshotMayWait(raft::Index(1), 250, 256));
+  Append(1);
+  EXPECT_FALSE(backlog.SnapshotMayWait(raft::Index(1), 255, 256));
 }
 
 }  // namespace

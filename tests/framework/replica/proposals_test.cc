@@ -11,61 +11,11 @@
 #include "framework/members/envelope.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
+#include "tests/framework/replica/proposals_fixture.h"
 #include "tests/framework/replica/support.h"
 
 namespace lockstep::replica {
 namespace {
-
-constexpr SessionId kProposerSession(77);
-constexpr NodeId kOwner(3);
-
-// Callers in fibers; the test is the leader and the applier.
-class ProposalsTest : public testing::Test {
- protected:
-  struct Caller {
-    bool done = false;
-    absl::StatusOr<std::string> result{absl::UnknownError("waiting")};
-  };
-
-  Caller& Propose(const std::string& command, MonoTime deadline = kNoDeadline) {
-    callers_.push_back(std::make_unique<Caller>());
-    Caller& caller = *callers_.back();
-    scope_.Spawn("caller", [this, &caller, command, deadline](Fiber& fiber) {
-      caller.result = proposals_.Propose(fiber, command, deadline);
-      caller.done = true;
-    });
-    scheduler_.RunReady();
-    return caller;
-  }
-
-  // "r" for a registration, else number:command, as an entry would carry them.
-  std::string Take() {
-    std::string text;
-    for (const wire::ForwardItem& item : proposals_.TakeUnsent(scheduler_.now(), 1 << 20).items) {
-      const std::optional<Envelope> envelope = DecodeEnvelope(*item.payload);
-      CHECK(envelope && envelope->number == item.number);
-      if (!text.empty()) text += " ";
-      text += envelope->kind == EnvelopeKind::kRegister
-                  ? "r"
-                  : absl::StrCat(item.number.value(), ":", std::string(envelope->command));
-    }
-    return text;
-  }
-
-  void Applied(uint64_t number, Admission admission, std::string result,
-               SessionId session = kProposerSession) {
-    std::vector<AppliedRequest> requests{
-        {session, RequestNumber(number), admission, std::move(result)}};
-    proposals_.OnApplied(requests);
-    scheduler_.RunReady();
-  }
-  void Registered() { Applied(0, Admission::kNew, ""); }
-
-  fiber::Scheduler scheduler_;
-  Proposals proposals_{kProposerSession, kOwner};
-  std::vector<std::unique_ptr<Caller>> callers_;
-  fiber::Scope scope_{scheduler_};
-};
 
 TEST_F(ProposalsTest, TheRegistrationLeadsEveryBatchUntilItIsApplied) {
   Propose("a");
@@ -696,6 +646,29 @@ TEST_F(ProposalsTest, ALogThatWasCutInBetweenHasNotBeenFullForLong) {
     scheduler_.RunReady();
     scheduler_.AdvanceTo(scheduler_.now() + Seconds(2));
   }
+}
+
+TEST_F(ProposalsTest, WhatIsAnsweredWhileItIsQueuedIsNotSentAgain) {
+  Registered();
+  Propose("a");
+  Take();
+  proposals_.ResendAll();
+  std::vector<AppliedRequest> requests{{kProposerSession, RequestNumber(1), Admission::kNew, ""}};
+  proposals_.OnApplied(requests);
+  EXPECT_EQ(Take(), "");
+}
+
+TEST_F(ProposalsTest, ARefusalThatComesTwiceDoesNotCountForALaterCopy) {
+  const Caller& caller = Propose("a");
+  Take();
+  for (int i = 0; i < 2; ++i) proposals_.OnRefused({RequestNumber(1)}, /*is_overloaded=*/false);
+  for (int i = 0; i < 2; ++i) {
+    proposals_.ResendAll();
+    Take();
+  }
+  proposals_.OnRefused({RequestNumber(1)}, /*is_overloaded=*/true);
+  scheduler_.RunReady();
+  EXPECT_FALSE(caller.done);
 }
 
 }  // namespace

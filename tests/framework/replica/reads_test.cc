@@ -5,6 +5,8 @@
 #include <optional>
 #include <vector>
 
+#include "tests/framework/fiber/run_in_fiber.h"
+
 namespace lockstep::replica {
 namespace {
 
@@ -150,6 +152,18 @@ TEST_F(ReadsTest, WhoStartsRoundsIsWokenForEachThatIsDue) {
   Ready(started[2], 3);
   reads_.OnFailed(started[2]);
   EXPECT_FALSE(reads_.last_failed());
+}
+
+TEST(ReadRounds, AFailedRoundWhoseCallersHaveGoneStartsTheNext) {
+  RunInFiber([](Fiber& fiber) {
+    Reads reads;
+    EXPECT_FALSE(reads.Await(fiber, fiber.now()));
+    const raft::ReadId first = reads.StartRound(fiber.now()).value();
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("reader", [&](Fiber& reading) { reads.Await(reading, kNoDeadline); });
+    scope.Spawn("core", [&](Fiber&) { reads.OnFailed(first); });
+    EXPECT_TRUE(reads.work().Wait(fiber, fiber.now() + Seconds(1)));
+  });
 }
 
 }  // namespace

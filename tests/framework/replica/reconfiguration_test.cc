@@ -130,5 +130,26 @@ TEST_F(TwoLearners, WhoHasTheSnapshotButLacksMuchOfTheLogGetsNoVote) {
   EXPECT_EQ(steps.Next(solo_.raft).propose, std::nullopt);
 }
 
+TEST_F(TwoLearners, AMalformedChangeStaysAsItIs) {
+  NoTrace trace;
+  const std::string whole =
+      EncodeEnvelope({EnvelopeKind::kMembers, SessionId(1), RequestNumber(1), {}, {}, "junk"});
+  for (size_t size = 0; size <= whole.size(); ++size) {
+    const auto payload = std::make_shared<const std::string>(whole, 0, size);
+    EXPECT_EQ(WithWhatIsSeen(payload, solo_.raft, NodeId(1), limits_, GroupId(1), trace), payload);
+  }
+}
+
+TEST(JointConfiguration, NoStepIsTakenUntilItIsLeft) {
+  raft::Configuration joint = raft::testing::Voters({1, 2, 3});
+  joint.outgoing = {NodeId(1), NodeId(2)};
+  raft::testing::Solo solo(raft::testing::WithLog({}, joint));
+  solo.Win();
+  const raft::Options limits;
+  Reconfiguration steps(NodeId(1), limits);
+  steps.SetWanted(ListOf({1, 3}));
+  EXPECT_EQ(steps.Next(solo.raft).propose, std::nullopt);
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -67,7 +67,7 @@ absl::Status GroupNode::Start(const std::function<void(RecoveredGroup&)>& edit) 
     if (edit) edit(*found);
     ASSIGN_OR_RETURN(replica, Replica::Open(fiber,
                                             {environment_, *log, *store, snapshots_, *this,
-                                             std::make_unique<Machine>(*this), nullptr},
+                                             std::make_unique<Machine>(*this), observer},
                                             options, found));
     return absl::OkStatus();
   };
@@ -89,6 +89,11 @@ void GroupNode::LosePower() {
   replica.reset();
   log.reset();
   disk.LosePower();
+}
+
+void GroupNode::Restart() {
+  LosePower();
+  CHECK_OK(Start());
 }
 
 void GroupNode::Tick(uint64_t number) {
@@ -126,11 +131,22 @@ void GroupNode::Send(GroupId, raft::Message message) {
 }
 
 void GroupNode::SendForward(NodeId to, wire::Forward forward) {
+  CHECK(to != NodeId(0) && to != NodeId(id_) && !forward.items.empty());
   group_.parcels_.push_back({id_, to.value(), std::move(forward)});
 }
 
 void GroupNode::SendForwardRefused(NodeId to, wire::ForwardRefused refused) {
+  CHECK(to != NodeId(id_));
   group_.parcels_.push_back({id_, to.value(), std::move(refused)});
+}
+
+void GroupNode::SendFrame(NodeId to, wire::Frame frame) {
+  CHECK(to != NodeId(0) && to != NodeId(id_));
+  if (const auto* question = std::get_if<wire::Question>(&frame)) {
+    group_.parcels_.push_back({id_, to.value(), *question});
+  } else {
+    group_.parcels_.push_back({id_, to.value(), std::get<wire::Answer>(frame)});
+  }
 }
 
 void GroupNode::StartSnapshot(GroupId, NodeId to) {
@@ -248,9 +264,27 @@ void ReplicaGroup::Deliver(Parcel parcel) {
     replica->Receive(std::move(*message));
   } else if (auto* forward = std::get_if<wire::Forward>(&parcel.content)) {
     replica->ReceiveForward(NodeId(parcel.from), std::move(*forward));
+  } else if (const auto* question = std::get_if<wire::Question>(&parcel.content)) {
+    replica->ReceiveQuestion(NodeId(parcel.from), *question);
+  } else if (const auto* answer = std::get_if<wire::Answer>(&parcel.content)) {
+    replica->ReceiveAnswer(*answer);
   } else {
     replica->ReceiveForwardRefused(std::get<wire::ForwardRefused>(parcel.content));
   }
+}
+
+void ReplicaGroup::Hold(const std::function<bool(const Parcel&)>& is_held) {
+  loses = [this, is_held](const Parcel& parcel) {
+    if (!is_held(parcel)) return false;
+    held.push_back(parcel);
+    return true;
+  };
+}
+
+void ReplicaGroup::Release() {
+  loses = nullptr;
+  for (Parcel& parcel : std::exchange(held, {})) Deliver(std::move(parcel));
+  Settle();
 }
 
 void ReplicaGroup::Pass(Duration time) {

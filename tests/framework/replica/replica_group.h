@@ -25,7 +25,8 @@ namespace lockstep::replica {
 struct Parcel final {
   uint64_t from = 0;
   uint64_t to = 0;
-  std::variant<raft::Message, wire::Forward, wire::ForwardRefused> content;
+  std::variant<raft::Message, wire::Forward, wire::ForwardRefused, wire::Question, wire::Answer>
+      content;
 
   // The Raft message's body, if it is of that kind.
   template <typename Body>
@@ -34,6 +35,8 @@ struct Parcel final {
     return message == nullptr ? nullptr : std::get_if<Body>(&message->body);
   }
   bool is_forward() const { return std::holds_alternative<wire::Forward>(content); }
+  bool is_question() const { return std::holds_alternative<wire::Question>(content); }
+  bool is_answer() const { return std::holds_alternative<wire::Answer>(content); }
 };
 
 class ReplicaGroup;
@@ -55,6 +58,7 @@ class GroupNode final : private PeerLink,
   absl::Status Start(const std::function<void(RecoveredGroup&)>& edit = {});
   // Unwinds the clients, too. The store keeps all that it has.
   void LosePower();
+  void Restart();
   void Tick(uint64_t number);
   // Runs `body` until it returns or the process ends.
   void Spawn(std::function<void(Fiber&)> body);
@@ -65,8 +69,10 @@ class GroupNode final : private PeerLink,
   Replica* operator->() { return replica.get(); }
 
   ReplicaOptions options;
+  ReplicaObserver* observer = nullptr;  // from the next start on
+  WallTime wall;
   MemoryDisk disk;
-  std::unique_ptr<store::MemoryStore> store = std::make_unique<store::MemoryStore>();
+  std::unique_ptr<machine::OrderedStore> store = std::make_unique<store::MemoryStore>();
   std::unique_ptr<Log> log;
   std::unique_ptr<Replica> replica;  // null while the node is down
   absl::Status ended;                // what Replica::Run returned
@@ -89,15 +95,19 @@ class GroupNode final : private PeerLink,
   void Send(GroupId, raft::Message message) override;
   void SendForward(NodeId to, wire::Forward forward) override;
   void SendForwardRefused(NodeId to, wire::ForwardRefused refused) override;
+  void SendFrame(NodeId to, wire::Frame frame) override;
   void StartSnapshot(GroupId, NodeId to) override;
   void OnMembersChanged(GroupId) override { replica_wants_members_ = true; }
   void OnConfigurationChanged(GroupId) override { ++heard["OnConfigurationChanged"]; }
   uint32_t VersionOf(NodeId peer) const override;
-  void OnAwake(GroupId) override { is_asleep = false; }
+  void OnAwake(GroupId) override {
+    ++heard["OnAwake"];
+    is_asleep = false;
+  }
   void OnLogGrown() override { ++heard["OnLogGrown"]; }
   // Clock, Random, Trace, FaultPoints
   MonoTime Monotonic() override;
-  WallTime Wall() override { return {}; }
+  WallTime Wall() override { return wall; }
   uint64_t Draw(std::string_view) override;
   bool enabled(runtime::TraceLevel) const override { return true; }
   void Emit(runtime::TraceLevel, std::string_view name,
@@ -175,6 +185,12 @@ class ReplicaGroup final {
                    Duration patience = Seconds(1));
   static std::string Shown(const absl::StatusOr<std::string>& result);
 
+  // From now on such parcels go to `held` instead of their receivers.
+  void Hold(const std::function<bool(const Parcel&)>& is_held);
+  // Delivers them, and holds no more.
+  void Release();
+
+  std::vector<Parcel> held;
   // Sees every parcel on its way, and loses it by returning true. May be empty.
   std::function<bool(const Parcel&)> loses;
 

@@ -264,5 +264,21 @@ TEST_F(ReplicaTest, WhatTheDiskMayNotHaveIsNotAnswered) {
   EXPECT_TRUE(absl::IsDataLoss(bench_.run_status));
 }
 
+TEST_F(ReplicaTest, AGroupCanBeOpenedAgainOnALogThatKeepsRunning) {
+  CHECK_OK(bench_.Start());
+  ReplicaOptions options;
+  options.group = kGroup;
+  options.bootstrap.voters = {kLeader, kOther, kSelf};
+  bench_.InFiber([&](Fiber& fiber) {
+    for (int i = 0; i < 2; ++i) {
+      const auto opened = Replica::Open(fiber,
+                                        {environment_, *bench_.log, *store_, snapshots_, *this,
+                                         std::make_unique<TextMachine>(), nullptr},
+                                        options, nullptr);
+      EXPECT_EQ(opened.value()->raft().snapshot().configuration, options.bootstrap);
+    }
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::replica

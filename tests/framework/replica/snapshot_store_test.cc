@@ -246,5 +246,44 @@ TEST_F(SnapshotStoreTest, FilesOfOtherNamesStay) {
   EXPECT_EQ(disk_.Contents(), others);
 }
 
+TEST_F(SnapshotStoreTest, ATransferIsSyncedEveryFourMebibytesAndResumesThereAfterAPowerLoss) {
+  RunInFiber([this](Fiber& fiber) {
+    wire::SnapshotBegin begin = BeginOf(kSnapshotGroup, 9);
+    begin.transfer = 5;
+    auto writer = store_.Resume(fiber, begin).value().writer;
+    for (uint64_t i = 0; i < 5; ++i) {
+      CHECK_OK(
+          writer->Append(fiber, wire::SnapshotChunk{i, {{1, "key", std::string(1 << 20, 'x')}}}));
+    }
+    writer.reset();
+    disk_.LosePower();
+    EXPECT_EQ(store_.Resume(fiber, begin).value().chunks, 4u);
+  });
+}
+
+TEST_F(SnapshotStoreTest, AResumedFileEndsBehindItsLastChunk) {
+  RunInFiber([this](Fiber& fiber) {
+    wire::SnapshotBegin begin = BeginOf(kSnapshotGroup, 9);
+    begin.transfer = 5;
+    const auto writer = store_.Resume(fiber, begin).value().writer;
+    const auto before = disk_.Contents();
+    CHECK_OK(writer->Append(fiber, wire::SnapshotEnd{}));
+    EXPECT_EQ(store_.Resume(fiber, begin).value().chunks, 0u);
+    EXPECT_EQ(disk_.Contents(), before);
+  });
+}
+
+TEST_F(SnapshotStoreTest, AReaderTakesNoChunkForABeginningAndTellsTheSendersSums) {
+  RunInFiber([this](Fiber& fiber) {
+    CHECK_OK(Stage(fiber, kSnapshotGroup, 9));
+    const auto reader = store_.Read(fiber, kSnapshotGroup, raft::Index(9)).value();
+    EXPECT_TRUE(reader->ReadBegin(fiber).ok());
+    EXPECT_TRUE(absl::IsDataLoss(reader->ReadBegin(fiber).status()));
+    EXPECT_TRUE(reader->ReadChunk(fiber).value().has_value());
+    EXPECT_FALSE(reader->ReadChunk(fiber).value().has_value());
+    EXPECT_EQ(reader->end().rows, 2u);
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -6,37 +6,12 @@
 #include <string_view>
 #include <utility>
 
-#include "framework/store/memory_store.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/log/log_test_support.h"
+#include "tests/framework/replica/full_store.h"
 
 namespace lockstep::replica {
 namespace {
-
-// Lacks space when it is told so.
-class FullStore final : public machine::OrderedStore {
- public:
-  std::unique_ptr<machine::GroupStore> Group(GroupId group) override { return rows_.Group(group); }
-  absl::Status StartFlush() override {
-    ++flushes;
-    return must_be_reopened ? absl::FailedPreconditionError("reopen it") : absl::OkStatus();
-  }
-  absl::Status Flush(Fiber&) override { return health(); }
-  absl::Status StartCompaction() override { return health(); }
-  absl::StatusOr<uint64_t> VerifyNextFile(Fiber&, std::string*) override { return uint64_t{0}; }
-  absl::Status ReadAgain(Fiber&) override { return health(); }
-  uint64_t DiskBytes() const override { return 0; }
-  absl::Status health() const override {
-    return is_full ? absl::ResourceExhaustedError("full") : absl::OkStatus();
-  }
-
-  bool is_full = false;
-  bool must_be_reopened = false;
-  int flushes = 0;
-
- private:
-  store::MemoryStore rows_;
-};
 
 class StoreSpaceTest : public testing::Test {
  protected:
@@ -144,6 +119,27 @@ TEST_F(SpaceLines, AShortDiskIsToldOnceThoughItCannotAlwaysBeAsked) {
     };
     EXPECT_EQ(LinesOf(fiber, Seconds(3)), "");
   });
+}
+
+TEST_F(StoreSpaceTest, AFlushThatFindsTheDiskFullFailsNobody) {
+  store_.on_flush = [&] { store_.is_full = store_.must_be_reopened = true; };
+  EXPECT_TRUE(StartFlushIfThereIsSpace(store_).ok());
+}
+
+TEST_F(StoreSpaceTest, TheTrialWritesFourMebibytesAlsoOverOneThatACrashLeft) {
+  store_.is_full = store_.must_be_reopened = true;
+  bench_.disk.SetContents({{"shard-0/trial.tmp", "old"}});
+  size_t synced = 0;
+  bench_.disk.hook = [&](const std::string& operation, const std::string& path) {
+    if (operation == "sync") synced = bench_.disk.names.at(path)->bytes.size();
+    return absl::OkStatus();
+  };
+  RunInFiber([&](Fiber& fiber) {
+    const MonoTime began = fiber.now();
+    EXPECT_FALSE(AwaitSpaceForStore(fiber, bench_.environment, store_, "shard-0").ok());
+    EXPECT_EQ(fiber.now() - began, Seconds(1));
+  });
+  EXPECT_EQ(synced, size_t{4} << 20);
 }
 
 }  // namespace
