@@ -138,10 +138,10 @@ absl::Status Proposals::RefusalOfUpkeep() const {
 
 // A single large request is let through when nothing else is pending.
 bool Proposals::IsFull(size_t bytes) const {
+  // Pending upkeep holds the session's window back too.
+  if (next_ - acked_below() >= ClientSessions::kWindowMax - limits::kPendingUpkeepMax) return true;
   if (request_count() == 0) return false;
-  return request_count() * kShareWhole >= limits_.count_max * share_ ||
-         next_ - acked_below() >= ClientSessions::kWindowMax - limits::kPendingUpkeepMax ||
-         IsTooMuch(bytes);
+  return request_count() * kShareWhole >= limits_.count_max * share_ || IsTooMuch(bytes);
 }
 
 bool Proposals::IsTooMuch(size_t bytes) const {

@@ -179,5 +179,13 @@ TEST_F(AdmissionTest, NumbersBehindAStuckRequestStayInTheWindowAndUpkeepGetsTheL
   EXPECT_EQ(NumbersLeft(machine::Purpose::kUpkeep), limits::kPendingUpkeepMax);
 }
 
+TEST_F(AdmissionTest, NumbersBehindStuckUpkeepStayInTheWindow) {
+  Propose("u", kNoDeadline, machine::Purpose::kUpkeep);
+  EXPECT_EQ(NumbersLeft(machine::Purpose::kRequest),
+            ClientSessions::kWindowMax - limits::kPendingUpkeepMax - 1);
+  AnswerOldest();
+  EXPECT_EQ(Offer(), "in");
+}
+
 }  // namespace
 }  // namespace lockstep::replica
