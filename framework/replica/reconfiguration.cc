@@ -43,9 +43,10 @@ void Reconfiguration::KeepAsLearners(const raft::Configuration& current,
                                      raft::Configuration& wanted) const {
   for (const NodeId node : raft::Members(current)) {
     const bool stays = raft::IsVoter(wanted, node) || raft::IsLearner(wanted, node);
-    if (!stays && !released_.contains(node)) wanted.learners.push_back(node);
+    if (stays || released_.contains(node)) continue;
+    // IsLearner searches a sorted list.
+    wanted.learners.insert(std::ranges::lower_bound(wanted.learners, node), node);
   }
-  std::ranges::sort(wanted.learners);
 }
 
 Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {

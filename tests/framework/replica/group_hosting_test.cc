@@ -127,5 +127,24 @@ TEST(HostingGroup, FoundingNeedsAllMembersAndEndsTheCountingOfOtherRows) {
   EXPECT_LT(group[1]->store_bytes(), 10'000u);
 }
 
+TEST(HostingGroup, OnceFoundedItKeepsARemovedMemberAsLearnerUntilItIsReleased) {
+  for (const auto& [keeps, is_founded] : {std::pair(true, true), {true, false}, {false, true}}) {
+    ReplicaGroup group(4, [keeps = keeps](ReplicaOptions& options) {
+      options.keeps_removed = keeps;
+      options.raft.quiesce_ticks = 30;
+    });
+    if (is_founded) CHECK(ChangeAtLeader(group, MemberStep::Kind::kFound, 1).ok());
+    ASSERT_EQ(ChangeAtLeader(group, MemberStep::Kind::kDemote, 4).value(), MemberRefusal::kNone);
+    ASSERT_EQ(ChangeAtLeader(group, MemberStep::Kind::kRemove, 3).value(), MemberRefusal::kNone);
+    group.Pass(Seconds(1));
+    const std::vector<NodeId> both = {NodeId(3), NodeId(4)};
+    const std::vector<NodeId> demoted = {NodeId(4)};
+    EXPECT_EQ(group[1]->raft().configuration().learners, keeps && is_founded ? both : demoted);
+    group[1]->Release(NodeId(3));
+    group.Pass(Seconds(1));
+    EXPECT_EQ(group[1]->raft().configuration().learners, demoted);
+  }
+}
+
 }  // namespace
 }  // namespace lockstep::replica
