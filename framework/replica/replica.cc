@@ -145,7 +145,8 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
   const raft::SnapshotMeta& applied = applier_->applied();
   const std::string group = absl::StrCat("group ", options_.group.value());
   if (applied.index < initial.snapshot.index) {
-    if (initial.snapshot.configuration.voters.size() <= 1) {
+    const auto is_self = [this](NodeId voter) { return voter == environment_.node; };
+    if (std::ranges::all_of(initial.snapshot.configuration.voters, is_self)) {
       return absl::DataLossError(absl::StrCat(
           group, ": the log starts after index ", initial.snapshot.index.value(),
           " but the state ends at ", applied.index.value(),

@@ -359,6 +359,18 @@ TEST(GroupRecovery, RowsWithSegmentsMoveToAFreshPrefixWithASnapshot) {
   EXPECT_EQ(group[3].Text(), "ab");
 }
 
+TEST(GroupRecovery, ALearnerFetchesALostStateFromTheOnlyVoter) {
+  ReplicaGroup group(1);
+  AddLearner(group, 2);
+  group.Join(2);
+  ASSERT_EQ(group.Propose(2, "a"), "a");
+  group[2].Compact();
+  group[2].LosePower();
+  group[2].store = std::make_unique<store::MemoryStore>();
+  ASSERT_EQ(group[2].Start(), absl::OkStatus());
+  EXPECT_EQ(group.Read(2, Consistency::kLinearizable, Seconds(5)), "a");
+}
+
 TEST(GroupRecovery, TheLeadersFilesServeTheFollowerThatIsFurthestBehind) {
   ReplicaGroup group(5);
   group[1].log->KeepFor(ReplicaGroup::kId, raft::Index(0));
