@@ -48,5 +48,25 @@ TEST(HybridClock, IsAheadOfWhatItReceived) {
   EXPECT_GT(behind.Next(100), seen);
 }
 
+// Receiving is an event of its own: it comes right after both revisions, or at the present.
+TEST(HybridClock, ReceivesInEveryOrderOfTheThreeTimes) {
+  const Revision own{2, 5, 7};
+  for (const uint64_t ms : {1u, 2u, 3u}) {
+    for (const uint16_t counter : {uint16_t{3}, uint16_t{8}}) {
+      for (uint64_t now = 1; now <= 4; ++now) {
+        const Revision other{ms, counter, 7};
+        Revision wanted = std::max(own, other);
+        ++wanted.counter;
+        wanted = std::max(wanted, Revision{now, 0, 7});
+        ++wanted.counter;
+        HybridClock clock(7, own);
+        clock.Receive(other, static_cast<int64_t>(now));
+        EXPECT_EQ(clock.Next(0), wanted);
+        EXPECT_EQ(clock.Next(9), (Revision{9, 0, 7}));
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace lockstep::docs

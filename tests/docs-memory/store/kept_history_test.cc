@@ -1,0 +1,79 @@
+// What trimming keeps and removes, and what reads of the past see of it.
+#include "tests/docs-memory/store/checked_store.h"
+
+namespace lockstep::docs {
+namespace {
+
+using testing::HasSubstr;
+using KeptHistory = CheckedStore;
+
+TEST_F(KeptHistory, EachInstantShowsWhatWasThere) {
+  Live([&] {
+    std::vector<std::pair<Sequence, std::string>> seen;
+    for (const Operation& operation :
+         {InsertOp("c", Numbered(2)), InsertOp("d", Numbered(3)), DeleteOp("c", Id(1), false),
+          InsertOp("c", {Id(1)}), InsertOp("c", {Id(255)}), DeleteOp("c", Id(0), false)}) {
+      Do(operation);
+      seen.emplace_back(sequence(), Ids());
+      SetNow(store_->now_ms() + 1);
+    }
+    int64_t ms = kStart;
+    for (const auto& [at, ids] : seen) {
+      EXPECT_EQ(Ids("{}", {.as_of = at}), ids);
+      EXPECT_EQ(Ids("{}", {.as_of_ms = ms++}), ids);
+    }
+    for (const int64_t early : {int64_t{-1}, int64_t{0}, int64_t{100'000'000'000}})
+      EXPECT_EQ(Ids("{}", {.as_of_ms = early}), "");
+    EXPECT_THAT(c().Find(fiber(), {}, {.as_of_ms = 100'000'000'000'000}).status().ToString(),
+                HasSubstr("and now is"));
+    // A device whose clock was never set cannot tell the unit.
+    SetNow(5000);
+    EXPECT_EQ(Ids("{}", {.as_of_ms = 4000}), "");
+    EXPECT_EQ(Ids("{}", {.as_of_ms = 100'000'000'000'000}), "1 255");
+  });
+}
+
+TEST_F(KeptHistory, APulledVersionCountsFromWhenItCame) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Insert(R"({"_id": 1})");
+    SetNow(kStart + 10);
+    for (int i = 0; i < 5; ++i) Do(PullOp(2, {Remote(5 + i, R"({"_id": 2})")}));
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart + 5}), "1");
+  });
+}
+
+TEST_F(KeptHistory, ADocumentHasUpToEightVersionsMoreThanWanted) {
+  device_.options.versions_max = 2;
+  Live([&] {
+    Do(InsertOp("c", Numbered(3)));
+    for (size_t versions = 2; versions <= 11; ++versions) {
+      Set(1, absl::StrCat(R"({"n": )", versions, "}"));
+      EXPECT_EQ(History(1).size(), versions <= 10 ? versions : 2);
+    }
+    EXPECT_EQ(Rows(Column::kHistory, VersionPrefix(1) + KeyOf(Value(1))).size(), 3u)
+        << "with one mark";
+  });
+}
+
+TEST_F(KeptHistory, ASnapshotHoldsTheFloorAtItsSequence) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    Insert(R"({"_id": 1})");
+    const Sequence at = Do(SnapshotOp("s")).sequence;
+    Delete(1);
+    EXPECT_EQ(state().catalog->snapshots.at("s"), at);
+    EXPECT_EQ(CodeOf(c().Restore(fiber(), Value(1), History(1).at(1).rev).status()),
+              "E_HISTORY_TRUNCATED");
+    EXPECT_EQ(CodeOf(c().Diff(fiber(), Value(1), {}, History(1).at(1).rev).status()),
+              "E_HISTORY_TRUNCATED");
+    SetNow(kStart + kHour);
+    Do(Op(Kind::kTrim));
+    EXPECT_EQ(state().state.history_from, at + 1);
+    EXPECT_EQ(Ids("{}", {.snapshot = "s"}), "1");
+    Do(DropSnapshotOp("s"));
+  });
+}
+
+}  // namespace
+}  // namespace lockstep::docs
