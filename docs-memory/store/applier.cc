@@ -107,6 +107,21 @@ absl::StatusOr<std::optional<std::string>> Holder(Fiber& fiber, const machine::S
   return std::optional<std::string>();
 }
 
+// A trim leaves a document's current version in its row alone. When that row is overwritten, the
+// version returns to the history, because snapshots and reads of the past still need it.
+void ReturnToHistory(uint32_t collection, const Value& id, const Record& old, Change& change) {
+  Mutation put;
+  put.collection = collection;
+  put.rev = old.meta.rev;
+  put.time_ms = old.meta.updated_ms;
+  put.expires_ms = old.meta.expires_ms;
+  put.id = id;
+  put.document = old.document;
+  change.writes.push_back({Column::kHistory, OplogKey(old.meta.sequence), EncodeOplogRow(put)});
+  change.writes.push_back(
+      {Column::kHistory, VersionKey(collection, KeyOf(id), old.meta.sequence), ""});
+}
+
 // Format 1 has no such row. A version that writes rows which this one would misread must add it.
 absl::Status CheckRowsFormat(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const auto format, view.Get(fiber, Column::kSystem, "docs.format"));
@@ -228,6 +243,8 @@ absl::Status Applier::PrepareRows(Fiber& fiber, const machine::StoreView& view,
   if (old_row) {
     ASSIGN_OR_RETURN(old, DecodeRecord(*old_row));
     before = old.document;
+    if (!old.meta.deleted && old.meta.sequence < state_.history_from)
+      ReturnToHistory(info.id, mutation.id, old, change);
   }
   RETURN_IF_ERROR(
       PrepareEntries(fiber, view, info, id, before, mutation.document, mutation.is_remote, change));
@@ -451,6 +468,14 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
                                     Change& change) const {
   change.erases = true;
   const std::string prefix = VersionPrefix(collection) + id;
+  // The view does not show a version that this very change returns to the history.
+  std::erase_if(change.writes, [&](const Change::Write& write) {
+    const bool is_old_version = write.key.starts_with(prefix) &&
+                                write.key < VersionKey(collection, id, state_.history_from);
+    const bool is_old_change =
+        write.key >= OplogKey(0) && write.key < OplogKey(state_.history_from);
+    return write.column == Column::kHistory && (is_old_version || is_old_change);
+  });
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;

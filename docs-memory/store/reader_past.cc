@@ -165,6 +165,8 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
     std::optional<Found> found;
     if (record.meta.sequence > sequence) {
       ASSIGN_OR_RETURN(found, PastVersion(fiber, *state_, info_->id, id, sequence));
+      if (may_be_earlier && found && static_cast<int64_t>(found->meta.rev.ms) > then_ms)
+        return VersionGone(sequence);
     } else if (may_be_earlier && static_cast<int64_t>(record.meta.rev.ms) > then_ms) {
       return VersionGone(sequence);
     } else if (!record.meta.deleted) {

@@ -75,5 +75,48 @@ TEST_F(KeptHistory, ASnapshotHoldsTheFloorAtItsSequence) {
   });
 }
 
+TEST_F(KeptHistory, AVersionOlderThanTheOplogIsKeptWhenItIsReplaced) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    Do(InsertOp("c", {Json(R"({"_id": 1, "t": "secret"})"), Id(2)},
+                {.expires_at_ms = kStart + kHour}));
+    SetNow(kStart + 100);
+    Do(SnapshotOp("s"));
+    Do(Op(Kind::kTrim));
+    const Meta before = (*c().Get(fiber(), Value(1)))->meta;
+    SetNow(kStart + 101);
+    Set(1, R"({"t": "public"})");
+    Delete(2);
+    ASSERT_EQ(Ids("{}", {.snapshot = "s"}), "1 2");
+    EXPECT_EQ(Ids(R"({"t": "secret"})", {.as_of_ms = kStart + 100}), "1");
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart}), "1 2");
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart - 1}), "E_HISTORY_TRUNCATED");
+    EXPECT_EQ(EncodeRecord((*c().FindOne(fiber(), Id(1), {.snapshot = "s"}))->meta, ""),
+              EncodeRecord(before, ""));
+    EXPECT_EQ(History(1).at(0).collection + ToText(History(1).at(0).id), "c1");
+    Do(DropSnapshotOp("s"));
+    SetNow(kStart + 200);
+    Do(Op(Kind::kTrim));
+    EXPECT_FALSE(Holds("secret"));
+  });
+}
+
+TEST_F(KeptHistory, AVersionOlderThanTheOplogIsNotKeptWhenItIsErased) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Do(PullOp(1, {Remote(5, R"({"_id": 1, "t": "secret"})")}));
+    Do(PullOp(2, {Remote(5, "")}));
+    Insert(R"({"_id": 3})");
+    SetNow(kStart + 100);
+    const Sequence before = Do(Op(Kind::kTrim)).sequence;
+    Do(PullOp(1, {Remote(6, "")}, {}, Remote(6, "").rev));
+    Insert(R"({"_id": 2})");
+    EXPECT_FALSE(Holds("secret"));
+    EXPECT_EQ(History(1).size(), 1u);
+    EXPECT_EQ(Ids("{}", {.as_of = before}), "3");
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
