@@ -535,6 +535,13 @@ absl::Status Applier::PrepareTrim(Fiber& fiber, const machine::StoreView& view,
       continue;
     }
     const std::string id = KeyOf(mutation.id);
+    if (mutation.op == MutationOp::kTrimmed) {
+      // Only the newest trimmed version has a key, through which the next version finds and drops
+      // it.
+      ASSIGN_OR_RETURN(const auto mark, view.Get(fiber, Column::kHistory,
+                                                 VersionKey(mutation.collection, id, sequence)));
+      if (!mark) change.writes.push_back({Column::kHistory, OplogKey(sequence), std::nullopt});
+    }
     const auto drop = [&](Sequence version) {
       change.writes.push_back({Column::kHistory, OplogKey(version), std::nullopt});
       change.writes.push_back(

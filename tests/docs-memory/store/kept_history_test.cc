@@ -118,5 +118,36 @@ TEST_F(KeptHistory, AVersionOlderThanTheOplogIsNotKeptWhenItIsErased) {
   });
 }
 
+TEST_F(KeptHistory, NothingStaysOfWhatIsOldEnough) {
+  device_.options.history_ms = 100;
+  Live([&] {
+    Do(*SetPolicyOp("c", {.history_ms = 10}));
+    Do(InsertOp("c", Numbered(4)));
+    Do(PurgeOp("c", Value(0)));
+    Set(1, R"({"t": "secret"})");
+    Set(1, R"({"t": "public"})");
+    const Sequence last = Delete(2).sequence;
+    SetNow(kStart + 9);
+    EXPECT_EQ(Do(Op(Kind::kTrim)).sequence, 0u);
+    SetNow(kStart + 10);
+    Do(Op(Kind::kTrim));
+    EXPECT_FALSE(Holds("secret"));
+    EXPECT_EQ(History(2).size(), 1u);
+    EXPECT_EQ(Ids("{}", {.as_of = last - 1}), "E_HISTORY_TRUNCATED");
+    CHECK_OK(Reopen());
+    SetNow(kStart + 99);
+    EXPECT_EQ(Do(Op(Kind::kTrim)).sequence, 0u);
+    SetNow(kStart + 100);
+    Do(Op(Kind::kTrim));
+    EXPECT_EQ(Rows(Column::kHistory).size(), sequence() - last);
+    EXPECT_EQ(Rows(Column::kPrimary).size(), 2u);
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart}), "1 3");
+    EXPECT_THAT(c().WatchAfter(last - 1).Next(fiber()).status().ToString(),
+                HasSubstr(absl::StrCat("history begins at ", last)));
+    SetNow(kStart + 200);
+    Do(Op(Kind::kTrim));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
