@@ -119,8 +119,7 @@ absl::Status Retention::TrimOplog(Fiber& fiber, int64_t until_ms, WriteResult& r
 
 absl::Status Retention::TrimCollection(Fiber& fiber, uint32_t collection, int64_t until_ms,
                                        WriteResult& result) {
-  Sequence& looked_at = progress_[collection];
-  looked_at = std::max(looked_at, work_.state().history_from - 1);
+  Sequence looked_at = std::max(progress_[collection], work_.state().history_from - 1);
   const Sequence end =
       std::min({work_.state().sequence, looked_at + kTrimMax, work_.catalog()->KeptFrom() - 1});
   // Of each document, the newest version that is old enough: by the key of its id.
@@ -139,6 +138,7 @@ absl::Status Retention::TrimCollection(Fiber& fiber, uint32_t collection, int64_
   for (const auto& [key, version] : old) {
     RETURN_IF_ERROR(TrimBefore(fiber, collection, version.second, version.first, result));
   }
+  progress_[collection] = looked_at;  // last, so that a trim that fails is repeated
   return absl::OkStatus();
 }
 

@@ -103,5 +103,16 @@ TEST_F(ReadErrors, ReachSync) {
   });
 }
 
+TEST_F(ReadErrors, DoNotMakeATrimSkipVersions) {
+  Live([&] {
+    Do(*SetPolicyOp("c", {.history_ms = 10}));
+    Insert(R"({"_id": 1, "t": "secret"})");
+    Set(1, R"({"t": "public"})");
+    SetNow(kStart + 10);
+    Write(Op(Kind::kTrim));
+    EXPECT_FALSE(Holds("secret"));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
