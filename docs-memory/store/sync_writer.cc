@@ -162,9 +162,12 @@ absl::Status SyncWriter::Restamp(Fiber& fiber, int64_t hub_ms, WriteResult& resu
   // Planted bug M255: it is the same writer.
   uint64_t writer = WriterOf(work_.state().node, work_.random().Draw("docs.opening"));
   if (mutant::Enabled(mutant::kM255MendedClockRepeats)) writer = work_.clock().writer();
-  work_.clock() = HybridClock(writer, early.floor);
-  return Apply(fiber, MutationOp::kSyncRestamp,
-               DescribeRestamp(limit_ms, early.numbers, hub_ms, work_.clock()), result);
+  const HybridClock before = std::exchange(work_.clock(), HybridClock(writer, early.floor));
+  absl::Status status =
+      Apply(fiber, MutationOp::kSyncRestamp,
+            DescribeRestamp(limit_ms, early.numbers, hub_ms, work_.clock()), result);
+  if (!status.ok()) work_.clock() = before;  // the store still has the later revisions
+  return status;
 }
 
 absl::StatusOr<SyncWriter::Early> SyncWriter::FindEarly(Fiber& fiber, uint64_t limit_ms) {

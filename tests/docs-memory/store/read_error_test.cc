@@ -114,5 +114,18 @@ TEST_F(ReadErrors, DoNotMakeATrimSkipVersions) {
   });
 }
 
+TEST_F(ReadErrors, LeaveTheClockAsItWasBeforeARestamp) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Insert(R"({"_id": 1})");
+    const SyncInput behind{.progress = SyncProgress{.clock_offset_ms = -kHour}};
+    FailEachRead([&] {
+      RETURN_IF_ERROR(Try(ApplyOp(behind)));
+      return Try(Op(Kind::kSyncRestamp, kStart - kHour));
+    });
+    EXPECT_EQ(Set(1, R"({"n": 1})").rev.ms, uint64_t{kStart - kHour});
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
