@@ -76,7 +76,10 @@ Executor::Outcome Executor::Run(Fiber& fiber, const std::vector<Operation>& oper
   } else {
     outcome = RunEach(fiber, operations, *batch == BatchMode::kOrdered);
   }
-  const absl::Status audited = Audit(fiber, operations, first, outcome.status);
+  // A batch that is not atomic has its refusals in its result.
+  const bool only_refused = !outcome.result.refused.empty() && work_.mutations().size() == first;
+  const absl::Status audited = Audit(fiber, operations, first,
+                                     only_refused ? outcome.result.refused[0].why : outcome.status);
   if (outcome.status.ok()) outcome.status = audited;
   return outcome;
 }

@@ -153,5 +153,20 @@ TEST_F(WriteResults, AnAuditRecordNamesEachChange) {
   });
 }
 
+TEST_F(WriteResults, ABatchOfWhichAllIsRefusedIsAuditedInEveryMode) {
+  device_.options.audit = true;
+  Live([&] {
+    Insert(R"({"_id": 1})");
+    for (const BatchMode mode : {BatchMode::kAtomic, BatchMode::kOrdered, BatchMode::kUnordered}) {
+      const uint64_t before = Trail().size();
+      EXPECT_EQ(Batch({InsertOp("c", {Id(1)})}, mode).ok(), mode != BatchMode::kAtomic);
+      ASSERT_EQ(Trail().size(), before + 1);
+      EXPECT_THAT(ToJson(Trail().back().document), HasSubstr("E_DUPLICATE_ID"));
+    }
+    EXPECT_TRUE(Batch({InsertOp("c", {Id(2), Id(1)})}, BatchMode::kOrdered).ok());
+    EXPECT_THAT(ToJson(Trail().back().document), HasSubstr("allow"));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
