@@ -166,5 +166,13 @@ TEST_F(DamagedRows, OfTheCatalogStopAReplay) {
   });
 }
 
+TEST_F(DamagedRows, OfADocumentNoLongerFitItsIndexEntry) {
+  Live([&] {
+    Index(R"({"n": 1})");
+    Insert(R"({"_id": 1, "n": 1})");
+    Verdict(Column::kPrimary, DocumentKey(1, one_), EncodeRecord({}, Id(1).view()));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs

@@ -163,5 +163,24 @@ TEST_F(Finding, ALookupUsesAnIndexOrReadsTheCollectionOnce) {
   });
 }
 
+TEST_F(Finding, SeveralRangesOfAnIndexComeInItsOrder) {
+  Live([&] {
+    Do(InsertOp("c", Numbered(6)));
+    Index(R"({"n": 1})", {.name = "n"});
+    const std::string filter = R"({"n": {"$in": [5, 1, 3]}})";
+    EXPECT_EQ(Ids(filter, {.hint = "n"}), "1 3 5");
+    EXPECT_EQ(Ids(filter, {.sort = Json(R"({"n": -1})"), .hint = "n"}), "5 3 1");
+  });
+}
+
+TEST_F(Finding, ASearchAddsNoFieldUnasked) {
+  Live([&] {
+    Index(R"({"t": "text"})");
+    Insert(R"({"_id": 1, "t": "fox"})");
+    const auto found = c().FindOne(fiber(), Json(R"({"$text": {"$search": "fox"}})")).value();
+    EXPECT_EQ(CountElements(found.value().document.ref()), 2u);
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs

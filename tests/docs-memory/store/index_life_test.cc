@@ -119,5 +119,14 @@ TEST_F(IndexLife, OnlyUniqueIndexesHaveViolations) {
   });
 }
 
+TEST_F(IndexLife, AFailedIndexNamesADuplicate) {
+  Live([&] {
+    Do(InsertOp("c", Numbered(4)));
+    Set(2, R"({"n": 0})");
+    Index(R"({"n": 1})", unique_);
+    EXPECT_EQ(First().build_cursor, KeyOf(Value(2)));
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs

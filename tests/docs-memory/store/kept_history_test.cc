@@ -149,5 +149,48 @@ TEST_F(KeptHistory, NothingStaysOfWhatIsOldEnough) {
   });
 }
 
+TEST_F(KeptHistory, RevisionsAheadOfTheClockDoNotHideThePast) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    Do(InsertOp("c", Numbered(2)));
+    SetNow(kStart - kHour);
+    const Sequence at = Do(SnapshotOp("s")).sequence;
+    Delete(1);
+    Insert(R"({"_id": 2})");
+    EXPECT_EQ(Ids("{}", {.as_of = at}), "0 1");
+    SetNow(kStart + kHour);
+    Do(Op(Kind::kTrim));
+    EXPECT_EQ(Ids("{}", {.snapshot = "s"}), "0 1");
+  });
+}
+
+TEST_F(KeptHistory, TheMarkOfATrimmedVersionOutlastsTheOplog) {
+  device_.options.history_ms = 100;
+  Live([&] {
+    Do(*SetPolicyOp("c", {.history_ms = 10}));
+    const Sequence first = Insert(R"({"_id": 1})").sequence;
+    SetNow(kStart + 50);
+    Set(1, R"({"n": 1})");
+    for (const int64_t later : {60, 100}) {
+      SetNow(kStart + later);
+      Do(Op(Kind::kTrim));
+      EXPECT_EQ(Ids("{}", {.as_of = first}), "E_HISTORY_TRUNCATED");
+      EXPECT_EQ(History(1).size(), 1u);
+    }
+  });
+}
+
+TEST_F(KeptHistory, TheFirstVersionOfTheOplogKeepsItsBase) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    const Revision base = Insert(R"({"_id": 1})").rev;
+    SetNow(kStart + 10);
+    Set(1, R"({"n": 1})");
+    Do(Op(Kind::kTrim));
+    Set(1, R"({"n": 2})");
+    EXPECT_EQ(History(1).at(1).base, base);
+  });
+}
+
 }  // namespace
 }  // namespace lockstep::docs
