@@ -30,11 +30,22 @@ class Part:
 
 
 @dataclass(frozen=True)
+class Split:
+    """Where a transaction can be committed early."""
+
+    source: str  # absolute
+    function: str
+    before: re.Pattern[str]  # each statement that matches gets a bug
+    commit: str  # C++ that commits the transaction and begins another one in its place
+
+
+@dataclass(frozen=True)
 class Plan:
     root: str
     ignored: re.Pattern[str]  # statements and conditions that get no bug
     equivalent: str | None  # path of the list, or of a folder of lists
     parts: list[Part]
+    splits: list[Split]
 
 
 @functools.cache
@@ -42,7 +53,7 @@ def real_path(path: str) -> str:
     return os.path.realpath(path)
 
 
-def _check_keys(where: str, table: dict[str, Any], known: dict[str, type]) -> None:
+def check_keys(where: str, table: dict[str, Any], known: dict[str, type]) -> None:
     for key, value in table.items():
         if key not in known:
             raise Refusal(f"{where}: unknown key '{key}'; known are {', '.join(known)}")
@@ -66,7 +77,7 @@ def _sources(where: str, root: str, names: list[str]) -> list[str]:
 def _part(where: str, root: str, name: str, table: Any) -> Part:
     if not isinstance(table, dict) or not re.fullmatch(r"[\w-]+", name):
         raise Refusal(f"{where}: a part is a table [parts.NAME], and its name has letters, digits, '-' and '_' only")
-    _check_keys(where, table, {"sources": list, "tests": list, "cases": str, "seeds": list})
+    check_keys(where, table, {"sources": list, "tests": list, "cases": str, "seeds": list})
     part = Part(name, _sources(where, root, table.get("sources", [])), table.get("tests", []), table.get("cases", "*"),
                 [shlex.split(command) for command in table.get("seeds", [])])
     if not part.sources or not (part.tests or part.seeds):
@@ -74,6 +85,23 @@ def _part(where: str, root: str, name: str, table: Any) -> Part:
     if not all("{seed}" in " ".join(command) for command in part.seeds):
         raise Refusal(f"{where}: each command in 'seeds' must contain {{seed}}")
     return part
+
+
+def _splits(where: str, root: str, tables: Any, parts: list[Part]) -> list[Split]:
+    keys: dict[str, type] = {"source": str, "function": str, "before": str, "commit": str}
+    if not isinstance(tables, list) or not all(isinstance(table, dict) and keys.keys() <= table.keys() for table in tables):
+        raise Refusal(f"{where}: each is a table [[splits]] with {', '.join(keys)}")
+    splits = []
+    for table in tables:
+        check_keys(where, table, keys)
+        source = os.path.realpath(os.path.join(root, table["source"]))
+        if not any(source in part.sources for part in parts):
+            raise Refusal(f"{where}: {table['source']} is not among the sources of any part")
+        try:
+            splits.append(Split(source, table["function"], re.compile(table["before"]), table["commit"]))
+        except re.error as error:
+            raise Refusal(f"{where}: '{table['before']}': {error}") from error
+    return splits
 
 
 def read_text(path: str) -> str:
@@ -91,7 +119,8 @@ def read_text(path: str) -> str:
 def read_plan(path: str) -> Plan:
     try:
         table = tomllib.loads("\n".join(read_text(path).splitlines()))
-        _check_keys(path, table, {"root": str, "ignore": str, "equivalent": str, "parts": dict})
+        splits = table.pop("splits", [])
+        check_keys(path, table, {"root": str, "ignore": str, "equivalent": str, "parts": dict, "splits": list})
         ignored = re.compile("|".join(filter(None, [IGNORED, table.get("ignore")])))
     except (tomllib.TOMLDecodeError, re.error) as error:
         raise Refusal(f"{path}: {error}") from error
@@ -99,4 +128,5 @@ def read_plan(path: str) -> Plan:
     parts = [_part(f"{path}: part {name}", root, name, one) for name, one in table.get("parts", {}).items()]
     if not parts:
         raise Refusal(f"{path}: no [parts.NAME]; docs/mutation.md has an example")
-    return Plan(root, ignored, os.path.join(root, table["equivalent"]) if "equivalent" in table else None, parts)
+    equivalent = os.path.join(root, table["equivalent"]) if "equivalent" in table else None
+    return Plan(root, ignored, equivalent, parts, _splits(f"{path}: splits", root, splits, parts))

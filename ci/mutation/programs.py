@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from .plan import SOURCE_SUFFIXES, Part, Plan, Refusal, real_path
 from .rewrite import rewrite
 from .sites import Site, find_sites
+from .splits import SPLIT, split_sites
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -86,6 +87,10 @@ class Programs:
             numbered: dict[str, list[tuple[Site, list[Bug]]]] = {}
             for source, sites in sorted({source: sites for of_unit in found for source, sites in of_unit.items()}.items()):
                 numbered[source] = self._number(source, sites)
+            # Last, so that a new split changes no other bug's number and only its own unit is compiled again.
+            for split in self.plan.splits:
+                if split.source in numbered:
+                    numbered[split.source] += self._number(split.source, split_sites(split, [site for site, _ in numbered[split.source]]))
             broken = set().union(*pool.map(lambda unit: self._compile(unit, numbered), units))
         self.left_out = len(broken)
         self.bugs = [bug for bug in self.bugs if bug not in broken]
@@ -196,6 +201,8 @@ class Programs:
             bad = {bug for source, sites in kept.items() for _, bugs in sites for bug in bugs if (source, bug.line) in blamed}
             if not bad:
                 raise Refusal(f"the copy of {unit.file} does not compile; name the line under 'ignore' in the plan:\n{done.stderr[:3000]}")
+            if any(bug.kind == SPLIT for bug in bad):
+                raise Refusal(f"a split does not compile; correct its 'commit' in the plan:\n{done.stderr[:3000]}")
             broken |= bad
             kept = {source: [(site, bugs) for site, bugs in sites if bugs[0] not in bad] for source, sites in kept.items()}
 

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """ci/mutate on a project that is not ours: a few lines with known holes in their tests."""
 
+import filecmp
 import json
 import os
+import shutil
 
 from support import check, main, run
 
@@ -22,6 +24,11 @@ target_link_libraries(spend purse)
     "purse.h": """#pragma once
 int Withdraw(int& balance, int amount);
 int Rounds(int count);
+struct Books {
+  int pending = 0;
+  int committed = 0;
+};
+void Move(Books& books, int amount);
 inline bool IsRich(int balance) { return balance >= 1000; }  // größer
 """,
     "purse.cc": """#include "purse.h"
@@ -42,6 +49,10 @@ int Rounds(int count) {
   }
   return rounds;
 }
+void Move(Books& books, int amount) {
+  books.pending -= amount;
+  books.pending += amount;
+}
 """,
     "purse_test.cc": """#include <gtest/gtest.h>
 #include "purse.h"
@@ -52,13 +63,19 @@ TEST(Purse, Withdraws) {
   EXPECT_EQ(balance, 6);
   EXPECT_EQ(Rounds(2), 2);
 }
+TEST(Purse, MovesInOneCommit) {
+  Books books;
+  Move(books, 5);
+  EXPECT_EQ(books.pending, 0);
+  EXPECT_EQ(books.committed, 0);
+}
 TEST(Purse, IsRichFromAThousandOn) { EXPECT_TRUE(IsRich(1000)); }
 """,
     "spend.cc": """#include <cstdlib>
 #include "purse.h"
-int main(int, char** words) {
+int main(int count, char** words) {
   int balance = 3;
-  const int amount = std::atoi(words[1]);
+  const int amount = std::atoi(words[count - 1]);
   return Withdraw(balance, amount) == (amount <= 3 ? amount : 0) ? 0 : 1;
 }
 """,
@@ -67,6 +84,16 @@ int main(int, char** words) {
 sources = ["purse.cc", "purse.h"]
 tests = ["purse_test"]
 seeds = ["spend {seed}"]
+[[splits]]
+source = "purse.cc"
+function = "Move"
+before = '[+]='
+commit = "{ books.committed = books.pending; }"
+""",
+    "mixes.toml": """command = "spend {seed}"
+[mixes]
+any = [""]
+exact = ["3"]
 """,
     "equivalent.txt": "# Taking nothing returns 0 either way.\npurse.cc | Withdraw | boundary | amount < 0\n",
 }
@@ -101,6 +128,7 @@ def holes_in_tests_are_named(tools, directory):
     check(known["purse.cc | Withdraw | stale | balance -= amount;"]["found_by"] == "purse_test Purse.Withdraws", known)
     check(known["purse.h | IsRich | boundary | balance >= 1000"]["found_by"] == "purse_test Purse.IsRichFromAThousandOn", known)
     check(known["purse.cc | Withdraw | boundary | amount > balance"]["seed"] == 3, known)
+    check(known["purse.cc | Move | split | books.pending += amount;"]["found_by"] == "purse_test Purse.MovesInOneCommit", known)
     check(known["purse.cc | Rounds | stale | --count;"]["how"] == "does not end", known)
     with open(os.path.join(directory, "build", "mutate", "survivors.txt"), encoding="utf-8") as file:
         missed = [line.split(": ", 2)[2].strip() for line in file]
@@ -116,7 +144,44 @@ def holes_in_tests_are_named(tools, directory):
     write(directory, "equivalent.txt", FILES["equivalent.txt"].replace("\n", "\r\n"), "utf-16")
     again = mutate(directory, "--require", "100")
     check(again.returncode == 1 and again.stdout == done.stdout and verdicts(directory) == before, again.stdout + again.stderr)
+    mixes_are_ranked(directory)
+    check(verdicts(directory) == before, "a comparison changed verdicts")
+    report_needs_no_build(directory, done.stdout)
     bad_input_is_named(directory)
+
+
+def mixes_are_ranked(directory):
+    words = ["--compare", os.path.join(directory, "mixes.toml"), "--only", "boundary | amount > balance", "--seconds-each", "0.2"]
+    done = mutate(directory, *words)
+    rows = [line.split(" | ")[:3] for line in done.stdout.splitlines()[2:4]]
+    check(done.returncode == 0 and rows == [["| exact", "1", "1"], ["| any", "0", "0"]], done.stdout + done.stderr)
+    done = mutate(directory, *words, "--mix", "other")
+    check(done.returncode == 2 and "has no mix 'other'" in done.stderr, done.stderr)
+
+    # Seeds that fail by themselves find nothing.
+    write(directory, "spend.cc", FILES["spend.cc"].replace("  return", "  if (amount > 5) return 1;\n  return"))
+    done = mutate(directory, *words, "--mix", "any")
+    check(done.returncode == 1 and "| any | 0 |" in done.stdout and "was not counted" in done.stderr, done.stdout + done.stderr)
+    write(directory, "spend.cc", FILES["spend.cc"])
+
+
+def report_needs_no_build(directory, table):
+    """Nor the sources as they were."""
+    output = os.path.join(directory, "copied", "mutate")
+    words = [MUTATE, os.path.dirname(output), "--plan", os.path.join(directory, "mutate.toml"), "--report"]
+    done = run(words, timeout=60)
+    check(done.returncode == 2 and "holds no campaign" in done.stderr, done.stderr)
+    shutil.copytree(os.path.join(directory, "build", "mutate"), output, ignore=shutil.ignore_patterns("programs"))
+    write(directory, "purse.cc", "")
+    done = run(words, timeout=60)
+    check(done.returncode == 0 and done.stdout.replace("/copied/", "/build/") == table, done.stdout + done.stderr)
+
+    # The cached sites give the same survivors, with their lines and numbers.
+    os.remove(os.path.join(output, "purse", "bugs.json"))
+    done = run(words, timeout=60)
+    same = filecmp.cmp(os.path.join(output, "survivors.txt"), os.path.join(directory, "build", "mutate", "survivors.txt"), shallow=False)
+    check(done.returncode == 0 and same, done.stdout + done.stderr)
+    write(directory, "purse.cc", FILES["purse.cc"])
 
 
 def bad_input_is_named(directory):
@@ -126,6 +191,9 @@ def bad_input_is_named(directory):
             ("mutate.toml", FILES["mutate.toml"].replace("tests =", "test ="), 2, "unknown key 'test'"),
             ("mutate.toml", FILES["mutate.toml"].replace("purse.cc", "gone.cc"), 2, "there is no"),
             ("mutate.toml", FILES["mutate.toml"].replace(" {seed}", ""), 2, "must contain {seed}"),
+            ("mutate.toml", FILES["mutate.toml"].replace("commit =", "code ="), 2, "each is a table [[splits]]"),
+            ("mutate.toml", FILES["mutate.toml"].replace('"Move"', '"Gone"'), 2, "no statement of Gone matches"),
+            ("mutate.toml", FILES["mutate.toml"].replace(".committed", ".gone"), 2, "a split does not compile"),
             ("spend.cc", "int main() { return 1; }\n", 2, "spend 1 fails without a bug")):
         write(directory, name, text)
         done = mutate(directory)
