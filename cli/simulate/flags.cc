@@ -37,6 +37,14 @@ void AddFlags(CLI::App& app, Flags& flags) {
       ->capture_default_str();
 }
 
+bool NamesUniverse(const CLI::App& app) {
+  for (const char* name : {"--short", "--profile", "--workload", "--store", "--nodes", "--shards",
+                           "--clients", "--rate", "--plant-nondeterminism"}) {
+    if (app.count(name) > 0) return true;
+  }
+  return false;
+}
+
 std::vector<std::string> UniverseArguments(const Flags& flags) {
   const UniverseOptions usual;
   const UniverseOptions& universe = flags.universe;

@@ -28,6 +28,8 @@ struct Flags final {
 };
 
 void AddFlags(CLI::App& app, Flags& flags);
+// Whether the parsed command line sets any of Flags::universe, if only to its usual value.
+bool NamesUniverse(const CLI::App& app);
 
 // "--short --mutant M02": what differs from the default.
 std::vector<std::string> UniverseArguments(const Flags& flags);

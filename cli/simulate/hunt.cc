@@ -162,6 +162,16 @@ int Refuse(const std::string& why) {
 
 }  // namespace
 
+UniverseOptions DefaultHuntUniverse(const Flags& flags, const std::string& corpus) {
+  UniverseOptions universe = flags.universe;
+  const absl::StatusOr<Corpus> begun = Corpus::Load(corpus);
+  if (begun.ok() && begun->universe == absl::StrJoin(UniverseArguments(flags), " "))
+    return universe;
+  universe.is_short = true;
+  universe.profile = "membership";
+  return universe;
+}
+
 int Hunt(const HuntOptions& options, const sim::RunOptions& run) {
   const std::string universe = absl::StrJoin(options.doubling.arguments, " ");
   absl::StatusOr<Corpus> corpus = Corpus::Load(options.corpus);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/simulate/flags.h"
 #include "cli/simulate/investigation.h"
 #include "cli/simulate/twin.h"
 
@@ -21,6 +22,10 @@ struct HuntOptions final {
   InvestigationOptions investigation;
   DoubleOptions doubling;
 };
+
+// For a hunt whose `flags` name no universe: the one that found most generated bugs
+// (docs/hunting/README.md). A corpus of the plain universes goes on with those.
+UniverseOptions DefaultHuntUniverse(const Flags& flags, const std::string& corpus);
 
 // Returns the exit code: 0 no failure is known, 1 some are, 2 the corpus cannot be used. SIGINT
 // ends the hunt as if the time were over. Blocks.

@@ -186,6 +186,8 @@ int Main(int argc, char** argv) {
   std::string time = "10m";
   std::string shard = "0/1";
   CLI::App* hunt_app = app.add_subcommand("hunt", "Seed after seed; keeps and shrinks what fails");
+  hunt_app->footer(
+      "Without an option for the universe, a new hunt runs --short --profile membership.");
   AddFlags(*hunt_app, hunt_flags);
   hunt_app->add_option("--for", time, "How long: 90s, 10m, 8h")->capture_default_str();
   hunt_app->add_option("--corpus", hunt.corpus, "Directory; a hunt that is there goes on")
@@ -202,7 +204,12 @@ int Main(int argc, char** argv) {
   merge->add_option("--out", out, "Where the sum goes; else it is only printed");
 
   if (const std::optional<int> done = ParseArguments(app, {argv + 1, argv + argc})) return *done;
-  if (hunt_app->parsed()) return RunHunt(hunt_flags, hunt, time, shard);
+  if (hunt_app->parsed()) {
+    if (!NamesUniverse(*hunt_app)) {
+      hunt_flags.universe = DefaultHuntUniverse(hunt_flags, hunt.corpus);
+    }
+    return RunHunt(hunt_flags, hunt, time, shard);
+  }
   if (merge->parsed()) return MergeHunts(directories, out);
   command.has_seed = seed->count() > 0;
   command.shrinks = app.count("--shrink-for") > 0;

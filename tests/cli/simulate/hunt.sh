@@ -31,6 +31,25 @@ after=$(state found seeds)
 known=$(python3 -c "import json; s=json.load(open('found/hunt.json')); print(s['next']+len(s['ahead']))")
 [ "$known" -eq "$after" ] || fail "$known seeds are known, $after are counted"
 
+echo "== without options it takes the measured universe, and names it in a failure's command"
+# How many seeds fit into a second depends on the machine.
+for _ in $(seq 60); do
+  "$sim" hunt --mutant M16 --for 1s --jobs 1 --shrink-for 0 --corpus usual >out 2>&1 || break
+done
+expect "first by: lockstep sim --short --profile membership --mutant M16 --seed"
+read -ra words < <(sed -n 's/.*first by: lockstep sim //p' out)
+"$sim" "${words[@]}" --shrink-for 0 >out 2>&1 && fail "the command passes"
+expect "^FAIL "
+"$sim" hunt --mutant M16 --for 1s --jobs 1 --shrink-for 0 --corpus usual >out 2>&1 && fail "it passed"
+expect "seeds failed in"
+
+echo "== an option with its usual value counts, and such a corpus goes on without it"
+"$sim" hunt --profile default --for 1s --jobs 1 --corpus plain >out 2>&1 || fail "it failed"
+before=$(state plain seeds)
+"$sim" hunt --for 1s --jobs 1 --corpus plain >out 2>&1 || fail "it failed"
+[ -z "$(state plain universe)" ] || fail "the universe has changed"
+[ "$(state plain seeds)" -gt "$before" ] || fail "it did not go on"
+
 echo "== another hunt's corpus is refused"
 set +e
 "$sim" hunt --short --for 1s --corpus found >out 2>&1
