@@ -69,6 +69,14 @@ TEST(HandOver, EndsOnlyIfAChangeTakesTheHeirsVote) {
   }
 }
 
+TEST(HandOver, ARepeatedAcknowledgementAsksForNoSecondCampaign) {
+  Solo solo;
+  solo.Lead();
+  solo.Run(solo.raft.TransferLeadership(N(2)));
+  solo.Acknowledge(2);
+  EXPECT_EQ(solo.Take<TimeoutNow>().size(), 1U);
+}
+
 TEST(HandOver, OnlyTheLeaderCanAskForACampaign) {
   Solo solo;
   solo.Follow(3, 1);
@@ -85,6 +93,18 @@ TEST(RemovedLeader, NamesAnHeirThatItHasHeardOfLately) {
   solo.TickWith(250, {3}, {.lags = true});
   solo.CatchUp();
   EXPECT_EQ(solo.raft.role(), Role::kFollower);
+  EXPECT_EQ(solo.Take<TimeoutNow>(3).size(), 1U);
+}
+
+TEST(RemovedLeader, NamesEvenAnHeirThatLagsAndHasAcknowledgedNothing) {
+  Solo solo;
+  solo.Win();
+  solo.Acknowledge(2);
+  solo.applies = false;
+  solo.Run(solo.raft.ProposeConfiguration(Voters({2, 3}), 0));
+  solo.Acknowledge(2);
+  solo.TickWith(250, {3}, {.lags = true});
+  solo.CatchUp();
   EXPECT_EQ(solo.Take<TimeoutNow>(3).size(), 1U);
 }
 
@@ -290,6 +310,40 @@ TEST(StalledLeader, CountsWhoWaitsForASnapshotIfSomebodyIsAhead) {
     solo.TickWith(150, {2, 3});
     EXPECT_EQ(solo.raft.role() == Role::kLeader, !is_one_ahead);
   }
+}
+
+TEST(StalledLeader, DoesNotCountASilentPeerThatNeedsASnapshot) {
+  Solo solo(WithSnapshot(5));
+  solo.Win();
+  solo.Receive(3, AppendReply{true, Index(5), {}, {}});
+  solo.Acknowledge(2);
+  solo.TickWith(250, {2});
+  solo.persists = false;
+  solo.Propose();
+  solo.Acknowledge(2);
+  solo.TickWith(150, {2});
+  EXPECT_EQ(solo.raft.role(), Role::kLeader);
+}
+
+// A single voter commits without a message, so nothing but the probe ends its idle time.
+TEST(DiskProbe, WritesOnceInFourTimeoutsWhileASnapshotIsAwaited) {
+  Solo solo(WithLog({}, WithLearners({1}, {2})));
+  solo.Lead();
+  solo.Receive(2, HeartbeatReply{.wants_snapshot = Index(1)});
+  for (const uint64_t last : {1, 2}) {
+    solo.Tick(399);
+    EXPECT_EQ(solo.raft.last_index(), Index(last));
+    solo.Tick();
+    EXPECT_EQ(solo.raft.last_index(), Index(last + 1));
+  }
+}
+
+TEST(DiskProbe, AddsNothingToAnUncommittedEntry) {
+  Solo solo;
+  solo.Lead();
+  solo.Receive(2, HeartbeatReply{.wants_snapshot = Index(1)});
+  solo.TickWith(1000, {2, 3});
+  EXPECT_EQ(solo.raft.last_index(), Index(2));
 }
 
 }  // namespace

@@ -413,5 +413,23 @@ TEST(Views, TellMembersInTheLogBytesAndTheCommitIndex) {
   EXPECT_EQ(solo.raft.hard_state().commit, Index(6));
 }
 
+TEST(Probing, AsksForAnAnswerEvenIfThePeerHasEverything) {
+  Solo solo;
+  solo.Lead();
+  solo.Run(solo.raft.Unreachable(N(2)));
+  solo.Receive(2, HeartbeatReply{});
+  EXPECT_FALSE(solo.Take<AppendRequest>(2).at(0).is_commit_notice);
+}
+
+TEST(Probing, GoesOnAtOnceIfThePeerHasLostItsLog) {
+  Solo solo;
+  solo.Lead();
+  solo.Run(solo.raft.Unreachable(N(2)));
+  solo.Receive(2, HeartbeatReply{});
+  solo.sent.clear();
+  solo.Receive(2, AppendReply{true, Index(1), {}, {}, true});
+  EXPECT_EQ(solo.Take<AppendRequest>(2).at(0).prev_index, Index(0));
+}
+
 }  // namespace
 }  // namespace lockstep::raft::testing
