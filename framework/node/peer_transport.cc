@@ -218,6 +218,9 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
       handler_.OnUnreachable(peer.id);
     }
     ++peer.counts.sent_failures;
+    // An older peer refuses one version after the other. Pauses between them would add up, and an
+    // election in that time would lack this connection.
+    if (dialed.ok() && peer.version < dialed->version) continue;
     const auto pause = static_cast<int64_t>(environment_.random.Below(
         "peer.redial", static_cast<uint64_t>(options_.redial_pause.count())));
     fiber.SleepFor(options_.redial_pause / 2 + Nanoseconds(pause));

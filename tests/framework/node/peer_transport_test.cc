@@ -416,6 +416,7 @@ TEST_F(PeerTransportTest, APeerIsDialedAgainAfterItsConnectionBroke) {
 TEST_F(PeerTransportTest, APeerThatReadsOlderVersionsOnlyIsDialedSoUntilItComesWithANewerOne) {
   const auto listener = *network_.Listen("peer:1");
   std::vector<uint32_t> versions;
+  std::vector<MonoTime> times;
   scope_->Spawn("run", [this](Fiber& fiber) { transport_->Run(fiber); });
   scope_->Spawn("peer", [&](Fiber& fiber) {
     for (;;) {
@@ -425,6 +426,7 @@ TEST_F(PeerTransportTest, APeerThatReadsOlderVersionsOnlyIsDialedSoUntilItComesW
       const auto frame = ReadFrame(fiber, **stream, decoder);
       CHECK_OK(frame.status());
       versions.push_back(std::get<wire::Hello>(*frame).protocol_version);
+      times.push_back(fiber.now());
       if (versions.back() > wire::kProtocolVersionMin) {
         const wire::HelloAnswer no{wire::HelloRefusal::kUnreadable, "too new", {}};
         (void)(*stream)->Write(fiber, Bytes(no));
@@ -438,6 +440,7 @@ TEST_F(PeerTransportTest, APeerThatReadsOlderVersionsOnlyIsDialedSoUntilItComesW
   }
   ASSERT_TRUE(edge::RunUntil(scheduler_, [&] { return versions.size() == falling.size(); }));
   EXPECT_EQ(versions, falling) << "one less each time";
+  EXPECT_LT(times[1] - times[0], Milliseconds(25)) << "and without the pause before a redial";
   // The peer was upgraded.
   const size_t before = versions.size();
   ClosedAfter(Bytes(GoodHello()));
