@@ -643,6 +643,8 @@ TEST(RocksStore, RowsOfFilesThatAreNotOpenAreRead) {
   RunInFiber([](Fiber& fiber) {
     CountingOffload offload;
     RocksStoreOptions options = Options();
+    // This turns off background compactions, which would open the files or merge them.
+    options.file_written = [](const auto&...) {};
     WriteFiles(fiber, options);
     {
       const auto store = MustOpen(fiber, options);
