@@ -185,6 +185,7 @@ class Raft::Core final {
   bool TakesCare(Leader& leader);
   void TickDisk();
   bool DiskStalls() const { return vitals_.stalled >= options_.election_ticks; }
+  bool DiskHangs() const;
   // Whether a quorum could write without this node's disk.
   bool OthersGoOn(const Leader& leader) const;
   void ProbeDisk(Leader& leader);

@@ -16,6 +16,8 @@ namespace lockstep::raft {
 namespace {
 
 constexpr Ticks kIdleTimeoutsPerProbe = 4;
+// A disk that stalls for so many election timeouts hangs.
+constexpr Ticks kTimeoutsOfHungDisk = 10;
 
 }  // namespace
 
@@ -163,14 +165,19 @@ void Raft::Core::TickDisk() {
   if (!waits || writes_.persisted() != vitals_.persisted) {
     vitals_.persisted = writes_.persisted();
     vitals_.stalled = 0;
-  } else if (!DiskStalls()) {
+  } else if (!DiskHangs()) {
     ++vitals_.stalled;
   }
 }
 
+bool Raft::Core::DiskHangs() const {
+  return vitals_.stalled >= kTimeoutsOfHungDisk * options_.election_ticks;
+}
+
 // A quorum without this node is fit: voters that have made durable what it has not. Those that wait
 // for a snapshot count as well if there is one such, since only a disk can help them, and not this
-// one. Where all disks are slow nobody would lead better.
+// one. So do all others once this disk hangs: the heir may hear a voter that this node cannot,
+// whose first connection waits for this disk. Where all disks are slow nobody would lead better.
 bool Raft::Core::OthersGoOn(const Leader& leader) const {
   bool has_heir = false;
   const VoteOutcome others = Outcome(configuration_, [&](NodeId id) -> std::optional<bool> {
@@ -179,7 +186,8 @@ bool Raft::Core::OthersGoOn(const Leader& leader) const {
     const Progress& progress = it->second;
     const bool is_ahead = progress.match() > writes_.durable();
     has_heir = has_heir || is_ahead;
-    return is_ahead || (progress.state() == Progress::State::kSnapshot && progress.seen_lately());
+    return is_ahead || DiskHangs() ||
+           (progress.state() == Progress::State::kSnapshot && progress.seen_lately());
   });
   return has_heir && others == VoteOutcome::kWon;
 }

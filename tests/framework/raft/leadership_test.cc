@@ -94,7 +94,9 @@ TEST(Priority, OfALearnerOrOfWhoIsAboutToStopIsNone) {
 // As RunTicks, but the disk of one node hangs: its writes stay under way.
 void RunWithHungDisk(Cluster& cluster, uint64_t hung, uint64_t ticks) {
   for (uint64_t i = 0; i < ticks; ++i) {
-    for (const uint64_t id : cluster.ids()) cluster.Tick(id);
+    for (const uint64_t id : cluster.ids()) {
+      if (cluster.is_up(id)) cluster.Tick(id);
+    }
     for (int rounds = 0; rounds < 10; ++rounds) {
       for (const uint64_t id : cluster.ids()) {
         while (id != hung && cluster.PersistOne(id)) {
@@ -134,7 +136,7 @@ TEST(StalledDisk, WhereAllDisksAreSlowTheLeaderStays) {
   Cluster cluster(3);
   const uint64_t leader = cluster.RunUntilLeader();
   cluster.Propose(leader, "x");
-  for (uint64_t i = 0; i < 5 * kElection; ++i) {
+  for (uint64_t i = 0; i < 15 * kElection; ++i) {
     for (const uint64_t id : cluster.ids()) cluster.Tick(id);
     for (size_t n = cluster.network().size(); n > 0; --n) cluster.Deliver(0);
   }
@@ -147,8 +149,23 @@ TEST(StalledDisk, OfTwoVotersTheLeaderStays) {
   Cluster cluster(2);
   const uint64_t leader = cluster.RunUntilLeader();
   cluster.Propose(leader, "x");
-  RunWithHungDisk(cluster, leader, 5 * kElection);
+  RunWithHungDisk(cluster, leader, 15 * kElection);
   EXPECT_EQ(cluster.leader(), leader);
+}
+
+TEST(StalledDisk, ALeaderWhoHearsNoOtherQuorumLeavesAfterTenTimeouts) {
+  Cluster cluster(3);
+  const uint64_t leader = cluster.RunUntilLeader();
+  const uint64_t unheard = leader % 3 + 1;
+  cluster.Crash(unheard);
+  cluster.Propose(leader, "x");
+  RunWithHungDisk(cluster, leader, 10 * kElection - 1);
+  EXPECT_EQ(cluster.raft(leader).role(), Role::kLeader) << "it still answers reads";
+  RunWithHungDisk(cluster, leader, 2);
+  EXPECT_EQ(cluster.raft(leader).role(), Role::kFollower);
+  cluster.Restart(unheard);
+  RunWithHungDisk(cluster, leader, 5 * kElection);
+  EXPECT_EQ(cluster.leader(), 6 - leader - unheard);
 }
 
 // Nobody but the leader could bring the third one up, and not without its disk.
