@@ -2,10 +2,12 @@
 
 #include <linux/sockios.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 #include <utility>
@@ -210,6 +212,18 @@ void TcpStream::SetReadDeadline(MonoTime deadline) {
 void TcpStream::SetWriteDeadline(MonoTime deadline) {
   write_.deadline = deadline;
   write_.waiters.WakeAll();
+}
+
+// tcp(7): TCP_USER_TIMEOUT also decides when unanswered keepalive probes end a connection. A Unix
+// socket refuses these options, and needs none.
+void TcpStream::SetDeliveryTimeout(Duration timeout) {
+  const auto set = [this](int option, int64_t count) {
+    const int value = static_cast<int>(std::clamp<int64_t>(count, 1, INT32_MAX));
+    setsockopt(fd_.get(), IPPROTO_TCP, option, &value, sizeof(value));
+  };
+  set(TCP_USER_TIMEOUT, timeout / Milliseconds(1));
+  set(TCP_KEEPIDLE, timeout / 2 / Seconds(1));
+  set(TCP_KEEPINTVL, 1);
 }
 
 absl::Status TcpStream::ErrorOf(int error) const {

@@ -33,6 +33,7 @@ class TcpStream final : public runtime::Stream, private Watcher {
   void Abort() override;
   void SetReadDeadline(MonoTime deadline) override;
   void SetWriteDeadline(MonoTime deadline) override;
+  void SetDeliveryTimeout(Duration timeout) override;
   const runtime::Address& peer() const override { return peer_; }
 
   // The socket is connected (accepted): start to listen to it.

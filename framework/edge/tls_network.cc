@@ -36,6 +36,7 @@ class TlsNetwork::Accepted final : public runtime::Stream {
   void Abort() override { stream_->Abort(); }
   void SetReadDeadline(MonoTime deadline) override { stream_->SetReadDeadline(deadline); }
   void SetWriteDeadline(MonoTime deadline) override { stream_->SetWriteDeadline(deadline); }
+  void SetDeliveryTimeout(Duration timeout) override { stream_->SetDeliveryTimeout(timeout); }
   const runtime::Address& peer() const override { return stream_->peer(); }
   std::string proven_name() const override { return stream_->proven_name(); }
   bool is_encrypted() const override { return true; }

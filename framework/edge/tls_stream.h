@@ -47,6 +47,7 @@ class TlsStream final : public runtime::Stream {
   void Abort() override;
   void SetReadDeadline(MonoTime deadline) override;
   void SetWriteDeadline(MonoTime deadline) override;
+  void SetDeliveryTimeout(Duration timeout) override { below_->SetDeliveryTimeout(timeout); }
   const runtime::Address& peer() const override { return below_->peer(); }
   std::string proven_name() const override {
     return context_->policy().names_clients ? common_name() : "";

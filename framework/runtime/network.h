@@ -45,6 +45,10 @@ class Stream {
   virtual std::string proven_name() const { return {}; }
   // Whether nobody between the two sides can read or change what they say.
   virtual bool is_encrypted() const { return false; }
+  // The stream fails if the other machine acknowledges or takes nothing for that long, even while
+  // it is idle. Without this, TCP doubles the pause between its retransmissions up to two minutes,
+  // and stays silent for so long after an outage. Streams that do not back off ignore it.
+  virtual void SetDeliveryTimeout(Duration /*timeout*/) {}
 };
 
 class Listener {

@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/filter.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -192,6 +193,33 @@ TEST(TcpNetwork, DialGivesUpAtItsDeadline) {
               EXPECT_FALSE(passed.ok());
               const auto slow_name = shard.network.Dial(f, "some-name.invalid:1", f.now());
               EXPECT_TRUE(absl::IsDeadlineExceeded(slow_name.status())) << slow_name.status();
+            }});
+}
+
+TEST(TcpNetwork, AStreamToASilentMachineEndsAtItsDeliveryTimeout) {
+  TestShard shard;
+  const UniqueFd listener(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const SocketAddress any = *ParseLiteral({"127.0.0.1", 0});
+  ASSERT_EQ(bind(listener.get(), any.get(), any.size()), 0);
+  ASSERT_EQ(listen(listener.get(), 2), 0);
+  const auto send_into_silence = [&](Fiber& fiber, const std::string& bytes) {
+    const auto stream = MustDial(fiber, shard, SocketAddress::OfSocket(listener.get()).ToString());
+    const UniqueFd silent(accept(listener.get(), nullptr, nullptr));
+    sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
+    const sock_fprog program{1, &drop_all};
+    if (setsockopt(silent.get(), SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) != 0) {
+      GTEST_SKIP() << "this kernel lets no filter drop the packets of a socket";
+    }
+    stream->SetDeliveryTimeout(Milliseconds(100));
+    EXPECT_TRUE(stream->Write(fiber, bytes).ok());
+    stream->SetReadDeadline(fiber.now() + Seconds(20));
+    char byte = 0;
+    const absl::Status ended = stream->Read(fiber, absl::MakeSpan(&byte, 1)).status();
+    EXPECT_TRUE(absl::IsUnavailable(ended)) << ended;
+  };
+  RunFibers(shard.loop, {[&](Fiber& fiber) {
+              send_into_silence(fiber, "never acknowledged");
+              send_into_silence(fiber, "");
             }});
 }
 
