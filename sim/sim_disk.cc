@@ -9,9 +9,9 @@
 namespace lockstep::sim {
 namespace {
 
-void WaitFor(Fiber& fiber, Process& process, Duration latency) {
+void WaitFor(Fiber& fiber, Process& process, SimDiskCore& core, Duration latency) {
   process.StopIfDead(fiber);
-  fiber.SleepFor(latency);
+  core.Wait(fiber, latency);
   process.StopIfDead(fiber);
 }
 
@@ -43,11 +43,11 @@ class SimFile final : public runtime::File {
       : core_(core), process_(process), inode_(std::move(inode)) {}
 
   absl::StatusOr<size_t> Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) override {
-    WaitFor(fiber, process_, core_.ReadLatency());
+    WaitFor(fiber, process_, core_, core_.ReadLatency());
     return core_.Read(inode_, offset, into);
   }
   absl::Status Write(Fiber& fiber, uint64_t offset, absl::string_view data) override {
-    WaitFor(fiber, process_, core_.WriteLatency());
+    WaitFor(fiber, process_, core_, core_.WriteLatency());
     unsynced_from_ = std::min(unsynced_from_, offset);
     return core_.Write(inode_, offset, data);
   }
@@ -56,7 +56,7 @@ class SimFile final : public runtime::File {
     RETURN_IF_ERROR(no_space_);
     const uint64_t from = std::exchange(unsynced_from_, UINT64_MAX);
     SyncInFlight sync(core_, inode_);
-    WaitFor(fiber, process_, core_.SyncLatency());
+    WaitFor(fiber, process_, core_, core_.SyncLatency());
     absl::Status synced = sync.Finish();
     if (absl::IsResourceExhausted(synced)) {
       no_space_ = synced;
@@ -73,7 +73,7 @@ class SimFile final : public runtime::File {
     return DataSync(fiber);
   }
   absl::Status Truncate(Fiber& fiber, uint64_t bytes) override {
-    WaitFor(fiber, process_, core_.WriteLatency());
+    WaitFor(fiber, process_, core_, core_.WriteLatency());
     RETURN_IF_ERROR(core_.Truncate(inode_, bytes));
     if (bytes <= lost_from_) {
       no_space_ = absl::OkStatus();
@@ -97,7 +97,7 @@ class SimFile final : public runtime::File {
 
 }  // namespace
 
-void SimDisk::Wait(Fiber& fiber, Duration latency) { WaitFor(fiber, process_, latency); }
+void SimDisk::Wait(Fiber& fiber, Duration latency) { WaitFor(fiber, process_, core_, latency); }
 
 absl::StatusOr<std::unique_ptr<runtime::File>> SimDisk::Open(Fiber& fiber, const std::string& path,
                                                              runtime::OpenMode mode) {

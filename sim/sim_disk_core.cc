@@ -395,7 +395,13 @@ void SimDiskCore::Slow(uint64_t factor, VirtualTime until) {
 
 void SimDiskCore::Hang(VirtualTime until) {
   hung_until_ = until;
-  if (until > world_.now()) Tell("disk.hang", until, 0);
+  if (until <= world_.now()) return hung_.WakeAll();
+  Tell("disk.hang", until, 0);
+}
+
+void SimDiskCore::Wait(Fiber& fiber, Duration latency) {
+  if (world_.now() >= hung_until_) return fiber.SleepFor(latency);
+  hung_.Wait(fiber, fiber.now() + latency);
 }
 
 void SimDiskCore::set_capacity(uint64_t bytes) {

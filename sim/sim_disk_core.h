@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
+#include "framework/fiber/sync.h"
 #include "framework/runtime/disk.h"
 #include "sim/file_image.h"
 #include "sim/sector_damage.h"
@@ -100,8 +101,10 @@ class SimDiskCore final {
   void set_refusal(int error) { refusal_ = error; }
   // (nemesis) Everything takes `factor` times as long, until then.
   void Slow(uint64_t factor, VirtualTime until);
-  // (nemesis) Nothing completes until then.
+  // (nemesis) Nothing completes until then. A time that has come ends the operations that hang.
   void Hang(VirtualTime until);
+  // Suspends for the latency of an operation, or until its hang is ended.
+  void Wait(Fiber& fiber, Duration latency);
   // (nemesis) Hears of each data or directory sync that begins; changes nothing by itself.
   void set_on_sync(absl::AnyInvocable<void()> on_sync) { on_sync_ = std::move(on_sync); }
   // (nemesis) Places whose damage nobody can take for something harmless: of files that grow by
@@ -196,6 +199,7 @@ class SimDiskCore final {
   uint64_t slow_factor_ = 1;
   VirtualTime slow_until_;
   VirtualTime hung_until_;
+  fiber::WaitQueue hung_;
   bool misdirects_ = false;
   absl::AnyInvocable<void()> on_sync_;
   absl::AnyInvocable<void(std::string_view)> on_names_synced_;

@@ -39,6 +39,19 @@ HostId SimNetwork::AddHost(std::string name, NodeId node) {
 void SimNetwork::ProcessStarted(HostId host) {
   hosts_[host.value()].powered = true;
   hosts_[host.value()].running = true;
+  ForEach([&](Connection& connection) {
+    for (int side = 0; side < 2; ++side) {
+      if (connection.ends[1 - side].host == host) Retransmit(connection, side);
+    }
+  });
+}
+
+// A writer whose window is full sends nothing new that could be answered with a reset.
+void SimNetwork::Retransmit(Connection& connection, int side) {
+  const Endpoint& from = connection.ends[side];
+  const Endpoint& to = connection.ends[1 - side];
+  const bool is_stuck = !from.end_sent && from.outstanding >= world_.rates().window_bytes;
+  if (is_stuck && (!to.open || !to.error.ok())) Send(connection, side, Segment::Kind::kData, "");
 }
 
 void SimNetwork::ProcessEnded(HostId host) {
@@ -123,6 +136,7 @@ void SimNetwork::Restore(HostId from, HostId to) {
         SchedulePump(connection, side);
       }
       ReturnCredit(connection, side, /*writer_waits=*/true);
+      Retransmit(connection, 1 - side);
     }
   });
 }

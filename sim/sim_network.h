@@ -31,7 +31,9 @@ namespace lockstep::sim {
 //   Process death: the kernel lives on. Written bytes still arrive; then the end of the stream, or
 //     a reset if the process left bytes unread. Connects are refused.
 //   Power loss: nothing more leaves the host. Peers notice nothing; after the reboot, what they
-//     send is answered with a reset. Connects get no answer while the host is down.
+//     send is answered with a reset, as is a full window. Connects get no answer while the host is
+//     down.
+// TCP's growing pauses between retransmissions are not modelled: see Stream::SetDeliveryTimeout.
 //
 // Invariants: between the same two ends bytes arrive in order, each once, or the stream fails;
 // a writer never has more than the window outstanding. Loopback links have no faults.
@@ -131,6 +133,7 @@ class SimNetwork final {
   void EraseIfDone(Connection& connection);
 
   void SchedulePump(Connection& connection, int side);
+  void Retransmit(Connection& connection, int side);
   void Pump(uint64_t id, int side);
   void Arrive(Connection& connection, int side, Segment segment);
   void ScheduleCredit(Connection& connection, int reader_side);

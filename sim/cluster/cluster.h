@@ -86,7 +86,6 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   void Start();
   // Ends all disasters: from here on the cluster must recover by itself.
   void Heal();
-  VirtualTime last_hang_ends() const { return nemesis_->last_hang_ends(); }
   // The tape is no longer followed: the disasters that it planned are off, others are drawn.
   void GoFresh();
   // Clients finish what they are doing and return.

@@ -286,7 +286,6 @@ void Nemesis::SlowDisk(uint64_t target, uint64_t count) {
 void Nemesis::HangDisk(uint64_t target, uint64_t count) {
   const Duration lasts =
       Milliseconds(1'000 + static_cast<int64_t>(Draw("nemesis.hang_lasts", target, count, 59'000)));
-  last_hang_ends_ = std::max(last_hang_ends_, world_.now() + lasts);
   nodes_[target]->disk().Hang(world_.now() + lasts);
   Plan("nemesis.hung_disk", world_.rates().hung_disk_every_ns, &Nemesis::HangDisk, target,
        count + 1);

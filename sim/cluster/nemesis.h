@@ -40,8 +40,6 @@ class Nemesis final {
   // No more disasters, and those under way are undone: links restored, pauses over, rates benign.
   // Nodes that are off are booted. Or all this for a quorum only, while the others stay broken.
   void Heal();
-  // An operation that a hung disk has begun ends no earlier than planned, also after Heal.
-  VirtualTime last_hang_ends() const { return last_hang_ends_; }
   bool is_healed() const { return healed_; }
   // By target, sorted: who has to be whole in the end. Nobody if the fault budget was exceeded.
   // REQUIRES: healed.
@@ -131,7 +129,6 @@ class Nemesis final {
   std::vector<size_t> core_;
   std::optional<std::pair<uint64_t, uint64_t>> swapped_;  // by target
   bool healed_ = false;
-  VirtualTime last_hang_ends_;
   uint64_t plan_ = 0;          // strikes of an earlier one are off
   VirtualTime next_provoked_;  // no earlier
 };

@@ -268,11 +268,8 @@ class Run final : public RunControl {
   // Waits for it, for so long after the start and the limit on recovery behind that.
   bool BecomesWhole(Duration after_start) {
     const bool must = cluster_.must_converge();
-    const auto limit = [&] {
-      return std::max(start_ + after_start + options_.recovery_limit,
-                      cluster_.last_hang_ends() + options_.recovery_limit / 2);
-    };
-    return While(limit, [&] { return cluster_.clients_done() && (!must || cluster_.Converged()); });
+    return While([&] { return start_ + after_start + options_.recovery_limit; },
+                 [&] { return cluster_.clients_done() && (!must || cluster_.Converged()); });
   }
 
   // Runs until `done`, the limit, or a violation.

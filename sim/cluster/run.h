@@ -42,8 +42,7 @@ struct RunOptions final {
   uint32_t nodes = 3;
   uint32_t clients = 4;
   uint32_t operations_per_second = 50;
-  // After healing, how long the cluster may take beyond the horizon to be whole again. Half of it
-  // is left at least when the last hung disk answers.
+  // After healing, how long the cluster may take beyond the horizon to be whole again.
   Duration recovery_limit = Seconds(60);
   // How often the run looks whether it is over, and calls `on_look`, if there is one.
   Duration look_interval = Milliseconds(100);
