@@ -99,7 +99,7 @@ def _run_part(plan: Plan, part: Part, equivalents: list[Entry], options: argpars
 
 def _read_part(plan: Plan, part: Part, options: argparse.Namespace) -> tuple[list[Bug], Campaign]:
     directory = os.path.join(options.output, part.name)
-    bugs, campaign = saved_bugs(directory, plan.root), Campaign(directory)
+    bugs, campaign = saved_bugs(directory), Campaign(directory)
     if not bugs or not campaign.verdicts:
         raise Refusal(f"{directory} holds no campaign; run part {part.name} without --report, or name the other parts")
     return bugs, campaign

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """ci/mutate on a project that is not ours: a few lines with known holes in their tests."""
 
-import filecmp
 import json
 import os
 import shutil
@@ -176,11 +175,9 @@ def report_needs_no_build(directory, table):
     done = run(words, timeout=60)
     check(done.returncode == 0 and done.stdout.replace("/copied/", "/build/") == table, done.stdout + done.stderr)
 
-    # The cached sites give the same survivors, with their lines and numbers.
     os.remove(os.path.join(output, "purse", "bugs.json"))
     done = run(words, timeout=60)
-    same = filecmp.cmp(os.path.join(output, "survivors.txt"), os.path.join(directory, "build", "mutate", "survivors.txt"), shallow=False)
-    check(done.returncode == 0 and same, done.stdout + done.stderr)
+    check(done.returncode == 2 and "without --report" in done.stderr, done.stdout + done.stderr)
     write(directory, "purse.cc", FILES["purse.cc"])
 
 
