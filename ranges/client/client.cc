@@ -55,6 +55,11 @@ std::map<std::string, Row> ByKey(std::vector<Row> rows) {
   return by_key;
 }
 
+bool IsTransient(const absl::Status& status) {
+  return absl::IsAborted(status) || absl::IsOutOfRange(status) || absl::IsUnavailable(status) ||
+         absl::IsResourceExhausted(status);
+}
+
 }  // namespace
 
 Endpoints Connect(fiber::Scheduler& scheduler, runtime::Network& network,
@@ -242,24 +247,20 @@ absl::StatusOr<Committed> Client::Commit(Fiber& fiber, const Transaction& transa
 
 absl::StatusOr<Committed> Client::CommitPastLocks(Fiber& fiber, const Transaction& transaction,
                                                   absl::FunctionRef<absl::Status()> renew) {
-  const MonoTime until = fiber.now() + options_.patience;
-  for (Duration pause = kShortestPause;; pause = std::min(2 * pause, kLongestPause)) {
-    absl::StatusOr<Committed> committed = Commit(fiber, transaction);
-    if (!IsLockConflict(committed.status()) || fiber.now() >= until) return committed;
-    Pause(fiber, pause);
-    RETURN_IF_ERROR(renew());
-  }
+  bool was_sent = false;
+  return Repeat(fiber, IsLockConflict, [&]() -> absl::StatusOr<Committed> {
+    if (std::exchange(was_sent, true)) RETURN_IF_ERROR(renew());
+    return Commit(fiber, transaction);
+  });
 }
 
-absl::StatusOr<Committed> Client::Repeat(Fiber& fiber,
+absl::StatusOr<Committed> Client::Repeat(Fiber& fiber, bool (*may_pass)(const absl::Status&),
                                          absl::FunctionRef<absl::StatusOr<Committed>()> attempt) {
   const MonoTime until = fiber.now() + options_.patience;
   for (Duration pause = kShortestPause;; pause = std::min(2 * pause, kLongestPause)) {
     absl::StatusOr<Committed> committed = attempt();
     const absl::Status& status = committed.status();
-    const bool may_pass = absl::IsAborted(status) || absl::IsOutOfRange(status) ||
-                          absl::IsUnavailable(status) || absl::IsResourceExhausted(status);
-    if (!may_pass || fiber.now() >= until) return committed;
+    if (!may_pass(status) || fiber.now() >= until) return committed;
     if (absl::IsOutOfRange(status)) known_ = 0;
     Pause(fiber, pause);
   }
@@ -267,7 +268,7 @@ absl::StatusOr<Committed> Client::Repeat(Fiber& fiber,
 
 absl::StatusOr<Committed> Client::Run(Fiber& fiber,
                                       absl::FunctionRef<absl::Status(Transaction&)> body) {
-  return Repeat(fiber, [&]() -> absl::StatusOr<Committed> {
+  return Repeat(fiber, IsTransient, [&]() -> absl::StatusOr<Committed> {
     ASSIGN_OR_RETURN(Transaction transaction, Begin(fiber));
     RETURN_IF_ERROR(body(transaction));
     return Commit(fiber, transaction);
@@ -275,7 +276,7 @@ absl::StatusOr<Committed> Client::Run(Fiber& fiber,
 }
 
 absl::StatusOr<Committed> Client::Apply(Fiber& fiber, const std::vector<Write>& writes) {
-  return Repeat(fiber, [&]() -> absl::StatusOr<Committed> {
+  return Repeat(fiber, IsTransient, [&]() -> absl::StatusOr<Committed> {
     if (known_ == 0 || fiber.now() - known_at_ > kKnownFor) RETURN_IF_ERROR(Begin(fiber).status());
     Transaction transaction(MakeId(known_, random_.Draw("ranges.client_id")), 0);
     for (const Write& write : writes) transaction.Append(write);

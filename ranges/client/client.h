@@ -112,7 +112,7 @@ class Client final {
                                   const std::string& request);
   absl::StatusOr<Page> ReadPage(Fiber& fiber, const Span& span, const RangeOptions& options,
                                 Stamp stamp);
-  absl::StatusOr<Committed> Repeat(Fiber& fiber,
+  absl::StatusOr<Committed> Repeat(Fiber& fiber, bool (*may_pass)(const absl::Status&),
                                    absl::FunctionRef<absl::StatusOr<Committed>()> attempt);
   void Note(Fiber& fiber, Stamp stamp);
   void Pause(Fiber& fiber, Duration most);
