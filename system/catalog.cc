@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/strip.h"
+#include "framework/base/random.h"
 #include "kv/state/kv_machine.h"
 #include "ranges/state/partition_machine.h"
 #include "system/stamp_clock.h"
@@ -30,10 +31,20 @@ std::string KeyOf(const char* prefix, GroupId group) {
   return absl::StrFormat("%s%010d", prefix, group.value());
 }
 
+json::array InHex(const std::vector<NodeId>& ids) {
+  json::array texts;
+  for (const NodeId id : ids) texts.emplace_back(absl::StrCat(absl::Hex(id.value())));
+  return texts;
+}
+
 json::object GroupRow(const char* kind, const std::vector<NodeId>& voters) {
-  json::array ids;
-  for (const NodeId voter : voters) ids.emplace_back(absl::StrCat(absl::Hex(voter.value())));
-  return {{"kind", kind}, {"first_voters", std::move(ids)}};
+  return {{"kind", kind}, {"first_voters", InHex(voters)}};
+}
+
+// As unlikely to equal another id as the ids of members are, which are hashes too.
+std::vector<replica::ReplicaId> FirstReplicas(GroupId group, std::vector<NodeId> voters) {
+  for (NodeId& id : voters) id = NodeId(base::Mix64(id.value() ^ base::Mix64(group.value())));
+  return voters;
 }
 
 // The fields of one row. One that is missing or of another type makes the row bad.
@@ -69,6 +80,17 @@ class Fields final {
     is_good_ &= !nodes.empty();
     return nodes;
   }
+  // One id for each of `nodes`. This field may be missing.
+  std::map<NodeId, replica::ReplicaId> Replicas(const char* name,
+                                                const std::vector<NodeId>& nodes) {
+    if (!object_.contains(name)) return {};
+    const std::vector<NodeId> ids = Nodes(name);
+    is_good_ &= ids.size() == nodes.size();
+    std::map<NodeId, replica::ReplicaId> by_node;
+    for (size_t i = 0; is_good_ && i < ids.size(); ++i) by_node[nodes[i]] = ids[i];
+    is_good_ &= replica::ReplicaIds::AreValid(by_node);
+    return by_node;
+  }
   bool is_good() const { return is_good_; }
 
  private:
@@ -91,7 +113,8 @@ bool ParseGroup(GroupId id, const std::string& text, Catalog& catalog) {
   } else if (kind == "partition") {
     const ranges::Descriptor first{{fields.Key("first_begin"), fields.Key("first_end")},
                                    1,
-                                   Nanoseconds(fields.Positive("lifetime_ns"))};
+                                   Nanoseconds(fields.Positive("lifetime_ns")),
+                                   fields.Replicas("first_replicas", group.voters)};
     group.spec = kPartitionSpec + ranges::EncodeDescriptor(first);
   }
   catalog.groups.push_back(group);
@@ -157,6 +180,7 @@ void AddPartition(GroupId group, const std::vector<NodeId>& voters,
   const std::string begin = absl::CEscape(descriptor.range.begin);
   const std::string end = absl::CEscape(descriptor.range.end);
   json::object row = GroupRow("partition", voters);
+  row["first_replicas"] = InHex(FirstReplicas(group, voters));
   row["first_begin"] = begin;
   row["first_end"] = end;
   row["lifetime_ns"] = descriptor.lifetime.count();
@@ -178,11 +202,12 @@ absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup&
   if (group.spec.starts_with(kKeyspaceSpec))
     return replica::HostedService{std::make_unique<kv::KvMachine>()};
   if (group.spec.starts_with(kPartitionSpec)) {
-    if (auto first = ranges::DecodeDescriptor(std::string_view(group.spec).substr(1))) {
-      return replica::HostedService{
-          .machine = std::make_unique<ranges::PartitionMachine>(*std::move(first)),
-          .clock = kSystemGroup,
-          .quiesces = true};
+    const auto first = ranges::DecodeDescriptor(std::string_view(group.spec).substr(1));
+    if (first && replica::ReplicaIds::AreValid(first->replicas)) {
+      return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),
+                                    .clock = kSystemGroup,
+                                    .quiesces = true,
+                                    .ids = replica::ReplicaIds(first->replicas)};
     }
   }
   return absl::FailedPreconditionError(

@@ -41,7 +41,7 @@ struct Catalog final {
 // From all rows of the system group. DATA_LOSS names a row that is malformed.
 absl::StatusOr<Catalog> ParseCatalog(const std::vector<SystemRow>& rows);
 
-// These add the rows of a new group to the change.
+// These add the rows of a new group to the change. A partition's replicas get their ids here.
 void AddKeyspace(GroupId group, const std::vector<NodeId>& voters, const std::string& name,
                  SystemChange& change);
 void AddPartition(GroupId group, const std::vector<NodeId>& voters,

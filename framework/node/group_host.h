@@ -12,6 +12,7 @@
 #include "framework/fiber/scheduler.h"
 #include "framework/machine/state_machine.h"
 #include "framework/replica/leader_office.h"
+#include "framework/replica/replica_ids.h"
 
 namespace lockstep::replica {
 
@@ -23,7 +24,7 @@ struct NodeOptions;
 struct HostedGroup final {
   GroupId group;               // below 2^31
   std::vector<NodeId> voters;  // with which it begins; sorted
-  std::string spec;            // for NodeOptions::describe_hosted; a few hundred bytes at most
+  std::string spec;            // for NodeOptions::describe_hosted; a kilobyte or two at most
 
   bool operator==(const HostedGroup&) const = default;
 };
@@ -38,6 +39,7 @@ struct HostedService final {
   std::optional<GroupId> clock{};
   // Whether the group falls silent while it is idle.
   bool quiesces = false;
+  ReplicaIds ids{};
 };
 
 // Belongs to shard 0 of a node, and is used on its thread.

@@ -54,6 +54,8 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
     replica.bootstrap.voters.clear();
     for (const Member& one : shard_.members()->members) replica.bootstrap.voters.push_back(one.id);
   }
+  replica.bootstrap = service.ids.ReplicasAt(std::move(replica.bootstrap));
+  replica.ids = std::move(service.ids);
   replica.office = std::move(service.office);
   if (service.clock) {
     replica.draw_stamps = StampsOf(GroupClient(environment, directory_, *service.clock));

@@ -436,7 +436,10 @@ void PeerTransport::Dispatch(NodeId from, wire::Frame frame) {
   if (auto* raft = std::get_if<wire::RaftMessages>(&frame)) {
     for (wire::GroupMessage& one : raft->messages) {
       // A connection speaks for its own node only.
-      if (one.message.from != from || one.message.to != environment_.node) continue;
+      if (handler_.NodeOf(one.group, one.message.from) != from ||
+          handler_.NodeOf(one.group, one.message.to) != environment_.node) {
+        continue;
+      }
       handler_.OnMessage(one.group, std::move(one.message));
     }
   } else if (auto* forward = std::get_if<wire::Forward>(&frame)) {

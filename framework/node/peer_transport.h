@@ -46,6 +46,8 @@ class PeerHandler {
   // A frame has come from it, whatever is in it.
   virtual void OnHeard(NodeId peer) = 0;
   virtual void OnProgress(NodeId peer, const wire::Progress& progress) = 0;
+  // The node of a replica (replica_ids.h).
+  virtual NodeId NodeOf(GroupId /*group*/, NodeId replica) { return replica; }
   virtual void OnMessage(GroupId group, raft::Message message) = 0;
   virtual void OnForward(NodeId from, wire::Forward forward) = 0;
   virtual void OnForwardRefused(const wire::ForwardRefused& refused) = 0;

@@ -286,7 +286,7 @@ void Shard::FollowMembers() {
     if (mutant::Enabled(mutant::kM211OwnAdditionUncounted)) {
       for (const NodeId node : raft::Members(core.configuration())) configured.insert(node);
     } else {
-      configured.merge(core.AllMembers());
+      for (const ReplicaId one : core.AllMembers()) configured.insert(replica->ids().NodeOf(one));
     }
   }
   admission_.members().SetConfigured(std::move(configured));
@@ -379,8 +379,13 @@ std::vector<GroupId> Shard::group_ids() const {
   return ids;
 }
 
+NodeId Shard::NodeOf(GroupId id, ReplicaId replica) {
+  const Replica* const own = group(id);
+  return own == nullptr ? replica : own->ids().NodeOf(replica);
+}
+
 void Shard::Send(GroupId group, raft::Message message) {
-  const NodeId to = message.to;
+  const NodeId to = NodeOf(group, message.to);
   transport_.Send(to, wire::GroupMessage{group, std::move(message)});
 }
 

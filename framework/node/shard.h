@@ -137,6 +137,7 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnProgress(NodeId peer, const wire::Progress& progress) override {
     admission_.starts().Heard(peer, progress.batch);
   }
+  NodeId NodeOf(GroupId group, ReplicaId replica) override;
   void OnMessage(GroupId group, raft::Message message) override;
   void OnForward(NodeId from, wire::Forward forward) override;
   void OnForwardRefused(const wire::ForwardRefused& refused) override;

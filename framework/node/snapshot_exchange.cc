@@ -72,8 +72,8 @@ absl::StatusOr<raft::SnapshotMeta> SnapshotExchange::Stream(
   const auto may_wait = [&replica, taken, whole](uint64_t sent) {
     return replica.SnapshotMayWait(taken, sent, whole);
   };
-  SnapshotSource source({replica.group(), parts_.environment.node, order.term, *view, transfer,
-                         pace_, options_, is_wanted, may_wait});
+  SnapshotSource source({replica.group(), replica.id(), order.term, *view, transfer, pace_,
+                         options_, is_wanted, may_wait});
   absl::Status failure;
   uint64_t chunks = 0;
   for (int attempt = 0; attempt < options_.attempts_max; ++attempt) {
@@ -142,8 +142,11 @@ absl::Status SnapshotExchange::Install(NodeId from, const wire::SnapshotBegin& b
   if (replica == nullptr) {
     return absl::NotFoundError(absl::StrCat("group ", begin.group.value(), " is not here"));
   }
+  if (replica->ids().NodeOf(begin.from) != from) {
+    return absl::FailedPreconditionError("the sender's node has another replica of this group");
+  }
   replica->Receive(
-      raft::Message{from, parts_.environment.node, begin.term, raft::InstallSnapshot{begin.meta}});
+      raft::Message{begin.from, replica->id(), begin.term, raft::InstallSnapshot{begin.meta}});
   return absl::OkStatus();
 }
 

@@ -112,8 +112,7 @@ absl::Status StoreReturn::Install(Fiber& fiber, Replica& replica, const machine:
                        absl::StrCat(ShardPath(environment_.shard), "/snapshots"));
   ASSIGN_OR_RETURN(const auto writer, staged.Begin(fiber, replica.group(), meta.index));
   RETURN_IF_ERROR(writer->Append(
-      fiber,
-      wire::SnapshotBegin{replica.group(), meta, replica.status().term, environment_.node, 0}));
+      fiber, wire::SnapshotBegin{replica.group(), meta, replica.status().term, replica.id(), 0}));
   SnapshotSums sums;
   wire::SnapshotChunk chunk;
   for (RowPlace place;; ++chunk.sequence) {
@@ -131,7 +130,7 @@ absl::Status StoreReturn::Install(Fiber& fiber, Replica& replica, const machine:
                            {"index", meta.index.value()},
                            {"advice", "nothing to do: the state was whole after all"}});
   marks::Reach(kMarkStoreTakenBack);
-  replica.Receive({now.leader, environment_.node, now.term, raft::InstallSnapshot{meta}});
+  replica.Receive({replica.raft().leader(), replica.id(), now.term, raft::InstallSnapshot{meta}});
   return absl::OkStatus();
 }
 

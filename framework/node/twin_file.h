@@ -16,7 +16,7 @@
 
 namespace lockstep::replica {
 
-inline constexpr size_t kTwinFileBytesMax = size_t{256} * 1024;
+inline constexpr size_t kTwinFileBytesMax = size_t{1024} * 1024;
 
 // The text of a file: `body`, " sum ", and the checksum of the body; and back. DATA_LOSS.
 std::string WithSum(std::string_view body);

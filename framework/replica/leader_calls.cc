@@ -56,12 +56,14 @@ void LeaderCalls::Run(Fiber& fiber) {
 
 std::optional<LeaderAnswer> LeaderCalls::AskOnce(Fiber& fiber, uint64_t count) {
   const raft::Raft& raft = parts_.raft;
-  const NodeId leader = raft.leader();
+  const ReplicaId leader = raft.leader();
+  const ReplicaId self = parts_.ids.ReplicaAt(parts_.environment.node);
   if (leader == NodeId(0)) return std::nullopt;
-  if (leader == parts_.environment.node) return AnswerHere(fiber, count, NodeId(0));
+  if (leader == self) return AnswerHere(fiber, count, NodeId(0));
   answer_.reset();
   const raft::Term confirms = raft.hard_state().abstains ? raft::Term(0) : raft.term();
-  parts_.send(leader, wire::Question{parts_.group, ++last_id_, confirms, count});
+  parts_.send(parts_.ids.NodeOf(leader),
+              wire::Question{parts_.group, ++last_id_, confirms, count, self});
   const MonoTime deadline = fiber.now() + kQuestionTimeout;
   while (!answer_ && raft.leader() == leader && news_.Wait(fiber, deadline)) {
   }
@@ -74,8 +76,9 @@ std::optional<LeaderAnswer> LeaderCalls::AskOnce(Fiber& fiber, uint64_t count) {
 bool LeaderCalls::IsQuorumWith(NodeId witness) const {
   const raft::Raft& raft = parts_.raft;
   if (witness == NodeId(0) || raft.TermAt(raft.commit()) != raft.term()) return false;
-  const auto confirms = [&](NodeId voter) -> std::optional<bool> {
-    return voter == witness || voter == parts_.environment.node;
+  const auto confirms = [&](ReplicaId voter) -> std::optional<bool> {
+    const NodeId node = parts_.ids.NodeOf(voter);
+    return node == witness || node == parts_.environment.node;
   };
   return raft::Outcome(raft.configuration(), confirms) == raft::VoteOutcome::kWon;
 }
@@ -98,6 +101,8 @@ std::optional<LeaderAnswer> LeaderCalls::AnswerHere(Fiber& fiber, uint64_t count
 
 void LeaderCalls::OnQuestion(NodeId from, const wire::Question& question) {
   if (answering_ == nullptr || answering_->size() >= kOpenQuestionsMax) return;
+  const ReplicaId asker = question.replica == ReplicaId(0) ? from : question.replica;
+  if (parts_.ids.NodeOf(asker) != from) return;
   answering_->Spawn("replica.answer", [this, from, question](Fiber& fiber) {
     const NodeId witness = question.term == parts_.raft.term() ? from : NodeId(0);
     const LeaderAnswer answer = AnswerHere(fiber, question.count, witness).value_or(LeaderAnswer());

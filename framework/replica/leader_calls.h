@@ -17,6 +17,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/raft/raft.h"
 #include "framework/replica/reads.h"
+#include "framework/replica/replica_ids.h"
 #include "framework/runtime/environment.h"
 #include "framework/wire/frames.h"
 
@@ -34,6 +35,7 @@ class LeaderCalls final {
     GroupId group;
     runtime::Environment& environment;
     const raft::Raft& raft;
+    const ReplicaIds& ids;
     Reads& reads;
     std::function<void(NodeId to, wire::Frame)> send;
     // At a confirmed leader: the first of `count` consecutive values. May suspend.

@@ -66,6 +66,8 @@ inline constexpr Id kM443LeaderAnswersUnconfirmed{443};
 inline constexpr Id kM458SnapshotOverOldRows{458};
 // Rows of a snapshot that was never installed whole count as the state before the first entry.
 inline constexpr Id kM474PartOfSnapshotKept{474};
+// A change of members puts the ids of nodes where those of their replicas belong.
+inline constexpr Id kM476NodesProposedAsReplicas{476};
 
 }  // namespace lockstep::mutant
 

@@ -6,6 +6,7 @@
 
 #include "framework/base/ids.h"
 #include "framework/raft/raft.h"
+#include "framework/replica/replica_ids.h"
 
 namespace lockstep::replica {
 
@@ -27,6 +28,8 @@ class ReplicaObserver {
   virtual void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) = 0;
   // A snapshot replaced the state.
   virtual void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) = 0;
+  // Comes before OnStarted. The ids in cores, effects and messages are those of replicas.
+  virtual void OnIds(GroupId /*group*/, const ReplicaIds& /*ids*/) {}
 };
 
 }  // namespace lockstep::replica

@@ -8,6 +8,7 @@
 #include "framework/members/envelope.h"
 #include "framework/members/member_change.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/mutants.h"
 
 namespace lockstep::replica {
 namespace {
@@ -30,9 +31,9 @@ bool IsToBePromoted(NodeId member, std::string_view change) {
          });
 }
 
-bool IsReady(const Member& member, const raft::Raft& leader, const raft::Options& limits) {
+bool IsReady(ReplicaId replica, const raft::Raft& leader, const raft::Options& limits) {
   for (const raft::PeerStatus& peer : leader.Peers()) {
-    if (peer.id == member.id) return IsCaughtUp(peer, leader, limits);
+    if (peer.id == replica) return IsCaughtUp(peer, leader, limits);
   }
   return false;
 }
@@ -51,10 +52,11 @@ void Reconfiguration::KeepAsLearners(const raft::Configuration& current,
 
 Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
   if (is_settled_ || wanted_ == nullptr || raft.role() != raft::Role::kLeader) return {};
-  const raft::Configuration& current = raft.configuration();
+  const raft::Configuration current = ids_.NodesOf(raft.configuration());
   if (current.joint()) return {};
-  raft::Configuration wanted = Wanted(
-      *wanted_, current, [&](const Member& member) { return IsReady(member, raft, limits_); });
+  raft::Configuration wanted = Wanted(*wanted_, current, [&](const Member& member) {
+    return IsReady(ids_.ReplicaAt(member.id), raft, limits_);
+  });
   if (keeps_removed_ && !wanted_->founders.empty()) KeepAsLearners(current, wanted);
   if (wanted == current) {
     is_settled_ = IsFinal(*wanted_, current);
@@ -62,9 +64,10 @@ Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
   }
   if (!std::binary_search(wanted.voters.begin(), wanted.voters.end(), self_)) {
     // Whoever leads next removes this node: nobody waits for an election timeout.
-    return {std::nullopt, BestHeir(raft, wanted)};
+    return {std::nullopt, BestHeir(raft, ids_.ReplicasAt(wanted))};
   }
-  return {std::move(wanted), NodeId(0)};
+  if (mutant::Enabled(mutant::kM476NodesProposedAsReplicas)) return {wanted, NodeId(0)};
+  return {ids_.ReplicasAt(std::move(wanted)), NodeId(0)};
 }
 
 NodeId BestHeir(const raft::Raft& raft, const raft::Configuration& wanted) {

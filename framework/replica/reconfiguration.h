@@ -11,6 +11,7 @@
 #include "framework/base/ids.h"
 #include "framework/members/member_list.h"
 #include "framework/raft/raft.h"
+#include "framework/replica/replica_ids.h"
 #include "framework/runtime/trace.h"
 
 namespace lockstep::replica {
@@ -18,7 +19,8 @@ namespace lockstep::replica {
 class Reconfiguration final {
  public:
   // `limits`: when a follower has caught up. Outlives this.
-  Reconfiguration(NodeId self, const raft::Options& limits) : self_(self), limits_(limits) {}
+  Reconfiguration(NodeId self, const raft::Options& limits, ReplicaIds ids = {})
+      : self_(self), limits_(limits), ids_(std::move(ids)) {}
 
   void SetWanted(std::shared_ptr<const MemberList> list) {
     wanted_ = std::move(list);
@@ -38,8 +40,8 @@ class Reconfiguration final {
 
   // What a leader does next; nothing of both: it is done, waits for somebody, or does not lead.
   struct Step final {
-    std::optional<raft::Configuration> propose;
-    NodeId hand_over_to;  // 0: nobody
+    std::optional<raft::Configuration> propose;  // of replicas
+    ReplicaId hand_over_to;                      // 0: nobody
   };
   Step Next(const raft::Raft& raft);
 
@@ -48,6 +50,7 @@ class Reconfiguration final {
 
   const NodeId self_;
   const raft::Options& limits_;
+  const ReplicaIds ids_;
   std::shared_ptr<const MemberList> wanted_;  // null: nobody said
   bool is_settled_ = false;                   // the configuration is what is wanted, for good
   uint64_t changes_ = 0;

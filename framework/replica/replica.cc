@@ -66,10 +66,11 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       machine_(std::move(parts.machine)),
       proposals_(DrawSession(parts.environment), parts.environment.node, options.proposals,
                  [this] { return backlog_->IsFull(); }),
-      reconfiguration_(parts.environment.node, options_.raft),
+      reconfiguration_(parts.environment.node, options_.raft, options.ids),
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
-  options_.raft.self = environment_.node;
+  CHECK(options_.is_hosted || ids().are_node_ids());
+  options_.raft.self = ids().ReplicaAt(environment_.node);
   options_.raft.precedence_seed = base::Mix64(options_.group.value());
   options_.raft.random_seed = environment_.random.Draw("raft.election");
 }
@@ -109,6 +110,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
   if (replica->observer_ != nullptr) {
+    replica->observer_->OnIds(options.group, options.ids);
     replica->observer_->OnStarted(options.group, *replica->raft_);
   }
   return replica;
@@ -145,7 +147,7 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
   const raft::SnapshotMeta& applied = applier_->applied();
   const std::string group = absl::StrCat("group ", options_.group.value());
   if (applied.index < initial.snapshot.index) {
-    const auto is_self = [this](NodeId voter) { return voter == environment_.node; };
+    const auto is_self = [this](ReplicaId voter) { return voter == id(); };
     if (std::ranges::all_of(initial.snapshot.configuration.voters, is_self)) {
       return absl::DataLossError(absl::StrCat(
           group, ": the log starts after index ", initial.snapshot.index.value(),
@@ -313,7 +315,7 @@ bool Replica::AwaitLeader(Fiber& fiber, MonoTime deadline) {
 
 void Replica::Dispatch() {
   while (proposals_.has_unsent()) {
-    const NodeId leader = raft_->leader();
+    const NodeId leader = this->leader();
     // Without a leader requests wait; OnEvent sends them when there is one.
     if (leader == NodeId(0)) return;
     Unsent unsent = proposals_.TakeUnsent(environment_.scheduler.now(), kDispatchBytesMax);
@@ -399,8 +401,7 @@ void Replica::TakeForward(NodeId from, wire::Forward forward, std::optional<int6
   wire::ForwardRefusal reason = wire::ForwardRefusal::kOverloaded;
   if (refusal == raft::ProposeRefusal::kNotLeader) reason = wire::ForwardRefusal::kNotLeader;
   if (refusal == raft::ProposeRefusal::kTransferring) reason = wire::ForwardRefusal::kTransferring;
-  peers_.SendForwardRefused(from,
-                            {options_.group, session, std::move(numbers), reason, raft_->leader()});
+  peers_.SendForwardRefused(from, {options_.group, session, std::move(numbers), reason, leader()});
 }
 
 void Replica::ReceiveForwardRefused(const wire::ForwardRefused& refused) {
@@ -428,34 +429,35 @@ void Replica::Receive(raft::Message message) {
 }
 
 std::optional<raft::PeerStatus> Replica::Peer(NodeId id) const {
-  for (const raft::PeerStatus& peer : raft_->Peers()) {
+  for (raft::PeerStatus& peer : raft_->Peers()) {
+    peer.id = ids().NodeOf(peer.id);
     if (peer.id == id) return peer;
   }
   return std::nullopt;
 }
 
 void Replica::SendFromLog(NodeId to, raft::AppendRequest request) {
-  raft::Message message{environment_.node, to, raft_->term(), std::move(request)};
+  raft::Message message{id(), ids().ReplicaAt(to), raft_->term(), std::move(request)};
   if (observer_ != nullptr) observer_->OnSend(options_.group, message);
   peers_.Send(options_.group, std::move(message));
 }
 
 void Replica::SnapshotSent(NodeId to, raft::Index index, bool ok) {
-  Step(Core().SnapshotSent(to, index, ok));
+  Step(Core().SnapshotSent(ids().ReplicaAt(to), index, ok));
 }
 
 void Replica::PeerSilent(NodeId peer) {
-  if (raft_->quiesced()) Step(Core().PeerSilent(peer));
+  if (raft_->quiesced()) Step(Core().PeerSilent(ids().ReplicaAt(peer)));
 }
 
 void Replica::WakeUp() {
   if (raft_->quiesced()) Step(Core().Wake());
 }
 
-void Replica::PeerUnreachable(NodeId peer) { Step(Core().Unreachable(peer)); }
+void Replica::PeerUnreachable(NodeId peer) { Step(Core().Unreachable(ids().ReplicaAt(peer))); }
 
 void Replica::PeerConnectionLost(NodeId peer) {
-  if (peer == raft_->leader()) Step(Core().LostLeader(peer));
+  if (peer == leader()) Step(Core().LostLeader(raft_->leader()));
 }
 
 // A follower may have space.
@@ -472,7 +474,7 @@ void Replica::Tick(uint64_t number) {
   Step(Core().Tick(number));
   LeaveIfFull();
   ApproachWanted();
-  const bool leads = raft_->leader() == environment_.node;
+  const bool leads = raft_->leader() == id();
   // Our own log does not lose what it took; only refused proposals are overdue for long.
   proposals_.ResendOverdue(environment_.scheduler.now(),
                            (leads ? 4 : 1) * options_.resend_interval);
@@ -577,7 +579,7 @@ void Replica::ApproachWanted(bool is_newest) {
 
 bool Replica::AwaitPlace(Fiber& fiber, NodeId node, Place place, MonoTime deadline) {
   for (;;) {
-    const raft::Configuration& now = raft_->configuration();
+    const raft::Configuration now = ids().NodesOf(raft_->configuration());
     const bool votes = raft::IsVoter(now, node);
     const bool learns = raft::IsLearner(now, node);
     if (place == Place::kNone
@@ -592,12 +594,12 @@ bool Replica::AwaitPlace(Fiber& fiber, NodeId node, Place place, MonoTime deadli
 ReplicaStatus Replica::status() const {
   const bool store_lacks_space = LacksSpace(store_);
   return {.role = raft_->role(),
-          .leader = raft_->leader(),
+          .leader = leader(),
           .term = raft_->term(),
           .commit = raft_->commit(),
           .applied = applier_->applied().index,
           .last_index = raft_->last_index(),
-          .configuration = raft_->configuration(),
+          .configuration = ids().NodesOf(raft_->configuration()),
           .awaits_state = AwaitsState(),
           .abstains = raft_->hard_state().abstains,
           .no_space = log_.out_of_space() || store_lacks_space,
@@ -676,7 +678,9 @@ void Replica::OnSlowApply(raft::Index index, std::string_view command, Duration 
                            {"command", machine_->DescribeCommand(command)}});
 }
 
-void Replica::OnSnapshotWanted(NodeId follower) { peers_.StartSnapshot(options_.group, follower); }
+void Replica::OnSnapshotWanted(NodeId follower) {
+  peers_.StartSnapshot(options_.group, ids().NodeOf(follower));
+}
 
 void Replica::OnEvent(const raft::Event& event) {
   if (const auto* role = std::get_if<raft::RoleChanged>(&event)) {
@@ -689,7 +693,7 @@ void Replica::OnEvent(const raft::Event& event) {
   } else if (const auto* leader = std::get_if<raft::LeaderChanged>(&event)) {
     environment_.trace.Emit(runtime::TraceLevel::kInfo, "raft.leader",
                             {{"group", options_.group.value()},
-                             {"leader", leader->leader.value()},
+                             {"leader", ids().NodeOf(leader->leader).value()},
                              {"term", leader->term.value()}});
     waiters_.leader.WakeAll();
     if (calls_ != nullptr) calls_->OnLeaderChanged();

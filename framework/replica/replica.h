@@ -27,6 +27,7 @@
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
 #include "framework/replica/reconfiguration.h"
+#include "framework/replica/replica_ids.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/replica/stamping.h"
 #include "framework/runtime/environment.h"
@@ -96,6 +97,8 @@ struct ReplicaOptions final {
   std::shared_ptr<LeaderOffice> office{};
   // Null: an entry's time is the leader's wall clock. Excludes `office`.
   DrawStamps draw_stamps{};
+  // Only a hosted group may have others than those of the nodes. `bootstrap` holds these ids.
+  ReplicaIds ids{};
 };
 
 // What a replica holds for others, and its bounds.
@@ -147,6 +150,7 @@ struct ReplicaCounts final {
 
 // Invariants: the core is stepped only by Step (so that every effect is carried out at once, in
 // order); everything runs on the shard's thread.
+// raft() and every raft::Message hold ids of replicas; all other ids here are those of nodes.
 // Owned by the Shard. Methods that take a Fiber suspend, others do not.
 class Replica final : private ApplySink, private EffectListener {
  public:
@@ -274,6 +278,8 @@ class Replica final : private ApplySink, private EffectListener {
   HeldBytes held() const;
   ReplicaCounts counts() const;
   const raft::Raft& raft() const { return *raft_; }
+  const ReplicaIds& ids() const { return options_.ids; }
+  ReplicaId id() const { return options_.raft.self; }
   // Of everything in the shard's store. Once the cluster hosts groups, of this group alone.
   uint64_t store_bytes() const;
   uint64_t store_live_bytes() const { return std::min(store_.LiveBytes(), store_bytes()); }
@@ -293,6 +299,8 @@ class Replica final : private ApplySink, private EffectListener {
 
   void Step(raft::Effects effects);
   void WakeUp();
+  // The node that leads; 0: none is known.
+  NodeId leader() const { return ids().NodeOf(raft_->leader()); }
   // The core, told the time if it wants to know.
   raft::Raft& Core();
   void Dispatch();

@@ -23,7 +23,9 @@ absl::Status Replica::AllSpeak(uint32_t version) const {
             : absl::StrCat(who, " speaks protocol version ", speaks, ", not ", version,
                            ": upgrade it first, or remove it"));
   };
-  for (const NodeId member : raft::Members(raft_->configuration())) RETURN_IF_ERROR(check(member));
+  for (const ReplicaId member : raft::Members(raft_->configuration())) {
+    RETURN_IF_ERROR(check(ids().NodeOf(member)));
+  }
   // Who was added and is in no configuration yet.
   for (const Member& member : members()->members) RETURN_IF_ERROR(check(member.id));
   return absl::OkStatus();

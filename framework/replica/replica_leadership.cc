@@ -17,11 +17,11 @@ absl::Status Replica::TransferLeadership(Fiber& fiber, NodeId target, MonoTime d
     return absl::FailedPreconditionError("this node does not lead");
   }
   if (target == environment_.node) return absl::OkStatus();
-  if (!raft::IsVoter(raft_->configuration(), target)) {
+  if (!raft::IsVoter(raft_->configuration(), ids().ReplicaAt(target))) {
     return absl::InvalidArgumentError("the target is no voter");
   }
-  Step(Core().TransferLeadership(target));
-  while (raft_->leader() != target) {
+  Step(Core().TransferLeadership(ids().ReplicaAt(target)));
+  while (leader() != target) {
     if (!waiters_.leader.Wait(fiber, deadline)) {
       return absl::DeadlineExceededError("leadership was not taken over in time");
     }
@@ -42,9 +42,7 @@ void Replica::PrepareToStop() {
 
 // (It also votes for its heir meanwhile, and takes in what was forwarded to it.)
 void Replica::AwaitHeir(Fiber& fiber, MonoTime deadline) {
-  const auto is_led = [this] {
-    return raft_->leader() != NodeId(0) && raft_->leader() != environment_.node;
-  };
+  const auto is_led = [this] { return raft_->leader() != NodeId(0) && raft_->leader() != id(); };
   while (!is_led() && fiber.now() < deadline) {
     const bool leads = raft_->role() == raft::Role::kLeader;
     if (leads && BestHeir(*raft_, raft_->configuration()) == NodeId(0)) return;

@@ -18,7 +18,7 @@ void Replica::OpenLeaderCalls() {
     return;
   }
   calls_ = std::make_unique<LeaderCalls>(LeaderCalls::Parts{
-      options_.group, environment_, *raft_, reads_,
+      options_.group, environment_, *raft_, ids(), reads_,
       [this](NodeId to, wire::Frame frame) { peers_.SendFrame(to, std::move(frame)); },
       [this](Fiber& fiber, uint64_t count, MonoTime deadline) {
         return stamping_ != nullptr ? EndOfAccepted(fiber, deadline)

@@ -320,7 +320,7 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
     case schema::Frame::QUESTION: {
       const auto call = r.getQuestion();
       return Question{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),
-                      call.getNumber()};
+                      call.getNumber(), NodeId(call.getReplica())};
     }
     case schema::Frame::ANSWER: {
       const auto call = r.getAnswer();

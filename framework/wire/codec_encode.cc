@@ -81,8 +81,8 @@ struct FrameWords final {
   size_t operator()(const SnapshotChunk& f) const { return 2 + WordsOfAll(f.rows); }
   size_t operator()(const Progress&) const { return 1; }
   size_t operator()(const Echo&) const { return 2; }
-  size_t operator()(const Question&) const { return 4; }
-  size_t operator()(const Answer&) const { return 4; }
+  size_t operator()(const Question&) const { return 5; }
+  size_t operator()(const Answer&) const { return 5; }
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
   size_t operator()(const HelloAnswer& f) const {
@@ -319,7 +319,10 @@ struct FillFrame final {
     b.setTerm(f.term.value());
     b.setNumber(number);
   }
-  void operator()(const Question& f) { WriteCall(out.initQuestion(), f, f.count); }
+  void operator()(const Question& f) {
+    WriteCall(out.initQuestion(), f, f.count);
+    out.getQuestion().setReplica(f.replica.value());
+  }
   void operator()(const Answer& f) { WriteCall(out.initAnswer(), f, f.value); }
   void operator()(const Echo& f) {
     schema::Frame::Echo::Builder echo = out.initEcho();

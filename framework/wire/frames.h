@@ -148,6 +148,7 @@ struct Question final {
   uint64_t id = 0;
   raft::Term term;  // in which the sender follows the receiver; 0: it confirms nothing
   uint64_t count = 0;
+  NodeId replica{};  // the id of the replica that asks; 0: that of its node
 };
 
 struct Answer final {
@@ -161,7 +162,7 @@ struct SnapshotBegin final {
   GroupId group;
   raft::SnapshotMeta meta;
   raft::Term term;  // the sender's
-  NodeId from;
+  NodeId from;      // the id of its replica
   // Drawn by the sender, for all its attempts to deliver this very snapshot; 0: there is only one,
   // and no SnapshotResume comes back.
   uint64_t transfer = 0;

@@ -155,6 +155,7 @@ struct Frame {
     id @1 :UInt64;
     term @2 :UInt64;
     number @3 :UInt64;  # a question's count, an answer's value
+    replica @4 :UInt64;  # that asks
   }
   struct HelloAnswer {
     refusal @0 :UInt8;

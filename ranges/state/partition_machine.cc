@@ -16,16 +16,25 @@ std::string EncodeDescriptor(const Descriptor& descriptor) {
   descriptor.range.CopyTo(*message.mutable_range());
   message.set_epoch(descriptor.epoch);
   message.set_lifetime_ns(descriptor.lifetime.count());
+  for (const auto& [node, replica] : descriptor.replicas) {
+    message.add_nodes(node.value());
+    message.add_replicas(replica.value());
+  }
   return message.SerializeAsString();
 }
 
 std::optional<Descriptor> DecodeDescriptor(std::string_view bytes) {
   internal::Descriptor message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
-      message.lifetime_ns() <= 0) {
+      message.lifetime_ns() <= 0 || message.nodes_size() != message.replicas_size()) {
     return std::nullopt;
   }
-  return Descriptor{Span::Of(message.range()), message.epoch(), Nanoseconds(message.lifetime_ns())};
+  Descriptor descriptor{Span::Of(message.range()), message.epoch(),
+                        Nanoseconds(message.lifetime_ns())};
+  for (int i = 0; i < message.nodes_size(); ++i) {
+    descriptor.replicas.emplace(message.nodes(i), message.replicas(i));
+  }
+  return descriptor;
 }
 
 absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_view command,

@@ -3,10 +3,12 @@
 #define LOCKSTEP_RANGES_STATE_PARTITION_STATE_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "framework/base/ids.h"
 #include "ranges/state/lock_table.h"
 #include "ranges/state/rows.h"
 #include "ranges/state/vote_book.h"
@@ -17,6 +19,7 @@ struct Descriptor final {
   Span range;
   uint64_t epoch = 1;
   Duration lifetime = kTransactionLifetime;
+  std::map<NodeId, NodeId> replicas{};  // ids by node (framework/replica/replica_ids.h)
 
   bool operator==(const Descriptor&) const = default;
 };

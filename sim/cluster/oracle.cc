@@ -7,6 +7,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "framework/members/envelope.h"
 #include "framework/raft/configuration.h"
 
@@ -16,6 +17,13 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
  public:
   NodeObserver(Oracle& oracle, NodeId node) : oracle_(oracle), node_(node) {}
 
+  void OnIds(GroupId group, const replica::ReplicaIds& ids) override {
+    oracle_.ids_[group] = ids;
+    if (Self(group) == node_) return;
+    oracle_.names_[absl::StrCat(Self(group).value())] =
+        absl::StrCat(node_.value(), " (replica ", absl::Hex(Self(group).value()), ")");
+  }
+
   void OnStarted(GroupId group, const raft::Raft& raft) override {
     State& state = groups_[group];
     state = {};
@@ -24,8 +32,8 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     state.applied = raft.applied();
     state.configuration = raft.configuration();
     const checkers::CoreView view(raft);
-    oracle_.Report(oracle_.safety_[group].Started(node_, view, raft.applied()));
-    oracle_.Report(oracle_.ledger_.OnRecovered(node_, group, LogOf(raft)));
+    oracle_.Report(oracle_.safety_[group].Started(Self(group), view, raft.applied()));
+    oracle_.Report(oracle_.ledger_.OnRecovered(Self(group), group, LogOf(raft)));
   }
 
   void OnStep(GroupId group, const raft::Raft& raft, const raft::Effects& effects) override {
@@ -34,19 +42,21 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     if (effects.persist) state.writes.push_back(*effects.persist);
     CheckConfiguration(group, raft, effects, state);
     const checkers::CoreView view(raft);
-    oracle_.Report(oracle_.safety_[group].Stepped(node_, view));
+    oracle_.Report(oracle_.safety_[group].Stepped(Self(group), view));
     if (raft.role() == raft::Role::kLeader && state.led != raft.term()) {
       state.led = raft.term();
       auto& newest = oracle_.newest_leader_[group];
       newest = std::max(newest, std::pair(raft.term(), node_));
       state.rounds_unheard = 0;
-      oracle_.CheckElected(node_, group, raft);
+      oracle_.CheckElected(Self(group), group, raft);
     }
     CheckHeard(group, raft, effects, state);
     const bool is_timed = !std::exchange(state.is_told_durable, false) && AsksForPromises(effects);
     if (oracle_.expects_leases_ && is_timed) oracle_.CheckLease(node_, group, raft);
     if (oracle_.on_snapshot_) {
-      for (const NodeId to : effects.send_snapshot_to) oracle_.on_snapshot_(node_, to);
+      for (const NodeId to : effects.send_snapshot_to) {
+        oracle_.on_snapshot_(node_, oracle_.ids_[group].NodeOf(to));
+      }
     }
     if (raft.commit() > state.commit) {
       state.commit = raft.commit();
@@ -61,7 +71,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     groups_[group].is_told_durable = true;
     std::deque<raft::Persist>& writes = groups_[group].writes;
     while (!writes.empty() && writes.front().id <= id) {
-      oracle_.ledger_.OnDurable(node_, group, writes.front());
+      oracle_.ledger_.OnDurable(Self(group), group, writes.front());
       writes.pop_front();
     }
   }
@@ -75,7 +85,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     CheckCommitNotice(group, message);
     oracle_.Report(oracle_.safety_[group].Sent(message));
     oracle_.Report(oracle_.ledger_.OnSent(group, message));
-    if (oracle_.on_send_) oracle_.on_send_(group, message);
+    oracle_.TellSent(group, message);
   }
 
   void OnReceive(GroupId group, const raft::Message& message) override {
@@ -92,12 +102,12 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
 
   void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) override {
     ++oracle_.applied_count_;
-    oracle_.Report(oracle_.safety_[group].Applied(node_, entry));
+    oracle_.Report(oracle_.safety_[group].Applied(Self(group), entry));
     oracle_.CheckAnswer(node_, group, entry, result);
   }
 
   void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) override {
-    oracle_.Report(oracle_.safety_[group].Installed(node_, meta));
+    oracle_.Report(oracle_.safety_[group].Installed(Self(group), meta));
   }
 
  private:
@@ -114,6 +124,8 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     raft::Configuration configuration;
     std::map<NodeId, std::pair<raft::Term, raft::Index>> acknowledged;  // the most, by follower
   };
+
+  replica::ReplicaId Self(GroupId group) const { return oracle_.ids_[group].ReplicaAt(node_); }
 
   // A configuration is in force when its entry is applied, or with a snapshot; and nobody is made a
   // voter who has not caught up.
@@ -232,7 +244,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
 };
 
 Oracle::Oracle(checkers::DurableImage& image, uint64_t image_period)
-    : ledger_(image, image_period) {}
+    : image_(image), ledger_(*this, image_period) {}
 
 Oracle::~Oracle() = default;
 
@@ -242,10 +254,22 @@ replica::ReplicaObserver& Oracle::ObserverOf(NodeId node) {
   return *observer;
 }
 
-void Oracle::CheckImage(NodeId node, GroupId group) { Report(ledger_.OnPowerLost(node, group)); }
+void Oracle::CheckImage(NodeId node, GroupId group) {
+  Report(ledger_.OnPowerLost(ids_[group].ReplicaAt(node), group));
+}
 
 void Oracle::Report(std::optional<checkers::Violation> violation) {
-  if (!violation_) violation_ = std::move(violation);
+  if (violation_ || !violation) return;
+  absl::StrReplaceAll(names_, &violation->verdict);
+  absl::StrReplaceAll(names_, &violation->where);
+  violation_ = std::move(violation);
+}
+
+void Oracle::TellSent(GroupId group, const raft::Message& message) {
+  if (!on_send_) return;
+  const replica::ReplicaIds& ids = ids_[group];
+  if (ids.are_node_ids()) return on_send_(group, message);
+  on_send_(group, {ids.NodeOf(message.from), ids.NodeOf(message.to), message.term, message.body});
 }
 
 void Oracle::CheckElected(NodeId node, GroupId group, const raft::Raft& raft) {

@@ -27,21 +27,21 @@ namespace lockstep::sim {
 // all replicas (checkers::RaftSafety), that leaders were voted for, the durability ledger, and
 // deterministic apply: the same entry has the same result everywhere.
 // Owned by the Cluster. Nothing here suspends.
-class Oracle final {
+class Oracle final : private checkers::DurableImage {
  public:
   // Every `image_period` promises of a replica its durable image is read in full. The image is
   // borrowed.
   explicit Oracle(checkers::DurableImage& image, uint64_t image_period = 64);
   Oracle(const Oracle&) = delete;
   Oracle& operator=(const Oracle&) = delete;
-  ~Oracle();
+  ~Oracle() override;
 
   // The observer of a node; good as long as the oracle.
   replica::ReplicaObserver& ObserverOf(NodeId node);
   // What the node's disk would give back now covers what the node promised.
   void CheckImage(NodeId node, GroupId group);
 
-  // Also hears of every Raft message that leaves a node.
+  // Also hears of every Raft message that leaves a node, with the ids of nodes in it.
   void set_on_send(std::function<void(GroupId, const raft::Message&)> on_send) {
     on_send_ = std::move(on_send);
   }
@@ -80,7 +80,16 @@ class Oracle final {
   void CheckLease(NodeId node, GroupId group, const raft::Raft& raft);
   void CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry, std::string_view result);
   void TellCommand(GroupId group, const raft::Entry& entry, std::string_view result) const;
+  void TellSent(GroupId group, const raft::Message& message);
+  // The checkers know replicas, and disks belong to nodes.
+  std::optional<checkers::RecoveredState> Read(replica::ReplicaId replica, GroupId group) override {
+    return image_.Read(ids_[group].NodeOf(replica), group);
+  }
+  std::string objection() const override { return image_.objection(); }
 
+  checkers::DurableImage& image_;
+  std::map<GroupId, replica::ReplicaIds> ids_;
+  std::map<std::string, std::string> names_;  // of replicas with an id of their own, for reports
   std::map<GroupId, checkers::RaftSafety> safety_;
   checkers::DurabilityLedger ledger_;
   std::map<NodeId, std::unique_ptr<NodeObserver>> observers_;

@@ -16,6 +16,7 @@ class RecordingObserver final : public replica::ReplicaObserver {
   RecordingObserver(World& world, NodeId node, GroupId shown, replica::ReplicaObserver& next)
       : world_(world), node_(node), shown_(shown), next_(next) {}
 
+  void OnIds(GroupId group, const replica::ReplicaIds& ids) override { next_.OnIds(group, ids); }
   void OnStarted(GroupId group, const raft::Raft& raft) override;
   void OnStep(GroupId group, const raft::Raft& raft, const raft::Effects& effects) override;
   void OnDurable(GroupId group, raft::WriteId id) override { next_.OnDurable(group, id); }

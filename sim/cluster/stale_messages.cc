@@ -40,6 +40,8 @@ std::optional<checkers::Violation> ReceiveStale(replica::Replica& replica, raft:
   const NodeId to = message.to;
   const raft::Term term = message.term;
   const std::string before = DescribeState(replica, from);
+  message.from = replica.ids().ReplicaAt(from);
+  message.to = replica.id();
   replica.Receive(std::move(message));
   const std::string after = DescribeState(replica, from);
   if (after == before) return std::nullopt;

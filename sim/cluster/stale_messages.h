@@ -60,7 +60,8 @@ class StaleMessages final {
 };
 
 // Lets the replica receive a message of an earlier term. A violation if that changes its role,
-// term, vote, leader, log or commit index, or what it believes the sender to hold.
+// term, vote, leader, log or commit index, or what it believes the sender to hold. The message
+// names nodes, not replicas.
 std::optional<checkers::Violation> ReceiveStale(replica::Replica& replica, raft::Message message);
 
 }  // namespace lockstep::sim

@@ -6,6 +6,6 @@ lockstep_test(replica_test
 
 # Several real replicas, without a node around them.
 lockstep_test(replica_group_test
-  SOURCES group_hosting_test.cc group_leadership_test.cc group_monitoring_test.cc group_questions_test.cc group_recovery_test.cc
+  SOURCES group_hosting_test.cc group_ids_test.cc group_leadership_test.cc group_monitoring_test.cc group_questions_test.cc group_recovery_test.cc
     group_requests_test.cc group_stamps_test.cc group_universe_test.cc replica_group.cc
   DEPS lockstep_replica lockstep_store MUTANTS)

@@ -125,7 +125,11 @@ TEST(GroupRecovery, ReplacedEntriesThatARepairBringsBackAreDroppedForGood) {
   node.log->RecordCompactions();
   group.Settle();
   node.LosePower();
-  ASSERT_TRUE(node.Start().ok());
+  const auto check_files = [&](const RecoveredGroup& log) {
+    EXPECT_EQ(log.snapshot.index, applied);
+    EXPECT_TRUE(log.entries.empty());
+  };
+  ASSERT_TRUE(node.Start(check_files).ok());
   EXPECT_EQ(node->raft().last_index(), applied);
   EXPECT_EQ(group.Propose(1, "c"), "abc");
 }

@@ -126,7 +126,7 @@ void GroupNode::FillDisk(bool is_full) {
 std::string GroupNode::Text() { return group_.Read(id_, Consistency::kSerializable); }
 
 void GroupNode::Send(GroupId, raft::Message message) {
-  const uint64_t to = message.to.value();
+  const uint64_t to = options.ids.NodeOf(message.to).value();
   group_.parcels_.push_back({id_, to, std::move(message)});
 }
 
@@ -165,7 +165,8 @@ void GroupNode::BringUp(Fiber& fiber, NodeId to) {
   if (fed.ok() || !is_wanted()) return;
   const absl::StatusOr<raft::SnapshotMeta> staged = StageStateAt(fiber, group_[to.value()]);
   if (staged.ok()) {
-    Send(ReplicaGroup::kId, {NodeId(id_), to, term, raft::InstallSnapshot{*staged}});
+    Send(ReplicaGroup::kId,
+         {replica->id(), options.ids.ReplicaAt(to), term, raft::InstallSnapshot{*staged}});
   }
   fiber.SleepFor(ReplicaGroup::kTick);
   if (!is_wanted()) return;
@@ -191,7 +192,7 @@ absl::StatusOr<raft::SnapshotMeta> GroupNode::StageStateAt(Fiber& fiber, GroupNo
   ASSIGN_OR_RETURN(const auto file,
                    follower.snapshots_.Begin(fiber, ReplicaGroup::kId, meta.index));
   RETURN_IF_ERROR(file->Append(
-      fiber, wire::SnapshotBegin{ReplicaGroup::kId, meta, replica->raft().term(), NodeId(id_)}));
+      fiber, wire::SnapshotBegin{ReplicaGroup::kId, meta, replica->raft().term(), replica->id()}));
   RETURN_IF_ERROR(file->Append(fiber, chunk));
   RETURN_IF_ERROR(file->Append(fiber, sums.end()));
   RETURN_IF_ERROR(file->Commit(fiber));
@@ -245,6 +246,11 @@ Member ReplicaGroup::MemberWithId(uint64_t id, bool is_learner) {
 void ReplicaGroup::Join(uint64_t id) {
   nodes_[id] = std::make_unique<GroupNode>(*this, id, options_);
   CHECK_OK(nodes_[id]->Start());
+}
+
+void ReplicaGroup::SetIds(const ReplicaIds& ids) {
+  options_.ids = ids;
+  for (const auto& [id, node] : nodes_) node->options.ids = ids;
 }
 
 void ReplicaGroup::Settle() {

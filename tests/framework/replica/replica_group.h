@@ -145,6 +145,8 @@ class ReplicaGroup final {
   GroupNode& operator[](uint64_t id) { return *nodes_.at(id); }
   // Starts a node that is no member yet.
   void Join(uint64_t id);
+  // For each node from its next start on.
+  void SetIds(const ReplicaIds& ids);
 
   // Runs fibers and delivers parcels until nothing moves. No time passes.
   void Settle();

@@ -150,7 +150,8 @@ class Arbitrary final {
       case 10:
         return Progress{Number()};
       case 12:
-        return Question{GroupId(Number()), Number(), raft::Term(Number()), Number()};
+        return Question{GroupId(Number()), Number(), raft::Term(Number()), Number(),
+                        NodeId(Number())};
       case 13:
         return Answer{GroupId(Number()), Number(), raft::Term(Number()), Number()};
       default:

@@ -26,7 +26,9 @@ class FrameText final {
     for (const Start& one : f.starts) Line("start", one.number, one.id, one.batch);
   }
   void operator()(const Progress& f) { Line("progress", f.batch); }
-  void operator()(const Question& f) { Line("question", f.group, f.id, f.term, f.count); }
+  void operator()(const Question& f) {
+    Line("question", f.group, f.id, f.term, f.count, f.replica);
+  }
   void operator()(const Answer& f) { Line("answer", f.group, f.id, f.term, f.value); }
   void operator()(const Echo& f) { Line("echo", f.sent_ns, f.is_answer); }
   void operator()(const RaftMessages& f) {
