@@ -5,7 +5,7 @@
 
 Three nodes with data sync; every measure has a fresh cluster, and their order turns from round to round. One client's time is the
 mean of its medians at the three nodes, because partitions have their leaders anywhere. "pair" puts two keys in one transaction.
---before names an older program, whose etcd keyspace is measured too.
+Rates are those of 128 clients, and of 1,024 ("saturated"). --before names an older program, whose etcd keyspace is measured too.
 """
 
 import argparse
@@ -23,13 +23,17 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
 from support import Cluster, Tools, check, run  # noqa: E402
 
 KEYS = 100_000
+# The usual 128 clients are 8 for each partition, and leave the processors idle at times.
+SATURATING_CLIENTS = 1024
 # What is compared: name, measure, by what it is divided, budget, whether more is better.
 RATIOS = [
     ("one client's put", "partitions put (us)", "group put (us)", 1.3, False),
     ("puts", "partitions put (op/s)", "group put (op/s)", 0.8, True),
+    ("puts, saturated", "partitions put, saturated (op/s)", "group put, saturated (op/s)", 0.8, True),
     ("reads", "partitions read (op/s)", "group read (op/s)", 0.8, True),
     ("one client's pair", "partitions pair (us)", "partitions put (us)", 1.6, False),
     ("pairs", "partitions pair (op/s)", "etcd pair (op/s)", 2.0, True),
+    ("pairs, saturated", "partitions pair, saturated (op/s)", "etcd pair, saturated (op/s)", 2.0, True),
     ("the etcd keyspace", "group put (op/s)", "before put (op/s)", 0.97, True),
 ]
 
@@ -64,6 +68,9 @@ class Bench:
                 figures["%s %s (us)" % (name, workload)] = statistics.mean(one["latency"]["p50_us"] for one in alone)
             many = self.load(cluster.endpoints(), *words, seconds=self.options.seconds)
             figures["%s %s (op/s)" % (name, workload)] = many["operations_per_second"]
+            if workload != "read":
+                most = self.load(cluster.endpoints(), *words, "--clients", str(SATURATING_CLIENTS), seconds=self.options.seconds)
+                figures["%s %s, saturated (op/s)" % (name, workload)] = most["operations_per_second"]
             return figures
 
     def floor(self) -> dict[str, float]:

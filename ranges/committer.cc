@@ -123,6 +123,7 @@ class Committer::Attempt final {
   // A part that met a lock has written nothing, so it may be sent again under the same id.
   absl::StatusOr<internal::Result> Send(Fiber& fiber, Piece& piece, MonoTime until) {
     const std::string waiter = pieces_.size() > 1 ? id_ : "";
+    gateway_.concluder.OnWrite(*piece.partition);
     for (;;) {
       absl::StatusOr<internal::Result> answer =
           gateway_.partitions.Propose(fiber, *piece.partition, piece.command, until);

@@ -1,5 +1,6 @@
 #include "ranges/concluder.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "ranges/proto/partition.pb.h"
@@ -8,23 +9,54 @@ namespace lockstep::ranges {
 namespace {
 
 constexpr Duration kConcludeTimeout = Seconds(3);
-// Nobody waits for a vote to be finished, so that waits for a resolution to travel with.
-constexpr Duration kFinishDelay = Milliseconds(100);
+// The longest that a resolution waits for a write to go with.
+constexpr Duration kResolveDelay = Milliseconds(50);
+// Where one lock was met, more will be.
+constexpr Duration kHurryFor = Milliseconds(100);
 
 }  // namespace
+
+Concluder::Queue& Concluder::QueueOf(const Partition& partition) {
+  const auto [entry, is_new] = queues_.try_emplace(partition.group);
+  if (is_new) entry->second.partition = partition;
+  return entry->second;
+}
 
 void Concluder::Add(const std::string& id, Stamp commit,
                     const std::vector<const Partition*>& parts) {
   const auto decided = std::make_shared<Decided>(Decided{id, commit, {}, parts.size()});
   for (const Partition* partition : parts) {
     decided->parts.push_back(partition->group);
-    const auto [entry, is_new] = queues_.try_emplace(partition->group);
-    Queue& queue = entry->second;
-    if (is_new) queue.partition = *partition;
+    Queue& queue = QueueOf(*partition);
     queue.resolve.push_back(decided);
-    queue.work.WakeOne();
     Wake(queue);
+    // Other nodes cannot tell from the votes that it is aborted, and its client will try again.
+    if (commit == 0) Hurry(*partition);
+    if (IsUrgent(queue)) queue.work.WakeOne();
   }
+}
+
+void Concluder::OnWrite(const Partition& partition) {
+  Queue& queue = QueueOf(partition);
+  if (!queue.resolve.empty()) queue.work.WakeOne();
+}
+
+void Concluder::Hurry(const Partition& partition) {
+  Queue& queue = QueueOf(partition);
+  queue.hurries_until = partitions_.now() + kHurryFor;
+  if (IsUrgent(queue)) queue.work.WakeOne();
+}
+
+bool Concluder::IsUrgent(const Queue& queue) const {
+  return !queue.resolve.empty() && partitions_.now() < queue.hurries_until;
+}
+
+bool Concluder::Has(const Partition& partition, const std::string& id) const {
+  const auto found = queues_.find(partition.group);
+  if (found == queues_.end()) return false;
+  const auto is_it = [&](const auto& decided) { return decided->id == id; };
+  return std::ranges::any_of(found->second.resolve, is_it) ||
+         std::ranges::any_of(found->second.resolving, is_it);
 }
 
 void Concluder::Wake(Queue& queue) {
@@ -45,11 +77,11 @@ void Concluder::Run(Fiber& fiber) {
 
 void Concluder::Send(Fiber& fiber, Queue& queue) {
   while (!queue.resolve.empty() || !queue.finish.empty()) {
-    if (queue.resolve.empty()) queue.work.Wait(fiber, fiber.now() + kFinishDelay);
-    const std::vector<std::shared_ptr<Decided>> resolved = std::exchange(queue.resolve, {});
+    if (!IsUrgent(queue)) queue.work.Wait(fiber, fiber.now() + kResolveDelay);
+    queue.resolving = std::exchange(queue.resolve, {});
     internal::Command command;
     internal::Conclude& conclude = *command.mutable_conclude();
-    for (const auto& decided : resolved) {
+    for (const auto& decided : queue.resolving) {
       internal::Conclude::Resolution& one = *conclude.add_resolve();
       one.set_id(decided->id);
       one.set_stamp(decided->commit);
@@ -57,6 +89,7 @@ void Concluder::Send(Fiber& fiber, Queue& queue) {
     for (std::string& id : std::exchange(queue.finish, {})) conclude.add_finish(std::move(id));
     const auto result = partitions_.Propose(
         fiber, queue.partition, command, fiber.now() + kConcludeTimeout, machine::Purpose::kUpkeep);
+    const std::vector<std::shared_ptr<Decided>> resolved = std::exchange(queue.resolving, {});
     if (!result.ok()) continue;
     for (const auto& decided : resolved) {
       if (--decided->unresolved > 0 || decided->commit == 0) continue;

@@ -2,6 +2,9 @@
 //
 // Each partition gets one command at a time, with all that has gathered for it. What fails is
 // dropped: the partition's leader finds the unfinished vote and begins again (upkeep.h).
+//
+// A resolution that nobody waits for goes with the next write to its partition, and shares its
+// messages and data syncs.
 #ifndef LOCKSTEP_RANGES_CONCLUDER_H_
 #define LOCKSTEP_RANGES_CONCLUDER_H_
 
@@ -23,6 +26,13 @@ class Concluder final {
   // `commit`: the transaction's stamp, and `parts` are all of its parts. With 0 it is aborted, and
   // any parts will do. Does not suspend.
   void Add(const std::string& id, Stamp commit, const std::vector<const Partition*>& parts);
+  // A write to the partition is about to be proposed. Does not suspend.
+  void OnWrite(const Partition& partition);
+  // Somebody has met a lock in the partition, so its resolutions do not wait for a while. Does not
+  // suspend.
+  void Hurry(const Partition& partition);
+  // Whether that part has been added, and has neither been resolved nor dropped.
+  bool Has(const Partition& partition, const std::string& id) const;
 
   // Does the work, until it is unwound.
   [[noreturn]] void Run(Fiber& fiber);
@@ -37,11 +47,15 @@ class Concluder final {
   struct Queue final {
     Partition partition;
     std::vector<std::shared_ptr<Decided>> resolve;
+    std::vector<std::shared_ptr<Decided>> resolving;  // in the command that is under way
     std::vector<std::string> finish;
+    MonoTime hurries_until;
     bool has_sender = false;
     fiber::WaitQueue work;
   };
 
+  Queue& QueueOf(const Partition& partition);
+  bool IsUrgent(const Queue& queue) const;
   // Until the queue is empty.
   void Send(Fiber& fiber, Queue& queue);
   void Wake(Queue& queue);

@@ -16,6 +16,8 @@ inline constexpr Id kM451SilenceTakenForAbort{451};
 inline constexpr Id kM454ConflictRepeatedBlindly{454};
 // Each page of a scan is read at a stamp of its own.
 inline constexpr Id kM455PagesOfDifferentStamps{455};
+// Who waits for a lock resolves it by the votes that there are so far.
+inline constexpr Id kM475ResolvedWithoutAllVotes{475};
 
 }  // namespace lockstep::mutant
 

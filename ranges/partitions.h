@@ -57,6 +57,7 @@ class Partitions final {
   absl::Status CheckIsPast(Fiber& fiber, Stamp stamp, const char* what, MonoTime deadline);
   // The greatest that this node has seen; 0 at first.
   Stamp known() const { return known_; }
+  MonoTime now() const { return environment_.scheduler.now(); }
 
  private:
   void Note(Stamp stamp, MonoTime asked);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "ranges/mutants.h"
 #include "ranges/proto/partition.pb.h"
@@ -10,9 +11,11 @@
 namespace lockstep::ranges {
 namespace {
 
-// A lock lasts about a millisecond if its gateway lives.
+// A lock that somebody waits for lasts about a millisecond if its gateway lives.
 constexpr Duration kLockPatience = Seconds(1);
 constexpr Duration kSettleAgainPause = Milliseconds(200);
+// The missing vote is in another partition, whose entries do not wake the waiter.
+constexpr Duration kFirstVotePause = Microseconds(500);
 
 }  // namespace
 
@@ -103,24 +106,50 @@ absl::Status Settler::SettleVote(Fiber& fiber, const PartitionMap& map, const Pa
 bool Settler::HasAllVotes(Fiber& fiber, const PartitionMap& map, const Partition& partition,
                           const std::string& holder) {
   const absl::StatusOr<internal::Result> vote = VoteOf(fiber, partition, holder);
-  if (!vote.ok()) return false;
-  return std::ranges::all_of(vote->anchors(), [&](const std::string& anchor) {
-    const absl::StatusOr<const Partition*> other = map.Find(anchor);
-    if (!other.ok()) return false;
-    const absl::StatusOr<internal::Result> its = VoteOf(fiber, **other, holder);
-    return its.ok() && its->code() != internal::Result::DONE;
-  });
+  return vote.ok() && AllVotes(fiber, map, holder, *vote).has_value();
+}
+
+std::optional<Settler::Votes> Settler::AllVotes(Fiber& fiber, const PartitionMap& map,
+                                                const std::string& id,
+                                                const internal::Result& vote) {
+  Votes votes;
+  for (const std::string& anchor : vote.anchors()) {
+    const absl::StatusOr<const Partition*> part = map.Find(anchor);
+    if (!part.ok()) return std::nullopt;
+    absl::StatusOr<internal::Result> its = VoteOf(fiber, **part, id);
+    if (!its.ok() || its->code() == internal::Result::DONE) {
+      if (mutant::Enabled(mutant::kM475ResolvedWithoutAllVotes)) continue;
+      return std::nullopt;
+    }
+    votes.parts.push_back(*part);
+    votes.answers.push_back(std::move(its));
+  }
+  return votes;
+}
+
+bool Settler::ResolveIfCommitted(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                                 const std::string& id, const internal::Result& vote) {
+  if (concluder_.Has(partition, id)) return true;
+  const std::optional<Votes> votes = AllVotes(fiber, map, id, vote);
+  if (!votes) return false;
+  const absl::StatusOr<Decision> decision = Decide(votes->answers);
+  CHECK(decision.ok() && decision->kind == Decision::Kind::kCommitted);
+  concluder_.Add(id, decision->stamp, votes->parts);
+  return true;
 }
 
 bool Settler::AwaitUnlocked(Fiber& fiber, const PartitionMap& map, const Partition& partition,
                             const std::string& holder, const std::string& waiter,
                             MonoTime deadline) {
   ++counts_.lock_waits;
+  concluder_.Hurry(partition);
   if (!waiter.empty() && waiter > holder && !HasAllVotes(fiber, map, partition, holder)) {
     return false;
   }
   replica::GroupClient group = partitions_.Group(partition);
   MonoTime settle_at = fiber.now() + kLockPatience;
+  const MonoTime begun = fiber.now();
+  bool is_resolving = false;
   while (fiber.now() < deadline) {
     const absl::StatusOr<raft::Index> applied = group.AwaitApplied(fiber, raft::Index(0), deadline);
     const absl::StatusOr<internal::Result> vote = VoteOf(fiber, partition, holder);
@@ -130,7 +159,12 @@ bool Settler::AwaitUnlocked(Fiber& fiber, const PartitionMap& map, const Partiti
       SettleAll(fiber, map, holder, *vote, deadline).IgnoreError();
       settle_at = fiber.now() + kSettleAgainPause;
     }
-    group.AwaitApplied(fiber, *applied + 1, std::min(deadline, settle_at)).IgnoreError();
+    is_resolving = is_resolving || ResolveIfCommitted(fiber, map, partition, holder, *vote);
+    concluder_.Hurry(partition);
+    MonoTime until = std::min(deadline, settle_at);
+    if (!is_resolving)
+      until = std::min(until, fiber.now() + kFirstVotePause + (fiber.now() - begun));
+    group.AwaitApplied(fiber, *applied + 1, until).IgnoreError();
   }
   return false;
 }

@@ -5,6 +5,7 @@
 #ifndef LOCKSTEP_RANGES_SETTLER_H_
 #define LOCKSTEP_RANGES_SETTLER_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -55,6 +56,16 @@ class Settler final {
  private:
   absl::StatusOr<internal::Result> VoteOf(Fiber& fiber, const Partition& partition,
                                           const std::string& id);
+  // The votes of all parts as this node's replicas have them; nothing if one is missing.
+  struct Votes final {
+    std::vector<const Partition*> parts;
+    std::vector<absl::StatusOr<internal::Result>> answers;
+  };
+  std::optional<Votes> AllVotes(Fiber& fiber, const PartitionMap& map, const std::string& id,
+                                const internal::Result& vote);
+  // The holder's own gateway may not know that somebody waits. False: a vote is missing.
+  bool ResolveIfCommitted(Fiber& fiber, const PartitionMap& map, const Partition& partition,
+                          const std::string& id, const internal::Result& vote);
   // `vote`: of any part.
   absl::StatusOr<Decision> SettleAll(Fiber& fiber, const PartitionMap& map, const std::string& id,
                                      const internal::Result& vote, MonoTime deadline);

@@ -257,6 +257,10 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM462RemovedMemberLeavesEarly, "M462",
        "a removed member stops while a partition needs its vote", "membership", false,
        "partitions"},
+      {mutant::kM475ResolvedWithoutAllVotes, "M475",
+       "a waiter resolves a lock before all parts have voted", "partitions", false, "partitions"},
+      {mutant::kM476NodesProposedAsReplicas, "M476",
+       "a change of members names nodes instead of replicas", "membership", false, "partitions"},
   };
   return all;
 }
