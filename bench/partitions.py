@@ -4,7 +4,7 @@
     bench/partitions.py [--build DIR] [--rounds 3] [--seconds 3] [--partitions 16] [--before LOCKSTEP]
 
 Three nodes with data sync; every measure has a fresh cluster, and their order turns from round to round. One client's time is the
-mean of its medians at the three nodes, because partitions have their leaders anywhere. "pair" puts two keys in one transaction.
+mean of its medians at the three nodes. "pair" puts two keys in one transaction.
 Rates are those of 128 clients, and of 1,024 ("saturated"). --before names an older program, whose etcd keyspace is measured too.
 """
 
@@ -20,7 +20,7 @@ from typing import Any, Callable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
-from support import Cluster, Tools, check, run  # noqa: E402
+from support import Cluster, Tools, check, run, wait_until  # noqa: E402
 
 KEYS = 100_000
 # The usual 128 clients are 8 for each partition, and leave the processors idle at times.
@@ -49,16 +49,30 @@ class Bench:
         check(done.returncode == 0, "lockstep-bench %s: %s%s" % (" ".join(words), done.stdout, done.stderr))
         return json.loads(done.stdout)
 
+    def make_partitions(self, endpoints: str) -> None:
+        def admin(*words: str) -> str:
+            done = run([self.tools.lockstep, "admin", *words, "--endpoints", endpoints])
+            check(done.returncode == 0, done.stderr)
+            return str(done.stdout)
+
+        def have_gathered() -> bool:
+            leaders = {one["leader"] for one in json.loads(admin("cluster", "status", "-w", "json"))["partitions"]}
+            return len(leaders) == 1 and "" not in leaders
+
+        count = self.options.partitions
+        if self.options.scattered:
+            admin("config", "set", "partitions/gather-leaders", "0")
+        admin("partitions", "create", "--split-at", ",".join("%016d" % (KEYS * i // count) for i in range(1, count)))
+        if not self.options.scattered:
+            wait_until("one leader of all partitions", have_gathered)
+
     def measure(self, name: str, command: list[str], workload: str, is_partitioned: bool = False) -> dict[str, float]:
         words = [{"read": "range"}.get(workload, workload)] + (["--partitioned"] if is_partitioned else [])
         with tempfile.TemporaryDirectory(prefix="lockstep-partitions-") as directory, Cluster(command, 3, directory) as cluster:
             cluster.start()
             self.tools.await_leader(cluster.nodes)
             if is_partitioned:
-                count = self.options.partitions
-                bounds = ",".join("%016d" % (KEYS * i // count) for i in range(1, count))
-                done = run([self.tools.lockstep, "admin", "partitions", "create", "--split-at", bounds, "--endpoints", cluster.endpoints()])
-                check(done.returncode == 0, done.stderr)
+                self.make_partitions(cluster.endpoints())
             figures = {}
             if workload == "read":
                 words.append("--preload")
@@ -106,6 +120,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--partitions", type=int, default=16)
+    parser.add_argument("--scattered", action="store_true", help="leave the partitions' leaders where they were elected")
     parser.add_argument("--before")
     parser.add_argument("--only", help="some of put,pair,read")
     options = parser.parse_args()

@@ -96,7 +96,11 @@ absl::Status CheckSetting(const Catalog& catalog, const replica::MemberList& mem
     return absl::InvalidArgumentError(
         absl::StrCat(name, " must be from ", least, " to ", kHistorySecondsMax));
   }
-  std::vector<std::string> known = {kHistorySetting};
+  if (name == kGatherLeadersSetting) {
+    if (value == 0 || value == 1) return absl::OkStatus();
+    return absl::InvalidArgumentError(name + " must be 0 or 1");
+  }
+  std::vector<std::string> known = {kHistorySetting, kGatherLeadersSetting};
   for (const auto& [keyspace, group] : catalog.keyspaces) {
     known.push_back(PortOffsetSetting(keyspace));
     if (name == known.back()) return CheckPortOffset(catalog, members, keyspace, value);

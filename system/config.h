@@ -13,6 +13,7 @@
 namespace lockstep::system {
 
 inline constexpr char kHistorySetting[] = "partitions/history-seconds";
+inline constexpr char kGatherLeadersSetting[] = "partitions/gather-leaders";
 std::string PortOffsetSetting(const std::string& keyspace);
 std::string QuotaSetting(const std::string& keyspace);
 

@@ -15,6 +15,7 @@
 #include "system/config.h"
 #include "system/departures.h"
 #include "system/keyspace_ports.h"
+#include "system/leader_gathering.h"
 
 namespace lockstep::system {
 namespace {
@@ -65,6 +66,9 @@ class SystemNode final {
     work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
     work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
     work.Spawn("system.departures", [this](Fiber& own) { ReleaseRemovedMembers(own, follower_); });
+    work.Spawn("system.leaders", [this](Fiber& own) {
+      GatherLeaders(own, follower_, setup_->system.gathers_leaders);
+    });
     work.Spawn("system.compact", [this](Fiber& own) {
       kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
       kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept});

@@ -16,6 +16,8 @@ struct SystemOptions final {
   Duration transaction_lifetime = ranges::kTransactionLifetime;
   // Unless the setting partitions/history-seconds says.
   Duration history = ranges::kDefaultHistory;
+  // Unless the setting partitions/gather-leaders says.
+  bool gathers_leaders = true;
 };
 
 // As kv::Configure, and adds the services Admin and Ranges to the client port. Until one of them

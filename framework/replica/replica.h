@@ -267,6 +267,8 @@ class Replica final : private ApplySink, private EffectListener {
     return backlog_->SnapshotMayWait(taken, sent, whole);
   }
 
+  // Raises this replica's priority to lead by one, or takes that back. Lasts until it is closed.
+  void SetPreferred(bool is_preferred);
   // Leader: hands over to the most caught-up voter, if there is another.
   void GiveUpLeadership();
   // The same for a graceful stop: nobody hands it back.
@@ -375,6 +377,8 @@ class Replica final : private ApplySink, private EffectListener {
   std::function<void(raft::Index, const std::string&)> subscriber_;
   raft::Ticks full_ticks_ = 0;  // for so long the log has been waiting for space
   bool is_asleep_ = false;      // nobody ticks it
+  bool is_preferred_ = false;
+  bool is_stopping_ = false;
   uint64_t disk_stalls_ = 0;
   ReplicaCounts counts_;  // counts() adds what others count
 };

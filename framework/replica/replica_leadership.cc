@@ -1,5 +1,6 @@
 // A replica hands leadership over, when asked or before it stops.
 #include <algorithm>
+#include <utility>
 
 #include "framework/raft/configuration.h"
 #include "framework/replica/replica.h"
@@ -35,7 +36,15 @@ void Replica::GiveUpLeadership() {
   if (heir != NodeId(0)) Step(Core().TransferLeadership(heir));
 }
 
+void Replica::SetPreferred(bool is_preferred) {
+  if (is_stopping_ || std::exchange(is_preferred_, is_preferred) == is_preferred) return;
+  raft_->SetPriority(options_.raft.priority + (is_preferred ? 1 : 0));
+  // The leader learns it from the answers to its heartbeats.
+  WakeUp();
+}
+
 void Replica::PrepareToStop() {
+  is_stopping_ = true;
   raft_->SetPriority(0);
   GiveUpLeadership();
 }

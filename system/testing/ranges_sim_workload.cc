@@ -31,6 +31,7 @@ RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
   bounds_ = {""};
   bounds_.insert(bounds_.end(), cuts.begin(), cuts.end());
   bounds_.emplace_back();
+  options_.gathers_leaders = random.Below(2) == 0;
 }
 
 void RangesSimWorkload::Configure(replica::NodeOptions& options) {

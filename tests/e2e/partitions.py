@@ -72,6 +72,11 @@ class Nodes:
         name = next(node["name"] for node in status["nodes"] if node["id"] == leader)
         return next(node for node in self.nodes if node.name == name)
 
+    def have_leaders_gathered(self):
+        groups = self.groups(self.nodes[0])
+        leaders = {group["leader"] for group in groups if group.get("name") != "main"}
+        return len(leaders) == 1 and "" not in leaders
+
     def metrics(self, node, offset=0):
         with urllib.request.urlopen("http://%s/metrics" % self.endpoints(offset, [node]), timeout=10) as page:
             return dict(line.rsplit(" ", 1) for line in page.read().decode().splitlines() if not line.startswith("#"))
@@ -229,6 +234,8 @@ def transactions_span_processes(tools, directory):
         check(cluster.ok("ranges", "get", "zoe") == "zoe\n0\n", "others see what is not committed")
         check("commit or abort it" in cluster.txn("one", "begin").stderr, "a second begin replaces the transaction")
         check(cluster.txn("one", "add", "zoe", "many").returncode == 1, "a write that no node would take is kept")
+        cluster.refused("must be 0 or 1", "admin", "config", "set", "partitions/gather-leaders", "2")
+        wait_until("the clock's node leads all partitions", cluster.have_leaders_gathered)
         killed = cluster.clock_leader()
         killed.kill()
         wait_until("the commit", lambda: cluster.txn("one", "commit").returncode == 0)

@@ -67,6 +67,20 @@ class HostedGroup : public testing::Test {
                       }};
 };
 
+TEST_F(HostedGroup, ThePreferredReplicaOfAnIdleGroupComesToLeadUnlessItStops) {
+  group_[2]->SetPreferred(true);
+  EXPECT_TRUE(group_.Await([&] { return group_.leader() == 2; }));
+  group_[2]->SetPreferred(false);
+  group_[3]->PrepareToStop();
+  group_[3]->SetPreferred(true);
+  group_.Pass(Seconds(5));
+  EXPECT_EQ(group_.leader(), 2u);
+  group_[2]->SetPreferred(false);
+  EXPECT_TRUE(group_[2].is_asleep) << "nothing has changed";
+  group_[1]->SetPreferred(true);
+  EXPECT_TRUE(group_.Await([&] { return group_.leader() == 1; }));
+}
+
 TEST_F(HostedGroup, ItHasNoMembersOfItsOwnAndCountsOnlyItsOwnRows) {
   EXPECT_TRUE(absl::IsUnimplemented(ChangeAtLeader(group_, MemberStep::Kind::kAdd, 4).status()));
   const uint64_t own = WriteToAnotherGroup(group_);
