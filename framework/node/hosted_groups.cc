@@ -14,6 +14,8 @@ namespace {
 
 // Before the file GROUPS is written again, on a full disk for example.
 constexpr Duration kRecordRetryPause = Seconds(1);
+// A partition has few requests in a batch, and their results are small.
+constexpr uint64_t kPartitionResultsAtOnce = 32;
 
 DrawStamps StampsOf(GroupClient clock) {
   return
@@ -60,6 +62,7 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   if (service.clock) {
     replica.draw_stamps = StampsOf(GroupClient(environment, directory_, *service.clock));
     replica.has_segments = true;
+    replica.proposals.acknowledged_at_once = kPartitionResultsAtOnce;
   }
   if (service.quiesces) replica.raft.quiesce_ticks = 2 * replica.raft.election_ticks;
   return shard_.AddGroup(fiber, replica, std::move(service.machine)).status();

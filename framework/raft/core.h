@@ -102,7 +102,9 @@ class Raft::Core final {
   void SetPriority(uint32_t priority) { vitals_.priority = priority; }
   void PeerSilent(NodeId peer);
   void Wake();
-  void Propose(std::vector<Proposal> proposals);
+  // False if they are refused.
+  bool Append(std::vector<Proposal> proposals);
+  void Replicate();
   void ProposeConfiguration(const Configuration& target, int64_t timestamp_ns);
   void Read(ReadId id);
   void Persisted(WriteId id);

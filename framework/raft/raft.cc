@@ -342,7 +342,15 @@ Effects Raft::Tick(uint64_t number) {
 void Raft::SetTime(int64_t now_ns) { core_->SetTime(now_ns); }
 void Raft::SetPriority(uint32_t priority) { core_->SetPriority(priority); }
 Effects Raft::Propose(std::vector<Proposal> proposals) {
-  core_->Propose(std::move(proposals));
+  if (core_->Append(std::move(proposals))) core_->Replicate();
+  return core_->TakeEffects();
+}
+Effects Raft::Append(std::vector<Proposal> proposals) {
+  core_->Append(std::move(proposals));
+  return core_->TakeEffects();
+}
+Effects Raft::Replicate() {
+  core_->Replicate();
   return core_->TakeEffects();
 }
 Effects Raft::ProposeConfiguration(const Configuration& target, int64_t timestamp_ns) {

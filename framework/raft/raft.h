@@ -104,6 +104,10 @@ class Raft final {
   void SetPriority(uint32_t priority);
   // Appends commands, all or none; Effects::proposed tells.
   [[nodiscard]] Effects Propose(std::vector<Proposal> proposals);
+  // The two halves of Propose, so that followers get the commands of several calls in one append.
+  // Without Replicate they get them after the next heartbeat.
+  [[nodiscard]] Effects Append(std::vector<Proposal> proposals);
+  [[nodiscard]] Effects Replicate();
   // Starts a change to `target` (voters and learners; outgoing is ignored). Simple when one voter
   // differs, joint otherwise; the joint form is left by itself. Effects::proposed tells.
   [[nodiscard]] Effects ProposeConfiguration(const Configuration& target, int64_t timestamp_ns);

@@ -114,7 +114,7 @@ ProposeRefusal Raft::Core::RefusalToPropose(size_t bytes) const {
   return ProposeRefusal::kNone;
 }
 
-void Raft::Core::Propose(std::vector<Proposal> proposals) {
+bool Raft::Core::Append(std::vector<Proposal> proposals) {
   CHECK(!proposals.empty());
   Wake();
   std::vector<Entry> entries(proposals.size());
@@ -127,12 +127,16 @@ void Raft::Core::Propose(std::vector<Proposal> proposals) {
     bytes += entries[i].bytes();
   }
   effects_.proposed.refusal = RefusalToPropose(bytes);
-  if (effects_.proposed.refusal != ProposeRefusal::kNone) return;
+  if (effects_.proposed.refusal != ProposeRefusal::kNone) return false;
   auto& leader = std::get<Leader>(role_);
   effects_.proposed.first_index = log_.last_index() + 1;
   effects_.proposed.term = hard_.term;
   AppendAsLeader(leader, std::move(entries));
-  SendAppendsToAll(leader);
+  return true;
+}
+
+void Raft::Core::Replicate() {
+  if (auto* leader = std::get_if<Leader>(&role_)) SendAppendsToAll(*leader);
 }
 
 void Raft::Core::AppendAsLeader(Leader& leader, std::vector<Entry> entries) {

@@ -216,7 +216,8 @@ void Proposals::Forget(RequestNumber number, MonoTime now) {
 }
 
 RequestNumber Proposals::acked_below() const {
-  return pending_.empty() ? next_ : pending_.begin()->first;
+  const RequestNumber oldest = pending_.empty() ? next_ : pending_.begin()->first;
+  return oldest - (oldest.value() - 1) % limits_.acknowledged_at_once;
 }
 
 Unsent Proposals::TakeUnsent(MonoTime now, size_t bytes_max) {

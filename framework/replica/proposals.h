@@ -41,6 +41,9 @@ struct ProposalLimits final {
   size_t waiting_bytes_max = limits::kPendingProposalBytesMax - limits::kSentProposalBytesMax;
   // If larger than limits::kRequestBytesMax: a request of that size finds room beside small ones.
   size_t largest_bytes = 0;
+  // Results are acknowledged in runs of so many. Each acknowledgement costs every replica a row,
+  // and until then it keeps the results in memory. 1 to 1,024.
+  uint64_t acknowledged_at_once = 1;
 };
 
 // What is to be sent to the leader together.

@@ -364,7 +364,9 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
                                         options_.group, environment_.trace),
                          stamp ? (*stamp)++ : now});
   }
-  raft::Effects effects = Core().Propose(std::move(proposals));
+  // Stamping has all that shared a draw replicated at once.
+  raft::Effects effects =
+      stamp ? Core().Append(std::move(proposals)) : Core().Propose(std::move(proposals));
   const raft::ProposeRefusal refusal = effects.proposed.refusal;
   if (refusal == raft::ProposeRefusal::kNone) appended_.Add(forward.session, NumbersOf(items));
   Step(std::move(effects));

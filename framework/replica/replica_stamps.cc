@@ -13,7 +13,8 @@ void Replica::OpenLeaderCalls() {
         *raft_, options_.draw_stamps,
         [this](NodeId from, wire::Forward forward, std::optional<int64_t> first) {
           TakeForward(from, std::move(forward), first);
-        });
+        },
+        [this] { Step(Core().Replicate()); });
   } else if (options_.office == nullptr) {
     return;
   }

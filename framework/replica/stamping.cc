@@ -60,6 +60,7 @@ void Stamping::Run(Fiber& fiber) {
       deliver_(one.from, std::move(one.forward), stamp);
       if (stamp) *stamp += items;
     }
+    replicate_();
     ++draws_ended_;
     drawn_.WakeAll();
   }

@@ -31,8 +31,13 @@ class Stamping final {
   // `first`: the stamp of the forward's first item. Nothing: there are none, so refuse it.
   using Deliver = std::function<void(NodeId from, wire::Forward, std::optional<int64_t> first)>;
 
-  Stamping(const raft::Raft& raft, DrawStamps draw, Deliver deliver)
-      : raft_(raft), draw_(std::move(draw)), deliver_(std::move(deliver)) {}
+  // `replicate` is called behind the forwards of each draw.
+  Stamping(const raft::Raft& raft, DrawStamps draw, Deliver deliver,
+           std::function<void()> replicate)
+      : raft_(raft),
+        draw_(std::move(draw)),
+        deliver_(std::move(deliver)),
+        replicate_(std::move(replicate)) {}
 
   // Delivers the forward later, or at once without stamps if too much waits. Does not suspend.
   void Accept(NodeId from, wire::Forward forward);
@@ -53,6 +58,7 @@ class Stamping final {
   const raft::Raft& raft_;
   DrawStamps draw_;
   Deliver deliver_;
+  std::function<void()> replicate_;
   std::vector<Accepted> waiting_;
   size_t waiting_bytes_ = 0;
   uint64_t draws_begun_ = 0;

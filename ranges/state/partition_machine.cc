@@ -1,5 +1,9 @@
 #include "ranges/state/partition_machine.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
+#include <utility>
+
 #include "framework/base/status_macros.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/garbage.h"
@@ -10,6 +14,25 @@
 #include "ranges/state/settlement.h"
 
 namespace lockstep::ranges {
+namespace {
+
+constexpr size_t kReusedCommandBytesMax = 1024;
+
+// Clearing the command would free its part, and clearing the part keeps that memory. A command of
+// no known kind so becomes an empty part, which is malformed too.
+void Parse(std::string_view bytes, internal::Command& command) {
+  command.mutable_part()->Clear();
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()),
+                                               static_cast<int>(bytes.size()));
+  if (!command.MergeFromCodedStream(&input) || !input.ConsumedEntireMessage()) command.Clear();
+}
+
+}  // namespace
+
+PartitionMachine::PartitionMachine(Descriptor first)
+    : first_(std::move(first)), command_(std::make_unique<internal::Command>()) {}
+
+PartitionMachine::~PartitionMachine() = default;
 
 std::string EncodeDescriptor(const Descriptor& descriptor) {
   internal::Descriptor message;
@@ -45,9 +68,9 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   }
   state_.head.index = context.index();
   state_.head.time = context.time().ns;
-  internal::Command parsed;
+  internal::Command& parsed = *command_;
+  Parse(command, parsed);
   internal::Result result;
-  if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) parsed.Clear();
   if (parsed.has_part()) {
     RETURN_IF_ERROR(ApplyPart(fiber, state_, store, *parsed.mutable_part(), result));
   } else if (parsed.has_settle()) {
@@ -57,6 +80,7 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   } else if (parsed.has_sweep()) {
     RETURN_IF_ERROR(ApplySweep(fiber, state_, store, parsed.sweep(), result));
   }
+  if (command.size() > kReusedCommandBytesMax) parsed.Clear();
   store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
   return result.SerializeAsString();
 }

@@ -5,9 +5,9 @@
 #ifndef LOCKSTEP_RANGES_STATE_PARTITION_MACHINE_H_
 #define LOCKSTEP_RANGES_STATE_PARTITION_MACHINE_H_
 
+#include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "framework/machine/state_machine.h"
 #include "ranges/state/partition_state.h"
@@ -17,7 +17,8 @@ namespace lockstep::ranges {
 class PartitionMachine final : public machine::StateMachine {
  public:
   // `first`: what the partition begins with, the same on all replicas. The first command stores it.
-  explicit PartitionMachine(Descriptor first) : first_(std::move(first)) {}
+  explicit PartitionMachine(Descriptor first);
+  ~PartitionMachine() override;
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override;
@@ -32,6 +33,7 @@ class PartitionMachine final : public machine::StateMachine {
 
   const Descriptor first_;
   PartitionState state_;
+  const std::unique_ptr<internal::Command> command_;  // reused, which spares most allocations
 };
 
 }  // namespace lockstep::ranges

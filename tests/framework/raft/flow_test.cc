@@ -203,5 +203,18 @@ TEST(Membership, VoterThatMissedTheLastChangeIsToldByThoseWhoLeft) {
   EXPECT_EQ(cluster.raft(3).configuration(), Voters({3}));
 }
 
+TEST(TwoHalvesOfPropose, AppendedCommandsLeaveTogether) {
+  Cluster cluster(2);
+  const uint64_t id = cluster.RunUntilLeader();
+  Raft& leader = cluster.raft(id);
+  const Proposal command{std::make_shared<const std::string>("x"), 0};
+  EXPECT_TRUE(leader.Append({command}).send_now.empty());
+  EXPECT_TRUE(leader.Append({command}).persist.has_value());
+  const Effects effects = leader.Replicate();
+  ASSERT_EQ(effects.send_now.size(), 1u);
+  EXPECT_EQ(std::get<AppendRequest>(effects.send_now[0].body).entries.size(), 2u);
+  EXPECT_TRUE(cluster.raft(3 - id).Replicate().send_now.empty());
+}
+
 }  // namespace
 }  // namespace lockstep::raft::testing

@@ -426,5 +426,18 @@ TEST_F(GroupRequests, ALeaderForgetsARequestOnceItIsApplied) {
   EXPECT_EQ(group_.Read(1), "ab");
 }
 
+TEST(GroupResults, AreAcknowledgedInRuns) {
+  ReplicaGroup group(3,
+                     [](ReplicaOptions& options) { options.proposals.acknowledged_at_once = 3; });
+  std::vector<uint64_t> floors;
+  group.loses = [&](const Parcel& parcel) {
+    const auto* forward = std::get_if<wire::Forward>(&parcel.content);
+    if (forward != nullptr) floors.push_back(forward->acked_below.value());
+    return false;
+  };
+  for (size_t i = 1; i <= 7; ++i) ASSERT_EQ(group.Propose(2, "a"), std::string(i, 'a'));
+  EXPECT_EQ(floors, (std::vector<uint64_t>{1, 1, 1, 4, 4, 4, 7}));
+}
+
 }  // namespace
 }  // namespace lockstep::replica

@@ -181,5 +181,22 @@ TEST_F(GroupStamps, AReaderWaitsForUncommittedEntriesUntilALaterTermDropsThem) {
   EXPECT_EQ(group_.Finish(read), "");
 }
 
+TEST_F(GroupStamps, ForwardsThatShareADrawReachAFollowerInOneAppend) {
+  delay_ = ReplicaGroup::kTick;
+  int appends = 0;
+  group_.loses = [&](const Parcel& parcel) {
+    const auto* append = parcel.As<raft::AppendRequest>();
+    appends += parcel.to == 3 && append != nullptr && !append->entries.empty() ? 1 : 0;
+    return false;
+  };
+  group_.BeginProposal(1, "a");
+  group_.BeginProposal(2, "b");
+  const auto last = group_.BeginProposal(3, "c");
+  group_.Pass(2 * delay_);
+  ASSERT_TRUE(last->has_value());
+  EXPECT_EQ(group_[3].Text(), "abc");
+  EXPECT_EQ(appends, 2);
+}
+
 }  // namespace
 }  // namespace lockstep::replica
