@@ -1,5 +1,6 @@
 #include "framework/node/node_options.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -58,6 +59,9 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
   shard.protocol_version_max = options.protocol_version_max;
   shard.echo_interval = options.echo_interval;
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
+  // A lost connection starts an election, which must not come sooner than the operator wants.
+  shard.delivery_timeout =
+      std::max<Duration>(shard.delivery_timeout, options.tick * options.raft.election_ticks);
   return shard;
 }
 

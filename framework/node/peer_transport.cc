@@ -19,8 +19,6 @@ constexpr Duration kHelloTimeout = Seconds(5);
 constexpr size_t kInboundConnectionsMax = 256;
 // A connection that is there again sooner is not worth a warning.
 constexpr Duration kLostAfter = Seconds(5);
-// After a longer outage, dialing again is faster than TCP's next retransmission.
-constexpr Duration kDeliveryTimeout = Seconds(5);
 constexpr char kClosedByPeer[] = "the peer closed the connection";
 
 // Of a frame that is no batch of messages.
@@ -206,7 +204,7 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
         environment_.trace.Emit(runtime::TraceLevel::kInfo, "peer.found",
                                 {{"peer", peer.id.value()}});
       }
-      dialed->stream->SetDeliveryTimeout(kDeliveryTimeout);
+      dialed->stream->SetDeliveryTimeout(options_.delivery_timeout);
       peer.connected = peer.counts.is_connected = true;
       fiber::Scope watch(environment_.scheduler);
       watch.Spawn("peer.watch",
@@ -359,7 +357,7 @@ void PeerTransport::ServeConnection(Fiber& fiber, runtime::Stream& stream) {
   ++heard_[hello->node].connections;
   heard_[hello->node].version = hello->newest();
   // A connection that the peer gave up in an outage must not count against the limit for hours.
-  stream.SetDeliveryTimeout(kDeliveryTimeout);
+  stream.SetDeliveryTimeout(options_.delivery_timeout);
   handler_.OnConnected(hello->node);
   const absl::Status ended = ReadFrames(fiber, *hello, stream, decoder);
   if (const auto counts = counts_.find(hello->node);

@@ -73,6 +73,8 @@ struct PeerTransportOptions final {
   size_t snapshots_max = 16;
   // How often a round trip to each peer is measured; 0: never.
   Duration echo_interval{0};
+  // After a longer outage, dialing again is faster than TCP's next retransmission.
+  Duration delivery_timeout = Seconds(5);
 };
 
 // Owned by the Shard.

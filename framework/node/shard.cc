@@ -44,7 +44,8 @@ Shard::Shard(runtime::Environment& environment, machine::OrderedStore& store, Sh
       transport_(environment, *this,
                  {.protocol_version_max = options_.protocol_version_max,
                   .snapshots_max = options_.snapshots.received_at_once,
-                  .echo_interval = options_.echo_interval}),
+                  .echo_interval = options_.echo_interval,
+                  .delivery_timeout = options_.delivery_timeout}),
       pulse_(transport_, groups_) {
   admission_.SetList(options_.members, NodeMembers::Source::kOtherShard);
 }

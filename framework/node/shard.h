@@ -56,6 +56,7 @@ struct ShardOptions final {
   Duration echo_interval{0};
   // Between two heartbeats of its groups' leaders; a later one is counted as late.
   raft::Ticks heartbeat_ticks = raft::Options().heartbeat_ticks;
+  Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.

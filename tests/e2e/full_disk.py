@@ -13,29 +13,17 @@ import time
 import urllib.error
 import urllib.request
 
+from namespaces import enter_namespace
 from support import SKIPPED, Cluster, check, free_ports, main, run, wait_until
 
 MIB = 1 << 20
 VALUE_BYTES = 900_000
 WRITERS = 6
-INSIDE = "LOCKSTEP_E2E_OWN_MOUNTS"
 
 
 def enter_mount_namespace():
     """Starts this script again where it may mount; ends it if there is no such place."""
-    if os.environ.get(INSIDE):
-        return
-    probe = "d=$(mktemp -d) && mount -t tmpfs -o size=1m none $d && umount $d; s=$?; rmdir $d; exit $s"
-    for how in (["unshare", "--mount"], ["unshare", "--user", "--map-root-user", "--mount"]):
-        try:
-            tried = subprocess.run(how + ["sh", "-c", probe], capture_output=True, check=False)
-        except OSError:
-            continue
-        if tried.returncode == 0:
-            os.environ[INSIDE] = "1"
-            os.execvp(how[0], how + [sys.executable] + sys.argv)
-    print("skipped: nothing can be mounted here")
-    sys.exit(SKIPPED)
+    enter_namespace("--mount", "d=$(mktemp -d) && mount -t tmpfs -o size=1m none $d && umount $d; s=$?; rmdir $d; exit $s")
 
 
 class SmallDisk:

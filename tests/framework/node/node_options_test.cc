@@ -92,6 +92,14 @@ TEST(NodeOptions, ShardsGetTheirPart) {
   EXPECT_EQ(shard.echo_interval, Seconds(23));
 }
 
+TEST(NodeOptions, NoConnectionIsGivenUpBeforeAnElectionTimeout) {
+  NodeOptions options;
+  EXPECT_EQ(CommonShardOptions(options).delivery_timeout, Seconds(5));
+  options.tick = Milliseconds(10);
+  options.raft.election_ticks = 3000;
+  EXPECT_EQ(CommonShardOptions(options).delivery_timeout, Seconds(30));
+}
+
 TEST(NodeOptions, ReplicasGetTheirPart) {
   NodeOptions options = AsReleasedProgramsWriteIt();
   options.slow_apply = Seconds(24);
