@@ -116,6 +116,18 @@ TEST(PartitionMachine, ReadsSeeTheStateAtTheirStamp) {
   });
 }
 
+TEST(PartitionMachine, NothingOfACommandReachesTheNext) {
+  WithPartition([](OnePartition& p) {
+    for (const char* bytes : {"", "\x78\x01", "\x0c", "\xff"}) {
+      p.Send(p.Writing("c", "1", v1::Write::ADD));
+      EXPECT_EQ(p.rig().Apply(bytes).SerializeAsString(), "") << "MALFORMED, and no other field";
+    }
+    EXPECT_EQ(p.Read(), "c=4 ");
+    EXPECT_EQ(p.Send(p.Voting("d", "1")).code(), Result::VOTED);
+    EXPECT_EQ(p.Send(p.Writing("e", "1")).code(), Result::DONE);
+  });
+}
+
 TEST(PartitionMachine, KeysOfOtherPartitionsAreRefused) {
   WithPartition([](OnePartition& p) {
     const Result moved = p.Send(p.Writing("m", "1"));
