@@ -4,7 +4,6 @@ import json
 from dataclasses import asdict
 from pathlib import Path
 
-from .plan import Refusal
 from .programs import Bug
 
 LIST = "bugs.json"
@@ -17,6 +16,7 @@ def save_bugs(directory: str, bugs: list[Bug]) -> None:
 
 
 def saved_bugs(directory: str) -> list[Bug]:
+    """Empty if the part was never built."""
     if not Path(directory, LIST).exists():
-        raise Refusal(f"{directory} has no {LIST}; run this part without --report")
+        return []
     return [Bug(**record) for record in json.loads(Path(directory, LIST).read_bytes())]

@@ -79,7 +79,7 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM95LostStateTakenForApplied, "M95",
        "an empty store counts as what the log begins at", "rot"},
       {mutant::kM96RepairedLogVotesTooEarly, "M96", "a log that went back votes at once", "rot"},
-      {mutant::kM97NoSpaceAcknowledged, "M97", "what found no space is acknowledged", "rot"},
+      {mutant::kM97NoSpaceAcknowledged, "M97", "what found no space is acknowledged", "full"},
       {mutant::kM140LeaseFromReceipt, "M140", "a lease counts from the answer, not the question",
        "lease"},
       {mutant::kM141LeaseKeptInTransfer, "M141", "a lease goes on while leadership is handed over",
