@@ -1,7 +1,11 @@
 // The settings in cli/allocator.cc, with the allocator that they are for.
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdlib>
 
@@ -31,6 +35,27 @@ long FaultsOfZeroedBlocks(size_t bytes) {
 TEST(AllocatorTest, CompressorsStateIsNotFaultedInForEveryBlock) {
   FaultsOfZeroedBlocks(kCompressorStateBytes);
   EXPECT_LT(FaultsOfZeroedBlocks(kCompressorStateBytes), kRounds / 10);
+}
+
+TEST(AllocatorTest, FreedMemoryGoesBackWithoutFurtherAllocations) {
+  constexpr size_t kBlocks = 128;
+  constexpr size_t kBlockBytes = size_t{256} * 1024;  // of a memtable
+  const auto page_bytes = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  std::array<void*, kBlocks> blocks{};
+  for (void*& block : blocks) {
+    block = std::aligned_alloc(page_bytes, kBlockBytes);
+    *static_cast<volatile char*>(block) = 1;
+  }
+  const auto resident = [&] {
+    return static_cast<size_t>(std::count_if(blocks.begin(), blocks.end(), [](void* block) {
+      unsigned char state = 0;
+      return mincore(block, 1, &state) == 0 && (state & 1) != 0;
+    }));
+  };
+  ASSERT_EQ(resident(), kBlocks);
+  for (void* const block : blocks) std::free(block);
+  for (int look = 0; look < 600 && resident() > kBlocks / 4; ++look) usleep(100'000);
+  EXPECT_LE(resident(), kBlocks / 4);
 }
 
 }  // namespace
