@@ -69,6 +69,9 @@ struct LogOptions final {
   // overwrite: a data sync that changes a file's size takes a third longer. For programs that often
   // end before `growing_bytes_max`.
   uint64_t zeros_ahead_bytes_max = 0;
+  // How long up to three dropped segments stay on the disk in order to be recycled. A busy log
+  // drops several at once, and would otherwise delete them and fill new files with zeros.
+  Duration recycling_wait = Duration(0);
 };
 
 struct LogStats final {

@@ -13,6 +13,7 @@ namespace lockstep::replica {
 namespace {
 constexpr size_t kHeaderPageBytes = 4096;
 constexpr Duration kFailurePause = Seconds(1);
+constexpr size_t kWaitingDropsMax = 3;
 }  // namespace
 
 using runtime::File;
@@ -64,9 +65,15 @@ void SegmentKeeper::Prepare(uint64_t sequence) {
   work_.WakeAll();
 }
 
-void SegmentKeeper::Drop(uint64_t sequence) { Queue({sequence, true}); }
+void SegmentKeeper::Drop(uint64_t sequence) {
+  Queue({sequence, true, environment_.scheduler.now() + options_.recycling_wait});
+}
 
-void SegmentKeeper::Discard(uint64_t sequence) { Queue({sequence, false}); }
+void SegmentKeeper::Discard(uint64_t sequence) {
+  // Older segments have to go first, so they wait no longer.
+  for (Gone& older : drops_) older.kept_until = MonoTime();
+  Queue({sequence, false, MonoTime()});
+}
 
 void SegmentKeeper::Queue(const Gone& gone) {
   if (!drops_.empty()) CHECK_EQ(gone.sequence, drops_.back().sequence + 1);
@@ -74,9 +81,15 @@ void SegmentKeeper::Queue(const Gone& gone) {
   work_.WakeAll();
 }
 
+MonoTime SegmentKeeper::NextDrop() const {
+  if (drops_.empty()) return kNoDeadline;
+  const bool may_wait = (spare_ || spare_recycled_) && drops_.size() <= kWaitingDropsMax;
+  return may_wait ? drops_.front().kept_until : MonoTime();
+}
+
 void SegmentKeeper::Run(Fiber& fiber) {
   for (;;) {
-    while (drops_.empty() && !wanted_) work_.Wait(fiber);
+    while (fiber.now() < NextDrop() && !wanted_) work_.Wait(fiber, NextDrop());
     const absl::Status status = Work(fiber);
     if (status.ok()) continue;
     environment_.trace.Emit(
@@ -106,15 +119,15 @@ absl::Status SegmentKeeper::RemoveSpoiled(Fiber& fiber) {
 }
 
 absl::Status SegmentKeeper::Work(Fiber& fiber) {
-  if (!drops_.empty()) return DropOldest(fiber);
+  if (NextDrop() <= fiber.now()) return DropOldest(fiber);
   if (!spare_) return FillSpare(fiber);
   return NameSpare(fiber);
 }
 
 absl::Status SegmentKeeper::DropOldest(Fiber& fiber) {
-  const auto [sequence, is_reusable] = drops_.front();
+  const uint64_t sequence = drops_.front().sequence;
   // One at a time and each made durable: a power loss never leaves a gap in the sequence.
-  const bool recycle = is_reusable && !spare_ && !spare_recycled_;
+  const bool recycle = drops_.front().is_reusable && !spare_ && !spare_recycled_;
   const absl::Status done = recycle ? environment_.disk.Rename(fiber, Path(sequence), spare_path_)
                                     : environment_.disk.Remove(fiber, Path(sequence));
   if (!done.ok() && !absl::IsNotFound(done)) return done;

@@ -58,6 +58,7 @@ class SegmentKeeper final {
   struct Gone final {
     uint64_t sequence = 0;
     bool is_reusable = true;
+    MonoTime kept_until;  // if it cannot become the spare before
   };
   struct Prepared final {
     uint64_t sequence = 0;
@@ -65,6 +66,8 @@ class SegmentKeeper final {
   };
 
   void Queue(const Gone& gone);
+  // When the oldest dropped segment is to be recycled or removed; kNoDeadline if there is none.
+  MonoTime NextDrop() const;
   absl::Status Work(Fiber& fiber);
   absl::Status DropOldest(Fiber& fiber);
   absl::Status FillSpare(Fiber& fiber);

@@ -8,6 +8,12 @@
 
 namespace lockstep::replica {
 
+LogOptions NodeLogOptions() {
+  LogOptions log;
+  log.recycling_wait = Seconds(1);
+  return log;
+}
+
 GroupOptions GroupLikeFirst(const NodeOptions& options, GroupId id) {
   GroupOptions group;
   group.group = id;

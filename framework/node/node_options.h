@@ -74,6 +74,9 @@ struct GroupOptions {
   std::function<void(raft::Index, const std::string& event)> on_event;
 };
 
+// The default of NodeOptions::log.
+LogOptions NodeLogOptions();
+
 // A node: its members, addresses and settings, and the groups that it hosts.
 //
 // Programs fill it with designated initializers, which reach no field of a base class and depend on
@@ -107,7 +110,7 @@ struct NodeOptions final {
   raft::Options raft;                                      // ReplicaOptions
   uint64_t log_bytes_retained = 0;                         // ReplicaOptions
   ProposalLimits proposals;                                // ReplicaOptions
-  LogOptions log;                                          // ShardOptions
+  LogOptions log = NodeLogOptions();                       // ShardOptions
   uint64_t log_bytes_max = kShardLogBytesMax;              // ShardOptions
   ScrubOptions scrub;                                      // ShardOptions
   SnapshotOptions snapshots;                               // ShardOptions

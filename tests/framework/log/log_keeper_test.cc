@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -103,6 +104,54 @@ TEST(SegmentKeeper, AFileThatIsBeingNamedIsWaitedFor) {
       EXPECT_TRUE(it.disk.durable_names.contains(PathOfSegment(5)));
     });
   }
+}
+
+// Drops the segments 1 to `count` at once, which may wait a second to be recycled.
+void DropMany(Fiber& fiber, Keeping& it, uint64_t count) {
+  it.bench.options.recycling_wait = Seconds(1);
+  std::map<std::string, std::string> files;
+  for (uint64_t i = 1; i <= count + 1; ++i) {
+    files[PathOfSegment(i)] = std::string(kKeptSegmentBytes, 'x');
+  }
+  it.disk.SetContents(files);
+  for (uint64_t i = 1; i <= count; ++i) it.keeper.Drop(i);
+  fiber.SleepFor(Milliseconds(100));
+}
+
+TEST(SegmentKeeper, SegmentsThatAreDroppedTogetherAreRecycledInTurn) {
+  Keeping it;
+  it.Beside([&](Fiber& fiber) {
+    DropMany(fiber, it, 4);
+    for (uint64_t sequence = 6; sequence < 10; ++sequence) {
+      it.keeper.Prepare(sequence);
+      fiber.SleepFor(Milliseconds(100));
+      CHECK_OK(it.keeper.Take(fiber, sequence).status());
+      EXPECT_TRUE(it.disk.Contents().at(PathOfSegment(sequence)).ends_with('x')) << sequence;
+    }
+  });
+  EXPECT_EQ(it.keeper.recycled(), 4u);
+}
+
+TEST(SegmentKeeper, OnlyThreeDroppedSegmentsWaitAndNotForLong) {
+  Keeping it;
+  it.Beside([&](Fiber& fiber) {
+    DropMany(fiber, it, 6);
+    EXPECT_FALSE(it.disk.durable_names.contains(PathOfSegment(3)));
+    EXPECT_TRUE(it.disk.durable_names.contains(PathOfSegment(4)));
+    fiber.SleepFor(Seconds(1));
+    EXPECT_FALSE(it.disk.durable_names.contains(PathOfSegment(6)));
+    EXPECT_TRUE(it.disk.durable_names.contains(PathOfSegment(7)));
+  });
+}
+
+TEST(SegmentKeeper, ADiscardedSegmentDoesNotWaitBehindDroppedOnes) {
+  Keeping it;
+  it.Beside([&](Fiber& fiber) {
+    DropMany(fiber, it, 2);
+    it.keeper.Discard(3);
+    fiber.SleepFor(Milliseconds(100));
+    EXPECT_FALSE(it.disk.durable_names.contains(PathOfSegment(3)));
+  });
 }
 
 TEST(SegmentKeeper, DroppedSegmentsDisappearOldestFirstWhicheverStepFails) {

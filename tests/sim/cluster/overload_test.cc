@@ -163,8 +163,13 @@ uint64_t SnapshotsAfterAwayTime(uint64_t log_for_followers) {
   CHECK(cluster.RunUntil(Seconds(5), [&] { return AppliedAt(cluster, follower) >= then; }));
   cluster.EndWork();
   cluster.world().RunFor(Seconds(2));
+  // The log records its last cut only with the next batch.
+  cluster.Spawn(leader, [&](Fiber& fiber) {
+    CHECK_OK(cluster.replica(leader)->Propose(fiber, "c", fiber.now() + Seconds(1)).status());
+  });
+  cluster.world().RunFor(Seconds(1));
   CHECK_EQ(AppliedAt(cluster, follower), AppliedAt(cluster, leader));
-  CHECK_LE(cluster.shard(leader)->log().stats().segments, 3u) << "nobody lacks anything any more";
+  CHECK_LE(cluster.shard(leader)->log().stats().segments, 2u) << "nobody lacks anything any more";
   return cluster.counter().snapshots;
 }
 
