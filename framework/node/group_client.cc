@@ -30,41 +30,32 @@ Replica* GroupClient::ReplicaHere() const {
 
 // The two sides' clocks are one node's, so a deadline means the same on both.
 absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
-                                   std::function<void(Fiber&, Replica&)> run) {
-  // Belongs to the asking shard: only posts to it touch this.
-  struct End {
-    fiber::Event done;
-    absl::Status status;
-  };
-  auto end = std::make_shared<End>();
-  const auto reply = [end, asker = environment_.shard](runtime::Mailbox& from,
-                                                       absl::Status status) {
-    from.Post(asker, [end, status = std::move(status)] {
-      end->status = status;
-      end->done.Set();
-    });
-  };
+                                   const std::shared_ptr<Errand>& errand) {
   const ShardId home = directory_.ShardOf(group_);
-  environment_.mailbox.Post(
-      home, [&directory = directory_, home, group = group_, reply, run = std::move(run)] {
-        ShardDirectory::Slot& slot = directory.slot(home);
-        // Nobody to tell through: the asker's deadline ends it.
-        if (slot.shard == nullptr || slot.requests == nullptr || slot.requests->cancelled()) return;
-        slot.requests->Spawn("group.request", [&slot, group, reply, run](Fiber& serving) {
-          Replica* const replica = slot.shard->group(group);
-          if (replica != nullptr) {
-            run(serving, *replica);
-            raft::Index& shown = slot.shown[group];
-            shown = std::max(shown, replica->raft().applied());
-          }
-          reply(slot.shard->environment().mailbox,
-                replica != nullptr ? absl::OkStatus() : NotUp(group));
-        });
-      });
-  if (!end->done.Wait(fiber, deadline)) {
+  ShardDirectory::Slot& slot = directory_.slot(home);
+  // The pointer is moved all the way: each copy would write to a cache line of both threads.
+  auto serve = [&slot, group = group_, asker = environment_.shard,
+                sent = errand](Fiber& serving) mutable {
+    if (Replica* const replica = slot.shard->group(group)) {
+      sent->Run(serving, *replica);
+      sent->term = replica->raft().term();
+      raft::Index& shown = slot.shown[group];
+      shown = std::max(shown, replica->raft().applied());
+    }
+    slot.shard->environment().mailbox.Post(asker,
+                                           [back = std::move(sent)] { back->returned.Set(); });
+  };
+  environment_.mailbox.Post(home, [&slot, serve = std::move(serve)]() mutable {
+    // Nobody to tell through: the asker's deadline ends it.
+    if (slot.shard == nullptr || slot.requests == nullptr || slot.requests->cancelled()) return;
+    slot.requests->Spawn("group.request", std::move(serve));
+  });
+  if (!errand->returned.Wait(fiber, deadline)) {
     return absl::DeadlineExceededError("the group's shard did not answer in time");
   }
-  return end->status;
+  if (!errand->term) return NotUp(group_);
+  answered_term_ = std::max(answered_term_, errand->term);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string command,
@@ -111,6 +102,11 @@ absl::StatusOr<ReplicaStatus> GroupClient::Status(Fiber& fiber, MonoTime deadlin
 
 absl::StatusOr<raft::Term> GroupClient::Term(Fiber& fiber, MonoTime deadline) {
   return Ask(fiber, deadline, [](Fiber&, Replica& replica) { return replica.raft().term(); });
+}
+
+absl::StatusOr<raft::Term> GroupClient::TermOfAnswers(Fiber& fiber, MonoTime deadline) {
+  if (answered_term_) return *answered_term_;
+  return Term(fiber, deadline);
 }
 
 absl::StatusOr<uint64_t> GroupClient::StoreBytes(Fiber& fiber, MonoTime deadline) {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -122,6 +123,9 @@ class GroupClient {
   virtual absl::StatusOr<ReplicaStatus> Status(Fiber& fiber, MonoTime deadline);
   // For every answer, so cheaper than Status.
   virtual absl::StatusOr<raft::Term> Term(Fiber& fiber, MonoTime deadline);
+  // A term that is at least that of every answer which this client has returned. It does not ask
+  // another shard that has answered before, so call it right after such an answer.
+  absl::StatusOr<raft::Term> TermOfAnswers(Fiber& fiber, MonoTime deadline);
   // What the store of the group's shard takes on disk.
   virtual absl::StatusOr<uint64_t> StoreBytes(Fiber& fiber, MonoTime deadline);
   // What of it is in use.
@@ -152,6 +156,16 @@ class GroupClient {
   virtual absl::Status CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline);
 
  private:
+  // A question on its way to another shard and back. That shard writes the results before it posts
+  // the errand back, and the asker reads them only after that.
+  struct Errand {
+    virtual ~Errand() = default;
+    virtual void Run(Fiber& serving, Replica& replica) = 0;
+
+    std::optional<raft::Term> term;  // after Run; none if the group is not up
+    fiber::Event returned;           // only the asking shard uses it
+  };
+
   // What `read` says on each shard's thread, by shard. DEADLINE_EXCEEDED: one is not up.
   template <typename T>
   absl::StatusOr<std::vector<T>> FromAllShards(Fiber& fiber, MonoTime deadline,
@@ -161,11 +175,12 @@ class GroupClient {
   Replica* ReplicaHere() const;
   static absl::Status NotUp(GroupId group);
   // Runs it with the replica on the group's shard, which is another one. OK: it has returned.
-  absl::Status RunThere(Fiber& fiber, MonoTime deadline, std::function<void(Fiber&, Replica&)> run);
+  absl::Status RunThere(Fiber& fiber, MonoTime deadline, const std::shared_ptr<Errand>& errand);
 
   runtime::Environment& environment_;
   ShardDirectory& directory_;
   GroupId group_;
+  std::optional<raft::Term> answered_term_;  // the highest that another shard has told
 };
 
 template <typename Question>
@@ -175,18 +190,18 @@ auto GroupClient::Ask(Fiber& fiber, MonoTime deadline, Question question) {
     Replica* const replica = ReplicaHere();
     return replica == nullptr ? Answer(NotUp(group_)) : Answer(question(fiber, *replica));
   }
-  // The other shard writes the answer before it says that it is there; who does not wait for that
-  // any more never looks.
-  struct Errand final {
+  struct Asked final : Errand {
+    explicit Asked(Question&& asked) : question(std::move(asked)) {}
+    void Run(Fiber& serving, Replica& replica) override {
+      answer.emplace(question(serving, replica));
+    }
+
     Question question;
-    Answer answer;
+    std::optional<Answer> answer;
   };
-  const auto errand =
-      std::make_shared<Errand>(Errand{std::move(question), absl::UnknownError("pending")});
-  const absl::Status ran = RunThere(fiber, deadline, [errand](Fiber& serving, Replica& replica) {
-    errand->answer = errand->question(serving, replica);
-  });
-  return ran.ok() ? std::move(errand->answer) : Answer(ran);
+  const std::shared_ptr<Errand> errand = std::make_shared<Asked>(std::move(question));
+  const absl::Status ran = RunThere(fiber, deadline, errand);
+  return ran.ok() ? *std::move(static_cast<Asked&>(*errand).answer) : Answer(ran);
 }
 
 }  // namespace lockstep::replica

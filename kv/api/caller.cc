@@ -173,16 +173,20 @@ GrpcStatus Caller::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stalene
 }
 
 void Caller::FillHeader(Fiber& fiber, etcdserverpb::ResponseHeader& header) {
+  FillHeader(group_.Term(fiber, LocalDeadline(fiber)), header);
+}
+
+void Caller::FillHeader(const absl::StatusOr<raft::Term>& term,
+                        etcdserverpb::ResponseHeader& header) const {
   header.set_cluster_id(cluster_.value());
   header.set_member_id(self().value());
-  const auto term = group_.Term(fiber, LocalDeadline(fiber));
   if (term.ok()) header.set_raft_term(term->value());
 }
 
 GrpcStatus Caller::Complete(const Call& call, Reply reply) {
   if (!reply.ok()) return reply.status();
   etcdserverpb::ResponseHeader header;
-  FillHeader(call.fiber, header);
+  FillHeader(group_.TermOfAnswers(call.fiber, LocalDeadline(call.fiber)), header);
   *call.response = std::move(reply).Complete(header);
   return {};
 }

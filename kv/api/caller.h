@@ -135,6 +135,8 @@ class Caller final {
                  absl::FunctionRef<Reply(const Actor& actor)> attempt);
   Reply AskMayRead(Fiber& fiber, const Actor& actor, std::string_view key,
                    std::string_view range_end);
+  void FillHeader(const absl::StatusOr<raft::Term>& term,
+                  etcdserverpb::ResponseHeader& header) const;
 
   replica::GroupClient& group_;
   runtime::Environment& environment_;

@@ -197,6 +197,31 @@ TEST_F(ShardTest, AShardThatStartsAgainShowsNoOlderStateThanBefore) {
   EXPECT_TRUE(Run(read_state).ok());
 }
 
+TEST_F(ShardTest, AnAnswerFromAnotherShardBringsItsTerm) {
+  Start(1, {kFirst});
+  Node& node = *nodes_[0];
+  ShardDirectory directory(2);
+  fiber::Scope requests(scheduler_);
+  ShardDirectory::Slot& slot = directory.slot(ShardId(1));
+  slot.requests = &requests;
+  GroupClient client(node.environment, directory, kFirst);
+  const auto propose = [&](Fiber& fiber) {
+    return client.Propose(fiber, "a", fiber.now() + Seconds(20));
+  };
+  const auto term = [&](Fiber& fiber) {
+    return client.TermOfAnswers(fiber, fiber.now() + Seconds(1));
+  };
+  EXPECT_TRUE(absl::IsDeadlineExceeded(Run(term).status())) << "without an answer it has to ask";
+  for (const raft::Term expected : {raft::Term(1), raft::Term(2)}) {
+    slot.shard = node.shard.get();
+    CHECK_OK(Run(propose).status());
+    slot.shard = nullptr;
+    EXPECT_EQ(Run(term).value(), expected);
+    Kill(node);
+    Boot(node, {kFirst});
+  }
+}
+
 TEST_F(ShardTest, ADamagedLogIsAnErrorWhereNobodyHasTheRest) {
   Start(1, {kFirst});
   Node& node = *nodes_[0];

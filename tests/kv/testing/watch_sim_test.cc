@@ -41,7 +41,7 @@ TEST(WatchSim, NoticesDroppedEvents) {
   EXPECT_TRUE(IsFoundBy("watch: reliable", 50, Universes(mutant::kM311FullWatchDropsEvents)));
 }
 TEST(WatchSim, NoticesASplitRevision) {
-  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, Universes(mutant::kM314RevisionSplitForWatches)));
+  EXPECT_TRUE(IsFoundBy("watch: atomic", 50, Universes(mutant::kM314RevisionSplitForWatches)));
 }
 
 SIM_TEST_FINDS(WatchSim, NoticesAPreviousVersionOfTheSameRevision, 50, "watch: reliable",
