@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """The partitioned keyspace beside our etcd keyspace, etcd, and what no write can do without.
 
-    bench/partitions.py [--build DIR] [--rounds 3] [--seconds 3] [--partitions 16] [--before LOCKSTEP]
+    bench/partitions.py [--build DIR] [--rounds 3] [--seconds 3] [--partitions 16] [--before LOCKSTEP] [--shards N]
 
 Three nodes with data sync; every measure has a fresh cluster, and their order turns from round to round. One client's time is the
 mean of its medians at the three nodes. "pair" puts two keys in one transaction.
 Rates are those of 128 clients, and of 1,024 ("saturated"). --before names an older program, whose etcd keyspace is measured too.
+--shards measures both keyspaces once more, on nodes with that many shards.
 """
 
 import argparse
@@ -16,6 +17,7 @@ import shutil
 import statistics
 import sys
 import tempfile
+from functools import partial
 from typing import Any, Callable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -35,6 +37,11 @@ RATIOS = [
     ("pairs", "partitions pair (op/s)", "etcd pair (op/s)", 2.0, True),
     ("pairs, saturated", "partitions pair, saturated (op/s)", "etcd pair, saturated (op/s)", 2.0, True),
     ("the etcd keyspace", "group put (op/s)", "before put (op/s)", 0.97, True),
+    ("shards: the etcd keyspace's puts", "sharded group put (op/s)", "group put (op/s)", 0.97, True),
+    ("shards: the etcd keyspace's reads", "sharded group read (op/s)", "group read (op/s)", 0.97, True),
+    ("shards: puts", "sharded partitions put (op/s)", "partitions put (op/s)", 0.97, True),
+    ("shards: puts, saturated", "sharded partitions put, saturated (op/s)", "partitions put, saturated (op/s)", 0.97, True),
+    ("shards: reads", "sharded partitions read (op/s)", "partitions read (op/s)", 0.97, True),
 ]
 
 
@@ -66,9 +73,11 @@ class Bench:
         if not self.options.scattered:
             wait_until("one leader of all partitions", have_gathered)
 
-    def measure(self, name: str, command: list[str], workload: str, is_partitioned: bool = False) -> dict[str, float]:
+    def measure(self, name: str, command: list[str], workload: str, is_partitioned: bool, shards: int = 1) -> dict[str, float]:
         words = [{"read": "range"}.get(workload, workload)] + (["--partitioned"] if is_partitioned else [])
         with tempfile.TemporaryDirectory(prefix="lockstep-partitions-") as directory, Cluster(command, 3, directory) as cluster:
+            if shards > 1:
+                cluster.set_shards(shards)
             cluster.start()
             self.tools.await_leader(cluster.nodes)
             if is_partitioned:
@@ -106,8 +115,14 @@ class Bench:
             plans.insert(0, ("before", [self.options.before, "serve"], "put", False))
         if shutil.which("etcd"):
             plans.append(("etcd", ["etcd"], "pair", False))
-        chosen = [plan for plan in plans if not self.options.only or plan[2] in self.options.only.split(",")]
-        return [self.floor] + [lambda plan=plan: self.measure(*plan) for plan in chosen]  # type: ignore[misc]
+        steps: list[Callable[[], dict[str, float]]] = [self.floor]
+        for name, command, workload, is_partitioned in plans:
+            if self.options.only and workload not in self.options.only.split(","):
+                continue
+            steps.append(partial(self.measure, name, command, workload, is_partitioned))
+            if self.options.shards > 1 and command == ours:
+                steps.append(partial(self.measure, "sharded " + name, command, workload, is_partitioned, self.options.shards))
+        return steps
 
 
 def spread(values: list[float], form: str) -> str:
@@ -122,6 +137,7 @@ def main() -> None:
     parser.add_argument("--partitions", type=int, default=16)
     parser.add_argument("--scattered", action="store_true", help="leave the partitions' leaders where they were elected")
     parser.add_argument("--before")
+    parser.add_argument("--shards", type=int, default=1)
     parser.add_argument("--only", help="some of put,pair,read")
     options = parser.parse_args()
     steps = Bench(options).steps()

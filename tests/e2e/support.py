@@ -120,6 +120,19 @@ class Cluster:
                            extra(name) if callable(extra) else extra, scheme, advertised)
                       for name, client, peer, advertised in zip(names, ports, peers, self.advertised)]
 
+    def set_shards(self, shards):
+        """Before the first start, without TLS or proxies: gives each node that many shards, with a peer port for each."""
+        initial = []
+        for node in self.nodes:
+            urls = ["http://" + node.peer] + ["http://127.0.0.1:%d" % port for port in free_ports(shards - 1)]
+            for flag in ("--listen-peer-urls", "--initial-advertise-peer-urls"):
+                node.command[node.command.index(flag) + 1] = ",".join(urls)
+            initial += ["%s=%s" % (node.name, url) for url in urls]
+        self.initial = ",".join(initial)
+        for node in self.nodes:
+            node.command[node.command.index("--initial-cluster") + 1] = self.initial
+            node.command += ["--shards", str(shards)]
+
     def __enter__(self):
         return self
 
