@@ -63,6 +63,7 @@ TEST_F(GroupWithIds, RaftSeesReplicasAndCallersSeeNodes) {
   group_.MakeLeader(2);
   EXPECT_EQ(group_[3]->raft().leader(), ReplicaId(80));
   EXPECT_EQ(group_[3]->status().leader, NodeId(2));
+  EXPECT_TRUE(group_[2]->Peer(NodeId(3)).has_value());
   EXPECT_EQ(group_[3]->status().configuration.voters,
             (std::vector{NodeId(1), NodeId(2), NodeId(3)}));
   EXPECT_EQ(group_.Read(1), "a");
