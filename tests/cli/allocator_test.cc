@@ -54,7 +54,9 @@ TEST(AllocatorTest, FreedMemoryGoesBackWithoutFurtherAllocations) {
   };
   ASSERT_EQ(resident(), kBlocks);
   for (void* const block : blocks) std::free(block);
-  for (int look = 0; look < 600 && resident() > kBlocks / 4; ++look) usleep(100'000);
+  for (int look = 0; look < 600 && resident() > kBlocks / 4; ++look) {
+    usleep(100'000);  // lint: allow(sleep) jemalloc's thread follows the real clock
+  }
   EXPECT_LE(resident(), kBlocks / 4);
 }
 
