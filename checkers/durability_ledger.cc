@@ -39,8 +39,14 @@ DurabilityLedger::Found DurabilityLedger::OnRecovered(NodeId node, GroupId group
   return std::nullopt;
 }
 
+void DurabilityLedger::OnWriting(NodeId node, GroupId group, const raft::Persist& persist) {
+  if (persist.entries.empty()) return;
+  mirrors_[{node, group}].writing[persist.id] = persist.entries.front();
+}
+
 void DurabilityLedger::OnDurable(NodeId node, GroupId group, const raft::Persist& persist) {
   Mirror& mirror = mirrors_[{node, group}];
+  mirror.writing.erase(persist.id);
   if (persist.snapshot) TakeSnapshot(*persist.snapshot, mirror);
   TakeEntries(persist.entries, mirror);
   if (persist.hard_state) mirror.hard_state = *persist.hard_state;
@@ -153,6 +159,16 @@ DurabilityLedger::Found DurabilityLedger::CompareLogs(Key key, const Mirror& mir
     // its own term follows.
     const Term newest = entry.term == fact.term ? entry.term : image.entries.back().term;
     if (newest > fact.term && newest <= found.term) return std::nullopt;
+    // That one may come in a later append.
+    const auto is_entry = [&](const auto& write) {
+      const raft::Entry& first = write.second;
+      return first.index == index && first.term == entry.term &&
+             HashEntry(first) == HashEntry(entry);
+    };
+    if (entry.term < fact.term && fact.term < found.term &&
+        std::any_of(mirror.writing.begin(), mirror.writing.end(), is_entry)) {
+      return std::nullopt;
+    }
     return Make(key,
                 absl::StrCat("reported entry ", index.value(), " of term ", fact.term.value(),
                              " durable; the disk holds another one, of term ", entry.term.value()));

@@ -55,6 +55,8 @@ class DurabilityLedger final {
 
   // The universe begins, or the replica has recovered: this is its log now.
   Found OnRecovered(NodeId node, GroupId group, const RecoveredState& state);
+  // The replica has handed this write to its log.
+  void OnWriting(NodeId node, GroupId group, const raft::Persist& persist);
   // The log reported this write durable. In order of the writes.
   void OnDurable(NodeId node, GroupId group, const raft::Persist& persist);
   // The message leaves the node.
@@ -80,6 +82,8 @@ class DurabilityLedger final {
     // While it abstains: what it held before its log went back. Nobody is elected against these
     // with its help, which is as good as holding them.
     std::map<raft::Index, Fact> vouched;
+    // The first entry of each write that is under way. Only there a write can replace an entry.
+    std::map<raft::WriteId, raft::Entry> writing;
     uint64_t promises = 0;
     raft::Index last() const { return base + facts.size(); }
   };

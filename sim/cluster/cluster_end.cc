@@ -246,8 +246,8 @@ absl::Status Cluster::ExamineLogOf(SimNode& node, GroupId group) {
   bool is_done = false;
   fiber::Scope scope(environment.scheduler);
   scope.Spawn("oracle.log", [&](Fiber& fiber) {
-    // (It may be written meanwhile.)
-    for (int attempt = 0; attempt < 3; ++attempt) {
+    // It may be written meanwhile. Each dropped segment that disappears spoils an attempt, too.
+    for (int attempt = 0; attempt < (absl::IsNotFound(found) ? 10 : 3); ++attempt) {
       found = replica::ExamineLog(fiber, environment.disk, directory,
                                   {kCluster, node.id(), environment.shard})
                   .status();

@@ -39,7 +39,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   void OnStep(GroupId group, const raft::Raft& raft, const raft::Effects& effects) override {
     raft.CheckInvariants();
     State& state = groups_[group];
-    if (effects.persist) state.writes.push_back(*effects.persist);
+    if (effects.persist) {
+      state.writes.push_back(*effects.persist);
+      oracle_.ledger_.OnWriting(Self(group), group, *effects.persist);
+    }
     CheckConfiguration(group, raft, effects, state);
     const checkers::CoreView view(raft);
     oracle_.Report(oracle_.safety_[group].Stepped(Self(group), view));

@@ -143,6 +143,19 @@ TEST_F(DurabilityLedgerTest, ALaterLeaderMayReplaceAnEntryByOneOfAnOlderTerm) {
   EXPECT_FALSE(ledger_.OnPowerLost(kNode, kGroup));
 }
 
+TEST_F(DurabilityLedgerTest, AnEntryOfAnOlderTermMayComeAloneWhileItIsBeingWritten) {
+  Durable({LedgerEntry(1, 1), LedgerEntry(2, 3)}, 3);
+  raft::Persist write;
+  write.entries = {LedgerEntry(2, 2)};
+  ledger_.OnWriting(kNode, kGroup, write);
+  image_.state->entries.back() = LedgerEntry(2, 2);
+  ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "the disk holds another one, of term 2");
+  image_.state->hard_state.term = Term(4);
+  EXPECT_FALSE(ledger_.OnPowerLost(kNode, kGroup));
+  image_.state->entries.back() = LedgerEntry(2, 1);
+  ExpectFound(ledger_.OnPowerLost(kNode, kGroup), "the disk holds another one, of term 1");
+}
+
 TEST_F(DurabilityLedgerTest, WhatARestartRecoversIsComparedWithWhatWasReported) {
   Durable({LedgerEntry(1, 1), LedgerEntry(2, 1)}, 1);
   RecoveredState recovered = *image_.state;
