@@ -80,7 +80,10 @@ void HashedSkipList::Insert(char* entry) {
   const Target target = node->target();
   const Hash hash = HashOf(target.key);
   __builtin_prefetch(&buckets_[hash.bucket]);
-  if (Node* const first = FindKey(target.key, hash)) {
+  // Numbered rows, such as revisions, are known to be new without a search.
+  const bool is_greatest = target.key > greatest_key_;
+  if (is_greatest) greatest_key_ = target.key;
+  if (Node* const first = is_greatest ? nullptr : FindKey(target.key, hash)) {
     Node* const newest = first->older.load(std::memory_order_relaxed);
     // The first comparison spares a cache miss.
     CHECK(target.tag > highest_tag_ || target.tag > newest->target().tag);
@@ -89,6 +92,12 @@ void HashedSkipList::Insert(char* entry) {
     first->older.store(node, std::memory_order_release);
   } else {
     AddKey(node, hash);
+    are_new_keys_ascending_ = are_new_keys_ascending_ && is_greatest;
+    if (++new_keys_ == (are_new_keys_ascending_ ? kAscendingKeysMax : kUnsortedKeysMax)) {
+      SortNewKeys();
+      new_keys_ = 0;
+      are_new_keys_ascending_ = true;
+    }
   }
   highest_tag_ = std::max(highest_tag_, target.tag);
   size_.store(size() + 1, std::memory_order_relaxed);
@@ -102,7 +111,6 @@ void HashedSkipList::AddKey(Node* node, Hash hash) {
   filter.store(filter.load(std::memory_order_relaxed) | hash.filter_bits,
                std::memory_order_relaxed);
   buckets_[hash.bucket].store(node, std::memory_order_release);
-  if (++keys_ % kUnsortedKeysMax == 0) SortNewKeys();
 }
 
 void HashedSkipList::SortNewKeys() const {
@@ -238,9 +246,15 @@ HashedSkipList::Position HashedSkipList::Last() const {
 HashedSkipList::Position HashedSkipList::Next(Position at) const {
   if (at.version_ != at.first_) return Older(at);
   Node* const next = After(at.first_, 0);
-  // A walk waits for memory at every key. This wait overlaps with those for the key's versions.
+  // A walk waits for memory at every key. So it fetches a key's node two steps ahead, and
+  // its newest version, which that node points to, one step ahead.
   constexpr size_t kNodeAndKeyBytes = 128;
-  if (next != nullptr) Prefetch(After(next, 0), -ptrdiff_t{sizeof(Link)}, kNodeAndKeyBytes);
+  constexpr size_t kUsualEntryBytes = 384;
+  if (next == nullptr) return {};
+  if (Node* const second = After(next, 0)) {
+    Prefetch(second->older.load(std::memory_order_relaxed), 0, kUsualEntryBytes);
+    Prefetch(After(second, 0), -ptrdiff_t{sizeof(Link)}, kNodeAndKeyBytes);
+  }
   return NewestOf(next);
 }
 

@@ -87,6 +87,8 @@ class HashedSkipList final {
   static constexpr size_t kBucketStepsMax = 8;
   // The writer sorts after so many new keys, which bounds the pause of the next seek.
   static constexpr size_t kUnsortedKeysMax = 65'536;
+  // Keys that come in order need no search, so the writer links them while they are in its cache.
+  static constexpr size_t kAscendingKeysMax = 32;
 
   using Link = std::atomic<Node*>;
   // The last node before some key at each level; null stands for the head.
@@ -118,7 +120,9 @@ class HashedSkipList final {
   Link newest_key_{nullptr};
   std::atomic<uint64_t> size_{0};
   // The writer's alone.
-  uint64_t keys_ = 0;
+  size_t new_keys_ = 0;  // since it last sorted
+  bool are_new_keys_ascending_ = true;
+  std::string_view greatest_key_;
   uint64_t highest_tag_ = 0;
 
   mutable std::mutex sorting_;  // held to change what follows, and the links of the skip list

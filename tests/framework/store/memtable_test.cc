@@ -80,7 +80,8 @@ class MemtableDatabase final {
 
 // Hot keys, keys in order, the empty key, and keys whose length takes two bytes.
 std::string DrawMemtableKey(std::mt19937_64& random, int step) {
-  const uint64_t kind = random() % 16;
+  // The writer itself sorts a run of greatest keys.
+  const uint64_t kind = step < 100 ? 5 : random() % 16;
   if (kind == 0) return "";
   if (kind < 5) return {static_cast<char>(random() % 3 * 127)};
   if (kind < 8) return "r" + std::to_string(100'000 + step);
@@ -106,7 +107,7 @@ int FirstMemtableDifference(uint64_t seed, size_t write_buffer_bytes, bool flush
     }
     if (ours.Get(view, key) != theirs.Get(view, key)) return step;
     // Every other stretch has few walks, so that many keys are sorted at once.
-    if (step / 500 % 2 == 1 && random() % 100 != 0) continue;
+    if (step / 500 % 2 == 0 && random() % 100 != 0) continue;
     if (ours.Walk(view, key, moves) != theirs.Walk(view, key, moves)) return step;
   }
   return -1;
