@@ -114,6 +114,8 @@ const std::vector<MutantInfo>& AllMutants() {
       {mutant::kM470NewKeyNotSorted, "M470", "a memtable leaves a new key out of its order"},
       {mutant::kM471WalkSkipsLatestChanges, "M471",
        "a walk does not see the latest changes of its batch"},
+      {mutant::kM477FlushOmitsDeferredRows, "M477", "a flush leaves out the deferred rows"},
+      {mutant::kM478DeferredRowsNotPinned, "M478", "a pinned view sees newer deferred rows"},
       {mutant::kM472ProbeTakenForCommitNotice, "M472", "a probe without entries gets no answer"},
       {mutant::kM210SnapshotNotPinned, "M210", "the chunks of a snapshot are of different instants",
        "rot"},

@@ -196,8 +196,10 @@ void ClientSessions::SweepRows(SessionId id, Session& session, machine::StoreTra
   while (below < session.rows.size() && session.rows[below] < session.floor) ++below;
   const uint64_t swept = (session.first_row + below) / kRowsPerSweep * kRowsPerSweep;
   if (swept <= session.first_row) return;
-  // Not from row 0: the store would walk over the tombstones of all earlier sweeps.
-  store.DeleteRange(Column::kSystem, RowKey(id, session.first_row), RowKey(id, swept));
+  // One by one: for a range the store would have to read which rows there are.
+  for (uint64_t row = session.first_row; row < swept; ++row) {
+    store.Delete(Column::kSystem, RowKey(id, row));
+  }
   const uint64_t gone = swept - session.first_row;
   session.rows.erase(session.rows.begin(), session.rows.begin() + static_cast<ptrdiff_t>(gone));
   session.first_row = swept;

@@ -30,6 +30,10 @@ inline constexpr Id kM470NewKeyNotSorted{470};
 inline constexpr Id kM471WalkSkipsLatestChanges{471};
 // A seek forgets that the walk before it failed.
 inline constexpr Id kM473SeekClearsError{473};
+// A flush leaves the deferred rows in memory, so files have rows without their applied index.
+inline constexpr Id kM477FlushOmitsDeferredRows{477};
+// A pinned view sees later commits among the deferred rows.
+inline constexpr Id kM478DeferredRowsNotPinned{478};
 
 }  // namespace lockstep::mutant
 

@@ -24,6 +24,7 @@
 #include "framework/store/rocks_options.h"
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_transaction.h"
+#include "framework/store/rocks_view.h"
 
 namespace lockstep::store {
 namespace {
@@ -46,6 +47,17 @@ constexpr size_t kBatchBytesKept = size_t{8} << 20;
 // More rows than this, which take some 10 ms, are written by the Offload: a leader has to be heard.
 constexpr uint32_t kRowsWrittenHere = 10'000;
 
+absl::Status NoSpaceForFlush() {
+  return absl::ResourceExhaustedError("there is no space for what is in memory; it stays there");
+}
+
+rocksdb::WriteOptions UnloggedWrite() {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  options.no_slowdown = true;
+  return options;
+}
+
 // Blocks, but waits for no other thread: simulated worlds have none.
 rocksdb::Status RewriteColumn(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* column) {
   rocksdb::ColumnFamilyMetaData files;
@@ -62,68 +74,13 @@ rocksdb::Status RewriteColumn(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* colu
   return db.CompactFiles(compaction, column, names, options.num_levels - 1);
 }
 
-class OpenStore;
-
 struct GroupAccount final {
   bool has_transaction = false;
   // What the group committed since the last flush began, and what that flush took along. Our
   // memtables cannot tell the size of a range.
   uint64_t unflushed_bytes = 0;
   uint64_t flushing_bytes = 0;
-};
-
-class SnapshotView final : public machine::StoreView {
- public:
-  SnapshotView(OpenStore& store, const RocksReader& reader, GroupPrefixes prefixes)
-      : store_(store),
-        reader_(reader),
-        prefixes_(std::move(prefixes)),
-        snapshot_(reader.db().GetSnapshot()) {
-    CHECK(snapshot_ != nullptr);
-  }
-  SnapshotView(const SnapshotView&) = delete;
-  SnapshotView& operator=(const SnapshotView&) = delete;
-  ~SnapshotView() override { reader_.db().ReleaseSnapshot(snapshot_); }
-
-  absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, Column column,
-                                                 std::string_view key) const override {
-    return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), snapshot_);
-  }
-  absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
-      Fiber& fiber, Column column, const std::vector<std::string>& keys) const override {
-    return reader_.GetMany(fiber, column, prefixes_.Of(column), keys, snapshot_);
-  }
-  absl::StatusOr<std::vector<machine::Row>> ReadRows(Fiber& fiber, Column column,
-                                                     std::string_view from,
-                                                     size_t bytes_max) const override {
-    return reader_.ReadRows(fiber, column, prefixes_.Of(column), from, bytes_max, snapshot_);
-  }
-  std::unique_ptr<machine::Iterator> NewIterator(Column column) const override;
-
- private:
-  OpenStore& store_;
-  const RocksReader& reader_;
-  const GroupPrefixes prefixes_;
-  const rocksdb::Snapshot* const snapshot_;
-};
-
-class SnapshotIterator final : public machine::Iterator {
- public:
-  SnapshotIterator(const RocksReader& reader, Column column, std::string_view prefix,
-                   const rocksdb::Snapshot* snapshot)
-      : cursor_(reader, column, prefix, snapshot) {}
-
-  void Seek(Fiber& fiber, std::string_view key) override { cursor_.Seek(fiber, key); }
-  void SeekBefore(Fiber& fiber, std::string_view key) override { cursor_.SeekBefore(fiber, key); }
-  void Next(Fiber& fiber) override { cursor_.Next(fiber); }
-  void Previous(Fiber& fiber) override { cursor_.Previous(fiber); }
-  bool Valid() const override { return cursor_.Valid(); }
-  std::string_view key() const override { return cursor_.key(); }
-  std::string_view value() const override { return cursor_.value(); }
-  absl::Status status() const override { return cursor_.status(); }
-
- private:
-  RocksCursor cursor_;
+  DeferredRows deferred;
 };
 
 // Invariants:
@@ -132,18 +89,20 @@ class SnapshotIterator final : public machine::Iterator {
 //   2. Everything up to flush_asked_ is in a file or in a memtable that waits for its flush, or
 //      errors_ says that the flush found no space.
 //   3. At most one flush is under way (rocks_options.h).
+//   4. No group has deferred rows when a flush is asked for, so files hold whole commits.
 class OpenStore final : public machine::OrderedStore {
  public:
   enum class Access { kReadWrite, kReadOnly };
 
-  // An embedded store is read on any thread, so its scans are not counted.
+  // An embedded store is read on any thread, so it counts no scans and defers no rows.
   OpenStore(std::unique_ptr<Database> database, const RocksStoreOptions& options, Access access)
       : database_(std::move(database)),
         reader_(*database_->db, database_->handles, options.offload,
                 access == Access::kReadWrite && !options.embedded ? &scans_ : nullptr),
         files_(reader_, options),
         trace_(options.trace),
-        write_buffer_bytes_(WriteBufferBytes(options)) {}
+        write_buffer_bytes_(WriteBufferBytes(options)),
+        defers_rows_(access == Access::kReadWrite && !options.embedded) {}
 
   std::unique_ptr<machine::GroupStore> Group(GroupId group) override;
   absl::Status StartFlush() override;
@@ -172,13 +131,22 @@ class OpenStore final : public machine::OrderedStore {
   }
 
   const RocksReader& reader() const { return reader_; }
+  // Not while memory is full, because deferred rows would escape the back-pressure.
+  bool MayDefer() const { return defers_rows_ && !MemoryIsFull(); }
   // Writes what `fill` puts into the batch, all or nothing. Suspends if that is very much.
   absl::Status Write(Fiber& fiber, absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill);
+  // Hands the group's deferred rows to RocksDB. On an error they stay. Does not suspend.
+  absl::Status WriteDeferred(GroupId group, GroupAccount& account);
+  // To be called when a write is complete. Failures show at the next one.
+  void FlushIfBufferIsFull();
   // Starts what scan_compaction.h says is worth doing. Failures show in health().
   void CompactForScans(Column column);
   uint64_t BytesOf(const GroupPrefixes& prefixes, const GroupAccount& account) const;
 
  private:
+  absl::Status WriteAllDeferred();
+  // What the writer is told. Anything but back-pressure fails the store.
+  absl::Status AfterWrite(const rocksdb::Status& status);
   // The sum over the columns.
   uint64_t Property(const std::string& name) const;
   bool LacksSpace() const;
@@ -198,6 +166,7 @@ class OpenStore final : public machine::OrderedStore {
   RocksFiles files_;
   runtime::Trace* const trace_;
   const size_t write_buffer_bytes_;
+  const bool defers_rows_;
   absl::Status failed_;
   rocksdb::WriteBatch batch_;  // reused: a fresh one costs page faults
   rocksdb::SequenceNumber flush_asked_ = 0;
@@ -205,37 +174,21 @@ class OpenStore final : public machine::OrderedStore {
   std::map<GroupId, GroupAccount> accounts_;  // nodes do not move
 };
 
-std::unique_ptr<machine::Iterator> SnapshotView::NewIterator(Column column) const {
-  store_.CompactForScans(column);
-  return std::make_unique<SnapshotIterator>(reader_, column, prefixes_.Of(column), snapshot_);
-}
-
 class RocksGroup final : public machine::GroupStore {
  public:
   RocksGroup(OpenStore& store, GroupId group, GroupAccount& account)
       : store_(store), group_(group), prefixes_(group, group), account_(account) {}
 
   std::unique_ptr<machine::StoreView> Snapshot() override {
-    return std::make_unique<SnapshotView>(store_, store_.reader(), prefixes_);
+    return PinView(store_.reader(), prefixes_, account_.deferred,
+                   [&store = store_](Column column) { store.CompactForScans(column); });
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
-    return std::make_unique<RocksTransaction>(store_.reader(), prefixes_, account_.has_transaction);
+    return std::make_unique<RocksTransaction>(store_.reader(), prefixes_, account_.has_transaction,
+                                              &account_.deferred);
   }
   absl::Status Commit(Fiber& fiber,
-                      std::unique_ptr<machine::StoreTransaction>&& transaction) override {
-    const auto* const ours = dynamic_cast<const RocksTransaction*>(transaction.get());
-    CHECK(ours != nullptr);
-    CHECK(ours->prefixes() == prefixes_);
-    size_t bytes = 0;
-    RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
-      absl::Status appended = ours->AppendTo(fiber, batch);
-      bytes = batch.GetDataSize();
-      return appended;
-    }));
-    account_.unflushed_bytes += bytes;
-    transaction.reset();
-    return absl::OkStatus();
-  }
+                      std::unique_ptr<machine::StoreTransaction>&& transaction) override;
   absl::StatusOr<std::optional<std::string>> GetFlushed(Fiber& fiber,
                                                         std::string_view key) override {
     return store_.reader().GetFlushed(fiber, Column::kSystem,
@@ -259,6 +212,28 @@ class RocksGroup final : public machine::GroupStore {
   GroupPrefixes prefixes_;
   GroupAccount& account_;
 };
+
+absl::Status RocksGroup::Commit(Fiber& fiber,
+                                std::unique_ptr<machine::StoreTransaction>&& transaction) {
+  const auto* const ours = dynamic_cast<const RocksTransaction*>(transaction.get());
+  CHECK(ours != nullptr);
+  CHECK(ours->prefixes() == prefixes_);
+  // A write that suspends defers nothing: a view or a flush could come between its two parts.
+  static_assert(RocksTransaction::kDeferringRowsMax <= kRowsWrittenHere);
+  const bool defers = store_.MayDefer() && ours->CanDefer();
+  if (!defers) RETURN_IF_ERROR(store_.WriteDeferred(group_, account_));
+  size_t bytes = 0;
+  RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
+    absl::Status appended = ours->AppendTo(fiber, batch, /*omits_system=*/defers);
+    if (batch.Count() > 0) bytes = batch.GetDataSize();
+    return appended;
+  }));
+  if (defers) ours->Defer();
+  account_.unflushed_bytes += bytes;
+  transaction.reset();
+  store_.FlushIfBufferIsFull();
+  return absl::OkStatus();
+}
 
 // Row by row, in steps that let others run: no range tombstones (rocks_reader.cc says why), and
 // files are not dropped either, since pinned views may still read them.
@@ -284,6 +259,7 @@ absl::StatusOr<size_t> RocksGroup::ClearStep(Fiber& fiber, Column column, std::s
   rocksdb::ColumnFamilyHandle* const handle = store_.reader().handle(column);
   size_t count = 0;
   std::string last;
+  RETURN_IF_ERROR(store_.WriteDeferred(group_, account_));
   RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
     RocksCursor rows(store_.reader(), column, prefixes_.Of(column), nullptr);
     for (rows.Seek(fiber, from); rows.Valid() && count < kClearRows; rows.Next(fiber), ++count) {
@@ -293,6 +269,7 @@ absl::StatusOr<size_t> RocksGroup::ClearStep(Fiber& fiber, Column column, std::s
     }
     return rows.status();
   }));
+  store_.FlushIfBufferIsFull();
   if (count > 0) from = last + '\0';
   return count;
 }
@@ -302,7 +279,8 @@ std::unique_ptr<machine::GroupStore> OpenStore::Group(GroupId group) {
 }
 
 uint64_t OpenStore::BytesOf(const GroupPrefixes& prefixes, const GroupAccount& account) const {
-  uint64_t sum = account.unflushed_bytes + (IsFlushing() ? account.flushing_bytes : 0);
+  uint64_t sum = account.deferred.bytes() + account.unflushed_bytes +
+                 (IsFlushing() ? account.flushing_bytes : 0);
   for (size_t slot = 0; slot < machine::kColumnCount; ++slot) {
     const auto column = static_cast<Column>(slot);
     const std::string end = PrefixEnd(prefixes.Of(column));
@@ -329,9 +307,7 @@ absl::Status OpenStore::Write(Fiber& fiber,
     if (is_tried) RETURN_IF_ERROR(StartFlush());
     return absl::ResourceExhaustedError("what is in memory has to be flushed first");
   }
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  options.no_slowdown = true;
+  const rocksdb::WriteOptions options = UnloggedWrite();
   rocksdb::Status status;
   if (reader_.offload() != nullptr && batch_.Count() > kRowsWrittenHere) {
     // (Others may use batch_ meanwhile.)
@@ -341,14 +317,42 @@ absl::Status OpenStore::Write(Fiber& fiber,
   } else {
     status = database_->db->Write(options, &batch_);
   }
+  return AfterWrite(status);
+}
+
+absl::Status OpenStore::AfterWrite(const rocksdb::Status& status) {
+  if (status.ok()) return absl::OkStatus();
   if (status.IsIncomplete()) return FromRocks(status);
-  if (!status.ok()) {
-    if (failed_.ok()) Fail(FromRocks(status));
-    return RefusalToWrite();
+  if (failed_.ok()) Fail(FromRocks(status));
+  return RefusalToWrite();
+}
+
+// Also when memory is full: the flush that makes room needs these rows.
+absl::Status OpenStore::WriteDeferred(GroupId group, GroupAccount& account) {
+  if (account.deferred.empty()) return absl::OkStatus();
+  RETURN_IF_ERROR(RefusalToWrite());
+  const std::string prefix = GroupPrefix(group);
+  rocksdb::WriteBatch batch;
+  for (const auto& [key, value] : account.deferred.rows()) {
+    CHECK(
+        batch.Put(reader_.handle(Column::kSystem), ToSlice(PrefixedKey(prefix, key).bytes()), value)
+            .ok());
   }
-  // (Whether that fails is for the next write: this one is done.)
-  if (database_->memory->mutable_memtable_memory_usage() >= write_buffer_bytes_) (void)StartFlush();
+  RETURN_IF_ERROR(AfterWrite(database_->db->Write(UnloggedWrite(), &batch)));
+  account.unflushed_bytes += batch.GetDataSize();
+  account.deferred = {};
   return absl::OkStatus();
+}
+
+absl::Status OpenStore::WriteAllDeferred() {
+  for (auto& [group, account] : accounts_) RETURN_IF_ERROR(WriteDeferred(group, account));
+  return absl::OkStatus();
+}
+
+void OpenStore::FlushIfBufferIsFull() {
+  if (database_->memory->mutable_memtable_memory_usage() >= write_buffer_bytes_) {
+    StartFlush().IgnoreError();
+  }
 }
 
 bool OpenStore::LacksSpace() const {
@@ -390,6 +394,10 @@ bool OpenStore::CanFlushAgain() const {
 absl::Status OpenStore::StartFlush() {
   RETURN_IF_ERROR(RefusalToWrite());
   if (IsFlushing()) return absl::OkStatus();
+  // If compactions are behind, RocksDB refuses the rows, and the caller asks again later.
+  if (!mutant::Enabled(mutant::kM477FlushOmitsDeferredRows) && !WriteAllDeferred().ok()) {
+    return RefusalToWrite();
+  }
   const rocksdb::SequenceNumber latest = database_->db->GetLatestSequenceNumber();
   BackgroundErrors& errors = *database_->errors;
   const bool is_repeated = errors.flush_failed();
@@ -427,10 +435,14 @@ absl::Status OpenStore::StartFlush() {
 }
 
 absl::Status OpenStore::Flush(Fiber& fiber) {
-  const rocksdb::SequenceNumber wanted = database_->db->GetLatestSequenceNumber();
+  std::optional<rocksdb::SequenceNumber> wanted;
   for (;;) {
+    const absl::Status written = WriteAllDeferred();
+    if (written.ok() && !wanted) wanted = database_->db->GetLatestSequenceNumber();
     RETURN_IF_ERROR(StartFlush());
-    if (flush_asked_ >= wanted) break;
+    if (wanted && flush_asked_ >= *wanted) break;
+    // Compactions that lack space do not catch up, so there is nothing to wait for.
+    if (!written.ok() && LacksSpace()) return NoSpaceForFlush();
     fiber.SleepFor(kFlushPollMax);
   }
   // A memtable stops counting once its file is in the synced manifest. Later flushes may make this
@@ -438,10 +450,7 @@ absl::Status OpenStore::Flush(Fiber& fiber) {
   Duration pause = kFlushPollMin;
   while (Property(rocksdb::DB::Properties::kNumImmutableMemTable) != 0) {
     RETURN_IF_ERROR(RefusalToWrite());
-    if (database_->errors->flush_failed()) {
-      return absl::ResourceExhaustedError(
-          "there is no space for what is in memory; it stays there");
-    }
+    if (database_->errors->flush_failed()) return NoSpaceForFlush();
     fiber.SleepFor(pause);
     pause = std::min(2 * pause, kFlushPollMax);
   }
@@ -490,6 +499,7 @@ uint64_t OpenStore::Property(const std::string& name) const {
 uint64_t OpenStore::MemtableBytes() const {
   static const std::string kBehindAllKeys(64, '\xff');
   uint64_t sum = 0;
+  for (const auto& [group, account] : accounts_) sum += account.deferred.bytes();
   for (rocksdb::ColumnFamilyHandle* const column : database_->handles) {
     // Estimates, but of the same rows: what a row takes on average is right.
     uint64_t some_rows = 0;

@@ -13,14 +13,11 @@ using machine::Column;
 
 }  // namespace
 
-RocksTransaction::RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open)
-    : reader_(reader), prefixes_(std::move(prefixes)), is_open_(is_open) {
+RocksTransaction::RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open,
+                                   DeferredRows* deferred)
+    : reader_(reader), prefixes_(std::move(prefixes)), is_open_(is_open), deferred_(deferred) {
   CHECK(!is_open_) << "one transaction at a time";
   is_open_ = true;
-  for (size_t slot = 0; slot < overlays_.size(); ++slot) {
-    overlays_[slot] =
-        std::make_unique<WriteOverlay>(arena_, prefixes_.Of(static_cast<Column>(slot)));
-  }
 }
 
 RocksTransaction::~RocksTransaction() { is_open_ = false; }
@@ -28,7 +25,8 @@ RocksTransaction::~RocksTransaction() { is_open_ = false; }
 WriteOverlay& RocksTransaction::overlay(Column column) const {
   const auto slot = static_cast<size_t>(column);
   CHECK_LT(slot, machine::kColumnCount);
-  return *overlays_[slot];
+  std::optional<WriteOverlay>& changes = overlays_[slot];
+  return changes ? *changes : changes.emplace(arena_, prefixes_.Of(column));
 }
 
 absl::StatusOr<std::optional<std::string>> RocksTransaction::Get(Fiber& fiber, Column column,
@@ -39,11 +37,21 @@ absl::StatusOr<std::optional<std::string>> RocksTransaction::Get(Fiber& fiber, C
     return std::optional<std::string>(std::string(*change->value));
   }
   if (above.RangeOver(key)) return std::optional<std::string>();
+  if (column == Column::kSystem && deferred_ != nullptr) {
+    if (const std::string* const value = deferred_->Find(key)) return std::optional(*value);
+  }
   return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), nullptr);
 }
 
 std::unique_ptr<machine::Iterator> RocksTransaction::NewIterator(Column column) const {
-  return std::make_unique<MergedIterator>(reader_, column, prefixes_.Of(column), overlay(column));
+  WriteOverlay& above = overlay(column);
+  if (column == Column::kSystem && deferred_ != nullptr) {
+    // Putting the visible ones again changes nothing, and leaves two layers to merge.
+    for (const auto& [key, value] : deferred_->rows()) {
+      if (!above.Find(key) && !above.RangeOver(key)) above.Put(key, value);
+    }
+  }
+  return std::make_unique<MergedIterator>(reader_, column, prefixes_.Of(column), above);
 }
 
 void RocksTransaction::Put(Column column, std::string_view key, std::string_view value) {
@@ -56,10 +64,39 @@ void RocksTransaction::DeleteRange(Column column, std::string_view begin, std::s
   overlay(column).DeleteRange(begin, end);
 }
 
-absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch) const {
+bool RocksTransaction::CanDefer() const {
+  size_t rows = 0;
+  for (const std::optional<WriteOverlay>& changes : overlays_) {
+    if (!changes) continue;
+    // A range may hold any number of rows.
+    if (changes->has_ranges()) return false;
+    rows += changes->changes_max();
+  }
+  if (deferred_ == nullptr || rows > kDeferringRowsMax) return false;
+  bool deletes = false;
+  size_t bytes = 0;
+  const auto count = [&](const WriteOverlay::Change& change) {
+    deletes = deletes || !change.value;
+    bytes += change.key.size() + change.value.value_or("").size();
+  };
+  const WriteOverlay& system = overlay(Column::kSystem);
+  system.ForEach(nullptr, count, WriteOverlay::Order::kAny);
+  return !deletes && deferred_->HasRoomFor(system.changes_max(), bytes);
+}
+
+void RocksTransaction::Defer() const {
+  const auto put = [this](const WriteOverlay::Change& change) {
+    deferred_->Put(change.key.substr(kPrefixBytes), *change.value);
+  };
+  overlay(Column::kSystem).ForEach(nullptr, put, WriteOverlay::Order::kAny);
+}
+
+absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch,
+                                        bool omits_system) const {
   absl::Status status;
   for (size_t slot = 0; slot < overlays_.size(); ++slot) {
     const auto column = static_cast<Column>(slot);
+    if (!overlays_[slot] || (omits_system && column == Column::kSystem)) continue;
     rocksdb::ColumnFamilyHandle* const to = reader_.handle(column);
     const auto delete_rows = [&](const WriteOverlay::Range& range) {
       RocksCursor rows(reader_, column, prefixes_.Of(column), nullptr);

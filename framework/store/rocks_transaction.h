@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "framework/machine/ordered_store.h"
+#include "framework/store/deferred_rows.h"
 #include "framework/store/rocks_reader.h"
 #include "framework/store/write_overlay.h"
 
@@ -22,8 +23,13 @@ namespace lockstep::store {
 // is open, so no snapshot is needed.
 class RocksTransaction final : public machine::StoreTransaction {
  public:
-  // `is_open` is the group's mark that a transaction exists.
-  RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open);
+  // A larger transaction defers nothing.
+  static constexpr size_t kDeferringRowsMax = 1024;
+
+  // `is_open` is the group's mark that a transaction exists. `deferred` is the group's too, or
+  // null.
+  RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open,
+                   DeferredRows* deferred = nullptr);
   ~RocksTransaction() override;
 
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
@@ -35,7 +41,12 @@ class RocksTransaction final : public machine::StoreTransaction {
 
   // Everything collected so far. A deleted range becomes the deletion of each row in it: there are
   // no range tombstones (rocks_reader.cc says why). Does not suspend.
-  absl::Status AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch) const;
+  absl::Status AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch, bool omits_system = false) const;
+  // Whether the transaction is small, and all its changes of Column::kSystem are puts that fit
+  // among the deferred rows.
+  bool CanDefer() const;
+  // Puts them there. REQUIRES: CanDefer().
+  void Defer() const;
   const GroupPrefixes& prefixes() const { return prefixes_; }
 
  private:
@@ -44,8 +55,9 @@ class RocksTransaction final : public machine::StoreTransaction {
   const RocksReader& reader_;
   const GroupPrefixes prefixes_;
   bool& is_open_;
-  ByteArena arena_;
-  std::array<std::unique_ptr<WriteOverlay>, machine::kColumnCount> overlays_;
+  DeferredRows* const deferred_;
+  mutable ByteArena arena_;
+  mutable std::array<std::optional<WriteOverlay>, machine::kColumnCount> overlays_;  // made on use
 };
 
 // A walk over a column with a batch's changes on top.
@@ -56,9 +68,10 @@ class RocksTransaction final : public machine::StoreTransaction {
 //   2. key_ and value_ point into base_'s position or into the overlay's arena.
 class MergedIterator final : public machine::Iterator {
  public:
+  // Without a snapshot the base is the latest state.
   MergedIterator(const RocksReader& reader, machine::Column column, std::string_view prefix,
-                 const WriteOverlay& overlay)
-      : base_(reader, column, prefix, nullptr), overlay_(overlay) {}
+                 const WriteOverlay& overlay, const rocksdb::Snapshot* snapshot = nullptr)
+      : base_(reader, column, prefix, snapshot), overlay_(overlay) {}
 
   void Seek(Fiber& fiber, std::string_view key) override;
   void SeekBefore(Fiber& fiber, std::string_view key) override;

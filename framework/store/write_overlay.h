@@ -82,6 +82,9 @@ class WriteOverlay final {
                const std::function<void(const Change&)>& on_change,
                Order order = Order::kByKey) const;
   bool empty() const { return latest_.empty() && changes_.empty() && ranges_.empty(); }
+  bool has_ranges() const { return !ranges_.empty(); }
+  // At least the number of keys that have a change.
+  size_t changes_max() const { return latest_.size() + changes_.size(); }
 
  private:
   using Changes = absl::btree_map<std::string_view, std::optional<std::string_view>>;

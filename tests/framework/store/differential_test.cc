@@ -133,7 +133,9 @@ class Subject final {
       return "";
     }
     if (operation.kind == Kind::kScanPinned) {
-      return pinned_ == nullptr ? "" : Show(Scan(fiber, *pinned_, operation.column));
+      if (pinned_ == nullptr) return "";
+      return Read(fiber, *pinned_, operation.column, operation.key).value_or("nothing") + "/" +
+             Show(Scan(fiber, *pinned_, operation.column));
     }
     for (auto& at : walks_) at = nullptr;
     if (operation.kind == Kind::kCommit) {

@@ -1,0 +1,60 @@
+#include "framework/store/deferred_rows.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "framework/store/mutants.h"
+
+namespace lockstep::store {
+namespace {
+
+// How many of the first rows have `bytes_max` together. Nothing: all of them have less.
+std::optional<size_t> RowsThatFill(const std::vector<machine::Row>& rows, size_t bytes_max) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    bytes += rows[i].key.size() + rows[i].value.size();
+    if (bytes >= bytes_max) return i + 1;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+void DeferredRows::Put(std::string_view key, std::string_view value) {
+  const bool is_pinned =
+      rows_.use_count() > 1 && !mutant::Enabled(mutant::kM478DeferredRowsNotPinned);
+  if (rows_ == nullptr || is_pinned) {
+    rows_ = std::make_shared<std::vector<machine::Row>>(rows().begin(), rows().end());
+  }
+  auto row = std::ranges::find(*rows_, key, &machine::Row::key);
+  if (row == rows_->end()) {
+    row = rows_->insert(row, {std::string(key), {}});
+    bytes_ += key.size();
+  }
+  bytes_ = bytes_ - row->value.size() + value.size();
+  row->value = value;
+}
+
+const std::string* DeferredRows::Find(std::string_view key) const {
+  const std::span<const machine::Row> all = rows();
+  const auto row = std::ranges::find(all, key, &machine::Row::key);
+  return row == all.end() ? nullptr : &row->value;
+}
+
+void DeferredRows::MergeInto(std::vector<machine::Row>& chunk, std::string_view from,
+                             size_t bytes_max) const {
+  // Rows that were not read may follow a full chunk.
+  const bool is_last = !RowsThatFill(chunk, bytes_max);
+  for (const machine::Row& row : rows()) {
+    if (row.key < from || (!is_last && row.key > chunk.back().key)) continue;
+    const auto at = std::ranges::lower_bound(chunk, row.key, {}, &machine::Row::key);
+    if (at != chunk.end() && at->key == row.key) {
+      at->value = row.value;
+    } else {
+      chunk.insert(at, row);
+    }
+  }
+  chunk.resize(RowsThatFill(chunk, bytes_max).value_or(chunk.size()));
+}
+
+}  // namespace lockstep::store

@@ -1,0 +1,103 @@
+#include "framework/store/rocks_view.h"
+
+#include <rocksdb/db.h>
+
+#include <utility>
+
+#include "framework/base/check.h"
+#include "framework/store/rocks_transaction.h"
+#include "framework/store/write_overlay.h"
+
+namespace lockstep::store {
+namespace {
+
+using machine::Column;
+
+class SnapshotIterator final : public machine::Iterator {
+ public:
+  SnapshotIterator(const RocksReader& reader, Column column, std::string_view prefix,
+                   const rocksdb::Snapshot* snapshot)
+      : cursor_(reader, column, prefix, snapshot) {}
+
+  void Seek(Fiber& fiber, std::string_view key) override { cursor_.Seek(fiber, key); }
+  void SeekBefore(Fiber& fiber, std::string_view key) override { cursor_.SeekBefore(fiber, key); }
+  void Next(Fiber& fiber) override { cursor_.Next(fiber); }
+  void Previous(Fiber& fiber) override { cursor_.Previous(fiber); }
+  bool Valid() const override { return cursor_.Valid(); }
+  std::string_view key() const override { return cursor_.key(); }
+  std::string_view value() const override { return cursor_.value(); }
+  absl::Status status() const override { return cursor_.status(); }
+
+ private:
+  RocksCursor cursor_;
+};
+
+class SnapshotView final : public machine::StoreView {
+ public:
+  SnapshotView(const RocksReader& reader, GroupPrefixes prefixes, DeferredRows deferred,
+               std::function<void(Column)> before_scan)
+      : reader_(reader),
+        prefixes_(std::move(prefixes)),
+        deferred_(std::move(deferred)),
+        before_scan_(std::move(before_scan)),
+        snapshot_(reader.db().GetSnapshot()) {
+    CHECK(snapshot_ != nullptr);
+  }
+  SnapshotView(const SnapshotView&) = delete;
+  SnapshotView& operator=(const SnapshotView&) = delete;
+  ~SnapshotView() override { reader_.db().ReleaseSnapshot(snapshot_); }
+
+  absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, Column column,
+                                                 std::string_view key) const override {
+    if (HasDeferred(column)) {
+      if (const std::string* const value = deferred_.Find(key)) return std::optional(*value);
+    }
+    return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), snapshot_);
+  }
+  absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
+      Fiber& fiber, Column column, const std::vector<std::string>& keys) const override {
+    if (HasDeferred(column)) return StoreView::GetMany(fiber, column, keys);
+    return reader_.GetMany(fiber, column, prefixes_.Of(column), keys, snapshot_);
+  }
+  absl::StatusOr<std::vector<machine::Row>> ReadRows(Fiber& fiber, Column column,
+                                                     std::string_view from,
+                                                     size_t bytes_max) const override {
+    auto rows = reader_.ReadRows(fiber, column, prefixes_.Of(column), from, bytes_max, snapshot_);
+    if (rows.ok() && HasDeferred(column)) deferred_.MergeInto(*rows, from, bytes_max);
+    return rows;
+  }
+  std::unique_ptr<machine::Iterator> NewIterator(Column column) const override {
+    before_scan_(column);
+    const std::string& prefix = prefixes_.Of(column);
+    if (!HasDeferred(column)) {
+      return std::make_unique<SnapshotIterator>(reader_, column, prefix, snapshot_);
+    }
+    if (sorted_deferred_ == nullptr) {
+      sorted_deferred_ = std::make_unique<WriteOverlay>(arena_, prefix);
+      for (const auto& [key, value] : deferred_.rows()) sorted_deferred_->Put(key, value);
+    }
+    return std::make_unique<MergedIterator>(reader_, column, prefix, *sorted_deferred_, snapshot_);
+  }
+
+ private:
+  bool HasDeferred(Column column) const { return column == Column::kSystem && !deferred_.empty(); }
+
+  const RocksReader& reader_;
+  const GroupPrefixes prefixes_;
+  const DeferredRows deferred_;
+  const std::function<void(Column)> before_scan_;
+  const rocksdb::Snapshot* const snapshot_;
+  mutable ByteArena arena_;
+  mutable std::unique_ptr<WriteOverlay> sorted_deferred_;  // made for the first iterator
+};
+
+}  // namespace
+
+std::unique_ptr<machine::StoreView> PinView(const RocksReader& reader, GroupPrefixes prefixes,
+                                            DeferredRows deferred,
+                                            std::function<void(Column)> before_scan) {
+  return std::make_unique<SnapshotView>(reader, std::move(prefixes), std::move(deferred),
+                                        std::move(before_scan));
+}
+
+}  // namespace lockstep::store
