@@ -27,13 +27,13 @@ void CatalogFollower::AwaitFounding(Fiber& fiber, replica::GroupHost& host) {
   host.Open({SystemGroup(std::move(founders))});
 }
 
-absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Read(Fiber& fiber, const char* prefix) {
-  return RowsOfAnswer(system_.Query(fiber, RowsQuery(prefix), replica::Consistency::kSerializable,
+absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Read(Fiber& fiber, std::string query) {
+  return RowsOfAnswer(system_.Query(fiber, std::move(query), replica::Consistency::kSerializable,
                                     fiber.now() + replica::kLocalTimeout));
 }
 
 absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Load(Fiber& fiber) {
-  ASSIGN_OR_RETURN(std::vector<SystemRow> rows, Read(fiber, kRowsPrefix));
+  ASSIGN_OR_RETURN(std::vector<SystemRow> rows, Read(fiber, RowsQuery(kRowsPrefix)));
   ASSIGN_OR_RETURN(Catalog catalog, ParseCatalog(rows));
   if (catalog.revision > catalog_.revision) {
     catalog_ = std::move(catalog);
@@ -48,7 +48,7 @@ void CatalogFollower::Follow(Fiber& fiber, replica::GroupHost& host) {
     const absl::StatusOr<raft::Index> applied =
         system_.AwaitApplied(fiber, seen + 1, fiber.now() + kFollowTimeout);
     // Most entries raise the clock's bound, and leave the catalog as it is.
-    absl::StatusOr<std::vector<SystemRow>> rows = Read(fiber, kCatalogKey);
+    absl::StatusOr<std::vector<SystemRow>> rows = Read(fiber, RowQuery(kCatalogKey));
     if (rows.ok() && !rows->empty() && rows->front().revision > catalog_.revision)
       rows = Load(fiber);
     if (absl::IsDataLoss(rows.status())) {

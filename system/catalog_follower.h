@@ -51,7 +51,7 @@ class CatalogFollower final {
  private:
   // Empty: there are none, or this node cannot tell.
   std::vector<NodeId> Founders(Fiber& fiber);
-  absl::StatusOr<std::vector<SystemRow>> Read(Fiber& fiber, const char* prefix);
+  absl::StatusOr<std::vector<SystemRow>> Read(Fiber& fiber, std::string query);
   absl::StatusOr<std::vector<SystemRow>> Load(Fiber& fiber);
 
   replica::GroupClient main_;

@@ -55,22 +55,24 @@ absl::Status ClusterRows::WriteNodes(Fiber& fiber) {
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, system.Status(fiber, deadline));
   if (status.role != raft::Role::kLeader) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto list, follower_.main().Members(fiber, deadline));
-  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,
-                   RowsOfAnswer(system.Query(fiber, RowsQuery(kClusterPrefix),
-                                             replica::Consistency::kSerializable, deadline)));
-  std::map<std::string, std::string> wanted = {{kMembersVersionKey, SortableNumber(list->version)}};
+  const auto read = [&](std::string query) {
+    return RowsOfAnswer(
+        system.Query(fiber, std::move(query), replica::Consistency::kSerializable, deadline));
+  };
+  const std::string version = SortableNumber(list->version);
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> stored, read(RowQuery(kMembersVersionKey)));
+  // This node's list may be the older one.
+  if (!stored.empty() && stored.front().value >= version) return absl::OkStatus();
+  const int64_t revision = stored.empty() ? 0 : stored.front().revision;
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows, read(RowsQuery(kClusterPrefix)));
+  std::map<std::string, std::string> wanted = {{kMembersVersionKey, version}};
   for (const replica::Member& member : list->members) {
     wanted[absl::StrFormat("%snodes/%016x", kClusterPrefix, member.id.value())] =
         NodeRow(member, peer_scheme_);
   }
   SystemChange change{{wanted.begin(), wanted.end()}};
-  int64_t revision = 0;
   for (const SystemRow& row : rows) {
     if (!wanted.contains(row.key)) change.deletes.push_back(row.key);
-    if (row.key != kMembersVersionKey) continue;
-    // This node's list may be the older one.
-    if (row.value >= wanted[row.key]) return absl::OkStatus();
-    revision = row.revision;
   }
   return system
       .Propose(fiber, ChangeIfUnchangedCommand(change, kMembersVersionKey, revision), deadline,

@@ -40,6 +40,12 @@ std::string RowsQuery(const std::string& prefix) {
   return kv::EncodeCommand(kv::CommandKind::kRange, range);
 }
 
+std::string RowQuery(const std::string& key) {
+  etcdserverpb::RangeRequest range;
+  range.set_key(key);
+  return kv::EncodeCommand(kv::CommandKind::kRange, range);
+}
+
 absl::StatusOr<std::vector<SystemRow>> RowsOfAnswer(const absl::StatusOr<std::string>& answer) {
   ASSIGN_OR_RETURN(const auto response, ResponseOf<etcdserverpb::RangeResponse>(answer));
   std::vector<SystemRow> rows;

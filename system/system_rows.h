@@ -23,6 +23,9 @@ struct SystemRow final {
 // A query for the rows whose keys begin so, and its answer. REQUIRES: the prefix is ASCII, not
 // empty.
 std::string RowsQuery(const std::string& prefix);
+// For one key. Whoever polls uses this: a scan first sorts the new keys of all groups of the shard,
+// which takes milliseconds under load.
+std::string RowQuery(const std::string& key);
 absl::StatusOr<std::vector<SystemRow>> RowsOfAnswer(const absl::StatusOr<std::string>& answer);
 
 // One transaction.
