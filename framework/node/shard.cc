@@ -185,9 +185,21 @@ absl::Status Shard::CompactLogs(Fiber& fiber) {
     // A read may have met damage that nobody else is told of.
     if (absl::Status status = store_.health(); absl::IsDataLoss(status)) return status;
     const LogPressure pressure = PressureOfLogs();
-    for (auto& [id, replica] : groups_) RETURN_IF_ERROR(replica->CompactLog(fiber, pressure));
+    const bool is_due = AreLogsDue();
+    for (auto& [id, replica] : groups_) {
+      RETURN_IF_ERROR(replica->CompactLog(fiber, pressure, is_due));
+    }
+    if (is_due && AreLogsDue()) RETURN_IF_ERROR(StartFlushIfThereIsSpace(store_));
     RETURN_IF_ERROR(TrimLog(fiber, pressure));
   }
+}
+
+// Groups that share a load are cut as often as one group with all of it. Later cuts would stall the
+// loop for longer, and drop more segments at once than can be recycled.
+bool Shard::AreLogsDue() const {
+  double shares = 0;
+  for (const auto& [id, replica] : groups_) shares += replica->unflushed_share();
+  return groups_.size() > 1 && shares >= 1;
 }
 
 // Segments go oldest first: whoever writes next to nothing keeps all that the others write, until
@@ -369,8 +381,13 @@ ShardCounts Shard::counts() const {
 }
 
 Replica* Shard::group(GroupId id) {
-  const auto it = groups_.find(id);
-  return it == groups_.end() ? nullptr : it->second.get();
+  auto& [known, replica] = recent_groups_[id.value() % recent_groups_.size()];
+  if (replica == nullptr || known != id) {
+    const auto it = groups_.find(id);
+    known = id;
+    replica = it == groups_.end() ? nullptr : it->second.get();
+  }
+  return replica;
 }
 
 std::vector<GroupId> Shard::group_ids() const {

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_SHARD_H_
 #define LOCKSTEP_FRAMEWORK_NODE_SHARD_H_
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
@@ -168,6 +169,7 @@ class Shard final : private PeerHandler, public PeerLink {
   // The peers that are dialed follow what is known.
   void FollowMembers();
   LogPressure PressureOfLogs() const;
+  bool AreLogsDue() const;
   LogPressure PressureOfSegments(MonoTime now) const;
   void DialPeers();
   // The first failure is the shard's.
@@ -190,6 +192,8 @@ class Shard final : private PeerHandler, public PeerLink {
   uint64_t late_heartbeats_ = 0;
   std::map<GroupId, RecoveredGroup> recovered_;
   Pulse::Groups groups_;
+  // A cache of groups_, in which each message is looked up three times. No group is ever removed.
+  std::array<std::pair<GroupId, Replica*>, 64> recent_groups_{};
   Pulse pulse_;
   absl::Status failure_;
   fiber::Event failed_;

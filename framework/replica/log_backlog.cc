@@ -75,14 +75,20 @@ bool LogBacklog::IsNeeded(raft::Index index) const {
   });
 }
 
-absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure) {
+double LogBacklog::unflushed_share() const {
+  return static_cast<double>(parts_.raft.log_bytes_behind(flushed_)) /
+         static_cast<double>(bytes_retained_);
+}
+
+absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, bool is_shard_due) {
   raft::Raft& raft = parts_.raft;
   pressure_ = pressure;
   KeepLogForFollowers();
   const uint64_t retained = raft.log_bytes();
   look_again_at_ = 2 * bytes_retained_;
   const bool eager = parts_.fault_points.Fire("replica.eager_compaction");
-  const bool is_due = retained >= bytes_retained_ || pressure != LogPressure::kNone;
+  const bool is_due = retained >= bytes_retained_ || pressure != LogPressure::kNone ||
+                      (is_shard_due && retained > 0);
   // Before anything is read: there may be thousands of groups.
   if (!is_due && !eager) return false;
   raft::SnapshotMeta flushed;

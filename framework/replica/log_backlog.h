@@ -61,8 +61,11 @@ class LogBacklog final {
   // True once when so much was added that Compact should not wait for its next turn.
   bool HasGrownFast();
   // Forgets what the flushed state covers, unless followers are about to need it. Returns whether a
-  // flush of the store would let it forget more. Suspends.
-  absl::StatusOr<bool> Compact(Fiber& fiber, LogPressure pressure);
+  // flush of the store would let it forget more. `is_shard_due`: also if this group alone holds
+  // little. Suspends.
+  absl::StatusOr<bool> Compact(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
+  // The entries that are not known to be flushed, as a multiple of `bytes_retained`.
+  double unflushed_share() const;
 
   // Whether requests may go before a snapshot as of `taken`, of which `sent` of about `whole` bytes
   // are on their way: the log will still have what follows it when it has arrived.

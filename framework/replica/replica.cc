@@ -511,8 +511,8 @@ HeldBytes Replica::held() const {
           proposals.bytes_max, proposals_.request_count(), proposals.count_max};
 }
 
-absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure) {
-  ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure));
+absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due) {
+  ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure, is_shard_due));
   proposals_.OnLogCut();
   return wants_flush ? StartFlushIfThereIsSpace(store_) : absl::OkStatus();
 }

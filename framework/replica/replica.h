@@ -260,7 +260,9 @@ class Replica final : private ApplySink, private EffectListener {
   // True if there is nothing to tick for; PeerLink::OnAwake says when there is again.
   bool FallAsleep();
   // Lets the log forget what the flushed state covers; asks for a flush if it retains too much.
-  absl::Status CompactLog(Fiber& fiber, LogPressure pressure);
+  // LogBacklog explains `is_shard_due` and the share.
+  absl::Status CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
+  double unflushed_share() const { return backlog_->unflushed_share(); }
 
   // See LogBacklog.
   bool SnapshotMayWait(raft::Index taken, uint64_t sent, uint64_t whole) const {

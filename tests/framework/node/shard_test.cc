@@ -75,6 +75,7 @@ class ShardTest : public testing::Test, protected runtime::Clock, protected runt
         of_group.group = group;
         of_group.raft.heartbeat_ticks = 3;
         of_group.raft.election_ticks = 20;
+        of_group.log_bytes_retained = log_bytes_retained_;
         of_group.members = *members_;
         for (const Member& member : members_->members)
           of_group.bootstrap.voters.push_back(member.id);
@@ -119,6 +120,7 @@ class ShardTest : public testing::Test, protected runtime::Clock, protected runt
   DirectMailbox mailbox_;
   NoTrace trace_;
   uint64_t drawn_ = 0;
+  uint64_t log_bytes_retained_ = 0;
   std::shared_ptr<const MemberList> members_;
   std::vector<std::unique_ptr<Node>> nodes_;
 };
@@ -137,6 +139,27 @@ TEST_F(ShardTest, GroupsShareALogAndComeBackFromIt) {
   Boot(node, {kFirst, kSecond});
   EXPECT_EQ(Propose(node, kFirst, "c").value(), "ac");
   EXPECT_EQ(Propose(node, kSecond, "d").value(), "bd");
+}
+
+TEST_F(ShardTest, GroupsThatShareALoadAreCutAsOftenAsOne) {
+  log_bytes_retained_ = 10'000;
+  // The last one has the place of the first in the shard's cache of groups.
+  const std::vector<GroupId> groups = {kFirst, kSecond, GroupId(65)};
+  Start(1, groups);
+  Node& node = *nodes_[0];
+  const std::string command(4000, 'x');
+  const auto held_after_a_write = [&](GroupId group) {
+    EXPECT_EQ(Propose(node, group, command).value(), command);
+    return Run([&](Fiber& fiber) {
+      fiber.SleepFor(3 * kLogCompactionInterval);
+      size_t bytes = 0;
+      for (const GroupId id : groups) bytes += node.shard->group(id)->raft().log_bytes();
+      return bytes;
+    });
+  };
+  EXPECT_GT(held_after_a_write(groups[0]), 4000U);
+  EXPECT_GT(held_after_a_write(groups[1]), 8000U);
+  EXPECT_EQ(held_after_a_write(groups[2]), 0U);
 }
 
 TEST_F(ShardTest, NodesAnswerForEachOtherAndGoOnWithoutOne) {
