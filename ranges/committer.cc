@@ -1,6 +1,9 @@
 #include "ranges/committer.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 
@@ -13,6 +16,8 @@
 
 namespace lockstep::ranges {
 namespace {
+
+using google::protobuf::Arena;
 
 constexpr Duration kFirstRetryPause = Milliseconds(1);
 constexpr Duration kLastRetryPause = Milliseconds(100);
@@ -59,7 +64,7 @@ class Committer::Attempt final {
  private:
   struct Piece final {
     const Partition* partition = nullptr;
-    internal::Command command;
+    internal::Command* command = nullptr;  // in arena_
   };
 
   // The part in that partition, whose anchor is `key` at most.
@@ -69,8 +74,10 @@ class Committer::Attempt final {
     };
     auto at = std::lower_bound(pieces_.begin(), pieces_.end(), partition, precedes);
     const bool is_new = at == pieces_.end() || at->partition != partition;
-    if (is_new) at = pieces_.insert(at, {partition, {}});
-    internal::Part& part = *at->command.mutable_part();
+    if (is_new) {
+      at = pieces_.insert(at, {partition, Arena::CreateMessage<internal::Command>(&arena_)});
+    }
+    internal::Part& part = *at->command->mutable_part();
     if (is_new || key < part.anchor()) part.set_anchor(key);
     return part;
   }
@@ -92,14 +99,14 @@ class Committer::Attempt final {
                                                      ": split it"));
     }
     for (Piece& piece : pieces_) {
-      internal::Part& part = *piece.command.mutable_part();
+      internal::Part& part = *piece.command->mutable_part();
       part.set_id(id_);
       part.set_read_stamp(request_.read_stamp());
       part.set_sent_once(request_.sent_once());
       if (pieces_.size() == 1) {
         part.clear_anchor();
       } else {
-        for (const Piece& other : pieces_) part.add_anchors(other.command.part().anchor());
+        for (const Piece& other : pieces_) part.add_anchors(other.command->part().anchor());
       }
     }
     return absl::OkStatus();
@@ -126,11 +133,11 @@ class Committer::Attempt final {
     gateway_.concluder.OnWrite(*piece.partition);
     for (;;) {
       absl::StatusOr<internal::Result> answer =
-          gateway_.partitions.Propose(fiber, *piece.partition, piece.command, until);
+          gateway_.partitions.Propose(fiber, *piece.partition, *piece.command, until);
       const auto code = answer.ok() ? answer->code() : internal::Result::MALFORMED;
       if (code == internal::Result::CONFLICT &&
           mutant::Enabled(mutant::kM454ConflictRepeatedBlindly)) {
-        piece.command.mutable_part()->set_read_stamp(answer->stamp());
+        piece.command->mutable_part()->set_read_stamp(answer->stamp());
         continue;
       }
       if (code == internal::Result::LOCKED && refusal_.ok() &&
@@ -147,7 +154,7 @@ class Committer::Attempt final {
   absl::StatusOr<Decision> SettleOthers(Fiber& fiber) {
     InParallel(fiber, pieces_.size(), [&](Fiber& own, size_t i) {
       if (IsYes(answers_[i])) return;
-      const internal::Part& part = pieces_[i].command.part();
+      const internal::Part& part = pieces_[i].command->part();
       const std::string& key = pieces_.size() == 1 ? part.writes(0).key() : part.anchor();
       if (silent_.empty() && !answers_[i].ok()) silent_ = pieces_[i].partition->Name();
       answers_[i] = gateway_.settler.SettlePart(own, *pieces_[i].partition, id_, key, deadline_);
@@ -214,6 +221,9 @@ class Committer::Attempt final {
   const v1::CommitRequest& request_;
   const std::string& id_;
   const MonoTime deadline_;
+  // Room for the messages of a small transaction, which would take a dozen allocations.
+  alignas(std::max_align_t) std::array<char, 768> first_block_{};
+  Arena arena_{first_block_.data(), first_block_.size()};
   std::vector<Piece> pieces_;  // in key order
   std::vector<absl::StatusOr<internal::Result>> answers_;
   absl::Status refusal_;  // of the first part that has certainly not voted
