@@ -23,7 +23,12 @@ PeerCertificates::PeerCertificates(World& world)
 edge::TlsCredentials PeerCertificates::Issue(const std::string& host) {
   const WallTime now = TrueWallTime(world_);
   if (!issuer_) issuer_ = edge::TlsIssuer::Create(Around(now, kYears, "simulated authority"));
-  return issuer_->Issue(Around(now, healed_ ? kYears : lasts_, host));
+  const Duration lasts = healed_ ? kYears : lasts_;
+  Issued& issued = issued_[host];
+  // OpenSSL takes milliseconds to issue and load one.
+  if (now - issued.renewed_at >= lasts / 16)
+    issued = {issuer_->Issue(Around(now, lasts, host)), now};
+  return issued.credentials;
 }
 
 replica::NodeTls PeerCertificates::For(const std::string& host) {
