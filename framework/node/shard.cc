@@ -197,9 +197,9 @@ absl::Status Shard::CompactLogs(Fiber& fiber) {
 // Groups that share a load are cut as often as one group with all of it. Later cuts would stall the
 // loop for longer, and drop more segments at once than can be recycled.
 bool Shard::AreLogsDue() const {
-  double shares = 0;
+  uint64_t shares = 0;
   for (const auto& [id, replica] : groups_) shares += replica->unflushed_share();
-  return groups_.size() > 1 && shares >= 1;
+  return groups_.size() > 1 && shares >= LogBacklog::kWholeShare;
 }
 
 // Segments go oldest first: whoever writes next to nothing keeps all that the others write, until

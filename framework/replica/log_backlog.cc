@@ -75,9 +75,8 @@ bool LogBacklog::IsNeeded(raft::Index index) const {
   });
 }
 
-double LogBacklog::unflushed_share() const {
-  return static_cast<double>(parts_.raft.log_bytes_behind(flushed_)) /
-         static_cast<double>(bytes_retained_);
+uint64_t LogBacklog::unflushed_share() const {
+  return parts_.raft.log_bytes_behind(flushed_) * kWholeShare / bytes_retained_;
 }
 
 absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, bool is_shard_due) {

@@ -64,8 +64,9 @@ class LogBacklog final {
   // flush of the store would let it forget more. `is_shard_due`: also if this group alone holds
   // little. Suspends.
   absl::StatusOr<bool> Compact(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
-  // The entries that are not known to be flushed, as a multiple of `bytes_retained`.
-  double unflushed_share() const;
+  // The entries that are not known to be flushed, in millionths of `bytes_retained`.
+  static constexpr uint64_t kWholeShare = 1'000'000;
+  uint64_t unflushed_share() const;
 
   // Whether requests may go before a snapshot as of `taken`, of which `sent` of about `whole` bytes
   // are on their way: the log will still have what follows it when it has arrived.

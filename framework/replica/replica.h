@@ -262,7 +262,7 @@ class Replica final : private ApplySink, private EffectListener {
   // Lets the log forget what the flushed state covers; asks for a flush if it retains too much.
   // LogBacklog explains `is_shard_due` and the share.
   absl::Status CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
-  double unflushed_share() const { return backlog_->unflushed_share(); }
+  uint64_t unflushed_share() const { return backlog_->unflushed_share(); }
 
   // See LogBacklog.
   bool SnapshotMayWait(raft::Index taken, uint64_t sent, uint64_t whole) const {

@@ -131,7 +131,8 @@ TEST_F(DeferredRowsTest, AFlushWaitsWhileRocksDbRefusesThem) {
     const int threads = options_.env->GetBackgroundThreads(rocksdb::Env::LOW);
     options_.env->SetBackgroundThreads(0, rocksdb::Env::LOW);
     int count = 0;
-    while (count < 100 && Count(fiber, *group_, ++count).ok()) CHECK_OK(store_->Flush(fiber));
+    for (; count < 100 && Count(fiber, *group_, count).ok(); ++count)
+      CHECK_OK(store_->Flush(fiber));
     EXPECT_LT(count, 100);
     PutSystem(fiber, "waiting", "1");
     EXPECT_TRUE(store_->StartFlush().ok());

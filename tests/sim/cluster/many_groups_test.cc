@@ -147,10 +147,16 @@ uint64_t KeptBesideABusyGroup(const SmallCluster::Adjust& adjust) {
 }
 
 TEST(ManyGroups, ABusyOnesLogIsNotKeptForThoseThatWriteNothing) {
+  EXPECT_LT(KeptBesideABusyGroup([](replica::NodeOptions&) {}), 1'000'000U);
+  // Where memory may hold all entries, the limits of the segments decide.
   const auto by_size = [](replica::NodeOptions& options) {
+    options.log_bytes_retained = 64 << 20;
     options.log.kept_bytes_max = 512 * 1024;
   };
-  const auto by_age = [](replica::NodeOptions& options) { options.log.kept_for_max = Seconds(2); };
+  const auto by_age = [](replica::NodeOptions& options) {
+    options.log_bytes_retained = 64 << 20;
+    options.log.kept_for_max = Seconds(2);
+  };
   EXPECT_LT(KeptBesideABusyGroup(by_size), 1'000'000u);
   EXPECT_LT(KeptBesideABusyGroup(by_age), 4'000'000u);
   mutant::Plant(mutant::kM241QuietGroupKeepsLog);
