@@ -178,7 +178,7 @@ TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
   EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsAVerdictOfACopysChange) {
-  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 306, 306), Not(IsEmpty()));
+  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 272, 272), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
