@@ -14,7 +14,7 @@ void Replica::OpenLeaderCalls() {
         [this](NodeId from, wire::Forward forward, std::optional<int64_t> first) {
           TakeForward(from, std::move(forward), first);
         },
-        [this] { Step(Core().Replicate()); });
+        [this] { Step(Core().Replicate()); }, [this] { GiveUpLeadership(); });
   } else if (options_.office == nullptr) {
     return;
   }

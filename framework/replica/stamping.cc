@@ -9,6 +9,8 @@ namespace {
 
 // Long enough for most elections of the clock's group.
 constexpr Duration kDrawTimeout = Seconds(2);
+// Two draws that time out.
+constexpr Duration kHandOverAfter = Seconds(3);
 
 }  // namespace
 
@@ -35,9 +37,23 @@ bool Stamping::AwaitDrawn(Fiber& fiber, MonoTime deadline) {
 std::optional<int64_t> Stamping::Draw(Fiber& fiber, uint64_t count) {
   if (raft_.role() != raft::Role::kLeader) return std::nullopt;
   const raft::Term term = raft_.term();
-  const absl::StatusOr<int64_t> first = draw_(fiber, count, fiber.now() + kDrawTimeout);
-  if (!first.ok() || raft_.term() != term) return std::nullopt;
+  const MonoTime asked = fiber.now();
+  const absl::StatusOr<int64_t> first = draw_(fiber, count, asked + kDrawTimeout);
+  if (raft_.term() != term) return std::nullopt;
+  if (!first.ok()) {
+    NoteFailure(asked, fiber.now());
+    return std::nullopt;
+  }
+  failing_term_ = raft::Term(0);
   return *first;
+}
+
+// Raft notices nothing: a leader without stamps appends nothing, and its heartbeats are answered.
+void Stamping::NoteFailure(MonoTime asked, MonoTime now) {
+  if (std::exchange(failing_term_, raft_.term()) != raft_.term()) failing_since_ = asked;
+  if (now - failing_since_ < kHandOverAfter) return;
+  failing_since_ = now;
+  hand_over_();
 }
 
 void Stamping::Run(Fiber& fiber) {

@@ -31,13 +31,15 @@ class Stamping final {
   // `first`: the stamp of the forward's first item. Nothing: there are none, so refuse it.
   using Deliver = std::function<void(NodeId from, wire::Forward, std::optional<int64_t> first)>;
 
-  // `replicate` is called behind the forwards of each draw.
+  // `replicate` is called behind the forwards of each draw. `hand_over` is called when this leader
+  // has had no stamps for seconds: another node may reach the clock.
   Stamping(const raft::Raft& raft, DrawStamps draw, Deliver deliver,
-           std::function<void()> replicate)
+           std::function<void()> replicate, std::function<void()> hand_over)
       : raft_(raft),
         draw_(std::move(draw)),
         deliver_(std::move(deliver)),
-        replicate_(std::move(replicate)) {}
+        replicate_(std::move(replicate)),
+        hand_over_(std::move(hand_over)) {}
 
   // Delivers the forward later, or at once without stamps if too much waits. Does not suspend.
   void Accept(NodeId from, wire::Forward forward);
@@ -54,11 +56,16 @@ class Stamping final {
   };
 
   std::optional<int64_t> Draw(Fiber& fiber, uint64_t count);
+  void NoteFailure(MonoTime asked, MonoTime now);
 
   const raft::Raft& raft_;
   DrawStamps draw_;
   Deliver deliver_;
   std::function<void()> replicate_;
+  std::function<void()> hand_over_;
+  // Since when all draws of that term have failed. Term 0: the last one has not.
+  raft::Term failing_term_;
+  MonoTime failing_since_;
   std::vector<Accepted> waiting_;
   size_t waiting_bytes_ = 0;
   uint64_t draws_begun_ = 0;

@@ -96,11 +96,31 @@ TEST_F(GroupStamps, EachEntryHasItsOwnStampDrawnAfterItWasAccepted) {
 }
 
 TEST_F(GroupStamps, WithoutAClockRequestsAreRefusedAndNothingIsAppended) {
+  for (const uint64_t id : {1, 2}) {
+    fails_ = true;
+    const raft::Index last = group_[1]->raft().last_index();
+    EXPECT_EQ(group_.Propose(id, "a", Seconds(3)), "<RESOURCE_EXHAUSTED>");
+    EXPECT_EQ(group_[1]->raft().last_index(), last);
+    // The outage ends before the leader would hand over.
+    fails_ = false;
+    EXPECT_EQ(group_.Propose(id, ""), "");
+  }
+}
+
+TEST_F(GroupStamps, ALeaderThatGetsNoStampsForSecondsHandsOver) {
+  for (int outage = 0; outage < 3; ++outage) {
+    fails_ = true;
+    EXPECT_EQ(group_.Propose(2, "x", Seconds(3)), "<RESOURCE_EXHAUSTED>");
+    fails_ = false;
+    EXPECT_EQ(group_.Propose(2, ""), "");
+    EXPECT_EQ(group_[2]->status().leader, NodeId(1)) << "short outages do not add up";
+  }
   fails_ = true;
-  const raft::Index last = group_[1]->raft().last_index();
-  EXPECT_EQ(group_.Propose(1, "a", Seconds(3)), "<RESOURCE_EXHAUSTED>");
-  EXPECT_EQ(group_.Propose(2, "b"), "<RESOURCE_EXHAUSTED>");
-  EXPECT_EQ(group_[1]->raft().last_index(), last);
+  const auto outcome = group_.BeginProposal(2, "a", Seconds(60));
+  group_.Pass(Seconds(5));
+  EXPECT_NE(group_[2]->status().leader, NodeId(1));
+  fails_ = false;
+  EXPECT_EQ(ReplicaGroup::Shown(group_.Finish(outcome)), "a");
 }
 
 TEST_F(GroupStamps, AStampOfAnEarlierTermIsNotUsed) {
