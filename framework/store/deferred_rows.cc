@@ -1,21 +1,25 @@
 #include "framework/store/deferred_rows.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "framework/store/mutants.h"
 
 namespace lockstep::store {
 namespace {
 
-// How many of the first rows have `bytes_max` together. Nothing: all of them have less.
-std::optional<size_t> RowsThatFill(const std::vector<machine::Row>& rows, size_t bytes_max) {
+struct Filling final {
+  size_t rows;
+  size_t missing_bytes;
+};
+
+// Takes rows from the front until they have `bytes_max` together.
+Filling Fill(const std::vector<machine::Row>& rows, size_t bytes_max) {
   size_t bytes = 0;
   for (size_t i = 0; i < rows.size(); ++i) {
     bytes += rows[i].key.size() + rows[i].value.size();
-    if (bytes >= bytes_max) return i + 1;
+    if (bytes >= bytes_max) return {i + 1, 0};
   }
-  return std::nullopt;
+  return {rows.size(), bytes_max - bytes};
 }
 
 }  // namespace
@@ -41,10 +45,10 @@ const std::string* DeferredRows::Find(std::string_view key) const {
   return row == all.end() ? nullptr : &row->value;
 }
 
-void DeferredRows::MergeInto(std::vector<machine::Row>& chunk, std::string_view from,
-                             size_t bytes_max) const {
+size_t DeferredRows::MergeInto(std::vector<machine::Row>& chunk, std::string_view from,
+                               size_t bytes_max) const {
   // Rows that were not read may follow a full chunk.
-  const bool is_last = !RowsThatFill(chunk, bytes_max);
+  const bool is_last = chunk.empty() || Fill(chunk, bytes_max).missing_bytes > 0;
   for (const machine::Row& row : rows()) {
     if (row.key < from || (!is_last && row.key > chunk.back().key)) continue;
     const auto at = std::ranges::lower_bound(chunk, row.key, {}, &machine::Row::key);
@@ -54,7 +58,9 @@ void DeferredRows::MergeInto(std::vector<machine::Row>& chunk, std::string_view 
       chunk.insert(at, row);
     }
   }
-  chunk.resize(RowsThatFill(chunk, bytes_max).value_or(chunk.size()));
+  const Filling filling = Fill(chunk, bytes_max);
+  chunk.resize(filling.rows);
+  return is_last ? 0 : filling.missing_bytes;
 }
 
 }  // namespace lockstep::store

@@ -36,9 +36,9 @@ class DeferredRows final {
   std::span<const machine::Row> rows() const {
     return rows_ == nullptr ? std::span<const machine::Row>() : *rows_;
   }
-  // Turns what StoreView::ReadRows found without these rows into its result with them. That may
-  // have fewer bytes than were asked for, and is empty only at the end.
-  void MergeInto(std::vector<machine::Row>& chunk, std::string_view from, size_t bytes_max) const;
+  // Turns what StoreView::ReadRows found without these rows into its result with them. Returns how
+  // many bytes must still be read, because shorter values replaced stored ones.
+  size_t MergeInto(std::vector<machine::Row>& chunk, std::string_view from, size_t bytes_max) const;
   bool empty() const { return rows_ == nullptr; }
   size_t bytes() const { return bytes_; }
 

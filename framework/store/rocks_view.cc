@@ -2,9 +2,12 @@
 
 #include <rocksdb/db.h>
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/status_macros.h"
 #include "framework/store/rocks_transaction.h"
 #include "framework/store/write_overlay.h"
 
@@ -63,7 +66,12 @@ class SnapshotView final : public machine::StoreView {
                                                      std::string_view from,
                                                      size_t bytes_max) const override {
     auto rows = reader_.ReadRows(fiber, column, prefixes_.Of(column), from, bytes_max, snapshot_);
-    if (rows.ok() && HasDeferred(column)) deferred_.MergeInto(*rows, from, bytes_max);
+    if (!rows.ok() || !HasDeferred(column)) return rows;
+    // Each repetition passes a deferred row, and those are few.
+    if (const size_t missing = deferred_.MergeInto(*rows, from, bytes_max); missing > 0) {
+      ASSIGN_OR_RETURN(auto more, ReadRows(fiber, column, rows->back().key + '\0', missing));
+      std::ranges::move(more, std::back_inserter(*rows));
+    }
     return rows;
   }
   std::unique_ptr<machine::Iterator> NewIterator(Column column) const override {

@@ -116,6 +116,8 @@ TEST_F(DeferredRowsTest, ChunksOfAnySizeHoldEachRowOnce) {
       Pairs found;
       for (std::string from;; from = found.back().first + '\0') {
         const auto rows = view->ReadRows(fiber, Column::kSystem, from, bytes).value();
+        const auto walked = view->StoreView::ReadRows(fiber, Column::kSystem, from, bytes).value();
+        EXPECT_EQ(rows.size(), walked.size()) << bytes;
         if (rows.empty()) break;
         for (const auto& [key, value] : rows) found.emplace_back(key, value);
       }
