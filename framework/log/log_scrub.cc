@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/mutant.h"
 #include "framework/base/status_macros.h"
@@ -45,19 +46,43 @@ absl::Status CheckOnce(Fiber& fiber, runtime::Disk& disk, const std::string& pat
       path, " at offset ", segment.end, ": damaged, although it was acknowledged to ", used_bytes));
 }
 
+absl::Status ReadToEnd(Fiber& fiber, runtime::Disk& disk, const std::string& path, uint64_t from,
+                       Pace& pace) {
+  ASSIGN_OR_RETURN(const auto file, disk.Open(fiber, path, runtime::OpenMode::kReadMedium));
+  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
+  std::string piece;
+  for (uint64_t offset = from; offset < size; offset += piece.size()) {
+    piece.resize(std::min(kPieceBytes, size - offset));
+    pace.Spend(fiber, piece.size());
+    RETURN_IF_ERROR(ReadPiece(fiber, *file, offset, absl::MakeSpan(piece)));
+  }
+  return absl::OkStatus();
+}
+
+// Repeats a check that finds damage: a read may be wrong once, and a full disk cuts a file's end.
+absl::Status Confirmed(absl::FunctionRef<absl::Status()> check) {
+  absl::Status status;
+  for (int attempt = 0; attempt < kScrubAttempts; ++attempt) {
+    status = check();
+    if (!absl::IsDataLoss(status)) return status;
+  }
+  return status;
+}
+
 }  // namespace
 
 absl::Status CheckSegment(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
                           const LogIdentity& identity, uint64_t sequence, uint64_t used_bytes,
                           Pace& pace) {
-  absl::Status status;
-  // What a read returns by mistake, once, is no damage.
-  for (int attempt = 0; attempt < kScrubAttempts; ++attempt) {
-    status = CheckOnce(fiber, disk, PathIn(directory, SegmentName(sequence)), identity, sequence,
-                       used_bytes, pace);
-    if (!absl::IsDataLoss(status)) return status;
-  }
-  return status;
+  const std::string path = PathIn(directory, SegmentName(sequence));
+  return Confirmed(
+      [&] { return CheckOnce(fiber, disk, path, identity, sequence, used_bytes, pace); });
+}
+
+absl::Status CheckUnusedEnd(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                            uint64_t sequence, uint64_t used_bytes, Pace& pace) {
+  const std::string path = PathIn(directory, SegmentName(sequence));
+  return Confirmed([&] { return ReadToEnd(fiber, disk, path, used_bytes, pace); });
 }
 
 }  // namespace lockstep::replica

@@ -19,6 +19,12 @@ absl::Status CheckSegment(Fiber& fiber, runtime::Disk& disk, const std::string& 
                           const LogIdentity& identity, uint64_t sequence, uint64_t used_bytes,
                           Pace& pace);
 
+// Reads the rest of the newest segment, behind `used_bytes`. Recovery has to read it to know that
+// no batch is there. The log may write meanwhile. DATA_LOSS: the medium does not give it back.
+// Other errors say nothing of that. Suspends.
+absl::Status CheckUnusedEnd(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                            uint64_t sequence, uint64_t used_bytes, Pace& pace);
+
 }  // namespace lockstep::replica
 
 #endif  // LOCKSTEP_FRAMEWORK_LOG_LOG_SCRUB_H_

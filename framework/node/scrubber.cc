@@ -53,11 +53,16 @@ void Scrubber::CheckFiles(Fiber& fiber) {
 }
 
 void Scrubber::CheckLog(Fiber& fiber) {
-  for (const SegmentExtent& segment : log_.segments()) {
+  const std::vector<SegmentExtent> segments = log_.segments();
+  for (const SegmentExtent& segment : segments) {
     if (segment.used_bytes == 0) continue;
-    const absl::Status status = CheckSegment(fiber, environment_.disk, log_directory_, identity_,
-                                             segment.sequence, segment.used_bytes, pace_);
+    absl::Status status = CheckSegment(fiber, environment_.disk, log_directory_, identity_,
+                                       segment.sequence, segment.used_bytes, pace_);
     stats_.bytes += segment.used_bytes;
+    if (status.ok() && segment.sequence == segments.back().sequence) {
+      status = CheckUnusedEnd(fiber, environment_.disk, log_directory_, segment.sequence,
+                              segment.used_bytes, pace_);
+    }
     // Of a file that was dropped, and perhaps used again, nothing is to be said.
     if (status.ok() || !IsKept(segment.sequence)) continue;
     Tell("scrub.log_damaged", status);

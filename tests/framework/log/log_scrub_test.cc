@@ -104,6 +104,24 @@ TEST(LogScrub, ASectorThatCannotBeReadIsDamageAndAnErrorOfAMomentIsNot) {
   EXPECT_TRUE(absl::IsDataLoss(past.Check(first)));
 }
 
+TEST(LogScrub, ALostSectorBehindTheLastBatchIsFound) {
+  TwoGroups past;
+  const SegmentExtent newest = past.bench.log->segments().back();
+  const std::string path = PathIn("wal", SegmentName(newest.sequence));
+  past.bench.disk.names[path]->bytes.resize(300'000, 'x');
+  RunInFiber([&](Fiber& fiber) {
+    Pace pace(0);
+    const auto check = [&] {
+      return CheckUnusedEnd(fiber, past.bench.disk, "wal", newest.sequence, newest.used_bytes,
+                            pace);
+    };
+    EXPECT_TRUE(check().ok());
+    past.bench.disk.unreadable = {path, 299'520};
+    EXPECT_TRUE(absl::IsDataLoss(check()));
+  });
+  EXPECT_TRUE(past.Check(newest).ok());
+}
+
 TEST(LogScrub, ALogThatIsWrittenAnewLosesNothingAndKeepsNoDamage) {
   TwoGroups sound;
   const std::string expected = sound.Recovered();
