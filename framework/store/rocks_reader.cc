@@ -114,20 +114,27 @@ absl::StatusOr<std::optional<std::string>> RocksReader::Get(
     Fiber& fiber, Column column, std::string_view key, const rocksdb::Snapshot* snapshot) const {
   rocksdb::ReadOptions options = Options();
   options.snapshot = snapshot;
-  if (offload_ != nullptr) options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice value;
-  rocksdb::Status status = db_.Get(options, handle(column), ToSlice(key), &value);
-  if (offload_ != nullptr && IsMiss(status, value)) {
-    options.read_tier = rocksdb::kReadAllTier;
-    value.Reset();
-    const auto read = [&] { status = db_.Get(options, handle(column), ToSlice(key), &value); };
+  rocksdb::Status status;
+  const auto read = [&] { status = db_.Get(options, handle(column), ToSlice(key), &value); };
+  const bool is_of_batch = snapshot == nullptr;
+  if (offload_ == nullptr) {
+    read();
+  } else if (is_of_batch && batch_misses_ % kBatchMissesAtOnce != 0) {
     // A batch reads one row after the other, and everybody waits for it: if each of its misses
     // stood in line behind clients' large reads, it would take a minute. Now and then others get a
     // turn.
-    const bool is_of_batch = snapshot == nullptr;
-    if (is_of_batch && batch_misses_++ % kBatchMissesAtOnce != 0) {
-      read();
-    } else {
+    const uint64_t& blocks_read = rocksdb::get_perf_context()->block_read_count;
+    const uint64_t before = blocks_read;
+    read();
+    if (blocks_read != before) ++batch_misses_;
+  } else {
+    options.read_tier = rocksdb::kBlockCacheTier;
+    read();
+    if (IsMiss(status, value)) {
+      if (is_of_batch) ++batch_misses_;
+      options.read_tier = rocksdb::kReadAllTier;
+      value.Reset();
       offload_->Run(fiber, runtime::Lane::kGeneral, read);
     }
   }

@@ -615,6 +615,23 @@ TEST(RocksStore, OnlyMissesAreOffloaded) {
   });
 }
 
+TEST(RocksStore, ABatchOffloadsEverySixteenthMiss) {
+  RunInFiber([](Fiber& fiber) {
+    CountingOffload offload;
+    const auto store = MustOpen(fiber, WrittenFiles(fiber, offload));
+    const auto group = store->Group(GroupId(1));
+    const auto batch = group->Begin();
+    offload.runs = 0;
+    for (int block = 0; block < 40; ++block) {
+      // The second read finds the block in the cache, and does not count.
+      for (int read = 0; read < 2; ++read)
+        EXPECT_EQ(Read(fiber, *batch, Column::kPrimary, Numbered(100 * block)),
+                  std::string(100, 'v'));
+      EXPECT_EQ(offload.runs, 1 + block / 16);
+    }
+  });
+}
+
 TEST(RocksStore, ABatchThatTakesLongIsWrittenElsewhere) {
   RunInFiber([](Fiber& fiber) {
     CountingOffload offload;
