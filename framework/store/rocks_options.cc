@@ -194,6 +194,13 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     table.block_size = kPackedBlockBytes;
     to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   }
+  if (column == machine::Column::kHistory && !embedded) {
+    // A flush adds a few small rows all over the keys, and each compaction of level 0 rewrites all
+    // of level 1. So level 1 is not much larger than level 0.
+    to.max_bytes_for_level_base /= 32;
+    to.target_file_size_base = to.max_bytes_for_level_base;
+    to.target_file_size_multiplier = 2;
+  }
   if (column == machine::Column::kPrimary && embedded) {
     // Rows are large: every one is found by bisection, none by going through those before it.
     rocksdb::BlockBasedTableOptions table =
