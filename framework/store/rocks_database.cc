@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
 #include "framework/store/plain_files.h"
 #include "framework/store/rocks_env.h"
@@ -81,6 +82,7 @@ rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Option
   const auto column = static_cast<Column>(slot);
   rocksdb::ColumnFamilyOptions to = ToColumnOptions(rocks, column, options.embedded);
   if (options.profile == RocksProfile::kProduction && !options.embedded) {
+    AddBackgroundYield(to, SystemYieldCalls(*options.env));
     database.flush_markers[slot] = AddFlushMarker(to);
     // This gives the column a lower level, without which scans cannot have its files compacted.
     if (column == Column::kPrimary) database.flush_markers[slot]();
