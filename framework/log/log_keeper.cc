@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kHeaderPageBytes = 4096;
 constexpr Duration kFailurePause = Seconds(1);
 constexpr size_t kWaitingDropsMax = 3;
+// The device makes the log's own data syncs wait for the zeros that it is writing.
+constexpr uint64_t kUnsyncedZerosMax = uint64_t{1} << 20;
 }  // namespace
 
 using runtime::File;
@@ -155,7 +157,12 @@ absl::Status SegmentKeeper::FillSpare(Fiber& fiber) {
   // What a recycled file holds is as good as zeros: it does not pass for this segment's.
   ASSIGN_OR_RETURN(uint64_t filled, (*file)->Size(fiber));
   const std::string zeros(options_.prewrite_chunk_bytes, '\0');
+  uint64_t synced = filled;
   while (filled < options_.segment_bytes) {
+    if (filled - synced >= kUnsyncedZerosMax) {
+      RETURN_IF_ERROR((*file)->DataSync(fiber));
+      synced = filled;
+    }
     const uint64_t chunk = std::min<uint64_t>(zeros.size(), options_.segment_bytes - filled);
     RETURN_IF_ERROR((*file)->Write(fiber, filled, {zeros.data(), chunk}));
     filled += chunk;

@@ -10,7 +10,7 @@ namespace lockstep::replica {
 
 LogOptions NodeLogOptions() {
   LogOptions log;
-  log.recycling_wait = Seconds(1);
+  log.recycling_wait = Seconds(5);
   return log;
 }
 

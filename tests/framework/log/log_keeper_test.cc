@@ -321,6 +321,20 @@ TEST(SegmentKeeper, PausesLongerForABrokenDiskThanForAFullOne) {
   }
 }
 
+TEST(SegmentKeeper, SyncsTheZerosOfALargeSegmentInSteps) {
+  constexpr size_t kStep = size_t{1} << 20;
+  LogOptions options;
+  options.segment_bytes = 3 * kStep;
+  Keeping it{.bench = LogBench(options)};
+  std::vector<size_t> synced;
+  it.disk.hook = [&](const std::string& operation, const std::string& path) {
+    if (operation == "sync") synced.push_back(it.disk.Contents()[path].size());
+    return absl::OkStatus();
+  };
+  it.Beside([&](Fiber& fiber) { it.PrepareAndTake(fiber, 5); });
+  EXPECT_EQ(synced, (std::vector<size_t>{kStep, 2 * kStep, 3 * kStep}));
+}
+
 TEST(SegmentKeeper, WritesOneChunkForEachPauseAndPreparesAFileOnce) {
   Keeping it;
   const LogOptions& options = it.bench.options;
