@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_RAFT_CORE_H_
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <variant>
 #include <vector>
@@ -114,7 +115,7 @@ class Raft::Core final {
   void LostLeader(NodeId leader);
   void Campaign();
   void TransferLeadership(NodeId target);
-  void Compact(const SnapshotMeta& snapshot);
+  std::deque<Entry> Compact(const SnapshotMeta& snapshot);
   Effects TakeEffects();
 
   Role role() const;

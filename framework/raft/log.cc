@@ -169,22 +169,26 @@ void Log::Rebase(const SnapshotMeta& snapshot) {
   state_lost_ = false;
 }
 
-void Log::Compact(const SnapshotMeta& snapshot) {
+std::deque<Entry> Log::Compact(const SnapshotMeta& snapshot) {
   CHECK_LE(snapshot.index, applied_);
-  if (snapshot.index <= snapshot_.index) return;
-  DropThrough(snapshot);
+  if (snapshot.index <= snapshot_.index) return {};
+  return DropThrough(snapshot);
 }
 
-void Log::DropThrough(const SnapshotMeta& snapshot) {
+std::deque<Entry> Log::DropThrough(const SnapshotMeta& snapshot) {
   CHECK_EQ(snapshot.term, TermAt(snapshot.index));
-  if (snapshot.index == snapshot_.index) return;
+  if (snapshot.index == snapshot_.index) return {};
   const int64_t timestamp_ns = std::max(snapshot.timestamp_ns, At(snapshot.index).timestamp_ns);
   const auto count = static_cast<ptrdiff_t>(snapshot.index - snapshot_.index);
   start_ = EndOf(snapshot.index);
   ends_.erase(ends_.begin(), ends_.begin() + count);
-  entries_.erase(entries_.begin(), entries_.begin() + count);
+  // Usually fewer entries stay than go, so those are moved.
+  std::deque<Entry> dropped = std::exchange(entries_, {});
+  std::move(dropped.begin() + count, dropped.end(), std::back_inserter(entries_));
+  dropped.erase(dropped.begin() + count, dropped.end());
   snapshot_ = snapshot;
   snapshot_.timestamp_ns = timestamp_ns;
+  return dropped;
 }
 
 UnsavedLog Log::TakeUnsaved() {

@@ -85,8 +85,8 @@ class Log final {
   // The lost state comes back as this snapshot; the entries behind it stay and are saved again with
   // it. REQUIRES: state_lost(); Matches(snapshot.index, snapshot.term).
   void Rebase(const SnapshotMeta& snapshot);
-  // Drops entries up to snapshot.index. REQUIRES: snapshot.index <= applied().
-  void Compact(const SnapshotMeta& snapshot);
+  // Drops entries up to snapshot.index, and returns them. REQUIRES: snapshot.index <= applied().
+  std::deque<Entry> Compact(const SnapshotMeta& snapshot);
 
   // What to save since the last call.
   UnsavedLog TakeUnsaved();
@@ -109,7 +109,7 @@ class Log final {
   // The first entry of the slice that this log lacks or contradicts; behind the slice if none.
   Index FirstConflict(const LogSlice& slice) const;
   void TruncateFrom(Index index);
-  void DropThrough(const SnapshotMeta& snapshot);
+  std::deque<Entry> DropThrough(const SnapshotMeta& snapshot);
 
   SnapshotMeta snapshot_;
   std::deque<Entry> entries_;

@@ -398,6 +398,9 @@ Effects Raft::TransferLeadership(NodeId target) {
   return core_->TakeEffects();
 }
 void Raft::Compact(const SnapshotMeta& snapshot) { core_->Compact(snapshot); }
+std::deque<Entry> Raft::CompactAndTake(const SnapshotMeta& snapshot) {
+  return core_->Compact(snapshot);
+}
 
 Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->hard().term; }

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <set>
 #include <string>
@@ -138,6 +139,8 @@ class Raft final {
   // Drops log entries up to `snapshot.index` from memory; the state machine's durable state covers
   // them. REQUIRES: snapshot.index <= applied.
   void Compact(const SnapshotMeta& snapshot);
+  // The same, but returns the dropped entries, so that the caller can free many of them in steps.
+  [[nodiscard]] std::deque<Entry> CompactAndTake(const SnapshotMeta& snapshot);
 
   // --- const views, for the driver, status pages and oracles
   // --------------------------------------

@@ -10,10 +10,10 @@
 
 namespace lockstep::raft {
 
-void Raft::Core::Compact(const SnapshotMeta& snapshot) {
+std::deque<Entry> Raft::Core::Compact(const SnapshotMeta& snapshot) {
   CHECK_LE(snapshot.index, log_.applied());
   CheckConfiguration(snapshot.configuration);
-  log_.Compact(snapshot);
+  return log_.Compact(snapshot);
 }
 
 void Raft::Core::OnInstallSnapshot(const Envelope& envelope, InstallSnapshot& request) {

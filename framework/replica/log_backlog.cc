@@ -1,6 +1,7 @@
 #include "framework/replica/log_backlog.h"
 
 #include <algorithm>
+#include <deque>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -14,6 +15,21 @@
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
+namespace {
+
+// Freeing the entries of one cut at once would stall the shard for over a millisecond.
+void FreeInSteps(Fiber& fiber, std::deque<raft::Entry>& entries) {
+  constexpr size_t kStepEntriesMin = 2048;
+  constexpr size_t kStepsMax = 16;
+  const size_t step = std::max(kStepEntriesMin, entries.size() / kStepsMax);
+  while (entries.size() > step) {
+    entries.resize(entries.size() - step);
+    // A yield would not let the loop read its sockets.
+    fiber.SleepFor(Microseconds(100));
+  }
+}
+
+}  // namespace
 
 bool LogBacklog::Holds(size_t times) const {
   return parts_.raft.log_bytes_behind(flushed_) >= times * bytes_retained_ ||
@@ -105,9 +121,14 @@ absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, boo
                            pressure >= LogPressure::kTooHigh;
   if (flushed.index > raft.snapshot().index && (!needed || eager || is_too_much)) {
     marks::Sometimes(needed, kMarkCompactedPastFollower);
-    raft.Compact(flushed);
+    std::deque<raft::Entry> dropped = raft.CompactAndTake(flushed);
     parts_.log.Compact(parts_.group, flushed);
     KeepLogForFollowers();
+    // Requests may be waiting for this cut. Otherwise they go on meanwhile.
+    if (retained < limits::kLogFull * bytes_retained_ && pressure == LogPressure::kNone) {
+      FreeInSteps(fiber, dropped);
+    }
+    dropped.clear();
     RETURN_IF_ERROR(parts_.snapshots.RemoveUpTo(fiber, parts_.group, flushed.index));
   }
   look_again_at_ = std::max(look_again_at_, raft.log_bytes() + bytes_retained_);

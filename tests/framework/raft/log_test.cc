@@ -132,7 +132,7 @@ TEST(Log, HandOverLetsASingleLargeEntryThrough) {
 
 TEST(Log, CompactKeepsTheTermAtItsEdge) {
   Log log({}, LogOfTerms({1, 2, 2}), Index(3), Index(3));
-  log.Compact(Meta(2, 2));
+  EXPECT_EQ(log.Compact(Meta(2, 2)).size(), 2U);
   EXPECT_EQ(log.first_index(), Index(3));
   EXPECT_TRUE(log.Matches(Index(2), Term(2)));
   EXPECT_FALSE(log.Matches(Index(1), Term(1)));

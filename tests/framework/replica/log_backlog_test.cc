@@ -43,10 +43,11 @@ class LogBacklogTest : public testing::Test, protected ApplySink {
     cluster_.Settle();
   }
 
-  LogBacklog Make(raft::Raft& raft, uint64_t unapplied_max = kAnyNumber) {
+  LogBacklog Make(raft::Raft& raft, uint64_t unapplied_max = kAnyNumber,
+                  uint64_t retained = kRetained) {
     return {{kLogged, bench_.environment.fault_points, raft, applier_, *bench_.log, store_, *group_,
              snapshots_},
-            kRetained,
+            retained,
             unapplied_max};
   }
   static LogOptions SmallSegments() {
@@ -208,6 +209,25 @@ TEST_F(LogBacklogTest, AFullLogAsksForAnotherLookThoughItDoesNotGrow) {
   Compact(backlog);
   Commit(1);
   EXPECT_FALSE(backlog.HasGrownFast());
+}
+
+TEST_F(LogBacklogTest, ManyEntriesAreFreedInStepsUnlessRequestsMayWaitForTheCut) {
+  const auto pauses = [this](uint64_t retained, LogPressure pressure) {
+    LogBacklog backlog = Make(cluster_.raft(1), kAnyNumber, retained);
+    for (int i = 0; i < 30; ++i) Commit(100);
+    Flush();
+    bool has_paused = false;
+    RunInFiber([&](Fiber& fiber) {
+      const MonoTime begun = fiber.now();
+      CHECK_OK(backlog.Compact(fiber, pressure).status());
+      has_paused = fiber.now() > begun;
+    });
+    EXPECT_EQ(cluster_.raft(1).log_bytes(), 0U);
+    return has_paused;
+  };
+  EXPECT_TRUE(pauses(200'000, LogPressure::kNone));
+  EXPECT_FALSE(pauses(200'000, LogPressure::kFull));
+  EXPECT_FALSE(pauses(kRetained, LogPressure::kNone));
 }
 
 TEST_F(LogBacklogTest, ASmallLogIsKeptUnlessTheShardHoldsTooMuch) {
