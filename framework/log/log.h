@@ -70,7 +70,8 @@ struct LogOptions final {
   // end before `growing_bytes_max`.
   uint64_t zeros_ahead_bytes_max = 0;
   // How long up to three dropped segments stay on the disk in order to be recycled. A busy log
-  // drops several at once, and would otherwise delete them and fill new files with zeros.
+  // drops several at once, and would otherwise delete them and fill new files with zeros. At most
+  // half of `kept_for_max` counts.
   Duration recycling_wait = Duration(0);
 };
 

@@ -68,7 +68,9 @@ void SegmentKeeper::Prepare(uint64_t sequence) {
 }
 
 void SegmentKeeper::Drop(uint64_t sequence) {
-  Queue({sequence, true, environment_.scheduler.now() + options_.recycling_wait});
+  // Segments also go by age, and those must not pile up here.
+  const Duration wait = std::min(options_.recycling_wait, options_.kept_for_max / 2);
+  Queue({sequence, true, environment_.scheduler.now() + wait});
 }
 
 void SegmentKeeper::Discard(uint64_t sequence) {

@@ -118,6 +118,17 @@ void DropMany(Fiber& fiber, Keeping& it, uint64_t count) {
   fiber.SleepFor(Milliseconds(100));
 }
 
+TEST(SegmentKeeper, AShortAgeLimitShortensTheWaitForRecycling) {
+  Keeping it;
+  it.bench.options.kept_for_max = Milliseconds(400);
+  it.Beside([&](Fiber& fiber) {
+    DropMany(fiber, it, 3);
+    EXPECT_TRUE(it.disk.Contents().contains(PathOfSegment(3)));
+    fiber.SleepFor(Milliseconds(150));
+    EXPECT_FALSE(it.disk.Contents().contains(PathOfSegment(3)));
+  });
+}
+
 TEST(SegmentKeeper, SegmentsThatAreDroppedTogetherAreRecycledInTurn) {
   Keeping it;
   it.Beside([&](Fiber& fiber) {
