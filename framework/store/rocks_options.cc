@@ -124,9 +124,10 @@ rocksdb::Options ProductionOptions(const RocksStoreOptions& from) {
   rocksdb::BlockBasedTableOptions table = CommonTableOptions();
   table.block_cache = rocksdb::NewLRUCache(cache, /*num_shard_bits=*/2);
   table.block_size = 8 * 1024;
-  // Counts everything that is held of a file against the cache's limit.
+  // Counts everything that is held of a file against the cache's limit. Nothing of level 0 is
+  // pinned: a file that moves down unchanged would stay pinned, and such files would fill the
+  // cache.
   table.cache_index_and_filter_blocks = true;
-  table.pin_l0_filter_and_index_blocks_in_cache = true;
   if (from.embedded) {
     table.cache_index_and_filter_blocks = false;
     table.data_block_index_type =
@@ -187,12 +188,11 @@ rocksdb::Options ToRocksOptions(const RocksStoreOptions& options) {
 rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
                                              machine::Column column, bool embedded) {
   rocksdb::ColumnFamilyOptions to(options);
+  rocksdb::BlockBasedTableOptions table =
+      *options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
   if (column == machine::Column::kHistory && embedded) {
     to.compression = IfSupported(rocksdb::kZSTD, options.compression);
-    rocksdb::BlockBasedTableOptions table =
-        *options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
     table.block_size = kPackedBlockBytes;
-    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   }
   if (column == machine::Column::kHistory && !embedded) {
     // A flush adds a few small rows all over the keys, and each compaction of level 0 rewrites all
@@ -203,12 +203,14 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
   }
   if (column == machine::Column::kPrimary && embedded) {
     // Rows are large: every one is found by bisection, none by going through those before it.
-    rocksdb::BlockBasedTableOptions table =
-        *options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
     table.block_restart_interval = 1;
     table.data_block_index_type =
         rocksdb::BlockBasedTableOptions::DataBlockIndexType::kDataBlockBinarySearch;
-    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  }
+  if (column == machine::Column::kPrimary && !embedded) {
+    // Writes look their rows up all over this column. If its indexes and filters outgrew the cache,
+    // each lookup would read them again whole. So they stay in memory while their file is open.
+    table.cache_index_and_filter_blocks = false;
   }
   if (column == machine::Column::kIndex && embedded) {
     // Small rows: merging files early costs little, and a walk looks into fewer of them.
@@ -223,6 +225,7 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(
         /*sliding_window_size=*/0, /*deletion_trigger=*/0, /*deletion_ratio=*/0.75));
   }
+  to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return to;
 }
 

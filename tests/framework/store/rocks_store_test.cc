@@ -632,6 +632,43 @@ TEST(RocksStore, ABatchOffloadsEverySixteenthMiss) {
   });
 }
 
+TEST(RocksStore, FilesOfAppendedRowsDoNotOccupyTheCache) {
+  RunInFiber([](Fiber& fiber) {
+    CountingOffload offload;
+    RocksStoreOptions options = WrittenFiles(fiber, offload);
+    options.cache_bytes = size_t{64} * 1024;
+    const auto store = MustOpen(fiber, options);
+    const auto group = store->Group(GroupId(1));
+    constexpr int kRows = 8000;
+    for (int file = 0; file < 32; ++file) {
+      Change(fiber, *group, [&](StoreTransaction& t) {
+        for (int i = 0; i < kRows; ++i) t.Put(Column::kIndex, Numbered(file * kRows + i), "");
+      });
+      CHECK_OK(store->Flush(fiber));
+    }
+    const auto view = group->Snapshot();
+    offload.runs = 0;
+    for (int i = 0; i < 3; ++i) EXPECT_TRUE(Read(fiber, *view, Column::kPrimary, Numbered(7)));
+    EXPECT_EQ(offload.runs, 1);
+  });
+}
+
+TEST(RocksStore, FiltersOfCurrentRowsNeedNoRoomInTheCache) {
+  RunInFiber([](Fiber& fiber) {
+    CountingOffload offload;
+    RocksStoreOptions options = WrittenFiles(fiber, offload);
+    CHECK_OK(RocksStore::RewriteFiles(options, nullptr));
+    options.cache_bytes = 1;
+    const auto store = MustOpen(fiber, options);
+    const auto group = store->Group(GroupId(1));
+    const auto view = group->Snapshot();
+    offload.runs = 0;
+    for (int i = 0; i < 100; ++i)
+      EXPECT_FALSE(Read(fiber, *view, Column::kPrimary, Numbered(i) + "x"));
+    EXPECT_LT(offload.runs, 10);
+  });
+}
+
 TEST(RocksStore, ABatchThatTakesLongIsWrittenElsewhere) {
   RunInFiber([](Fiber& fiber) {
     CountingOffload offload;
