@@ -124,12 +124,10 @@ rocksdb::Options ProductionOptions(const RocksStoreOptions& from) {
   rocksdb::BlockBasedTableOptions table = CommonTableOptions();
   table.block_cache = rocksdb::NewLRUCache(cache, /*num_shard_bits=*/2);
   table.block_size = 8 * 1024;
-  // Counts everything that is held of a file against the cache's limit. Nothing of level 0 is
-  // pinned: a file that moves down unchanged would stay pinned, and such files would fill the
-  // cache.
-  table.cache_index_and_filter_blocks = true;
+  // Indexes and filters stay in memory while their file is open. If they outgrew the cache, each
+  // lookup would read them again whole. The scrubber would also take a cached index for the disk's.
+  table.cache_index_and_filter_blocks = false;
   if (from.embedded) {
-    table.cache_index_and_filter_blocks = false;
     table.data_block_index_type =
         rocksdb::BlockBasedTableOptions::DataBlockIndexType::kDataBlockBinaryAndHash;
   }
@@ -207,16 +205,14 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     table.data_block_index_type =
         rocksdb::BlockBasedTableOptions::DataBlockIndexType::kDataBlockBinarySearch;
   }
-  if (column == machine::Column::kPrimary && !embedded) {
-    // Writes look their rows up all over this column. If its indexes and filters outgrew the cache,
-    // each lookup would read them again whole. So they stay in memory while their file is open.
-    table.cache_index_and_filter_blocks = false;
-  }
   if (column == machine::Column::kIndex && embedded) {
     // Small rows: merging files early costs little, and a walk looks into fewer of them.
     to.level0_file_num_compaction_trigger = 2;
   }
   if (column == machine::Column::kIndex && !embedded) {
+    // Most files here are old and never read, so their indexes and filters go through the cache.
+    // None is pinned in level 0: it would stay pinned when its file moves down unchanged.
+    table.cache_index_and_filter_blocks = true;
     to.sst_partitioner_factory = CutsBetweenKindsOfRows();
     // A flush is one file, which may overlap all of level 1. So little is kept there.
     to.max_bytes_for_level_base /= 8;

@@ -416,6 +416,26 @@ TEST(RocksStore, FilesOfAStoreInUseAreVerifiedOneByOneAndDamageIsToldBeforeItIsR
   });
 }
 
+TEST(RocksStore, TheIndexOfATableIsVerifiedOnTheDiskAlthoughTheCacheHasIt) {
+  RunInFiber([](Fiber& fiber) {
+    const RocksStoreOptions options = Options();
+    const auto store = MustOpen(fiber, options);
+    const auto group = store->Group(GroupId(1));
+    Change(fiber, *group, [](StoreTransaction& t) { t.Put(Column::kIndex, "k", "v"); });
+    ASSERT_TRUE(store->Flush(fiber).ok());
+    std::string name;
+    ASSERT_TRUE(store->VerifyNextFile(fiber, &name).ok());
+    rocksdb::SstFileReader table{rocksdb::Options()};
+    ASSERT_TRUE(table.Open(options.path + name).ok());
+    // The index follows the data, the filter and the filter's trailer of 5 bytes.
+    const auto sizes = table.GetTableProperties();
+    std::fstream(options.path + name, std::ios::in | std::ios::out | std::ios::binary)
+        .seekp(static_cast<std::streamoff>(sizes->data_size + sizes->filter_size + 5))
+        .put('~');
+    EXPECT_TRUE(absl::IsDataLoss(VerifyAll(fiber, *store).status()));
+  });
+}
+
 // The manifest of the database.
 std::string ManifestOf(const std::string& path) {
   for (const auto& entry : std::filesystem::directory_iterator(path)) {
