@@ -174,7 +174,9 @@ def main() -> None:
         for system in names[number % len(names):] + names[:number % len(names)]:
             print(f"round {number + 1} of {options.rounds}: {system}", file=sys.stderr)
             with tempfile.TemporaryDirectory(prefix="vs-peers-", dir=build) as directory, SYSTEMS[system](build, directory) as running:
-                measure(running, 128, 8, options.warm_up)
+                # In pieces: each load begins with a read, at which RocksDB rewrites the files of the load before.
+                for _ in range(0, options.warm_up, options.seconds):
+                    measure(running, 128, 8, options.seconds)
                 for load, (clients, connections) in LOADS.items():
                     rounds.setdefault((load, system), []).append(measure(running, clients, connections, options.seconds))
     print(table(rounds))
