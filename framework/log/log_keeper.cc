@@ -148,12 +148,11 @@ absl::Status SegmentKeeper::FillSpare(Fiber& fiber) {
   RETURN_IF_ERROR(RemoveSpoiled(fiber));
   auto file = environment_.disk.Open(fiber, spare_path_,
                                      spare_recycled_ ? OpenMode::kReadWrite : OpenMode::kCreate);
-  if (absl::IsAlreadyExists(file.status())) {
-    file = environment_.disk.Open(fiber, spare_path_, OpenMode::kReadWrite);
-  }
+  const bool is_left_over = absl::IsAlreadyExists(file.status());
+  if (is_left_over) file = environment_.disk.Open(fiber, spare_path_, OpenMode::kReadWrite);
   if (!file.ok()) return file.status();
   // A segment that was not begun must not look like one whose beginning cannot be read.
-  if (spare_recycled_) {
+  if (spare_recycled_ || is_left_over) {
     RETURN_IF_ERROR((*file)->Write(fiber, 0, std::string(kHeaderPageBytes, '\0')));
   }
   // What a recycled file holds is as good as zeros: it does not pass for this segment's.

@@ -118,6 +118,12 @@ void DropMany(Fiber& fiber, Keeping& it, uint64_t count) {
   fiber.SleepFor(Milliseconds(100));
 }
 
+TEST(SegmentKeeper, TheSpareOfAnEarlierProcessGetsItsFirstPageWrittenAgain) {
+  Keeping it;
+  it.disk.SetContents({{PathIn("wal", kSpareName), std::string(kKeptSegmentBytes, 'x')}});
+  it.Beside([&](Fiber& fiber) { EXPECT_EQ(it.PrepareAndTake(fiber, 5).find('x'), 4096U); });
+}
+
 TEST(SegmentKeeper, AShortAgeLimitShortensTheWaitForRecycling) {
   Keeping it;
   it.bench.options.kept_for_max = Milliseconds(400);
