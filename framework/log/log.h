@@ -71,7 +71,7 @@ struct LogOptions final {
   uint64_t zeros_ahead_bytes_max = 0;
   // How long up to three dropped segments stay on the disk in order to be recycled. A busy log
   // drops several at once, and would otherwise delete them and fill new files with zeros. At most
-  // half of `kept_for_max` counts.
+  // an eighth of `kept_for_max` counts.
   Duration recycling_wait = Duration(0);
 };
 

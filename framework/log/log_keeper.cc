@@ -69,7 +69,7 @@ void SegmentKeeper::Prepare(uint64_t sequence) {
 
 void SegmentKeeper::Drop(uint64_t sequence) {
   // Segments also go by age, and those must not pile up here.
-  const Duration wait = std::min(options_.recycling_wait, options_.kept_for_max / 2);
+  const Duration wait = std::min(options_.recycling_wait, options_.kept_for_max / 8);
   Queue({sequence, true, environment_.scheduler.now() + wait});
 }
 

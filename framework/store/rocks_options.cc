@@ -191,6 +191,7 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
   if (column == machine::Column::kHistory && embedded) {
     to.compression = IfSupported(rocksdb::kZSTD, options.compression);
     table.block_size = kPackedBlockBytes;
+    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   }
   if (column == machine::Column::kHistory && !embedded) {
     // A flush adds a few small rows all over the keys, and each compaction of level 0 rewrites all
@@ -204,6 +205,7 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     table.block_restart_interval = 1;
     table.data_block_index_type =
         rocksdb::BlockBasedTableOptions::DataBlockIndexType::kDataBlockBinarySearch;
+    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   }
   if (column == machine::Column::kIndex && embedded) {
     // Small rows: merging files early costs little, and a walk looks into fewer of them.
@@ -213,6 +215,7 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     // Most files here are old and never read, so their indexes and filters go through the cache.
     // None is pinned in level 0: it would stay pinned when its file moves down unchanged.
     table.cache_index_and_filter_blocks = true;
+    to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     to.sst_partitioner_factory = CutsBetweenKindsOfRows();
     // A flush is one file, which may overlap all of level 1. So little is kept there.
     to.max_bytes_for_level_base /= 8;
@@ -221,7 +224,6 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(
         /*sliding_window_size=*/0, /*deletion_trigger=*/0, /*deletion_ratio=*/0.75));
   }
-  to.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return to;
 }
 

@@ -126,7 +126,7 @@ TEST(SegmentKeeper, TheSpareOfAnEarlierProcessGetsItsFirstPageWrittenAgain) {
 
 TEST(SegmentKeeper, AShortAgeLimitShortensTheWaitForRecycling) {
   Keeping it;
-  it.bench.options.kept_for_max = Milliseconds(400);
+  it.bench.options.kept_for_max = Milliseconds(1600);
   it.Beside([&](Fiber& fiber) {
     DropMany(fiber, it, 3);
     EXPECT_TRUE(it.disk.Contents().contains(PathOfSegment(3)));
