@@ -77,8 +77,10 @@ class TallyWorkload final : public sim::Workload {
     // Every command here is valid. A machine that refused them all would have a perfect history.
     if (result.ok()) refusal_ = {"answer", "not a total: " + result.response, input.name};
     // Without an answer the call stays open in the history: it may take effect at any time, or not
-    // at all. Only what no server has seen surely did nothing.
-    if (result.outcome == edge::GrpcOutcome::kNeverSent) history_.Refused(id);
+    // at all. It surely did nothing if no server saw it, or if an overloaded one refused it.
+    const bool is_refused = result.outcome == edge::GrpcOutcome::kAnswered &&
+                            result.code == edge::GrpcCode::kResourceExhausted;
+    if (is_refused || result.outcome == edge::GrpcOutcome::kNeverSent) history_.Refused(id);
     return false;
   }
 
