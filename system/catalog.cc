@@ -197,7 +197,8 @@ absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup&
                                                      runtime::Environment& environment) {
   if (group.spec.starts_with(kSystemSpec)) {
     return replica::HostedService{.machine = std::make_unique<kv::KvMachine>(),
-                                  .office = std::make_shared<StampClock>(environment.clock)};
+                                  .office = std::make_shared<StampClock>(environment.clock),
+                                  .keeps_removed = true};
   }
   if (group.spec.starts_with(kKeyspaceSpec))
     return replica::HostedService{std::make_unique<kv::KvMachine>()};

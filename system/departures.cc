@@ -13,12 +13,12 @@ namespace {
 constexpr Duration kDepartureLookPause = Milliseconds(100);
 constexpr Duration kDepartureTimeout = Seconds(2);
 
-// Removed members that the main group still has, if this node leads it.
-absl::StatusOr<std::vector<NodeId>> Departing(Fiber& fiber, replica::GroupClient& main) {
-  return main.Ask(fiber, fiber.now() + kDepartureTimeout, [](Fiber&, replica::Replica& replica) {
+// Removed members that the group keeps as learners, if this node leads it.
+absl::StatusOr<std::vector<NodeId>> Departing(Fiber& fiber, replica::GroupClient& group) {
+  return group.Ask(fiber, fiber.now() + kDepartureTimeout, [](Fiber&, replica::Replica& replica) {
     std::vector<NodeId> nodes;
     if (replica.raft().role() != raft::Role::kLeader) return nodes;
-    for (const NodeId node : raft::Members(replica.raft().configuration())) {
+    for (const NodeId node : replica.raft().configuration().learners) {
       if (replica.members()->FindRemoved(node) != nullptr) nodes.push_back(node);
     }
     return nodes;
@@ -39,10 +39,9 @@ absl::Status KeepAbsent(Fiber& fiber, replica::GroupClient group, std::vector<No
   return absl::OkStatus();
 }
 
-// Drops from `nodes` who has a place in any group but the main one.
-absl::Status KeepAbsentFromAll(Fiber& fiber, CatalogFollower& follower,
-                               std::vector<NodeId>& nodes) {
-  RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
+// Drops from `nodes` who has a place in a group of the catalog.
+absl::Status KeepAbsentFromCatalog(Fiber& fiber, CatalogFollower& follower,
+                                   std::vector<NodeId>& nodes) {
   if (nodes.empty()) return absl::OkStatus();
   const auto check_catalog = [&]() -> absl::Status {
     for (const replica::HostedGroup& one : std::vector(follower.catalog().groups)) {
@@ -61,17 +60,18 @@ absl::Status KeepAbsentFromAll(Fiber& fiber, CatalogFollower& follower,
   return check_catalog();
 }
 
-absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower) {
-  ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, follower.main()));
+absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, replica::GroupClient& group) {
+  ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, group));
   if (!mutant::Enabled(mutant::kM462RemovedMemberLeavesEarly)) {
-    RETURN_IF_ERROR(KeepAbsentFromAll(fiber, follower, nodes));
+    if (group.group() != kSystemGroup) RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
+    RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, nodes));
   }
   for (const NodeId node : nodes) {
     const auto release = [node](Fiber&, replica::Replica& replica) {
       replica.Release(node);
       return absl::OkStatus();
     };
-    RETURN_IF_ERROR(follower.main().Ask(fiber, fiber.now() + kDepartureTimeout, release));
+    RETURN_IF_ERROR(group.Ask(fiber, fiber.now() + kDepartureTimeout, release));
   }
   return absl::OkStatus();
 }
@@ -81,7 +81,8 @@ absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower) {
 void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower) {
   for (;;) {
     // A group without a leader has its own signs: lockstep admin cluster status, and the metrics.
-    ReleaseOnce(fiber, follower).IgnoreError();
+    ReleaseOnce(fiber, follower, follower.system()).IgnoreError();
+    ReleaseOnce(fiber, follower, follower.main()).IgnoreError();
     fiber.SleepFor(kDepartureLookPause);
   }
 }

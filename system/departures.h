@@ -1,7 +1,9 @@
-// Departures: a removed member leaves the main group last.
+// Departures: a removed member leaves the system group and then the main group last.
 //
 // A node stops when the main group has dropped it, and other groups may still need its vote then.
 // So the main group keeps it as a learner until its leader has seen all other groups without it.
+// The system group does the same for the groups of its catalog: a node learns only from there that
+// it is a voter of a new group.
 #ifndef LOCKSTEP_SYSTEM_DEPARTURES_H_
 #define LOCKSTEP_SYSTEM_DEPARTURES_H_
 
@@ -9,7 +11,7 @@
 
 namespace lockstep::system {
 
-// Does that whenever this node leads the main group. For shard 0, once there is a system group.
+// Does that whenever this node leads one of the two. For shard 0, once there is a system group.
 [[noreturn]] void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower);
 
 }  // namespace lockstep::system

@@ -40,6 +40,8 @@ struct HostedService final {
   // Whether the group falls silent while it is idle.
   bool quiesces = false;
   ReplicaIds ids{};
+  // Whether it keeps a removed member as a learner until Replica::Release, like the first group.
+  bool keeps_removed = false;
 };
 
 // Belongs to shard 0 of a node, and is used on its thread.

@@ -38,6 +38,7 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   ReplicaOptions replica = CommonReplicaOptions(options_);
   replica.group = group.group;
   replica.is_hosted = true;
+  replica.keeps_removed = service.keeps_removed;
   replica.newest_members =
       [first = GroupClient(environment, directory_, options_.group)](
           Fiber& asking,

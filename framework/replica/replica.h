@@ -212,7 +212,7 @@ class Replica final : private ApplySink, private EffectListener {
   bool is_hosted() const { return options_.is_hosted; }
   // As leader, brings the group's configuration there, step by step.
   void SetWanted(std::shared_ptr<const MemberList> list);
-  // No hosted group has this removed member any more (ReplicaOptions::keeps_removed). Only this
+  // No other group needs this removed member any more (ReplicaOptions::keeps_removed). Only this
   // replica knows it, until it restarts.
   void Release(NodeId node);
   // Suspends until the node has that place in the configuration as applied here: false at the
