@@ -47,6 +47,13 @@ bool NodeMembers::SetList(std::shared_ptr<const MemberList> list, Source source)
   return true;
 }
 
+bool NodeMembers::SetLeaders(std::set<NodeId> nodes) {
+  std::erase_if(nodes, [&](NodeId node) {
+    return list_ == nullptr || list_->FindRemoved(node) == nullptr || configured_.contains(node);
+  });
+  return std::exchange(removed_leaders_, nodes) != nodes;
+}
+
 void NodeMembers::AddGuest(NodeId node, std::string address) {
   if (node == self_.node || Knows(node) || address.empty()) return;
   if (guests_.size() >= kGuestsMax && !guests_.contains(node)) guests_.erase(guests_.begin());
@@ -132,7 +139,9 @@ std::map<NodeId, runtime::Address> NodeMembers::Addresses() const {
   if (list_ == nullptr) return addresses;
   for (const Member& member : list_->members) add(member);
   for (const RemovedMember& removed : list_->removed) {
-    if (configured_.contains(removed.member.id)) add(removed.member);
+    const NodeId id = removed.member.id;
+    if (configured_.contains(id) || (removed_leaders_.contains(id) && !IsGone(id)))
+      add(removed.member);
   }
   return addresses;
 }

@@ -46,6 +46,9 @@ class NodeMembers final {
   bool SetList(std::shared_ptr<const MemberList> list, Source source);
   // Everybody in a configuration of a group of this shard, in force or to be.
   void SetConfigured(std::set<NodeId> nodes) { configured_ = std::move(nodes); }
+  // Who leads the groups of this shard. A new replica has to answer its leader even if that is a
+  // removed member, of whom its empty log says nothing. Returns whether Addresses may have changed.
+  bool SetLeaders(std::set<NodeId> nodes);
   // A node that is in no list we know came and said where it listens: it may know a newer one.
   void AddGuest(NodeId node, std::string address);
 
@@ -78,6 +81,7 @@ class NodeMembers final {
   const PeerRecords& records_;
   std::shared_ptr<const MemberList> list_;  // null: none is known yet
   Source source_ = Source::kOtherShard;
+  std::set<NodeId> removed_leaders_;
   std::set<NodeId> configured_;
   std::map<NodeId, std::string> guests_;
 };

@@ -274,6 +274,7 @@ void Shard::KeepRecords(Fiber& fiber) {
   uint32_t format = Identity::kFormatVersionMin;
   for (uint64_t round = 1;; ++round) {
     fiber.SleepFor(kProgressPause);
+    FollowLeaders();
     const uint64_t batch = log_->last_batch();
     if (std::exchange(told, batch) != batch) {
       // (Progress goes before it.)
@@ -305,6 +306,14 @@ void Shard::FollowMembers() {
   admission_.members().SetConfigured(std::move(configured));
   DialPeers();
   if (absl::Status gone = admission_.members().CheckSelf(); !gone.ok()) Fail(std::move(gone));
+}
+
+void Shard::FollowLeaders() {
+  std::set<NodeId> leaders;
+  for (const auto& [id, replica] : groups_) {
+    leaders.insert(replica->ids().NodeOf(replica->raft().leader()));
+  }
+  if (admission_.members().SetLeaders(std::move(leaders))) DialPeers();
 }
 
 void Shard::DialPeers() {

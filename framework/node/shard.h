@@ -168,6 +168,7 @@ class Shard final : private PeerHandler, public PeerLink {
   void SetMembers(std::shared_ptr<const MemberList> list, NodeMembers::Source source);
   // The peers that are dialed follow what is known.
   void FollowMembers();
+  void FollowLeaders();
   LogPressure PressureOfLogs() const;
   bool AreLogsDue() const;
   LogPressure PressureOfSegments(MonoTime now) const;

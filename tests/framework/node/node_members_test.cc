@@ -127,6 +127,16 @@ TEST_F(NodeMembersTest, WhoWasRemovedIsLetInWhileAConfigurationNeedsIt) {
   EXPECT_EQ(members_.Addresses().count(NodeId(2)), 0u);
 }
 
+TEST_F(NodeMembersTest, ARemovedMemberIsDialedWhileItLeads) {
+  SetList(Without(2), NodeMembers::Source::kOtherShard);
+  members_.SetConfigured({NodeId(3)});
+  EXPECT_FALSE(members_.SetLeaders({NodeId(0), NodeId(3)}));
+  EXPECT_TRUE(members_.SetLeaders({NodeId(2)}));
+  EXPECT_TRUE(members_.Addresses().contains(NodeId(2)));
+  EXPECT_TRUE(members_.SetLeaders({NodeId(3)}));
+  EXPECT_FALSE(members_.Addresses().contains(NodeId(2)));
+}
+
 TEST_F(NodeMembersTest, ANodeThatWasRemovedStops) {
   SetList(Without(1));
   EXPECT_TRUE(members_.CheckSelf().ok()) << "a configuration needs it";
