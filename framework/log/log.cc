@@ -177,6 +177,8 @@ void Log::Core::Compact(GroupId group, const raft::SnapshotMeta& meta) {
 }
 
 void Log::Core::RecordCompactions() {
+  // After a restart, an idle log may hold segments that the last process had not removed yet.
+  if (compactions_.empty() && batch_.empty()) DropSegments();
   if (compactions_.empty()) return;
   compactions_due_ = true;
   work_.WakeAll();
