@@ -135,8 +135,38 @@ class LinearizabilityCheck final {
       result_.peak_bytes = std::max(result_.peak_bytes, found.peak_bytes);
       if (found.verdict == Verdict::kViolation)
         return Explain(at->first, at->second, partition, std::move(found));
-      at = found.verdict == Verdict::kOk ? places_.erase(at) : std::next(at);
+      const bool is_proven = found.verdict == Verdict::kOk || FitsWithoutRepeats(at->second, round);
+      at = is_proven ? places_.erase(at) : std::next(at);
     }
+  }
+
+  // An overloaded server leaves hundreds of equal calls without an answer. Each may not have
+  // happened, so an order without most of them is a proof. The earliest can stand in for later
+  // ones.
+  bool FitsWithoutRepeats(std::vector<size_t> places, const SearchRound& round) {
+    constexpr ptrdiff_t kRepeatsKept = 2;
+    constexpr size_t kUnansweredMax = 64;
+    if (round.kind == SearchRound::Kind::kSmall) return false;
+    std::ranges::stable_sort(places, {}, [&](size_t place) { return operations_[place].call; });
+    Partition<M> partition(model_);
+    std::vector<size_t> unanswered;
+    size_t left_out = 0;
+    for (const size_t place : places) {
+      const auto& op = operations_[place];
+      const auto is_equal = [&](size_t other) { return operations_[other].input == op.input; };
+      if (!op.returned && std::ranges::count_if(unanswered, is_equal) == kRepeatsKept) {
+        ++left_out;
+        continue;
+      }
+      if (!op.returned) unanswered.push_back(place);
+      if (unanswered.size() > kUnansweredMax) return false;
+      partition.Add(op);
+    }
+    if (left_out < kUnansweredMax) return false;
+    const SearchResult found = SearchPartition(partition, partition.intervals(), round, limits_);
+    result_.configurations += found.configurations;
+    result_.peak_bytes = std::max(result_.peak_bytes, found.peak_bytes);
+    return found.verdict == Verdict::kOk;
   }
 
   void Explain(const std::string& key, const std::vector<size_t>& places, Partition<M>& partition,

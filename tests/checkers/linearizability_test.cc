@@ -129,6 +129,19 @@ TEST(Linearizability, OperationsThatTellTheStateBeforeThemDecideManyUnknownOnes)
   EXPECT_EQ(CheckLinearizability(TotalModel(), ops).verdict, Verdict::kViolation);
 }
 
+TEST(Linearizability, ThousandsOfEqualCallsWithoutAnAnswerHideNeitherAnOrderNorItsLack) {
+  std::vector<Operation<TotalModel::Input, TotalModel::Output>> ops;
+  ops.reserve(2100);
+  for (int i = 0; i < 2000; ++i) ops.push_back({9, 1, i, std::nullopt, 1 + i % 5, 0});
+  // One of those has added 3.
+  for (int i = 1; i <= 100; ++i) ops.push_back({0, 1, 30L * i, 30L * i + 70, 5, 3 + 5L * i});
+  LinearizabilityLimits limits;
+  limits.configurations_max = 100'000;
+  EXPECT_EQ(CheckLinearizability(TotalModel(), ops, limits).verdict, Verdict::kOk);
+  ops.back().output = 6;
+  EXPECT_NE(CheckLinearizability(TotalModel(), ops, limits).verdict, Verdict::kOk);
+}
+
 TEST(Linearizability, MoreUnknownOperationsThanSlotsGiveUnknown) {
   CellOps ops;
   for (int i = 0; i < 2000; ++i) ops.push_back(Write(1, 1, std::nullopt, i));
