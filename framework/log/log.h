@@ -131,7 +131,8 @@ class Log final {
   // them. Recorded with the next batch; segments that nobody needs go after that. A smaller index
   // than before has no effect.
   void Compact(GroupId group, const raft::SnapshotMeta& meta);
-  // The next batch comes now, even if nobody writes: what was compacted is recorded.
+  // The next batch comes now, even if nobody writes: what was compacted is recorded. Segments that
+  // nobody needs are dropped in any case.
   void RecordCompactions();
 
   // Followers lack what comes after the index, which may be compacted: the segments that hold it
