@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # ci/sanitize.sh BUILD [address|thread] [--build-only]: tests under sanitizers, in BUILD-asan (addresses and undefined
-# behaviour: unit tests, 13 short seeds) and BUILD-tsan (threads: those of the folders that have any, and documents
+# behaviour: unit tests, short seeds of each workload) and BUILD-tsan (threads: those of the folders that have any, and documents
 # through their C interface).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -52,5 +52,8 @@ for kind in "${kinds[@]}"; do
   if [ "$kind" = address ]; then
     "$tree/bin/lockstep-sim" --short --seed 1 --seeds 10
     "$tree/bin/lockstep-sim" --workload partitions --profile partitions --short --seed 1 --seeds 3
+    for workload in keyspaces kubernetes leases users watches; do
+      "$tree/bin/lockstep-sim" --workload "$workload" --profile storm --short --seed 1 --seeds 6
+    done
   fi
 done

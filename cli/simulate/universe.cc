@@ -71,6 +71,10 @@ class AdaptedWorkload final : public sim::Workload {
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
     inner_->OnAppliedIn(group, command, result);
   }
+  bool RaisesProtocol() const override { return inner_->RaisesProtocol(); }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return inner_->LogInOperator(fiber, channel);
+  }
   bool HasFailed() const override { return inner_->HasFailed(); }
   std::optional<checkers::Violation> Check() override { return inner_->Check(); }
   uint64_t invoked() const override { return inner_->invoked(); }

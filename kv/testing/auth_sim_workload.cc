@@ -50,6 +50,13 @@ etcdserverpb::PutRequest SetOf(const std::string& key) {
   return put;
 }
 
+etcdserverpb::AuthenticateRequest RootLogin() {
+  etcdserverpb::AuthenticateRequest login;
+  login.set_name("root");
+  login.set_password(kRootPassword);
+  return login;
+}
+
 }  // namespace
 
 AuthSimWorkload::Options AuthSimWorkload::DrawOptions(const sim::World& world) {
@@ -151,6 +158,17 @@ void AuthSimWorkload::CheckRate(const Client& client, int64_t called_ns, const G
 
 // ---- Root.
 
+// The first client may have turned users on without getting a token, so the operator asks itself.
+edge::Metadata AuthSimWorkload::LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) {
+  const GrpcResult result = channel.Call(fiber, "/etcdserverpb.Auth/Authenticate",
+                                         RootLogin().SerializeAsString(), {fiber.now() + kTimeout});
+  etcdserverpb::AuthenticateResponse response;
+  edge::Metadata metadata;
+  if (result.ok() && response.ParseFromString(result.response))
+    metadata.Add("token", response.token());
+  return metadata;
+}
+
 AuthSimWorkload::Done AuthSimWorkload::InsistAsRoot(Fiber& fiber, runtime::Environment& environment,
                                                     Client& client, const std::string& method,
                                                     const google::protobuf::MessageLite& request,
@@ -200,11 +218,9 @@ void AuthSimWorkload::SetUp(Fiber& fiber, runtime::Environment& environment, Cli
   // Who turned users on and was not told so is nobody now.
   insist("AuthEnable", etcdserverpb::AuthEnableRequest(), kUserEmpty);
   if (!is_done) return;
-  etcdserverpb::AuthenticateRequest login;
-  login.set_name("root");
-  login.set_password(kRootPassword);
   while (client.plan.go_on()) {
-    const GrpcResult result = Call(fiber, environment, client, "", "Auth/Authenticate", login);
+    const GrpcResult result =
+        Call(fiber, environment, client, "", "Auth/Authenticate", RootLogin());
     etcdserverpb::AuthenticateResponse response;
     if (result.ok() && response.ParseFromString(result.response)) {
       root_token_ = response.token();

@@ -51,6 +51,8 @@ class AuthSimWorkload final : public sim::Workload {
   void Configure(replica::NodeOptions& options) override;
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override;
+  bool RaisesProtocol() const override { return true; }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override;
   bool HasFailed() const override { return violation().has_value(); }
   std::optional<checkers::Violation> Check() override { return violation(); }
   uint64_t invoked() const override { return invoked_; }

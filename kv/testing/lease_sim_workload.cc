@@ -225,8 +225,7 @@ void LeaseSimWorkload::Client::Renew(Fiber& fiber, const std::vector<int64_t>& l
   const int64_t called = Now();
   edge::GrpcCallOptions options;
   options.deadline = fiber.now() + timeout_;
-  const auto stream =
-      ChooseChannel().OpenStream(fiber, "/etcdserverpb.Lease/LeaseKeepAlive", options);
+  auto stream = ChooseChannel().OpenStream(fiber, "/etcdserverpb.Lease/LeaseKeepAlive", options);
   if (!stream.ok()) {
     End(id, called, 0, Fate::kNothing, "");
     return LeaveChannel();
@@ -256,6 +255,7 @@ void LeaseSimWorkload::Client::Renew(Fiber& fiber, const std::vector<int64_t>& l
   const bool is_whole = answered == leases.size();
   End(id, called, term, is_whole ? Fate::kAnswered : Fate::kUnknown, "renewed");
   for (; answered < leases.size(); ++answered) book_.RenewalLost(leases[answered]);
+  stream->reset();  // A stream must not outlive its channel.
   if (!is_whole) LeaveChannel();
 }
 

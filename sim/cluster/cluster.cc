@@ -144,6 +144,7 @@ void Cluster::Start() {
   if (shape_.upgrades) {
     upgrade_ = std::make_unique<RollingUpgrade>(world_, static_cast<UpgradedCluster&>(*this),
                                                 nodes_.size());
+    if (workloads_.front()->RaisesProtocol()) upgrade_->NeverTakeBack();
     operator_node_ =
         std::make_unique<SimNode>(world_, network_, SimNode::Options{NodeId(201), "operator", 1});
     operator_node_->Boot([this](Fiber& fiber, runtime::Environment& environment) {

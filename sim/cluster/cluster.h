@@ -199,6 +199,9 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   }
   runtime::Address ClientAddressOf(NodeId node, GroupId group) const;
   std::vector<runtime::Address> PeerAddressesOf(NodeId node) const override;
+  edge::Metadata LogIn(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return workloads_.front()->LogInOperator(fiber, channel);
+  }
 
   // UpgradedCluster
   bool IsLed() override;

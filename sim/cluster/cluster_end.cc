@@ -1,5 +1,6 @@
 // What is asked of the nodes in the end, when everything has been healed.
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -106,22 +107,18 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
                  return tells_damage(digest.invariants) || tells_damage(digest.hash.status());
                });
   if (met_damage) return std::nullopt;
-  std::optional<uint64_t> hash;
+  // Upkeep, such as the ticks of leases, goes on without clients. So a node may be an entry ahead.
+  std::map<raft::Index, uint64_t> hashes;
   for (size_t i = 0; i < core.size(); ++i) {
     const std::string where = absl::StrCat("node ", nodes_[core[i]]->id().value(), Named(group));
     if (!digests[i].invariants.ok()) {
       return checkers::Violation{"state invariants", digests[i].invariants.ToString(), where};
     }
-    // Hosted groups have upkeep that goes on without clients.
-    if (hosted_.contains(group) && digests[i].applied != digests.front().applied) continue;
-    if (digests[i].hash.ok() && !hash) hash = *digests[i].hash;
-    if (!digests[i].hash.ok() || *digests[i].hash != *hash) {
+    const absl::StatusOr<uint64_t>& hash = digests[i].hash;
+    if (!hash.ok()) return checkers::Violation{"convergence", hash.status().ToString(), where};
+    if (hashes.emplace(digests[i].applied, *hash).first->second != *hash) {
       return checkers::Violation{"convergence",
-                                 digests[i].hash.ok()
-                                     ? std::string("its state differs from another "
-                                                   "node's at the same index")
-                                     : digests[i].hash.status().ToString(),
-                                 where};
+                                 "its state differs from another node's at the same index", where};
     }
   }
   return std::nullopt;

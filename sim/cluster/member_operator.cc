@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "framework/edge/grpc_client.h"
-
 namespace lockstep::sim {
 namespace {
 
@@ -153,8 +151,8 @@ bool MemberOperator::Ask(Fiber& fiber, runtime::Environment& environment, const 
   const uint64_t asked = Draw("nemesis.member_asked", 1'000'000, 0) % list.members.size();
   edge::GrpcChannel channel(environment.scheduler, environment.network,
                             cluster_.ClientAddressOf(list.members[asked].id));
-  edge::GrpcCallOptions options;
-  options.deadline = fiber.now() + kAskTimeout;
+  const edge::Metadata credentials = cluster_.LogIn(fiber, channel);
+  const edge::GrpcCallOptions options{fiber.now() + kAskTimeout, &credentials};
   const edge::GrpcResult result = channel.Call(fiber, "/lockstep.Group/ChangeMembers",
                                                replica::EncodeMemberChange(change), options);
   if (!result.ok()) unsure_until_ = fiber.now() + kUnsure;

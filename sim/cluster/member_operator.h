@@ -12,13 +12,14 @@
 #include <string>
 #include <vector>
 
+#include "framework/edge/grpc_client.h"
 #include "framework/members/member_change.h"
 #include "framework/runtime/environment.h"
 #include "sim/world.h"
 
 namespace lockstep::sim {
 
-// What the operator sees of the cluster and does to it. Nothing suspends.
+// What the operator sees of the cluster and does to it. Only LogIn suspends.
 class OperatedCluster {
  public:
   virtual ~OperatedCluster() = default;
@@ -37,6 +38,8 @@ class OperatedCluster {
   virtual void SetBack(NodeId node) = 0;
   virtual runtime::Address ClientAddressOf(NodeId node) const = 0;
   virtual std::vector<runtime::Address> PeerAddressesOf(NodeId node) const = 0;
+  // As Workload::LogInOperator.
+  virtual edge::Metadata LogIn(Fiber& /*fiber*/, edge::GrpcChannel& /*channel*/) { return {}; }
 };
 
 // Owned by the Cluster. Run suspends.

@@ -35,9 +35,12 @@ class RollingUpgrade final {
   // Until Heal.
   void Run(Fiber& fiber, runtime::Environment& environment);
   void Heal() { healed_ = true; }
+  // A node that was replaced once keeps the newer version.
+  void NeverTakeBack() { takes_back_ = false; }
   // Whether the node is of the newer version as from its next start.
   bool IsNew(size_t target) const {
-    return is_agreed_ || (replaced_ + nodes_ - 1 - target) / nodes_ % 2 == 1;
+    const uint64_t replacements = (replaced_ + nodes_ - 1 - target) / nodes_;
+    return is_agreed_ || (takes_back_ ? replacements % 2 == 1 : replacements > 0);
   }
 
  private:
@@ -49,6 +52,7 @@ class RollingUpgrade final {
   const size_t nodes_;
   uint64_t replaced_ = 0;   // so many replacements so far, in turn
   bool is_agreed_ = false;  // or may be
+  bool takes_back_ = true;
   bool healed_ = false;
 };
 

@@ -21,10 +21,12 @@ std::string LastLine(int errors) {
   std::string text(1 << 16, '\0');
   const ssize_t n = pread(errors, text.data(), text.size(), 0);
   text.resize(n > 0 ? static_cast<size_t>(n) : 0);
-  const size_t check = text.find("CHECK failed");
-  if (check != std::string::npos) {
-    const size_t begin = text.rfind('\n', check) + 1;
-    return text.substr(begin, text.find('\n', check) - begin);
+  // The second is a sanitizer's, whose last line names only the process.
+  for (const char* cause : {"CHECK failed", "SUMMARY: "}) {
+    const size_t at = text.find(cause);
+    if (at == std::string::npos) continue;
+    const size_t begin = text.rfind('\n', at) + 1;
+    return text.substr(begin, text.find('\n', at) - begin);
   }
   while (!text.empty() && text.back() == '\n') text.pop_back();
   return text.substr(text.rfind('\n') + 1);

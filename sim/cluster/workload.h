@@ -11,6 +11,7 @@
 
 #include "checkers/violation.h"
 #include "framework/base/time.h"
+#include "framework/edge/grpc_client.h"
 #include "framework/node/node.h"
 #include "framework/runtime/environment.h"
 #include "sim/cluster/client_turns.h"
@@ -69,6 +70,14 @@ class Workload {
   // As OnApplied, for those groups.
   virtual void OnAppliedIn(GroupId /*group*/, std::string_view /*command*/,
                            std::string_view /*result*/) {}
+  // Whether clients' requests make the members agree on a newer protocol. A rolling upgrade then
+  // takes no node back to the older program, which would refuse to start.
+  virtual bool RaisesProtocol() const { return false; }
+  // Returns the metadata with which the operator may change members at the channel's node. For
+  // services that have users. May suspend; the channel is valid only during the call.
+  virtual edge::Metadata LogInOperator(Fiber& /*fiber*/, edge::GrpcChannel& /*channel*/) {
+    return {};
+  }
   // Whether what was recorded so far is certainly wrong. Asked now and then while the run goes on;
   // it ends then, and Check says what is wrong.
   virtual bool HasFailed() const { return false; }

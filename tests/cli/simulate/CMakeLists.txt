@@ -1,5 +1,5 @@
 # lockstep-sim as its user sees it: each script takes the executable.
-foreach(script double hunt online page shrink_and_replay)
+foreach(script double hunt online page pairs shrink_and_replay)
   add_test(NAME sim_${script}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:lockstep-sim>)
   set_tests_properties(sim_${script} PROPERTIES LABELS sim TIMEOUT 600 SKIP_RETURN_CODE 77)
@@ -28,6 +28,11 @@ add_test(NAME sim_partitions_seeds
 add_test(NAME sim_keyspaces_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --workload keyspaces --profile membership --short --seed 100 --seeds 60)
 set_tests_properties(sim_partitions_seeds sim_keyspaces_seeds PROPERTIES LABELS sim TIMEOUT 600)
+
+# An operator who has to log in before it changes members.
+add_test(NAME sim_users_seeds
+  COMMAND $<TARGET_FILE:lockstep-sim> --workload users --profile membership --short --seed 70000 --seeds 60)
+set_tests_properties(sim_users_seeds PROPERTIES LABELS sim TIMEOUT 600)
 
 # Every tape that was kept passes.
 add_test(NAME sim_kept_tapes
