@@ -13,6 +13,7 @@
 #include "framework/base/random.h"
 #include "kv/state/kv_machine.h"
 #include "ranges/state/partition_machine.h"
+#include "system/mutants.h"
 #include "system/stamp_clock.h"
 
 namespace lockstep::system {
@@ -196,9 +197,10 @@ replica::HostedGroup SystemGroup(std::vector<NodeId> founders) {
 absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
                                                      runtime::Environment& environment) {
   if (group.spec.starts_with(kSystemSpec)) {
-    return replica::HostedService{.machine = std::make_unique<kv::KvMachine>(),
-                                  .office = std::make_shared<StampClock>(environment.clock),
-                                  .keeps_removed = true};
+    return replica::HostedService{
+        .machine = std::make_unique<kv::KvMachine>(),
+        .office = std::make_shared<StampClock>(environment.clock),
+        .keeps_removed = !mutant::Enabled(mutant::kM479SystemGroupDropsMemberEarly)};
   }
   if (group.spec.starts_with(kKeyspaceSpec))
     return replica::HostedService{std::make_unique<kv::KvMachine>()};

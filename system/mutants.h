@@ -10,6 +10,9 @@ namespace lockstep::mutant {
 inline constexpr Id kM444ClockResumesFromMemory{444};
 // A removed member stops although other groups than the main one still have it.
 inline constexpr Id kM462RemovedMemberLeavesEarly{462};
+// The system group drops a removed member that has yet to learn of a new group of which it is a
+// voter.
+inline constexpr Id kM479SystemGroupDropsMemberEarly{479};
 
 }  // namespace lockstep::mutant
 

@@ -263,6 +263,13 @@ const std::vector<MutantInfo>& AllMutants() {
        "a waiter resolves a lock before all parts have voted", "partitions", false, "partitions"},
       {mutant::kM476NodesProposedAsReplicas, "M476",
        "a change of members names nodes instead of replicas", "membership", false, "partitions"},
+      {mutant::kM479SystemGroupDropsMemberEarly, "M479",
+       "a removed member never learns that a new group needs its vote", "membership", false,
+       "keyspaces"},
+      {mutant::kM480RemovedLeaderNotDialed, "M480", "a new member does not answer a removed leader",
+       "membership", false, "keyspaces"},
+      {mutant::kM481ReplacedVersionRemembered, "M481",
+       "a replaced version stays in the cache of recent keys"},
   };
   return all;
 }

@@ -32,6 +32,8 @@ inline constexpr Id kM294NeverTakenBack{294};
 inline constexpr Id kM459HostedGroupBeginsWithMembersOfNow{459};
 // A shard that has opened its store again answers from a state older than the one it has shown.
 inline constexpr Id kM463ReopenedShardAnswersFromOlderState{463};
+// A new member does not answer a group's leader that is a removed member.
+inline constexpr Id kM480RemovedLeaderNotDialed{480};
 
 }  // namespace lockstep::mutant
 

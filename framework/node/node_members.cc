@@ -48,6 +48,7 @@ bool NodeMembers::SetList(std::shared_ptr<const MemberList> list, Source source)
 }
 
 bool NodeMembers::SetLeaders(std::set<NodeId> nodes) {
+  if (mutant::Enabled(mutant::kM480RemovedLeaderNotDialed)) return false;
   std::erase_if(nodes, [&](NodeId node) {
     return list_ == nullptr || list_->FindRemoved(node) == nullptr || configured_.contains(node);
   });

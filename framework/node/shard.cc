@@ -310,9 +310,7 @@ void Shard::FollowMembers() {
 
 void Shard::FollowLeaders() {
   std::set<NodeId> leaders;
-  for (const auto& [id, replica] : groups_) {
-    leaders.insert(replica->ids().NodeOf(replica->raft().leader()));
-  }
+  for (const auto& [id, replica] : groups_) leaders.insert(replica->leader());
   if (admission_.members().SetLeaders(std::move(leaders))) DialPeers();
 }
 

@@ -283,6 +283,8 @@ class Replica final : private ApplySink, private EffectListener {
   ReplicaCounts counts() const;
   const raft::Raft& raft() const { return *raft_; }
   const ReplicaIds& ids() const { return options_.ids; }
+  // The node that leads; 0: none is known.
+  NodeId leader() const { return ids().NodeOf(raft_->leader()); }
   ReplicaId id() const { return options_.raft.self; }
   // Of everything in the shard's store. Once the cluster hosts groups, of this group alone.
   uint64_t store_bytes() const;
@@ -303,8 +305,6 @@ class Replica final : private ApplySink, private EffectListener {
 
   void Step(raft::Effects effects);
   void WakeUp();
-  // The node that leads; 0: none is known.
-  NodeId leader() const { return ids().NodeOf(raft_->leader()); }
   // The core, told the time if it wants to know.
   raft::Raft& Core();
   void Dispatch();

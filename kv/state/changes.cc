@@ -61,10 +61,18 @@ absl::StatusOr<Revision> Changes::StoreBlock(std::string_view key, Revision newe
   return oldest;
 }
 
+std::optional<Newest> Changes::Recent(std::string_view key) const {
+  const std::optional<std::string_view> row = recent_.Find(key);
+  if (!row) return std::nullopt;
+  const absl::StatusOr<Newest> newest = DecodeNewest(*row);
+  CHECK(newest.ok());
+  return *newest;
+}
+
 absl::StatusOr<std::optional<Newest>> Changes::ReadNewest(Fiber& fiber, std::string_view key,
                                                           const NewValue& value, std::string& row) {
   if (!value.keep_value && !value.tell_previous) {
-    if (const Newest* known = recent_.Find(key)) return std::optional<Newest>(*known);
+    if (std::optional<Newest> known = Recent(key)) return known;
   }
   ASSIGN_OR_RETURN(auto encoded, store_.Get(fiber, Column::kPrimary, PrimaryKey(key)));
   if (!encoded.has_value()) return std::optional<Newest>();
@@ -116,9 +124,11 @@ absl::Status Changes::Store(std::string_view key, const Record& record,
   }
   newest.record = record;
   change.record = record;
-  store_.Put(Column::kPrimary, PrimaryKey(key), EncodeNewest(newest));
+  const std::string row = EncodeNewest(newest);
+  store_.Put(Column::kPrimary, PrimaryKey(key), row);
   store_.Put(Column::kIndex, RevisionKey(record.mod), EncodeChange(change, record.mod));
-  recent_.Put(key, newest);
+  recent_.Put(key, std::string_view(row).substr(0, row.size() - record.value.size()),
+              previous.has_value() ? RecentKeys::Write::kOverwrite : RecentKeys::Write::kCreation);
   const bool had_lease = previous.has_value() && !mutant::Enabled(mutant::kM302KeyKeepsOldLease);
   MoveKey(key, had_lease ? previous->record.lease : 0, record.lease);
   return absl::OkStatus();

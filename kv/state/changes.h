@@ -40,6 +40,10 @@ class Changes final {
   // The newest revision before this request.
   int64_t base_revision() const { return base_revision_; }
 
+  // The key's newest version with an empty value, if the cache knows it. Valid until the next
+  // change. Does not suspend.
+  std::optional<Newest> Recent(std::string_view key) const;
+
   // Called with a version that is replaced or deleted.
   using OnPrevious = absl::FunctionRef<absl::Status(std::string_view key, const Record& previous)>;
   struct NewValue final {

@@ -56,6 +56,8 @@ inline constexpr Id kM313TombstoneLostToWatches{313};
 inline constexpr Id kM314RevisionSplitForWatches{314};
 // A restart takes back a compaction of the newest revision.
 inline constexpr Id kM424LoadForgetsLastCompaction{424};
+// The cache of recent keys keeps a version beside the one that replaces it.
+inline constexpr Id kM481ReplacedVersionRemembered{481};
 
 }  // namespace lockstep::mutant
 

@@ -103,6 +103,9 @@ class TxnRun final {
 };
 
 absl::StatusOr<bool> TxnRun::HoldsForRange(Fiber& fiber, const Compare& compare) {
+  if (changes_ != nullptr && compare.range_end().empty() && compare.target() != Compare::VALUE) {
+    if (const auto known = changes_->Recent(compare.key())) return Holds(compare, known->record);
+  }
   bool found = false;
   bool holds = true;
   RETURN_IF_ERROR(VisitNewest(fiber, view_, KeyRange(compare.key(), compare.range_end()),

@@ -74,6 +74,22 @@ class RequestCostTest : public LessorTest {
   KeySizes sizes_{5};
 };
 
+TEST_F(RequestCostTest, AGuardedPutOfARecentKeyReadsNothing) {
+  Overwrite(1);
+  const int64_t revision = head().revision;
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::Compare& compare = *txn.add_compare();
+  compare.set_key("z");
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_mod_revision(revision);
+  txn.add_success()->mutable_request_put()->set_key("z");
+  // The second time, the compare fails.
+  for (int time = 0; time < 2; ++time) {
+    EXPECT_EQ(Apply(EncodeCommand(CommandKind::kTxn, txn.SerializeAsString())).reads, 0);
+    EXPECT_EQ(head().revision, revision + 1);
+  }
+}
+
 TEST_F(RequestCostTest, ACountReadsTheChangesSinceTheLastAndTwoBlocks) {
   Fill("a", 1024);  // The blocks fill two parts exactly.
   Count("b", 1024);
