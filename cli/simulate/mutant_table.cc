@@ -270,6 +270,8 @@ const std::vector<MutantInfo>& AllMutants() {
        "membership", false, "keyspaces"},
       {mutant::kM481ReplacedVersionRemembered, "M481",
        "a replaced version stays in the cache of recent keys"},
+      {mutant::kM482UpkeepCrowdedOut, "M482", "uncommitted requests keep leases from ending",
+       "overload", false, "leases"},
   };
   return all;
 }

@@ -230,7 +230,7 @@ class Raft::Core final {
   // Counts what is durable where; true if the commit index moved.
   bool AdvanceCommit(Leader& leader);
   void AdvanceCommitAndTell(Leader& leader);
-  ProposeRefusal RefusalToPropose(size_t bytes) const;
+  ProposeRefusal RefusalToPropose(size_t bytes, bool is_upkeep = false) const;
 
   // --- reads.cc ---------------------------------------------------------------------------------
   void OnReadIndexRequest(Leader& leader, const Envelope& envelope, ReadIndexRequest& request);

@@ -74,6 +74,9 @@ struct InitialState final {
 struct Proposal final {
   Payload payload;
   int64_t timestamp_ns = 0;
+  // A call that has only such proposals may exceed Options::uncommitted_bytes_max, so that clients
+  // cannot crowd them out. The caller bounds them.
+  bool is_upkeep = false;
 };
 
 // One peer, as the leader sees it. For status pages and oracles.

@@ -101,14 +101,14 @@ void Raft::Core::EndAbstaining() {
 
 // ---- leader: new entries
 
-ProposeRefusal Raft::Core::RefusalToPropose(size_t bytes) const {
+ProposeRefusal Raft::Core::RefusalToPropose(size_t bytes, bool is_upkeep) const {
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return ProposeRefusal::kNotLeader;
   const bool leaves = leader->transfer_target != NodeId(0) || log_.state_lost();
   if (leaves) return ProposeRefusal::kTransferring;
   // A single large proposal is let through when nothing else is uncommitted.
   const bool full = leader->uncommitted_bytes + bytes > options_.uncommitted_bytes_max;
-  const bool too_much = full && leader->uncommitted_bytes > 0;
+  const bool too_much = full && leader->uncommitted_bytes > 0 && !is_upkeep;
   marks::Sometimes(too_much, kMarkTooMuchUncommitted);
   if (too_much) return ProposeRefusal::kTooMuchUncommitted;
   return ProposeRefusal::kNone;
@@ -126,7 +126,8 @@ bool Raft::Core::Append(std::vector<Proposal> proposals) {
     entries[i].payload = std::move(proposals[i].payload);
     bytes += entries[i].bytes();
   }
-  effects_.proposed.refusal = RefusalToPropose(bytes);
+  effects_.proposed.refusal =
+      RefusalToPropose(bytes, std::ranges::all_of(proposals, &Proposal::is_upkeep));
   if (effects_.proposed.refusal != ProposeRefusal::kNone) return false;
   auto& leader = std::get<Leader>(role_);
   effects_.proposed.first_index = log_.last_index() + 1;

@@ -68,6 +68,8 @@ inline constexpr Id kM458SnapshotOverOldRows{458};
 inline constexpr Id kM474PartOfSnapshotKept{474};
 // A change of members puts the ids of nodes where those of their replicas belong.
 inline constexpr Id kM476NodesProposedAsReplicas{476};
+// A leader with too much uncommitted refuses upkeep too.
+inline constexpr Id kM482UpkeepCrowdedOut{482};
 
 }  // namespace lockstep::mutant
 

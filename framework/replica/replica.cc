@@ -359,10 +359,11 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   std::vector<raft::Proposal> proposals;
   proposals.reserve(items.size());
   const int64_t now = environment_.clock.Wall().ns;
+  const bool is_upkeep = forward.is_upkeep && !mutant::Enabled(mutant::kM482UpkeepCrowdedOut);
   for (wire::ForwardItem& item : items) {
     proposals.push_back({WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
                                         options_.group, environment_.trace),
-                         stamp ? (*stamp)++ : now});
+                         stamp ? (*stamp)++ : now, is_upkeep});
   }
   // Stamping has all that shared a draw replicated at once.
   raft::Effects effects =

@@ -49,6 +49,22 @@ TEST(Proposing, MayFillTheLimitOfUncommittedBytesExactly) {
   EXPECT_EQ(solo.proposed.refusal, ProposeRefusal::kNone);
 }
 
+TEST(Proposing, OnlyUpkeepExceedsTheLimitOfUncommittedBytes) {
+  Options options = SoloOptions();
+  options.uncommitted_bytes_max = MakeEntry(1, 1).bytes();
+  Solo solo(options);
+  Proposal upkeep = MakeProposal("u");
+  upkeep.is_upkeep = true;
+  solo.Run(solo.raft.Propose({upkeep}));
+  EXPECT_EQ(solo.proposed.refusal, ProposeRefusal::kNotLeader);
+  solo.Lead();
+  solo.Propose("x");
+  solo.Run(solo.raft.Propose({upkeep, MakeProposal("x")}));
+  EXPECT_EQ(solo.proposed.refusal, ProposeRefusal::kTooMuchUncommitted);
+  solo.Run(solo.raft.Propose({upkeep}));
+  EXPECT_EQ(solo.proposed.refusal, ProposeRefusal::kNone);
+}
+
 TEST(Appending, StopsAtTheLimitOfBytesInFlight) {
   Options options = SoloOptions();
   options.inflight_bytes_max = 2 * MakeEntry(1, 1).bytes();
