@@ -1,6 +1,7 @@
 #include "framework/node/node.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "framework/base/check.h"
@@ -58,7 +59,10 @@ class NodeShard final {
                                                 InitialMembers(options_.members, options_.names)}));
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
         options_.open_store(fiber, environment_, directory);
-    if (!store.ok()) return store_failure_ = store.status();
+    if (!store.ok()) {
+      if (!absl::IsResourceExhausted(store.status())) ReadVoters(fiber, directory);
+      return store_failure_ = store.status();
+    }
     store_ = *std::move(store);
     ASSIGN_OR_RETURN(shard_, Shard::Open(fiber, environment_, *store_, ShardOptionsOf(directory),
                                          options_.observer));
@@ -157,8 +161,18 @@ class NodeShard final {
     if (LacksSpace(*store_) && store_->StartFlush().ok()) return absl::OkStatus();
     return store_->health();
   }
+  // Nothing if it could not be read.
+  std::optional<bool> has_other_voter() const {
+    return shard_ != nullptr ? shard_->HasOtherVoter() : has_other_voter_;
+  }
 
  private:
+  void ReadVoters(Fiber& fiber, const std::string& directory) {
+    PeerRecords records(environment_.disk, directory);
+    if (!records.Load(fiber).ok()) return;
+    has_other_voter_ = records.HasOtherVoter(environment_.node, identity_.initial);
+  }
+
   ShardOptions ShardOptionsOf(const std::string& directory) {
     ShardOptions shard = CommonShardOptions(options_);
     shard.directory = directory;
@@ -319,8 +333,9 @@ class NodeShard final {
   ShardDirectory::Slot& slot_;
   GroupClient client_;
   uint32_t shards_;
-  std::vector<GroupOptions> groups_;  // of the node
-  absl::Status store_failure_;        // while there is none
+  std::vector<GroupOptions> groups_;     // of the node
+  absl::Status store_failure_;           // while there is none
+  std::optional<bool> has_other_voter_;  // while there is no shard
   bool takes_store_back_ = false;
   Identity identity_;
   std::unique_ptr<machine::OrderedStore> store_;
@@ -338,6 +353,7 @@ struct ShardEnd final {
   absl::Status store_failure;  // see NodeShard
   bool takes_store_back = false;
   Duration ran{0};
+  std::optional<bool> has_other_voter;
 };
 
 // Until the shard ends; nothing of it is left then.
@@ -353,7 +369,8 @@ ShardEnd RunOnce(Fiber& fiber, NodeNetworks& networks, const NodeOptions& option
     environment.trace.Emit(runtime::TraceLevel::kInfo, "node.stopped",
                            {{"status", status.ToString()}});
   }
-  return {std::move(status), shard.store_failure(), shard.takes_store_back(), fiber.now() - opened};
+  return {std::move(status), shard.store_failure(), shard.takes_store_back(), fiber.now() - opened,
+          shard.has_other_voter()};
 }
 
 }  // namespace
@@ -379,6 +396,7 @@ absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptio
       RETURN_IF_ERROR(care.TakeBack(fiber));
       continue;
     }
+    if (end.has_other_voter) care.SetHasPeers(*end.has_other_voter);
     ASSIGN_OR_RETURN(const bool again, care.Mend(fiber, end.status, end.store_failure, end.ran));
     if (!again) return end.status;
   }

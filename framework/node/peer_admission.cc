@@ -27,7 +27,7 @@ bool PeerAdmission::SetList(std::shared_ptr<const MemberList> list, NodeMembers:
 void PeerAdmission::RecordDirectories(Fiber& fiber) {
   for (;;) {
     const std::shared_ptr<const MemberList> list = members_.list();
-    bool all_recorded = true;
+    bool all_recorded = records_.RecordVoters(fiber, environment_.node, *list).ok();
     for (const Member& member : list->members) {
       const uint64_t directory = member.directory(environment_.shard);
       if (directory == 0 || member.id == environment_.node) continue;

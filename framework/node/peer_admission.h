@@ -48,7 +48,7 @@ class PeerAdmission final {
 
   // False if the list is not newer than the one there is.
   bool SetList(std::shared_ptr<const MemberList> list, NodeMembers::Source source);
-  // Keeps what lists say of directories, for restarts that begin before them. For ever.
+  // Keeps what lists say of directories and voters, for restarts that begin before them. For ever.
   void RecordDirectories(Fiber& fiber);
 
   NodeMembers& members() { return members_; }

@@ -1,5 +1,6 @@
 #include "framework/node/peer_records.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -11,6 +12,14 @@
 #include "framework/base/status_macros.h"
 
 namespace lockstep::replica {
+namespace {
+
+bool AnotherVotes(NodeId self, const std::vector<Member>& members) {
+  return std::ranges::any_of(
+      members, [self](const Member& member) { return member.id != self && !member.is_learner; });
+}
+
+}  // namespace
 
 absl::Status PeerRecords::Load(Fiber& fiber) {
   const absl::StatusOr<std::string> body = file_.Read(fiber);
@@ -39,17 +48,35 @@ uint64_t PeerRecords::Find(NodeId peer) const {
 
 absl::Status PeerRecords::Record(Fiber& fiber, NodeId peer, uint64_t directory) {
   CHECK_NE(directory, 0u);
+  if (peer == kVoters) return absl::InvalidArgumentError("no node has the id 0");
+  return Write(fiber, peer, directory);
+}
+
+bool PeerRecords::HasOtherVoter(NodeId self, const std::vector<Member>& initial) const {
+  const auto voters = records_.find(kVoters);
+  return voters == records_.end() ? AnotherVotes(self, initial) : voters->second % 2 == 1;
+}
+
+absl::Status PeerRecords::RecordVoters(Fiber& fiber, NodeId self, const MemberList& list) {
+  // After a restart, older lists are applied again.
+  if (list.version <= Find(kVoters) / 2) return absl::OkStatus();
+  const bool has_other = AnotherVotes(self, list.members);
+  if (has_other == HasOtherVoter(self, list.initial)) return absl::OkStatus();
+  return Write(fiber, kVoters, 2 * list.version + (has_other ? 1 : 0));
+}
+
+absl::Status PeerRecords::Write(Fiber& fiber, NodeId id, uint64_t value) {
   writing_.Acquire(fiber);
   struct Release {
     fiber::Semaphore& semaphore;
     ~Release() { semaphore.Release(); }
   } release{writing_};
-  if (records_.contains(peer)) return absl::OkStatus();
-  if (records_.size() >= kRecordsMax) {
+  if (id != kVoters && records_.contains(id)) return absl::OkStatus();
+  if (id != kVoters && records_.size() >= kRecordsMax) {
     return absl::ResourceExhaustedError("too many peers have come in this node's life");
   }
   std::map<NodeId, uint64_t> records = records_;
-  records[peer] = directory;
+  records[id] = value;
   std::swap(records, records_);
   std::string body = Encode();
   std::swap(records, records_);  // known only once it is durable

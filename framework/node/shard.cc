@@ -83,7 +83,7 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
 absl::Status Shard::OpenLog(Fiber& fiber) {
   absl::StatusOr<std::unique_ptr<Log>> log =
       Log::Open(fiber, environment_, options_.log, &recovered_);
-  const bool has_peers = members() == nullptr || members()->members.size() > 1;
+  const bool has_peers = HasOtherVoter();
   if (absl::IsDataLoss(log.status()) && has_peers) {
     const LogIdentity identity{options_.cluster, environment_.node, environment_.shard};
     // A device that failed while the log was being opened says nothing of what is in it.

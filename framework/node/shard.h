@@ -83,6 +83,12 @@ class Shard final : private PeerHandler, public PeerLink {
   // A newer list was applied on another shard: peers and groups of this one follow.
   void SetMembers(std::shared_ptr<const MemberList> list);
   std::shared_ptr<const MemberList> members() const { return admission_.members().list(); }
+  // Whether another member votes, as far as this shard has recorded it. Needs neither log nor
+  // store.
+  bool HasOtherVoter() const {
+    return members() == nullptr ||
+           admission_.records().HasOtherVoter(environment_.node, members()->initial);
+  }
   // Whether the peer's directory is known here, durably, whatever is applied after a restart.
   bool Remembers(NodeId peer, uint64_t directory) const {
     return admission_.records().Find(peer) == directory;

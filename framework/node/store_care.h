@@ -48,6 +48,9 @@ class StoreCare final {
   absl::StatusOr<bool> Mend(Fiber& fiber, const absl::Status& ended, const absl::Status& store,
                             Duration ran = Duration(0));
 
+  // Replaces StoreCareOptions::has_peers, because members come and go.
+  void SetHasPeers(bool has_peers) { options_.has_peers = has_peers; }
+
   // Where what was set aside is kept.
   std::string aside() const;
   // Puts the store that was set aside in the place of the one that is there. REQUIRES: neither is
@@ -62,7 +65,7 @@ class StoreCare final {
   absl::Status SetAside(Fiber& fiber, const absl::Status& cause);
 
   runtime::Environment& environment_;
-  const StoreCareOptions options_;
+  StoreCareOptions options_;
   int device_failures_ = 0;
   int refuted_ = 0;  // damage that was told of, and not found
   bool waits_for_space_ = false;

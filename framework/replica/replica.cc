@@ -148,7 +148,12 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
   const std::string group = absl::StrCat("group ", options_.group.value());
   if (applied.index < initial.snapshot.index) {
     const auto is_self = [this](ReplicaId voter) { return voter == id(); };
-    if (std::ranges::all_of(initial.snapshot.configuration.voters, is_self)) {
+    const auto has_other_voter = [&](const raft::Entry& entry) {
+      return entry.kind == raft::EntryKind::kConfiguration &&
+             !std::ranges::all_of(entry.configuration->voters, is_self);
+    };
+    if (std::ranges::all_of(initial.snapshot.configuration.voters, is_self) &&
+        std::ranges::none_of(initial.entries, has_other_voter)) {
       return absl::DataLossError(absl::StrCat(
           group, ": the log starts after index ", initial.snapshot.index.value(),
           " but the state ends at ", applied.index.value(),

@@ -106,7 +106,10 @@ void Nemesis::Start() {
   Plan("nemesis.partition", rates.partition_every_ns, &Nemesis::Partition, all, 0);
   Plan("nemesis.clog", rates.clog_every_ns, &Nemesis::ClogLink, all, 0);
   Plan("nemesis.disk_swap", rates.disk_swap_every_ns, &Nemesis::SwapDisks, all, 0);
-  Plan("nemesis.states_given_up", rates.states_given_up_every_ns, &Nemesis::GiveUpStates, all, 0);
+  // No version has set the store of a single node aside.
+  if (nodes_.size() > 1) {
+    Plan("nemesis.states_given_up", rates.states_given_up_every_ns, &Nemesis::GiveUpStates, all, 0);
+  }
   Plan("nemesis.siege", rates.siege_every_ns, &Nemesis::Besiege, all, 0);
 }
 

@@ -294,13 +294,14 @@ def etcdctl_changes_members(tools, directory):
         check("member not found" in etcdctl("member", "remove", id_of_added).stderr, "removed twice")
 
 
-main([a_learner_is_added_and_promoted_without_a_change_of_leader,
-      a_learner_that_is_behind_is_refused_and_says_how_far_it_is,
-      a_killed_node_is_replaced_in_one_step,
-      a_removed_leader_hands_over_and_stops,
-      a_wiped_node_is_refused_under_its_old_name,
-      an_older_copy_of_a_data_directory_is_refused,
-      who_was_not_added_is_told_so,
-      a_member_leads_loses_its_vote_and_moves_by_command,
-      members_restart_without_initial_flags,
-      etcdctl_changes_members])
+if __name__ == "__main__":
+    main([a_learner_is_added_and_promoted_without_a_change_of_leader,
+          a_learner_that_is_behind_is_refused_and_says_how_far_it_is,
+          a_killed_node_is_replaced_in_one_step,
+          a_removed_leader_hands_over_and_stops,
+          a_wiped_node_is_refused_under_its_old_name,
+          an_older_copy_of_a_data_directory_is_refused,
+          who_was_not_added_is_told_so,
+          a_member_leads_loses_its_vote_and_moves_by_command,
+          members_restart_without_initial_flags,
+          etcdctl_changes_members])

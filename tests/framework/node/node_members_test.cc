@@ -87,6 +87,35 @@ TEST_F(NodeMembersTest, TheFirstDirectoryOfAPeerIsRememberedDurably) {
   EXPECT_EQ(RefusalOf(From(3, 34)), HelloRefusal::kOtherDirectory);
 }
 
+TEST_F(NodeMembersTest, WhetherAnotherMemberVotesFollowsTheNewestList) {
+  const NodeId self(1);
+  std::vector<Member> founders(1);
+  founders[0].id = self;
+  MemberList with_learner = InitialList(founders);
+  with_learner.version = 1;
+  with_learner.members.emplace_back().id = NodeId(2);
+  with_learner.members.back().is_learner = true;
+  MemberList promoted = with_learner;
+  promoted.version = 2;
+  promoted.members.back().is_learner = false;
+  MemberList demoted = with_learner;
+  demoted.version = 3;
+  RunInFiber([&](Fiber& fiber) {
+    const auto after_restart = [&](const MemberList& list) {
+      EXPECT_TRUE(records_.RecordVoters(fiber, self, list).ok());
+      PeerRecords again(disk_, "shard-0");
+      EXPECT_TRUE(again.Load(fiber).ok());
+      return again.HasOtherVoter(self, founders);
+    };
+    EXPECT_FALSE(records_.Record(fiber, NodeId(0), 33).ok());
+    EXPECT_FALSE(after_restart(with_learner));
+    EXPECT_TRUE(after_restart(promoted));
+    EXPECT_TRUE(after_restart(with_learner)) << "an older list, applied again";
+    EXPECT_FALSE(after_restart(demoted));
+    EXPECT_FALSE(after_restart(promoted));
+  });
+}
+
 TEST_F(NodeMembersTest, EveryDamagedByteOfTheRecordIsNoticed) {
   RunInFiber([&](Fiber& fiber) {
     ASSERT_TRUE(records_.Record(fiber, NodeId(3), 33).ok());
