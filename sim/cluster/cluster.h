@@ -93,7 +93,11 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   bool clients_done() const { return clients_running_ == 0; }
 
   // Whether anybody has to be whole in the end.
-  bool must_converge() const { return shape_.spares > 0 || !nemesis_->core().empty(); }
+  bool must_converge() const {
+    // The fault budget counts machines, so it says nothing of a quorum whose members change.
+    if (shape_.spares > 0) return world_.rates().beyond_budget == 0;
+    return !nemesis_->core().empty();
+  }
   // Those who have to be whole run, and their replicas have applied the same index.
   bool Converged();
   // See RunControl::AbstractState.

@@ -34,6 +34,11 @@ add_test(NAME sim_users_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --workload users --profile membership --short --seed 70000 --seeds 60)
 set_tests_properties(sim_users_seeds PROPERTIES LABELS sim TIMEOUT 600)
 
+# A cluster that grows from one node and mends damage on the way.
+add_test(NAME sim_members_and_rot_seeds
+  COMMAND $<TARGET_FILE:lockstep-sim> --profile ${CMAKE_CURRENT_SOURCE_DIR}/members_and_rot.profile --nodes 1 --short --seed 1 --seeds 100)
+set_tests_properties(sim_members_and_rot_seeds PROPERTIES LABELS sim TIMEOUT 600)
+
 # Every tape that was kept passes.
 add_test(NAME sim_kept_tapes
   COMMAND ${PROJECT_SOURCE_DIR}/ci/kept_tapes.sh $<TARGET_FILE:lockstep-sim>)
