@@ -8,6 +8,7 @@ import os
 import random
 import shutil
 import sys
+import time
 
 from full_disk import enter_mount_namespace, reads
 from support import SKIPPED, Cluster, check, main, run, wait_until
@@ -32,8 +33,20 @@ def ramfs(directory):
         run(["umount", "-l", directory])
 
 
+def tables_of(node):
+    return set(glob.glob(os.path.join(node.data_dir, "shard-0", "state", "*.sst")))
+
+
+def reads_rewrite_nothing(tools, node):
+    before = tables_of(node)
+    tools.put(node, "other", "v")
+    tools.get(node, "other")
+    time.sleep(1)
+    return tables_of(node) == before
+
+
 def largest_table(node):
-    tables = glob.glob(os.path.join(node.data_dir, "shard-0", "state", "*.sst"))
+    tables = tables_of(node)
     check(tables, "%s has no tables" % node.name)
     return max(tables, key=os.path.getsize)
 
@@ -55,6 +68,8 @@ def fill_and_stop(tools, cluster):
     # Until then the values are in the log and in memory, not in tables.
     flushed = run([tools.lockstep, "defrag", "--endpoints", cluster.endpoints(), "--command-timeout", "60s"])
     check(flushed.returncode == 0, flushed.stderr)
+    # RocksDB rewrites flushed tables at the next read. After a restart, that would find the damage before the scrubber.
+    wait_until("the tables to rest", lambda: reads_rewrite_nothing(tools, cluster.nodes[-1]))
     for node in cluster.nodes:
         node.terminate()
 
