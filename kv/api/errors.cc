@@ -2,10 +2,17 @@
 
 #include <string>
 
+#include "absl/strings/str_cat.h"
+
 namespace lockstep::kv {
 
 edge::GrpcStatus ToGrpcStatus(const Refusal& refusal) {
   return {static_cast<edge::GrpcCode>(refusal.code), std::string(refusal.text)};
+}
+
+edge::GrpcStatus UnknownEnumValue(const char* field, int value) {
+  return {edge::GrpcCode::kInvalidArgument,
+          absl::StrCat("etcdserver: unknown ", field, " ", value)};
 }
 
 edge::GrpcStatus ToGrpcStatus(const absl::Status& failure) {

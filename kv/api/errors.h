@@ -20,6 +20,8 @@ inline constexpr Refusal kTooManyRequests{GrpcCode::kResourceExhausted,
                                           "etcdserver: too many requests"};
 
 edge::GrpcStatus ToGrpcStatus(const Refusal& refusal);
+// For an enum field of a request whose number has no name.
+edge::GrpcStatus UnknownEnumValue(const char* field, int value);
 
 // REQUIRES: !failure.ok(). By its code:
 //   FAILED_PRECONDITION  there is no leader; nothing was proposed

@@ -87,6 +87,10 @@ void WatchRequests::Create(Fiber& fiber, WatchStream& stream,
     stream.Tell(response);
   };
   if (create.start_revision() < 0) return refuse(kCompacted.text);
+  for (const int filter : create.filters()) {
+    if (etcdserverpb::WatchCreateRequest::FilterType_IsValid(filter)) continue;
+    return refuse(AsReason(UnknownEnumValue("watch filter", filter)));
+  }
   WatchWish wish = WishOf(create);
   if (stream.options().admission != nullptr && WatchSource::HasUsers(source_.rights())) {
     const edge::GrpcStatus admitted = stream.options().admission(fiber, wish, false);
