@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "framework/edge/digest.h"
 #include "framework/node/timeouts.h"
 #include "kv/api/errors.h"
 #include "kv/api/mutants.h"
@@ -15,6 +17,7 @@ namespace {
 using edge::GrpcStatus;
 
 constexpr size_t kProvenMax = 10'000;
+constexpr size_t kInstanceBytes = 8;
 
 }  // namespace
 
@@ -58,7 +61,8 @@ GrpcStatus Identities::Recognize(Fiber& fiber, const Credentials& credentials, M
     if (token.empty()) return ToGrpcStatus(kUserEmpty);
     found = ReadToken(token);
     // Users count, and this member has yet to hear what the first token is signed with.
-    if (!found && json_tokens_ == nullptr && facts_.token_key.empty()) {
+    const bool needs_key = json_tokens_ == nullptr || !keyspace_.empty();
+    if (!found && needs_key && facts_.token_key.empty()) {
       const absl::Status caught_up = group_.CatchUp(fiber, deadline);
       if (!caught_up.ok()) return ToGrpcStatus(caught_up);
       Refresh(fiber);
@@ -82,14 +86,21 @@ GrpcStatus Identities::Recognize(Fiber& fiber, const Credentials& credentials, M
   return {};
 }
 
+// Each keyspace draws its own key for simple tokens, whichever kind it issues.
+TokenScope Identities::Scope() const {
+  if (keyspace_.empty()) return {};
+  const std::string digest = edge::HmacSha256(facts_.token_key, "instance");
+  return {keyspace_, absl::BytesToHexString(digest.substr(0, kInstanceBytes))};
+}
+
 std::optional<Identity> Identities::ReadToken(absl::string_view token) {
   if (token.empty()) return std::nullopt;
   const std::string_view text(token.data(), token.size());
   auto proven = proven_.find(text);
   if (proven == proven_.end()) {
-    std::optional<TokenClaims> claims = json_tokens_ == nullptr
-                                            ? kv::ReadToken(text, facts_.token_key)
-                                            : json_tokens_->Read(text, environment_.clock.Wall());
+    std::optional<TokenClaims> claims =
+        json_tokens_ == nullptr ? kv::ReadToken(text, facts_.token_key)
+                                : json_tokens_->Read(text, environment_.clock.Wall(), Scope());
     if (!claims || claims->user.empty()) return std::nullopt;
     if (proven_.size() >= kProvenMax) proven_.clear();
     proven = proven_.emplace(text, *std::move(claims)).first;
@@ -104,7 +115,7 @@ std::optional<Identity> Identities::ReadToken(absl::string_view token) {
 
 std::string Identities::GiveToken(const std::string& user, uint64_t revision) {
   const WallTime now = environment_.clock.Wall();
-  if (json_tokens_ != nullptr) return json_tokens_->Make(user, revision, now);
+  if (json_tokens_ != nullptr) return json_tokens_->Make(user, revision, now, Scope());
   const WallTime until = token_ttl_ > Duration(0) ? now + token_ttl_ : WallTime();
   return MakeToken({user, revision, until}, facts_.token_key);
 }

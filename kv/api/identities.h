@@ -51,6 +51,7 @@ class Identities final {
              const ServiceOptions& options)
       : group_(group),
         environment_(environment),
+        keyspace_(options.keyspace),
         token_ttl_(options.token_ttl),
         json_tokens_(options.json_tokens) {}
   Identities(const Identities&) = delete;
@@ -80,9 +81,11 @@ class Identities final {
  private:
   // Nothing: the token is not good, as far as this node knows.
   std::optional<Identity> ReadToken(absl::string_view token);
+  TokenScope Scope() const;
 
   replica::GroupClient& group_;
   runtime::Environment& environment_;
+  std::string keyspace_;
   Duration token_ttl_;
   std::shared_ptr<const JsonTokens> json_tokens_;  // null: simple ones
   AuthFacts facts_;

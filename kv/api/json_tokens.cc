@@ -1,6 +1,7 @@
 #include "kv/api/json_tokens.h"
 
 #include <boost/json.hpp>
+#include <cmath>
 #include <limits>
 
 #include "absl/strings/escaping.h"
@@ -39,23 +40,44 @@ WallTime InstantOf(int64_t seconds) {
   return {seconds > kSecondsMax ? std::numeric_limits<int64_t>::max() : seconds * kNsPerSecond};
 }
 
+// [RFC 7519 2] A NumericDate may have a fraction. etcd drops it, too.
+std::optional<int64_t> DateOf(const json::object& object, const char* name) {
+  const json::value* const value = object.if_contains(name);
+  if (value == nullptr || !value->is_double()) return NumberOf(object, name);
+  return NumberOf({{name, std::trunc(value->get_double())}}, name);
+}
+
 // A claim that is there and is no number would be passed over.
-bool IsNumberOrMissing(const json::object& object, const char* name) {
-  return !object.contains(name) || NumberOf(object, name).has_value();
+bool IsDateOrMissing(const json::object& object, const char* name) {
+  return !object.contains(name) || DateOf(object, name).has_value();
+}
+
+bool HasScope(const json::object& claims, const TokenScope& scope) {
+  const json::value* const keyspace = claims.if_contains("keyspace");
+  if (scope.keyspace.empty()) return keyspace == nullptr || *keyspace == "main";
+  const json::value* const instance = claims.if_contains("instance");
+  return keyspace != nullptr && *keyspace == scope.keyspace.c_str() &&
+         (instance == nullptr || *instance == scope.instance.c_str());
 }
 
 }  // namespace
 
-std::string JsonTokens::Make(const std::string& user, uint64_t revision, WallTime now) const {
+std::string JsonTokens::Make(const std::string& user, uint64_t revision, WallTime now,
+                             const TokenScope& scope) const {
   const json::object header = {{"alg", key_->method()}, {"typ", "JWT"}};
-  const json::object claims = {
+  json::object claims = {
       {"exp", (now + ttl_).ns / kNsPerSecond}, {"revision", revision}, {"username", user}};
+  if (!scope.keyspace.empty()) {
+    claims["keyspace"] = scope.keyspace;
+    claims["instance"] = scope.instance;
+  }
   const std::string text = absl::StrCat(absl::WebSafeBase64Escape(json::serialize(header)), ".",
                                         absl::WebSafeBase64Escape(json::serialize(claims)));
   return absl::StrCat(text, ".", absl::WebSafeBase64Escape(key_->Sign(text)));
 }
 
-std::optional<TokenClaims> JsonTokens::Read(std::string_view token, WallTime now) const {
+std::optional<TokenClaims> JsonTokens::Read(std::string_view token, WallTime now,
+                                            const TokenScope& scope) const {
   const size_t first = token.find('.');
   const size_t last = token.rfind('.');
   if (first == std::string_view::npos || first == last) return std::nullopt;
@@ -71,17 +93,18 @@ std::optional<TokenClaims> JsonTokens::Read(std::string_view token, WallTime now
     return std::nullopt;
   }
   const std::optional<json::object> said = ReadPart(token.substr(first + 1, last - first - 1));
-  if (!said || !IsNumberOrMissing(*said, "exp") || !IsNumberOrMissing(*said, "nbf")) {
+  if (!said || !HasScope(*said, scope) || !IsDateOrMissing(*said, "exp") ||
+      !IsDateOrMissing(*said, "nbf")) {
     return std::nullopt;
   }
   const json::value* const user = said->if_contains("username");
   const std::optional<int64_t> revision = NumberOf(*said, "revision");
   if (user == nullptr || !user->is_string() || !revision) return std::nullopt;
-  if (now < InstantOf(NumberOf(*said, "nbf").value_or(0))) return std::nullopt;
+  if (now < InstantOf(DateOf(*said, "nbf").value_or(0))) return std::nullopt;
   TokenClaims claims;
   claims.user = std::string(user->get_string());
   claims.revision = static_cast<uint64_t>(*revision);
-  if (const auto seconds = NumberOf(*said, "exp")) {
+  if (const auto seconds = DateOf(*said, "exp")) {
     // (Zero would be for ever.)
     claims.until = *seconds == 0 ? WallTime{1} : InstantOf(*seconds);
   }
