@@ -16,6 +16,12 @@ using edge::GrpcStatus;
 constexpr size_t kTokenKeyBytes = 32;
 constexpr Refusal kVerifyOnly{GrpcCode::kUnknown,
                               "auth: token signing attempted with verify-only key"};
+constexpr Refusal kPasswordUnwanted{
+    GrpcCode::kInvalidArgument,
+    "etcdserver: a user with no_password cannot have a password: add the user without that option"};
+constexpr Refusal kPasswordMissing{
+    GrpcCode::kInvalidArgument,
+    "etcdserver: the new password is empty: give password or hashedPassword"};
 
 // Members that are older would not know what to do with the entry.
 GrpcStatus EnsureUsersAreKnown(const Call& call, Caller& caller) {
@@ -48,7 +54,7 @@ void AuthService::AddTo(Gate& gate) {
   add("RoleGet", &AuthService::Ask<AuthOp::kRoleGet>);
   add("RoleList", &AuthService::Ask<AuthOp::kRoleList>);
   add("RoleDelete", &AuthService::Change<AuthOp::kRoleDelete>);
-  add("RoleGrantPermission", &AuthService::Change<AuthOp::kRoleGrantPermission>);
+  gate.Add("/etcdserverpb.Auth/RoleGrantPermission", this, &AuthService::RoleGrantPermission);
   add("RoleRevokePermission", &AuthService::Change<AuthOp::kRoleRevokePermission>);
 }
 
@@ -98,8 +104,8 @@ GrpcStatus AuthService::Status(const Call& call) {
   return caller_.Answer(call, response);
 }
 
-GrpcStatus AuthService::CheckPassword(const Call& call, const std::string& user,
-                                      const std::string& password, PasswordFacts* facts) {
+GrpcStatus AuthService::FindPassword(const Call& call, const std::string& user,
+                                     PasswordFacts* facts) {
   const MonoTime deadline = caller_.Deadline(call);
   const Reply reply = caller_.Query(
       call.fiber,
@@ -108,6 +114,13 @@ GrpcStatus AuthService::CheckPassword(const Call& call, const std::string& user,
   std::optional<PasswordFacts> found = PasswordFacts::Decode(reply.response());
   if (!found) return ToGrpcStatus(kMalformed);
   *facts = *std::move(found);
+  return {};
+}
+
+GrpcStatus AuthService::CheckPassword(const Call& call, const std::string& user,
+                                      const std::string& password, PasswordFacts* facts) {
+  const MonoTime deadline = caller_.Deadline(call);
+  if (GrpcStatus found = FindPassword(call, user, facts); !found.ok()) return found;
   if (!facts->is_known) {
     GrpcStatus compared = passwords_.CompareWithNobodys(call.fiber, password, deadline);
     return compared.ok() ? ToGrpcStatus(kAuthFailed) : compared;
@@ -148,21 +161,40 @@ GrpcStatus AuthService::UserAdd(const Call& call, const etcdserverpb::AuthUserAd
   hashed.set_name(add.name());
   hashed.mutable_options()->set_no_password(add.options().no_password());
   if (!add.options().no_password()) {
-    GrpcStatus made = passwords_.Hash(call.fiber, add.password(), caller_.Deadline(call),
-                                      hashed.mutable_hashedpassword());
+    GrpcStatus made =
+        passwords_.HashOrAdopt(call.fiber, add.password(), add.hashedpassword(),
+                               caller_.Deadline(call), hashed.mutable_hashedpassword());
     if (!made.ok()) return made;
+  } else if (!add.password().empty() || !add.hashedpassword().empty()) {
+    return ToGrpcStatus(kPasswordUnwanted);
   }
   return Propose(call, AuthOp::kUserAdd, hashed.SerializeAsString());
 }
 
 GrpcStatus AuthService::UserChangePassword(
     const Call& call, const etcdserverpb::AuthUserChangePasswordRequest& change) {
+  PasswordFacts facts;
+  GrpcStatus found = caller_.CatchUp(call.fiber, caller_.Deadline(call));
+  if (found.ok()) found = FindPassword(call, change.name(), &facts);
+  if (!found.ok()) return found;
+  if (!facts.is_known) return ToGrpcStatus(kUserNotFound);
+  if (facts.has_no_password) return ToGrpcStatus(kPasswordUnwanted);
+  if (change.password().empty() && change.hashedpassword().empty())
+    return ToGrpcStatus(kPasswordMissing);
   etcdserverpb::AuthUserChangePasswordRequest hashed;
   hashed.set_name(change.name());
-  GrpcStatus made = passwords_.Hash(call.fiber, change.password(), caller_.Deadline(call),
-                                    hashed.mutable_hashedpassword());
+  GrpcStatus made = passwords_.HashOrAdopt(call.fiber, change.password(), change.hashedpassword(),
+                                           caller_.Deadline(call), hashed.mutable_hashedpassword());
   if (!made.ok()) return made;
   return Propose(call, AuthOp::kUserChangePassword, hashed.SerializeAsString());
+}
+
+GrpcStatus AuthService::RoleGrantPermission(
+    const Call& call, const etcdserverpb::AuthRoleGrantPermissionRequest& grant) {
+  // The state machine sees only the type's lowest byte.
+  if (!authpb::Permission::Type_IsValid(grant.perm().permtype()))
+    return ToGrpcStatus(kInvalidAuthManagement);
+  return Change<AuthOp::kRoleGrantPermission>(call);
 }
 
 }  // namespace lockstep::kv

@@ -13,6 +13,7 @@
 #include "kv/state/auth_requests.h"
 
 namespace etcdserverpb {
+class AuthRoleGrantPermissionRequest;
 class AuthUserAddRequest;
 class AuthUserChangePasswordRequest;
 class AuthenticateRequest;
@@ -46,9 +47,12 @@ class AuthService final {
   edge::GrpcStatus UserAdd(const Call& call, const etcdserverpb::AuthUserAddRequest& add);
   edge::GrpcStatus UserChangePassword(const Call& call,
                                       const etcdserverpb::AuthUserChangePasswordRequest& change);
+  edge::GrpcStatus RoleGrantPermission(const Call& call,
+                                       const etcdserverpb::AuthRoleGrantPermissionRequest& grant);
 
   edge::GrpcStatus Propose(const Call& call, AuthOp op, std::string_view request);
   edge::GrpcStatus Query(const Call& call, AuthOp op);
+  edge::GrpcStatus FindPassword(const Call& call, const std::string& user, PasswordFacts* facts);
   // Whether the password is the user's; what the state knew of it then.
   edge::GrpcStatus CheckPassword(const Call& call, const std::string& user,
                                  const std::string& password, PasswordFacts* facts);

@@ -2,8 +2,10 @@
 
 #include <crypt.h>
 
+#include <algorithm>
 #include <memory>
 
+#include "absl/strings/ascii.h"
 #include "framework/base/check.h"
 #include "framework/edge/digest.h"
 
@@ -14,6 +16,8 @@ namespace {
 // own, and calls the right one "2b".
 constexpr std::string_view kGoPrefix = "$2a$";
 constexpr std::string_view kLibraryPrefix = "$2b$";
+// The same algorithm, as htpasswd and PHP name it.
+constexpr std::string_view kPhpPrefix = "$2y$";
 constexpr size_t kPrefixBytes = kGoPrefix.size();
 constexpr size_t kHashBytes = 60;
 
@@ -27,6 +31,20 @@ std::string Crypt(std::string_view password, const std::string& setting) {
 }
 
 }  // namespace
+
+std::optional<int> CostOfHash(std::string_view hash) {
+  if (hash.size() != kHashBytes) return std::nullopt;
+  const std::string_view prefix = hash.substr(0, kPrefixBytes);
+  if (prefix != kGoPrefix && prefix != kLibraryPrefix && prefix != kPhpPrefix) return std::nullopt;
+  hash.remove_prefix(kPrefixBytes);
+  const auto is_letter = [](char c) { return absl::ascii_isalnum(c) || c == '.' || c == '/'; };
+  if (!std::ranges::all_of(hash.substr(0, 2), absl::ascii_isdigit) || hash[2] != '$' ||
+      !std::ranges::all_of(hash.substr(3), is_letter)) {
+    return std::nullopt;
+  }
+  const int cost = (hash[0] - '0') * 10 + (hash[1] - '0');
+  return cost >= kBcryptCostMin && cost <= kBcryptCostMax ? std::optional(cost) : std::nullopt;
+}
 
 std::string HashPassword(std::string_view password, int cost, std::string_view salt) {
   CHECK(cost >= kBcryptCostMin && cost <= kBcryptCostMax);
@@ -42,8 +60,7 @@ std::string HashPassword(std::string_view password, int cost, std::string_view s
 }
 
 bool MatchesHash(std::string_view password, std::string_view hash) {
-  if (hash.size() != kHashBytes) return false;
-  if (!hash.starts_with(kGoPrefix) && !hash.starts_with(kLibraryPrefix)) return false;
+  if (!CostOfHash(hash)) return false;
   if (password.substr(0, kBcryptPasswordBytesMax).find('\0') != std::string_view::npos) {
     return false;
   }

@@ -5,6 +5,7 @@
 #define LOCKSTEP_KV_API_BCRYPT_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,6 +17,9 @@ inline constexpr size_t kBcryptSaltBytes = 16;
 inline constexpr int kBcryptCostMin = 4;
 inline constexpr int kBcryptCostMax = 31;
 inline constexpr int kBcryptCostDefault = 10;
+
+// The cost that a hash was made with. Nothing: it is not a bcrypt hash.
+std::optional<int> CostOfHash(std::string_view hash);
 
 // Both keep a processor busy: not for the loop of a shard.
 // REQUIRES: a cost between the two, kBcryptSaltBytes of entropy.

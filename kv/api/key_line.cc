@@ -22,6 +22,12 @@ constexpr Refusal kSessionExpired{GrpcCode::kUnknown, "mutex: session is expired
 
 std::string PrefixOf(const std::string& name) { return name + "/"; }
 
+// As Go's %x, with which etcd's clients name the same key.
+std::string SignedHex(int64_t number) {
+  const auto bits = static_cast<uint64_t>(number);
+  return absl::StrCat(number < 0 ? "-" : "", absl::Hex(number < 0 ? 0 - bits : bits));
+}
+
 // The first key after those that begin with the prefix, which ends with '/'.
 std::string PrefixEnd(std::string prefix) {
   ++prefix.back();
@@ -112,7 +118,7 @@ GrpcStatus KeyLine::Join(const Call& call, const std::string& name, int64_t leas
     lease = granted.id();
   }
   place->lease = lease;
-  place->key = absl::StrCat(PrefixOf(name), absl::Hex(static_cast<uint64_t>(lease)));
+  place->key = PrefixOf(name) + SignedHex(lease);
   etcdserverpb::TxnRequest txn;
   *txn.add_compare() = IsStill(place->key, 0);
   auto& put = *txn.add_success()->mutable_request_put();

@@ -27,6 +27,24 @@ Consistency WantedConsistency(bool is_serializable) {
   return local ? Consistency::kSerializable : Consistency::kLinearizable;
 }
 
+// The state machine takes a comparison that it does not know for true.
+GrpcStatus CheckCompares(const etcdserverpb::TxnRequest& txn) {
+  using etcdserverpb::Compare;
+  for (const Compare& compare : txn.compare()) {
+    if (!Compare::CompareResult_IsValid(compare.result()))
+      return UnknownEnumValue("compare result", compare.result());
+    if (!Compare::CompareTarget_IsValid(compare.target()))
+      return UnknownEnumValue("compare target", compare.target());
+  }
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      if (!op.has_request_txn()) continue;
+      if (GrpcStatus known = CheckCompares(op.request_txn()); !known.ok()) return known;
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 void KvService::AddTo(Gate& gate) {
@@ -67,6 +85,7 @@ GrpcStatus KvService::DeleteRange(const Call& call, const etcdserverpb::DeleteRa
 
 GrpcStatus KvService::Txn(const Call& call, const etcdserverpb::TxnRequest& txn) {
   if (const Verdict verdict = CheckTxn(txn, txn_ops_max_)) return ToGrpcStatus(*verdict);
+  if (GrpcStatus known = CheckCompares(txn); !known.ok()) return known;
   if (IsReadOnly(txn)) {
     return caller_.Read(call, CommandKind::kTxn, WantedConsistency(IsSerializable(txn)));
   }

@@ -71,13 +71,27 @@ void MaintenanceService::AddTo(Gate& gate) {
   gate.Add("/etcdserverpb.Maintenance/Downgrade", this, &MaintenanceService::Downgrade);
 }
 
-// ---- Alarms. As etcd's, the answers have no header.
+// ---- Alarms
 
 GrpcStatus MaintenanceService::Alarm(const Call& call, const etcdserverpb::AlarmRequest& alarm) {
+  if (!etcdserverpb::AlarmRequest::AlarmAction_IsValid(alarm.action()))
+    return UnknownEnumValue("alarm action", alarm.action());
+  if (!etcdserverpb::AlarmType_IsValid(alarm.alarm()))
+    return UnknownEnumValue("alarm type", alarm.alarm());
   if (alarm.action() == etcdserverpb::AlarmRequest::GET) return ListAlarms(call, alarm);
   const Reply reply = caller_.Propose(call, CommandKind::kAlarm, alarm.SerializeAsString());
-  if (reply.ok()) call.response->assign(reply.response());
-  return reply.status();
+  if (!reply.ok()) return reply.status();
+  etcdserverpb::AlarmResponse answer;
+  return Parse(reply.response(), answer) ? AnswerAlarms(call, answer) : ToGrpcStatus(kMalformed);
+}
+
+// With a header, as from etcd 3.5 on. A member whose state is lost has no revision for it.
+GrpcStatus MaintenanceService::AnswerAlarms(const Call& call, etcdserverpb::AlarmResponse& answer) {
+  const Reply state = caller_.Query(call.fiber, EncodeCommand(CommandKind::kState, ""),
+                                    Caller::LocalDeadline(call.fiber));
+  etcdserverpb::AlarmResponse head;
+  if (state.ok() && Parse(state.response(), head)) *answer.mutable_header() = head.header();
+  return caller_.Answer(call, answer);
 }
 
 GrpcStatus MaintenanceService::ListAlarms(const Call& call,
@@ -92,7 +106,12 @@ GrpcStatus MaintenanceService::ListAlarms(const Call& call,
   // Whose state is lost cannot tell what is raised, but can tell that.
   if (!listed.ok() && !node.awaits_state) return listed;
   AddOwnAlarms(fiber, node, request, answer);
-  return Caller::AnswerAsIs(call, answer);
+  if (request.memberid() != 0) {
+    auto& alarms = *answer.mutable_alarms();
+    const auto is_other = [&](const auto& one) { return one.memberid() != request.memberid(); };
+    alarms.erase(std::remove_if(alarms.begin(), alarms.end(), is_other), alarms.end());
+  }
+  return AnswerAlarms(call, answer);
 }
 
 // What ails this node alone is not raised for all, which would stop the cluster for it; it ends by

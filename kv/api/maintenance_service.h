@@ -47,6 +47,7 @@ class MaintenanceService final {
   edge::GrpcStatus Downgrade(const Call& call, const etcdserverpb::DowngradeRequest& downgrade);
 
   edge::GrpcStatus ListAlarms(const Call& call, const etcdserverpb::AlarmRequest& request);
+  edge::GrpcStatus AnswerAlarms(const Call& call, etcdserverpb::AlarmResponse& answer);
   void AddOwnAlarms(Fiber& fiber, const replica::ReplicaStatus& node,
                     const etcdserverpb::AlarmRequest& request,
                     etcdserverpb::AlarmResponse& response);

@@ -1,9 +1,12 @@
 #include "kv/api/passwords.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/functional/function_ref.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/edge/digest.h"
 #include "kv/api/bcrypt.h"
@@ -18,11 +21,17 @@ using edge::GrpcStatus;
 constexpr size_t kWaitingMax = 100;
 constexpr size_t kRememberedMax = 10'000;
 constexpr size_t kKeyBytes = 32;
+// Some two seconds. All logins wait for one comparison, which takes days at bcrypt's highest cost.
+constexpr int kAdoptedCostMax = 15;
 
 constexpr Refusal kPasswordTooLong{GrpcCode::kInvalidArgument,
                                    "bcrypt: password length exceeds 72 bytes"};
 constexpr Refusal kPasswordHasZero{GrpcCode::kInvalidArgument,
                                    "etcdserver: a password must not have a zero byte"};
+constexpr Refusal kPasswordAndHash{GrpcCode::kInvalidArgument,
+                                   "etcdserver: give either password or hashedPassword, not both"};
+constexpr Refusal kMalformedHash{GrpcCode::kInvalidArgument,
+                                 "etcdserver: hashedPassword is not a bcrypt hash in base64"};
 
 }  // namespace
 
@@ -57,6 +66,20 @@ GrpcStatus Passwords::Hash(Fiber& fiber, const std::string& password, MonoTime d
     environment_.offload.Run(fiber, runtime::Lane::kGeneral,
                              [&] { *hash = HashPassword(password, cost_, salt); });
   });
+}
+
+GrpcStatus Passwords::HashOrAdopt(Fiber& fiber, const std::string& password,
+                                  const std::string& given_hash, MonoTime deadline,
+                                  std::string* hash) {
+  if (given_hash.empty()) return Hash(fiber, password, deadline, hash);
+  if (!password.empty()) return ToGrpcStatus(kPasswordAndHash);
+  if (!absl::Base64Unescape(given_hash, hash)) return ToGrpcStatus(kMalformedHash);
+  const std::optional<int> cost = CostOfHash(*hash);
+  if (!cost) return ToGrpcStatus(kMalformedHash);
+  if (*cost <= std::max(cost_, kAdoptedCostMax)) return {};
+  return {edge::GrpcCode::kInvalidArgument,
+          absl::StrCat("etcdserver: hashedPassword has cost ", *cost, ": use at most ",
+                       kAdoptedCostMax, ", or raise --bcrypt-cost")};
 }
 
 std::string Passwords::Remembrance(const std::string& hash, const std::string& password) const {

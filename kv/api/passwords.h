@@ -32,6 +32,9 @@ class Passwords final {
   // bcrypt's text for a new password. Refuses those of which bcrypt would see a part only.
   edge::GrpcStatus Hash(Fiber& fiber, const std::string& password, MonoTime deadline,
                         std::string* hash);
+  // The same for a request that may bring its own hash in base64, as etcd's hashedPassword.
+  edge::GrpcStatus HashOrAdopt(Fiber& fiber, const std::string& password,
+                               const std::string& given_hash, MonoTime deadline, std::string* hash);
   // Whether it is the user's password, whose hash is given.
   edge::GrpcStatus Compare(Fiber& fiber, const std::string& user, const std::string& password,
                            const std::string& hash, MonoTime deadline, bool* is_right);

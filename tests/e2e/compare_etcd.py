@@ -162,6 +162,8 @@ def replies(tools, cluster, script):
                     tools.etcdctl, cluster.endpoints() if is_about_all else node.client],
                    stdin=stdin.replace(r"\n", "\n"))
         answer = normalise(done.stdout + done.stderr) + "exit %d" % done.returncode
+        if command.startswith("alarm"):  # etcd has a header here from 3.5 on
+            answer = re.sub(r'"header":{[^}]*},?', "", answer)
         if is_about_all or command.startswith("member list"):
             answer = "\n".join(sorted(re.sub(r"\b(true|false)\b", "BOOL", one) for one in answer.split("\n")))
         answers.append(answer)

@@ -154,6 +154,8 @@ def told(address, section):
             # Listing alarms goes through the log, so it returns after that.
             ask(address, "POST", "/v3/maintenance/alarm", {}, given)
         status, text, _ = ask(address, "POST", path, body, given)
+        if path.endswith("/alarm"):  # etcd has a header here from 3.5 on
+            text = re.sub(r'"header":{[^}]*},?', "", text)
         found = re.search(r'"token":"([^"]*)"', text)
         token = found.group(1) if found else token
         all_answers.append("%d %s" % (status, normalise(text, section is not KEYS)))

@@ -29,7 +29,7 @@ TEST_F(SpaceTest, BeyondTheQuotaPutsAreRefusedAndTheAlarmIsRaised) {
   etcdserverpb::AlarmRequest request;
   ASSERT_TRUE(Call(alarm, request).ok());
   const auto raised = Parsed<etcdserverpb::AlarmResponse>();
-  EXPECT_FALSE(raised.has_header());
+  EXPECT_EQ(raised.header().member_id(), 22u);
   ASSERT_EQ(raised.alarms_size(), 1);
   EXPECT_EQ(raised.alarms(0).memberid(), 22u);
   EXPECT_EQ(group_.last_consistency, replica::Consistency::kLinearizable);
