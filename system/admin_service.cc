@@ -7,6 +7,7 @@
 #include "framework/edge/grpc_method.h"
 #include "system/cluster_status.h"
 #include "system/config.h"
+#include "system/keyspace_auth.h"
 #include "system/proto/admin.pb.h"
 
 namespace lockstep::system {
@@ -54,6 +55,11 @@ void AdminService::Register(edge::GrpcRegistry& registry,
       [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
         return CreateKeyspace(fiber, request, until(fiber, call));
       });
+  edge::AddMethod<admin::v1::CreateKeyspaceRequest, Empty>(
+      registry, service + "CreateClosedKeyspace",
+      [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
+        return CreateClosedKeyspace(fiber, request, until(fiber, call));
+      });
   edge::AddMethod<admin::v1::CreatePartitionsRequest, Empty>(
       registry, service + "CreatePartitions",
       [this, until](Fiber& fiber, const auto& call, auto& request, auto&) {
@@ -90,15 +96,60 @@ void AdminService::AwaitLeaders(Fiber& fiber, MonoTime deadline) {
   }
 }
 
+void AdminService::WarnOfOpenPort(Fiber& fiber, const std::string& keyspace, const char* advice) {
+  const auto facts = ReadAuthFacts(fiber, parts_.follower.main());
+  if (parts_.trace == nullptr || !facts.ok() || !facts->is_on) return;
+  parts_.trace->Emit(runtime::TraceLevel::kWarning, "keyspace.without_auth",
+                     {{"keyspace", keyspace}, {"advice", advice}});
+}
+
 absl::Status AdminService::CreateKeyspace(Fiber& fiber,
                                           const admin::v1::CreateKeyspaceRequest& request,
                                           MonoTime deadline) {
+  RETURN_IF_ERROR(AddToCatalog(fiber, request, /*has_port=*/true, deadline));
+  WarnOfOpenPort(fiber, request.name(), "it is open to everyone: run auth enable on its port");
+  return absl::OkStatus();
+}
+
+absl::Status AdminService::CreateClosedKeyspace(Fiber& fiber,
+                                                const admin::v1::CreateKeyspaceRequest& request,
+                                                MonoTime deadline) {
+  const std::string& name = request.name();
+  replica::GroupClient& main = parts_.follower.main();
+  ASSIGN_OR_RETURN(const kv::PasswordFacts root, ReadRootPassword(fiber, main));
+  if (!root.is_known) {
+    return absl::FailedPreconditionError(
+        "a closed keyspace copies the user root from main, which has none: run user add root");
+  }
+  RETURN_IF_ERROR(AddToCatalog(fiber, request, /*has_port=*/false, deadline));
+  replica::GroupClient keyspace = main.Of(parts_.follower.catalog().keyspaces.at(name));
+  const absl::StatusOr<uint64_t> revision = EnableAuth(fiber, keyspace, root, deadline);
+  if (!revision.ok()) {
+    return absl::UnavailableError(absl::StrCat("the keyspace ", name, " has no port (",
+                                               revision.status().message(), "), and ",
+                                               kUnfinishedKeyspace));
+  }
+  ASSIGN_OR_RETURN(const auto members, main.Members(fiber, deadline));
+  const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
+    change.puts.emplace_back(kConfigPrefix + ClosedAtSetting(name), absl::StrCat(*revision));
+    change.puts.emplace_back(kConfigPrefix + PortOffsetSetting(name),
+                             absl::StrCat(request.port_offset()));
+    return CheckSetting(catalog, *members, parts_.transaction_lifetime, PortOffsetSetting(name),
+                        request.port_offset());
+  };
+  return parts_.follower.Change(fiber, deadline, plan);
+}
+
+absl::Status AdminService::AddToCatalog(Fiber& fiber,
+                                        const admin::v1::CreateKeyspaceRequest& request,
+                                        bool has_port, MonoTime deadline) {
   const std::string& name = request.name();
   RETURN_IF_ERROR(CheckKeyspaceName(name));
   ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
   const auto plan = [&](Catalog catalog, const std::vector<NodeId>& voters, SystemChange& change) {
     const GroupId group = catalog.NextGroup();
-    if (!catalog.keyspaces.emplace(name, group).second)
+    const bool resumes = !has_port && IsUnfinished(catalog, name);
+    if (!resumes && !catalog.keyspaces.emplace(name, group).second)
       return absl::AlreadyExistsError("the keyspace " + name + " exists");
     // The system keyspace is one of them.
     if (catalog.keyspaces.size() > kKeyspacesMax + 1) {
@@ -107,9 +158,9 @@ absl::Status AdminService::CreateKeyspace(Fiber& fiber,
     }
     RETURN_IF_ERROR(CheckSetting(catalog, *members, parts_.transaction_lifetime,
                                  PortOffsetSetting(name), request.port_offset()));
-    AddKeyspace(group, voters, name, change);
+    if (!resumes) AddKeyspace(group, voters, name, change);
     change.puts.emplace_back(kConfigPrefix + PortOffsetSetting(name),
-                             absl::StrCat(request.port_offset()));
+                             absl::StrCat(has_port ? request.port_offset() : 0));
     change.puts.emplace_back(kConfigPrefix + QuotaSetting(name),
                              absl::StrCat(request.quota_bytes()));
     return absl::OkStatus();
@@ -148,12 +199,19 @@ absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
     return absl::InvalidArgumentError(ranges::Shown(value) +
                                       " is no whole number, which every setting is");
   ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
-  return parts_.follower.Change(
-      fiber, deadline,
-      [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
-        change.puts.emplace_back(kConfigPrefix + name, absl::StrCat(*number));
-        return CheckSetting(catalog, *members, parts_.transaction_lifetime, name, *number);
-      });
+  const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
+    for (const auto& [keyspace, group] : catalog.keyspaces) {
+      if (name != PortOffsetSetting(keyspace) || !IsUnfinished(catalog, keyspace)) continue;
+      return absl::FailedPreconditionError(absl::StrCat(keyspace, ": ", kUnfinishedKeyspace));
+    }
+    change.puts.emplace_back(kConfigPrefix + name, absl::StrCat(*number));
+    return CheckSetting(catalog, *members, parts_.transaction_lifetime, name, *number);
+  };
+  RETURN_IF_ERROR(parts_.follower.Change(fiber, deadline, plan));
+  if (name == PortOffsetSetting(kSystemKeyspace) && *number != 0) {
+    WarnOfOpenPort(fiber, kSystemKeyspace, "everyone can read it: port offset 0 closes it");
+  }
+  return absl::OkStatus();
 }
 
 absl::Status AdminService::List(Fiber& fiber, const std::string& prefix, MonoTime deadline,

@@ -35,6 +35,7 @@ class AdminService final {
     ClusterId cluster;
     Duration request_timeout;
     Duration transaction_lifetime;
+    runtime::Trace* trace = nullptr;  // for warnings
   };
 
   explicit AdminService(const Parts& parts) : parts_(parts) {}
@@ -45,6 +46,13 @@ class AdminService final {
  private:
   absl::Status CreateKeyspace(Fiber& fiber, const admin::v1::CreateKeyspaceRequest& request,
                               MonoTime deadline);
+  absl::Status CreateClosedKeyspace(Fiber& fiber, const admin::v1::CreateKeyspaceRequest& request,
+                                    MonoTime deadline);
+  // Adds the keyspace to the catalog. Without a port, an unfinished one of that name will do.
+  absl::Status AddToCatalog(Fiber& fiber, const admin::v1::CreateKeyspaceRequest& request,
+                            bool has_port, MonoTime deadline);
+  // Warns if the main keyspace requires authentication.
+  void WarnOfOpenPort(Fiber& fiber, const std::string& keyspace, const char* advice);
   absl::Status CreatePartitions(Fiber& fiber, const std::vector<std::string>& bounds,
                                 MonoTime deadline);
   absl::Status SetConfig(Fiber& fiber, const std::string& name, const std::string& value,

@@ -73,6 +73,14 @@ std::string PortOffsetSetting(const std::string& keyspace) {
 std::string QuotaSetting(const std::string& keyspace) {
   return "keyspaces/" + keyspace + "/quota-bytes";
 }
+std::string ClosedAtSetting(const std::string& keyspace) {
+  return "keyspaces/" + keyspace + "/closed-at-auth-revision";
+}
+
+bool IsUnfinished(const Catalog& catalog, const std::string& keyspace) {
+  return keyspace != kSystemKeyspace && catalog.keyspaces.contains(keyspace) &&
+         catalog.Setting(PortOffsetSetting(keyspace)) == 0;
+}
 
 absl::Status CheckKeyspaceName(const std::string& name) {
   const auto is_allowed = [](char c) {

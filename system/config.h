@@ -16,6 +16,14 @@ inline constexpr char kHistorySetting[] = "partitions/history-seconds";
 inline constexpr char kGatherLeadersSetting[] = "partitions/gather-leaders";
 std::string PortOffsetSetting(const std::string& keyspace);
 std::string QuotaSetting(const std::string& keyspace);
+// Of a keyspace that was created closed: a node opens its port once its replica has this auth
+// revision. Operators cannot set it.
+std::string ClosedAtSetting(const std::string& keyspace);
+
+// Whether the keyspace is being created closed, and has no port yet.
+bool IsUnfinished(const Catalog& catalog, const std::string& keyspace);
+inline constexpr char kUnfinishedKeyspace[] =
+    "its creation is not finished: repeat lockstep admin keyspace create --closed";
 
 // INVALID_ARGUMENT says what is allowed.
 absl::Status CheckKeyspaceName(const std::string& name);

@@ -4,11 +4,13 @@
 
 #include "framework/node/urls.h"
 #include "system/config.h"
+#include "system/keyspace_auth.h"
 
 namespace lockstep::system {
 namespace {
 
 constexpr Duration kListenRetryPause = Seconds(1);
+constexpr Duration kClosedPause = Milliseconds(20);
 
 }  // namespace
 
@@ -38,9 +40,22 @@ replica::NodeOptions KeyspacePorts::OptionsOf(const std::string& keyspace, Group
   return options;
 }
 
+// The catalog may reach this node before the keyspace's own entries do.
+void KeyspacePorts::AwaitClosed(Fiber& fiber, const std::string& keyspace, GroupId group) {
+  const auto revision =
+      static_cast<uint64_t>(parts_.follower.catalog().Setting(ClosedAtSetting(keyspace)));
+  if (revision == 0) return;
+  replica::GroupClient client = parts_.follower.main().Of(group);
+  while (ReadAuthFacts(fiber, client).value_or(kv::AuthFacts()).revision < revision) {
+    problems_[keyspace] = "its port is not open: this node does not have its users yet";
+    fiber.SleepFor(kClosedPause);
+  }
+}
+
 // A port that cannot be opened must not end the node, which serves other keyspaces too.
 void KeyspacePorts::Serve(Fiber& fiber, replica::GroupHost& host, const std::string& keyspace,
                           const replica::NodeOptions& options) {
+  AwaitClosed(fiber, keyspace, options.group);
   for (std::string told;;) {
     problems_.erase(keyspace);
     const absl::Status served = host.Serve(fiber, options);
@@ -81,6 +96,7 @@ void KeyspacePorts::Run(Fiber& fiber, replica::GroupHost& host) {
 }
 
 std::string KeyspacePorts::ProblemOf(const std::string& keyspace) const {
+  if (IsUnfinished(parts_.follower.catalog(), keyspace)) return kUnfinishedKeyspace;
   const auto found = problems_.find(keyspace);
   return found == problems_.end() ? "" : found->second;
 }

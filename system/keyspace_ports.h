@@ -36,6 +36,7 @@ class KeyspacePorts final {
 
  private:
   replica::NodeOptions OptionsOf(const std::string& keyspace, GroupId group, int offset) const;
+  void AwaitClosed(Fiber& fiber, const std::string& keyspace, GroupId group);
   void Serve(Fiber& fiber, replica::GroupHost& host, const std::string& keyspace,
              const replica::NodeOptions& options);
 

@@ -53,7 +53,8 @@ class SystemNode final {
             [this](Fiber& fiber) { return space_.IsShort(fiber); },
             setup_->kv.service.request_timeout),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
-                setup_->kv.service.request_timeout, setup_->system.transaction_lifetime}) {}
+                setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
+                &environment.trace}) {}
 
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
     gateway_.Register(registry, owner);

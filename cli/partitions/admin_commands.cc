@@ -9,6 +9,7 @@
 #include "cli/partitions/commands.h"
 #include "cli/partitions/status_text.h"
 #include "cli/printed_text.h"
+#include "kv/proto/rpc.pb.h"
 #include "system/proto/admin.pb.h"
 
 namespace lockstep::cli {
@@ -37,6 +38,7 @@ struct AdminCommand final {
   std::string form = "table";
   int64_t port_offset = 0;
   int64_t quota_bytes = 0;
+  bool is_closed = false;
   std::vector<std::string> split_at;
   int count = 0;
   std::string prefix;
@@ -61,6 +63,18 @@ int ChangeCluster(const AdminCommand& command, const char* method,
   return code;
 }
 
+void WarnIfMainHasAuth(const AdminCommand& command, const std::string& text) {
+  RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
+    etcdserverpb::AuthStatusResponse status;
+    const int code =
+        client.Call(fiber, command.what, "/etcdserverpb.Auth/AuthStatus",
+                    etcdserverpb::AuthStatusRequest(), Client::Retry::kUntilAnswer, status);
+    if (status.enabled())
+      PrintError(command.what, "WARNING: main requires authentication, but " + text);
+    return code;
+  });
+}
+
 int RunAdminInit(const AdminCommand& command) {
   return ChangeCluster(command, "Init", admin::v1::Empty(), "the system group runs");
 }
@@ -70,11 +84,25 @@ int RunKeyspaceCreate(const AdminCommand& command) {
   request.set_name(command.name);
   request.set_port_offset(command.port_offset);
   request.set_quota_bytes(command.quota_bytes);
-  return ChangeCluster(command, "CreateKeyspace", request,
-                       absl::StrFormat("keyspace %s is served at each member's client port %+d\n"
-                                       "It has users of its own: whoever reaches the port may use "
-                                       "it until they are enabled there.",
-                                       command.name, command.port_offset));
+  const std::string served =
+      absl::StrFormat("keyspace %s is served at each member's client port %+d\n", command.name,
+                      command.port_offset);
+  if (command.is_closed) {
+    return ChangeCluster(command, "CreateClosedKeyspace", request,
+                         served +
+                             "Authentication is enabled. Its only user is root, with the password "
+                             "that root has in main.");
+  }
+  const int code = ChangeCluster(command, "CreateKeyspace", request,
+                                 served +
+                                     "It has users of its own: whoever reaches the port may use it "
+                                     "until they are enabled there.");
+  if (code == kExitOk) {
+    WarnIfMainHasAuth(command, "the keyspace " + command.name +
+                                   " is OPEN TO EVERYONE. Add root and run auth enable on its port "
+                                   "now. With --closed, a keyspace is never open");
+  }
+  return code;
 }
 
 int RunPartitionsCreate(const AdminCommand& command) {
@@ -100,7 +128,11 @@ int RunConfigSet(const AdminCommand& command) {
                        ? command.name.substr(sizeof(kConfigRows) - 1)
                        : command.name);
   request.set_value(command.value);
-  return ChangeCluster(command, "SetConfig", request, "OK");
+  const int code = ChangeCluster(command, "SetConfig", request, "OK");
+  if (code == kExitOk && request.name() == "keyspaces/system/port-offset" && command.value != "0") {
+    WarnIfMainHasAuth(command, "everyone can read the system keyspace. Port offset 0 closes it");
+  }
+  return code;
 }
 
 // Prints the value of the row `key` alone, or all rows that begin with it.
@@ -159,6 +191,9 @@ void AddKeyspaceFlags(CLI::App& app, AdminCommand& command) {
       ->required();
   app.add_option("--quota-bytes", command.quota_bytes,
                  "Size at which its puts are refused; negative: none (0: 2 GiB)");
+  app.add_flag(
+      "--closed", command.is_closed,
+      "Enable authentication before its port opens; root gets the password of main's root");
 }
 
 void AddPartitionFlags(CLI::App& app, AdminCommand& command) {
