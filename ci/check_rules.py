@@ -55,6 +55,7 @@ OTHER_BANS = [
 # Third parties: include pattern, homes, may it stand in a header.
 THIRD_PARTIES = [
     (r"nghttp2/", ("framework/edge",), False),
+    (r"zlib\.h", ("framework/edge",), False),
     (r"boost/beast", ("framework/edge",), False),
     (r"openssl/", ("framework/edge", "docs-memory/crypto"), False),
     (r"crypt\.h", ("kv/api",), False),
