@@ -9,6 +9,8 @@
 namespace lockstep::edge {
 namespace {
 
+constexpr size_t kUnchargedBytesMax = size_t{8} * 1024;
+
 void Adjust(MemoryBudget& budget, size_t& charged, size_t bytes) {
   if (bytes > charged) {
     budget.Charge(bytes - charged);
@@ -32,6 +34,14 @@ size_t GrpcBudget::missing_bytes() const {
   const size_t requests_missing =
       requests_free_min - std::min(requests_free_min, requests.free_bytes());
   return std::max({requests_missing, responses.missing_bytes(), overflow.missing_bytes()});
+}
+
+bool RequestCharge::Resize(size_t bytes) {
+  if (bytes <= kUnchargedBytesMax) bytes = 0;
+  if (bytes > bytes_ + server_.begun_bytes_free()) return false;
+  Adjust(server_.requests, bytes_, bytes);
+  if (server_.is_short()) server_.pressure.WakeAll();
+  return true;
 }
 
 ConnectionBudget::~ConnectionBudget() {

@@ -49,6 +49,26 @@ struct GrpcBudget final {
   StreamPlaces streams;
 };
 
+// Request bytes that another transport holds, such as a WebSocket. They count as those of a gRPC
+// request that has begun to arrive. Borrows the server's budget.
+class RequestCharge final {
+ public:
+  explicit RequestCharge(GrpcBudget& server) : server_(server) {}
+  RequestCharge(const RequestCharge&) = delete;
+  RequestCharge& operator=(const RequestCharge&) = delete;
+  ~RequestCharge() { server_.requests.Release(bytes_); }
+
+  // False: there is no room for so many, and nothing has changed. Up to 8 KiB are not counted, so
+  // that small requests are always served.
+  [[nodiscard]] bool Resize(size_t bytes);
+  size_t bytes() const { return bytes_; }
+  bool is_server_short() const { return server_.is_short(); }
+
+ private:
+  GrpcBudget& server_;
+  size_t bytes_ = 0;
+};
+
 // One connection's part of it.
 //
 // Invariants:

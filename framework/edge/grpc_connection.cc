@@ -21,6 +21,7 @@ constexpr Duration kStallPause = Seconds(1);
 constexpr size_t kSmallMessageBytes = 64 * 1024;
 // For the last words of a connection.
 constexpr Duration kLinger = Seconds(1);
+constexpr Duration kInflationPause = Milliseconds(1);
 
 }  // namespace
 
@@ -85,6 +86,7 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
       : connection_(connection), call_(call), run_(run) {}
 
   Taken Read(std::string* message) override {
+    connection_.LimitRequests();
     const auto outcome = connection_.session_.Read(call_, message);
     if (connection_.session_.WantsToSend()) connection_.WakeWriter();
     connection_.Settle();
@@ -129,6 +131,7 @@ class GrpcConnection::ServerStream final : public GrpcServerStream {
 
   bool Read(Fiber& fiber, std::string* message) override {
     for (;;) {
+      connection_.LimitRequests();
       const auto outcome = connection_.session_.Read(call_, message);
       // Reading opens the client's window again, or has found the call to be malformed.
       if (connection_.session_.WantsToSend()) connection_.WakeWriter();
@@ -229,13 +232,25 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
   FlushLast(fiber);
 }
 
-bool GrpcConnection::Feed(Fiber& fiber, absl::string_view bytes) {
-  const bool was_greeted = session_.greeted();
-  last_heard_ = fiber.now();
+void GrpcConnection::LimitRequests() {
   const size_t own = session_.request_bytes();
   const size_t own_max = options_.limits.request_bytes_max;
   session_.SetRequestBytesMax(std::min(own_max, own + budget_.request_bytes_free()),
                               std::min(own_max / 4 * 3, own + budget_.begun_bytes_free()));
+}
+
+void GrpcConnection::PauseInflation(Fiber& fiber) {
+  fiber.SleepFor(kInflationPause);
+  state_.pausing = false;
+  session_.ResumeInflation();
+  HandleEvents();
+  written_.WakeAll();
+}
+
+bool GrpcConnection::Feed(Fiber& fiber, absl::string_view bytes) {
+  const bool was_greeted = session_.greeted();
+  last_heard_ = fiber.now();
+  LimitRequests();
   state_.pinged = false;
   const bool is_sane = session_.Feed(fiber.now(), bytes).ok();
   HandleEvents();
@@ -244,7 +259,8 @@ bool GrpcConnection::Feed(Fiber& fiber, absl::string_view bytes) {
     stream_->SetReadDeadline(last_heard_ + options_.keepalive_interval);
   }
   // Who makes us queue frames faster than they can be written is not listened to meanwhile.
-  while (is_sane && !state_.broken && session_.outbound_frames() > kOutboundFramesMax) {
+  while (is_sane && !state_.broken &&
+         (state_.pausing || session_.outbound_frames() > kOutboundFramesMax)) {
     written_.Wait(fiber);
   }
   return is_sane;
@@ -309,6 +325,9 @@ void GrpcConnection::OnWritable(CallRun& run) {
 
 // Tells the budget. The queue's history is seen here, as it was empty before whatever begins it.
 void GrpcConnection::Settle() {
+  if (session_.is_inflation_paused() && !std::exchange(state_.pausing, true)) {
+    helpers_.Spawn("grpc.inflation", [this](Fiber& fiber) { PauseInflation(fiber); });
+  }
   if (budget_.queued_bytes() == 0) last_taken_ = scheduler_.now();
   budget_.Settle(session_.request_bytes() + running_calls_ * kRunningCallBytes,
                  session_.queued_bytes(), session_.counted_bytes());
@@ -414,6 +433,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
   const bool is_head = request.method == "HEAD";
   if (is_head) request.method = "GET";
   const HttpResponse response = call.method().http->Handle(fiber, request);
+  std::string().swap(request.body);
   session_.RespondHttp(call, response);
   CallRun& run = RunOf(call);
   run.is_endless = response.more && !is_head;

@@ -105,6 +105,9 @@ class GrpcConnection final {
   void FlushLast(Fiber& fiber);
   void WakeWriter() { to_write_.Set(); }
   void Settle();
+  // Tells the session how many bytes of requests the server has room for.
+  void LimitRequests();
+  void PauseInflation(Fiber& fiber);
 
   fiber::Scheduler& scheduler_;
   const GrpcServerOptions& options_;
@@ -123,6 +126,7 @@ class GrpcConnection final {
     bool pinged = false;
     bool writing = false;
     bool broken = false;
+    bool pausing = false;  // PauseInflation runs
   };
   State state_;
   fiber::ListLink wanting_room_;  // calls that are kept open, and wait for others' queues

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
+#include "framework/edge/gzip.h"
 
 namespace lockstep::edge {
 namespace {
@@ -36,10 +37,12 @@ void MessageReader::Append(absl::string_view bytes) {
 GrpcStatus MessageReader::Check() const {
   if (!HasPrefix()) return GrpcStatus();
   const char flag = buffer_[head_];
-  if (flag == 1) {
-    return GrpcStatus(GrpcCode::kUnimplemented, "grpc: compressed messages are not supported");
+  if (flag == 1 && !accepts_gzip_) {
+    return GrpcStatus(
+        GrpcCode::kUnimplemented,
+        "grpc: compressed messages are not supported with this grpc-encoding: use gzip");
   }
-  if (flag != 0) {
+  if (flag != 0 && flag != 1) {
     return GrpcStatus(GrpcCode::kInternal,
                       absl::StrCat("grpc: received unexpected payload format ",
                                    static_cast<int>(static_cast<unsigned char>(flag))));
@@ -74,9 +77,27 @@ absl::string_view MessageReader::Front() const {
 void MessageReader::Pop() {
   CHECK(HasMessage());
   head_ += kGrpcPrefixBytes + MessageBytes();
+  // No budget counts spare capacity, and a stream may stay open for days.
+  if (buffer_.capacity() > kRecycledBufferBytesMax && buffered_bytes() < buffer_.capacity() / 4) {
+    buffer_.substr(head_).swap(buffer_);
+    head_ = 0;
+  }
+}
+
+GrpcStatus MessageReader::Inflate(std::string* message) const {
+  const absl::Status inflated = Gunzip(Front(), message_bytes_max_, message);
+  if (inflated.ok()) return {};
+  if (absl::IsResourceExhausted(inflated)) {
+    return {GrpcCode::kResourceExhausted,
+            absl::StrCat("grpc: received message after decompression larger than max ",
+                         message_bytes_max_)};
+  }
+  return {GrpcCode::kInternal,
+          absl::StrCat("grpc: failed to decompress the received message: ", inflated.message())};
 }
 
 void MessageReader::Clear() {
+  accepts_gzip_ = false;
   ClearBuffer(buffer_);
   head_ = 0;
 }

@@ -32,6 +32,12 @@ class MessageReader final {
   // The first message. REQUIRES: HasMessage(). Valid until the next Append or Pop.
   absl::string_view Front() const;
   void Pop();
+  // Until Clear, messages may be compressed with gzip.
+  void AcceptGzip() { accepts_gzip_ = true; }
+  // Of the first message. REQUIRES: HasMessage().
+  bool IsCompressed() const { return buffer_[head_] == 1; }
+  // Decompresses the first message, which has the same limit then. REQUIRES: IsCompressed().
+  GrpcStatus Inflate(std::string* message) const;
   // All bytes held, for whoever knows that they are no messages.
   absl::string_view buffered() const { return absl::string_view(buffer_).substr(head_); }
   // Their number; 0 means that no message has been begun.
@@ -45,6 +51,7 @@ class MessageReader final {
   size_t MessageBytes() const;
 
   size_t message_bytes_max_;
+  bool accepts_gzip_ = false;
   std::string buffer_;
   size_t head_ = 0;
 };

@@ -18,6 +18,8 @@ namespace {
 using absl::string_view;
 
 constexpr string_view kContentType = "application/grpc";
+// Up to this size, the limits on the number of calls bound what their headers and handlers hold.
+constexpr size_t kUncountedBytesMax = 2048;
 
 bool IsReserved(string_view name) {
   // (Headers of grpc-gateway, which tell the metadata of a request that is no gRPC.)
@@ -202,6 +204,11 @@ void GrpcServerSession::Recycle(ServerCall& call) {
   call.verb_.clear();
   call.authority_.clear();
   call.metadata_.Clear();
+  if (call.header_bytes_ > kUncountedBytesMax) {
+    std::exchange(call.metadata_, {});
+    for (std::string* text : {&call.path_, &call.verb_, &call.authority_}) text->shrink_to_fit();
+  }
+  Count(call.counted_header_bytes_, 0);
   call.header_bytes_ = 0;
   call.deadline_ = kNoDeadline;
   call.status_ = GrpcStatus();
@@ -231,6 +238,8 @@ void GrpcServerSession::OnHeader(ServerCall& call, string_view name, string_view
     if (timeout.has_value() && timeout->count() < kNoDeadline.ns - now_.ns) {
       call.deadline_ = now_ + *timeout;
     }
+  } else if (name == "grpc-encoding") {
+    if (value == "gzip") call.reader_.AcceptGzip();
   } else if (!IsReserved(name)) {
     if (!absl::EndsWith(name, "-bin") && !IsValidUtf8(value)) call.flags_.has_bad_metadata = true;
     call.metadata_.Add(name, value);
@@ -238,6 +247,11 @@ void GrpcServerSession::OnHeader(ServerCall& call, string_view name, string_view
 }
 
 void GrpcServerSession::OnHeadersEnd(ServerCall& call) {
+  if (!Count(call.counted_header_bytes_, call.header_bytes_)) {
+    std::exchange(call.metadata_, {});
+    if (!call.flags_.is_grpc) return RefuseHttp(call, "503");
+    return Finish(call, GrpcStatus(GrpcCode::kResourceExhausted, limits_.busy_text));
+  }
   if (!call.flags_.is_post || !call.flags_.is_grpc) return BeginHttp(call);
   if (call.flags_.has_bad_timeout) {
     return Finish(call, GrpcStatus(GrpcCode::kInternal, "malformed grpc-timeout"));
@@ -289,7 +303,11 @@ void GrpcServerSession::OnRemoteEnd(ServerCall& call) {
     return Finish(
         call, GrpcStatus(GrpcCode::kInternal, "grpc: a unary request must be exactly one message"));
   }
-  call.method_->counts->Received(message_bytes);
+  if (call.reader_.IsCompressed()) {
+    GrpcStatus inflated = HandOver(call, &call.inflated_);
+    if (!inflated.ok()) return Finish(call, std::move(inflated));
+  }
+  call.method_->counts->Received(call.message().size());
   call.phase_ = ServerCall::Phase::kStarted;
   events_.push_back({EventKind::kStarted, &call});
 }
@@ -336,7 +354,38 @@ bool GrpcServerSession::Hold(ServerCall& call) {
   return request_bytes_ <= (begins ? begun_bytes_max_ : request_bytes_max_);
 }
 
+bool GrpcServerSession::Count(size_t& counted, size_t bytes) {
+  request_bytes_ -= counted;
+  counted = bytes > kUncountedBytesMax ? bytes : 0;
+  request_bytes_ += counted;
+  return counted == 0 || request_bytes_ <= request_bytes_max_;
+}
+
+GrpcStatus GrpcServerSession::HandOver(ServerCall& call, std::string* message) {
+  if (!call.reader_.IsCompressed()) {
+    message->assign(call.reader_.Front().data(), call.reader_.Front().size());
+    // These bytes were admitted when they arrived.
+    Count(call.handed_bytes_, message->size());
+    return {};
+  }
+  GrpcStatus inflated = call.reader_.Inflate(message);
+  inflated_bytes_ += message->size();
+  if (!inflated.ok() || Count(call.handed_bytes_, message->size())) return inflated;
+  return {GrpcCode::kResourceExhausted, limits_.busy_text};
+}
+
+void GrpcServerSession::ResumeInflation() {
+  inflated_bytes_ = 0;
+  for (const auto& call : calls_) {
+    if (call->open() && call->method_->streaming != nullptr && call->reader_.HasMessage()) {
+      events_.push_back({EventKind::kReadable, call.get()});
+    }
+  }
+}
+
 void GrpcServerSession::DropRequest(ServerCall& call) {
+  Count(call.handed_bytes_, 0);
+  if (!call.inflated_.empty()) std::string().swap(call.inflated_);
   CHECK_GE(request_bytes_, call.held_bytes_);
   request_bytes_ -= std::exchange(call.held_bytes_, 0);
   call.reader_.Clear();
@@ -346,16 +395,22 @@ void GrpcServerSession::DropRequest(ServerCall& call) {
 
 GrpcServerSession::ReadOutcome GrpcServerSession::Read(ServerCall& call, std::string* message) {
   if (!call.open()) return ReadOutcome::kNothingYet;
+  // A handler that reads on is done with the message before.
+  Count(call.handed_bytes_, 0);
   if (!call.reader_.HasMessage()) {
     if (!call.flags_.remote_ended) return ReadOutcome::kNothingYet;
     if (call.reader_.buffered_bytes() == 0) return ReadOutcome::kEnd;
     Abort(call, GrpcStatus(GrpcCode::kInternal, "grpc: the request ends within a message"));
     return ReadOutcome::kNothingYet;
   }
-  const string_view front = call.reader_.Front();
-  message->assign(front.data(), front.size());
-  call.method_->counts->Received(front.size());
-  const size_t taken = front.size() + kGrpcPrefixBytes;
+  if (call.reader_.IsCompressed() && is_inflation_paused()) return ReadOutcome::kNothingYet;
+  if (GrpcStatus handed = HandOver(call, message); !handed.ok()) {
+    std::string().swap(*message);
+    Abort(call, std::move(handed));
+    return ReadOutcome::kNothingYet;
+  }
+  call.method_->counts->Received(message->size());
+  const size_t taken = call.reader_.Front().size() + kGrpcPrefixBytes;
   request_bytes_ -= taken;
   call.held_bytes_ -= taken;
   call.reader_.Pop();

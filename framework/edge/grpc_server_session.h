@@ -59,7 +59,7 @@ class ServerCall final {
   const Metadata& metadata() const { return metadata_; }
   MonoTime deadline() const { return deadline_; }
   // The message of a unary call that was started.
-  absl::string_view message() const { return reader_.Front(); }
+  absl::string_view message() const { return reader_.IsCompressed() ? inflated_ : reader_.Front(); }
   // Whether a handler may still answer.
   bool open() const { return phase_ == Phase::kStarted; }
 
@@ -99,6 +99,11 @@ class ServerCall final {
   MessageReader reader_;
   size_t held_bytes_ = 0;        // counted in request_bytes()
   size_t unconsumed_bytes_ = 0;  // received, but the client's window is not open again for them
+  std::string inflated_;         // the message of a unary call, if it came compressed
+  // Also counted in request_bytes(), if they are large: the headers, and the message that the
+  // handler has and reader_ has not.
+  size_t counted_header_bytes_ = 0;
+  size_t handed_bytes_ = 0;
   MessageQueue out_;
   GrpcStatus status_;
 };
@@ -176,6 +181,11 @@ class GrpcServerSession final {
     begun_bytes_max_ = begun_max;
   }
 
+  // A few bytes of gzip can be milliseconds of work. After some of it, Read holds compressed
+  // messages back, and the driver should feed nothing until it has let others run.
+  bool is_inflation_paused() const { return inflated_bytes_ >= limits_.message_bytes_max; }
+  void ResumeInflation();
+
   bool greeted() const { return greeted_; }
   bool finished() const;
   // Every call that is not free.
@@ -213,6 +223,10 @@ class GrpcServerSession final {
   void Consume(ServerCall& call);
   // Counts what the call holds, and what of its request is to come. False: that is too much.
   bool Hold(ServerCall& call);
+  // Sets one of a call's parts of request_bytes(). False: it has grown, and that is too much.
+  bool Count(size_t& counted, size_t bytes);
+  // Copies or decompresses the first message for the handler.
+  GrpcStatus HandOver(ServerCall& call, std::string* message);
   void DropRequest(ServerCall& call);
 
   const GrpcRegistry& registry_;
@@ -226,7 +240,8 @@ class GrpcServerSession final {
   size_t request_bytes_ = 0;
   size_t queued_bytes_ = 0;
   size_t counted_bytes_ = 0;
-  Duration reset_debt_{0};  // leaky bucket: time that the resets so far are worth
+  size_t inflated_bytes_ = 0;  // since the last pause
+  Duration reset_debt_{0};     // leaky bucket: time that the resets so far are worth
   MonoTime reset_time_;
   bool greeted_ = false;
   Http2SessionPtr session_;

@@ -37,22 +37,31 @@ void GrpcRegistry::AddStreaming(std::string method, StreamHandler handler, bool 
 }
 
 void GrpcRegistry::AddGuard(absl::string_view prefix, const Guard& guard) {
+  const auto guarded = [guard](Fiber& fiber, const GrpcRequest& request, auto&& out,
+                               const auto& next) {
+    GrpcStatus passed = guard(fiber, request);
+    return passed.ok() ? next(fiber, request, out) : passed;
+  };
   for (auto at = methods_.lower_bound(prefix);
        at != methods_.end() && absl::StartsWith(at->first, prefix); ++at) {
-    GrpcMethod& method = at->second;
-    if (method.unary) {
-      method.unary = [guard, inner = std::move(method.unary)](
-                         Fiber& fiber, const GrpcRequest& request, std::string* response) {
-        GrpcStatus passed = guard(fiber, request);
-        return passed.ok() ? inner(fiber, request, response) : passed;
-      };
-    } else {
-      method.streaming = [guard, inner = std::move(method.streaming)](
-                             Fiber& fiber, const GrpcRequest& request, GrpcServerStream& stream) {
-        GrpcStatus passed = guard(fiber, request);
-        return passed.ok() ? inner(fiber, request, stream) : passed;
-      };
-    }
+    Intercept(at->first, guarded, guarded);
+  }
+}
+
+void GrpcRegistry::Intercept(absl::string_view method, UnaryInterceptor unary,
+                             StreamInterceptor streaming) {
+  const auto found = methods_.find(method);
+  CHECK(found != methods_.end()) << method;
+  const auto wrap = [](auto& handler, auto interceptor) {
+    handler = [outer = std::move(interceptor), next = std::move(handler)](
+                  Fiber& fiber, const GrpcRequest& request, auto&& out) {
+      return outer(fiber, request, out, next);
+    };
+  };
+  if (found->second.unary) {
+    wrap(found->second.unary, std::move(unary));
+  } else {
+    wrap(found->second.streaming, std::move(streaming));
   }
 }
 

@@ -121,6 +121,13 @@ class GrpcRegistry final {
   using Guard = std::function<GrpcStatus(Fiber& fiber, const GrpcRequest& request)>;
   // For the methods that are there already and whose names begin so.
   void AddGuard(absl::string_view prefix, const Guard& guard);
+  // Run in place of a method's handler, which they may call: they also see how the call ends.
+  using UnaryInterceptor = std::function<GrpcStatus(
+      Fiber&, const GrpcRequest&, std::string* response, const UnaryHandler& next)>;
+  using StreamInterceptor = std::function<GrpcStatus(Fiber&, const GrpcRequest&, GrpcServerStream&,
+                                                     const StreamHandler& next)>;
+  // Installs the one that fits the method. REQUIRES: the method was added.
+  void Intercept(absl::string_view method, UnaryInterceptor unary, StreamInterceptor streaming);
   // Has requests over HTTP/2 that are not gRPC answered, too. Borrowed. Without: 405 and 415.
   void SetHttp(HttpHandler& handler) { http_.http = &handler; }
 

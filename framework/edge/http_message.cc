@@ -196,7 +196,8 @@ class HttpReader::Core final {
       unread_.erase(0, taken);
       if (error == http::error::need_more) {
         // (It asks for the whole header at once, whose limit it does not see until then.)
-        if (!parser.is_header_done() && unread_.size() > limits_.header_bytes_max)
+        // It has no limit at all for a chunk's size line and for trailers.
+        if (unread_.size() > limits_.header_bytes_max)
           error = http::error::header_limit;
         else
           return;

@@ -157,6 +157,8 @@ void HttpServer::Handle(Fiber& fiber, Connection& connection, Call& call) {
   const bool is_head = request.method == "HEAD";
   if (is_head) request.method = "GET";
   HttpResponse response = handler_.Handle(fiber, request);
+  // An answer may go on for days, and the budget no longer counts the body.
+  std::string().swap(request.body);
   connection.ReleaseBody();
   if (is_head) response.more = nullptr;
   call.is_endless = response.more || response.take_over;

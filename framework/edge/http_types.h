@@ -75,6 +75,7 @@ class HttpHandler {
   virtual ~HttpHandler() = default;
   // May suspend; is unwound when the server goes, or when it takes long and the client has gone.
   // HEAD arrives as GET: the server leaves the body out.
+  // The request's body is freed when this returns.
   virtual HttpResponse Handle(Fiber& fiber, const HttpRequest& request) = 0;
   // The words for a refusal; the connection is closed behind them.
   virtual HttpResponse Refuse(const HttpRefusal& refusal) = 0;

@@ -67,6 +67,7 @@ std::optional<WebSocketReader::Frame> WebSocketReader::TakeFrame() {
   const std::string mask = unread_.substr(head_bytes - kMaskBytes, kMaskBytes);
   frame.payload = unread_.substr(head_bytes, size);
   unread_.erase(0, head_bytes + size);
+  if (size > unread_.size()) unread_.shrink_to_fit();
   for (size_t i = 0; i < frame.payload.size(); ++i)
     frame.payload[i] = static_cast<char>(frame.payload[i] ^ mask[i % kMaskBytes]);
   return frame;

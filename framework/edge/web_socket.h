@@ -25,7 +25,8 @@ enum class WebSocketEnd : uint16_t {
   kNormal = 1000,
   kGoingAway = 1001,
   kMalformed = 1002,
-  kTooBig = 1009
+  kTooBig = 1009,
+  kTryAgainLater = 1013
 };
 
 // Puts frames together to messages. Control frames, which may come within one, are messages of
@@ -42,6 +43,8 @@ class WebSocketReader final {
   std::optional<WebSocketMessage> Next();
   // What the client is told before it is left: it does not keep to the protocol, or to the limit.
   const std::optional<WebSocketEnd>& fault() const { return fault_; }
+  // Of messages that are not complete.
+  size_t held_bytes() const { return unread_.size() + (begun_ ? begun_->payload.size() : 0); }
 
  private:
   struct Frame;

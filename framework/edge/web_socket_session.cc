@@ -8,13 +8,14 @@ namespace {
 constexpr size_t kReceiveBytes = size_t{4} * 1024;
 // A client that is silent is asked whether it is there, and has as long again to say so.
 constexpr Duration kSilenceMax = Seconds(60);
+// As GrpcServer.
+constexpr Duration kStallMaxIfShort = Seconds(2);
 // As HttpServer.
 constexpr Duration kSendTimeout = Seconds(30);
 
 }  // namespace
 
 std::optional<std::string> WebSocketSession::Read(Fiber& fiber) {
-  bool was_asked = false;
   for (;;) {
     while (std::optional<WebSocketMessage> message = reader_.Next()) {
       if (message->kind == WebSocketKind::kPing) {
@@ -30,18 +31,31 @@ std::optional<std::string> WebSocketSession::Read(Fiber& fiber) {
       Close(fiber, *reader_.fault());
       return {};
     }
+    if (!Receive(fiber)) return {};
+  }
+}
+
+bool WebSocketSession::Receive(Fiber& fiber) {
+  bool was_asked = false;
+  MonoTime silent_until = fiber.now() + kSilenceMax;
+  for (bool has_room = !charge_ || charge_->Resize(reader_.held_bytes()); has_room;) {
+    const bool is_charged = charge_ && charge_->bytes() > 0;
     char bytes[kReceiveBytes];
-    stream_.SetReadDeadline(fiber.now() + kSilenceMax);
+    stream_.SetReadDeadline(is_charged ? fiber.now() + kStallMaxIfShort : silent_until);
     const auto count = stream_.Read(fiber, absl::MakeSpan(bytes));
     if (count.ok() && *count > 0) {
       reader_.Feed({bytes, *count});
-      was_asked = false;
-    } else if (!absl::IsDeadlineExceeded(count.status()) || std::exchange(was_asked, true)) {
-      return {};
-    } else if (!Send(fiber, EncodeWebSocketMessage(WebSocketKind::kPing, ""))) {
-      return {};
+      return true;
     }
+    if (!absl::IsDeadlineExceeded(count.status())) return false;
+    has_room = !is_charged || !charge_->is_server_short();
+    if (fiber.now() < silent_until) continue;
+    if (std::exchange(was_asked, true)) return false;
+    if (!Send(fiber, EncodeWebSocketMessage(WebSocketKind::kPing, ""))) return false;
+    silent_until = fiber.now() + kSilenceMax;
   }
+  Close(fiber, WebSocketEnd::kTryAgainLater);
+  return false;
 }
 
 bool WebSocketSession::Write(Fiber& fiber, std::string_view text) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "framework/edge/grpc_budget.h"
 #include "framework/edge/web_socket.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
@@ -20,6 +21,10 @@ class WebSocketSession final {
   // Borrows the stream, behind whose HTTP answer it begins.
   WebSocketSession(runtime::Stream& stream, size_t message_bytes_max)
       : stream_(stream), reader_(message_bytes_max) {}
+  // Also counts messages in `budget`, each until the next Read. A client is told to try again later
+  // if there is no room for its message, or if it stalls within one while room is short.
+  WebSocketSession(runtime::Stream& stream, size_t message_bytes_max, GrpcBudget& budget)
+      : stream_(stream), reader_(message_bytes_max), charge_(std::in_place, budget) {}
   WebSocketSession(const WebSocketSession&) = delete;
   WebSocketSession& operator=(const WebSocketSession&) = delete;
 
@@ -31,10 +36,13 @@ class WebSocketSession final {
   void Close(Fiber& fiber, WebSocketEnd end);
 
  private:
+  // Feeds the reader once. False: the connection is over.
+  bool Receive(Fiber& fiber);
   bool Send(Fiber& fiber, const std::string& frame);
 
   runtime::Stream& stream_;
   WebSocketReader reader_;
+  std::optional<RequestCharge> charge_;
   fiber::Semaphore writing_{1};
 };
 
