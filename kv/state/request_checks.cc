@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <string_view>
-#include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -53,28 +53,38 @@ Verdict CheckTxnFields(const TxnRequest& txn, int ops_max) {
 class WriteSet final {
  public:
   void AddDelete(const etcdserverpb::DeleteRangeRequest& request) {
-    deletes_.push_back({request.key(), request.range_end()});
+    if (request.range_end().empty()) {
+      deleted_keys_.insert(request.key());
+    } else if (request.key() < request.range_end()) {
+      AddInterval(request.key(), request.range_end());
+    }
   }
   void AddDeletes(const WriteSet& other) {
-    deletes_.insert(deletes_.end(), other.deletes_.begin(), other.deletes_.end());
+    deleted_keys_.insert(other.deleted_keys_.begin(), other.deleted_keys_.end());
+    for (const auto& [end, begin] : other.intervals_) AddInterval(begin, end);
   }
   bool Puts(std::string_view key) const { return puts_.contains(key); }
   bool Deletes(std::string_view key) const {
-    return std::any_of(deletes_.begin(), deletes_.end(), [&](const Interval& interval) {
-      return interval.end.empty() ? key == interval.begin
-                                  : interval.begin <= key && key < interval.end;
-    });
+    const auto next = intervals_.upper_bound(key);
+    return deleted_keys_.contains(key) || (next != intervals_.end() && next->second <= key);
   }
   void AddPut(std::string_view key) { puts_.insert(key); }
   const absl::btree_set<std::string_view>& puts() const { return puts_; }
 
  private:
-  struct Interval final {
-    std::string_view begin;
-    std::string_view end;
-  };
+  void AddInterval(std::string_view begin, std::string_view end) {
+    for (auto at = intervals_.lower_bound(begin); at != intervals_.end() && at->second <= end;
+         at = intervals_.erase(at)) {
+      begin = std::min(begin, at->second);
+      end = std::max(end, at->first);
+    }
+    intervals_.emplace(end, begin);
+  }
+
   absl::btree_set<std::string_view> puts_;
-  std::vector<Interval> deletes_;
+  absl::btree_set<std::string_view> deleted_keys_;
+  // Disjoint; each begin by its end. Nested transactions can have thousands.
+  absl::btree_map<std::string_view, std::string_view> intervals_;
 };
 
 Verdict CollectWrites(const Ops& ops, WriteSet& writes);
