@@ -1,5 +1,6 @@
 // lockstep: serves a node, talks to one, runs the simulator, judges histories. Called by the name
 // etcdctl, it is that.
+#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
 #include <string>
@@ -10,6 +11,8 @@
 #include "cli/printed_text.h"
 
 int main(int argc, char** argv) {
+  // protobuf would print a line for each malformed request, amid a node's lines of JSON.
+  const google::protobuf::LogSilencer silencer;
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) {
     environment.emplace_back(*variable);
