@@ -22,7 +22,7 @@ class HttpSide final : public edge::HttpHandler {
  public:
   HttpSide(edge::GrpcServer& server, edge::HttpHandler& pages, const GatewayOptions& gateway,
            const HttpAccessPolicy& access)
-      : gateway_(server, pages, gateway.calls_max),
+      : gateway_(server, pages, gateway.calls_max, gateway.values_max),
         access_(access, gateway.is_there ? static_cast<edge::HttpHandler&>(gateway_) : pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {

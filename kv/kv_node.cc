@@ -11,6 +11,7 @@
 #include "framework/node/group_client.h"
 #include "kv/api/errors.h"
 #include "kv/api/raised_alarms.h"
+#include "kv/api/request_size.h"
 #include "kv/api/services.h"
 #include "kv/auto_compaction.h"
 #include "kv/etcd_metrics.h"
@@ -142,6 +143,7 @@ KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
   kv.compaction = CompactionPolicyOf(settings).value();             // (Check has passed.)
   kv.corruption_check = CorruptionCheckPolicyOf(settings).value();  // (The same.)
   kv.gateway = {settings.enable_grpc_gateway, static_cast<size_t>(settings.max_concurrent_streams)};
+  kv.gateway.values_max = RequestFieldsMax(kv.service.txn_ops_max);
   kv.http_access = ParseHttpAccess(settings.cors, settings.host_whitelist).value();  // (Checked.)
   return kv;
 }

@@ -1,66 +1,57 @@
 #include "kv/api/audit_log.h"
 
 #include <algorithm>
-#include <boost/json.hpp>
 #include <optional>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
+#include "kv/api/errors.h"
+#include "kv/api/members.h"
+#include "kv/api/method_policy.h"
 #include "kv/api/mutants.h"
 #include "kv/state/auth_refusals.h"
 
 namespace lockstep::kv {
 namespace {
 
-namespace json = boost::json;
-
 // Lines that wait while the disk takes none; older ones are lost then.
 constexpr size_t kLinesWaitingMax = 10'000;
 constexpr Duration kWriteAgainPause = Seconds(1);
-// A request that is longer as JSON is left out.
+// A request that is longer as JSON is truncated.
 constexpr size_t kRequestBytesMax = size_t{64} * 1024;
 constexpr size_t kTextBytesMax = 1024;  // of a name or an error
 constexpr size_t kLineBytesMax = 2 * kRequestBytesMax;
 // Of one write, so that a start knows what may be torn. The last line may go beyond it.
 constexpr size_t kWriteBytesMax = 2 * kLineBytesMax;
 
-// What changes nothing.
-constexpr std::string_view kReads[] = {
-    "/etcdserverpb.KV/Range",           "/etcdserverpb.KV/RangeStream",
-    "/etcdserverpb.Watch/Watch",        "/etcdserverpb.Lease/LeaseKeepAlive",
-    "/etcdserverpb.Lease/LeaseLeases",  "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/etcdserverpb.Auth/AuthStatus",    "/etcdserverpb.Auth/UserGet",
-    "/etcdserverpb.Auth/UserList",      "/etcdserverpb.Auth/RoleGet",
-    "/etcdserverpb.Auth/RoleList",      "/etcdserverpb.Cluster/MemberList",
-    "/etcdserverpb.Maintenance/Hash",   "/etcdserverpb.Maintenance/HashKV",
-    "/etcdserverpb.Maintenance/Status", "/v3electionpb.Election/Leader",
-    "/v3electionpb.Election/Observe",   "/lockstep.Group/Query"};
-
-bool Reads(std::string_view method) {
-  return std::find(std::begin(kReads), std::end(kReads), method) != std::end(kReads);
-}
+constexpr std::string_view kRawPropose = "/lockstep.Group/Propose";
 
 bool LacksRights(const edge::GrpcStatus& status) {
   return status.code == edge::GrpcCode::kPermissionDenied ||
          status.code == edge::GrpcCode::kUnauthenticated || status.message == kUserEmpty.text;
 }
 
-// (Who may read and reads is not noted.)
-bool IsNoted(std::string_view method, const edge::GrpcStatus& status) {
-  return !Reads(method) || LacksRights(status);
+// The framework's methods answer OK, and have the refusal in their response.
+edge::GrpcStatus ResultOf(const Call& call, std::string_view method,
+                          const edge::GrpcStatus& status) {
+  if (!status.ok()) return status;
+  if (method == kRawPropose) return Reply(*call.response).status();
+  if (method != "/lockstep.Group/ChangeMembers") return status;
+  const auto refusal = replica::DecodeRefusal(*call.response);
+  const Verdict verdict = refusal ? VerdictOf(*refusal) : nullptr;
+  return verdict == nullptr ? status : ToGrpcStatus(*verdict);
 }
 
-void DropSecrets(json::value& value) {
-  if (json::array* const array = value.if_array()) {
-    for (json::value& one : *array) DropSecrets(one);
-  }
-  json::object* const object = value.if_object();
-  if (object == nullptr) return;
-  for (const char* const name : {"value", "password", "hashedPassword"}) object->erase(name);
-  for (auto& one : *object) DropSecrets(one.value());
+void AppendAuditText(std::string& line, const char* name, std::string_view text) {
+  // Cut between two characters: UTF-8 continuation bytes are 10xxxxxx.
+  size_t size = std::min(text.size(), kTextBytesMax);
+  while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
+  absl::StrAppend(&line, ",\"", name, "\":");
+  base::AppendJsonString(line, text.substr(0, size));
 }
 
 }  // namespace
@@ -75,26 +66,43 @@ AuditLog::AuditLog(Caller& caller, const std::string& keyspace)
 edge::GrpcStatus AuditLog::Serve(const Call& call, std::string_view method,
                                  absl::FunctionRef<edge::GrpcStatus()> serve) {
   const edge::GrpcRequest& request = call.request;
-  const Credentials credentials = Credentials::Of(request);
-  // (Copies: of a call that is given up the message goes first.)
-  const bool is_long = request.message.size() > kRequestBytesMax;
-  const auto asked = std::make_shared<const Asked>(
-      Asked{std::string(method), is_long ? std::string() : std::string(request.message),
-            request.peer, std::string(credentials.token), std::string(credentials.client_name)});
+  const bool is_always_noted =
+      PolicyOf(method).value_or(MethodPolicy()).Has(MethodPolicy::kAudited);
   edge::GrpcStatus status{edge::GrpcCode::kCancelled, "the client gave up; it may have been done"};
+  if (!is_always_noted) {
+    status = serve();
+    if (!LacksRights(status)) return status;
+  }
+  // Copies, because the message of a call that is given up goes first.
+  const Credentials credentials = Credentials::Of(request);
+  Asked asked{std::string(method),
+              RequestOf(method, {request.message.data(), request.message.size()}), request.peer,
+              std::string(credentials.token), std::string(credentials.client_name)};
   absl::Cleanup note_later = [&] {
-    if (!IsNoted(method, status) || scope_.cancelled()) return;
+    if (scope_.cancelled()) return;
     scope_.Spawn("kv.audit_given_up",
-                 [this, asked, status](Fiber& fiber) { Add(LineOf(fiber, *asked, status)); });
+                 [this, asked, status](Fiber& fiber) { Add(LineOf(fiber, asked, status)); });
   };
-  status = serve();
-  const bool is_noted = IsNoted(method, status);
-  if (is_noted) Add(LineOf(call.fiber, *asked, status));
+  if (is_always_noted) {
+    // The token may expire during the call, or be ended by it.
+    asked.user = UserOf(call.fiber, asked);
+    status = serve();
+  }
+  Add(LineOf(call.fiber, asked, ResultOf(call, method, status)));
   std::move(note_later).Cancel();
-  const uint64_t mine = is_noted ? noted_ : 0;
+  const uint64_t mine = noted_;
   while (written_ < mine && !is_failing_ && done_.Wait(call.fiber, request.deadline)) {
   }
   return status;
+}
+
+void AuditLog::NoteRefusal(Fiber& fiber, std::string_view method, std::string_view message,
+                           const std::string& peer, const Credentials& credentials,
+                           const edge::GrpcStatus& status) {
+  if (!LacksRights(status)) return;
+  const Asked asked{std::string(method), RequestOf(method, message), peer,
+                    std::string(credentials.token), std::string(credentials.client_name)};
+  Add(LineOf(fiber, asked, status));
 }
 
 void AuditLog::Add(std::string line) {
@@ -108,38 +116,33 @@ void AuditLog::DropOldest() {
   for (; waiting_.size() > kLinesWaitingMax; ++lost_) waiting_.pop_front();
 }
 
-std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status) {
+std::string AuditLog::UserOf(Fiber& fiber, const Asked& asked) {
+  if (!asked.user.empty()) return asked.user;
+  Identities& identities = caller_.identities();
+  // A call that is refused early has not told this member that authentication is enabled.
+  if (!asked.token.empty() && !identities.facts().is_on) identities.Refresh(fiber);
   Identity identity;
-  caller_.identities().Recognize(fiber, {asked.token, asked.client_name},
-                                 Caller::LocalDeadline(fiber), &identity);
-  const int64_t now = caller_.environment().clock.Wall().ns;
-  json::object line;
-  line["ts"] = std::string(
-      absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", absl::FromUnixNanos(now), absl::UTCTimeZone()));
-  line["user"] = identity.user.substr(0, kTextBytesMax);
-  line["peer"] = asked.peer;
-  line["method"] = asked.method;
-  line["code"] = static_cast<int>(status.code);
-  if (!status.ok()) line["error"] = status.message.substr(0, kTextBytesMax);
-  std::string text = json::serialize(line);
-  const std::string request = RequestOf(fiber, asked.method, asked.message);
-  if (!request.empty()) {
-    text.pop_back();
-    absl::StrAppend(&text, ",\"request\":", request, "}");
-  }
-  return text;
+  identities.Recognize(fiber, {asked.token, asked.client_name}, Caller::LocalDeadline(fiber),
+                       &identity);
+  return identity.user;
 }
 
-std::string AuditLog::RequestOf(Fiber& fiber, std::string_view method, std::string_view bytes) {
-  if (bytes.empty() || method.starts_with("/lockstep.")) return "";
-  const auto text = json_.ToJson(fiber, json_.TypesOf(method).request, bytes);
-  if (!text.ok()) return "";
-  json::error_code error;
-  json::value request = json::parse(*text, error);
-  if (error) return "";
-  DropSecrets(request);
-  std::string short_text = json::serialize(request);
-  return short_text.size() <= kRequestBytesMax ? short_text : "";
+std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status) {
+  const std::string user = UserOf(fiber, asked);
+  const absl::Time now = absl::FromUnixNanos(caller_.environment().clock.Wall().ns);
+  std::string line = absl::StrCat(
+      "{\"ts\":\"", absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", now, absl::UTCTimeZone()), "\"");
+  AppendAuditText(line, "user", user);
+  AppendAuditText(line, "peer", asked.peer);
+  AppendAuditText(line, "method", asked.method);
+  absl::StrAppend(&line, ",\"code\":", static_cast<int>(status.code));
+  if (!status.ok()) AppendAuditText(line, "error", status.message);
+  if (!asked.request.empty()) absl::StrAppend(&line, ",\"request\":", asked.request);
+  return line + "}";
+}
+
+std::string AuditLog::RequestOf(std::string_view method, std::string_view bytes) {
+  return bytes.empty() ? "" : summary_.Of(method, bytes, kRequestBytesMax);
 }
 
 void AuditLog::Run(Fiber& fiber) {

@@ -16,7 +16,7 @@
 #include "framework/runtime/disk.h"
 #include "kv/api/audit_chain.h"
 #include "kv/api/caller.h"
-#include "kv/gateway/message_json.h"
+#include "kv/gateway/request_summary.h"
 
 namespace lockstep::kv {
 
@@ -35,23 +35,30 @@ class AuditLog final {
   // is on the disk; while the disk takes none, lines wait and calls do not.
   edge::GrpcStatus Serve(const Call& call, std::string_view method,
                          absl::FunctionRef<edge::GrpcStatus()> serve);
+  // Notes one message of an open stream, if it was refused for lack of permission. Suspends, but
+  // does not wait for the disk.
+  void NoteRefusal(Fiber& fiber, std::string_view method, std::string_view message,
+                   const std::string& peer, const Credentials& credentials,
+                   const edge::GrpcStatus& status);
 
  private:
   // What is told of a call.
   struct Asked final {
     std::string method;
-    std::string message;  // "" if it is too long for a line
+    std::string request;  // as JSON; "": there is nothing to show
     std::string peer;
     std::string token;
     std::string client_name;
+    std::string user{};  // "": to be found by the two above
   };
 
+  std::string UserOf(Fiber& fiber, const Asked& asked);
   void Add(std::string line);
   // Of what waits, if that is too much.
   void DropOldest();
   std::string LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status);
   // The request as JSON, without values and passwords.
-  std::string RequestOf(Fiber& fiber, std::string_view method, std::string_view bytes);
+  std::string RequestOf(std::string_view method, std::string_view bytes);
   // Writes what waits, for ever.
   void Run(Fiber& fiber);
   absl::Status Write(Fiber& fiber);
@@ -62,7 +69,7 @@ class AuditLog final {
 
   Caller& caller_;
   const std::string path_;
-  MessageJson json_;
+  RequestSummary summary_;
   std::unique_ptr<runtime::File> file_;  // null: to be opened
   bool has_end_ = false;                 // the next two are known
   uint64_t end_ = 0;

@@ -102,6 +102,8 @@ Reply Caller::AsCaller(Fiber& fiber, const Proof& proof, MonoTime deadline,
 }
 
 Reply Caller::Propose(const Call& call, CommandKind kind, std::string_view request) {
+  // The command of a lock or an election is larger than its request.
+  if (request.size() > request_bytes_max_) return Reply(ToGrpcStatus(kRequestTooLarge));
   const MonoTime deadline = Deadline(call);
   return AsCaller(call.fiber, call.request, deadline, [&](const Actor& actor) {
     return Reply(group_.Propose(call.fiber, EncodeCommandFor(actor, kind, request), deadline,

@@ -122,6 +122,7 @@ class Caller final {
   // The same for facts about this node: they are there at once, on its own shards.
   static MonoTime LocalDeadline(Fiber& fiber);
 
+  size_t request_bytes_max() const { return request_bytes_max_; }
   replica::GroupClient& group() { return group_; }
   runtime::Environment& environment() { return environment_; }
   NodeId self() const { return environment_.node; }

@@ -1,11 +1,11 @@
 #include "kv/api/gate.h"
 
-#include <algorithm>
-#include <initializer_list>
+#include <optional>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kv/api/audit_log.h"
+#include "kv/api/request_size.h"
+#include "kv/api/space.h"
 #include "kv/state/auth_refusals.h"
 #include "kv/state/auth_requests.h"
 
@@ -13,21 +13,46 @@ namespace lockstep::kv {
 
 namespace {
 
-void RefuseWrites(edge::GrpcRegistry& registry) {
-  constexpr std::string_view kReading[] = {
-      "/etcdserverpb.KV/Range",           "/etcdserverpb.KV/RangeStream",
-      "/etcdserverpb.Watch/Watch",        "/etcdserverpb.Cluster/MemberList",
-      "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
-      "/etcdserverpb.Auth/Authenticate",  "/grpc.health.v1.Health/Check",
-      "/grpc.health.v1.Health/Watch"};
-  for (const auto& [name, method] : registry.methods()) {
-    if (std::ranges::count(kReading, name) != 0) continue;
-    registry.AddGuard(name, [](Fiber&, const edge::GrpcRequest&) {
-      return edge::GrpcStatus(
-          edge::GrpcCode::kPermissionDenied,
-          "the system keyspace can only be read: change it with lockstep admin");
-    });
+// A larger request is parsed only for a user.
+constexpr size_t kAnonymousBytesMax = size_t{16} * 1024;
+// What a row takes besides the request's bytes; as for a put.
+constexpr size_t kChargedRowBytes = 256;
+
+constexpr Refusal kReadOnly{GrpcCode::kPermissionDenied,
+                            "the system keyspace can only be read: change it with lockstep admin"};
+
+// A stream whose first message the gate has read.
+class PeekedStream final : public edge::GrpcServerStream {
+ public:
+  PeekedStream(Fiber& fiber, edge::GrpcServerStream& stream)
+      : stream_(stream), has_first_(stream.Read(fiber, &first_)) {}
+
+  const std::string& first() const { return first_; }
+
+  bool Read(Fiber& fiber, std::string* message) override {
+    if (!std::exchange(has_first_, false)) return stream_.Read(fiber, message);
+    *message = first_;
+    return true;
   }
+  void Write(Fiber& fiber, absl::string_view message) override { stream_.Write(fiber, message); }
+  size_t queued_bytes() const override { return stream_.queued_bytes(); }
+  void KeepOpen(std::unique_ptr<edge::GrpcStreamKeeper> keeper) override {
+    stream_.KeepOpen(std::move(keeper));
+  }
+
+ private:
+  edge::GrpcServerStream& stream_;
+  std::string first_;
+  bool has_first_;
+};
+
+MethodPolicy::Need NeedOf(const edge::GrpcRequest& request, MethodPolicy policy) {
+  using enum MethodPolicy::Need;
+  if (policy.need == kPermission && request.message.size() > kAnonymousBytesMax) return kUser;
+  // A read of an old state is as old as the permission for it.
+  const bool may_be_old = policy.need == kRootNow && request.method == "/lockstep.Group/Query" &&
+                          request.metadata.Find("consistency") == "serializable";
+  return may_be_old ? kRoot : policy.need;
 }
 
 }  // namespace
@@ -37,92 +62,94 @@ bool NeedsLeader(const Call& call) {
   return needs_leader.has_value() && *needs_leader == "true";
 }
 
+Gate::Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options, Space* space)
+    : caller_(caller),
+      audit_(audit),
+      space_(space),
+      is_read_only_(options.is_read_only),
+      request_bytes_max_(options.request_bytes_max),
+      fields_max_(RequestFieldsMax(options.txn_ops_max)),
+      rates_(options.user_rate_max) {}
+
 void Gate::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
-  GuardGroup(registry, owner);
+  for (const auto& [name, method] : registry.methods()) {
+    if (const auto policy = PolicyOf(name)) Guard(registry, name, *policy, owner);
+  }
+  const MethodPolicy unlisted{Need::kPermission};
   for (const auto& [name, method] : methods_) {
-    registry.AddUnary(name,
-                      [this, owner, need = NeedOf(name), &name = name, &method = method](
-                          Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
-                        const Call call{fiber, request, response};
-                        return Noted(call, name, [&] {
-                          edge::GrpcStatus passed = Pass(call, need);
-                          return passed.ok() ? method(call) : passed;
-                        });
-                      });
+    registry.AddUnary(name, [&method = method](Fiber& fiber, const edge::GrpcRequest& request,
+                                               std::string* response) {
+      return method({fiber, request, response});
+    });
+    Guard(registry, name, PolicyOf(name).value_or(unlisted), owner);
   }
   for (const auto& [name, method] : streaming_) {
-    registry.AddStreaming(
-        name, [this, owner, need = NeedOf(name), &name = name, &method = method](
-                  Fiber& fiber, const edge::GrpcRequest& request, edge::GrpcServerStream& stream) {
-          const Call call{fiber, request, nullptr};
-          return Noted(call, name, [&] {
-            edge::GrpcStatus passed = Pass(call, need);
-            return passed.ok() ? method(call, stream) : passed;
-          });
-        });
+    registry.AddStreaming(name, [&method = method](Fiber& fiber, const edge::GrpcRequest& request,
+                                                   edge::GrpcServerStream& stream) {
+      return method({fiber, request, nullptr}, stream);
+    });
+    Guard(registry, name, PolicyOf(name).value_or(unlisted), owner);
   }
-  if (is_read_only_) RefuseWrites(registry);
 }
 
-void Gate::GuardGroup(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
-  // A command as bytes names its own user, so only root may send one.
-  for (const char* const method : {"/lockstep.Group/Propose", "/lockstep.Group/Query",
-                                   "/lockstep.Group/Agree", "/lockstep.Group/ChangeMembers"}) {
-    registry.AddGuard(
-        method, [this, owner, method](Fiber& fiber, const edge::GrpcRequest& request) {
-          const Call call{fiber, request, nullptr};
-          // (A read of an old state is as old as the rights to it.)
-          const auto consistency = request.metadata.Find("consistency");
-          const bool may_be_old = consistency == "serializable" && absl::EndsWith(method, "/Query");
-          return Noted(call, method,
-                       [&] { return Admit(call, may_be_old ? Need::kRoot : Need::kRootNow); });
-        });
-  }
-  registry.AddGuard("/lockstep.admin.",
-                    [this, owner](Fiber& fiber, const edge::GrpcRequest& request) {
-                      const Call call{fiber, request, nullptr};
-                      const std::string_view method(request.method.data(), request.method.size());
-                      // The status is wanted most when there is no leader to catch up with.
-                      if (method.ends_with("/Status")) return Admit(call, Need::kRoot);
-                      return Noted(call, method, [&] { return Admit(call, Need::kRootNow); });
-                    });
-  // Roles know nothing of the partitioned keyspace, so it is root's alone.
-  registry.AddGuard("/lockstep.ranges.",
-                    [this, owner](Fiber& fiber, const edge::GrpcRequest& request) {
-                      return Admit({fiber, request, nullptr}, Need::kRoot);
-                    });
-}
-
-Gate::Need Gate::NeedOf(std::string_view method) {
-  const auto is_one_of = [&](std::initializer_list<std::string_view> methods) {
-    return std::find(methods.begin(), methods.end(), method) != methods.end();
+void Gate::Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
+                 const std::shared_ptr<const void>& owner) {
+  if (registry.Find(method)->takes_one_message) policy.traits |= MethodPolicy::kOneRequest;
+  const auto unary = [this, owner, method, policy](Fiber& fiber, const edge::GrpcRequest& request,
+                                                   std::string* response,
+                                                   const edge::UnaryHandler& next) {
+    return Serve({fiber, request, response}, method, policy,
+                 [&] { return next(fiber, request, response); });
   };
-  // Those of etcd's releases since the spring of 2026, which closed what was open.
-  if (is_one_of({"/etcdserverpb.Cluster/MemberAdd", "/etcdserverpb.Cluster/MemberPromote",
-                 "/etcdserverpb.Cluster/MemberRemove", "/etcdserverpb.Cluster/MemberUpdate"})) {
-    return Need::kRootNow;
-  }
-  if (is_one_of({"/etcdserverpb.Maintenance/Defragment", "/etcdserverpb.Maintenance/Downgrade",
-                 "/etcdserverpb.Maintenance/Hash", "/etcdserverpb.Maintenance/HashKV",
-                 "/etcdserverpb.Maintenance/MoveLeader", "/etcdserverpb.Maintenance/Snapshot",
-                 // Before a password is hashed.
-                 "/etcdserverpb.Auth/UserAdd", "/etcdserverpb.Auth/UserChangePassword"})) {
-    return Need::kRoot;
-  }
-  if (is_one_of({"/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Lease/LeaseKeepAlive",
-                 "/etcdserverpb.Lease/LeaseLeases", "/etcdserverpb.Lease/LeaseTimeToLive",
-                 "/etcdserverpb.Maintenance/Alarm", "/etcdserverpb.Maintenance/Status"})) {
-    return Need::kUser;
-  }
-  return Need::kNothing;
+  const auto streaming = [this, owner, method, policy](
+                             Fiber& fiber, const edge::GrpcRequest& request,
+                             edge::GrpcServerStream& stream, const edge::StreamHandler& next) {
+    if (!policy.Has(MethodPolicy::kOneRequest)) {
+      return Serve({fiber, request, nullptr}, method, policy,
+                   [&] { return next(fiber, request, stream); });
+    }
+    // The request comes first: a client could hold it back until it has lost its permission.
+    PeekedStream peeked(fiber, stream);
+    edge::GrpcRequest whole = request;
+    whole.message = peeked.first();
+    return Serve({fiber, whole, nullptr}, method, policy,
+                 [&] { return next(fiber, request, peeked); });
+  };
+  registry.Intercept(method, unary, streaming);
 }
 
-edge::GrpcStatus Gate::Pass(const Call& call, Need need) {
+edge::GrpcStatus Gate::Serve(const Call& call, std::string_view method, MethodPolicy policy,
+                             absl::FunctionRef<edge::GrpcStatus()> serve) {
+  const std::string_view message(call.request.message.data(), call.request.message.size());
+  const bool is_txn = policy.Has(MethodPolicy::kNestsTxns);
+  if (!policy.Has(MethodPolicy::kRawBytes) && HasMoreFieldsThan(fields_max_, message, is_txn)) {
+    // The audit log must not parse it either.
+    edge::GrpcRequest unread = call.request;
+    unread.message = {};
+    return Noted({call.fiber, unread, nullptr}, method,
+                 [&] { return ToGrpcStatus(is_txn ? kTooManyOps : kRequestTooLarge); });
+  }
+  return Noted(call, method, [&] {
+    edge::GrpcStatus passed = Pass(call, policy);
+    return passed.ok() ? serve() : passed;
+  });
+}
+
+edge::GrpcStatus Gate::Pass(const Call& call, MethodPolicy policy) {
+  if (is_read_only_ && !policy.Has(MethodPolicy::kInReadOnly)) return ToGrpcStatus(kReadOnly);
   if (NeedsLeader(call) && !HasLeader(call.fiber)) return ToGrpcStatus(kNoLeader);
   if (rates_.is_on()) {
     if (edge::GrpcStatus counted = Count(call); !counted.ok()) return counted;
   }
-  return need == Need::kNothing ? edge::GrpcStatus() : Admit(call, need);
+  const size_t bytes = call.request.message.size();
+  if (policy.Has(MethodPolicy::kSized) && bytes > request_bytes_max_)
+    return ToGrpcStatus(kRequestTooLarge);
+  const Need need = NeedOf(call.request, policy);
+  if (need != Need::kNobody && need != Need::kPermission) {
+    if (edge::GrpcStatus admitted = Admit(call, need); !admitted.ok()) return admitted;
+  }
+  if (space_ == nullptr || !policy.Has(MethodPolicy::kCharged)) return {};
+  return space_->Admit(call, kChargedRowBytes + bytes);
 }
 
 edge::GrpcStatus Gate::Admit(const Call& call, Need need) {

@@ -16,24 +16,22 @@
 #include "framework/edge/grpc_service.h"
 #include "kv/api/caller.h"
 #include "kv/api/errors.h"
+#include "kv/api/method_policy.h"
 #include "kv/api/user_rates.h"
 
 namespace lockstep::kv {
 
 class AuditLog;
+class Space;
 
 // etcd's clients say so when they would rather ask another member than wait here.
 bool NeedsLeader(const Call& call);
 
-// Borrows the caller, the audit log (null: there is none) and the services. Complete before
-// Register.
+// Borrows the caller, the audit log and the space (null: there is none), and the services. Complete
+// before Register.
 class Gate final {
  public:
-  Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options)
-      : caller_(caller),
-        audit_(audit),
-        is_read_only_(options.is_read_only),
-        rates_(options.user_rate_max) {}
+  Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options, Space* space = nullptr);
   Gate(const Gate&) = delete;
   Gate& operator=(const Gate&) = delete;
 
@@ -66,33 +64,39 @@ class Gate final {
                             });
   }
 
-  // Serves all that was added. The handlers keep `owner`: whatever owns this and the services.
+  // Serves all that was added, and guards the methods of the registry that have a policy
+  // (method_policy.h). The handlers keep `owner`: whatever owns this and the services.
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+  // For refusals within a stream. Null: there is none.
+  AuditLog* audit() { return audit_; }
 
  private:
   using Method = std::function<edge::GrpcStatus(const Call&)>;
   using StreamingMethod =
       std::function<edge::GrpcStatus(const Call&, edge::GrpcServerStream& stream)>;
 
-  // What a method needs of its caller, once users count, before it is asked. kRootNow: no state
-  // machine judges later what it does, so that what this node knows must not be old.
-  enum class Need { kNothing, kUser, kRoot, kRootNow };
-  static Need NeedOf(std::string_view method);
+  using Need = MethodPolicy::Need;
 
+  void Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
+             const std::shared_ptr<const void>& owner);
+  // Runs the guards, then the method, and audits the result. Suspends.
+  edge::GrpcStatus Serve(const Call& call, std::string_view method, MethodPolicy policy,
+                         absl::FunctionRef<edge::GrpcStatus()> serve);
   // What speaks against the call before its method runs. Suspends.
-  edge::GrpcStatus Pass(const Call& call, Need need);
+  edge::GrpcStatus Pass(const Call& call, MethodPolicy policy);
   edge::GrpcStatus Admit(const Call& call, Need need);
   // OK: the user, if there is one, has not asked too often.
   edge::GrpcStatus Count(const Call& call);
   edge::GrpcStatus Noted(const Call& call, std::string_view method,
                          absl::FunctionRef<edge::GrpcStatus()> serve);
   bool HasLeader(Fiber& fiber);
-  // Of the methods that others have added: the framework's, and those of the partitions.
-  void GuardGroup(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
 
   Caller& caller_;
   AuditLog* const audit_;
+  Space* const space_;
   const bool is_read_only_;
+  const size_t request_bytes_max_;
+  const size_t fields_max_;
   UserRates rates_;
   std::vector<std::pair<std::string, Method>> methods_;
   std::vector<std::pair<std::string, StreamingMethod>> streaming_;

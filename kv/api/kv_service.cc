@@ -96,6 +96,8 @@ GrpcStatus KvService::Txn(const Call& call, const etcdserverpb::TxnRequest& txn)
 
 GrpcStatus KvService::AdmitPuts(const Call& call, CommandKind kind, size_t put_cost) {
   const auto& message = call.request.message;
+  // A request that is refused anyway must not raise the alarm.
+  if (message.size() > caller_.request_bytes_max()) return ToGrpcStatus(kRequestTooLarge);
   GrpcStatus admitted = user_quota_.Admit(call, kind, {message.data(), message.size()}, put_cost);
   return admitted.ok() ? space_.Admit(call, put_cost) : admitted;
 }

@@ -134,7 +134,8 @@ GrpcStatus LeaseService::KeepAlive(Fiber& serving, const Credentials& asker,
     std::string message;
     while (stream.Read(fiber, &message)) {
       etcdserverpb::LeaseKeepAliveRequest request;
-      if (!Parse(message, request)) {
+      // An idle stream must not keep the buffer of a large message.
+      if (!Parse(std::exchange(message, {}), request)) {
         ended = ToGrpcStatus(kMalformed);
         break;
       }

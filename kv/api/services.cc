@@ -9,7 +9,7 @@ Services::Services(replica::GroupClient& group, runtime::Environment& environmen
                                    : nullptr),
       space_(caller_, options),
       user_quota_(caller_, options.user_space_max),
-      gate_(caller_, audit_.get(), options),
+      gate_(caller_, audit_.get(), options, &space_),
       kv_(caller_, space_, user_quota_, options),
       maintenance_(caller_, space_, options),
       cluster_(caller_, options),

@@ -25,6 +25,9 @@ class AnswerRoom final : public edge::ResponseRoom {
 
   // So much exists now; what was reserved for it is no longer set aside.
   void Hold(size_t bytes);
+  // Whether the answers of all clients are at their bound, and a wait until they are not.
+  bool server_is_full() const { return budget_.server_is_full(); }
+  void AwaitRoom(Fiber& fiber) { budget_.AwaitRoom(fiber); }
 
  private:
   const edge::GrpcServerOptions& options_;

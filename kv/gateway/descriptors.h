@@ -1,5 +1,5 @@
-// The descriptors of kv/proto: a serialized google.protobuf.FileDescriptorSet, which protoc writes
-// when the program is built.
+// The descriptors of the protos that clients use: a serialized google.protobuf.FileDescriptorSet,
+// which protoc writes when the program is built.
 #ifndef LOCKSTEP_KV_GATEWAY_DESCRIPTORS_H_
 #define LOCKSTEP_KV_GATEWAY_DESCRIPTORS_H_
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -21,8 +22,11 @@ using edge::GrpcStatus;
 using edge::HttpResponse;
 
 constexpr char kMetadataPrefix[] = "grpc-metadata-";
-// Of a stream: how many wait for its handler at the most, and are converted in one go.
-constexpr size_t kRequestsTogether = 256;
+// So much JSON is converted without a pause: one request, or several of a stream.
+constexpr size_t kSmallRequestValues = 256;
+constexpr size_t kSmallRequestBytes = size_t{256} * 1024;
+// About as long as the conversion takes.
+constexpr Duration kPausePerValue = Microseconds(2);
 
 // The headers that grpc-gateway hands on. Nothing: a timeout that is none.
 std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
@@ -64,8 +68,9 @@ GrpcStatus RunUntil(Fiber& fiber, MonoTime deadline, const std::function<GrpcSta
 
 }  // namespace
 
-Gateway::Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max)
-    : server_(server), others_(others) {
+Gateway::Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
+                 size_t values_max)
+    : server_(server), others_(others), values_max_(values_max) {
   if (calls_max > 0) turns_ = std::make_shared<fiber::Semaphore>(calls_max);
 }
 
@@ -109,9 +114,17 @@ const MessageJson& Gateway::json() {
   return *json_;
 }
 
-absl::StatusOr<std::string> Gateway::MessageOf(const MethodTypes& types,
-                                               std::string_view json) const {
+absl::StatusOr<std::string> Gateway::MessageOf(Fiber& fiber, const MethodTypes& types,
+                                               std::string_view json, size_t parts) {
   if (json == "null") return std::string();
+  // protobuf cannot be interrupted, so the loop serves others between two large requests.
+  if (parts > kSmallRequestValues || json.size() > kSmallRequestBytes) {
+    converting_.Acquire(fiber);
+    const absl::Cleanup release = [this] { converting_.Release(); };
+    // The first pause updates the loop's clock, which the conversion before has left behind.
+    fiber.SleepFor(Duration(1));
+    fiber.SleepFor(static_cast<int64_t>(parts) * kPausePerValue);
+  }
   const size_t message_bytes_max = server_.options().limits.message_bytes_max;
   ASSIGN_OR_RETURN(std::string message, json_->ToBytes(types.request, json));
   if (message.size() <= message_bytes_max) return message;
@@ -120,17 +133,18 @@ absl::StatusOr<std::string> Gateway::MessageOf(const MethodTypes& types,
 }
 
 // What follows is not looked at, as by etcd.
-absl::StatusOr<std::string> Gateway::FirstMessageOf(const MethodTypes& types,
-                                                    std::string_view body) const {
-  ASSIGN_OR_RETURN(const std::string_view json, JsonValues(body).Next());
+absl::StatusOr<std::string> Gateway::FirstMessageOf(Fiber& fiber, const MethodTypes& types,
+                                                    std::string_view body) {
+  JsonValues values(body, values_max_);
+  ASSIGN_OR_RETURN(const std::string_view json, values.Next());
   // (Nothing at all is a request without fields.)
-  return json.empty() ? std::string() : MessageOf(types, json);
+  return json.empty() ? std::string() : MessageOf(fiber, types, json, values.parts());
 }
 
 HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                 const MethodTypes& types, const std::string& body,
                                 const CallFacts& facts) {
-  const absl::StatusOr<std::string> message = FirstMessageOf(types, body);
+  const absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
   if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
 
   const std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
@@ -146,6 +160,8 @@ HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
   record->End(status.code);
   if (!status.ok()) return ErrorAnswer(status);
   record->Sent(response.size());
+  // Others run while a large answer is converted, and both forms exist meanwhile.
+  room->Hold(2 * response.size());
   absl::StatusOr<std::string> text = json_->ToJson(fiber, types.response, response);
   if (!text.ok()) return ErrorAnswer(GrpcStatus::Of(text.status()));
   room->Hold(text->size());
@@ -155,12 +171,17 @@ HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
 }
 
 // Hands on the next messages; false: there are no more. UNKNOWN says what makes no sense.
-absl::StatusOr<bool> Gateway::PushSome(StreamCall& call, const MethodTypes& types,
-                                       JsonValues& values) const {
-  for (size_t i = 0; i < kRequestsTogether; ++i) {
+absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const MethodTypes& types,
+                                       JsonValues& values) {
+  const size_t bytes = values.left().size();
+  for (size_t parts = 0;
+       parts < kSmallRequestValues && bytes - values.left().size() < kSmallRequestBytes;
+       parts += values.parts()) {
     const absl::StatusOr<std::string_view> json = values.Next();
     if (json.ok() && json->empty()) return false;
-    absl::StatusOr<std::string> message = json.ok() ? MessageOf(types, *json) : json.status();
+    absl::StatusOr<std::string> message =
+        json.ok() ? MessageOf(fiber, types, *json, values.parts()) : json.status();
+    if (absl::IsResourceExhausted(message.status())) return message.status();
     if (!message.ok()) return absl::UnknownError(message.status().message());
     call.Push(*std::move(message));
   }
@@ -173,26 +194,33 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
   const MonoTime deadline = facts.deadline;
   const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
                                                  std::move(facts));
+  // The HTTP server stops counting the body when the answer begins.
+  if (!call->charge().Resize(body.size()))
+    return ErrorAnswer({GrpcCode::kResourceExhausted, server_.options().limits.busy_text});
   std::string rest;
   if (types.requests_stream) {
-    JsonValues values(body);
-    const absl::StatusOr<bool> pushed = PushSome(*call, types, values);
+    JsonValues values(body, values_max_);
+    const absl::StatusOr<bool> pushed = PushSome(fiber, *call, types, values);
     // As by etcd: behind something that makes sense, what makes none is the end.
     if (!pushed.ok() && !call->has_requests()) return ErrorAnswer(GrpcStatus::Of(pushed.status()));
     if (pushed.value_or(false)) rest = std::string(values.left());
   } else {
-    absl::StatusOr<std::string> message = FirstMessageOf(types, body);
+    absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
     if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
     call->Push(*std::move(message));
   }
   std::unique_ptr<CallRecord> record = Begin(fiber, method, deadline);
   if (record == nullptr) return ErrorAnswer(TooLate());
-  if (rest.empty()) call->EndRequests();
+  const bool feeds = types.requests_stream && (!rest.empty() || call->charge().bytes() > 0);
+  if (!feeds) call->EndRequests();
   call->Start(method.streaming, std::move(record));
-  if (!rest.empty()) {
-    const auto text = std::make_shared<const std::string>(std::move(rest));
-    call->Feed([this, own = call.get(), types, text, values = JsonValues(*text)]() mutable {
-      return PushSome(*own, types, values).value_or(false);
+  if (feeds) {
+    const auto text = std::make_shared<std::string>(std::move(rest));
+    call->Feed([this, own = call.get(), types, text,
+                values = JsonValues(*text, values_max_)](Fiber& feeding) mutable {
+      if (PushSome(feeding, *own, types, values).value_or(false)) return true;
+      std::string().swap(*text);
+      return false;
     });
   }
   std::optional<std::string> first = call->Take(fiber);
@@ -217,10 +245,38 @@ HttpResponse Gateway::OpenSocket(const edge::HttpRequest& request, CallFacts fac
   return answer;
 }
 
+void Gateway::Listen(Fiber& fiber, edge::WebSocketSession& socket, StreamCall& call,
+                     const MethodTypes& types) {
+  bool is_first = true;
+  while (const std::optional<std::string> text = socket.Read(fiber)) {
+    if (types.requests_stream) {
+      JsonValues values(*text, values_max_);
+      absl::StatusOr<bool> has_more = PushSome(fiber, call, types, values);
+      while (call.AwaitRead(fiber) && has_more.value_or(false))
+        has_more = PushSome(fiber, call, types, values);
+      // As in etcd, a stream outlives a message that is not JSON.
+      if (absl::IsResourceExhausted(has_more.status()))
+        call.Refuse(GrpcStatus::Of(has_more.status()));
+      if (!has_more.ok()) call.EndRequests();
+    } else if (std::exchange(is_first, false)) {
+      absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, *text);
+      if (!message.ok()) {
+        call.Refuse(GrpcStatus::Of(message.status()));
+        continue;
+      }
+      if (!call.charge().Resize(message->size()))
+        return socket.Close(fiber, edge::WebSocketEnd::kTryAgainLater);
+      call.Push(*std::move(message));
+      call.EndRequests();
+    }
+  }
+}
+
 // Each message of the client is what the body of a request would be, each line of the answer one
 // message.
 void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts& facts) {
-  edge::WebSocketSession socket(stream, 2 * server_.options().limits.message_bytes_max);
+  edge::WebSocketSession socket(stream, 2 * server_.options().limits.message_bytes_max,
+                                server_.budget());
   const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
   const MethodTypes types = json().TypesOf(facts.method);
   if (method.unary) {
@@ -236,20 +292,7 @@ void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts
   fiber::Event over;
   fiber::Scope both(fiber.scheduler());
   both.Spawn("gateway.listen", [&](Fiber& listening) {
-    while (const std::optional<std::string> text = socket.Read(listening)) {
-      if (!types.requests_stream) {
-        absl::StatusOr<std::string> message = FirstMessageOf(types, *text);
-        if (message.ok()) call.Push(*std::move(message));
-        call.EndRequests();
-        continue;
-      }
-      JsonValues values(*text);
-      absl::StatusOr<bool> has_more = PushSome(call, types, values);
-      while (call.AwaitRead(listening) && has_more.value_or(false)) {
-        has_more = PushSome(call, types, values);
-      }
-      if (!has_more.ok()) call.EndRequests();
-    }
+    Listen(listening, socket, call, types);
     over.Set();
   });
   both.Spawn("gateway.tell", [&](Fiber& telling) {

@@ -11,6 +11,7 @@
 #include "framework/edge/grpc_server.h"
 #include "framework/edge/grpc_service.h"
 #include "framework/edge/http_types.h"
+#include "framework/edge/web_socket_session.h"
 #include "framework/fiber/sync.h"
 #include "kv/gateway/call_record.h"
 #include "kv/gateway/json_values.h"
@@ -28,7 +29,9 @@ class Gateway final : public edge::HttpHandler {
  public:
   // Both are borrowed. The server's options hold here, too. At most `calls_max` calls run at a time
   // and further ones wait, as if all came from one gRPC client; 0: any number.
-  Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max = 0);
+  // `values_max`: of the JSON of one request.
+  Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max = 0,
+          size_t values_max = kJsonValuesMax);
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
@@ -46,12 +49,16 @@ class Gateway final : public edge::HttpHandler {
   edge::HttpResponse OpenSocket(const edge::HttpRequest& request, CallFacts facts);
   void ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts& facts);
 
-  // A request as a message: of a JSON value, of the first one in a body. INVALID_ARGUMENT,
-  // RESOURCE_EXHAUSTED.
-  absl::StatusOr<std::string> MessageOf(const MethodTypes& types, std::string_view json) const;
-  absl::StatusOr<std::string> FirstMessageOf(const MethodTypes& types, std::string_view body) const;
-  absl::StatusOr<bool> PushSome(StreamCall& call, const MethodTypes& types,
-                                JsonValues& values) const;
+  // A request as a message: of a JSON value with so many parts, of the first one in a body.
+  // INVALID_ARGUMENT, RESOURCE_EXHAUSTED. They suspend if it is large.
+  absl::StatusOr<std::string> MessageOf(Fiber& fiber, const MethodTypes& types,
+                                        std::string_view json, size_t parts);
+  absl::StatusOr<std::string> FirstMessageOf(Fiber& fiber, const MethodTypes& types,
+                                             std::string_view body);
+  absl::StatusOr<bool> PushSome(Fiber& fiber, StreamCall& call, const MethodTypes& types,
+                                JsonValues& values);
+  void Listen(Fiber& fiber, edge::WebSocketSession& socket, StreamCall& call,
+              const MethodTypes& types);
   const MessageJson& json();
   // Begins a call when it may run. Null: its deadline has passed. Suspends.
   std::unique_ptr<CallRecord> Begin(Fiber& fiber, const edge::GrpcMethod& method,
@@ -59,6 +66,8 @@ class Gateway final : public edge::HttpHandler {
 
   edge::GrpcServer& server_;
   edge::HttpHandler& others_;
+  const size_t values_max_;
+  fiber::Semaphore converting_{1};           // large requests take turns
   std::unique_ptr<MessageJson> json_;        // from the first call on
   std::shared_ptr<fiber::Semaphore> turns_;  // null: every call may run
 };

@@ -1,6 +1,5 @@
 #include "kv/gateway/json_values.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -10,8 +9,7 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr std::string_view kSpaces = " \t\r\n";
-
+bool IsSpace(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsHexDigit(char c) { return IsDigit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); }
 
@@ -32,9 +30,14 @@ std::string Shown(char c) {
 // then failure() says what. Calls itself no deeper than kJsonDepthMax.
 class Scan final {
  public:
-  explicit Scan(std::string_view text) : text_(text) {}
+  Scan(std::string_view text, size_t parts_max) : text_(text), parts_max_(parts_max) {}
 
   bool Value() {
+    if (++parts_ > parts_max_) {
+      failure_ = absl::StrCat("etcdserver: request is too large: it has more than ", parts_max_,
+                              " JSON values; split it, or raise --max-txn-ops");
+      return false;
+    }
     SkipSpaces();
     if (Is('{')) return Object();
     if (Is('[')) return Array();
@@ -46,6 +49,7 @@ class Scan final {
     return Fail("looking for beginning of value");
   }
 
+  size_t parts() const { return parts_; }
   size_t position() const { return at_; }
   const std::string& failure() const { return failure_; }
 
@@ -63,7 +67,9 @@ class Scan final {
     ++at_;
     return true;
   }
-  void SkipSpaces() { at_ = std::min(text_.find_first_not_of(kSpaces, at_), text_.size()); }
+  void SkipSpaces() {
+    while (!IsAtEnd() && IsSpace(text_[at_])) ++at_;
+  }
 
   bool Open() {
     ++at_;
@@ -143,6 +149,8 @@ class Scan final {
   }
 
   const std::string_view text_;
+  const size_t parts_max_;
+  size_t parts_ = 0;
   size_t at_ = 0;
   size_t depth_ = 0;
   std::string failure_;
@@ -151,11 +159,15 @@ class Scan final {
 }  // namespace
 
 absl::StatusOr<std::string_view> JsonValues::Next() {
-  left_.remove_prefix(std::min(left_.find_first_not_of(kSpaces), left_.size()));
+  while (!left_.empty() && IsSpace(left_.front())) left_.remove_prefix(1);
   if (left_.empty()) return std::string_view();
-  Scan scan(left_);
+  Scan scan(left_, parts_max_);
   const std::string_view text = std::exchange(left_, {});
-  if (!scan.Value()) return absl::InvalidArgumentError(scan.failure());
+  if (!scan.Value()) {
+    if (scan.parts() > parts_max_) return absl::ResourceExhaustedError(scan.failure());
+    return absl::InvalidArgumentError(scan.failure());
+  }
+  parts_ = scan.parts();
   left_ = text.substr(scan.position());
   return text.substr(0, scan.position());
 }

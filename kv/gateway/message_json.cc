@@ -3,12 +3,10 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/descriptor_database.h>
-#include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver.h>
 #include <google/protobuf/util/type_resolver_util.h>
-#include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -24,18 +22,20 @@
 #include "framework/base/status_macros.h"
 #include "kv/gateway/descriptors.h"
 #include "kv/gateway/json_values.h"
+#include "kv/gateway/wire_field.h"
 
 namespace lockstep::kv {
 namespace {
 
 namespace pb = google::protobuf;
-using WireFormat = pb::internal::WireFormatLite;
 
 // Of what a user is told: protobuf's texts have the value in them, whatever its size.
 constexpr size_t kReasonBytesMax = 200;
 constexpr char kUnknownField[] = "Cannot find field";
 // What is written in one go: some milliseconds.
 constexpr size_t kSliceBytes = size_t{256} * 1024;
+// protobuf writes 64 levels of messages, and an operation has some of its own.
+constexpr int kSliceLevels = 56;
 
 absl::string_view Absl(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -131,7 +131,10 @@ class MessageJson::Types final {
       if (field == nullptr) continue;
       if (field->message_type() != nullptr)
         RETURN_IF_ERROR(CheckEnums(*field->message_type(), value));
-      if (field->enum_type() == nullptr) continue;
+      if (field->enum_type() == nullptr || value.is_int64()) continue;
+      if (value.is_string() &&
+          field->enum_type()->FindValueByName(std::string(value.get_string())) != nullptr)
+        continue;
       const std::string alone = boost::json::serialize(boost::json::object{{key, value}});
       std::string ignored;
       const pb::util::Status status = Run(pb::util::JsonToBinaryStream, type.full_name(), alone,
@@ -148,30 +151,25 @@ class MessageJson::Types final {
 
 namespace {
 
-// One field of a serialized message: all its bytes, and those of a text or a message without its
-// length. Nothing: the bytes are none.
-struct WireField final {
-  int number = 0;
-  std::string_view bytes;
-  std::string_view payload;
-};
+// Of etcd's messages only a transaction and its operations contain each other.
+bool IsRecursive(const pb::Descriptor& type) {
+  return type.name().starts_with("Txn") || type.name().ends_with("Op");
+}
 
-std::optional<WireField> FirstField(std::string_view message) {
-  pb::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(message.data()),
-                              static_cast<int>(message.size()));
-  WireField field;
-  const uint32_t tag = in.ReadTag();
-  field.number = WireFormat::GetTagFieldNumber(tag);
-  if (WireFormat::GetTagWireType(tag) == WireFormat::WIRETYPE_LENGTH_DELIMITED) {
-    uint32_t size = 0;
-    if (!in.ReadVarint32(&size) || !in.Skip(static_cast<int>(size))) return std::nullopt;
-    const auto end = static_cast<size_t>(in.CurrentPosition());
-    field.payload = message.substr(end - size, size);
-  } else if (tag == 0 || !WireFormat::SkipField(&in, tag)) {
-    return std::nullopt;
+bool IsDeeperThan(int levels, const pb::Descriptor& type, std::string_view bytes) {
+  if (!IsRecursive(type)) return false;
+  if (levels == 0) return true;
+  while (const std::optional<WireField> field = FirstField(bytes)) {
+    bytes.remove_prefix(field->bytes.size());
+    const pb::FieldDescriptor* const known = type.FindFieldByNumber(field->number);
+    if (known == nullptr || known->message_type() == nullptr) continue;
+    if (IsDeeperThan(levels - 1, *known->message_type(), field->payload)) return true;
   }
-  field.bytes = message.substr(0, static_cast<size_t>(in.CurrentPosition()));
-  return field;
+  return false;
+}
+
+bool IsOneSlice(const pb::Descriptor& type, std::string_view bytes) {
+  return bytes.size() <= kSliceBytes && !IsDeeperThan(kSliceLevels, type, bytes);
 }
 
 }  // namespace
@@ -186,7 +184,7 @@ class MessageJson::Slices final {
   }
 
   absl::Status Add(const pb::Descriptor& type, std::string_view bytes) {
-    if (bytes.size() <= kSliceBytes) return AddSlice(type, bytes, 0, 0);
+    if (IsOneSlice(type, bytes)) return AddSlice(type, bytes, 0, 0);
     const char* separator = "{";
     while (!bytes.empty()) {
       ASSIGN_OR_RETURN(const std::string_view run, RunOf(bytes));
@@ -239,12 +237,13 @@ class MessageJson::Slices final {
     while (!run.empty()) {
       json_ += std::exchange(separator, ",");
       size_t size = FirstField(run)->bytes.size();
-      if (size > kSliceBytes) {
+      if (!IsOneSlice(*field.containing_type(), run.substr(0, size))) {
         RETURN_IF_ERROR(Add(*field.message_type(), FirstField(run)->payload));
       } else {
         while (size < run.size()) {
           const size_t next = FirstField(run.substr(size))->bytes.size();
           if (size + next > kSliceBytes) break;
+          if (!IsOneSlice(*field.containing_type(), run.substr(size, next))) break;
           size += next;
         }
         RETURN_IF_ERROR(AddSlice(*field.containing_type(), run.substr(0, size), before, behind));
@@ -303,7 +302,7 @@ absl::StatusOr<std::string> MessageJson::ToJson(Fiber& fiber, const std::string&
                                                 std::string_view bytes) const {
   const pb::Descriptor* const found = types_->pool().FindMessageTypeByName(type);
   CHECK(found != nullptr) << type;
-  if (bytes.size() <= kSliceBytes) return types_->Write(*found, bytes);
+  if (IsOneSlice(*found, bytes)) return types_->Write(*found, bytes);
   Slices slices(fiber, *types_, bytes.size() / 2 * 3);
   RETURN_IF_ERROR(slices.Add(*found, bytes));
   return slices.TakeJson();

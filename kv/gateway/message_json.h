@@ -36,7 +36,7 @@ class MessageJson final {
   MethodTypes TypesOf(std::string_view method) const;
   // Of one JSON object (JsonValues). INVALID_ARGUMENT names the field and what is wrong with it.
   absl::StatusOr<std::string> ToBytes(const std::string& type, std::string_view json) const;
-  // INTERNAL: the bytes are no such message, or messages are nested too deeply in each other. Lets
+  // INTERNAL: the bytes are no such message. Lets
   // others run in between: suspends, if the message is large.
   absl::StatusOr<std::string> ToJson(Fiber& fiber, const std::string& type,
                                      std::string_view bytes) const;

@@ -30,9 +30,12 @@ class StreamCall::Open final : public edge::GrpcOpenStream {
     call_.TakeRequest(message);
     return Taken::kMessage;
   }
-  bool HasRoom(size_t) override {
-    wants_room_ = call_.queued_bytes_ > kQueuedBytesMax;
-    return !wants_room_;
+  bool HasRoom(size_t bytes) override {
+    wants_room_ = call_.IsFull();
+    if (wants_room_) return false;
+    if (bytes <= kTakenBytesMax || !call_.room_.server_is_full()) return true;
+    call_.TellOfRoomLater();
+    return false;
   }
   void Write(absl::Span<const absl::string_view> pieces) override {
     if (call_.status_) return;
@@ -55,6 +58,7 @@ StreamCall::StreamCall(fiber::Scheduler& scheduler, edge::GrpcServer& server,
       response_type_(std::move(response_type)),
       facts_(std::move(facts)),
       room_(server),
+      charge_(server.budget()),
       scope_(scheduler) {}
 
 StreamCall::~StreamCall() {
@@ -76,11 +80,35 @@ bool StreamCall::AwaitRead(Fiber& fiber) {
   return !status_;
 }
 
+// As over gRPC, a stream with nothing queued may write, so that others cannot starve it.
+bool StreamCall::IsFull() const {
+  return queued_bytes_ > kQueuedBytesMax || (queued_bytes_ > 0 && room_.server_is_full());
+}
+
+void StreamCall::TellOfRoomLater() {
+  if (scope_.cancelled() || std::exchange(awaits_room_, true)) return;
+  scope_.Spawn("gateway.room", [this](Fiber& fiber) {
+    room_.AwaitRoom(fiber);
+    awaits_room_ = false;
+    keeper_->OnRoom();
+  });
+}
+
+void StreamCall::Refuse(GrpcStatus status) {
+  End(std::move(status));
+  scope_.Cancel();
+}
+
 void StreamCall::Feed(std::function<bool()> push) {
+  Feed([push = std::move(push)](Fiber&) { return push(); });
+}
+
+void StreamCall::Feed(std::function<bool(Fiber&)> push) {
   scope_.Spawn("gateway.feed", [this, push = std::move(push)](Fiber& fiber) {
-    while (AwaitRead(fiber) && push()) {
+    while (AwaitRead(fiber) && push(fiber)) {
     }
     EndRequests();
+    if (AwaitRead(fiber)) static_cast<void>(charge_.Resize(0));
   });
 }
 
@@ -123,6 +151,7 @@ void StreamCall::End(GrpcStatus status) {
 }
 
 std::optional<std::string> StreamCall::Take(Fiber& fiber) {
+  if (std::exchange(leaving_bytes_, 0) > 0) room_.Hold(queued_bytes_);
   while (messages_.empty() && !status_) {
     if (written_.Wait(fiber, facts_.deadline)) continue;
     End({GrpcCode::kDeadlineExceeded, "context deadline exceeded"});
@@ -139,9 +168,10 @@ std::string StreamCall::TakeLine(Fiber& fiber) {
   const std::string message = std::move(messages_.front());
   messages_.pop_front();
   queued_bytes_ -= message.size();
-  room_.Hold(queued_bytes_);
+  leaving_bytes_ += message.size();
+  room_.Hold(queued_bytes_ + leaving_bytes_);
   taken_.WakeAll();
-  if (open_ != nullptr && queued_bytes_ <= kQueuedBytesMax && open_->TakeWish()) keeper_->OnRoom();
+  if (open_ != nullptr && !IsFull() && open_->TakeWish()) keeper_->OnRoom();
   const absl::StatusOr<std::string> json = json_.ToJson(fiber, response_type_, message);
   if (json.ok()) return absl::StrCat(R"({"result":)", *json, "}\n");
   // The call is of no use any more.
@@ -162,7 +192,7 @@ bool StreamCall::Read(Fiber& fiber, std::string* message) {
 }
 
 void StreamCall::Write(Fiber& fiber, absl::string_view message) {
-  while (queued_bytes_ > kQueuedBytesMax) taken_.Wait(fiber);
+  while (IsFull()) taken_.Wait(fiber);
   Append(std::string(message));
 }
 
@@ -170,7 +200,7 @@ void StreamCall::Append(std::string message) {
   record_->Sent(message.size());
   queued_bytes_ += message.size();
   messages_.push_back(std::move(message));
-  room_.Hold(queued_bytes_);
+  room_.Hold(queued_bytes_ + leaving_bytes_);
   written_.WakeAll();
 }
 

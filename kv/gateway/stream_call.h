@@ -50,6 +50,12 @@ class StreamCall final : public edge::GrpcServerStream {
   // Calls `push` each time that all was read, until it returns false, and then EndRequests.
   // REQUIRES: started.
   void Feed(std::function<bool()> push);
+  // The same for a `push` that suspends.
+  void Feed(std::function<bool(Fiber&)> push);
+  // Ends the call because of a request. REQUIRES: started.
+  void Refuse(edge::GrpcStatus status);
+  // For the requests. Released with the call, or when the handler has read all that was fed.
+  edge::RequestCharge& charge() { return charge_; }
   // The handler is borrowed.
   void Start(const edge::StreamHandler& handler, std::unique_ptr<CallRecord> record);
   // {"result":{...}} and a newline for what has been written, as soon as there is something. At the
@@ -66,6 +72,8 @@ class StreamCall final : public edge::GrpcServerStream {
  private:
   class Open;
 
+  bool IsFull() const;
+  void TellOfRoomLater();
   void TakeRequest(std::string* message);
   void Append(std::string message);
   void End(edge::GrpcStatus status);
@@ -80,11 +88,14 @@ class StreamCall final : public edge::GrpcServerStream {
   fiber::WaitQueue read_;
   std::deque<std::string> messages_;
   size_t queued_bytes_ = 0;
+  size_t leaving_bytes_ = 0;  // of the lines that the last Take returned
+  bool awaits_room_ = false;
   std::optional<edge::GrpcStatus> status_;  // once it has ended
   bool is_over_ = false;                    // and that was told
   fiber::WaitQueue written_;
   fiber::WaitQueue taken_;
   AnswerRoom room_;
+  edge::RequestCharge charge_;
   std::unique_ptr<CallRecord> record_;  // from Start on
   // Of a call that goes on when its handler has returned.
   std::unique_ptr<Open> open_;

@@ -209,7 +209,9 @@ TEST_F(AuthServiceTest, JsonWebTokens) {
     return R"({"username":"root","revision":4)" + rest + "}";
   };
   for (const std::string& good :
-       {claims(""), claims(R"(,"exp":)" + std::to_string(now + 9)),
+       {claims(R"(,"keyspace":"main")"),
+        claims(R"(,"nbf":1.5,"exp":)" + std::to_string(now + 9) + ".5"), claims(""),
+        claims(R"(,"exp":)" + std::to_string(now + 9)),
         claims(R"(,"nbf":)" + std::to_string(now - 9) + R"(,"aud":["x"])")}) {
     Show(SignedClaims(good));
     EXPECT_EQ(Get("a"), "") << good;
@@ -218,8 +220,9 @@ TEST_F(AuthServiceTest, JsonWebTokens) {
        {std::string("{}"), std::string("[]"), std::string("nonsense"),
         std::string(R"({"username":"root"})"), std::string(R"({"username":7,"revision":4})"),
         std::string(R"({"username":"","revision":4})"), claims(R"(,"exp":"soon")"),
-        claims(R"(,"exp":1e300)"), claims(R"(,"exp":0)"),
-        claims(R"(,"exp":)" + std::to_string(now)), claims(R"(,"nbf":)" + std::to_string(now + 9)),
+        claims(R"(,"exp":1e300)"), claims(R"(,"exp":0.5)"), claims(R"(,"keyspace":"events")"),
+        claims(R"(,"exp":0)"), claims(R"(,"exp":)" + std::to_string(now)),
+        claims(R"(,"nbf":)" + std::to_string(now + 9)),
         std::string(R"({"username":"root","revision":1})")}) {
     Show(SignedClaims(bad));
     EXPECT_EQ(Get("a"), bad_token_) << bad;
@@ -235,6 +238,22 @@ TEST_F(AuthServiceTest, JsonWebTokens) {
   Show(root);
   environment_.clock.wall = environment_.clock.wall + Seconds(301);
   EXPECT_EQ(Put("a"), bad_token_);
+}
+
+TEST_F(AuthServiceTest, AnExternalTokenMustNameAFurtherKeyspace) {
+  Serve({.bcrypt_cost = kBcryptCostMin,
+         .json_tokens = JsonTokensOf("s", Seconds(300)),
+         .keyspace = "events"});
+  Begin();
+  const auto get_with = [&](const std::string& rest) {
+    Show(SignedClaims(R"({"username":"root","revision":4)" + rest + "}"));
+    return Get("a");
+  };
+  EXPECT_EQ(get_with(R"(,"keyspace":"events")"), "");
+  for (const char* bad : {"", R"(,"keyspace":"main")", R"(,"keyspace":1)",
+                          R"(,"keyspace":"events","instance":"0")"}) {
+    EXPECT_EQ(get_with(bad), bad_token_) << bad;
+  }
 }
 
 TEST_F(AuthServiceTest, TurningOffOpensEverythingAgain) {

@@ -1,0 +1,22 @@
+// The fields of a serialized protobuf message, without parsing it into objects.
+#ifndef LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
+#define LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
+
+#include <optional>
+#include <string_view>
+
+namespace lockstep::kv {
+
+// Borrows the message.
+struct WireField final {
+  int number = 0;
+  std::string_view bytes;    // all of them, with the tag
+  std::string_view payload;  // of a text or a message, without its length
+};
+
+// Nothing: the message is empty or malformed.
+std::optional<WireField> FirstField(std::string_view message);
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
