@@ -14,9 +14,11 @@
 namespace lockstep::ranges {
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
-                 Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout)
+                 Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
+                 FitsQuota fits_quota)
     : environment_(environment),
       is_disk_short_(std::move(is_disk_short)),
+      fits_quota_(std::move(fits_quota)),
       request_timeout_(request_timeout),
       partitions_(environment, clock, std::move(find_map)),
       committer_({partitions_, settler_, concluder_, reader_, counts_, environment.random}) {}
@@ -71,7 +73,14 @@ absl::Status Gateway::CheckSpace(Fiber& fiber, const v1::CommitRequest& request)
   const bool only_deletes = std::ranges::all_of(request.writes(), [](const v1::Write& write) {
     return write.op() == v1::Write::DELETE || write.op() == v1::Write::DELETE_RANGE;
   });
-  if (only_deletes || !is_disk_short_(fiber)) return absl::OkStatus();
+  if (only_deletes) return absl::OkStatus();
+  if (fits_quota_ && !fits_quota_(fiber, request.ByteSizeLong())) {
+    return absl::ResourceExhaustedError(
+        "database space exceeded: delete keys of the partitions, or raise partitions/quota-bytes "
+        "with lockstep admin config set" +
+        std::string(kNothingHappened));
+  }
+  if (!is_disk_short_(fiber)) return absl::OkStatus();
   return absl::ResourceExhaustedError(
       "this node's disk has too little space left: delete keys, or enlarge the disk" +
       std::string(kNothingHappened));

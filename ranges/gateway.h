@@ -22,10 +22,13 @@ class Gateway final {
  public:
   // Whether this node's disk is too full for new values. May suspend.
   using IsDiskShort = std::function<bool(Fiber&)>;
+  // Whether the partitions may grow by so many bytes. May suspend.
+  using FitsQuota = std::function<bool(Fiber&, size_t bytes)>;
 
   // A call takes `request_timeout` at most, and so does each page of a scan.
   Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
-          Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout);
+          Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
+          FitsQuota fits_quota = nullptr);
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
@@ -49,6 +52,7 @@ class Gateway final {
 
   runtime::Environment& environment_;
   const IsDiskShort is_disk_short_;
+  const FitsQuota fits_quota_;  // null: there is no quota
   const Duration request_timeout_;
   GatewayCounts counts_;
   Partitions partitions_;

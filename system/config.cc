@@ -108,7 +108,9 @@ absl::Status CheckSetting(const Catalog& catalog, const replica::MemberList& mem
     if (value == 0 || value == 1) return absl::OkStatus();
     return absl::InvalidArgumentError(name + " must be 0 or 1");
   }
-  std::vector<std::string> known = {kHistorySetting, kGatherLeadersSetting};
+  if (name == kPartitionsQuotaSetting) return absl::OkStatus();
+  std::vector<std::string> known = {kHistorySetting, kGatherLeadersSetting,
+                                    kPartitionsQuotaSetting};
   for (const auto& [keyspace, group] : catalog.keyspaces) {
     known.push_back(PortOffsetSetting(keyspace));
     if (name == known.back()) return CheckPortOffset(catalog, members, keyspace, value);

@@ -14,6 +14,7 @@ namespace lockstep::system {
 
 inline constexpr char kHistorySetting[] = "partitions/history-seconds";
 inline constexpr char kGatherLeadersSetting[] = "partitions/gather-leaders";
+inline constexpr char kPartitionsQuotaSetting[] = "partitions/quota-bytes";
 std::string PortOffsetSetting(const std::string& keyspace);
 std::string QuotaSetting(const std::string& keyspace);
 // Of a keyspace that was created closed: a node opens its port once its replica has this auth

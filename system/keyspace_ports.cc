@@ -32,7 +32,6 @@ replica::NodeOptions KeyspacePorts::OptionsOf(const std::string& keyspace, Group
   if (group == kSystemGroup) {
     // Its upkeep does not depend on whether it has a port (cluster_rows.h).
     kv.service.is_read_only = true;
-    kv.service.has_audit_log = false;
     kv.compaction = {};
     kv.corruption_check = {};
   }

@@ -51,7 +51,8 @@ class SystemNode final {
             environment, follower_.system(),
             [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
             [this](Fiber& fiber) { return space_.IsShort(fiber); },
-            setup_->kv.service.request_timeout),
+            setup_->kv.service.request_timeout,
+            [this](Fiber& fiber, size_t bytes) { return FitsQuota(fiber, bytes); }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
                 &environment.trace}) {}
@@ -93,6 +94,23 @@ class SystemNode final {
   }
 
  private:
+  // The partitions share one quota, and have none unless the operator has named one.
+  bool FitsQuota(Fiber& fiber, size_t bytes) {
+    const int64_t setting = follower_.catalog().Setting(kPartitionsQuotaSetting);
+    const int64_t bytes_max = setting != 0 ? setting : setup_->kv.service.quota_bytes;
+    if (bytes_max <= 0 || KnownMap() == nullptr) return true;
+    if (quota_.bytes_max() != bytes_max) quota_ = kv::Quota(bytes_max);
+    if (quota_.is_stale(fiber.now())) {
+      uint64_t used = 0;
+      for (const ranges::Partition& partition : map_->partitions()) {
+        replica::GroupClient group = follower_.main().Of(partition.group);
+        used += group.StoreBytes(fiber, kv::Caller::LocalDeadline(fiber)).value_or(0);
+      }
+      quota_.Refresh(fiber.now(), static_cast<int64_t>(used));
+    }
+    return quota_.Admit(bytes);
+  }
+
   // Partitions are fixed, so the first map is the only one.
   const std::shared_ptr<const ranges::PartitionMap>& KnownMap() {
     if (map_ == nullptr && !follower_.catalog().partitions.empty()) {
@@ -118,6 +136,7 @@ class SystemNode final {
   CatalogFollower follower_;
   kv::Caller main_caller_;
   kv::Space space_;
+  kv::Quota quota_{-1};  // of the partitions
   ClusterRows rows_;
   KeyspacePorts ports_;
   ranges::Gateway gateway_;

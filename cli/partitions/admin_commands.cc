@@ -209,9 +209,9 @@ void AddPartitionFlags(CLI::App& app, AdminCommand& command) {
 }
 
 void AddSettingWords(CLI::App& app, AdminCommand& command) {
-  app.add_option(
-         "NAME", command.name,
-         "partitions/history-seconds, keyspaces/NAME/quota-bytes or keyspaces/NAME/port-offset")
+  app.add_option("NAME", command.name,
+                 "partitions/history-seconds, partitions/quota-bytes, keyspaces/NAME/quota-bytes "
+                 "or keyspaces/NAME/port-offset")
       ->required();
   app.add_option("VALUE", command.value, "A whole number")->required();
 }
