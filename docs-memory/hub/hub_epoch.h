@@ -1,0 +1,21 @@
+// The epoch names one history of a hub. Sequences of different epochs cannot be compared.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_HUB_EPOCH_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_HUB_EPOCH_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include "docs-memory/hub/hub_keys.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::docs {
+
+// Gives restored rows a new epoch, so that stores compare their documents with the hub's. `epoch`
+// must be equal on all members, and should differ from restore to restore.
+inline void SetHubEpoch(uint64_t epoch, machine::StoreTransaction& rows) {
+  rows.Put(machine::Column::kPrimary, kHubKey, BigEndian64(std::max<uint64_t>(epoch, 1)));
+}
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_EPOCH_H_
