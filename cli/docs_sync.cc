@@ -37,6 +37,7 @@ struct DocsSyncFlags final {
   std::optional<std::string> filter;
   bool is_live = false;
   bool speaks_json = false;
+  std::string missing;
   std::string metrics_urls;
   std::vector<runtime::Address> metrics;  // of these
   // resolve
@@ -90,6 +91,8 @@ absl::StatusOr<docs::SyncTarget> TargetOf(const DocsSyncFlags& flags) {
   ASSIGN_OR_RETURN(target.addresses, HubAddresses(flags.hub, &is_tls));
   ASSIGN_OR_RETURN(target.token, ReadToken(flags.hub.token_file));
   target.speaks_json = flags.speaks_json;
+  if (flags.missing == "upload") target.missing = docs::MissingAtHub::kUpload;
+  if (flags.missing == "drop") target.missing = docs::MissingAtHub::kDrop;
   target.scope.tenant = flags.tenant;
   target.scope.space = flags.space;
   target.scope.collections = flags.collections;
@@ -384,6 +387,11 @@ std::vector<Command> AddDocsSync(CLI::App& docs) {
   sync->add_flag("--live", syncing->is_live, "Go on until interrupted");
   sync->add_option("--listen-metrics-urls", syncing->metrics_urls,
                    "With --live: where GET /metrics and /health are answered (nowhere)");
+  sync->add_option("--missing", syncing->missing,
+                   "What to do with documents that a restored hub lacks and may have deleted "
+                   "(default: keep them and fail)")
+      ->check(CLI::IsMember({"upload", "drop"}))
+      ->excludes("--live");
   sync->add_flag("--json", syncing->speaks_json, "Speak JSON with the hub instead of BSON");
   commands.push_back({sync, [syncing] { return RunSync(*syncing); }});
 

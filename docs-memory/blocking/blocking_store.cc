@@ -344,6 +344,7 @@ StoreStatus BlockingStore::status() const {
 std::string BlockingStore::Metrics() const { return core_->Ask(share::GetMetrics()).value_or(""); }
 
 absl::StatusOr<SyncReport> BlockingStore::SyncOnce(const SyncTarget& target) {
+  if (target.missing != MissingAtHub::kRefuse) return core_->Ask(share::RunDecidedSync{target});
   return core_->Ask(share::RunSync{target, false});
 }
 absl::Status BlockingStore::StartSync(const SyncTarget& target) {

@@ -167,8 +167,9 @@ constexpr FieldRule kPurgeFields[] = {{"purge", kString, true}, {"id", kAny, tru
 constexpr FieldRule kCreateSnapshotFields[] = {{"createSnapshot", kString, true}};
 constexpr FieldRule kDropSnapshotFields[] = {{"dropSnapshot", kString, true}};
 constexpr FieldRule kSyncFields[] = {
-    {"sync", kStrings, true},  {"token", kString, true}, {"tenant", kString}, {"ns", kString},
-    {"collections", kStrings}, {"filter", kDocument},    {"caFile", kString}, {"live", kBool},
+    {"sync", kStrings, true}, {"token", kString, true},  {"tenant", kString},
+    {"ns", kString},          {"collections", kStrings}, {"filter", kDocument},
+    {"caFile", kString},      {"live", kBool},           {"missing", kString},
 };
 constexpr FieldRule kStopSyncFields[] = {{"stopSync", kAny, true}};
 constexpr FieldRule kSyncStatusFields[] = {{"syncStatus", kAny, true}};

@@ -41,6 +41,12 @@ absl::StatusOr<SyncTarget> SyncTargetOf(const Fields& fields, const SyncState& s
   target.addresses = *std::move(addresses);
   target.token = fields.String("token");
   ASSIGN_OR_RETURN(target.scope, SyncScopeOf(fields, state));
+  if (fields.Has("missing")) {
+    const std::string missing(fields.String("missing"));
+    if (missing != "upload" && missing != "drop")
+      return Error(ErrorCode::kCommand, "missing", missing, "is neither upload nor drop");
+    target.missing = missing == "upload" ? MissingAtHub::kUpload : MissingAtHub::kDrop;
+  }
   if (is_tls) {
     ASSIGN_OR_RETURN(target.trusted,
                      disk::ReadTextFileBlocking(fields.String("caFile", kSystemAuthorities)));

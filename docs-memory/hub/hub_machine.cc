@@ -13,7 +13,9 @@
 #include "docs-memory/hub/hub_catalog.h"
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_commit.h"
+#include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/hub_lineage.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/hub_request.h"
@@ -186,7 +188,7 @@ absl::StatusOr<HubReply> PutPolicy(Fiber& fiber, const HubCall& call, int64_t no
 absl::StatusOr<HubReply> ChangeEpoch(Fiber& fiber, const HubCall& call, int64_t now_ms,
                                      machine::StoreTransaction& store) {
   const uint64_t epoch = std::max<uint64_t>(call.salt, 1);
-  store.Put(Column::kPrimary, kHubKey, BigEndian64(epoch));
+  SetHubEpoch(epoch, store);
   RETURN_IF_ERROR(AppendAudit(fiber, store, "", ActOf(now_ms, "administrator", "epoch")));
   return HubReply{200, Document{{"epoch", Value(HexOf(epoch))}}};
 }
@@ -227,6 +229,27 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   outcome.answer.server_ms = call.now_ms;
   if (!outcome.refusal.code.empty()) return Refuse(outcome.refusal);
   return HubReply{200, Encode(outcome.answer)};
+}
+
+absl::StatusOr<HubReply> ReadLineage(Fiber& fiber, const HubCall& call, const Claims& claims,
+                                     const machine::StoreView& view) {
+  const auto request = DecodePullRequest(call.body.view());
+  if (!request.ok()) return Malformed(request.status());
+  const Permission either = (claims.permissions & kMayPush) != 0 ? kMayPush : kMayPull;
+  if (auto refusal = CheckScope(claims, either, request->tenant, request->space, request->node))
+    return *std::move(refusal);
+  if (request->lineage) {
+    ASSIGN_OR_RETURN(const WireError lost, CheckLineage(fiber, view, *request));
+    return lost.code.empty() ? HubReply() : Refuse(lost);
+  }
+  const std::string scope = ScopeOf(request->tenant, request->space);
+  ASSIGN_OR_RETURN(const bool is_known,
+                   KnowsCheckpoint(fiber, view, scope, request->node, request->since));
+  if (is_known) return HubReply();
+  return Refuse(
+      409, "E_UPGRADE",
+      "the hub was restored or replaced, and this older Lockstep would delete the local documents "
+      "that the hub lacks: run `lockstep docs sync` of the hub's version on the store");
 }
 
 // Its id is made of what it says: the same filter is registered once, and never changes.
@@ -566,6 +589,7 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
   if (admission.is_refused) return admission.refusal;
   if (call.what == "claims") return HubReply{200, Encode(admission.claims)};
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
+  if (call.what == "lineage") return ReadLineage(fiber, call, admission.claims, view);
   if (call.what == "audit") return ReadTrail(fiber, call, admission.claims, view);
   if (call.what == "catalog" || ApiVerbNamed(call.what))
     return ApiReply(QueryApi(fiber, call, admission.claims, view));

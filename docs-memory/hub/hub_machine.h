@@ -53,6 +53,7 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   {schema} retention  {}: one step of what goes by itself; by the leader's duty
 // Queries:
 //   pull       PullRequest; a token that may pull there
+//   lineage    PullRequest; refused if the hub may lack something that this store has pulled
 //   find, aggregate, put, update, delete: see api_queries.h
 //   heads      {tenant, ns, coll, id, as_of?}; one that may read there, as the next two
 //   history    {tenant, ns, coll, id}

@@ -11,6 +11,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_change.h"
+#include "docs-memory/hub/hub_lineage.h"
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/portable.h"
@@ -119,7 +120,16 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
   ASSIGN_OR_RETURN(const HubScope counts, ReadScope(fiber, view, scope));
   const uint64_t last = counts.last;
   ASSIGN_OR_RETURN(const auto filter, Check(request, epoch, counts, &outcome.refusal));
+  // A store drops documents after E_CHECKPOINT_TOO_OLD, so a lost history must be reported first.
+  if (outcome.refusal.code.empty() || outcome.refusal.code == "E_CHECKPOINT_TOO_OLD") {
+    ASSIGN_OR_RETURN(WireError lost, CheckLineage(fiber, view, request));
+    if (!lost.code.empty()) outcome.refusal = std::move(lost);
+  }
   if (!outcome.refusal.code.empty()) return outcome;
+  if (request.lineage) {
+    ASSIGN_OR_RETURN(answer.lineage, ReadLineageMark(fiber, view, request.tenant));
+  }
+  if (request.wants_versions) answer.grave = counts.grave;
   answer.epoch = epoch;
   answer.floor = counts.floor;
   answer.checkpoint = request.since;
@@ -146,6 +156,10 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
       continue;
     }
     PulledChange& change = answer.changes.emplace_back();
+    if (request.wants_versions) {
+      ASSIGN_OR_RETURN(change.known,
+                       ReadKnownVersions(fiber, view, iterator->value(), document, counts, bytes));
+    }
     const Head* const winner = document.heads.winner();
     // (A tombstone is told to everybody: it has no fields to ask.)
     const bool fits =

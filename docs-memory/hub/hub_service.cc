@@ -10,6 +10,7 @@
 #include "docs-memory/hub/hub_cors.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/openapi.h"
+#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -21,6 +22,19 @@ constexpr size_t kBucketsMax = 100'000;
 // No node serves more requests a second, and a bucket of this rate cannot overflow.
 constexpr int64_t kRateMax = 1'000'000'000;
 constexpr std::string_view kEventsType = "text/event-stream";
+
+// What the sender of a push has pulled. The state machine reports malformed fields.
+PullRequest PulledBySenderOf(const Document& push) {
+  Fields fields(push.view());
+  PullRequest pulled;
+  pulled.tenant = fields.String("tenant");
+  pulled.space = fields.String("ns");
+  pulled.node = fields.Hex("node");
+  pulled.epoch = fields.HexOr("epoch", 0);
+  pulled.since = fields.NumberOr("checkpoint", 0);
+  if (fields.Has("lineage")) pulled.lineage = fields.StringOr("lineage", "");
+  return pulled;
+}
 
 }  // namespace
 
@@ -147,8 +161,35 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
   call.token_hash = TokenHash(TokenOf(request));
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
   if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
+  // Checked here and not in Apply, where older members would decide differently.
+  const PullRequest pulled = PulledBySenderOf(*envelope);
+  if (!pulled.lineage.value_or("").empty()) {
+    HubReply checked = AskLineage(fiber, request, pulled);
+    if (CodeIn(checked) == "E_EPOCH" || checked.status >= 500) return checked;
+  }
   call.body = FirstOf(*envelope);
-  return Propose(fiber, call);
+  return ProtectOlderStore(fiber, request, pulled, Propose(fiber, call));
+}
+
+HubReply HubService::AskLineage(Fiber& fiber, const edge::HttpRequest& request,
+                                const PullRequest& pulled) {
+  HubCall call;
+  call.what = "lineage";
+  call.token_hash = TokenHash(TokenOf(request));
+  call.body = Encode(pulled);
+  HubReply reply = Ask(fiber, call);
+  return reply.status == 200 ? reply : AskFreshly(fiber, call);
+}
+
+// Older stores react to E_EPOCH by deleting what the hub lacks. They are recognized by a request in
+// BSON with a node and without a lineage.
+HubReply HubService::ProtectOlderStore(Fiber& fiber, const edge::HttpRequest& request,
+                                       const PullRequest& pulled, HubReply reply) {
+  const bool is_older_store =
+      !pulled.lineage && pulled.node != 0 && TypeOf(request, "Content-Type") == kBsonType;
+  if (!is_older_store || CodeIn(reply) != "E_EPOCH") return reply;
+  HubReply checked = AskLineage(fiber, request, pulled);
+  return checked.status == 200 ? reply : checked;
 }
 
 HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request) {
@@ -162,7 +203,8 @@ HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request) {
   call.token_hash = TokenHash(TokenOf(request));
   call.body = *std::move(envelope);
   if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
-  return pull->is_linear ? AskFreshly(fiber, call) : AwaitNews(fiber, call, *pull);
+  HubReply reply = pull->is_linear ? AskFreshly(fiber, call) : AwaitNews(fiber, call, *pull);
+  return ProtectOlderStore(fiber, request, *pull, std::move(reply));
 }
 
 HubReply HubService::AskFreshly(Fiber& fiber, const HubCall& call) {

@@ -67,6 +67,10 @@ class HubService final : public edge::HttpHandler {
   HubReply Route(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Push(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Pull(Fiber& fiber, const edge::HttpRequest& request);
+  // The query "lineage" about what a store has pulled. A refusal is confirmed with the leader.
+  HubReply AskLineage(Fiber& fiber, const edge::HttpRequest& request, const PullRequest& pulled);
+  HubReply ProtectOlderStore(Fiber& fiber, const edge::HttpRequest& request,
+                             const PullRequest& pulled, HubReply reply);
   // The changes as they come, until the client goes: server-sent events.
   edge::HttpResponse Stream(Fiber& fiber, const edge::HttpRequest& request);
   // The next piece of it.

@@ -63,9 +63,10 @@ auto MembersOf(SyncScope& all) {
   auto& [tenant, space, collections, filter, filter_id] = all;
   return std::tie(tenant, space, collections, filter, filter_id);
 }
+// Only the host needs the lineage.
 auto MembersOf(SyncState& all) {
   auto& [scope, next, queued, rejected, enqueued, cursor, epoch, checkpoint, reconciling, offset,
-         seen] = all;
+         seen, lineage] = all;
   return std::tie(scope, next, queued, rejected, enqueued, cursor, epoch, checkpoint, reconciling,
                   offset, seen);
 }
@@ -101,10 +102,12 @@ auto MembersOf(VectorCandidates& m) { return std::tie(m.nearest, m.changed); }
 auto MembersOf(ApplyWrite& m) { return std::tie(m.write); }
 auto MembersOf(AwaitChange& m) { return std::tie(m.after, m.wait_ms); }
 auto MembersOf(RunSync& m) { return std::tie(m.target, m.is_live); }
+auto MembersOf(RunDecidedSync& m) { return std::tie(m.target, m.target.missing); }
 
 // The greatest value of each type that is sent as a number.
 constexpr auto LastOf(machine::Column) { return machine::Column::kIndex; }
 constexpr auto LastOf(Durability) { return Durability::kAsync; }
+constexpr auto LastOf(MissingAtHub) { return MissingAtHub::kDrop; }
 constexpr auto LastOf(BatchMode) { return BatchMode::kUnordered; }
 constexpr auto LastOf(PickOptions::Returns) { return PickOptions::Returns::kAfter; }
 constexpr auto LastOf(Operation::Kind) { return Operation::Kind::kTrim; }

@@ -104,12 +104,18 @@ struct RunSync final {
   SyncTarget target;
   bool is_live = false;
 };
+// A single sync with SyncTarget::missing, which RunSync does not carry. Older hosts refuse it.
+struct RunDecidedSync final {
+  using Reply = SyncReport;
+  SyncTarget target;
+};
 struct GetSyncReport final {
   using Reply = SyncReport;
 };
 
-using Request = std::variant<Ping, Cancel, Pin, Unpin, GetRows, ScanRows, ApplyWrite, AwaitChange,
-                             GetStatus, GetMetrics, RunSync, GetSyncReport, SearchVectors>;
+using Request =
+    std::variant<Ping, Cancel, Pin, Unpin, GetRows, ScanRows, ApplyWrite, AwaitChange, GetStatus,
+                 GetMetrics, RunSync, GetSyncReport, SearchVectors, RunDecidedSync>;
 // A Status is always a failure.
 using Reply = std::variant<Done, absl::Status, Pinned, GetRows::Reply, ScannedRows, WriteResult,
                            Sequence, StoreStatus, std::string, SyncReport, SearchVectors::Reply>;

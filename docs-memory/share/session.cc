@@ -135,6 +135,10 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const RunSync& sync) {
   return Reply(std::move(report));
 }
 
+absl::StatusOr<Reply> Session::Run(Fiber& fiber, const RunDecidedSync& sync) {
+  return Run(fiber, RunSync{sync.target, false});
+}
+
 absl::StatusOr<Reply> Session::Run(Fiber&, const GetStatus&) { return Reply(store_.status()); }
 absl::StatusOr<Reply> Session::Run(Fiber& fiber, const GetMetrics&) {
   return Reply(sync_.Metrics(fiber));

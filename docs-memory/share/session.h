@@ -29,6 +29,7 @@ class Session final {
   absl::StatusOr<Reply> Run(Fiber& fiber, const SearchVectors& search);
   absl::StatusOr<Reply> Run(Fiber& fiber, const AwaitChange& wait);
   absl::StatusOr<Reply> Run(Fiber& fiber, const RunSync& sync);
+  absl::StatusOr<Reply> Run(Fiber& fiber, const RunDecidedSync& sync);
   absl::StatusOr<Reply> Run(Fiber& fiber, const GetStatus& get);
   absl::StatusOr<Reply> Run(Fiber& fiber, const GetMetrics& get);
   absl::StatusOr<Reply> Run(Fiber& fiber, const GetSyncReport& get);

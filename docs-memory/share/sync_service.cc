@@ -36,6 +36,8 @@ absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenHubTls(Fiber& fiber,
 
 absl::Status CheckSyncTarget(Fiber& fiber, runtime::Environment& environment,
                              const SyncTarget& target) {
+  if (target.missing != MissingAtHub::kRefuse)
+    return absl::InvalidArgumentError("`missing` is for a single sync, not for a live one");
   return OpenHubTls(fiber, environment, target).status();
 }
 
@@ -84,6 +86,7 @@ absl::Status SyncService::WithSyncer(Fiber& fiber, const SyncTarget& target,
   SyncOptions options;
   options.hub = {target.addresses, target.token, target.speaks_json};
   options.scope = target.scope;
+  options.missing = target.missing;
   Syncer syncer(store_, environment, tls != nullptr ? *tls : environment.network, options);
   running_ = &syncer;
   return use(syncer);

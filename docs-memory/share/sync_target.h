@@ -18,6 +18,7 @@ struct SyncTarget final {
   std::string token;
   bool speaks_json = false;  // instead of BSON
   SyncScope scope;
+  MissingAtHub missing = MissingAtHub::kRefuse;  // a live sync always refuses
 };
 
 // Counts begin at 0 with each sync, and again when a live sync restarts.

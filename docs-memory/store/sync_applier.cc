@@ -67,6 +67,39 @@ absl::StatusOr<std::vector<QueuedChange>> AllQueued(Fiber& fiber, const machine:
   return all;
 }
 
+// The document's queued changes may replace the lost versions, so they move after them. The syncer
+// tells the hub to skip the numbers that they leave.
+absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncState sync,
+                            Change& change) {
+  const uint32_t collection = change.mutation.collection;
+  const std::string id = KeyOf(change.mutation.id);
+  ASSIGN_OR_RETURN(std::vector<Mutation> versions, DecodeBatch(change.mutation.document));
+  sync.queued += versions.size();
+  const std::string prefix = QueuedOfPrefix(collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
+       queue->Next(fiber)) {
+    const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
+    ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
+    if (!queued) return absl::DataLossError("documents: a queued change is missing");
+    DropQueued(number, *queued, change);
+    versions.push_back(*std::move(queued));
+  }
+  RETURN_IF_ERROR(queue->status());
+  for (const Mutation& version : versions) PutQueued(sync.next_number++, version, change);
+  // Queued changes need a base. The kPull that follows fills it in.
+  ASSIGN_OR_RETURN(const auto base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
+  if (!base) {
+    std::string row;
+    EncodeHeads(Heads(), row);
+    change.writes.push_back({Column::kHistory, BaseKey(collection, id), std::move(row)});
+  }
+  change.sync = std::move(sync);
+  change.told = change.mutation;
+  change.told->document.clear();
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
@@ -85,6 +118,8 @@ absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
       return PrepareEnqueue(fiber, view, change);
     case MutationOp::kPull:
       return PreparePull(fiber, view, change);
+    case MutationOp::kSyncRequeue:
+      return PrepareRequeue(fiber, view, state_.sync, change);
     case MutationOp::kSyncReject:
       return PrepareReject(fiber, view, change);
     case MutationOp::kSyncRestamp:
@@ -104,6 +139,8 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
   sync.checkpoint = static_cast<uint64_t>(FindField(document, "checkpoint")->int64());
   sync.reconciling = FindField(document, "reconciling")->boolean();
   sync.clock_offset_ms = FindField(document, "offset")->int64();
+  if (const auto lineage = FindField(document, "lineage"))
+    sync.lineage = HubLineage::FromDocument(lineage->bytes);
   change.sync = std::move(sync);
   if (const auto catalog = FindField(document, "catalog")) {
     change.writes.push_back(

@@ -55,6 +55,18 @@ SyncScope SyncScope::FromDocument(std::string_view document) {
   return scope;
 }
 
+Document HubLineage::Describe() const {
+  return Document{{"epoch", Value(static_cast<int64_t>(epoch))},
+                  {"mark", Value(mark)},
+                  {"broken", Value(is_broken)}};
+}
+
+HubLineage HubLineage::FromDocument(std::string_view document) {
+  return {static_cast<uint64_t>(IntegerIn(document, "epoch")),
+          std::string(FindField(document, "mark")->string()),
+          FindField(document, "broken")->boolean()};
+}
+
 std::string EncodeSyncState(const SyncState& state) {
   CHECK(state.scope != nullptr);
   std::string bytes;
@@ -72,6 +84,7 @@ std::string EncodeSyncState(const SyncState& state) {
   std::string seen;
   state.seen.AppendTo(seen);
   writer.Append("seen", Value::Binary(0, seen));
+  if (state.lineage != HubLineage()) writer.Append("lineage", state.lineage.Describe().ref());
   writer.Finish();
   return bytes;
 }
@@ -95,6 +108,8 @@ absl::StatusOr<SyncState> DecodeSyncState(std::string_view row) {
   state.reconciling = FindField(bytes, "reconciling")->boolean() && !forgets;
   state.clock_offset_ms = IntegerIn(bytes, "offset");
   state.seen = Revision::FromBytes(FindField(bytes, "seen")->bytes.substr(5));
+  if (const auto lineage = FindField(bytes, "lineage"))
+    state.lineage = HubLineage::FromDocument(lineage->bytes);
   return state;
 }
 

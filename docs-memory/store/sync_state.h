@@ -31,6 +31,27 @@ struct SyncScope final {
   static SyncScope FromDocument(std::string_view document);
 };
 
+// Identifies the history of the hub that the documents came from. Unlike the checkpoint, it is kept
+// while everything is pulled again.
+struct HubLineage final {
+  uint64_t epoch = 0;     // 0: unknown
+  std::string mark = {};  // from the last page; empty if the hub is too old to send one
+  // The hub was restored or replaced, and the store has not yet queued all that the hub lacks.
+  bool is_broken = false;
+
+  bool operator==(const HubLineage&) const = default;
+  Document Describe() const;
+  static HubLineage FromDocument(std::string_view document);
+};
+
+// What a sync does with documents that a restored or replaced hub lacks, if they may have been
+// deleted there or the token cannot push. All others are uploaded in any case.
+enum class MissingAtHub : uint8_t {
+  kRefuse,  // keep them, and fail with E_SYNCED
+  kUpload,  // write them again, with new revisions
+  kDrop,    // take the hub's state
+};
+
 // Changes of this store are numbered without gaps: the hub processes each number once.
 struct SyncState final {
   std::shared_ptr<const SyncScope> scope;  // null: the store is not synced
@@ -44,6 +65,7 @@ struct SyncState final {
   bool reconciling = false;     // everything is being pulled once more
   int64_t clock_offset_ms = 0;  // the hub's time less this store's
   Revision seen;                // the greatest that the hub has, or has refused
+  HubLineage lineage = {};
 
   bool Covers(std::string_view collection) const {
     return scope != nullptr && scope->Covers(collection);
@@ -65,8 +87,12 @@ struct PulledDocument final {
   Value id;
   Heads heads;
   std::vector<uint64_t> dropped;  // queued changes that are in it
+  // Versions that the hub has lost, to be queued before the document's other changes. One without
+  // a revision gets a new one, greater than `reissue_after`.
+  std::vector<Edit> lost = {};
+  Revision reissue_after = {};
 };
-// Of a kPull mutation: all but collection and id.
+// Of a kPull mutation: the kind, the heads and what is dropped.
 std::string EncodePulled(const PulledDocument& pulled);
 absl::StatusOr<PulledDocument> DecodePulled(std::string_view bytes);
 
@@ -81,7 +107,8 @@ struct SyncProgress final {
   uint64_t checkpoint = 0;
   bool reconciling = false;
   int64_t clock_offset_ms = 0;
-  bool restarts = false;  // the hub's sequences mean nothing any more
+  bool restarts = false;                   // the hub's sequences mean nothing any more
+  std::optional<HubLineage> lineage = {};  // nothing: unchanged
 };
 
 // What sync writes: everything in one batch.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/catalog_writer.h"
 #include "docs-memory/store/mutants.h"
@@ -18,25 +19,24 @@ namespace {
 
 using machine::Column;
 
-Document Describe(const SyncProgress& progress) {
-  return Document{{"epoch", Value(static_cast<int64_t>(progress.epoch))},
-                  {"checkpoint", Value(static_cast<int64_t>(progress.checkpoint))},
-                  {"reconciling", Value(progress.reconciling)},
-                  {"offset", Value(progress.clock_offset_ms)},
-                  {"restarts", Value(progress.restarts)}};
-}
-
-// The unchanged progress with one more field, which older programs skip when they read the log.
-Document Describe(const SyncState& sync, const Document& shared_catalog) {
-  const Document progress =
-      Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms});
+// Older programs skip `lineage` and `catalog` when they read the log.
+Document Describe(const SyncProgress& progress, const Document* shared_catalog = nullptr) {
   std::string bytes;
   Writer writer(bytes);
-  ElementReader reader(progress.view());
-  for (Element element; reader.Next(&element);) writer.Append(element);
-  writer.Append("catalog", shared_catalog.ref());
+  writer.AppendInt64("epoch", static_cast<int64_t>(progress.epoch));
+  writer.AppendInt64("checkpoint", static_cast<int64_t>(progress.checkpoint));
+  writer.AppendBool("reconciling", progress.reconciling);
+  writer.AppendInt64("offset", progress.clock_offset_ms);
+  writer.AppendBool("restarts", progress.restarts);
+  if (progress.lineage) writer.Append("lineage", progress.lineage->Describe().ref());
+  if (shared_catalog != nullptr) writer.Append("catalog", shared_catalog->ref());
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
+}
+
+Document Describe(const SyncState& sync, const Document& shared_catalog) {
+  return Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms},
+                  &shared_catalog);
 }
 
 Document Describe(const SyncRejection& rejection) {
@@ -143,12 +143,45 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   if (!mutant::Enabled(mutant::kM109ClockIgnoresOthers)) {
     for (const Head& head : pulled.heads.all) work_.clock().Receive(head.rev, work_.hub_now_ms());
   }
+  if (!pulled.lost.empty()) RETURN_IF_ERROR(Requeue(fiber, info->id, pulled));
   Mutation pull;
   pull.op = MutationOp::kPull;
   pull.collection = info->id;
   pull.id = pulled.id;
   pull.document = EncodePulled(pulled);
   return work_.Apply(fiber, std::move(pull), result);
+}
+
+absl::Status SyncWriter::Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled) {
+  std::vector<Mutation> versions;
+  for (const Edit& edit : pulled.lost) {
+    Revision rev = edit.head.rev;
+    if (rev.none()) {
+      // A new revision would win over a write that came after the syncer read the document.
+      ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary,
+                                                        DocumentKey(collection, KeyOf(pulled.id))));
+      if (!row) continue;
+      ASSIGN_OR_RETURN(const Record current, DecodeRecord(*row));
+      if (std::count(edit.resolves.begin(), edit.resolves.end(), current.meta.rev) == 0) continue;
+      work_.clock().Receive(pulled.reissue_after, work_.hub_now_ms());
+      rev = work_.clock().Next(work_.hub_now_ms());
+    }
+    versions.push_back({.op = edit.head.deleted ? MutationOp::kDelete : MutationOp::kPut,
+                        .collection = collection,
+                        .rev = rev,
+                        .base = edit.base,
+                        .time_ms = edit.head.time_ms,
+                        .expires_ms = edit.head.expires_ms,
+                        .id = pulled.id,
+                        .document = edit.head.document,
+                        .resolves = edit.resolves});
+  }
+  Mutation requeue;
+  requeue.op = MutationOp::kSyncRequeue;
+  requeue.collection = collection;
+  requeue.id = pulled.id;
+  requeue.document = EncodeBatch(versions);
+  return work_.Apply(fiber, std::move(requeue));
 }
 
 absl::Status SyncWriter::Restamp(Fiber& fiber, int64_t hub_ms, WriteResult& result) {

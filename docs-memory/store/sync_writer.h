@@ -41,6 +41,7 @@ class SyncWriter final {
   absl::Status CheckIsSynced() const;
   absl::Status CheckSizes(Fiber& fiber, const SyncScope& scope);
   absl::Status Pull(Fiber& fiber, const PulledDocument& pulled, WriteResult& result);
+  absl::Status Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled);
   absl::StatusOr<Early> FindEarly(Fiber& fiber, uint64_t limit_ms);
   absl::Status RaiseFloor(Fiber& fiber, uint64_t limit_ms, Revision& floor);
   absl::Status Apply(Fiber& fiber, MutationOp op, const Document& document, WriteResult& result);

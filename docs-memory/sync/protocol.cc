@@ -8,6 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/sync/fields.h"
+#include "docs-memory/sync/lists.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/digest.h"
@@ -193,6 +194,7 @@ Document Encode(const PushRequest& request) {
     if (request.epoch != 0) writer.AppendString("epoch", HexOf(request.epoch));
     writer.Append("confirmed", Int(request.confirmed));
     writer.Append("checkpoint", Int(request.checkpoint));
+    if (request.lineage) writer.AppendString("lineage", *request.lineage);
     const size_t list = writer.Begin("mutations", Type::kArray);
     size_t i = 0;
     for (const PushChange& change : request.changes) {
@@ -295,6 +297,9 @@ Document Encode(const PullRequest& request) {
     writer.Append("own_from", Int(request.own_from));
     if (request.floor != 0) writer.Append("floor", Int(request.floor));
     if (request.is_linear) writer.AppendString("consistency", "linear");
+    if (request.lineage) writer.AppendString("lineage", *request.lineage);
+    if (request.acknowledged != 0) writer.Append("acknowledged", Int(request.acknowledged));
+    if (request.wants_versions) writer.AppendBool("versions", true);
   });
 }
 
@@ -320,6 +325,9 @@ absl::StatusOr<PullRequest> DecodePullRequest(std::string_view envelope) {
     fields.Fail("filter_id", "excludes a filter of one's own");
   request.own_from = fields.NumberOr("own_from", 0);
   request.floor = fields.NumberOr("floor", 0);
+  if (fields.Has("lineage")) request.lineage = fields.StringOr("lineage", "");
+  request.acknowledged = fields.NumberOr("acknowledged", 0);
+  request.wants_versions = fields.BoolOr("versions", false);
   const std::string consistency = fields.StringOr("consistency", "bounded");
   request.is_linear = consistency == "linear";
   if (!request.is_linear && consistency != "bounded")
@@ -338,6 +346,9 @@ void Append(Writer& writer, const PulledChange& change) {
   const bool is_state = change.kind == PulledChange::Kind::kState;
   writer.AppendString("kind", is_state ? "state" : "remove");
   if (!change.heads.erased.none()) AppendRev(writer, "erased", change.heads.erased);
+  if (!change.known.revs.empty()) writer.Append("known", EnvelopeArray(change.known.revs));
+  AppendRev(writer, "grave", change.known.grave);
+  AppendRev(writer, "forgotten", change.known.forgotten);
   if (!is_state) return;
   const size_t heads = writer.Begin("heads", Type::kArray);
   for (size_t i = 0; i < change.heads.all.size(); ++i) {
@@ -363,6 +374,7 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
   if (kind != "state" && kind != "remove") one.Fail("kind", "is unknown");
   change.kind = kind == "state" ? PulledChange::Kind::kState : PulledChange::Kind::kRemove;
   change.heads.erased = one.RevOr("erased", {});
+  change.known = {RevisionsIn(one, "known"), one.RevOr("grave", {}), one.RevOr("forgotten", {})};
   one.ForEach("heads", [&](ValueRef each) -> absl::Status {
     if (!each.is(Type::kDocument) || change.heads.all.size() == kHeadsMax)
       return ParseError("heads", "", "are no heads");
@@ -399,6 +411,8 @@ Document Encode(const PullAnswer& answer) {
     writer.AppendBool("more", answer.more);
     AppendVerdicts(writer, "own", answer.own);
     writer.Append("floor", Int(answer.floor));
+    if (!answer.lineage.empty()) writer.AppendString("lineage", answer.lineage);
+    AppendRev(writer, "grave", answer.grave);
     writer.AppendInt64("server_time", answer.server_ms);
   });
 }
@@ -413,6 +427,8 @@ absl::StatusOr<PullAnswer> DecodePullAnswer(std::string_view envelope) {
   answer.more = fields.BoolOr("more", false);
   TakeVerdicts(fields, "own", answer.own);
   answer.floor = fields.NumberOr("floor", 0);
+  answer.lineage = fields.StringOr("lineage", "");
+  answer.grave = fields.RevOr("grave", {});
   answer.server_ms = static_cast<int64_t>(fields.Number("server_time"));
   RETURN_IF_ERROR(fields.status());
   uint64_t epoch = 0;

@@ -4,6 +4,7 @@
 #define LOCKSTEP_DOCS_MEMORY_SYNC_PROTOCOL_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,6 +49,8 @@ struct PushRequest final {
   uint64_t confirmed = 0;   // verdicts up to there are not needed any more
   uint64_t checkpoint = 0;  // how far the node has pulled
   std::vector<PushChange> changes;
+  // As in a pull. DecodePushRequest ignores it: the hub checks it before it proposes the push.
+  std::optional<std::string> lineage = {};
 };
 
 enum class Verdict : uint8_t { kApplied = 1, kDuplicate = 2, kRejected = 3 };
@@ -90,6 +93,18 @@ struct PullRequest final {
   uint64_t floor = 0;
   uint64_t own_from = 0;
   bool is_linear = false;
+  // The mark of the last page, or "" to ask for the first. A hub whose history lacks the mark, or
+  // the node's change with the number `acknowledged`, answers E_EPOCH.
+  std::optional<std::string> lineage = {};
+  uint64_t acknowledged = 0;
+  bool wants_versions = false;
+};
+
+// What the hub remembers of a document's versions.
+struct KnownVersions final {
+  std::vector<Revision> revs = {};  // that it keeps, or that those replace; ascending
+  Revision grave = {};      // a version up to this one may belong to a purged life of the document
+  Revision forgotten = {};  // a version up to this one may have been trimmed
 };
 
 struct PulledChange final {
@@ -97,7 +112,8 @@ struct PulledChange final {
   Kind kind = Kind::kState;
   std::string collection;
   Value id;
-  Heads heads;  // its sequence is the change's
+  Heads heads;               // its sequence is the change's
+  KnownVersions known = {};  // with PullRequest::wants_versions
 };
 
 struct PullAnswer final {
@@ -108,6 +124,8 @@ struct PullAnswer final {
   std::vector<ChangeVerdict> own;
   uint64_t floor = 0;  // deletions up to there are not told any more
   int64_t server_ms = 0;
+  std::string lineage = {};  // if it was asked for; older hubs send none
+  Revision grave = {};       // with wants_versions: the greatest tombstone that was purged
 };
 
 struct WireError final {

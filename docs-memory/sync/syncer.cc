@@ -126,7 +126,7 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
     for (bool more = true; more;) {
       ASSIGN_OR_RETURN(more, PullPage(fiber, PullWait::kLinear));
     }
-  } while (std::exchange(has_ended_, false));
+  } while (std::exchange(must_push_, false));
   if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
   return Report(fiber);
 }
@@ -230,6 +230,7 @@ absl::Status Syncer::Report(Fiber& fiber) {
   }
   PushRequest request = EmptyPush(read->state.node);
   request.epoch = read->state.sync.epoch;
+  request.lineage = read->state.sync.lineage.mark;
   request.checkpoint = read->state.sync.checkpoint;
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   request.confirmed = first - 1;
@@ -245,7 +246,7 @@ absl::Status Syncer::Report(Fiber& fiber) {
 absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   const ReadStateRef read = store_.state();
   const uint64_t life = life_;
-  if (read->state.sync.queued == 0) return false;
+  if (read->state.sync.queued == 0 || Lineage().is_broken) return false;
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   const uint64_t next = FirstWithoutVerdict(first);
   ASSIGN_OR_RETURN(auto queued,
@@ -266,6 +267,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   PushRequest request = EmptyPush(read->state.node);
   request.confirmed = first - 1;
   request.epoch = KnownEpoch();
+  request.lineage = read->state.sync.lineage.mark;
   request.checkpoint = read->state.sync.checkpoint;
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
@@ -336,6 +338,13 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
 absl::Status Syncer::FailPush(const WireError& refusal) {
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
+  return Refused(refusal, by);
+}
+
+absl::Status Syncer::FailPull(const WireError& refusal) {
+  // Another node may have applied more.
+  const runtime::Address by = pull_client_.address();
+  if (refusal.retryable) pull_client_.TryNextNode();
   return Refused(refusal, by);
 }
 
@@ -487,7 +496,7 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
   return absl::OkStatus();
 }
 
-absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life) {
+absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life, HubHistory history) {
   const Held held(fiber, applying_);
   if (IsPast(life)) return absl::OkStatus();
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.reconcile",
@@ -495,7 +504,10 @@ absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life) {
   ++status_.reconciled;
   status_.is_caught_up = false;
   SyncInput input;
-  input.progress = SyncProgress{0, 0, true, state().clock_offset_ms, true};
+  HubLineage lineage = Lineage();
+  if (lineage.epoch == 0) lineage.epoch = heard_epoch_;
+  if (history == HubHistory::kBroken) lineage = {.is_broken = true};
+  input.progress = SyncProgress{0, 0, true, state().clock_offset_ms, true, lineage};
   const absl::Status begun = Apply(fiber, std::move(input));
   EndLife();
   reconciled_ = Reconciled();
@@ -506,7 +518,8 @@ absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life) {
 absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   // What was pushed before anything was pulled may be gone again: only a comparison tells.
   if (state().epoch == 0 && !state().reconciling && state().queued > 0)
-    RETURN_IF_ERROR(StartReconciling(fiber, life_));
+    RETURN_IF_ERROR(StartReconciling(fiber, life_, HubHistory::kUnchanged));
+  while (Lineage().is_broken && !reconciled_.refill) RETURN_IF_ERROR(PrepareRefill(fiber));
   const ReadStateRef read = store_.state();
   const SyncState& sync = read->state.sync;
   const uint64_t life = life_;
@@ -521,6 +534,9 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   request.since = sync.reconciling ? reconciled_.since : sync.checkpoint;
   request.count_max = options_.pull_count;
   request.floor = floor_;
+  request.lineage = sync.lineage.mark;
+  request.acknowledged = verdicts_.empty() ? 0 : verdicts_.rbegin()->first;
+  request.wants_versions = reconciled_.refill.has_value();
   // (That something is absent is only known if no page is older than the one before.)
   request.is_linear = wait == PullWait::kLinear || sync.reconciling;
   if (wait == PullWait::kForNews && !sync.reconciling)
@@ -538,15 +554,11 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   if (IsPast(life) && !mutant::Enabled(mutant::kM202PageOfBefore)) return true;
   const WireError& refusal = answer->refusal;
   if (refusal.code == "E_EPOCH" || refusal.code == "E_CHECKPOINT_TOO_OLD") {
-    RETURN_IF_ERROR(StartReconciling(fiber, life));
+    RETURN_IF_ERROR(StartReconciling(
+        fiber, life, refusal.code == "E_EPOCH" ? HubHistory::kBroken : HubHistory::kUnchanged));
     return true;
   }
-  if (!refusal.code.empty()) {
-    // Another node may have applied more.
-    const runtime::Address by = pull_client_.address();
-    if (refusal.retryable) pull_client_.TryNextNode();
-    return Refused(refusal, by);
-  }
+  if (!refusal.code.empty()) return FailPull(refusal);
   if (!IsKnown(answer->value.epoch)) {
     RETURN_IF_ERROR(StartReconciling(fiber, life));
     return true;
@@ -582,50 +594,75 @@ absl::StatusOr<bool> Syncer::ApplyPage(Fiber& fiber, uint64_t life, const PullAn
   const SyncState& sync = read->state.sync;
   // (What was queued meanwhile may be pushed, deleted and purged before this page was made.)
   if (sync.epoch == 0 && !sync.reconciling && sync.queued > 0) return false;
-  SyncInput input;
-  QueuedNumbers queued(*read);
-  for (const PulledChange& change : answer.changes) {
-    if (sync.reconciling) reconciled_.met.insert({change.collection, KeyOf(change.id)});
-    // Planted bug M216: what others have deleted stays.
-    const Head* const winner = change.heads.winner();
-    if (mutant::Enabled(mutant::kM216DeletionsNotPulled) && winner != nullptr && winner->deleted)
-      continue;
-    PulledDocument& document = input.documents.emplace_back(DocumentOf(change));
-    if (sync.queued == 0 || verdicts_.empty()) continue;
-    ASSIGN_OR_RETURN(const auto numbers, queued.Of(fiber, change.collection, change.id));
-    for (const uint64_t number : numbers) {
-      const auto verdict = verdicts_.find(number);
-      if (verdict == verdicts_.end() || verdict->second.verdict == Verdict::kRejected) continue;
-      if (verdict->second.sequence <= change.heads.sequence) document.dropped.push_back(number);
-    }
-  }
+  const bool refills = reconciled_.refill.has_value();
+  if (refills) reconciled_.refill->hub_ms = answer.server_ms;
+  ASSIGN_OR_RETURN(SyncInput input, InputOf(fiber, *read, answer));
+  // (With all verdicts, too: what has none by then comes later.)
+  const bool goes_on = sync.reconciling && (answer.more || answer.own.size() >= kPullOwnMax);
   SyncProgress progress{answer.epoch, answer.checkpoint, false, sync.clock_offset_ms};
   if (sync.reconciling) {
-    // (With all verdicts, too: what has none by then comes later.)
-    progress.reconciling = answer.more || answer.own.size() >= kPullOwnMax;
+    progress.reconciling = goes_on || refills;
     if (progress.reconciling) progress.epoch = progress.checkpoint = 0;
     if (!progress.reconciling) RETURN_IF_ERROR(FindAbsent(fiber, *read, answer.checkpoint, input));
   }
+  // During an upgrade of the hub, only some of its nodes send a mark.
+  progress.lineage = {answer.epoch, answer.lineage.empty() ? sync.lineage.mark : answer.lineage,
+                      refills};
+  // Other namespaces move the mark too, which alone is not worth a write.
+  const bool needs_mark = sync.reconciling || sync.lineage.mark.empty();
   const bool moves = progress.epoch != sync.epoch || progress.checkpoint != sync.checkpoint ||
-                     progress.reconciling != sync.reconciling;
+                     progress.reconciling != sync.reconciling ||
+                     (needs_mark && progress.lineage != sync.lineage);
   if (moves) input.progress = progress;
-  if (!moves && input.documents.empty()) {
-    Advance(answer, progress.reconciling);
-    return true;
-  }
   // Planted bug M103: the checkpoint first, then what it covers.
   if (mutant::Enabled(mutant::kM103CheckpointBeforeData) && input.progress) {
     SyncInput early;
     early.progress = std::exchange(input.progress, std::nullopt);
     RETURN_IF_ERROR(Apply(fiber, std::move(early)));
   }
+  if (moves || !input.documents.empty()) RETURN_IF_ERROR(ApplyPulled(fiber, std::move(input)));
+  if (refills && !goes_on) RETURN_IF_ERROR(FinishRefill(fiber, answer));
+  Advance(answer, goes_on);
+  return true;
+}
+
+absl::StatusOr<SyncInput> Syncer::InputOf(Fiber& fiber, const ReadState& read,
+                                          const PullAnswer& answer) {
+  const SyncState& sync = read.state.sync;
+  SyncInput input;
+  QueuedNumbers queued(read);
+  for (const PulledChange& change : answer.changes) {
+    if (sync.reconciling) reconciled_.met.insert({change.collection, KeyOf(change.id)});
+    // Planted bug M216: what others have deleted stays.
+    const Head* const winner = change.heads.winner();
+    if (mutant::Enabled(mutant::kM216DeletionsNotPulled) && winner != nullptr && winner->deleted)
+      continue;
+    PulledDocument document = DocumentOf(change);
+    std::vector<uint64_t> numbers;
+    if (sync.queued > 0 && !verdicts_.empty()) {
+      ASSIGN_OR_RETURN(numbers, queued.Of(fiber, change.collection, change.id));
+    }
+    for (const uint64_t number : numbers) {
+      const auto verdict = verdicts_.find(number);
+      if (verdict == verdicts_.end() || verdict->second.verdict == Verdict::kRejected) continue;
+      if (verdict->second.sequence <= change.heads.sequence) document.dropped.push_back(number);
+    }
+    if (reconciled_.refill) {
+      ASSIGN_OR_RETURN(const bool is_decided, Refill(fiber, read, change.known, document));
+      if (!is_decided) continue;
+    }
+    input.documents.push_back(std::move(document));
+  }
+  return input;
+}
+
+absl::Status Syncer::ApplyPulled(Fiber& fiber, SyncInput input) {
   std::vector<uint64_t> dropped;
   for (const PulledDocument& document : input.documents)
     dropped.insert(dropped.end(), document.dropped.begin(), document.dropped.end());
   RETURN_IF_ERROR(Apply(fiber, std::move(input)));
   for (const uint64_t number : dropped) verdicts_.erase(number);
-  Advance(answer, progress.reconciling);
-  return true;
+  return absl::OkStatus();
 }
 
 // What is behind the page comes next. (Not before the page is written: it would never come again.)

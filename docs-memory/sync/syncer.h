@@ -14,6 +14,7 @@
 #include "docs-memory/store/store.h"
 #include "docs-memory/store/sync_state.h"
 #include "docs-memory/sync/hub_client.h"
+#include "docs-memory/sync/lost_versions.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/environment.h"
 
@@ -31,6 +32,7 @@ struct SyncOptions final {
   Duration retry_max = Seconds(30);
   Duration report_interval = Seconds(600);  // how often the hub hears how far this store is
   bool shares_catalog = true;               // syncs indexes and policies too (catalog_sync.h)
+  MissingAtHub missing = MissingAtHub::kRefuse;
 };
 
 struct SyncStatus final {
@@ -59,6 +61,7 @@ struct SyncStatus final {
 //      afterwards: not a verdict, not a page, not a refusal.
 //   5. A revision is sent only after the hub has told a time at which it accepts it. So a revision
 //      that is ahead of the hub is in no push, however delayed, and can be replaced.
+//   6. A document that the hub lacks counts as deleted only while the hub's lineage is unbroken.
 // Borrows the store and the environment. Whatever takes a Fiber& suspends; either Once or Run is
 // under way, not both.
 class Syncer final {
@@ -71,7 +74,8 @@ class Syncer final {
 
   // Makes the store a synced one, if it is not, pushes all that is queued and pulls all there is.
   // A HubFailure: no node of the hub answered, or (DATA_LOSS) none but damaged ones did. E_SYNCED:
-  // the store is synced in another scope. Others: what the hub refused; what ails the store.
+  // the store is synced in another scope, or see MissingAtHub. Others: what the hub refused; what
+  // ails the store.
   absl::Status Once(Fiber& fiber);
   // Goes on for ever: pushes what is queued as it comes, waits for news, tries again after failures
   // with growing pauses.
@@ -81,6 +85,7 @@ class Syncer final {
 
  private:
   enum class PullWait { kNo, kForNews, kLinear };
+  enum class HubHistory { kBroken, kUnchanged };
 
   absl::Status Prepare(Fiber& fiber);
   absl::Status OnceThrough(Fiber& fiber);
@@ -96,7 +101,7 @@ class Syncer final {
   // Whether the store has begun anew since then: numbers and sequences of before mean nothing.
   bool IsPast(uint64_t life) const { return life != life_; }
   // Of the hub, as far as anything was heard of it; 0: nothing was.
-  uint64_t KnownEpoch() const { return heard_epoch_ != 0 ? heard_epoch_ : state().epoch; }
+  uint64_t KnownEpoch() const { return heard_epoch_ != 0 ? heard_epoch_ : Lineage().epoch; }
   // Whether the hub that says this is the one that was heard of so far.
   bool IsKnown(uint64_t epoch) const { return KnownEpoch() == 0 || KnownEpoch() == epoch; }
   // Whether the hub might refuse the revision with E_CLOCK_SKEW, by the last time that it told.
@@ -111,12 +116,23 @@ class Syncer final {
   absl::Status Skip(Fiber& fiber, uint64_t life, uint64_t from);
   // Whether there is more.
   absl::StatusOr<bool> PullPage(Fiber& fiber, PullWait wait);
-  absl::Status StartReconciling(Fiber& fiber, uint64_t life);
+  absl::Status StartReconciling(Fiber& fiber, uint64_t life,
+                                HubHistory history = HubHistory::kBroken);
+  absl::Status FailPull(const WireError& refusal);
+  // syncer_refill.cc. Nothing is pushed while the lineage is broken.
+  HubLineage Lineage() const;
+  absl::Status PrepareRefill(Fiber& fiber);
+  // False: the document is undecided, and must not be applied.
+  absl::StatusOr<bool> Refill(Fiber& fiber, const ReadState& state, const KnownVersions& known,
+                              PulledDocument& document);
+  absl::Status RefillAbsent(Fiber& fiber, const PullAnswer& last_page);
+  absl::Status FinishRefill(Fiber& fiber, const PullAnswer& last_page);
   void EndLife();
   // Whether any had.
   absl::StatusOr<bool> EndDocuments(Fiber& fiber, int64_t server_ms);
   // False: it has to be asked for again.
   absl::StatusOr<bool> ApplyPage(Fiber& fiber, uint64_t life, const PullAnswer& answer);
+  absl::StatusOr<SyncInput> InputOf(Fiber& fiber, const ReadState& read, const PullAnswer& answer);
   void Advance(const PullAnswer& answer, bool is_reconciling);
   // Documents that the hub does not have, at the end of reconciling.
   absl::Status FindAbsent(Fiber& fiber, const ReadState& state, uint64_t checkpoint,
@@ -136,6 +152,8 @@ class Syncer final {
                               const std::vector<ChangeVerdict>& verdicts);
   void TakeVerdicts(uint64_t epoch, const std::vector<ChangeVerdict>& verdicts);
   absl::Status Apply(Fiber& fiber, SyncInput input);
+  // Also forgets the verdicts of the changes that it drops.
+  absl::Status ApplyPulled(Fiber& fiber, SyncInput input);
   absl::Status Write(Fiber& fiber, Operation::Kind kind, int64_t hub_ms = 0);
   absl::Status FollowClock(Fiber& fiber, int64_t server_ms);
   absl::Status Refused(const WireError& refusal, const runtime::Address& by);
@@ -163,10 +181,12 @@ class Syncer final {
     uint64_t epoch = 0;
     uint64_t since = 0;
     std::set<std::pair<std::string, std::string>> met;
+    std::optional<RefillRules> refill;  // only while the lineage is broken
+    std::set<std::string> undecided;    // names of documents, for the user
   };
   Reconciled reconciled_;
   int64_t retry_after_ms_ = 0;
-  bool has_ended_ = false;  // there are deletions that nobody has heard of yet
+  bool must_push_ = false;  // a pull has queued changes
   uint64_t reported_ = 0;   // checkpoint, to the hub
   uint64_t floor_ = 0;      // of the hub, when everything was begun to be pulled
   MonoTime reported_at_;

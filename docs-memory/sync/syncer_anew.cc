@@ -24,6 +24,7 @@ absl::Status Syncer::Skip(Fiber& fiber, uint64_t life, uint64_t from) {
   if (next == from) return StartReconciling(fiber, life);
   PushRequest request = EmptyPush(read->state.node);
   request.epoch = KnownEpoch();
+  request.lineage = Lineage().mark;
   for (uint64_t number = from; number < next; ++number) {
     if (request.changes.size() == options_.push_count) break;
     PushChange& change = request.changes.emplace_back();
@@ -37,6 +38,7 @@ absl::Status Syncer::Skip(Fiber& fiber, uint64_t life, uint64_t from) {
   ++status_.requests;
   const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   RETURN_IF_ERROR(answer.status());
+  if (answer->refusal.code == "E_EPOCH") return StartReconciling(fiber, life);
   return answer->refusal.code.empty() ? absl::OkStatus()
                                       : Refused(answer->refusal, push_client_.address());
 }

@@ -43,6 +43,20 @@ absl::Status Exchange(Fiber& fiber, bool restores, machine::StoreTransaction& st
   return absl::OkStatus();
 }
 
+absl::Status WipeHub(Fiber& fiber, machine::StoreTransaction& store) {
+  for (const Column column : kColumns) {
+    const auto row = store.NewIterator(column);
+    for (row->Seek(fiber, ""); row->Valid(); row->Next(fiber)) {
+      const std::string key(row->key());
+      const bool is_setting =
+          column == Column::kPrimary && (key.starts_with(TokenKey("")) || key == kPolicyKey);
+      if (!is_setting && key[0] != kBackup) store.Delete(column, key);
+    }
+    RETURN_IF_ERROR(row->status());
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::map<std::string, uint64_t>> Trails(Fiber& fiber,
                                                        const machine::StoreView& view) {
   std::map<std::string, uint64_t> trails;
@@ -83,22 +97,8 @@ class HubWatch::Machine final : public machine::StateMachine {
     machine::StoreTransaction& store = context.store();
     const auto call = ParseDocument(command);
     const std::string what = call.ok() ? Fields(call->view()).StringOr("c", "") : std::string();
-    if (what == "test.backup" || what == "test.restore") {
-      const bool restores = what == "test.restore";
-      if (restores) {
-        const auto backup = store.NewIterator(Column::kPrimary);
-        backup->Seek(fiber, std::string(1, kBackup));
-        // (Nothing was put aside.)
-        if (!backup->Valid() || backup->key()[0] != kBackup) return std::string();
-      }
-      RETURN_IF_ERROR(Exchange(fiber, restores, store));
-      if (!restores) return std::string();
-      HubCall change;
-      change.what = "epoch";
-      change.salt = static_cast<uint64_t>(call->Find("salt")->int64());
-      RETURN_IF_ERROR(watch_.NoteRestore(fiber, store, context.index(), change.salt));
-      return hub_.Apply(fiber, Encode(change), context);
-    }
+    if (what.starts_with("test."))
+      return Operate(fiber, what, static_cast<uint64_t>(call->Find("salt")->int64()), context);
     if (is_older_ && (what == "commit" || what == "catalog"))
       watch_.Fail(absl::StrCat("an older member has to apply the unknown command ", what));
     ASSIGN_OR_RETURN(const auto trails, Trails(fiber, store));
@@ -137,6 +137,30 @@ class HubWatch::Machine final : public machine::StateMachine {
   }
 
  private:
+  absl::StatusOr<std::string> Operate(Fiber& fiber, const std::string& what, uint64_t salt,
+                                      machine::ApplyContext& context) {
+    machine::StoreTransaction& store = context.store();
+    if (what == "test.backup") {
+      RETURN_IF_ERROR(Exchange(fiber, /*restores=*/false, store));
+      return std::string();
+    }
+    ASSIGN_OR_RETURN(const auto backup,
+                     store.Get(fiber, Column::kPrimary, kBackup + std::string(kHubKey)));
+    if (!backup) return std::string();
+    RETURN_IF_ERROR(what == "test.wipe" ? WipeHub(fiber, store)
+                                        : Exchange(fiber, /*restores=*/true, store));
+    const bool keeps_epoch = what == "test.rollback";
+    RETURN_IF_ERROR(watch_.NoteRestore(fiber, store, context.index(), keeps_epoch ? 0 : salt));
+    if (keeps_epoch) {
+      RETURN_IF_ERROR(hub_.Load(fiber, store));
+      return std::string();
+    }
+    HubCall change;
+    change.what = "epoch";
+    change.salt = salt;
+    return hub_.Apply(fiber, Encode(change), context);
+  }
+
   HubWatch& watch_;
   const bool is_older_;  // the release that has no JSON API
   HubMachine hub_;
@@ -152,7 +176,7 @@ class HubWatch::Door final : public edge::HttpHandler {
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     if (request.path().substr(0, 6) != "/test/") return service_.Handle(fiber, request);
     HubCall call;
-    call.what = request.path() == "/test/backup" ? "test.backup" : "test.restore";
+    call.what = "test." + std::string(request.path().substr(6));
     call.salt = environment_.random.Draw("test.epoch") >> 1;
     edge::HttpResponse response;
     response.headers.Add("Content-Type", kJsonType);
@@ -362,6 +386,7 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
     auto& versions = ever_[fate.tenant].documents[fate.id].versions;
     if (fate.is_purge) {
       ++purged_;
+      purged_ids_.insert(fate.id);
       Grave& grave = graves_[{fate.tenant, fate.id}];
       grave.rev = std::max(grave.rev, fate.rev);
       grave.versions = versions.size();
@@ -405,8 +430,9 @@ absl::Status HubWatch::NoteRestore(Fiber& fiber, const machine::StoreView& view,
     last[tenant] = counts.last;
   }
   if (!IsFirst(index)) return absl::OkStatus();
-  ++restored_;
-  epochs_.push_back(epoch);
+  ++(epoch == 0 ? rolled_back_ : restored_);
+  if (epoch != 0) epochs_.push_back(epoch);
+  told_.clear();
   graves_.clear();
   for (auto& [tenant, truth] : ever_) {
     for (auto& [id, one] : truth.documents) {

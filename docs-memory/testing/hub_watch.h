@@ -24,8 +24,9 @@ class HubWatch final {
  public:
   explicit HubWatch(std::string space) : space_(std::move(space)) {}
 
-  // As ConfigureHub; and the paths "/test/backup" and "/test/restore", with which everything is put
-  // aside and comes back, under a new epoch.
+  // As ConfigureHub, with more paths. "/test/backup" copies all rows, and "/test/restore" brings
+  // them back under a new epoch. "/test/rollback" does that and keeps the epoch, as a copied
+  // directory does. "/test/wipe" keeps only the tokens and the retention policy.
   void Configure(replica::NodeOptions& options, const HubServiceOptions& service);
 
   // By tenant. Heads are not filled in.
@@ -37,6 +38,9 @@ class HubWatch final {
   const std::string& failure() const { return failure_; }
   // Whether the hub has deleted and purged the document, and nobody has begun it anew.
   bool HasPurged(const std::string& tenant, const std::string& id) const;
+  // The ids of all documents that a hub has purged, also before a restore.
+  const std::set<std::string>& purged_ids() const { return purged_ids_; }
+  uint64_t rolled_back() const { return rolled_back_; }
   uint64_t expired() const { return expired_; }
   uint64_t purged() const { return purged_; }
   uint64_t erased() const { return erased_.size(); }
@@ -103,6 +107,8 @@ class HubWatch final {
   // By tenant and id: the sequence of the last erasure; and the marks of what was there before.
   std::map<std::pair<std::string, std::string>, uint64_t> erased_;
   std::set<std::string> erased_marks_;
+  std::set<std::string> purged_ids_;
+  uint64_t rolled_back_ = 0;
   std::string failure_;
   uint64_t expired_ = 0;
   uint64_t purged_ = 0;

@@ -177,6 +177,7 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
   sync.timeout = plan_.timeout;
   sync.live_wait = plan_.live_wait;
   sync.retry_max = Seconds(2);
+  sync.missing = MissingAtHub::kUpload;
   fiber::Scope writing(environment.scheduler);
   writing.Spawn("edge.client", [&](Fiber& acting) { Act(acting, **store); });
   if (plan_.has_private) {
@@ -222,7 +223,7 @@ void SyncEdge::Watch(Fiber& fiber, Store& store, const Syncer& syncer, Beginning
     // (A replica of the hub may have told it of before the last restore.)
     const bool is_of_now = watch_.RestoresBefore(sync.epoch) == watch_.restored();
     is_quiet_ = is_calm_ && is_of_now && sync.scope != nullptr && sync.queued == 0 &&
-                syncer.status().is_caught_up;
+                !sync.reconciling && syncer.status().is_caught_up;
     noise_ = absl::StrCat(sync.queued, " queued, at ", sync.checkpoint,
                           sync.reconciling ? ", reconciling, " : ", ", requests_, " requests, ",
                           std::string(syncer.status().last_failure.message()));

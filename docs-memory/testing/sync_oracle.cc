@@ -155,8 +155,7 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     if (!mutation.ok()) return mutation.status().ToString();
     // (Before, tombstones were nobody's business; and revisions that nobody has seen were mended.)
     const bool is_progress = mutation->op == MutationOp::kSyncProgress;
-    if (mutation->op == MutationOp::kSyncEnable || mutation->op == MutationOp::kSyncRestamp ||
-        (is_progress && Says(*mutation, "restarts"))) {
+    if (mutation->op == MutationOp::kSyncEnable || mutation->op == MutationOp::kSyncRestamp) {
       newest.clear();
     }
     if (is_progress) is_reconciling = Says(*mutation, "reconciling");
@@ -171,7 +170,9 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     }
     auto& [last, is_deleted] = newest[absl::StrCat(mutation->collection, "/", KeyOf(mutation->id))];
     // (What was refused is taken back.)
-    const bool forgets = has_purges_ || has_restores_;
+    const bool forgets =
+        has_purges_ &&
+        (purged_ids_ == nullptr || purged_ids_->contains(std::string(mutation->id.ref().string())));
     // (That life may be over, too, before this store hears of it.)
     const bool may_begin_anew = forgets && is_deleted;
     const bool may_differ = forgets && is_reconciling && mutation->is_remote;
@@ -181,6 +182,13 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
         !left) {
       return absl::StrCat("at sequence ", sequence, " ", docs::ToText(mutation->id),
                           " went back from ", last.ToText(), " to ", mutation->rev.ToText());
+    }
+    // A removal has the revision of the version that it removes.
+    const bool vanishes =
+        mutation->op == MutationOp::kDelete && mutation->rev == last && !is_deleted;
+    if (vanishes && is_reconciling && refused.count(last) == 0 && !forgets && !left) {
+      return absl::StrCat("at sequence ", sequence, " ", docs::ToText(mutation->id),
+                          " vanished, although nobody deleted it");
     }
     is_deleted = mutation->op != MutationOp::kPut;
     last = mutation->rev;
@@ -279,6 +287,8 @@ std::string SyncOracle::CheckArrival(const Head& head) {
   const auto [first, is_new] = arrived_.emplace(MarkOf(head.document), head.rev);
   // Of what was copied while it was queued, each copy may have to give it another revision.
   if (is_new || copied_while_queued_.contains(first->first)) return {};
+  // MissingAtHub::kUpload gives new revisions to versions that the hub may have forgotten.
+  if (has_restores_ && has_purges_) return {};
   return absl::StrCat("applied twice: ", first->first, ", as ", first->second.ToText(), " and ",
                       head.rev.ToText());
 }

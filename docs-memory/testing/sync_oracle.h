@@ -85,7 +85,11 @@ class SyncOracle final {
   void ExpectSchemas() { has_schemas_ = true; }
   // The hub forgets what was deleted: who knew nothing of it may begin it anew.
   void ExpectPurges() { has_purges_ = true; }
-  // ... and what it had applied since the backup is lost with it.
+  // Only documents with these ids may leave a store without a deletion. The set outlives the
+  // oracle's checks.
+  void WatchPurges(const std::set<std::string>& ids) { purged_ids_ = &ids; }
+  // A restore took this version from the hub. It need not arrive again if it was replaced, or if no
+  // store has it any more; CheckStore and CheckConverged see to those that a store still shows.
   void Lost(const Head& head);
 
   uint64_t acknowledged() const { return acknowledged_.size(); }
@@ -108,6 +112,7 @@ class SyncOracle final {
   std::set<std::string> copied_while_queued_;  // marks
   std::set<std::string> lost_;
   std::set<std::string> forgiven_;
+  const std::set<std::string>* purged_ids_ = nullptr;
   bool has_restores_ = false;
   bool has_purges_ = false;
   bool has_schemas_ = false;

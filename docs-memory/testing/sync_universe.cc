@@ -94,6 +94,7 @@ class Universe final {
                  sim::OpenSimulatedRocks) {
     retains_ = traits_.Below(2) == 0 || wakes_late();
     if (retains_) oracle_.ExpectPurges();
+    oracle_.WatchPurges(watch_.purged_ids());
     if (traits_.Below(4) == 0) {
       backup_at_ = 3 + traits_.Below(10);
       restore_at_ = backup_at_ + 3 + traits_.Below(15);
@@ -181,6 +182,16 @@ class Universe final {
 
   // The operator erases documents. (Of backups, and of stores that go back, they would come back.)
   bool erases() const { return Has("docs.erases", 12587, 4) && restore_at_ == 0 && !copies(); }
+
+  // The hub comes back empty.
+  bool wipes() const { return Has("docs.wipes", 0, 3); }
+
+  // The hub is restored without a new epoch. Only stores can detect that, so nobody else takes
+  // part.
+  bool rolls_back() const {
+    return restore_at_ != 0 && !restores_often() && !wipes() && listening_ == nullptr &&
+           !has_writers();
+  }
 
   // Hub and stores have schemas, which differ and change.
   bool has_rules() const { return Has("docs.rules", 1525, 6); }
@@ -462,11 +473,13 @@ class Universe final {
       if (round == backup_at_) admin_.Insist(fiber, environment, "/test/backup", "{}");
       if (round != restore_at_) continue;
       if (restores_often()) LeaveBehind();
-      admin_.Insist(fiber, environment, "/test/restore", "{}");
+      const char* const restore = wipes() ? "/test/wipe" : "/test/restore";
+      admin_.Insist(fiber, environment, rolls_back() ? "/test/rollback" : restore, "{}");
       if (restores_often() && !is_healed_) restore_at_ = round + 2 + rare_.Below(5);
     }
     // (What a store pushed before it went back may still be under way within the hub.)
-    if (copies()) fiber.SleepFor(Seconds(20));
+    // After a rollback, a store looks quiet until its long poll ends.
+    if (copies() || rolls_back()) fiber.SleepFor(Seconds(20));
     // (What ends soon ends first.)
     for (int i = 0; i < 20 && admin_.HasEnding(fiber, environment); ++i) fiber.SleepFor(Seconds(1));
     while (!AllQuiet()) fiber.SleepFor(Milliseconds(300));
@@ -568,6 +581,8 @@ class Universe final {
     report_.expired = watch_.expired();
     report_.purged = watch_.purged();
     report_.restored = watch_.restored();
+    report_.wiped = wipes() ? watch_.restored() : 0;
+    report_.rolled_back = watch_.rolled_back();
     report_.events = listener_.events();
     report_.erased = watch_.erased();
     for (const auto& edge : edges_) report_.restamped += edge->restamped();

@@ -43,6 +43,8 @@ struct SyncUniverseReport final {
   uint64_t hub_replays = 0;  // of these, answered from a receipt
   int64_t virtual_ms = 0;
   uint64_t hash = 0;
+  uint64_t wiped = 0;        // of the restored hubs, those that were set up empty
+  uint64_t rolled_back = 0;  // hubs that were restored without a new epoch
 };
 
 // Runs the universe of that seed to its end. The stores, the syncers, HTTP in JSON and BSON, and
@@ -50,8 +52,9 @@ struct SyncUniverseReport final {
 // what the hub has, heads and bodies; every acknowledged write is at the hub or a dead letter; the
 // heads are what nothing has replaced; what was deleted and purged stays away; the hub deletes only
 // what has ended; no document of one tenant is at another's, none is where a filter keeps it away;
-// no document went back at any store; who listens to events over connections that end anywhere was
-// told all of it; and the hub's replicas are equal.
+// no document went back or vanished at any store, even if the hub was restored or wiped; who
+// listens to events over connections that end anywhere was told all of it; and the hub's replicas
+// are equal.
 SyncUniverseReport RunSyncUniverse(const SyncUniverseOptions& options);
 
 }  // namespace lockstep::docs

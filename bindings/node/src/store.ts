@@ -40,6 +40,8 @@ export interface SyncOptions {
   filter?: Document;
   /** The certificate authorities for https, instead of the system's. */
   caFile?: string;
+  /** What to do with documents that a restored hub lacks and may have deleted. Without it, the sync keeps them and fails. */
+  missing?: "upload" | "drop";
   /** Goes on in the background until stopSync or close. */
   live?: boolean;
 }

@@ -104,7 +104,7 @@ class Store:
     def sync(self, /, hub: str | list[str], token: str, *, tenant: str | None = None, live: bool = False, **options: Any) -> Document:
         """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync or close.
 
-        The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file.
+        The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file, missing.
         """
         return self._connection.run_long({"sync": hub, "token": token, **fields(tenant=tenant, live=live, **options)})
 

@@ -31,6 +31,8 @@ int main(int argc, char** argv) {
     all.expired += report.expired;
     all.purged += report.purged;
     all.restored += report.restored;
+    all.wiped += report.wiped;
+    all.rolled_back += report.rolled_back;
     all.full += report.full;
     all.spoiled += report.spoiled;
     all.replaced += report.replaced;
@@ -66,5 +68,6 @@ int main(int argc, char** argv) {
       number(all.erased), number(all.interrupted));
   std::printf("%llu writes by the JSON API, %llu of them replayed\n", number(all.hub_writes),
               number(all.hub_replays));
+  std::printf("%llu hubs wiped, %llu rolled back\n", number(all.wiped), number(all.rolled_back));
   return failures == 0 ? 0 : 1;
 }

@@ -1,0 +1,161 @@
+#include "docs-memory/sync/lost_versions.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/algorithm/container.h"
+#include "docs-memory/store/document_past.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+namespace {
+
+// An upload names this many of the versions that it replaces, besides the hub's heads, so that
+// stores that are further behind do not upload them as conflicts.
+constexpr size_t kAncestorsMax = 32;
+// An upload that names a revision of this node tells other stores of an erasure at that time.
+constexpr uint64_t kErasureNode = UINT64_MAX;
+
+class VersionComparison final {
+ public:
+  VersionComparison(const RefillRules& rules, const KnownVersions& known, const DocumentPast& past,
+                    PulledDocument& pulled)
+      : rules_(rules), known_(known), past_(past), pulled_(pulled) {
+    for (const Revision& rev : known.revs) {
+      if (rev.node == kErasureNode) {
+        erased_before_ = std::max(erased_before_, rev);
+      } else {
+        at_hub_.insert(rev);
+      }
+    }
+    for (const Head& head : pulled.heads.all) at_hub_.insert(head.rev);
+    if (!at_hub_.empty()) newest_ = *at_hub_.rbegin();
+    for (const QueuedChange& change : past.queued) {
+      if (!absl::c_linear_search(pulled.dropped, change.number)) continue;
+      at_hub_.insert(change.mutation.base);
+      at_hub_.insert(change.mutation.resolves.begin(), change.mutation.resolves.end());
+    }
+  }
+
+  bool IsMissing(const Head& head) const {
+    return !at_hub_.contains(head.rev) && head.rev > erased_before_ && !IsQueued(head.rev);
+  }
+  bool WasErased(const Head& head) const {
+    return head.rev < past_.erased && past_.confirmed.Find(head.rev) == nullptr &&
+           !IsQueued(head.rev);
+  }
+
+  // `seen`: the revisions in the local history. False: the user must decide.
+  bool PlanUploads(std::set<Revision> seen) {
+    std::erase_if(seen, [&](const Revision& rev) {
+      return past_.confirmed.Find(rev) != nullptr || IsQueued(rev) || rules_.rejected.contains(rev);
+    });
+    for (const Head& head : past_.confirmed.all) {
+      if (!IsMissing(head)) continue;
+      Edit edit = UploadOf(head, seen);
+      const bool is_visible = &head == past_.confirmed.winner() && past_.queued.empty();
+      const bool expires_early = is_visible && HubExpiredAnOlderVersion(head);
+      if (rules_.may_push && !MayHaveBeenForgotten(edit) && !expires_early) {
+        pulled_.lost.push_back(std::move(edit));
+        continue;
+      }
+      const bool is_loss = expires_early || (is_visible && WouldGoBack(head));
+      if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
+      if (rules_.missing == MissingAtHub::kRefuse || !rules_.may_push) return false;
+      Reissue(std::move(edit));
+    }
+    return true;
+  }
+
+ private:
+  bool IsQueued(const Revision& rev) const {
+    return absl::c_any_of(past_.queued,
+                          [&](const QueuedChange& change) { return change.mutation.rev == rev; });
+  }
+
+  Edit UploadOf(const Head& head, const std::set<Revision>& replaced) const {
+    Edit edit;
+    edit.head = head;
+    std::set<Revision> named;
+    for (auto rev = replaced.lower_bound(head.rev);
+         rev != replaced.begin() && named.size() < kAncestorsMax;)
+      named.insert(*--rev);
+    for (const Head& theirs : pulled_.heads.all) {
+      if (theirs.rev > head.rev || (!replaced.contains(theirs.rev) && !WasErased(theirs))) continue;
+      named.insert(theirs.rev);
+      edit.base = std::max(edit.base, theirs.rev);
+    }
+    named.erase(edit.base);
+    if (!past_.erased.none()) named.insert({past_.erased.ms, past_.erased.counter, kErasureNode});
+    edit.resolves.assign(named.begin(), named.end());
+    return edit;
+  }
+
+  // The rule by which the hub rejects a copy's change (HubPush::LatenessOf).
+  bool MayHaveBeenForgotten(const Edit& edit) const {
+    return edit.head.rev <= known_.forgotten || (edit.base.none() && edit.head.rev <= known_.grave);
+  }
+
+  bool WouldGoBack(const Head& head) const {
+    const Head* const theirs = pulled_.heads.winner();
+    return head.rev > newest_ && (!head.deleted || (theirs != nullptr && !theirs->deleted));
+  }
+
+  // The backup had a version with an expiry that `head` has extended. The hub's tombstone would
+  // win.
+  bool HubExpiredAnOlderVersion(const Head& head) const {
+    const bool is_alive =
+        !head.deleted && (head.expires_ms == 0 || head.expires_ms > rules_.hub_ms);
+    const auto later = at_hub_.upper_bound(head.rev);
+    return is_alive && later != at_hub_.end() && later != at_hub_.begin() && *later == newest_ &&
+           newest_.node == 0;
+  }
+
+  void Reissue(Edit edit) {
+    pulled_.reissue_after = std::max({edit.head.rev, newest_, known_.forgotten});
+    // The greatest possible grave stands for an erasure or for an unknown one.
+    if (known_.grave.ms != kRevisionMsMax)
+      pulled_.reissue_after = std::max(pulled_.reissue_after, known_.grave);
+    edit.resolves.push_back(std::exchange(edit.head.rev, Revision()));
+    const Head* const theirs = pulled_.heads.winner();
+    if (edit.base.none() && theirs != nullptr && theirs->deleted) edit.base = theirs->rev;
+    pulled_.lost.push_back(std::move(edit));
+  }
+
+  const RefillRules& rules_;
+  const KnownVersions& known_;
+  const DocumentPast& past_;
+  PulledDocument& pulled_;
+  std::set<Revision> at_hub_;  // versions that the hub has, or knows to be replaced
+  Revision newest_;
+  Revision erased_before_;
+};
+
+}  // namespace
+
+absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& state,
+                                               const RefillRules& rules, const KnownVersions& known,
+                                               PulledDocument& pulled) {
+  RefillVerdict verdict;
+  const CollectionInfo* const info = state.catalog->Find(pulled.collection);
+  if (info == nullptr) return verdict;
+  ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, pulled.id));
+  // An erasure that is news to the store covers every version here.
+  if (pulled.heads.erased > past.erased) return verdict;
+  VersionComparison comparison(rules, known, past, pulled);
+  if (absl::c_any_of(past.confirmed.all,
+                     [&](const Head& head) { return comparison.IsMissing(head); })) {
+    ASSIGN_OR_RETURN(std::set<Revision> seen, ReadSeenRevisions(fiber, state, *info, pulled.id));
+    verdict.is_undecided = !comparison.PlanUploads(std::move(seen));
+  }
+  if (pulled.heads.erased < past.erased) {
+    pulled.heads.erased = past.erased;
+    verdict.hub_has_erased_text = std::erase_if(pulled.heads.all, [&](const Head& head) {
+                                    return !head.deleted && comparison.WasErased(head);
+                                  }) > 0;
+  }
+  return verdict;
+}
+
+}  // namespace lockstep::docs
