@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/open_directory.h"
 #include "framework/base/check.h"
 
 namespace lockstep::disk {
@@ -27,6 +28,9 @@ absl::StatusOr<std::unique_ptr<DataDirectory>> DataDirectory::LockBlocking(
   const int fd = open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return ErrnoStatus(errno, "open", file);
   std::unique_ptr<DataDirectory> held(new DataDirectory(path, fd));
+  held->directory_ = OpenDirectory::Open(AT_FDCWD, path);
+  if (held->directory_ == nullptr) return ErrnoStatus(errno, "open", path);
+  held->counts_links_ = !IsUnlinked(fd);
   if (flock(fd, LOCK_EX | LOCK_NB) == 0) return held;
   if (errno == EWOULDBLOCK) {
     return absl::FailedPreconditionError(
@@ -38,6 +42,13 @@ absl::StatusOr<std::unique_ptr<DataDirectory>> DataDirectory::LockBlocking(
 DataDirectory::DataDirectory(std::string path, int lock_fd)
     : path_(std::move(path)), lock_fd_(lock_fd) {
   CHECK_GE(lock_fd_, 0);
+}
+
+absl::StatusOr<std::string> DataDirectory::CurrentPath() const {
+  std::string path = directory_->IsAt(path_) ? path_ : directory_->StablePath("");
+  if (!path.empty() && !(counts_links_ && IsUnlinked(lock_fd_))) return path;
+  return absl::FailedPreconditionError(
+      absl::StrCat("data directory ", path_, " was deleted or replaced while in use"));
 }
 
 DataDirectory::~DataDirectory() { close(lock_fd_); }

@@ -8,6 +8,8 @@
 
 namespace lockstep::disk {
 
+class OpenDirectory;
+
 // Holds a data directory for this process alone, by an flock on its file LOCK, which the kernel
 // releases however the process ends.
 class DataDirectory final {
@@ -20,12 +22,17 @@ class DataDirectory final {
   ~DataDirectory();
 
   const std::string& path() const { return path_; }
+  // For opening files later: path(), or another path to this directory if it has been moved.
+  // FAILED_PRECONDITION: it has been deleted or emptied. Blocks.
+  absl::StatusOr<std::string> CurrentPath() const;
 
  private:
   DataDirectory(std::string path, int lock_fd);
 
   std::string path_;
   int lock_fd_;
+  std::shared_ptr<const OpenDirectory> directory_;
+  bool counts_links_ = false;  // some FUSE file systems do not
 };
 
 }  // namespace lockstep::disk

@@ -15,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/pinned_paths.h"
 #include "disk/posix_file.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -58,24 +59,45 @@ uint64_t FreeBytes(const struct statvfs& status) { return status.f_bavail * stat
 // ramfs, tmpfs without a limit and FUSE without statfs report zero for all numbers of blocks.
 bool HasSize(const struct statvfs& status) { return status.f_blocks > 0; }
 
+bool IsLink(const PinnedPaths::Place& place) {
+  struct stat status {};
+  return fstatat(place.fd(), place.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+         S_ISLNK(status.st_mode);
+}
+
+bool IsMissing(const PinnedPaths::Place& place) {
+  struct stat status {};
+  return fstatat(place.fd(), place.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 &&
+         errno == ENOENT;
+}
+
+// A log that is linked to another disk outlives its data directory, but is useless without it.
+std::function<bool()> DeletionCheck(int fd, const PinnedPaths::Place& log_directory) {
+  if (IsLink(log_directory) || IsMissing(log_directory))
+    return [fd, log_directory] { return IsUnlinked(fd) || IsMissing(log_directory); };
+  return [fd] { return IsUnlinked(fd); };
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixDisk>> PosixDisk::OpenBlocking(runtime::Offload& offload,
                                                                    const std::string& root,
                                                                    std::string log_directory) {
-  const int fd = open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return ErrnoStatus(errno, "open", root);
-  return std::unique_ptr<PosixDisk>(new PosixDisk(offload, fd, root, std::move(log_directory)));
+  auto directory = OpenDirectory::Open(AT_FDCWD, root);
+  if (directory == nullptr) return ErrnoStatus(errno, "open", root);
+  auto paths = std::make_unique<PinnedPaths>(std::move(directory), log_directory);
+  return std::unique_ptr<PosixDisk>(
+      new PosixDisk(offload, std::move(paths), root, std::move(log_directory)));
 }
 
-PosixDisk::PosixDisk(runtime::Offload& offload, int root_fd, std::string root,
-                     std::string log_directory)
+PosixDisk::PosixDisk(runtime::Offload& offload, std::unique_ptr<PinnedPaths> paths,
+                     std::string root, std::string log_directory)
     : offload_(offload),
-      root_fd_(root_fd),
+      paths_(std::move(paths)),
       root_(std::move(root)),
       log_directory_(std::move(log_directory)) {}
 
-PosixDisk::~PosixDisk() { close(root_fd_); }
+PosixDisk::~PosixDisk() = default;
 
 absl::StatusOr<std::unique_ptr<runtime::File>> PosixDisk::Open(Fiber& fiber,
                                                                const std::string& path,
@@ -89,10 +111,17 @@ absl::StatusOr<std::unique_ptr<runtime::File>> PosixDisk::Open(Fiber& fiber,
       if (fd >= 0) close(fd);
     }
   } opened;
+  std::function<bool()> is_deleted;
   int error = 0;
   offload_.Run(fiber, Lane::kGeneral, [&] {
-    opened.fd = openat(root_fd_, at.c_str(), flags, kFileMode);
+    const auto place = paths_->NameOf(at);
+    opened.fd = openat(place.fd(), place.name.c_str(), flags, kFileMode);
     error = ErrnoIf(opened.fd < 0);
+    // Some FUSE file systems report no links for any file.
+    if (error == 0 && !IsUnlinked(opened.fd)) {
+      const std::string log = LaneOf(path) == Lane::kLog ? log_directory_ : ".";
+      is_deleted = DeletionCheck(opened.fd, paths_->NameOf(log));
+    }
     // (A hint: pages that are not written yet stay.)
     if (mode == OpenMode::kReadMedium && error == 0) {
       (void)posix_fadvise(opened.fd, 0, 0, POSIX_FADV_DONTNEED);
@@ -100,7 +129,7 @@ absl::StatusOr<std::unique_ptr<runtime::File>> PosixDisk::Open(Fiber& fiber,
   });
   RETURN_IF_ERROR(StatusOf(error, mode == OpenMode::kCreate ? "create" : "open", path));
   return std::make_unique<PosixFile>(offload_, LaneOf(path), std::exchange(opened.fd, -1),
-                                     FullPath(path));
+                                     FullPath(path), std::move(is_deleted));
 }
 
 absl::Status PosixDisk::Rename(Fiber& fiber, const std::string& from, const std::string& to) {
@@ -108,7 +137,12 @@ absl::Status PosixDisk::Rename(Fiber& fiber, const std::string& from, const std:
   const std::string at_to = Checked(to);
   int error = 0;
   offload_.Run(fiber, Lane::kGeneral, [&] {
-    error = ErrnoIf(renameat(root_fd_, at_from.c_str(), root_fd_, at_to.c_str()) != 0);
+    const auto source = paths_->NameOf(at_from);
+    const auto target = paths_->NameOf(at_to);
+    error =
+        ErrnoIf(renameat(source.fd(), source.name.c_str(), target.fd(), target.name.c_str()) != 0);
+    paths_->Forget(at_from);
+    paths_->Forget(at_to);
   });
   return StatusOf(error, "rename", from);
 }
@@ -116,15 +150,21 @@ absl::Status PosixDisk::Rename(Fiber& fiber, const std::string& from, const std:
 absl::Status PosixDisk::Remove(Fiber& fiber, const std::string& path) {
   const std::string at = Checked(path);
   int error = 0;
-  offload_.Run(fiber, Lane::kGeneral,
-               [&] { error = ErrnoIf(unlinkat(root_fd_, at.c_str(), 0) != 0); });
+  offload_.Run(fiber, Lane::kGeneral, [&] {
+    const auto place = paths_->NameOf(at);
+    error = ErrnoIf(unlinkat(place.fd(), place.name.c_str(), 0) != 0);
+    paths_->Forget(at);
+  });
   return StatusOf(error, "remove", path);
 }
 
 absl::Status PosixDisk::CreateDirectory(Fiber& fiber, const std::string& path) {
   const std::string at = Checked(path);
   int error = 0;
-  offload_.Run(fiber, Lane::kGeneral, [&] { error = CreateDirectories(root_fd_, at); });
+  offload_.Run(fiber, Lane::kGeneral, [&] {
+    const auto place = paths_->NameOf(at);
+    error = CreateDirectories(place.fd(), place.name);
+  });
   return StatusOf(error, "create directory", path);
 }
 
@@ -132,14 +172,21 @@ absl::Status PosixDisk::RemoveDirectory(Fiber& fiber, const std::string& path) {
   const std::string at = Checked(path);
   CHECK_NE(at, ".") << "the data directory itself stays";
   int error = 0;
-  offload_.Run(fiber, Lane::kGeneral, [&] { error = RemoveTree(root_fd_, at); });
+  offload_.Run(fiber, Lane::kGeneral, [&] {
+    const auto place = paths_->NameOf(at);
+    error = RemoveTree(place.fd(), place.name);
+    paths_->Forget(at);
+  });
   return StatusOf(error, "remove directory", path);
 }
 
 absl::Status PosixDisk::SyncDirectory(Fiber& fiber, const std::string& path) {
   const std::string at = Checked(path);
   int error = 0;
-  offload_.Run(fiber, Lane::kGeneral, [&] { error = SyncDirectoryAt(root_fd_, at); });
+  offload_.Run(fiber, Lane::kGeneral, [&] {
+    const auto place = paths_->Inside(at);
+    error = SyncDirectoryAt(place.fd(), place.name);
+  });
   return StatusOf(error, "sync directory", path);
 }
 
@@ -148,7 +195,8 @@ absl::StatusOr<std::vector<std::string>> PosixDisk::List(Fiber& fiber, const std
   std::vector<std::string> names;
   int error = 0;
   offload_.Run(fiber, Lane::kGeneral, [&] {
-    error = ListNames(root_fd_, at, names);
+    const auto place = paths_->Inside(at);
+    error = ListNames(place.fd(), place.name, names);
     std::sort(names.begin(), names.end());
   });
   RETURN_IF_ERROR(StatusOf(error, "list", path));
@@ -160,7 +208,8 @@ absl::StatusOr<bool> PosixDisk::Exists(Fiber& fiber, const std::string& path) {
   int error = 0;
   offload_.Run(fiber, Lane::kGeneral, [&] {
     struct stat status {};
-    error = ErrnoIf(fstatat(root_fd_, at.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0);
+    const auto place = paths_->NameOf(at);
+    error = ErrnoIf(fstatat(place.fd(), place.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0);
   });
   if (error == ENOENT || error == ENOTDIR) return false;
   RETURN_IF_ERROR(StatusOf(error, "stat", path));
@@ -171,13 +220,11 @@ absl::StatusOr<runtime::Space> PosixDisk::FreeSpace(Fiber& fiber) {
   struct statvfs status {};
   int error = 0;
   offload_.Run(fiber, Lane::kGeneral, [&] {
-    error = ErrnoIf(fstatvfs(root_fd_, &status) != 0);
+    error = ErrnoIf(fstatvfs(paths_->NameOf(".").fd(), &status) != 0);
     // The log may be linked to a disk of its own: the one that is full first counts.
-    struct stat log {};
     struct statvfs of_log {};
-    const bool is_elsewhere =
-        fstatat(root_fd_, log_directory_.c_str(), &log, AT_SYMLINK_NOFOLLOW) == 0 &&
-        S_ISLNK(log.st_mode) && statvfs(FullPath(log_directory_).c_str(), &of_log) == 0;
+    const bool is_elsewhere = IsLink(paths_->NameOf(log_directory_)) &&
+                              fstatvfs(paths_->Inside(log_directory_).fd(), &of_log) == 0;
     if (!is_elsewhere || !HasSize(of_log)) return;
     if (!HasSize(status) || FreeBytes(of_log) < FreeBytes(status)) status = of_log;
   });

@@ -10,11 +10,14 @@
 
 namespace lockstep::disk {
 
+class PinnedPaths;
+
 // The operating system's files below one directory, through Offload; owns no thread.
 //
 // Paths are relative and have no ".." (CHECKed); "" and "." are the directory itself. Lane::kLog
 // is for WriteAndSync of files below `log_directory` alone: the log's batches wait neither for the
 // preparation of its next segment nor for changes of names.
+// The disk follows its directories if they are moved. Once they are deleted, WriteAndSync fails.
 // Owned by the composer; outlives its files.
 class PosixDisk final : public runtime::Disk {
  public:
@@ -38,7 +41,8 @@ class PosixDisk final : public runtime::Disk {
   absl::StatusOr<runtime::Space> FreeSpace(Fiber& fiber) override;
 
  private:
-  PosixDisk(runtime::Offload& offload, int root_fd, std::string root, std::string log_directory);
+  PosixDisk(runtime::Offload& offload, std::unique_ptr<PinnedPaths> paths, std::string root,
+            std::string log_directory);
 
   runtime::Lane LaneOf(const std::string& path) const;
   // For messages.
@@ -47,7 +51,7 @@ class PosixDisk final : public runtime::Disk {
   absl::Status StatusOf(int error, const char* what, const std::string& path) const;
 
   runtime::Offload& offload_;
-  int root_fd_;
+  const std::unique_ptr<PinnedPaths> paths_;
   std::string root_;
   std::string log_directory_;
 };

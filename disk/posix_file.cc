@@ -38,8 +38,13 @@ ssize_t ReadAll(int fd, uint64_t offset, absl::Span<char> into) {
 
 }  // namespace
 
-PosixFile::PosixFile(runtime::Offload& offload, runtime::Lane lane, int fd, std::string path)
-    : offload_(offload), lane_(lane), fd_(fd), path_(std::move(path)) {
+PosixFile::PosixFile(runtime::Offload& offload, runtime::Lane lane, int fd, std::string path,
+                     std::function<bool()> is_deleted)
+    : offload_(offload),
+      lane_(lane),
+      fd_(fd),
+      path_(std::move(path)),
+      is_deleted_(std::move(is_deleted)) {
   CHECK_GE(fd_, 0);
 }
 
@@ -75,10 +80,17 @@ absl::Status PosixFile::WriteAndSync(Fiber& fiber, uint64_t offset, absl::string
   const uint64_t from = std::min(std::exchange(unsynced_from_, UINT64_MAX), offset);
   int write_error = 0;
   int sync_error = 0;
+  bool is_deleted = false;
   offload_.Run(fiber, lane_, [&] {
     write_error = WriteAll(offset, data);
     if (write_error == 0) sync_error = Sync();
+    is_deleted = is_deleted_ && is_deleted_();
   });
+  if (is_deleted) {
+    sync_failure_ = absl::FailedPreconditionError(
+        "write " + path_ + ": the file or its data directory was deleted while in use");
+    return sync_failure_;
+  }
   if (write_error == 0) return AfterSync(sync_error, from);
   unsynced_from_ = std::min(unsynced_from_, from);
   return ErrnoStatus(write_error, "write", path_);

@@ -1,6 +1,7 @@
 #ifndef LOCKSTEP_DISK_POSIX_FILE_H_
 #define LOCKSTEP_DISK_POSIX_FILE_H_
 
+#include <functional>
 #include <string>
 
 #include "framework/runtime/disk.h"
@@ -18,8 +19,10 @@ namespace lockstep::disk {
 // since the last good one ends that (docs/decisions/0037-want-of-space-at-a-data-sync.md).
 class PosixFile final : public runtime::File {
  public:
-  // Takes over `fd`; `lane` is for WriteAndSync.
-  PosixFile(runtime::Offload& offload, runtime::Lane lane, int fd, std::string path);
+  // Takes over `fd`; `lane` is for WriteAndSync. That call fails with FAILED_PRECONDITION if
+  // `is_deleted` returns true after the sync.
+  PosixFile(runtime::Offload& offload, runtime::Lane lane, int fd, std::string path,
+            std::function<bool()> is_deleted = nullptr);
   PosixFile(const PosixFile&) = delete;
   PosixFile& operator=(const PosixFile&) = delete;
   ~PosixFile() override;
@@ -42,6 +45,7 @@ class PosixFile final : public runtime::File {
   runtime::Lane lane_;
   int fd_;
   std::string path_;
+  const std::function<bool()> is_deleted_;
   absl::Status sync_failure_;
   uint64_t unsynced_from_ = UINT64_MAX;  // the lowest offset written since the last good sync
   uint64_t lost_from_ = UINT64_MAX;      // the same of syncs that found no space

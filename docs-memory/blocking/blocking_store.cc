@@ -87,8 +87,9 @@ class BlockingStore::Core final : public StateObserver {
     auto shown = std::make_shared<ReadState>(*state);
     shown->view = row_cache_.Over(state->view, version);
     if (vectors_ == nullptr) {
-      vectors_ = std::make_unique<VectorIndexes>(GraphFiles(directory_->path(), directory_->keys()),
-                                                 [this] { return this->state(); });
+      vectors_ =
+          std::make_unique<VectorIndexes>(GraphFiles(directory_->stable_path(), directory_->keys()),
+                                          [this] { return this->state(); });
     }
     shown->vectors = vectors_.get();
     {

@@ -1,6 +1,8 @@
 // Changing the keys of a store that nobody has open.
 #include "docs-memory/store/rekey.h"
 
+#include <fcntl.h>
+
 #include <functional>
 #include <set>
 #include <utility>
@@ -51,12 +53,15 @@ absl::Status BlockingStore::Rekey(const std::string& directory, const BlockingOp
                                   const std::function<void(uint64_t, uint64_t)>& progress) {
   RETURN_IF_ERROR(CheckPassphrase(options));
   ASSIGN_OR_RETURN(const net::UniqueFd lock, LockForTool(directory));
+  // The rows are opened several times, and the directory may be moved in between.
+  const auto opened = disk::OpenDirectory::Open(AT_FDCWD, directory);
+  const std::string stable = opened != nullptr ? opened->StablePath(directory) : directory;
   return RunInDirectory(directory, options, [&](Fiber& fiber, runtime::Environment& environment) {
-    RealRowsFiles rows(directory + "/" + kRowsName, options, environment, progress);
+    RealRowsFiles rows(stable + "/" + kRowsName, options, environment, progress);
     RETURN_IF_ERROR(
         RekeyStore(fiber, environment, rows, kKeysName, *options.passphrase, options.store));
     // Graphs of vector indexes are sealed with the old key. They are built again when needed.
-    GraphFiles(directory, nullptr).KeepOnly({});
+    GraphFiles(stable, nullptr).KeepOnly({});
     return absl::OkStatus();
   });
 }

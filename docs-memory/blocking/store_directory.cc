@@ -35,30 +35,30 @@ absl::StatusOr<std::unique_ptr<StoreDirectory>> StoreDirectory::Open(
   std::error_code error;
   opened->path_ = std::filesystem::absolute(path, error);
   if (error) return disk::ErrnoStatus(error.value(), "open", path);
-  opened->directory_ = net::UniqueFd(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!opened->directory_.valid()) return disk::ErrnoStatus(errno, "open", path);
-  if (mkdirat(opened->directory_.get(), kShareName, S_IRWXU) != 0 && errno != EEXIST)
+  opened->directory_ = disk::OpenDirectory::Open(AT_FDCWD, path);
+  if (opened->directory_ == nullptr) return disk::ErrnoStatus(errno, "open", path);
+  if (mkdirat(opened->directory_->fd(), kShareName, S_IRWXU) != 0 && errno != EEXIST)
     return disk::ErrnoStatus(errno, "create directory", path + "/" + kShareName);
+  opened->share_ = disk::OpenDirectory::Open(opened->directory_->fd(), kShareName);
+  if (opened->share_ == nullptr) return disk::ErrnoStatus(errno, "open", path + "/" + kShareName);
   // RocksDB ends its threads in a static destructor. Creating it now makes it outlive a static or
   // an exit handler that closes this store, even if the store takes over later.
   store::RealEnv();
   return opened;
 }
 
-bool StoreDirectory::IsAt(const std::string& path) const {
-  struct stat ours = {};
-  struct stat named = {};
-  return fstat(directory_.get(), &ours) == 0 && stat(path.c_str(), &named) == 0 &&
-         ours.st_dev == named.st_dev && ours.st_ino == named.st_ino;
+absl::Status StoreDirectory::CheckInPlace() const {
+  if (directory_->IsAt(path_) && share_->IsAt(path_ + "/" + kShareName)) return absl::OkStatus();
+  return absl::NotFoundError(path_ +
+                             " was moved or removed while the store was open: open it again");
 }
 
 absl::StatusOr<bool> StoreDirectory::TryLock() {
-  if (!IsAt(path_))
-    return absl::NotFoundError(path_ +
-                               " was moved or removed while the store was open: open it again");
+  RETURN_IF_ERROR(CheckInPlace());
   const std::string name = path_ + "/" + kLockName;
-  net::UniqueFd lock = net::UniqueFd::CloseOnFork(
-      [&] { return open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR); });
+  net::UniqueFd lock = net::UniqueFd::CloseOnFork([&] {
+    return openat(directory_->fd(), kLockName, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  });
   if (!lock.valid()) return disk::ErrnoStatus(errno, "open", name);
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK) return false;
@@ -70,13 +70,13 @@ absl::StatusOr<bool> StoreDirectory::TryLock() {
 
 // The path of a socket has at most 107 bytes. The one through /proc is short for every directory.
 runtime::Address StoreDirectory::address() const {
-  const std::string short_path = absl::StrCat("/proc/self/fd/", directory_.get());
-  return absl::StrCat(net::kUnixPrefix, IsAt(short_path) ? short_path : path_, "/", kSocketName);
+  return absl::StrCat(net::kUnixPrefix, share_->StablePath(path_ + "/" + kShareName), "/",
+                      std::filesystem::path(kSocketName).filename().string());
 }
 
 // Deriving a key from the passphrase is slow on purpose, so it is repeated only for a changed file.
 absl::StatusOr<const runtime::Cipher*> StoreDirectory::OpenKeys(Fiber& fiber) {
-  std::string file = disk::ReadTextFileBlocking(path_ + "/" + kKeysName).value_or("");
+  std::string file = disk::ReadTextFileBlocking(stable_path() + "/" + kKeysName).value_or("");
   if (keys_ != nullptr && file == keys_file_) return keys_.get();
   ASSIGN_OR_RETURN(const bool exists, environment_.disk.Exists(fiber, kRowsName));
   ASSIGN_OR_RETURN(keys_, Keyring::ForStore(fiber, environment_, kKeysName, options_.passphrase,
@@ -89,12 +89,13 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
     Fiber& fiber, const runtime::Cipher* keys) {
   // The disk creates it for its owner only. RocksDB would let other users read the documents.
   RETURN_IF_ERROR(environment_.disk.CreateDirectory(fiber, kRowsName));
+  RETURN_IF_ERROR(CheckInPlace());
   auto rows =
       store::RocksStore::Open(fiber, RowsOf(path_ + "/" + kRowsName, options_, environment_, keys));
   if (options_.on_rows_opened) options_.on_rows_opened();
   if (!absl::StrContains(rows.status().message(), "/LOCK: ")) {
     // This process is the only host, so whatever has the socket's name is stale.
-    if (rows.ok()) unlinkat(directory_.get(), kSocketName, 0);
+    if (rows.ok()) unlinkat(directory_->fd(), kSocketName, 0);
     return rows;
   }
   return Error(

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "disk/open_directory.h"
 #include "docs-memory/blocking/blocking_store.h"
 #include "docs-memory/share/shared_store.h"
 #include "net/unique_fd.h"
@@ -30,6 +31,8 @@ class StoreDirectory final : public share::Directory {
                                                               runtime::Environment& environment);
 
   const std::string& path() const { return path_; }
+  // Leads to the store even after it has been moved.
+  std::string stable_path() const { return directory_->StablePath(path_); }
   // What OpenKeys returned last.
   const runtime::Cipher* keys() const { return keys_.get(); }
 
@@ -43,12 +46,13 @@ class StoreDirectory final : public share::Directory {
  private:
   StoreDirectory(const BlockingOptions& options, runtime::Environment& environment)
       : options_(options), environment_(environment) {}
-  bool IsAt(const std::string& path) const;
+  absl::Status CheckInPlace() const;
 
   const BlockingOptions& options_;
   runtime::Environment& environment_;
   std::string path_;  // absolute: the process may change its directory before it takes over
-  net::UniqueFd directory_;
+  std::shared_ptr<const disk::OpenDirectory> directory_;
+  std::shared_ptr<const disk::OpenDirectory> share_;
   net::UniqueFd lock_;
   std::unique_ptr<const Keyring> keys_;
   std::string keys_file_;  // the bytes that keys_ came from

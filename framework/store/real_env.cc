@@ -2,18 +2,24 @@
 
 #include <rocksdb/env.h>
 
+#include <utility>
+
+#include "framework/store/pinned_files.h"
+
 namespace lockstep::store {
 
 namespace {
 
 class Lock final : public HeldFiles {
  public:
-  explicit Lock(rocksdb::FileLock* lock) : lock_(lock) {}
+  Lock(std::unique_ptr<rocksdb::Env> env, rocksdb::FileLock* lock)
+      : env_(std::move(env)), lock_(lock) {}
   Lock(const Lock&) = delete;
   Lock& operator=(const Lock&) = delete;
-  ~Lock() override { (void)RealEnv()->UnlockFile(lock_); }
+  ~Lock() override { (void)env_->UnlockFile(lock_); }
 
  private:
+  const std::unique_ptr<rocksdb::Env> env_;
   rocksdb::FileLock* lock_;
 };
 
@@ -23,9 +29,10 @@ rocksdb::Env* RealEnv() { return rocksdb::Env::Default(); }
 
 absl::StatusOr<std::unique_ptr<HeldFiles>> HoldFiles(const std::string& path) {
   rocksdb::FileLock* lock = nullptr;
-  const rocksdb::Status locked = RealEnv()->LockFile(path + "/LOCK", &lock);
-  if (!locked.ok()) return absl::UnavailableError(locked.ToString());
-  return std::make_unique<Lock>(lock);
+  std::unique_ptr<rocksdb::Env> env = PinnedEnv(path);
+  const rocksdb::Status locked = env->LockFile(path + "/LOCK", &lock);
+  if (!locked.ok()) return absl::UnavailableError(WithDirectoryNames(locked.ToString()));
+  return std::make_unique<Lock>(std::move(env), lock);
 }
 
 }  // namespace lockstep::store

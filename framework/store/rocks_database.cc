@@ -17,6 +17,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
+#include "framework/store/pinned_files.h"
 #include "framework/store/plain_files.h"
 #include "framework/store/rocks_env.h"
 #include "framework/store/rocks_options.h"
@@ -51,6 +52,12 @@ rocksdb::Status CompactRangeTombstones(const Database& database) {
     if (!status.ok()) return status;
   }
   return rocksdb::Status::OK();
+}
+
+rocksdb::Env& Pinned(const RocksStoreOptions& options, Database& database) {
+  if (options.env != RealEnv()) return *options.env;
+  database.pinned = PinnedEnv(options.path);
+  return *database.pinned;
 }
 
 // Files on `base` of which every byte is checked when it is read. (What is sealed is.)
@@ -108,7 +115,7 @@ Database::~Database() {
 // creates. A simulated env refuses OPTIONS files itself, so the light profile needs no wrapper.
 absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) {
   rocksdb::Options rocks = ToRocksOptions(options);
-  database.plain = WithPlainErrors(*options.env);
+  database.plain = WithPlainErrors(Pinned(options, database));
   rocks.env = database.plain.get();
   if (options.profile == RocksProfile::kProduction) {
     database.env = WithoutOptionsFiles(*rocks.env);
@@ -153,7 +160,7 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
 absl::StatusOr<std::unique_ptr<Database>> OpenToRead(const RocksStoreOptions& options) {
   auto database = std::make_unique<Database>();
   rocksdb::Options rocks = ToRocksOptions(options);
-  database->plain = WithPlainErrors(*options.env);
+  database->plain = WithPlainErrors(Pinned(options, *database));
   rocks.env = Checked(options, database->plain.get(), *database);
   database->memory = rocks.write_buffer_manager;
   database->errors = WatchErrors().errors;  // there are none

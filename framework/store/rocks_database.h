@@ -25,6 +25,7 @@ struct Database final {
   Database& operator=(const Database&) = delete;
   ~Database();
 
+  std::unique_ptr<rocksdb::Env> pinned;   // null unless the files are real
   std::unique_ptr<rocksdb::Env> plain;    // outlives what follows
   std::unique_ptr<rocksdb::Env> env;      // the same
   std::unique_ptr<rocksdb::Env> checked;  // outlives db

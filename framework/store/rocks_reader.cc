@@ -11,6 +11,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/mutants.h"
+#include "framework/store/pinned_files.h"
 #include "framework/store/prefetch.h"
 #include "framework/store/rocks_errors.h"
 
@@ -61,7 +62,7 @@ rocksdb::Slice ToSlice(std::string_view bytes) { return {bytes.data(), bytes.siz
 
 absl::Status FromRocks(const rocksdb::Status& status) {
   if (status.ok()) return absl::OkStatus();
-  const std::string text = absl::StrCat("rocksdb: ", status.ToString());
+  const std::string text = absl::StrCat("rocksdb: ", WithDirectoryNames(status.ToString()));
   if (status.IsCorruption()) return absl::DataLossError(text);
   if (IsOutOfSpace(status) || status.IsIncomplete() || status.IsBusy()) {
     return absl::ResourceExhaustedError(text);

@@ -95,12 +95,27 @@ void ReadRules() {
   }
 }
 
+// Stores reach their files through /proc/self/fd/N, and rules name the directory.
+const char* WithDirectoryName(const char* path, char* buffer, size_t size) {
+  int fd = 0;
+  int end = 0;
+  if (sscanf(path, "/proc/self/fd/%d%n", &fd, &end) != 1) return path;
+  char link[32];
+  snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+  const long length = syscall(SYS_readlinkat, AT_FDCWD, link, buffer, size / 2);
+  if (length <= 0) return path;
+  snprintf(buffer + length, size / 2, "%s", path + end);
+  return buffer;
+}
+
 // The errno with which the call has to fail; 0: it may go on.
 int FailureOf(const char* call, const char* path) {
   if (getenv("FAILING_FILES") == nullptr) return 0;
   pthread_mutex_lock(&rules_mutex);
   const int kept = errno;
   ReadRules();
+  char resolved[8192];
+  path = WithDirectoryName(path, resolved, sizeof(resolved));
   errno = kept;
   int error = 0;
   for (int i = 0; i < rule_count && error == 0; ++i) {

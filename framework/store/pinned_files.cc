@@ -1,0 +1,211 @@
+#include "framework/store/pinned_files.h"
+
+#include <fcntl.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+namespace lockstep::store {
+namespace {
+
+using rocksdb::FileOptions;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+
+constexpr std::string_view kDescriptorPaths = "/proc/self/fd/";
+
+using Inode = std::pair<dev_t, ino_t>;
+
+std::optional<Inode> InodeAt(int at_fd, const std::string& path) {
+  struct stat status = {};
+  if (fstatat(at_fd, path.c_str(), &status, AT_EMPTY_PATH) != 0) return std::nullopt;
+  return Inode(status.st_dev, status.st_ino);
+}
+
+struct DirectoryPin final {
+  explicit DirectoryPin(int descriptor) : fd(descriptor) {}
+  DirectoryPin(const DirectoryPin&) = delete;
+  DirectoryPin& operator=(const DirectoryPin&) = delete;
+  ~DirectoryPin() { close(fd); }
+
+  const int fd;
+  const std::optional<Inode> inode = InodeAt(fd, "");
+  const std::string path = std::string(kDescriptorPaths) + std::to_string(fd);
+  const bool has_path = InodeAt(AT_FDCWD, path) == inode;
+};
+
+// RocksDB detects a second opening within a process by the lock file's path, so all users of a
+// directory share one descriptor. Null: see errno.
+std::shared_ptr<const DirectoryPin> PinDirectory(const std::string& path) {
+  struct Pins final {
+    std::mutex mutex;
+    std::map<std::optional<Inode>, std::weak_ptr<const DirectoryPin>> by_inode;
+  };
+  static auto* const pins = new Pins;  // stores may close in exit handlers
+  const int fd = open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return nullptr;
+  auto pin = std::make_shared<const DirectoryPin>(fd);
+  const std::lock_guard lock(pins->mutex);
+  std::erase_if(pins->by_inode, [](const auto& one) { return one.second.expired(); });
+  if (auto shared = pins->by_inode[pin->inode].lock()) return shared;
+  pins->by_inode[pin->inode] = pin;
+  return pin;
+}
+
+class PinnedFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit PinnedFiles(const std::string& directory)
+      : FileSystemWrapper(RealEnv()->GetFileSystem()),
+        directory_(directory.substr(0, directory.find_last_not_of('/') + 1)),
+        pin_(PinDirectory(directory)) {}
+  const char* Name() const override { return "PinnedFiles"; }
+
+  // DB::Open calls this before it writes a file or starts a background job.
+  IOStatus CreateDirIfMissing(const std::string& name, const IOOptions& options,
+                              IODebugContext* debug) override {
+    IOStatus created = target()->CreateDirIfMissing(Resolve(name), options, debug);
+    if (!created.ok() || pin_ != nullptr) return created;
+    pin_ = PinDirectory(directory_);
+    return pin_ != nullptr ? created : IOStatus::IOError(directory_, std::strerror(errno));
+  }
+
+  IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
+                             std::unique_ptr<rocksdb::FSSequentialFile>* result,
+                             IODebugContext* debug) override {
+    return target()->NewSequentialFile(Resolve(name), options, result, debug);
+  }
+  IOStatus NewRandomAccessFile(const std::string& name, const FileOptions& options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
+                               IODebugContext* debug) override {
+    return target()->NewRandomAccessFile(Resolve(name), options, result, debug);
+  }
+  IOStatus NewWritableFile(const std::string& name, const FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* result,
+                           IODebugContext* debug) override {
+    return target()->NewWritableFile(Resolve(name), options, result, debug);
+  }
+  IOStatus ReopenWritableFile(const std::string& name, const FileOptions& options,
+                              std::unique_ptr<rocksdb::FSWritableFile>* result,
+                              IODebugContext* debug) override {
+    return target()->ReopenWritableFile(Resolve(name), options, result, debug);
+  }
+  IOStatus ReuseWritableFile(const std::string& name, const std::string& other,
+                             const FileOptions& options,
+                             std::unique_ptr<rocksdb::FSWritableFile>* result,
+                             IODebugContext* debug) override {
+    return target()->ReuseWritableFile(Resolve(name), Resolve(other), options, result, debug);
+  }
+  IOStatus NewRandomRWFile(const std::string& name, const FileOptions& options,
+                           std::unique_ptr<rocksdb::FSRandomRWFile>* result,
+                           IODebugContext* debug) override {
+    return target()->NewRandomRWFile(Resolve(name), options, result, debug);
+  }
+  IOStatus NewDirectory(const std::string& name, const IOOptions& options,
+                        std::unique_ptr<rocksdb::FSDirectory>* result,
+                        IODebugContext* debug) override {
+    return target()->NewDirectory(Resolve(name), options, result, debug);
+  }
+  IOStatus FileExists(const std::string& name, const IOOptions& options,
+                      IODebugContext* debug) override {
+    return target()->FileExists(Resolve(name), options, debug);
+  }
+  IOStatus GetChildren(const std::string& name, const IOOptions& options,
+                       std::vector<std::string>* result, IODebugContext* debug) override {
+    return target()->GetChildren(Resolve(name), options, result, debug);
+  }
+  IOStatus GetChildrenFileAttributes(const std::string& name, const IOOptions& options,
+                                     std::vector<rocksdb::FileAttributes>* result,
+                                     IODebugContext* debug) override {
+    return target()->GetChildrenFileAttributes(Resolve(name), options, result, debug);
+  }
+  IOStatus DeleteFile(const std::string& name, const IOOptions& options,
+                      IODebugContext* debug) override {
+    return target()->DeleteFile(Resolve(name), options, debug);
+  }
+  IOStatus Truncate(const std::string& name, size_t size, const IOOptions& options,
+                    IODebugContext* debug) override {
+    return target()->Truncate(Resolve(name), size, options, debug);
+  }
+  IOStatus CreateDir(const std::string& name, const IOOptions& options,
+                     IODebugContext* debug) override {
+    return target()->CreateDir(Resolve(name), options, debug);
+  }
+  IOStatus DeleteDir(const std::string& name, const IOOptions& options,
+                     IODebugContext* debug) override {
+    return target()->DeleteDir(Resolve(name), options, debug);
+  }
+  IOStatus GetFileSize(const std::string& name, const IOOptions& options, uint64_t* result,
+                       IODebugContext* debug) override {
+    return target()->GetFileSize(Resolve(name), options, result, debug);
+  }
+  IOStatus GetFileModificationTime(const std::string& name, const IOOptions& options,
+                                   uint64_t* result, IODebugContext* debug) override {
+    return target()->GetFileModificationTime(Resolve(name), options, result, debug);
+  }
+  IOStatus NumFileLinks(const std::string& name, const IOOptions& options, uint64_t* result,
+                        IODebugContext* debug) override {
+    return target()->NumFileLinks(Resolve(name), options, result, debug);
+  }
+  IOStatus GetFreeSpace(const std::string& name, const IOOptions& options, uint64_t* result,
+                        IODebugContext* debug) override {
+    return target()->GetFreeSpace(Resolve(name), options, result, debug);
+  }
+  IOStatus IsDirectory(const std::string& name, const IOOptions& options, bool* result,
+                       IODebugContext* debug) override {
+    return target()->IsDirectory(Resolve(name), options, result, debug);
+  }
+  IOStatus RenameFile(const std::string& name, const std::string& other, const IOOptions& options,
+                      IODebugContext* debug) override {
+    return target()->RenameFile(Resolve(name), Resolve(other), options, debug);
+  }
+  IOStatus LinkFile(const std::string& name, const std::string& other, const IOOptions& options,
+                    IODebugContext* debug) override {
+    return target()->LinkFile(Resolve(name), Resolve(other), options, debug);
+  }
+  IOStatus LockFile(const std::string& name, const IOOptions& options, rocksdb::FileLock** result,
+                    IODebugContext* debug) override {
+    return target()->LockFile(Resolve(name), options, result, debug);
+  }
+
+ private:
+  std::string Resolve(const std::string& name) const {
+    if (pin_ == nullptr || (name != directory_ && !name.starts_with(directory_ + "/"))) return name;
+    if (!pin_->has_path && InodeAt(AT_FDCWD, directory_) == pin_->inode) return name;
+    return pin_->path + name.substr(directory_.size());
+  }
+
+  const std::string directory_;
+  std::shared_ptr<const DirectoryPin> pin_;
+};
+
+}  // namespace
+
+std::unique_ptr<rocksdb::Env> PinnedEnv(const std::string& directory) {
+  return rocksdb::NewCompositeEnv(std::make_shared<PinnedFiles>(directory));
+}
+
+std::string WithDirectoryNames(std::string message) {
+  for (size_t at = message.find(kDescriptorPaths); at != message.npos;
+       at = message.find(kDescriptorPaths, at + 1)) {
+    const size_t size = message.find_first_not_of("0123456789", at + kDescriptorPaths.size()) - at;
+    std::error_code error;
+    const std::string name = std::filesystem::read_symlink(message.substr(at, size), error);
+    if (error) continue;
+    message.replace(at, size, name);
+    at += name.size();
+  }
+  return message;
+}
+
+}  // namespace lockstep::store
