@@ -107,8 +107,10 @@ net::NodeOptions RuntimeOptions(const ServePlan& plan, const net::JsonTrace::Opt
 }
 
 // For stores that nobody has open.
-replica::StoreReader ReaderOfStores(const std::string& data_dir) {
-  const auto options_for = [data_dir](const std::string& path) {
+replica::StoreReader ReaderOfStores(const disk::DataDirectory& held) {
+  const auto options_for =
+      [&held](const std::string& path) -> absl::StatusOr<store::RocksStoreOptions> {
+    ASSIGN_OR_RETURN(const std::string data_dir, held.CurrentPath());
     store::RocksStoreOptions rocks;
     rocks.env = store::RealEnv();
     rocks.path = absl::StrCat(data_dir, "/", path);
@@ -116,23 +118,27 @@ replica::StoreReader ReaderOfStores(const std::string& data_dir) {
   };
   replica::StoreReader reader;
   reader.examine = [options_for](Fiber& fiber, runtime::Environment& environment,
-                                 const std::string& path) {
+                                 const std::string& path) -> absl::Status {
+    ASSIGN_OR_RETURN(const auto rocks, options_for(path));
     absl::Status found;
     environment.offload.Run(fiber, runtime::Lane::kGeneral,
-                            [&] { found = store::RocksStore::Examine(options_for(path)); });
+                            [&] { found = store::RocksStore::Examine(rocks); });
     return found;
   };
-  reader.open = [options_for](Fiber& fiber, runtime::Environment& environment,
-                              const std::string& path) {
+  reader.open =
+      [options_for](
+          Fiber& fiber, runtime::Environment& environment,
+          const std::string& path) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
+    ASSIGN_OR_RETURN(const auto rocks, options_for(path));
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> opened;
     environment.offload.Run(fiber, runtime::Lane::kGeneral,
-                            [&] { opened = store::RocksStore::OpenReadOnly(options_for(path)); });
+                            [&] { opened = store::RocksStore::OpenReadOnly(rocks); });
     return opened;
   };
   return reader;
 }
 
-replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
+replica::NodeOptions ReplicaOptions(const ServePlan& plan, const disk::DataDirectory& held) {
   replica::NodeOptions options = replica::ToNodeOptions(plan.config);
   if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
   if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
@@ -142,8 +148,11 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
   } else {
     system::Configure(options, kv::Prepare(options, plan.kv, plan.config));
   }
-  options.open_store = [data_dir = plan.data_dir](Fiber& fiber, runtime::Environment& environment,
-                                                  const std::string& directory) {
+  options.open_store =
+      [&held](
+          Fiber& fiber, runtime::Environment& environment,
+          const std::string& directory) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
+    ASSIGN_OR_RETURN(const std::string data_dir, held.CurrentPath());
     store::RocksStoreOptions rocks;
     rocks.env = store::RealEnv();
     rocks.path = absl::StrCat(data_dir, "/", directory, "/state");
@@ -151,7 +160,7 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan) {
     rocks.trace = &environment.trace;
     return store::RocksStore::Open(fiber, rocks);
   };
-  options.store_reader = ReaderOfStores(plan.data_dir);
+  options.store_reader = ReaderOfStores(held);
   ReportReadiness(options);
   return options;
 }
@@ -225,7 +234,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
   if (!logs.advice.empty()) {
     trace.Emit(runtime::TraceLevel::kWarning, "serve.log_stays", {{"advice", logs.advice}});
   }
-  const replica::NodeOptions options = ReplicaOptions(plan);
+  const replica::NodeOptions options = ReplicaOptions(plan, *directory);
   return NodeRun(*runtime, options).Run(signals);
 }
 
