@@ -16,6 +16,7 @@
 #include "docs-memory/bson/error.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/real_env.h"
+#include "framework/store/rewritable_rocks.h"
 #include "net/socket_address.h"
 
 namespace lockstep::docs {
@@ -90,8 +91,9 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
   // The disk creates it for its owner only. RocksDB would let other users read the documents.
   RETURN_IF_ERROR(environment_.disk.CreateDirectory(fiber, kRowsName));
   RETURN_IF_ERROR(CheckInPlace());
-  auto rows =
-      store::RocksStore::Open(fiber, RowsOf(path_ + "/" + kRowsName, options_, environment_, keys));
+  auto rows = store::OpenRewritableRocks(fiber, environment_.offload, [this, keys] {
+    return RowsOf(path_ + "/" + kRowsName, options_, environment_, keys);
+  });
   if (options_.on_rows_opened) options_.on_rows_opened();
   if (!absl::StrContains(rows.status().message(), "/LOCK: ")) {
     // This process is the only host, so whatever has the socket's name is stale.

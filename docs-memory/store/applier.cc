@@ -466,7 +466,8 @@ absl::Status Applier::PreparePurge(Fiber& fiber, const machine::StoreView& view,
 absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view,
                                     uint32_t collection, const std::string& id,
                                     Change& change) const {
-  change.erases = true;
+  // A store that hears of the erasure of a document that it never had has nothing to rewrite.
+  change.erases = change.erases || state_.history_from > 1;
   const std::string prefix = VersionPrefix(collection) + id;
   // The view does not show a version that this very change returns to the history.
   std::erase_if(change.writes, [&](const Change::Write& write) {
@@ -479,6 +480,7 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
+    change.erases = true;
     const std::string key = OplogKey(FromBigEndian(iterator->key().substr(prefix.size())));
     change.writes.push_back({Column::kHistory, std::string(iterator->key()), std::nullopt});
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, key));

@@ -14,6 +14,8 @@ namespace {
 constexpr char kReceiptPrefix[] = "docs.receipt.";
 constexpr char kReceiptsExpiredKey[] = "docs.receipts_expired";
 constexpr size_t kReceiptHeaderBytes = 16;  // number, sent_ms
+// A mark has the key of its receipt and this suffix, and the same header, so they expire together.
+constexpr char kDocumentMark = 'd';
 
 std::string ReceiptKey(const WriteId& id) {
   return kReceiptPrefix + BigEndian64(id.sender) + BigEndian32(id.slot);
@@ -39,6 +41,9 @@ absl::StatusOr<std::optional<std::string>> Receipts::Find(Fiber& fiber,
   if (row) {
     RETURN_IF_ERROR(CheckReceipt(*row));
     const uint64_t number = FromBigEndian(row->substr(0, 8));
+    if (number == write.id.number && row->size() == kReceiptHeaderBytes)
+      return Error(ErrorCode::kOutcomeUnknown, "", "",
+                   "the write was applied, but a purge has removed its result");
     if (number == write.id.number) return std::optional(row->substr(kReceiptHeaderBytes));
     if (number > write.id.number) return ReceiptGone();
   }
@@ -52,6 +57,30 @@ absl::StatusOr<std::optional<std::string>> Receipts::Find(Fiber& fiber,
 void Receipts::Add(const WriteId& id, const std::string& answer) {
   Set(ReceiptKey(id),
       BigEndian64(id.number) + BigEndian64(static_cast<uint64_t>(id.sent_ms)) + answer);
+}
+
+void Receipts::MarkDocument(const WriteId& id) {
+  Set(ReceiptKey(id) + kDocumentMark,
+      BigEndian64(id.number) + BigEndian64(static_cast<uint64_t>(id.sent_ms)));
+}
+
+absl::Status Receipts::DropDocuments(Fiber& fiber) {
+  const size_t key_size = ReceiptKey({}).size();
+  std::vector<machine::Row> marks;
+  const auto row = transaction_.NewIterator(machine::Column::kSystem);
+  for (row->Seek(fiber, kReceiptPrefix); row->Valid() && row->key().starts_with(kReceiptPrefix);
+       row->Next(fiber)) {
+    if (row->key().size() > key_size)
+      marks.push_back({std::string(row->key()), std::string(row->value())});
+  }
+  RETURN_IF_ERROR(row->status());
+  for (const auto& [mark, header] : marks) {
+    const std::string key = mark.substr(0, key_size);
+    ASSIGN_OR_RETURN(const auto receipt, transaction_.Get(fiber, machine::Column::kSystem, key));
+    if (receipt && receipt->starts_with(header)) Set(key, header);
+    Set(mark, "");
+  }
+  return absl::OkStatus();
 }
 
 absl::Status Receipts::Expire(Fiber& fiber, int64_t before_ms) {

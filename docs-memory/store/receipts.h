@@ -45,6 +45,10 @@ class Receipts final {
   // E_OUTCOME_UNKNOWN: its receipt may have been removed.
   absl::StatusOr<std::optional<std::string>> Find(Fiber& fiber, const ForwardedWrite& write) const;
   void Add(const WriteId& id, const std::string& answer);
+  // After Add: the answer contains a document.
+  void MarkDocument(const WriteId& id);
+  // Removes all answers that contain a document. A retry of their writes gets E_OUTCOME_UNKNOWN.
+  absl::Status DropDocuments(Fiber& fiber);
   // Removes the receipts of writes that were first sent before that time.
   absl::Status Expire(Fiber& fiber, int64_t before_ms);
   // Moves the changes made so far to the end of a log entry.

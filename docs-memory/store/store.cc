@@ -28,6 +28,8 @@ constexpr size_t kGroupBytesMax = size_t{4} << 20;
 // old files.
 constexpr Duration kClosePause = Milliseconds(2);
 constexpr int kCloseAttempts = 50;
+// After a failed rewrite, such as on a full disk.
+constexpr Duration kRewriteRetryPause = Seconds(60);
 
 absl::Status CheckBatchSize(size_t operations) {
   if (operations > 0 && operations <= kBatchOperationsMax) return absl::OkStatus();
@@ -83,6 +85,11 @@ class Store::Core final {
   void Answer(WriteRequest& request);
   void Fail(const absl::Status& status);
 
+  void RewriteFor(Fiber& fiber, WriteGroup& group);
+  absl::Status RewriteFiles(Fiber& fiber);
+  absl::Status RestartLog(Fiber& fiber);
+  void RunLog();
+
   void RunMaintenance(Fiber& fiber);
   absl::Status CutLog(Fiber& fiber);
   absl::StatusOr<raft::WriteId> EmptyLog(Fiber& fiber);
@@ -100,6 +107,9 @@ class Store::Core final {
   StoreCounters counters_;
   raft::WriteId published_early_;  // the last write that readers saw before it was durable
   bool closing_ = false;
+  bool is_rewriting_ = false;  // nobody else may use the rows or the log
+  MonoTime rewrite_retry_at_;
+  std::optional<fiber::Scope> log_fiber_;
   fiber::Scope fibers_;  // last: they use all of the above
 };
 
@@ -125,9 +135,11 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
   ASSIGN_OR_RETURN(const uint64_t replayed, rows_.Replay(fiber, recovered.entries));
   // (A flush may have been faster than the log.)
   log_->GoOnBehind(state.applied);
-  fibers_.Spawn("docs.log", [this](Fiber& running) { Fail(log_->Run(running)); });
+  RunLog();
   if (state.node == 0) RETURN_IF_ERROR(Found(fiber));
   StartClock();
+  // A crash interrupted a purge. If this fails, the store is still readable and tries again later.
+  if (rows_.needs_rewrite()) RewriteFiles(fiber).IgnoreError();
   (void)rows_.applier().TakeTouched();  // nobody has seen a state before
   published_.Publish(rows_.Snapshot());
   environment_.trace.Emit(runtime::TraceLevel::kInfo, "docs.open",
@@ -184,7 +196,63 @@ absl::StatusOr<WriteResult> Store::Core::Write(Fiber& fiber, const WriteRequestR
 }
 
 void Store::Core::RunWriter(Fiber& fiber) {
-  while (writes_.AwaitWork(fiber)) writes_.Launch(RunGroup(fiber));
+  while (writes_.AwaitWork(fiber)) {
+    WriteGroup group = RunGroup(fiber);
+    if (rows_.needs_rewrite()) RewriteFor(fiber, group);
+    writes_.Launch(std::move(group));
+  }
+}
+
+// Asynchronous purges share the rewrite of the next durable write, or of the next maintenance.
+void Store::Core::RewriteFor(Fiber& fiber, WriteGroup& group) {
+  const auto waits = [](const WriteRequestRef& request) { return !request->done.is_set(); };
+  const auto purges = [&](const WriteRequestRef& request) {
+    return waits(request) && request->operations[0].kind == Kind::kPurge;
+  };
+  const bool is_due =
+      fiber.now() >= rewrite_retry_at_ && std::ranges::any_of(group.requests, waits);
+  if (!is_due && std::ranges::none_of(group.requests, purges)) return;
+  const absl::Status rewritten = RewriteFiles(fiber);
+  // The earlier snapshot would keep the deleted files open.
+  if (group.state != nullptr) group.state = rows_.Snapshot();
+  for (const WriteRequestRef& request : group.requests) {
+    if (purges(request)) request->status.Update(rewritten);
+  }
+}
+
+// REQUIRES: the writer calls it, or is idle.
+absl::Status Store::Core::RewriteFiles(Fiber& fiber) {
+  RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
+  is_rewriting_ = true;
+  absl::Status status = RestartLog(fiber);
+  if (status.ok()) status = rows_.Rewrite(fiber);
+  is_rewriting_ = false;
+  rewrite_retry_at_ = status.ok() ? MonoTime() : fiber.now() + kRewriteRetryPause;
+  if (status.ok()) return status;
+  if (absl::IsFailedPrecondition(rows_.health())) Fail(status);
+  const std::string text = absl::StrCat(
+      "a purged document is deleted, but stays in the files until they can be rewritten: ",
+      status.message());
+  environment_.trace.Emit(runtime::TraceLevel::kError, "docs.rewrite_failed", {{"error", text}});
+  return {status.code(), text};
+}
+
+absl::Status Store::Core::RestartLog(Fiber& fiber) {
+  RETURN_IF_ERROR(rows_.Flush(fiber));
+  log_fiber_.reset();
+  const absl::StatusOr<raft::WriteId> written = log_->Restart(fiber);
+  if (!written.ok()) {
+    Fail(written.status());
+    return written.status();
+  }
+  RunLog();
+  RETURN_IF_ERROR(writes_.AwaitDurable(fiber, *written));
+  return log_->RemoveOtherFiles(fiber);
+}
+
+void Store::Core::RunLog() {
+  log_fiber_.emplace(environment_.scheduler);
+  log_fiber_->Spawn("docs.log", [this](Fiber& running) { Fail(log_->Run(running)); });
 }
 
 // Carries out what waits, in one transaction, which is also one entry of the log.
@@ -207,6 +275,12 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
     group.requests.push_back(std::move(request));
   }
   std::vector<Mutation> mutations = work.Finish();
+  if (rows_.applier().has_erased()) {
+    if (const absl::Status dropped = receipts.DropDocuments(fiber); !dropped.ok()) {
+      Fail(dropped);
+      return group;
+    }
+  }
   receipts.MoveTo(mutations);
   if (!mutations.empty()) {
     const absl::Status status = Commit(fiber, mutations, std::move(transaction));
@@ -251,7 +325,9 @@ absl::Status Store::Core::RunForwarded(Fiber& fiber, Executor& executor, Receipt
   request.encoded =
       request.status.ok() ? request.encode(request.result) : request.encode(request.status);
   // A write that changed nothing may run again, so it needs no receipt and no data sync.
-  if (rows_.applier().state().sequence != before) receipts.Add(write.id, request.encoded);
+  if (rows_.applier().state().sequence == before) return absl::OkStatus();
+  receipts.Add(write.id, request.encoded);
+  if (request.result.document) receipts.MarkDocument(write.id);
   return absl::OkStatus();
 }
 
@@ -314,6 +390,7 @@ void Store::Core::RunMaintenance(Fiber& fiber) {
   for (;;) {
     fiber.SleepFor(options_.maintenance_interval);
     if (!writes_.failure().ok()) return;
+    if (is_rewriting_) continue;
     absl::Status status = CutLog(fiber);
     if (status.ok()) status = rows_.StartFileWork(log_->bytes());
     if (!status.ok()) return Fail(status);
@@ -340,6 +417,8 @@ absl::StatusOr<raft::WriteId> Store::Core::EmptyLog(Fiber& fiber) {
     log_->Cut(rows_.applier().state().applied);
   } else {
     RETURN_IF_ERROR(rows_.Flush(fiber));
+    while (is_rewriting_) fiber.SleepFor(kClosePause);
+    RETURN_IF_ERROR(writes_.failure());
     RETURN_IF_ERROR(CutLog(fiber));
   }
   return log_->RecordCut();
@@ -353,6 +432,8 @@ absl::Status Store::Core::RenewLog(Fiber& fiber) {
 absl::Status Store::Core::Close(Fiber& fiber) {
   closing_ = true;
   RETURN_IF_ERROR(writes_.AwaitIdle(fiber));
+  if (rows_.needs_rewrite() && fiber.now() >= rewrite_retry_at_)
+    RETURN_IF_ERROR(RewriteFiles(fiber));
   RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
   ASSIGN_OR_RETURN(const raft::WriteId written, EmptyLog(fiber));
   // A log that is short is small on disk and quickly read; nothing depends on it.

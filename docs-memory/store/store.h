@@ -48,6 +48,9 @@ struct StoreStatus final {
 //   2. Readers see a write once it is durable, or at once if it, or one after it, is kAsync.
 //   3. The log is never cut beyond what is flushed.
 //   4. After a failed sync or a failed store nothing is written any more; reads go on.
+//   5. If the rows are a machine::RewritableStore, a durable purge is acknowledged only when no
+//   file
+//      has the document any more.
 // Owned by whoever runs the shard; outlives its cursors and watches. Whatever takes a Fiber& may
 // suspend, nothing else does. docs-memory/share implements it for a store in another process.
 class Store {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
 #include "framework/log/log_seal.h"
 
 namespace lockstep::docs {
@@ -21,6 +22,16 @@ std::string LogDirectory(const StoreOptions& options) {
   return absl::StrCat(options.directory, "/log");
 }
 
+replica::LogOptions LogOptionsOf(const StoreOptions& options) {
+  replica::LogOptions log_options;
+  log_options.cluster = kStoreLogOwner;
+  log_options.directory = LogDirectory(options);
+  log_options.segment_bytes = options.log_segment_bytes;
+  log_options.zeros_ahead_bytes_max = options.log_segment_bytes / kZerosAheadPerSegment;
+  log_options.cipher = options.cipher;
+  return log_options;
+}
+
 // To the log, entries that are not needed any more are a snapshot.
 raft::SnapshotMeta SnapshotAt(uint64_t entry) {
   raft::SnapshotMeta meta;
@@ -35,16 +46,11 @@ raft::SnapshotMeta SnapshotAt(uint64_t entry) {
 absl::StatusOr<std::unique_ptr<StoreLog>> StoreLog::Open(
     Fiber& fiber, runtime::Environment& environment, const StoreOptions& options,
     std::function<void(raft::WriteId)> on_durable, replica::RecoveredGroup* recovered) {
-  replica::LogOptions log_options;
-  log_options.cluster = kStoreLogOwner;
-  log_options.directory = LogDirectory(options);
-  log_options.segment_bytes = options.log_segment_bytes;
-  log_options.zeros_ahead_bytes_max = options.log_segment_bytes / kZerosAheadPerSegment;
-  log_options.cipher = options.cipher;
   RETURN_IF_ERROR(environment.disk.CreateDirectory(fiber, options.directory));
   RETURN_IF_ERROR(environment.disk.SyncDirectory(fiber, ""));
   std::map<GroupId, replica::RecoveredGroup> groups;
-  ASSIGN_OR_RETURN(auto opened, replica::Log::Open(fiber, environment, log_options, &groups));
+  ASSIGN_OR_RETURN(auto opened,
+                   replica::Log::Open(fiber, environment, LogOptionsOf(options), &groups));
   *recovered = std::move(groups[kStoreGroup]);
   auto log = std::unique_ptr<StoreLog>(
       new StoreLog(environment, options, std::move(on_durable), std::move(opened)));
@@ -56,7 +62,7 @@ absl::StatusOr<std::unique_ptr<StoreLog>> StoreLog::Open(
 StoreLog::StoreLog(runtime::Environment& environment, const StoreOptions& options,
                    std::function<void(raft::WriteId)> on_durable, std::unique_ptr<replica::Log> log)
     : environment_(environment),
-      directory_(LogDirectory(options)),
+      options_(LogOptionsOf(options)),
       on_durable_(std::move(on_durable)),
       log_(std::move(log)) {
   log_->Register(kStoreGroup, *this);
@@ -98,8 +104,40 @@ raft::WriteId StoreLog::RecordCut() {
   return last_write_;
 }
 
+// A running log would go on in a recycled file, which still holds old entries.
+absl::StatusOr<raft::WriteId> StoreLog::Restart(Fiber& fiber) {
+  earlier_syncs_ = syncs();
+  log_.reset();
+  std::map<GroupId, replica::RecoveredGroup> groups;
+  ASSIGN_OR_RETURN(log_, replica::Log::Open(fiber, environment_, options_, &groups));
+  log_->Register(kStoreGroup, *this);
+  log_->WriteAnew();
+  return RecordCut();
+}
+
+// Only Restart makes the log ask.
+std::optional<raft::Persist> StoreLog::WholeLog() {
+  raft::Persist empty;
+  empty.snapshot = SnapshotAt(last_entry_);
+  return empty;
+}
+
+absl::Status StoreLog::RemoveOtherFiles(Fiber& fiber) {
+  runtime::Disk& disk = environment_.disk;
+  const std::string kept = replica::SegmentName(log_->segments().back().sequence);
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(fiber, options_.directory));
+  for (const std::string& name : names) {
+    if (name == kept || name.find(".log") == std::string::npos) continue;
+    // The log removes the older segments too, but does not say when.
+    const absl::Status removed = disk.Remove(fiber, replica::PathIn(options_.directory, name));
+    if (!absl::IsNotFound(removed)) RETURN_IF_ERROR(removed);
+    RETURN_IF_ERROR(disk.SyncDirectory(fiber, options_.directory));
+  }
+  return absl::OkStatus();
+}
+
 bool StoreLog::HasOldFiles(Fiber& fiber) const {
-  const auto names = environment_.disk.List(fiber, directory_);
+  const auto names = environment_.disk.List(fiber, options_.directory);
   return names.ok() && names->size() > log_->stats().segments + kFilesAhead;
 }
 

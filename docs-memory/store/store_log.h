@@ -35,7 +35,7 @@ class StoreLog final : public replica::LogClient {
   StoreLog(const StoreLog&) = delete;
   StoreLog& operator=(const StoreLog&) = delete;
   // REQUIRES: the fiber of Run was unwound.
-  ~StoreLog() override { log_->Unregister(kStoreGroup); }
+  ~StoreLog() override = default;
 
   // Writes what is appended, until the disk fails. The store must write nothing more then.
   absl::Status Run(Fiber& fiber) { return log_->Run(fiber); }
@@ -55,19 +55,29 @@ class StoreLog final : public replica::LogClient {
   // Whether files are there that are not needed any more.
   bool HasOldFiles(Fiber& fiber) const;
 
-  uint64_t bytes() const { return log_->BytesRetained(kStoreGroup); }
-  uint64_t syncs() const { return log_->stats().syncs; }
-  bool out_of_space() const { return log_->out_of_space(); }
+  // Begins an empty log in a file that was never used, and returns its first write. REQUIRES: all
+  // entries are in files of rows, and the fiber of Run was unwound. Until it has succeeded, only
+  // the three accessors below may be called.
+  absl::StatusOr<raft::WriteId> Restart(Fiber& fiber);
+  // Removes older and recycled segments. REQUIRES: the write of Restart is durable, and is the
+  // last.
+  absl::Status RemoveOtherFiles(Fiber& fiber);
+
+  uint64_t bytes() const { return log_ ? log_->BytesRetained(kStoreGroup) : 0; }
+  uint64_t syncs() const { return earlier_syncs_ + (log_ ? log_->stats().syncs : 0); }
+  bool out_of_space() const { return log_ && log_->out_of_space(); }
 
  private:
   StoreLog(runtime::Environment& environment, const StoreOptions& options,
            std::function<void(raft::WriteId)> on_durable, std::unique_ptr<replica::Log> log);
   void OnDurable(raft::WriteId id) override { on_durable_(id); }
+  std::optional<raft::Persist> WholeLog() override;
 
   runtime::Environment& environment_;
-  const std::string directory_;
+  const replica::LogOptions options_;
   const std::function<void(raft::WriteId)> on_durable_;
-  const std::unique_ptr<replica::Log> log_;
+  std::unique_ptr<replica::Log> log_;
+  uint64_t earlier_syncs_ = 0;  // before the last Restart
   uint64_t last_entry_ = 0;
   raft::WriteId last_write_;
 };

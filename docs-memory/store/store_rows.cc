@@ -12,11 +12,16 @@ namespace {
 // So much is replayed in one transaction.
 constexpr size_t kReplayBytes = size_t{1} << 20;
 constexpr Duration kNoRoomPause = Milliseconds(2);
+constexpr std::string_view kNeedsRewriteKey = "docs.needs_rewrite";
 
 }  // namespace
 
 absl::Status StoreRows::Load(Fiber& fiber) {
   const std::unique_ptr<machine::StoreView> view = group_->Snapshot();
+  if (rewritable_ != nullptr) {
+    ASSIGN_OR_RETURN(const auto mark, view->Get(fiber, machine::Column::kSystem, kNeedsRewriteKey));
+    needs_rewrite_ = mark.has_value();
+  }
   return applier_.Load(fiber, *view);
 }
 
@@ -44,6 +49,10 @@ absl::StatusOr<uint64_t> StoreRows::Replay(Fiber& fiber, const std::vector<raft:
 absl::Status StoreRows::Commit(Fiber& fiber, uint64_t entry,
                                std::unique_ptr<machine::StoreTransaction> transaction) {
   applier_.Save(entry, *transaction);
+  if (rewritable_ != nullptr && applier_.TakeErased()) {
+    transaction->Put(machine::Column::kSystem, kNeedsRewriteKey, "");
+    needs_rewrite_ = true;
+  }
   return Commit(fiber, std::move(transaction));
 }
 
@@ -58,7 +67,9 @@ absl::Status StoreRows::Commit(Fiber& fiber,
 
 ReadStateRef StoreRows::Snapshot() {
   auto state = std::make_shared<ReadState>();
-  state->view = group_->Snapshot();
+  state->view = std::shared_ptr<const machine::StoreView>(
+      group_->Snapshot().release(), [held = rewritable_ != nullptr ? rewritable_->Hold() : nullptr](
+                                        const machine::StoreView* view) { delete view; });
   state->catalog = applier_.catalog();
   state->state = applier_.state();
   return state;
@@ -68,6 +79,18 @@ absl::StatusOr<std::optional<uint64_t>> StoreRows::FlushedEntry(Fiber& fiber) {
   ASSIGN_OR_RETURN(const auto row, group_->GetFlushed(fiber, kStateKey));
   if (!row) return std::nullopt;
   return AppliedOf(*row);
+}
+
+absl::Status StoreRows::Rewrite(Fiber& fiber) {
+  group_.reset();
+  const absl::Status rewritten = rewritable_->Rewrite(fiber);
+  group_ = rows_.Group(kStoreGroup);
+  RETURN_IF_ERROR(rewritten);
+  needs_rewrite_ = false;
+  // This is not logged. If a crash undoes it, the files are only rewritten once more.
+  std::unique_ptr<machine::StoreTransaction> transaction = Begin();
+  transaction->Delete(machine::Column::kSystem, kNeedsRewriteKey);
+  return Commit(fiber, std::move(transaction));
 }
 
 absl::Status StoreRows::StartFileWork(uint64_t log_bytes) {

@@ -14,7 +14,7 @@
 #include "docs-memory/store/options.h"
 #include "docs-memory/store/reader.h"
 #include "framework/log/log.h"
-#include "framework/machine/ordered_store.h"
+#include "framework/machine/rewritable_store.h"
 #include "framework/runtime/environment.h"
 
 namespace lockstep::docs {
@@ -31,6 +31,7 @@ class StoreRows final {
       : environment_(environment),
         options_(options),
         rows_(rows),
+        rewritable_(dynamic_cast<machine::RewritableStore*>(&rows)),
         group_(rows.Group(kStoreGroup)),
         flushing_(options.log_bytes_retained) {}
 
@@ -61,6 +62,12 @@ class StoreRows final {
   // After each commit: if documents were erased, the next StartFileWork clears the files of them.
   // (Before the commit, it would find them still there.)
   void NoteErased() { has_erased_ = applier_.TakeErased() || has_erased_; }
+  // Whether files may hold erased documents that Rewrite can remove. Survives a crash.
+  bool needs_rewrite() const { return needs_rewrite_; }
+  // REQUIRES: needs_rewrite(), and no other call but bytes() meanwhile. Earlier snapshots stay
+  // valid.
+  absl::Status Rewrite(Fiber& fiber);
+  absl::Status health() const { return rows_.health(); }
   uint64_t bytes() const { return rows_.DiskBytes(); }
 
   // Planted bug M81: rows of the oplog in a transaction of their own.
@@ -72,10 +79,12 @@ class StoreRows final {
   runtime::Environment& environment_;
   const StoreOptions& options_;
   machine::OrderedStore& rows_;
-  const std::unique_ptr<machine::GroupStore> group_;
+  machine::RewritableStore* const rewritable_;  // null: erased rows go with a later compaction
+  std::unique_ptr<machine::GroupStore> group_;
   Applier applier_;
   Flushing flushing_;
   bool has_erased_ = false;
+  bool needs_rewrite_ = false;
 };
 
 }  // namespace lockstep::docs

@@ -100,6 +100,27 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
   return absl::OkStatus();
 }
 
+// An edit of an erased document may quote it.
+void DropBody(RejectedChange& rejected) {
+  if (rejected.mutation.op == MutationOp::kPut)
+    rejected.mutation.document = Document{{"_id", rejected.mutation.id}}.bytes();
+}
+
+absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& view,
+                                     uint32_t collection, const std::string& id, Change& change) {
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, kRejectedPrefix); row->Valid() && row->key().starts_with(kRejectedPrefix);
+       row->Next(fiber)) {
+    ASSIGN_OR_RETURN(RejectedChange rejected, DecodeRejected(row->value()));
+    if (rejected.mutation.collection != collection || KeyOf(rejected.mutation.id) != id) continue;
+    DropBody(rejected);
+    rejected.why.detail = "the document was erased";
+    change.writes.push_back({Column::kHistory, std::string(row->key()), EncodeRejected(rejected)});
+    change.erases = true;
+  }
+  return row->status();
+}
+
 }  // namespace
 
 absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
@@ -260,6 +281,7 @@ absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& vi
   ASSIGN_OR_RETURN(const auto known, view.Get(fiber, Column::kHistory, key));
   if (known == row) return absl::OkStatus();
   change.writes.push_back({Column::kHistory, std::move(key), std::move(row)});
+  RETURN_IF_ERROR(DropBodiesOfDeadLetters(fiber, view, collection, id, change));
   return EraseVersions(fiber, view, collection, id, change);
 }
 
@@ -355,6 +377,10 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(const auto queued, QueuedAt(fiber, view, rejected.why.number));
   if (!queued) return absl::OkStatus();
   rejected.mutation = *queued;
+  const std::string id = KeyOf(queued->id);
+  ASSIGN_OR_RETURN(const auto erased,
+                   view.Get(fiber, Column::kHistory, ErasedKey(queued->collection, id)));
+  if (erased && rejected.why.code == "E_DELETED") DropBody(rejected);
   change.sync = state_.sync;
   change.writes.push_back(
       {Column::kHistory, RejectedKey(++change.sync->rejected), EncodeRejected(rejected)});
@@ -365,9 +391,8 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   if (!base_row) return absl::DataLossError("documents: a queued change has no base");
   ASSIGN_OR_RETURN(const Heads base, DecodeHeads(*base_row));
   RETURN_IF_ERROR(Rebase(fiber, view, *info, queued->id, base, {rejected.why.number}, change));
-  // (It may have been made of what was erased: from now on it is in the dead letter alone.)
-  const std::string id = KeyOf(queued->id);
-  ASSIGN_OR_RETURN(const auto erased, view.Get(fiber, Column::kHistory, ErasedKey(info->id, id)));
+  // It may have been made of what was erased.
+  change.erases = erased.has_value();
   return erased ? EraseVersions(fiber, view, info->id, id, change) : absl::OkStatus();
 }
 

@@ -332,6 +332,7 @@ std::string HubWatch::CheckErased(Fiber& fiber, const ReadState& state,
         erased_.count({tenant, std::string(change.id.ref().string())}) != 0)
       gone.insert(MarkOf(change.document));
   }
+  gone.erase("");  // of dead letters without a body
   const auto mark = FindMark(fiber, *state.view, gone);
   if (!mark.ok()) return mark.status().ToString();
   return mark->empty() ? "" : absl::StrCat("the hub has erased ", *mark, ", and the store has it");

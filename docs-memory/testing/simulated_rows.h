@@ -22,6 +22,11 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenSimulatedRows(
     Fiber& fiber, runtime::Environment& environment, sim::SimNode& node,
     const std::string& directory, const runtime::Cipher* cipher = nullptr);
 
+// The same as a machine::RewritableStore, so that a purge rewrites the files.
+absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenRewritableRows(
+    Fiber& fiber, runtime::Environment& environment, sim::SimNode& node,
+    const std::string& directory, const runtime::Cipher* cipher = nullptr);
+
 // The same files, for whoever changes their keys.
 class SimulatedRowsFiles final : public RowsFiles {
  public:

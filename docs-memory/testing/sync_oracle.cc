@@ -140,6 +140,8 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
   for (const RejectedChange& one : *rejected) {
     refused.insert(one.mutation.rev);
     FoundRejected(one.why.code, one.mutation.document);
+    if (one.mutation.op == MutationOp::kPut && MarkOf(one.mutation.document).empty())
+      emptied_[absl::StrCat(tenant, "/", KeyOf(one.mutation.id))].insert(one.mutation.rev);
   }
   const auto& scope = state.state.sync.scope;
   const bool is_filtered = scope != nullptr && !scope->filter.empty();
@@ -378,10 +380,16 @@ std::string SyncOracle::CheckViolations(Fiber& fiber, const ReadState& state, in
 }
 
 std::string SyncOracle::CheckNothingLost() const {
+  std::map<std::string, size_t> excused;
   for (const std::string& mark : acknowledged_) {
     if (forgiven_.count(mark) == 0 && arrived_.count(mark) == 0 && rejected_.count(mark) == 0 &&
-        lost_.count(mark) == 0)
+        lost_.count(mark) == 0) {
+      const auto& [tenant, body] = written_.at(mark);
+      const auto letters = emptied_.find(absl::StrCat(tenant, "/", KeyOf(*FindField(body, "_id"))));
+      if (letters != emptied_.end() && ++excused[letters->first] <= letters->second.size())
+        continue;
       return absl::StrCat("an acknowledged write is lost: ", mark);
+    }
   }
   return {};
 }

@@ -107,6 +107,8 @@ class SyncOracle final {
   std::map<std::string, std::pair<std::string, std::string>> written_;  // mark: tenant, body
   std::set<std::string> acknowledged_;                                  // marks
   std::set<std::string> rejected_;
+  // By tenant and id: dead letters whose bodies an erasure took. Each accounts for one write.
+  std::map<std::string, std::set<Revision>> emptied_;
   std::map<std::string, Revision> arrived_;
   std::set<uint64_t> shared_;
   std::set<std::string> copied_while_queued_;  // marks

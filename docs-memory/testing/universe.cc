@@ -137,7 +137,9 @@ class StoreUniverse final {
     keys_.reset();
     if (absl::Status opened = OpenKeys(fiber, environment); !opened.ok())
       return Fail(absl::StrCat("keys: ", opened.ToString()));
-    auto rows = OpenSimulatedRows(fiber, environment, node_, "rows", keys_.get());
+    // Rewriting the files at each purge is slow, and leaves little log to recover from.
+    const auto open = options_.seed % 8 == 7 ? OpenRewritableRows : OpenSimulatedRows;
+    auto rows = open(fiber, environment, node_, "rows", keys_.get());
     if (!rows.ok()) return Fail(rows.status().ToString());
     const StoreOptions options = Options();
     auto store = Store::Open(fiber, environment, **rows, options);

@@ -83,7 +83,7 @@ TEST(SyncedStore, ForgetsTheFormerLifeOfADocumentOnce) {
 }
 
 // What was made of it here stays in the dead letter, for somebody to look at.
-TEST(SyncedStore, KeepsWhatIsRefusedOfAnErasedDocumentAsADeadLetterAlone) {
+TEST(SyncedStore, KeepsRefusedEditsOfAnErasedDocumentWithoutTheirBodies) {
   Device device;
   device.Live([](Fiber& fiber, Store& store) {
     const PulledDocument pulled = PullVersions(fiber, store, "confided");
@@ -96,8 +96,7 @@ TEST(SyncedStore, KeepsWhatIsRefusedOfAnErasedDocumentAsADeadLetterAlone) {
     EXPECT_EQ(IdsOf(fiber, store, "{}"), "");
     const auto rows = store.state()->view->NewIterator(machine::Column::kHistory);
     for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
-      if (rows->value().find("made of it") == std::string_view::npos) continue;
-      EXPECT_EQ(rows->key().substr(0, 2), kRejectedPrefix);
+      EXPECT_EQ(rows->value().find("made of it"), std::string_view::npos);
     }
     EXPECT_EQ(ReadRejected(fiber, *store.state(), 9)->size(), 2u);
   });
