@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "checkers/formats/edn.h"
 #include "checkers/formats/history_events.h"
@@ -37,35 +38,50 @@ struct LineParts final {
   std::string_view rest;  // function, value, error
 };
 
+// After an arbitrary prefix, the rest must look like Jepsen's own output: tabs around the type, or
+// a keyword as the function. That rules out prose and printed maps such as {:count 5 :ok 3}.
+bool IsClearlyOperation(std::string_view prefix, bool has_tabs, std::string_view rest) {
+  if (has_tabs) return true;
+  const size_t function = rest.find_first_not_of(kBlanks);
+  return function != std::string_view::npos && rest[function] == ':' &&
+         !absl::ascii_isalpha(prefix.back()) &&
+         std::ranges::count(prefix, '{') <= std::ranges::count(prefix, '}');
+}
+
+// The operation whose type is at `at`, after a blank.
+std::optional<LineParts> PartsAround(std::string_view line, size_t at, std::string_view type) {
+  const size_t last = line.find_last_not_of(kBlanks, at - 1);
+  if (last == std::string_view::npos) return std::nullopt;
+  LineParts parts;
+  parts.type = type.substr(1);
+  parts.rest = line.substr(at + type.size());
+  size_t first = line.find_last_of(kBlanks, last) + 1;  // npos + 1 is 0
+  if (!IsProcess(line.substr(first, last + 1 - first)) || !EndsPrefix(line.substr(0, first))) {
+    first = line.find_last_not_of("0123456789", last) + 1;
+    const bool has_tabs = line[at - 1] == '\t' && parts.rest.starts_with('\t');
+    // One character before the digits is a malformed process, such as -1, and not a prefix.
+    if (first > last || first < 2 ||
+        !IsClearlyOperation(line.substr(0, first), has_tabs, parts.rest))
+      return std::nullopt;
+  }
+  parts.process = line.substr(first, last + 1 - first);
+  parts.is_alone = line.find_first_not_of(kBlanks) == first;
+  parts.is_old_log = !parts.is_alone && line[line.find_last_not_of(kBlanks, first - 1)] == '-';
+  return parts;
+}
+
 // Absent: the line is no operation.
 std::optional<LineParts> PartsOf(std::string_view line) {
   constexpr std::array<std::string_view, 4> kTypes = {":invoke", ":ok", ":fail", ":info"};
-  size_t at = std::string_view::npos;
-  std::string_view type;
-  for (const std::string_view candidate : kTypes) {
-    for (size_t found = line.find(candidate); found < at; found = line.find(candidate, found + 1)) {
-      const size_t end = found + candidate.size();
-      const bool begins = found > 0 && kBlanks.find(line[found - 1]) != std::string_view::npos;
-      const bool ends = end == line.size() || kBlanks.find(line[end]) != std::string_view::npos;
-      if (!begins || !ends) continue;
-      at = found;
-      type = candidate;
-      break;
-    }
+  int tries = 2;  // the prefix may have a level that is spelled :info
+  for (size_t at = line.find(':', 1); at != line.npos && tries > 0; at = line.find(':', at + 1)) {
+    if (kBlanks.find(line[at - 1]) == std::string_view::npos) continue;
+    const std::string_view word = line.substr(at, line.find_first_of(kBlanks, at) - at);
+    if (std::ranges::count(kTypes, word) == 0) continue;
+    if (auto parts = PartsAround(line, at, word)) return parts;
+    --tries;
   }
-  if (at == std::string_view::npos) return std::nullopt;
-  const std::string_view before = line.substr(0, at);
-  const size_t last = before.find_last_not_of(kBlanks);
-  if (last == std::string_view::npos) return std::nullopt;
-  const size_t first = before.find_last_of(kBlanks, last) + 1;  // npos + 1 is 0
-  LineParts parts;
-  parts.process = before.substr(first, last + 1 - first);
-  if (!IsProcess(parts.process) || !EndsPrefix(before.substr(0, first))) return std::nullopt;
-  parts.is_alone = before.find_first_not_of(kBlanks) == first;
-  parts.is_old_log = !parts.is_alone && before[before.find_last_not_of(kBlanks, first - 1)] == '-';
-  parts.type = type.substr(1);
-  parts.rest = line.substr(at + type.size());
-  return parts;
+  return std::nullopt;
 }
 
 // Calls visit(number, line, is_whole) for each line until it returns an error; the last line is not

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -140,6 +141,10 @@ const char* Name(HistoryFormat format) {
 
 absl::StatusOr<HistoryFormat> DetectFormat(std::string_view text) {
   const std::string_view line = FirstLine(text);
+  // A logger's prefix such as "{main}" or "#12" does not begin a history in EDN or JSON.
+  const bool is_prefix = line.size() > 1 && ((line[0] == '{' && absl::ascii_isalnum(line[1])) ||
+                                             (line[0] == '#' && absl::ascii_isdigit(line[1])));
+  if (is_prefix && DetectJepsenText(text).ok()) return HistoryFormat::kJepsenLog;
   // A list of operations, or the first one; not "[main] INFO ...".
   const size_t first =
       text.find_first_not_of("[( \t\n", static_cast<size_t>(line.data() - text.data()));
