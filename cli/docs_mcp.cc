@@ -13,6 +13,7 @@
 #include "cli/tls_files.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/mcp/http_endpoint.h"
+#include "docs-memory/mcp/id_scanner.h"
 #include "docs-memory/mcp/server.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http_server.h"
@@ -60,10 +61,12 @@ absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) 
 }
 
 // Keeps at most one byte more than a message may have. Returns false at the end of the input.
-bool ReadMcpLine(std::string& line) {
+bool ReadMcpLine(std::string& line, mcp::IdScanner& id) {
+  id = {};
   line.clear();
   for (int byte = getchar_unlocked(); byte != '\n'; byte = getchar_unlocked()) {
     if (byte == EOF) return !line.empty();
+    id.Add(static_cast<char>(byte));
     if (line.size() <= mcp::kMessageBytesMax) line.push_back(static_cast<char>(byte));
   }
   return true;
@@ -74,7 +77,12 @@ absl::Status ServeMcpStdio(const McpFlags& flags) {
     return absl::InvalidArgumentError(
         "--passphrase-file: standard input carries the protocol; name a file");
   ASSIGN_OR_RETURN(const auto tools, OpenMcpTools(flags));
-  for (std::string line; ReadMcpLine(line);) {
+  mcp::IdScanner id;
+  for (std::string line; ReadMcpLine(line, id);) {
+    if (line.size() > mcp::kMessageBytesMax) {
+      WriteBytes(mcp::RefuseTooLarge(id.request()).json + "\n");
+      continue;
+    }
     if (line.starts_with(kUtf8Mark)) line.erase(0, kUtf8Mark.size());
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
     const mcp::Response response = mcp::HandleMessage(*tools, line);

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/mcp/id_scanner.h"
 
 namespace lockstep::docs::mcp {
 namespace {
@@ -132,12 +132,10 @@ class Exchange final {
   bool is_legacy_ = false;
 };
 
-// Clients can send JSON that is not a document: half of a surrogate pair, a malformed {"$date":
-// ...}. The error needs the request's id, or the client waits until its timeout.
 Request RequestOfUnparsed(std::string_view message) {
-  const auto masked = ValueFromJson(absl::StrReplaceAll(
-      std::string(message), {{"\\ud", "\\u1"}, {"\\uD", "\\u1"}, {"\"$", "\"_"}}));
-  return masked.ok() ? Request::From(*masked) : Request();
+  IdScanner scanner;
+  for (const char byte : message) scanner.Add(byte);
+  return scanner.request();
 }
 
 // Only version 2025-03-26 has batches.
@@ -159,9 +157,12 @@ Response HandleBatch(Tools& tools, ValueRef batch, const MirroredHeaders* header
 
 }  // namespace
 
+Response RefuseTooLarge(const Request& request) {
+  return request.Fail(413, RpcError::kInvalidRequest, "the message is larger than 4 MiB");
+}
+
 Response HandleMessage(Tools& tools, std::string_view message, const MirroredHeaders* headers) {
-  if (message.size() > kMessageBytesMax)
-    return Request().Fail(413, RpcError::kInvalidRequest, "the message is larger than 4 MiB");
+  if (message.size() > kMessageBytesMax) return RefuseTooLarge(RequestOfUnparsed(message));
   const auto parsed = ValueFromJson(message);
   if (!parsed.ok())
     return RequestOfUnparsed(message).Fail(400, RpcError::kParse,

@@ -27,6 +27,8 @@ struct MirroredHeaders final {
 // Takes any bytes. `headers` is null on stdio. Blocks while a tool runs; any thread may call it.
 Response HandleMessage(Tools& tools, std::string_view message,
                        const MirroredHeaders* headers = nullptr);
+// The answer to a message of more than kMessageBytesMax, for a transport that does not keep it.
+Response RefuseTooLarge(const Request& request);
 
 }  // namespace lockstep::docs::mcp
 
