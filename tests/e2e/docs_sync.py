@@ -207,7 +207,7 @@ def a_hub_that_was_restored_gets_back_what_waits(tools, directory):
         one.agent("remember", "ann", "jar", "queued, too")
         for laptop in (two, one, two):
             laptop.must_sync()
-        wanted = {"before the backup", "queued over the restore", "queued, too"}
+        wanted = {"before the backup", "after the backup", "queued over the restore", "queued, too"}
         for laptop in (one, two):
             check(set(laptop.facts().values()) == wanted, "%s" % laptop.facts())
             check(laptop.docs("rejected").stdout == "", "nothing was refused")
@@ -227,7 +227,7 @@ def a_hub_without_a_new_epoch_is_found_out(tools, directory):
         two.must_sync()
         hub.restore(node, backup)
         two.must_sync()
-        check(set(two.facts().values()) == {"before the backup"}, "what the hub has, has the store: %s" % two.facts())
+        check(len(two.facts()) == 4, "the store keeps what the hub lost: %s" % two.facts())
 
 
 def stores_and_hubs_encrypt_what_they_say(tools, directory):

@@ -1,3 +1,3 @@
 lockstep_test(docs_blocking_test
-  SOURCES blocking_store_test.cc row_cache_test.cc sharing_test.cc
+  SOURCES blocking_store_test.cc purge_test.cc row_cache_test.cc sharing_test.cc
   DEPS lockstep_docs_blocking)

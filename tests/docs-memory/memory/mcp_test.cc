@@ -21,6 +21,18 @@ class McpTest : public CommandTest {
   int64_t now_ms_ = 32'503'680'000'000;  // 3000-01-01
 };
 
+TEST_F(McpTest, RefusalsOfUnparsedMessagesHaveTheId) {
+  Tools tools = ToolsWith({});
+  for (const std::string& value :
+       {'"' + std::string(kMessageBytesMax, 'a') + '"',
+        std::string(300, '[') + std::string(300, ']'), std::string(R"("\ud800\"}, \\")")}) {
+    const std::string params = R"("params": {"id": 2, "text": )" + value + "}";
+    for (const std::string& message :
+         {R"({"id": 7, )" + params + "}", "{" + params + R"(, "id" : 7})"})
+      EXPECT_THAT(HandleMessage(tools, message).json, testing::HasSubstr(R"("id" : 7, "error")"));
+  }
+}
+
 TEST_F(McpTest, AnswersMalformedMessagesWithTheirCodes) {
   Tools tools = ToolsWith({});
   const std::string head = R"({"jsonrpc": "2.0", "id": 1, )";

@@ -6,6 +6,7 @@ lockstep_test(docs_universe_test
 lockstep_test(docs_store_test
   SOURCES audit_test.cc erase_test.cc group_commit_test.cc index_builder_test.cc names_test.cc past_test.cc pick_test.cc plan_test.cc policy_test.cc published_state_test.cc revision_test.cc snapshot_test.cc
     store_log_test.cc store_rows_test.cc store_test.cc sync_test.cc text_test.cc unit_of_work_test.cc violations_test.cc weaknesses_test.cc
+    purge_crash_test.cc
   DEPS lockstep_docs_simulated_rows lockstep_sim_interpose
   LIBS GTest::gmock
   MUTANTS)
