@@ -243,6 +243,7 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
     version.base = change.edit.base;
     version.resolves = change.edit.resolves;
     version.head = change.edit.head;
+    version.is_returned = ever_undone_.contains(version.head.rev);
     if (!version.head.deleted)
       version.head.document = FromPortable(std::move(version.head.document));
     versions.emplace(change.edit.head.rev, std::move(version));
@@ -440,6 +441,7 @@ absl::Status HubWatch::NoteRestore(Fiber& fiber, const machine::StoreView& view,
       std::erase_if(one.versions, [&](const auto& version) {
         const bool goes = version.second.sequence > last[tenant];
         if (goes) undone_.emplace(std::pair(id, version.first), version.second.head);
+        if (goes) ever_undone_.insert(version.first);
         return goes;
       });
     }

@@ -94,6 +94,7 @@ class HubWatch final {
   uint64_t index_ = 0;
   std::map<std::string, HubTruth> ever_;
   Undone undone_;
+  std::set<Revision> ever_undone_;
   std::vector<uint64_t> epochs_;                            // of restores
   std::map<uint64_t, std::pair<uint64_t, uint64_t>> told_;  // by node: epoch, checkpoint
   // What was purged, by tenant and id: the greatest revision, and when it was deleted the last

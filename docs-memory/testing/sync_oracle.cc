@@ -253,7 +253,7 @@ std::string SyncOracle::CheckVersion(const std::string& tenant, const HubTruth::
   if (static_cast<int64_t>(rev.ms) - version.time_ms > static_cast<int64_t>(kClockSkewMsMax) + 1)
     return absl::StrCat("the hub took ", rev.ToText(), " at ", version.time_ms, " ms");
   if (version.erases) return {};
-  if (rev.node == 0) {
+  if (rev.node == 0 && !version.is_returned) {
     // [reference: I20]
     const auto base = ever.versions.find(version.base);
     const int64_t expires = base == ever.versions.end() ? 0 : base->second.head.expires_ms;

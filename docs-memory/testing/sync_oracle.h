@@ -24,7 +24,8 @@ struct HubTruth final {
     Revision base;
     std::vector<Revision> resolves;
     Head head;
-    bool erases = false;  // the hub was told to
+    bool erases = false;       // the hub was told to
+    bool is_returned = false;  // a restore had undone it, and a store uploaded it again
   };
   struct One final {
     Heads heads;

@@ -475,6 +475,8 @@ class Universe final {
       if (restores_often()) LeaveBehind();
       const char* const restore = wipes() ? "/test/wipe" : "/test/restore";
       admin_.Insist(fiber, environment, rolls_back() ? "/test/rollback" : restore, "{}");
+      if (is_healed_)
+        fiber.SleepFor(4 * kLook);  // until the stores no longer report that they are quiet
       if (restores_often() && !is_healed_) restore_at_ = round + 2 + rare_.Below(5);
     }
     // (What a store pushed before it went back may still be under way within the hub.)

@@ -121,8 +121,9 @@ def filtered_and_pull_only_stores_keep_their_documents(tools, directory):
         other = site.store("other").sync()
         other.put(leaves=0)
         other.sync()
-        filtered.sync().expect(enters=1, added=1)
-        reader.sync().expect(enters=1, leaves=0, added=1)
+        # This store never saw the older version of "enters", so it cannot say that its own replaced it.
+        filtered.sync().expect(conflicts=1, enters=1, added=1)
+        reader.sync().expect(conflicts=1, enters=1, leaves=0, added=1)
 
 
 def a_purged_document_returns_only_on_request(tools, directory):

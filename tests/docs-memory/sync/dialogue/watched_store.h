@@ -65,6 +65,7 @@ class WatchedStore final : public Store {
       absl::StrAppend(&text, one.kind == PulledDocument::Kind::kRemove ? " remove=" : " state=",
                       ToText(one.id));
       for (const uint64_t number : one.dropped) absl::StrAppend(&text, " drop=", number);
+      if (!one.lost.empty()) absl::StrAppend(&text, " requeue=", one.lost.size());
     }
     for (const SyncRejection& one : input.rejections)
       absl::StrAppend(&text, " ", one.code, "=", one.number);
