@@ -37,6 +37,15 @@ absl::Status CheckBatchSize(size_t operations) {
                "a batch has 1 to 10000 operations");
 }
 
+// On a full disk the new log would wait for space, and with it an Open or a Close.
+absl::Status CheckRoomToRewrite(Fiber& fiber, runtime::Disk& disk, uint64_t rows_bytes) {
+  const uint64_t needed = rows_bytes + (uint64_t{1} << 20);
+  const absl::StatusOr<runtime::Space> space = disk.FreeSpace(fiber);
+  if (!space.ok() || space->free_bytes >= needed) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      absl::StrCat("that needs ", needed, " free bytes, and the disk has ", space->free_bytes));
+}
+
 }  // namespace
 
 // Who does what in which order. The parts are in files of their own.
@@ -222,9 +231,10 @@ void Store::Core::RewriteFor(Fiber& fiber, WriteGroup& group) {
 
 // REQUIRES: the writer calls it, or is idle.
 absl::Status Store::Core::RewriteFiles(Fiber& fiber) {
-  RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
+  RETURN_IF_ERROR(writes_.failure());
   is_rewriting_ = true;
-  absl::Status status = RestartLog(fiber);
+  absl::Status status = CheckRoomToRewrite(fiber, environment_.disk, rows_.bytes());
+  if (status.ok()) status = RestartLog(fiber);
   if (status.ok()) status = rows_.Rewrite(fiber);
   is_rewriting_ = false;
   rewrite_retry_at_ = status.ok() ? MonoTime() : fiber.now() + kRewriteRetryPause;
@@ -238,6 +248,7 @@ absl::Status Store::Core::RewriteFiles(Fiber& fiber) {
 }
 
 absl::Status Store::Core::RestartLog(Fiber& fiber) {
+  RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
   RETURN_IF_ERROR(rows_.Flush(fiber));
   log_fiber_.reset();
   const absl::StatusOr<raft::WriteId> written = log_->Restart(fiber);

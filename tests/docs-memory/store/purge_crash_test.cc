@@ -79,6 +79,22 @@ TEST(Purge, IsUndoneOrFinishedAfterAPowerLossAtAnyStep) {
   EXPECT_GT(finished_by_open, 3);
 }
 
+TEST(Purge, FailsOnAFullDiskAndFinishesLater) {
+  PurgingDevice device;
+  device.universe.node(1).disk().set_capacity(uint64_t{1} << 19);
+  absl::Status purged;
+  device.Start(
+      [&](Fiber& fiber, Store& store) {
+        purged = Collection(store, "c").Purge(fiber, Value(2)).status();
+        EXPECT_EQ(IdsOf(fiber, store, "{}"), "1");
+        device.universe.node(1).disk().set_capacity(uint64_t{1} << 30);
+        fiber.SleepFor(Seconds(62));
+      },
+      Seconds(63));
+  EXPECT_TRUE(absl::IsResourceExhausted(purged)) << purged;
+  EXPECT_FALSE(device.HasText());
+}
+
 TEST(Purge, AnOlderViewReadsTablesThatItHadNotOpened) {
   PurgingDevice device;
   absl::Status verified = absl::UnknownError("not run");
