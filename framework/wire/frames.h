@@ -24,7 +24,8 @@ namespace lockstep::wire {
 //   5: Echo comes back. The log may hold commands of services that came with it: leases and users
 //      of the key-value store.
 //   6: groups may be opened at run time. Their leaders answer a Question.
-inline constexpr uint32_t kProtocolVersion = 6;     // the newest that this code speaks
+//   7: client sessions keep only small results. Services may store what came with this version.
+inline constexpr uint32_t kProtocolVersion = 7;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;
 inline constexpr uint32_t kAgreeingVersion = 3;
@@ -33,6 +34,7 @@ inline constexpr uint32_t kLargeEntriesVersion = 4;
 inline constexpr uint32_t kLeasesAndUsersVersion = 5;
 inline constexpr uint32_t kEchoVersion = 5;
 inline constexpr uint32_t kHostedGroupsVersion = 6;
+inline constexpr uint32_t kSmallResultsVersion = 7;
 
 // What a connection is for. Bulk never delays consensus: a snapshot has a connection of its own.
 enum class Purpose : uint8_t {
