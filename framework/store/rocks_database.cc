@@ -122,6 +122,10 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
     rocks.env = database.env.get();
   }
   rocks.env = Checked(options, rocks.env, database);
+  if (!options.embedded && options.seal.cipher == nullptr) {
+    database.spills = std::make_unique<SpillFiles>(*rocks.env, options.path);
+    rocks.env = &database.spills->env();
+  }
   database.memory = rocks.write_buffer_manager;
   ErrorWatch watch = WatchErrors();
   database.errors = std::move(watch.errors);
@@ -144,6 +148,7 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
   }
   if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
   database.db.reset(db);
+  if (exists && database.spills != nullptr) database.spills->RemoveLeftovers();
   if (!exists) {
     for (size_t i = 1; i < names.size(); ++i) {
       columns.push_back(ColumnToWrite(i, rocks, options, database));

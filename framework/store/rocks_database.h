@@ -11,6 +11,7 @@
 #include "framework/store/rocks_errors.h"
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_store.h"
+#include "framework/store/spill_files.h"
 
 namespace rocksdb {
 class WriteBufferManager;
@@ -29,6 +30,7 @@ struct Database final {
   std::unique_ptr<rocksdb::Env> plain;    // outlives what follows
   std::unique_ptr<rocksdb::Env> env;      // the same
   std::unique_ptr<rocksdb::Env> checked;  // outlives db
+  std::unique_ptr<SpillFiles> spills;     // the same; null if transactions stay in memory
   std::shared_ptr<BackgroundErrors> errors;
   // Counts the memory of all columns; nothing is flushed but by the store (see rocks_options.h).
   std::shared_ptr<rocksdb::WriteBufferManager> memory;

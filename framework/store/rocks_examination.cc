@@ -39,7 +39,8 @@ std::vector<std::string> PathsIn(FileSystem& files, const std::string& directory
   for (const std::string& name : names) {
     const bool is_of_use =
         name == "CURRENT" || name.starts_with("MANIFEST-") || name.ends_with(".sst");
-    if (is_of_use) paths.push_back(absl::StrCat(directory, "/", name));
+    if (is_of_use && !name.starts_with(kSpillPrefix))
+      paths.push_back(absl::StrCat(directory, "/", name));
   }
   return paths;
 }

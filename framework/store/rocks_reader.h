@@ -80,6 +80,10 @@ class RocksReader final {
   rocksdb::DB& db() const { return db_; }
   rocksdb::ColumnFamilyHandle* handle(machine::Column column) const;
   runtime::Offload* offload() const { return offload_; }
+  // Runs `work` in the Offload, or here if there is none.
+  void RunBlocking(Fiber& fiber, absl::FunctionRef<void()> work) const {
+    offload_ == nullptr ? work() : offload_->Run(fiber, runtime::Lane::kGeneral, work);
+  }
   // Null if scans are not counted.
   ScanCompaction* scans(machine::Column column) const {
     return scans_ == nullptr ? nullptr : &(*scans_)[static_cast<size_t>(column)];

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/functional/function_ref.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -33,6 +34,8 @@ using machine::Column;
 
 constexpr Duration kFlushPollMin = Milliseconds(1);
 constexpr Duration kFlushPollMax = Milliseconds(16);
+// Before a spilled transaction that found no space is merged again.
+constexpr Duration kMergeRetryPause = Seconds(1);
 
 // Rows that are cleared in one write.
 constexpr size_t kClearRows = 1000;
@@ -102,6 +105,7 @@ class OpenStore final : public machine::OrderedStore {
         files_(reader_, options),
         trace_(options.trace),
         write_buffer_bytes_(WriteBufferBytes(options)),
+        spill_bytes_(options.spill_bytes),
         defers_rows_(access == Access::kReadWrite && !options.embedded) {}
 
   std::unique_ptr<machine::GroupStore> Group(GroupId group) override;
@@ -124,7 +128,7 @@ class OpenStore final : public machine::OrderedStore {
     if (!failed_.ok()) return failed_;
     if (!reader_.failure().ok()) return reader_.failure();
     absl::Status failure = database_->errors->failure();
-    if (failure.ok() && LacksSpace()) {
+    if (failure.ok() && (LacksSpace() || merges_without_space_ > 0)) {
       return absl::ResourceExhaustedError("there is no space for what is in memory");
     }
     return failure;
@@ -132,7 +136,12 @@ class OpenStore final : public machine::OrderedStore {
 
   const RocksReader& reader() const { return reader_; }
   // Not while memory is full, because deferred rows would escape the back-pressure.
-  bool MayDefer() const { return defers_rows_ && !MemoryIsFull(); }
+  bool MayDefer() const { return defers_rows_ && !is_ingesting_ && !MemoryIsFull(); }
+  void LetSpill(RocksTransaction& transaction) const {
+    if (database_->spills != nullptr) transaction.SpillTo(*database_->spills, spill_bytes_);
+  }
+  // Commits a transaction that has spilled, all or nothing. Suspends.
+  absl::Status WriteSpilled(Fiber& fiber, RocksTransaction& transaction);
   // Writes what `fill` puts into the batch, all or nothing. Suspends if that is very much.
   absl::Status Write(Fiber& fiber, absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill);
   // Hands the group's deferred rows to RocksDB. On an error they stay. Does not suspend.
@@ -144,6 +153,7 @@ class OpenStore final : public machine::OrderedStore {
   uint64_t BytesOf(const GroupPrefixes& prefixes, const GroupAccount& account) const;
 
  private:
+  absl::Status Ingest(Fiber& fiber, const SpillTables& tables);
   absl::Status WriteAllDeferred();
   // What the writer is told. Anything but back-pressure fails the store.
   absl::Status AfterWrite(const rocksdb::Status& status);
@@ -166,7 +176,10 @@ class OpenStore final : public machine::OrderedStore {
   RocksFiles files_;
   runtime::Trace* const trace_;
   const size_t write_buffer_bytes_;
+  const size_t spill_bytes_;
   const bool defers_rows_;
+  bool is_ingesting_ = false;
+  size_t merges_without_space_ = 0;
   absl::Status failed_;
   rocksdb::WriteBatch batch_;  // reused: a fresh one costs page faults
   rocksdb::SequenceNumber flush_asked_ = 0;
@@ -184,8 +197,10 @@ class RocksGroup final : public machine::GroupStore {
                    [&store = store_](Column column) { store.CompactForScans(column); });
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
-    return std::make_unique<RocksTransaction>(store_.reader(), prefixes_, account_.has_transaction,
-                                              &account_.deferred);
+    auto transaction = std::make_unique<RocksTransaction>(
+        store_.reader(), prefixes_, account_.has_transaction, &account_.deferred);
+    store_.LetSpill(*transaction);
+    return transaction;
   }
   absl::Status Commit(Fiber& fiber,
                       std::unique_ptr<machine::StoreTransaction>&& transaction) override;
@@ -215,9 +230,15 @@ class RocksGroup final : public machine::GroupStore {
 
 absl::Status RocksGroup::Commit(Fiber& fiber,
                                 std::unique_ptr<machine::StoreTransaction>&& transaction) {
-  const auto* const ours = dynamic_cast<const RocksTransaction*>(transaction.get());
+  auto* const ours = dynamic_cast<RocksTransaction*>(transaction.get());
   CHECK(ours != nullptr);
   CHECK(ours->prefixes() == prefixes_);
+  if (ours->has_spilled()) {
+    RETURN_IF_ERROR(store_.WriteDeferred(group_, account_));
+    RETURN_IF_ERROR(store_.WriteSpilled(fiber, *ours));
+    transaction.reset();
+    return absl::OkStatus();
+  }
   // A write that suspends defers nothing: a view or a flush could come between its two parts.
   static_assert(RocksTransaction::kDeferringRowsMax <= kRowsWrittenHere);
   const bool defers = store_.MayDefer() && ours->CanDefer();
@@ -296,6 +317,7 @@ uint64_t OpenStore::BytesOf(const GroupPrefixes& prefixes, const GroupAccount& a
 absl::Status OpenStore::Write(Fiber& fiber,
                               absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill) {
   RETURN_IF_ERROR(RefusalToWrite());
+  if (is_ingesting_) return absl::ResourceExhaustedError("a large transaction is being committed");
   if (batch_.Data().capacity() > kBatchBytesKept) batch_ = rocksdb::WriteBatch();
   batch_.Clear();
   RETURN_IF_ERROR(fill(batch_));
@@ -318,6 +340,39 @@ absl::Status OpenStore::Write(Fiber& fiber,
     status = database_->db->Write(options, &batch_);
   }
   return AfterWrite(status);
+}
+
+absl::Status OpenStore::WriteSpilled(Fiber& fiber, RocksTransaction& transaction) {
+  RETURN_IF_ERROR(RefusalToWrite());
+  absl::Status status;
+  if (const auto tables = transaction.WriteTables(fiber); tables.ok()) {
+    status = Ingest(fiber, *tables);
+  } else {
+    status = tables.status();
+  }
+  if (status.ok()) return status;
+  if (!absl::IsResourceExhausted(status)) {
+    if (failed_.ok()) Fail(std::move(status));
+    return RefusalToWrite();
+  }
+  ++merges_without_space_;
+  const absl::Cleanup waited = [this] { --merges_without_space_; };
+  fiber.SleepFor(kMergeRetryPause);
+  return status;
+}
+
+absl::Status OpenStore::Ingest(Fiber& fiber, const SpillTables& tables) {
+  while (is_ingesting_) fiber.SleepFor(kFlushPollMax);
+  // Other groups get back-pressure, because RocksDB would block the thread of their writes.
+  is_ingesting_ = true;
+  const absl::Cleanup ended = [this] { is_ingesting_ = false; };
+  // The tables are durable at once, so all earlier commits must be durable before them.
+  RETURN_IF_ERROR(Flush(fiber));
+  absl::Status status;
+  reader_.RunBlocking(fiber, [&] { status = database_->spills->Ingest(reader_, tables); });
+  if (status.ok()) return status;
+  if (failed_.ok()) Fail(std::move(status));
+  return RefusalToWrite();
 }
 
 absl::Status OpenStore::AfterWrite(const rocksdb::Status& status) {

@@ -50,6 +50,9 @@ struct RocksStoreOptions final {
   // Hears of the bytes of every file that was written, on the thread that writes; then there is no
   // such thread but the caller's.
   std::function<void(uint64_t)> file_written = {};
+  // A transaction moves its changes to temporary files whenever they take this much memory.
+  // Embedded and encrypted stores keep them in memory.
+  size_t spill_bytes = size_t{24} << 20;
 };
 
 // Opens the database, or creates it. Suspends if there is an Offload, blocks if there is none.

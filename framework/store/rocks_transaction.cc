@@ -2,14 +2,35 @@
 
 #include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <functional>
+#include <utility>
+#include <vector>
 
 #include "framework/base/check.h"
+#include "framework/base/status_macros.h"
 
 namespace lockstep::store {
 namespace {
 
 using machine::Column;
+
+// What an overlay needs for a change besides its key and value.
+constexpr size_t kChangeOverheadBytes = 56;
+// A few large rows are not worth a spill.
+constexpr size_t kCountedChangeBytesMax = size_t{2} << 20;
+constexpr size_t kDeletionsPerTurn = 4096;
+
+using OwnedRanges = std::vector<std::pair<std::string, std::string>>;
+
+OwnedRanges DeletedRanges(const WriteOverlay& overlay) {
+  OwnedRanges ranges;
+  const auto add = [&](const WriteOverlay::Range& range) {
+    ranges.emplace_back(range.begin.substr(kPrefixBytes), range.end.substr(kPrefixBytes));
+  };
+  if (overlay.has_ranges()) overlay.ForEach(add, [](const WriteOverlay::Change&) {});
+  return ranges;
+}
 
 }  // namespace
 
@@ -36,6 +57,10 @@ absl::StatusOr<std::optional<std::string>> RocksTransaction::Get(Fiber& fiber, C
     if (!change->value) return std::optional<std::string>();
     return std::optional<std::string>(std::string(*change->value));
   }
+  if (!spilled(column).empty()) {
+    ASSIGN_OR_RETURN(auto change, spilled(column).Find(key));
+    if (change) return std::move(change->value);
+  }
   if (above.RangeOver(key)) return std::optional<std::string>();
   if (column == Column::kSystem && deferred_ != nullptr) {
     if (const std::string* const value = deferred_->Find(key)) return std::optional(*value);
@@ -43,25 +68,94 @@ absl::StatusOr<std::optional<std::string>> RocksTransaction::Get(Fiber& fiber, C
   return reader_.Get(fiber, column, PrefixedKey(prefixes_.Of(column), key).bytes(), nullptr);
 }
 
+void RocksTransaction::CopyDeferred() const {
+  if (deferred_ == nullptr || has_spilled()) return;
+  WriteOverlay& above = overlay(Column::kSystem);
+  for (const auto& [key, value] : deferred_->rows()) {
+    if (!above.Find(key) && !above.RangeOver(key)) above.Put(key, value);
+  }
+}
+
 std::unique_ptr<machine::Iterator> RocksTransaction::NewIterator(Column column) const {
   WriteOverlay& above = overlay(column);
-  if (column == Column::kSystem && deferred_ != nullptr) {
-    // Putting the visible ones again changes nothing, and leaves two layers to merge.
-    for (const auto& [key, value] : deferred_->rows()) {
-      if (!above.Find(key) && !above.RangeOver(key)) above.Put(key, value);
-    }
-  }
-  return std::make_unique<MergedIterator>(reader_, column, prefixes_.Of(column), above);
+  if (column == Column::kSystem) CopyDeferred();
+  return std::make_unique<MergedIterator>(reader_, column, prefixes_.Of(column), above, nullptr,
+                                          spill_files_ != nullptr ? &spilled(column) : nullptr);
 }
 
 void RocksTransaction::Put(Column column, std::string_view key, std::string_view value) {
   overlay(column).Put(key, value);
+  NoteChange(key.size() + value.size());
 }
 
-void RocksTransaction::Delete(Column column, std::string_view key) { overlay(column).Delete(key); }
+void RocksTransaction::Delete(Column column, std::string_view key) {
+  overlay(column).Delete(key);
+  NoteChange(key.size());
+}
 
 void RocksTransaction::DeleteRange(Column column, std::string_view begin, std::string_view end) {
   overlay(column).DeleteRange(begin, end);
+  spilled_[static_cast<size_t>(column)].DeleteRange(begin, end);
+}
+
+void RocksTransaction::SpillTo(SpillFiles& files, size_t bytes) {
+  spill_files_ = &files;
+  spill_bytes_ = bytes;
+}
+
+bool RocksTransaction::has_spilled() const {
+  return !std::ranges::all_of(spilled_, &SpilledChanges::empty);
+}
+
+void RocksTransaction::NoteChange(size_t bytes) {
+  bytes_since_spill_ += std::min(bytes + kChangeOverheadBytes, kCountedChangeBytesMax);
+  if (spill_files_ == nullptr || bytes_since_spill_ < spill_bytes_) return;
+  // On a full disk the changes stay in memory until the next attempt.
+  Spill().IgnoreError();
+  bytes_since_spill_ = 0;
+}
+
+absl::Status RocksTransaction::Spill() {
+  CopyDeferred();
+  std::array<OwnedRanges, machine::kColumnCount> ranges;
+  for (size_t slot = 0; slot < overlays_.size(); ++slot) {
+    const WriteOverlay& changes = overlay(static_cast<Column>(slot));
+    RETURN_IF_ERROR(spilled_[slot].Add(changes, reader_, *spill_files_));
+    ranges[slot] = DeletedRanges(changes);
+  }
+  for (std::optional<WriteOverlay>& changes : overlays_) changes->Clear();
+  arena_.Clear();
+  for (size_t slot = 0; slot < overlays_.size(); ++slot) {
+    for (const auto& [begin, end] : ranges[slot]) overlays_[slot]->DeleteRange(begin, end);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status RocksTransaction::ExpandRanges(Fiber& fiber, Column column) {
+  RocksCursor rows(reader_, column, prefixes_.Of(column), nullptr);
+  size_t passed = 0;
+  for (const auto& [begin, end] : DeletedRanges(overlay(column))) {
+    for (rows.Seek(fiber, begin); rows.Valid() && rows.key() < end; rows.Next(fiber)) {
+      ASSIGN_OR_RETURN(const auto change, spilled(column).Find(rows.key()));
+      if (!change && !overlay(column).Find(rows.key())) Delete(column, rows.key());
+      if (++passed % kDeletionsPerTurn == 0) fiber.Yield();
+    }
+  }
+  return rows.status();
+}
+
+absl::StatusOr<SpillTables> RocksTransaction::WriteTables(Fiber& fiber) {
+  for (size_t slot = 0; slot < overlays_.size(); ++slot) {
+    RETURN_IF_ERROR(ExpandRanges(fiber, static_cast<Column>(slot)));
+  }
+  RETURN_IF_ERROR(Spill());
+  SpillTables tables;
+  for (size_t slot = 0; slot < tables.size(); ++slot) {
+    const auto column = static_cast<Column>(slot);
+    ASSIGN_OR_RETURN(tables[slot], spilled_[slot].Merge(fiber, reader_, column,
+                                                        prefixes_.Of(column), *spill_files_));
+  }
+  return tables;
 }
 
 bool RocksTransaction::CanDefer() const {
@@ -118,10 +212,41 @@ absl::Status RocksTransaction::AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch
   return status;
 }
 
+std::optional<WriteOverlay::Change> MergedIterator::FirstAtOrAfter(std::string_view key) {
+  const auto recent = overlay_.FirstAtOrAfter(key);
+  if (!has_spilled()) return recent;
+  return Nearer(Direction::kForward, recent, spilled_->FirstAtOrAfter(key));
+}
+
+std::optional<WriteOverlay::Change> MergedIterator::FirstAfter(std::string_view key) {
+  return has_spilled() ? FirstAtOrAfter(std::string(key) + '\0') : overlay_.FirstAfter(key);
+}
+
+std::optional<WriteOverlay::Change> MergedIterator::LastBefore(std::string_view key) {
+  const auto recent = overlay_.LastBefore(key);
+  if (!has_spilled()) return recent;
+  return Nearer(Direction::kBackward, recent, spilled_->LastBefore(key));
+}
+
+std::optional<WriteOverlay::Change> MergedIterator::Nearer(
+    Direction direction, std::optional<WriteOverlay::Change> recent,
+    SpilledChanges::Found spilled) {
+  spill_status_.Update(spilled.status());
+  if (!spilled.ok() || !spilled->has_value()) return recent;
+  found_ = **std::move(spilled);
+  const bool is_forward = direction == Direction::kForward;
+  if (recent && (is_forward ? recent->key <= found_.key : recent->key >= found_.key)) return recent;
+  return WriteOverlay::Change{found_.key, found_.value};
+}
+
+void MergedIterator::NoteDeletion(Fiber& fiber) {
+  if (spilled_ != nullptr && ++deletions_passed_ % kDeletionsPerTurn == 0) fiber.Yield();
+}
+
 void MergedIterator::Seek(Fiber& fiber, std::string_view key) {
   direction_ = Direction::kForward;
   valid_ = false;
-  const auto change = overlay_.FirstAtOrAfter(key);
+  const auto change = FirstAtOrAfter(key);
   base_.Seek(fiber, key);
   SettleForward(fiber, change);
 }
@@ -129,7 +254,7 @@ void MergedIterator::Seek(Fiber& fiber, std::string_view key) {
 void MergedIterator::SeekBefore(Fiber& fiber, std::string_view key) {
   direction_ = Direction::kBackward;
   valid_ = false;
-  const auto change = overlay_.LastBefore(key);
+  const auto change = LastBefore(key);
   base_.SeekBefore(fiber, key);
   SettleBackward(fiber, change);
 }
@@ -137,7 +262,7 @@ void MergedIterator::SeekBefore(Fiber& fiber, std::string_view key) {
 void MergedIterator::Next(Fiber& fiber) {
   CHECK(valid_);
   // The overlay first: key_ may point into the base's position.
-  const auto change = overlay_.FirstAfter(key_);
+  const auto change = FirstAfter(key_);
   if (direction_ == Direction::kBackward) {
     const std::string from(key_);
     base_.Seek(fiber, from);
@@ -151,7 +276,7 @@ void MergedIterator::Next(Fiber& fiber) {
 
 void MergedIterator::Previous(Fiber& fiber) {
   CHECK(valid_);
-  const auto change = overlay_.LastBefore(key_);
+  const auto change = LastBefore(key_);
   if (direction_ == Direction::kForward) {
     base_.SeekBefore(fiber, std::string(key_));
   } else if (base_.Valid() && base_.key() == key_) {
@@ -163,11 +288,12 @@ void MergedIterator::Previous(Fiber& fiber) {
 
 void MergedIterator::SettleForward(Fiber& fiber, std::optional<WriteOverlay::Change> change) {
   valid_ = false;
-  while (base_.status().ok()) {
+  while (status().ok()) {
     if (change && (!base_.Valid() || change->key <= base_.key())) {
       if (change->value) return StandOn(*change);
+      NoteDeletion(fiber);
       if (base_.Valid() && base_.key() == change->key) base_.Next(fiber);
-      change = overlay_.FirstAfter(change->key);
+      change = FirstAfter(change->key);
       continue;
     }
     if (!base_.Valid()) return;
@@ -179,11 +305,12 @@ void MergedIterator::SettleForward(Fiber& fiber, std::optional<WriteOverlay::Cha
 
 void MergedIterator::SettleBackward(Fiber& fiber, std::optional<WriteOverlay::Change> change) {
   valid_ = false;
-  while (base_.status().ok()) {
+  while (status().ok()) {
     if (change && (!base_.Valid() || change->key >= base_.key())) {
       if (change->value) return StandOn(*change);
+      NoteDeletion(fiber);
       if (base_.Valid() && base_.key() == change->key) base_.Previous(fiber);
-      change = overlay_.LastBefore(change->key);
+      change = LastBefore(change->key);
       continue;
     }
     if (!base_.Valid()) return;
@@ -197,6 +324,9 @@ void MergedIterator::StandOn(const WriteOverlay::Change& change) {
   valid_ = true;
   key_ = change.key;
   value_ = *change.value;
+  if (spilled_ == nullptr) return;
+  key_ = row_.key.assign(key_);
+  value_ = row_.value.assign(value_);
 }
 
 void MergedIterator::StandOnBase() {

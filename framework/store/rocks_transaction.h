@@ -11,6 +11,7 @@
 #include "framework/machine/ordered_store.h"
 #include "framework/store/deferred_rows.h"
 #include "framework/store/rocks_reader.h"
+#include "framework/store/spilled_changes.h"
 #include "framework/store/write_overlay.h"
 
 namespace rocksdb {
@@ -39,6 +40,13 @@ class RocksTransaction final : public machine::StoreTransaction {
   void Delete(machine::Column column, std::string_view key) override;
   void DeleteRange(machine::Column column, std::string_view begin, std::string_view end) override;
 
+  // From now on changes move to files whenever they take `bytes` of memory. `files` outlives this.
+  void SpillTo(SpillFiles& files, size_t bytes);
+  // If so, the transaction is committed through WriteTables, not AppendTo.
+  bool has_spilled() const;
+  // Everything collected so far, for SpillFiles::Ingest. May be called again. Suspends.
+  absl::StatusOr<SpillTables> WriteTables(Fiber& fiber);
+
   // Everything collected so far. A deleted range becomes the deletion of each row in it: there are
   // no range tombstones (rocks_reader.cc says why). Does not suspend.
   absl::Status AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch, bool omits_system = false) const;
@@ -51,6 +59,18 @@ class RocksTransaction final : public machine::StoreTransaction {
 
  private:
   WriteOverlay& overlay(machine::Column column) const;
+  const SpilledChanges& spilled(machine::Column column) const {
+    return spilled_[static_cast<size_t>(column)];
+  }
+  // Puts the visible deferred rows again, which changes nothing and leaves one layer less to merge.
+  // The first spill does so once and for all.
+  void CopyDeferred() const;
+  // Counts a change of that size, and spills if it is time.
+  void NoteChange(size_t bytes);
+  // Leaves only the deleted ranges in the overlays. After an error they are unchanged.
+  absl::Status Spill();
+  // Deletes each stored row that only a deleted range hides.
+  absl::Status ExpandRanges(Fiber& fiber, machine::Column column);
 
   const RocksReader& reader_;
   const GroupPrefixes prefixes_;
@@ -58,6 +78,11 @@ class RocksTransaction final : public machine::StoreTransaction {
   DeferredRows* const deferred_;
   mutable ByteArena arena_;
   mutable std::array<std::optional<WriteOverlay>, machine::kColumnCount> overlays_;  // made on use
+  // Older than the overlays' changes. The overlays' ranges hide stored rows only.
+  std::array<SpilledChanges, machine::kColumnCount> spilled_;
+  SpillFiles* spill_files_ = nullptr;
+  size_t spill_bytes_ = 0;
+  size_t bytes_since_spill_ = 0;
 };
 
 // A walk over a column with a batch's changes on top.
@@ -65,13 +90,15 @@ class RocksTransaction final : public machine::StoreTransaction {
 // Invariants, while valid:
 //   1. Forwards, base_ is at its first key >= the current one that no change hides, or past keys
 //      that changes hide; backwards the mirror image.
-//   2. key_ and value_ point into base_'s position or into the overlay's arena.
+//   2. key_ and value_ point into base_'s position or into the overlay's arena; into row_ if a
+//      spill could free that arena.
 class MergedIterator final : public machine::Iterator {
  public:
-  // Without a snapshot the base is the latest state.
+  // Without a snapshot the base is the latest state. `spilled` is null if the overlay never spills.
   MergedIterator(const RocksReader& reader, machine::Column column, std::string_view prefix,
-                 const WriteOverlay& overlay, const rocksdb::Snapshot* snapshot = nullptr)
-      : base_(reader, column, prefix, snapshot), overlay_(overlay) {}
+                 const WriteOverlay& overlay, const rocksdb::Snapshot* snapshot = nullptr,
+                 const SpilledChanges* spilled = nullptr)
+      : base_(reader, column, prefix, snapshot), overlay_(overlay), spilled_(spilled) {}
 
   void Seek(Fiber& fiber, std::string_view key) override;
   void SeekBefore(Fiber& fiber, std::string_view key) override;
@@ -80,10 +107,23 @@ class MergedIterator final : public machine::Iterator {
   bool Valid() const override { return valid_; }
   std::string_view key() const override;
   std::string_view value() const override;
-  absl::Status status() const override { return base_.status(); }
+  absl::Status status() const override {
+    return spill_status_.ok() ? base_.status() : spill_status_;
+  }
 
  private:
   enum class Direction { kForward, kBackward };
+
+  // As WriteOverlay's, with the spilled changes. The result is valid until the next of these calls.
+  std::optional<WriteOverlay::Change> FirstAtOrAfter(std::string_view key);
+  std::optional<WriteOverlay::Change> FirstAfter(std::string_view key);
+  std::optional<WriteOverlay::Change> LastBefore(std::string_view key);
+  std::optional<WriteOverlay::Change> Nearer(Direction direction,
+                                             std::optional<WriteOverlay::Change> recent,
+                                             SpilledChanges::Found spilled);
+  bool has_spilled() const { return spilled_ != nullptr && !spilled_->empty(); }
+  // Lets other fibers run while a move passes very many deletions.
+  void NoteDeletion(Fiber& fiber);
 
   // Settles on the nearest key at or beyond both base_'s position and `change`.
   void SettleForward(Fiber& fiber, std::optional<WriteOverlay::Change> change);
@@ -93,6 +133,11 @@ class MergedIterator final : public machine::Iterator {
 
   RocksCursor base_;
   const WriteOverlay& overlay_;
+  const SpilledChanges* const spilled_;
+  absl::Status spill_status_;
+  SpilledChanges::Change found_;
+  machine::Row row_;
+  size_t deletions_passed_ = 0;
   Direction direction_ = Direction::kForward;
   bool valid_ = false;
   std::string_view key_;

@@ -27,6 +27,12 @@ std::string_view ByteArena::Copy(std::string_view head, std::string_view tail) {
   return {to, bytes};
 }
 
+void ByteArena::Clear() {
+  blocks_.clear();
+  free_ = nullptr;
+  free_bytes_ = 0;
+}
+
 char* ByteArena::Reserve(size_t bytes) {
   if (bytes > free_bytes_) {
     const size_t block_bytes = std::max(bytes, next_block_bytes_);
@@ -89,6 +95,12 @@ void WriteOverlay::DeleteRange(std::string_view begin, std::string_view end) {
   }
   CHECK_LT(begin, end);
   ranges_.insert(at, {begin, end});
+}
+
+void WriteOverlay::Clear() {
+  latest_.clear();
+  changes_.clear();
+  ranges_.clear();
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::Find(std::string_view key) const {

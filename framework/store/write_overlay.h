@@ -30,6 +30,8 @@ class ByteArena final {
 
   // `head` and `tail` side by side.
   std::string_view Copy(std::string_view head, std::string_view tail);
+  // Frees everything that was copied.
+  void Clear();
 
  private:
   char* Reserve(size_t bytes);
@@ -66,6 +68,8 @@ class WriteOverlay final {
   void Put(std::string_view key, std::string_view value);
   void Delete(std::string_view key);
   void DeleteRange(std::string_view begin, std::string_view end);
+  // Forgets all changes and ranges.
+  void Clear();
 
   // The change to this very key, if any.
   std::optional<Change> Find(std::string_view key) const;

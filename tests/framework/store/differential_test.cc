@@ -75,7 +75,8 @@ std::string Show(const Pairs& pairs) {
 // Executes operations on one store and says what each one saw.
 class Subject final {
  public:
-  Subject(machine::OrderedStore& store, GroupId id) : store_(store), group_(store.Group(id)) {}
+  Subject(machine::OrderedStore& store, GroupId id, bool flushes_commits)
+      : store_(store), group_(store.Group(id)), flushes_commits_(flushes_commits) {}
 
   std::string Execute(Fiber& fiber, const Operation& operation) {
     if (transaction_ == nullptr) transaction_ = group_->Begin();
@@ -140,6 +141,7 @@ class Subject final {
     for (auto& at : walks_) at = nullptr;
     if (operation.kind == Kind::kCommit) {
       CHECK_OK(group_->Commit(fiber, std::move(transaction_)));
+      if (flushes_commits_) CHECK_OK(store_.Flush(fiber));
     }
     transaction_ = nullptr;
     if (operation.kind == Kind::kClear) CHECK_OK(group_->Clear(fiber));
@@ -152,6 +154,7 @@ class Subject final {
 
   machine::OrderedStore& store_;
   const std::unique_ptr<machine::GroupStore> group_;
+  const bool flushes_commits_;  // as the commit of a spilled transaction does
   std::unique_ptr<machine::StoreView> pinned_;
   std::unique_ptr<machine::StoreTransaction> transaction_;
   std::array<std::unique_ptr<machine::Iterator>, machine::kColumnCount> walks_;
@@ -159,11 +162,11 @@ class Subject final {
 
 // The first disagreement, or nothing.
 std::string Compare(machine::OrderedStore& left, machine::OrderedStore& right, GroupId group,
-                    const std::vector<Operation>& operations) {
+                    const std::vector<Operation>& operations, bool spills) {
   std::string difference;
   RunInFiber([&](Fiber& fiber) {
-    Subject first(left, group);
-    Subject second(right, group);
+    Subject first(left, group, spills);
+    Subject second(right, group, spills);
     for (const Operation& operation : operations) {
       const std::string a = first.Execute(fiber, operation);
       const std::string b = second.Execute(fiber, operation);
@@ -181,12 +184,13 @@ std::string Compare(machine::OrderedStore& left, machine::OrderedStore& right, G
 // what earlier cases left.
 class Pair final {
  public:
-  Pair() {
+  explicit Pair(bool spills) : spills_(spills) {
     RunInFiber([this](Fiber& fiber) {
       RocksStoreOptions options;
       options.env = rocksdb::Env::Default();
       options.path = FreshDirectory();
       options.profile = RocksProfile::kLight;
+      if (spills_) options.spill_bytes = 100;  // two changes
       auto opened = RocksStore::Open(fiber, options);
       CHECK_OK(opened.status());
       rocks_ = *std::move(opened);
@@ -196,17 +200,18 @@ class Pair final {
     // Neighbours in the order of keys must not matter: fill the gaps from both sides.
     ++cases_;
     const GroupId group(cases_ % 2 == 0 ? 1'000'000 + cases_ : 1'000'000 - cases_);
-    return store::Compare(memory_, *rocks_, group, operations);
+    return store::Compare(memory_, *rocks_, group, operations, spills_);
   }
 
  private:
+  const bool spills_;
   MemoryStore memory_;
   std::unique_ptr<machine::OrderedStore> rocks_;
   uint64_t cases_ = 0;
 };
 
-TEST(Differential, RandomOperationsAnswerAlikeOnBothStores) {
-  Pair stores;
+void CompareRandomOperations(bool spills) {
+  Pair stores(spills);
   const bool ok = rc::check("memory and RocksDB agree", [&] {
     const auto operations =
         *rc::gen::scale(3.0, rc::gen::container<std::vector<Operation>>(AnyOperation()));
@@ -215,6 +220,9 @@ TEST(Differential, RandomOperationsAnswerAlikeOnBothStores) {
   });
   EXPECT_TRUE(ok);
 }
+
+TEST(Differential, RandomOperationsAnswerAlikeOnBothStores) { CompareRandomOperations(false); }
+TEST(Differential, TransactionsThatSpillAnswerAlike) { CompareRandomOperations(true); }
 
 }  // namespace
 }  // namespace lockstep::store

@@ -6,6 +6,8 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <memory>
 #include <string>
 #include <utility>
@@ -43,6 +45,8 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
   std::atomic<uint64_t> table_bytes_max = 0;
   std::atomic<int> manifests = 0;
   std::atomic<int> directories = 0;
+  // The sync of a manifest fails that so many others precede. Its bytes are written.
+  std::atomic<int> manifest_syncs_left = -1;
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
@@ -62,8 +66,7 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
  private:
   class File final : public rocksdb::FSWritableFileOwnerWrapper {
    public:
-    File(std::unique_ptr<rocksdb::FSWritableFile>&& file, const FailingFiles& files,
-         std::string name)
+    File(std::unique_ptr<rocksdb::FSWritableFile>&& file, FailingFiles& files, std::string name)
         : FSWritableFileOwnerWrapper(std::move(file)), files_(files), name_(std::move(name)) {}
     using FSWritableFileOwnerWrapper::Append;
     rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
@@ -76,9 +79,15 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
       if (error != 0 && fails) return PosixError(error, name_);
       return FSWritableFileOwnerWrapper::Append(data, options, debug);
     }
+    rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* debug) override {
+      const bool is_manifest = name_.find("/MANIFEST-") != std::string::npos;
+      if (is_manifest && files_.manifest_syncs_left-- == 0) return PosixError(EIO, name_);
+      return FSWritableFileOwnerWrapper::Sync(options, debug);
+    }
 
    private:
-    const FailingFiles& files_;
+    FailingFiles& files_;
     const std::string name_;
     uint64_t bytes_ = 0;
   };
@@ -310,6 +319,84 @@ TEST_F(RocksSpaceTest, SpaceThatComesAndGoesUnderLoadEndsNothing) {
     EXPECT_TRUE(flushed.ok()) << flushed;
     Open(fiber);
     EXPECT_TRUE(Has(fiber, last));
+    Close();
+  });
+}
+
+class RocksSpillTest : public RocksSpaceTest {
+ protected:
+  static constexpr size_t kRows = 100;
+
+  RocksSpillTest() { options_.spill_bytes = 2000; }
+
+  std::unique_ptr<machine::StoreTransaction> BeginLarge() {
+    auto transaction = group_->Begin();
+    for (size_t row = 0; row < kRows; ++row) {
+      transaction->Put(Column::kIndex, std::to_string(row), "v");
+      transaction->Put(Column::kHistory, std::to_string(row), "v");
+    }
+    return transaction;
+  }
+  static size_t RowsIn(Fiber& fiber, const machine::StoreView& view) {
+    const Pairs rows = Scan(fiber, view, Column::kIndex);
+    EXPECT_EQ(rows, Scan(fiber, view, Column::kHistory));
+    return rows.size();
+  }
+  bool HasSpillFiles() const {
+    for (const auto& file : std::filesystem::directory_iterator(options_.path)) {
+      if (file.path().filename().string().starts_with("spill-")) return true;
+    }
+    return false;
+  }
+};
+
+TEST_F(RocksSpillTest, TheCommitIsAtomicAndDurableWithAllEarlierOnes) {
+  RunInFiber([&](Fiber& fiber) {
+    Open(fiber);
+    ASSERT_TRUE(Put(fiber, "earlier").ok());
+    auto transaction = BeginLarge();
+    EXPECT_TRUE(HasSpillFiles());
+    auto pinned = group_->Snapshot();
+    ASSERT_TRUE(group_->Commit(fiber, std::move(transaction)).ok());
+    EXPECT_FALSE(HasSpillFiles());
+    EXPECT_EQ(RowsIn(fiber, *pinned), 0u);
+    pinned = nullptr;
+    std::ofstream(options_.path + "/spill-9.sst") << "left by a crash";
+    Open(fiber);
+    EXPECT_FALSE(HasSpillFiles());
+    EXPECT_TRUE(Has(fiber, "earlier"));
+    EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), kRows);
+    Close();
+  });
+}
+
+TEST_F(RocksSpillTest, OnAFullDiskTheCommitCanBeRepeated) {
+  RunInFiber([&](Fiber& fiber) {
+    Open(fiber);
+    auto transaction = BeginLarge();
+    const auto commit = [&] { return group_->Commit(fiber, std::move(transaction)); };
+    files_->tables = ENOSPC;
+    transaction->Put(Column::kPrimary, "not spilled", std::string(options_.spill_bytes, 'v'));
+    EXPECT_TRUE(absl::IsResourceExhausted(commit()));
+    EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), 0u);
+    files_->tables = 0;
+    EXPECT_TRUE(commit().ok());
+    EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), kRows);
+    EXPECT_TRUE(Has(fiber, "not spilled"));
+    Close();
+  });
+}
+
+TEST_F(RocksSpillTest, AFailedSyncOfTheManifestLeavesAllOrNothing) {
+  RunInFiber([&](Fiber& fiber) {
+    // The first record of an ingestion reserves file numbers, and the second names the tables.
+    for (const int syncs : {0, 1}) {
+      Open(fiber);
+      files_->manifest_syncs_left = syncs;
+      EXPECT_TRUE(absl::IsFailedPrecondition(group_->Commit(fiber, BeginLarge())));
+      Open(fiber);
+      EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), syncs == 0 ? 0 : kRows);
+    }
     Close();
   });
 }

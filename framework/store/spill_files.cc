@@ -1,0 +1,123 @@
+#include "framework/store/spill_files.h"
+
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/snapshot.h>
+
+#include <mutex>  // lint: allow(mutex) RocksDB's threads delete files during an ingestion
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "framework/store/rocks_env.h"
+
+namespace lockstep::store {
+namespace {
+
+constexpr char kRunSuffix[] = ".run.sst";
+
+// A run is written on the shard's thread, which must not wait for an fsync.
+class UnsyncedRun final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::OK();
+  }
+};
+
+}  // namespace
+
+class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "SpillFiles"; }
+
+  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                    rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->NewWritableFile(name, options, file, debug);
+    if (status.ok() && name.ends_with(kRunSuffix)) {
+      *file = std::make_unique<UnsyncedRun>(std::move(*file));
+    }
+    return status;
+  }
+
+  // Only an ingestion links files, and it needs the old name no more. Not every file system has
+  // hard links.
+  rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to,
+                             const rocksdb::IOOptions& options,
+                             rocksdb::IODebugContext* debug) override {
+    const Lock lock(mutex_);
+    ingested_.insert(to);
+    return target()->RenameFile(from, to, options, debug);
+  }
+
+  // RocksDB 7.8 deletes the tables of a failed ingestion (ExternalSstFileIngestionJob::Cleanup)
+  // even if the manifest names them and only its fsync failed. The database would not open again.
+  // So they stay, and the next open deletes them if the manifest does not name them.
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    if (const Lock lock(mutex_); ingested_.contains(name)) return rocksdb::IOStatus::OK();
+    return target()->DeleteFile(name, options, debug);
+  }
+
+  void OnIngestionSucceeded() {
+    const Lock lock(mutex_);
+    ingested_.clear();
+  }
+
+ private:
+  using Lock = std::lock_guard<std::mutex>;  // lint: allow(mutex) see above
+
+  std::mutex mutex_;  // lint: allow(mutex) see above
+  std::set<std::string> ingested_;
+};
+
+SpillFile::~SpillFile() {
+  if (!path_.empty()) env_.DeleteFile(path_).PermitUncheckedError();
+}
+
+SpillFiles::SpillFiles(rocksdb::Env& base, std::string directory)
+    : directory_(std::move(directory)),
+      files_(std::make_shared<FileSystem>(base.GetFileSystem())),
+      env_(WithFiles(base, files_)) {}
+
+SpillFiles::~SpillFiles() = default;
+
+void SpillFiles::RemoveLeftovers() const {
+  std::vector<std::string> names;
+  env_->GetChildren(directory_, &names).PermitUncheckedError();
+  for (const std::string& name : names) {
+    if (!name.starts_with(kSpillPrefix)) continue;
+    env_->DeleteFile(absl::StrCat(directory_, "/", name)).PermitUncheckedError();
+  }
+}
+
+SpillFile SpillFiles::NewRun() {
+  return {*env_, absl::StrCat(directory_, "/", kSpillPrefix, ++named_, kRunSuffix)};
+}
+
+SpillFile SpillFiles::NewTable() {
+  return {*env_, absl::StrCat(directory_, "/", kSpillPrefix, ++named_, ".sst")};
+}
+
+absl::Status SpillFiles::Ingest(const RocksReader& database, const SpillTables& tables) const {
+  std::vector<rocksdb::IngestExternalFileArg> columns;
+  for (size_t slot = 0; slot < tables.size(); ++slot) {
+    if (tables[slot].empty()) continue;
+    rocksdb::IngestExternalFileArg& column = columns.emplace_back();
+    column.column_family = database.handle(static_cast<machine::Column>(slot));
+    for (const SpillFile& table : tables[slot]) column.external_files.push_back(table.path());
+    column.options.move_files = true;
+    column.options.allow_blocking_flush = false;
+    column.options.write_global_seqno = false;
+  }
+  // Without any snapshot a table may get sequence number 0, and would appear in a view that is
+  // pinned during the ingestion.
+  const rocksdb::ManagedSnapshot pinned(&database.db());
+  const rocksdb::Status status = database.db().IngestExternalFiles(columns);
+  if (status.ok()) files_->OnIngestionSucceeded();
+  return FromRocks(status);
+}
+
+}  // namespace lockstep::store
