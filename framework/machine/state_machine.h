@@ -5,6 +5,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_MACHINE_STATE_MACHINE_H_
 #define LOCKSTEP_FRAMEWORK_MACHINE_STATE_MACHINE_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -31,6 +32,20 @@ class ApplyContext {
   // Tells GroupOptions::on_event of this node, after the batch is visible, in index order. Also on
   // replay after a restart.
   virtual void Publish(std::string event) = 0;
+
+  // The next three are for commands whose answer can be large. Every replica stores the result of
+  // Apply in the client's session. Count bytes while you build it. Beyond result_bytes_max(),
+  // return a short result that says "applied, but the answer is lost", and finish the real answer
+  // only if is_awaited(). The caller gets the short result only if its node skips the entry by a
+  // snapshot.
+
+  // The same on all replicas. It is advice: a larger result is stored, too.
+  virtual size_t result_bytes_max() const { return SIZE_MAX; }
+  // Whether a caller on this node waits for this command. It differs between replicas, so neither
+  // the state nor the result of Apply may depend on it.
+  virtual bool is_awaited() const { return false; }
+  // That caller gets `answer` in place of the result of Apply.
+  virtual void Answer(std::string /*answer*/) {}
 };
 
 // What a command is for. Upkeep is what keeps a service going: compactions, alarms, changes of

@@ -1,5 +1,6 @@
 #include "framework/replica/applier.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -22,6 +23,10 @@ using machine::Column;
 // Waiting for a store that pushes back.
 constexpr Duration kStoreRetryPause = Milliseconds(2);
 
+// For ApplyContext::result_bytes_max. Replicas must agree on both (decision 57).
+constexpr size_t kSmallResultBytes = size_t{64} << 10;
+constexpr size_t kSessionResultBytesBeforeAgreement = size_t{16} << 20;
+
 // Rows without an applied index are what an interrupted installation left. A log that was mended
 // may not know of that snapshot any more, and would have its first entries applied on top of them.
 absl::Status ClearIncompleteState(Fiber& fiber, machine::GroupStore& store) {
@@ -34,9 +39,15 @@ absl::Status ClearIncompleteState(Fiber& fiber, machine::GroupStore& store) {
 // One batch, as the state machine sees it.
 class Applier::Context final : public machine::ApplyContext {
  public:
-  explicit Context(machine::StoreTransaction& store) : store_(store) {}
+  Context(const Applier& applier, machine::StoreTransaction& store)
+      : applier_(applier), store_(store) {}
 
   void MoveTo(const raft::Entry& entry) { entry_ = &entry; }
+  void SetRequest(SessionId session, RequestNumber number) {
+    session_ = session;
+    number_ = number;
+  }
+  std::optional<std::string> TakeAnswer() { return std::exchange(answer_, std::nullopt); }
 
   machine::StoreTransaction& store() override { return store_; }
   uint64_t index() const override { return entry_->index.value(); }
@@ -45,13 +56,25 @@ class Applier::Context final : public machine::ApplyContext {
   void Publish(std::string event) override {
     published_.emplace_back(entry_->index, std::move(event));
   }
+  size_t result_bytes_max() const override {
+    if (applier_.agreed_version() >= wire::kSmallResultsVersion) return kSmallResultBytes;
+    // Older programs store every result. We do the same for as long as memory is not at risk.
+    constexpr size_t kAll = kSessionResultBytesBeforeAgreement;
+    return kAll - std::min(applier_.sessions_.ResultBytes(session_), kAll - kSmallResultBytes);
+  }
+  bool is_awaited() const override { return applier_.parts_.sink.IsAwaited(session_, number_); }
+  void Answer(std::string answer) override { answer_ = std::move(answer); }
 
   const std::vector<std::pair<raft::Index, std::string>>& published() const { return published_; }
 
   MonoTime since;  // when the entry before was applied
 
  private:
+  const Applier& applier_;
   machine::StoreTransaction& store_;
+  SessionId session_;
+  RequestNumber number_;
+  std::optional<std::string> answer_;
   const raft::Entry* entry_ = nullptr;
   std::vector<std::pair<raft::Index, std::string>> published_;
 };
@@ -144,7 +167,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     RETURN_IF_ERROR(WriteIndexEarly(fiber));
   }
   auto store = parts_.store.Begin();
-  Context context(*store);
+  Context context(*this, *store);
   context.since = Now();
   raft::SnapshotMeta reached = applied_;
   std::vector<AppliedRequest> requests;
@@ -168,6 +191,10 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     reached.term = entry.term;
     reached.timestamp_ns = entry.timestamp_ns;
     if (parts_.observer != nullptr) parts_.observer->OnApplied(parts_.group, entry, result);
+    if (entry.kind != raft::EntryKind::kCommand) continue;
+    if (auto answer = context.TakeAnswer()) requests.back().result = *std::move(answer);
+    // Results stay in memory until the batch ends.
+    bytes += requests.back().result.size();
   }
   // Planted bug M11: the entry after a full batch is believed to be in it.
   if (mutant::Enabled(mutant::kM11PagingSkipsEntry) && !queue_.empty() && !install_) {
@@ -237,6 +264,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   } else if (envelope->kind == EnvelopeKind::kAgree) {
     agreement_.Apply(envelope->command, context.store());
   } else {
+    context.SetRequest(envelope->session, envelope->number);
     ASSIGN_OR_RETURN(request.result, ApplyMeasured(fiber, envelope->command, context));
   }
   sessions_.Record(envelope->session, envelope->number, request.result);

@@ -61,6 +61,8 @@ class ApplySink {
     (void)command;
     (void)took;
   }
+  // Whether a caller on this node waits for the request.
+  virtual bool IsAwaited(SessionId /*session*/, RequestNumber /*number*/) const { return false; }
 };
 
 class Applier final {

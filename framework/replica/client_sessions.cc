@@ -117,6 +117,7 @@ absl::Status ClientSessions::LoadRow(Session& session, uint64_t row_number, std:
     CHECK_LT(at, kWindowMax);
     if (session.results.size() <= at) session.results.resize(at + 1);
     session.results[at].emplace(result);
+    session.result_bytes += result.size();
   }
   CloseRowIfFull(session);
   session.filled.clear();
@@ -165,6 +166,7 @@ void ClientSessions::Record(SessionId session, RequestNumber number, std::string
   CHECK_LT(at, kWindowMax);
   if (entry.results.size() <= at) entry.results.resize(at + 1);
   entry.results[at].emplace(result);
+  entry.result_bytes += result.size();
   AppendToRow(entry, number, result);
   CloseRowIfFull(entry);
 }
@@ -217,12 +219,9 @@ const std::string* ClientSessions::Find(SessionId session, RequestNumber number)
 void ClientSessions::MoveFloor(Session& session, RequestNumber floor) {
   if (floor <= session.floor) return;
   session.changed = true;
-  const uint64_t distance = floor - session.floor;
-  if (distance >= session.results.size()) {
-    session.results.clear();
-  } else {
-    session.results.erase(session.results.begin(),
-                          session.results.begin() + static_cast<ptrdiff_t>(distance));
+  for (uint64_t left = floor - session.floor; left > 0 && !session.results.empty(); --left) {
+    if (const auto& result = session.results.front()) session.result_bytes -= result->size();
+    session.results.pop_front();
   }
   session.floor = floor;
 }

@@ -55,6 +55,8 @@ class ClientSessions final {
 
   // The result of an applied request, or null.
   const std::string* Find(SessionId session, RequestNumber number) const;
+  // The size of the session's unacknowledged results. REQUIRES: Knows(session).
+  size_t ResultBytes(SessionId session) const { return sessions_.at(session).result_bytes; }
   bool Knows(SessionId session) const { return sessions_.contains(session); }
   bool HasSessionOf(NodeId owner) const;
   // Whether this object has seen the session go, by Register or by Load. That is no replicated
@@ -67,6 +69,7 @@ class ClientSessions final {
     NodeId owner;
     RequestNumber floor{1};
     std::deque<std::optional<std::string>> results;  // results[i] is of floor + i
+    size_t result_bytes = 0;                         // of `results`
     uint64_t first_row = 0;                          // rows before it are deleted from the store
     std::deque<RequestNumber> rows;                  // the greatest number in each full row
     size_t rows_below_floor = 0;                     // of these, at the front

@@ -105,6 +105,9 @@ class Proposals final {
 
   SessionId session() const { return session_; }
   RequestNumber acked_below() const;
+  bool IsPending(SessionId session, RequestNumber number) const {
+    return session == session_ && pending_.contains(number);
+  }
   size_t pending_count() const { return pending_.size(); }
   // Without upkeep.
   size_t request_count() const { return pending_.size() - upkeep_count_; }

@@ -341,6 +341,9 @@ class Replica final : private ApplySink, private EffectListener {
   void OnPublished(raft::Index index, const std::string& event) override;
   void OnMembersChanged() override;
   void OnSlowApply(raft::Index index, std::string_view command, Duration took) override;
+  bool IsAwaited(SessionId session, RequestNumber number) const override {
+    return proposals_.IsPending(session, number);
+  }
   // EffectListener
   void OnReads(std::vector<raft::ReadReady> ready, std::vector<raft::ReadId> failed) override;
   void OnSnapshotWanted(NodeId follower) override;

@@ -111,6 +111,7 @@ class ApplierTest : public testing::Test, protected ApplySink {
   void OnSnapshotInstalled(const raft::SnapshotMeta& meta) override {
     installed_.push_back(meta.index.value());
   }
+  bool IsAwaited(SessionId, RequestNumber number) const override { return number.value() == 1; }
   void OnMembersChanged() override { ++members_changed_; }
   void OnPublished(raft::Index index, const std::string& event) override {
     published_.push_back(absl::StrCat(index.value(), "/", event));
@@ -474,6 +475,51 @@ TEST_F(ApplierTest, AServicesRowMayHaveTheKeyOfTheAppliedIndex) {
     CHECK_OK(writer->Commit(fiber));
     CHECK_OK(Make().Recover(fiber, Meta(20, 3)));
     EXPECT_EQ(*group_.Snapshot()->Get(fiber, Column::kPrimary, kAppliedKey), "mine");
+  });
+}
+
+// Its result is the command.
+class AnsweringMachine final : public machine::StateMachine {
+ public:
+  absl::StatusOr<std::string> Apply(Fiber&, std::string_view command,
+                                    machine::ApplyContext& context) override {
+    limits.push_back(context.result_bytes_max());
+    if (context.is_awaited()) context.Answer("for the caller");
+    return std::string(command);
+  }
+  absl::StatusOr<std::string> Query(Fiber&, std::string_view, const machine::StoreView&) override {
+    return "";
+  }
+  absl::Status Load(Fiber&, const machine::StoreView&) override { return absl::OkStatus(); }
+
+  std::vector<size_t> limits;
+};
+
+TEST_F(ApplierTest, AnAnswerIsNotStoredAndTheLimitOfResultsDependsOnTheLogAlone) {
+  RunInFiber([this](Fiber& fiber) {
+    AnsweringMachine machine;
+    const auto restart_and_apply = [&](std::vector<raft::Entry> entries) {
+      Applier applier({kGroup, group_, machine, snapshots_, *this, no_faults_, nullptr},
+                      Meta(0, 0).configuration);
+      CHECK_OK(applier.Recover(fiber, Meta(0, 0)));
+      applier.Enqueue(std::move(entries));
+      CHECK_OK(Drain(fiber, applier));
+    };
+    restart_and_apply({EntryOf(1, RegistrationOf(77, 1)), EntryOf(2, CommandOf(77, 1, "abc")),
+                       EntryOf(3, CommandOf(77, 2, "de"))});
+    EXPECT_EQ(requests_[1].result, "for the caller");
+    EXPECT_EQ(requests_[2].result, "de");
+    const std::string agreement = EncodeEnvelope({EnvelopeKind::kAgree,
+                                                  SessionId(77),
+                                                  RequestNumber(5),
+                                                  {},
+                                                  {},
+                                                  EncodeVersion(wire::kSmallResultsVersion)});
+    restart_and_apply({EntryOf(4, CommandOf(77, 3, "")),
+                       EntryOf(5, CommandOf(77, 4, "", /*acked_below=*/2)), EntryOf(6, agreement),
+                       EntryOf(7, CommandOf(77, 6, ""))});
+    constexpr size_t kAll = size_t{16} << 20;
+    EXPECT_EQ(machine.limits, (std::vector<size_t>{kAll, kAll - 3, kAll - 5, kAll - 2, 65536}));
   });
 }
 
