@@ -11,6 +11,7 @@
 #include "framework/node/shard_counts.h"
 #include "kv/api/quota.h"
 #include "kv/api/raised_alarms.h"
+#include "kv/api/services.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/kv_machine.h"
 
@@ -130,6 +131,9 @@ void AddKeys(const KvCounts& counts, const Head& head, MetricText& text) {
   text.Counter("etcd_debugging_lease_revoked_total",
                "Leases that ended, by themselves or because a client took them back",
                counts.leases_ended);
+  text.Counter("etcd_debugging_server_lease_expired_total", "Leases that expired",
+               counts.leases_expired);
+  text.Counter("etcd_debugging_lease_renewed_total", "Lease renewals", counts.leases_renewed);
   for (const CommandKind kind :
        {CommandKind::kPut, CommandKind::kDeleteRange, CommandKind::kTxn, CommandKind::kCompact,
         CommandKind::kAlarm, CommandKind::kLeaseGrant, CommandKind::kLeaseRevoke,
@@ -141,17 +145,30 @@ void AddKeys(const KvCounts& counts, const Head& head, MetricText& text) {
            "What it takes to read a range", text);
 }
 
-void AddStore(Fiber& fiber, Caller& caller, const ServiceOptions& options, MetricText& text) {
+void AddKeyCount(Fiber& fiber, Caller& caller, MetricText& text) {
+  const Reply reply =
+      caller.Query(fiber, EncodeCommandFor(Actor::Node(), CommandKind::kKeyCount, ""),
+                   Caller::LocalDeadline(fiber));
+  etcdserverpb::RangeResponse all;
+  if (!reply.ok() || !Parse(reply.response(), all)) return;
+  text.Gauge("etcd_debugging_mvcc_keys_total", "Keys at the newest revision", all.count());
+}
+
+void AddStore(Fiber& fiber, Caller& caller, const ServiceOptions& options, Services* services,
+              MetricText& text) {
   const MonoTime deadline = Caller::LocalDeadline(fiber);
-  const auto all = caller.group().StoreBytes(fiber, deadline);
+  auto all = caller.group().StoreBytes(fiber, deadline);
   const auto live = caller.group().StoreLiveBytes(fiber, deadline);
   if (all.ok()) {
-    text.Gauge("etcd_mvcc_db_total_size_in_bytes", "What the store takes", *all);
-    text.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", "What the store takes", *all);
+    if (services != nullptr) all = services->space().UsedBytes(fiber, *all);
+    text.Gauge("etcd_mvcc_db_total_size_in_bytes", "Size that counts against the quota", *all);
+    text.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", "Size that counts against the quota",
+               *all);
   }
   if (live.ok()) {
     text.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
-               "What it would take if everything deleted were cleared away", *live);
+               "What it would take if everything deleted were cleared away",
+               std::min(*live, all.value_or(*live)));
   }
   // (Without a quota the store cannot come near it: no 0 to divide by.)
   const Quota quota(options.current_quota_bytes ? options.current_quota_bytes()
@@ -192,7 +209,8 @@ void AddCalls(const edge::GrpcRegistry& calls, MetricText& text) {
 }  // namespace
 
 void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& options,
-                      const edge::GrpcRegistry& calls, size_t watches, MetricText& text) {
+                      const edge::GrpcRegistry& calls, size_t watches, MetricText& text,
+                      Services* services) {
   const MonoTime deadline = Caller::LocalDeadline(fiber);
   const std::string& version = options.version;
   text.Gauge("etcd_server_version", "What Status says", 1, {{"server_version", version}});
@@ -212,10 +230,14 @@ void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& option
     AddReplica(replica->first, text);
     AddKeys(replica->second.first, replica->second.second, text);
   }
-  AddStore(fiber, caller, options, text);
+  AddKeyCount(fiber, caller, text);
+  AddStore(fiber, caller, options, services, text);
   AddAlarms(fiber, caller, text);
   AddCalls(calls, text);
   text.Gauge("etcd_debugging_mvcc_watcher_total", "Watches of clients", watches);
+  if (services == nullptr) return;
+  text.Gauge("etcd_debugging_mvcc_slow_watcher_total",
+             "Watches that have not caught up with the store", services->unsynced_watches());
 }
 
 }  // namespace lockstep::kv

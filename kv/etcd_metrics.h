@@ -13,9 +13,13 @@
 
 namespace lockstep::kv {
 
-// Adds what the node can tell just now. `calls` and `watches`: of its client port. Suspends.
+class Services;
+
+// Adds what the node can tell just now. `calls` and `watches`: of its client port, as are
+// `services`, which may be null. Suspends.
 void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& options,
-                      const edge::GrpcRegistry& calls, size_t watches, edge::MetricText& text);
+                      const edge::GrpcRegistry& calls, size_t watches, edge::MetricText& text,
+                      Services* services = nullptr);
 
 }  // namespace lockstep::kv
 

@@ -7,7 +7,7 @@ lockstep_library(kv_api
     lease_service.cc level_watchers.cc local_watch.cc method_policy.cc request_size.cc
     lock_service.cc maintenance_service.cc members.cc passwords.cc quota.cc raised_alarms.cc range_stream.cc
     services.cc snapshot_messages.cc space.cc tokens.cc user_quota.cc user_rates.cc watch_batch.cc watch_catch_up.cc watch_hub.cc
-    watch_admission.cc watch_allowance.cc
+    watch_admission.cc watch_allowance.cc large_revision.cc quota_usage.cc
     watch_progress.cc watch_requests.cc watch_service.cc watch_source.cc watch_stream.cc watcher_index.cc
   HEADERS audit_chain.h audit_log.h auth_service.h bcrypt.h caller.h cluster_service.h election_service.h errors.h
     gate.h identities.h json_tokens.h key_line.h kv_service.h leader_absence.h lease_renewals.h lease_service.h
@@ -16,7 +16,7 @@ lockstep_library(kv_api
     range_stream.h services.h snapshot_messages.h space.h tokens.h user_quota.h user_rates.h watch_batch.h watch_catch_up.h
     watch_hub.h watch_admission.h watch_allowance.h
     watch_progress.h watch_requests.h watch_service.h watch_source.h watch_stream.h watch_work.h watcher.h
-    watcher_index.h
+    watcher_index.h large_revision.h quota_usage.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_members lockstep_replica lockstep_node
     lockstep_kv_state lockstep_kv_proto lockstep_wire lockstep_kv_backup lockstep_kv_gateway
   LIBS absl::status absl::statusor absl::strings absl::cleanup absl::function_ref ${CRYPT_LIBRARY} absl::btree

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <string>
+#include <vector>
 
 #include "framework/base/check.h"
 #include "kv/api/mutants.h"
@@ -20,6 +21,7 @@ constexpr size_t kEventsNotedMax = 10'000;
 ChangeQuery LevelWatchers::NextQuery() const {
   ChangeQuery query;
   query.from = empty() ? std::numeric_limits<int64_t>::max() : position_ + 1;
+  query.from_sub = empty() ? 0 : next_sub_;
   query.follows = !empty();
   query.wants_previous = wanting_previous_ > 0;
   return query;
@@ -38,6 +40,7 @@ void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& 
     while (!group_.empty()) FallBehind(group_.front(), position_ + 1);
     return;
   }
+  if (query.from_sub > 0 || batch.next_sub() > 0) return PassPart(batch, query);
   size_t event = 0;
   while (event < batch.size() && batch.revision(event) <= position_) ++event;
   while (event < batch.size()) {
@@ -49,6 +52,21 @@ void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& 
   }
   position_ = std::max(position_, batch.done());
   if (position_ < head_) work_.NoteNews();
+}
+
+void LevelWatchers::PassPart(const WatchBatch& batch, const ChangeQuery& query) {
+  work_.NoteNews();
+  if (query.from != position_ + 1 || query.from_sub != next_sub_ || head_ < query.from) return;
+  // A watcher leaves at its first event, so that no event is noted for very many watchers.
+  std::vector<Watcher*> concerned;
+  for (size_t event = 0; event < batch.size() && !empty(); ++event) {
+    concerned.clear();
+    batch.VisitWanting(group_.index(), event,
+                       [&](Watcher& watcher) { concerned.push_back(&watcher); });
+    for (Watcher* watcher : concerned) FallBehind(*watcher, query.from);
+  }
+  next_sub_ = batch.next_sub();
+  position_ = std::max(position_, batch.done());
 }
 
 void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first) {
@@ -71,18 +89,22 @@ void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
   if (watcher.next <= head) return;
   if (empty()) {
     position_ = head;
+    next_sub_ = 0;
     if (position_ < head_) work_.NoteNews();
   }
   if (watcher.next <= position_ && !mutant::Enabled(mutant::kM310WatchJoinsTooEarly)) return;
+  if (next_sub_ > 0 && watcher.next == position_ + 1) return;
   watcher.stream.TakeFromBehind(watcher);
   watcher.is_level = true;
   group_.Add(watcher);
+  ++size_;
   if (watcher.wish.wants_previous) ++wanting_previous_;
   has_some_.Set();
 }
 
 void LevelWatchers::Release(Watcher& watcher) {
   group_.Remove(watcher);
+  --size_;
   watcher.is_level = false;
   if (watcher.wish.wants_previous) --wanting_previous_;
   watcher.stream.PutBehind(watcher);

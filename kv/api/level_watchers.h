@@ -24,6 +24,7 @@ class LevelWatchers final {
   LevelWatchers& operator=(const LevelWatchers&) = delete;
 
   bool empty() const { return group_.empty(); }
+  size_t size() const { return size_; }
   // The revision up to which everything was sent; with nobody here, the store's when it was read.
   int64_t reached() const { return empty() ? head_ : position_; }
 
@@ -42,6 +43,9 @@ class LevelWatchers final {
   void AwaitSome(Fiber& fiber);
 
  private:
+  // Of a revision that is read in parts. The watchers that it concerns fall behind, and get it in
+  // one response from large_revision.h.
+  void PassPart(const WatchBatch& batch, const ChangeQuery& query);
   void SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first);
   // It wants everything from `next` on again.
   void FallBehind(Watcher& watcher, int64_t next);
@@ -51,7 +55,9 @@ class LevelWatchers final {
   WatchWork& work_;
   WatcherGroup group_;
   int64_t position_ = 0;
+  int64_t next_sub_ = 0;  // not 0: the revision after position_ was passed up to this change
   int64_t head_ = 0;
+  size_t size_ = 0;
   size_t wanting_previous_ = 0;
   fiber::Event has_some_;
 };

@@ -1,4 +1,7 @@
 // Space: whether this node has room for what clients want to put: on its disk, and in its quota.
+//
+// The quota is reached when both the store's files and its stored versions (quota_usage.h) reach
+// it. The files hold a value twice, and garbage until RocksDB compacts it, but they are compressed.
 #ifndef LOCKSTEP_KV_API_SPACE_H_
 #define LOCKSTEP_KV_API_SPACE_H_
 
@@ -11,6 +14,7 @@
 #include "kv/api/caller.h"
 #include "kv/api/options.h"
 #include "kv/api/quota.h"
+#include "kv/api/quota_usage.h"
 
 namespace lockstep::kv {
 
@@ -22,7 +26,8 @@ class Space final {
       : caller_(caller),
         disk_reserve_bytes_(options.disk_reserve_bytes),
         current_quota_bytes_(options.current_quota_bytes),
-        quota_(options.quota_bytes) {}
+        quota_(options.quota_bytes),
+        usage_(caller) {}
   Space(const Space&) = delete;
   Space& operator=(const Space&) = delete;
 
@@ -32,14 +37,20 @@ class Space final {
   // Whether this node's disk has less than the reserve left, as of a moment ago.
   bool IsShort(Fiber& fiber);
   const Quota& quota();
+  // The size to report beside the quota, for a store that takes `store_bytes`. Below half of the
+  // quota it is `store_bytes`, because counting is not worth its cost there.
+  uint64_t UsedBytes(Fiber& fiber, uint64_t store_bytes);
 
  private:
+  // For a store whose files alone would fill the quota.
+  edge::GrpcStatus AdmitByUsage(Fiber& fiber, size_t put_cost, MonoTime deadline);
   void RaiseAlarm(Fiber& fiber, MonoTime deadline);
 
   Caller& caller_;
   uint64_t disk_reserve_bytes_;
   std::function<int64_t()> current_quota_bytes_;
   Quota quota_;
+  QuotaUsage usage_;
   MonoTime enough_until_;  // on the disk
 };
 

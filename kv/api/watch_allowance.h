@@ -16,6 +16,8 @@ struct WatchLimits final {
   size_t bytes_max = size_t{256} * 1024 * 1024;
   // ... of which one connection may have a quarter, so that nobody takes them all.
   size_t client_bytes_max = size_t{64} * 1024 * 1024;
+  // A watch is cancelled as compacted if its events of one revision take more.
+  size_t revision_bytes_max = size_t{256} * 1024 * 1024;
 };
 
 // Invariant: used_bytes() is the sum over the clients, who are those that have watches.
@@ -32,6 +34,7 @@ class WatchAllowance final {
   bool Take(const std::string& client, size_t bytes);
   // REQUIRES: it was taken.
   void Return(const std::string& client, size_t bytes);
+  const WatchLimits& limits() const { return limits_; }
   size_t used_bytes() const { return used_bytes_; }
   // That were taken and not returned.
   size_t watches() const { return watches_; }

@@ -70,6 +70,14 @@ size_t WatchBatch::Match(const WatcherIndex& index, size_t first, size_t events_
   return events_.size();
 }
 
+void WatchBatch::VisitWanting(const WatcherIndex& index, size_t event,
+                              absl::FunctionRef<void(Watcher&)> visit) const {
+  const Change& change = events_[event].change;
+  index.Visit(change.key, [&](Watcher& watcher) {
+    if (Wants(watcher, revision(event), change.is_tombstone)) visit(watcher);
+  });
+}
+
 std::string_view WatchBatch::Encoded(size_t number, bool with_previous) {
   Event& event = events_[number];
   const bool is_full = with_previous && event.previous.has_value();

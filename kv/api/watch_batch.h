@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kv/api/watcher.h"
 #include "kv/api/watcher_index.h"
@@ -31,6 +32,7 @@ class WatchBatch final {
   int64_t rights() const { return page_.rights; }
   bool is_compacted() const { return page_.is_compacted; }
   int64_t done() const { return page_.done; }
+  int64_t next_sub() const { return page_.next_sub; }
   size_t size() const { return events_.size(); }
   int64_t revision(size_t event) const { return events_[event].revision.main; }
 
@@ -39,6 +41,9 @@ class WatchBatch final {
   // number of the first event that was not looked at.
   size_t Match(const WatcherIndex& index, size_t first, size_t events_max,
                fiber::ListLink& due) const;
+  // Calls `visit` with each watcher in the index that wants the event.
+  void VisitWanting(const WatcherIndex& index, size_t event,
+                    absl::FunctionRef<void(Watcher&)> visit) const;
 
   // The event as a field of a WatchResponse. Valid as long as the batch.
   std::string_view Encoded(size_t number, bool with_previous);

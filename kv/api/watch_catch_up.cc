@@ -6,6 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
+#include "framework/base/limits.h"
+#include "kv/api/large_revision.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -15,6 +18,8 @@ namespace {
 constexpr Duration kSlowRead = Milliseconds(20);
 // After a question that this node did not answer.
 constexpr Duration kReadAgainPause = Milliseconds(100);
+// While another stream is served a large revision.
+constexpr Duration kLargeRevisionPause = Milliseconds(5);
 
 constexpr std::string_view kAllKeys("\0", 1);
 
@@ -55,6 +60,10 @@ void WatchCatchUp::Run(Fiber& fiber) {
 
 bool WatchCatchUp::Serve(Fiber& fiber, WatchStream& stream) {
   const ChangeQuery query = QueryFor(*stream.behind());
+  if (query.from == large_revision_) {
+    fiber.SleepFor(kLargeRevisionPause);
+    return true;
+  }
   absl::StatusOr<WatchBatch> batch = source_.Read(fiber, query);
   if (source_.environment().fault_points.Fire("watch.slow_read")) fiber.SleepFor(kSlowRead);
   // (The state may be behind what the level ones have seen, for a moment.)
@@ -70,7 +79,53 @@ bool WatchCatchUp::Serve(Fiber& fiber, WatchStream& stream) {
   }
   if (stream.call() == nullptr) return true;
   if (batch->is_compacted()) CancelCompacted(stream, batch->compacted());
+  if (batch->next_sub() > 0) return ServeLarge(fiber, stream, query, *std::move(batch));
   return Send(stream, *batch);
+}
+
+bool WatchCatchUp::ServeLarge(Fiber& fiber, WatchStream& stream, ChangeQuery query,
+                              WatchBatch part) {
+  if (large_revision_) {
+    fiber.SleepFor(kReadAgainPause);
+    return true;
+  }
+  if (!stream.call()->HasRoom(limits::kResponseRoomBytes)) return false;
+  large_revision_ = query.from;
+  const absl::Cleanup ended = [this] { large_revision_.reset(); };
+  LargeRevision revision(stream, query.from);
+  for (;;) {
+    for (Watcher* watcher : revision.Add(part)) {
+      source_.environment().trace.Emit(runtime::TraceLevel::kWarning, "watch.revision_too_large",
+                                       {{"revision", query.from},
+                                        {"advice",
+                                         "a watch was cancelled as compacted: delete fewer keys at "
+                                         "a time, or raise --max-response-bytes"}});
+      CancelAsCompacted(*watcher, query.from + 1);
+    }
+    if (part.next_sub() == 0) break;
+    query.from_sub = part.next_sub();
+    fiber.Yield();
+    absl::StatusOr<WatchBatch> next = source_.Read(fiber, query);
+    // Serve deals with each of these when it starts again.
+    if (!next.ok() || next->is_compacted() || next->head() < query.from ||
+        next->rights() != source_.rights() || stream.call() == nullptr ||
+        stream.behind() == nullptr) {
+      return true;
+    }
+    part = *std::move(next);
+  }
+  revision.Send(source_.EncodedHeader(query.from));
+  return true;
+}
+
+void WatchCatchUp::CancelAsCompacted(Watcher& watcher, int64_t compacted) {
+  etcdserverpb::WatchResponse response;
+  *response.mutable_header() = source_.Header(0);
+  response.set_watch_id(watcher.id);
+  response.set_canceled(true);
+  response.set_compact_revision(compacted);
+  watcher.stream.Tell(response);
+  level_.Destroy(watcher);
 }
 
 void WatchCatchUp::CancelCompacted(WatchStream& stream, int64_t compacted) {
@@ -79,15 +134,7 @@ void WatchCatchUp::CancelCompacted(WatchStream& stream, int64_t compacted) {
   stream.behind()->VisitAll([&](Watcher& watcher) {
     if (watcher.next < compacted) too_old.push_back(&watcher);
   });
-  for (Watcher* watcher : too_old) {
-    etcdserverpb::WatchResponse response;
-    *response.mutable_header() = source_.Header(0);
-    response.set_watch_id(watcher->id);
-    response.set_canceled(true);
-    response.set_compact_revision(compacted);
-    stream.Tell(response);
-    level_.Destroy(*watcher);
-  }
+  for (Watcher* watcher : too_old) CancelAsCompacted(*watcher, compacted);
 }
 
 bool WatchCatchUp::Send(WatchStream& stream, WatchBatch& batch) {

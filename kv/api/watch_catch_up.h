@@ -3,6 +3,7 @@
 #define LOCKSTEP_KV_API_WATCH_CATCH_UP_H_
 
 #include <cstdint>
+#include <optional>
 
 #include "framework/fiber/scheduler.h"
 #include "kv/api/level_watchers.h"
@@ -28,12 +29,17 @@ class WatchCatchUp final {
  private:
   // One page. False: there was no room for all of it.
   bool Serve(Fiber& fiber, WatchStream& stream);
+  // The same for a revision that is read in parts, of which `part` is the first.
+  bool ServeLarge(Fiber& fiber, WatchStream& stream, ChangeQuery query, WatchBatch part);
+  void CancelAsCompacted(Watcher& watcher, int64_t compacted);
   void CancelCompacted(WatchStream& stream, int64_t compacted);
   bool Send(WatchStream& stream, WatchBatch& batch);
 
   WatchSource& source_;
   WatchWork& work_;
   LevelWatchers& level_;
+  // The revision that ServeLarge is collecting, for one stream at a time.
+  std::optional<int64_t> large_revision_;
 };
 
 }  // namespace lockstep::kv

@@ -132,6 +132,7 @@ void WatchHub::Follow(Fiber& fiber) {
     for (const WatchWork::Stream& stream : asking) requests_.Serve(fiber, *stream, batch->head());
     level_.Deliver(fiber, *batch, query);
     progress_.Answer();
+    if (batch->next_sub() > 0) fiber.Yield();
   }
 }
 

@@ -53,6 +53,7 @@ class WatchHub final {
   std::unique_ptr<edge::GrpcStreamKeeper> Open(WatchStreamOptions options);
   // Of all streams, now.
   size_t watches() const { return allowance_.watches(); }
+  size_t unsynced_watches() const { return watches() - level_.size(); }
 
  private:
   class Keeper;

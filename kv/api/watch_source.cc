@@ -10,12 +10,15 @@ namespace {
 
 // What one query reads: some hundreds of small changes.
 constexpr uint64_t kPageBytes = uint64_t{256} * 1024;
+constexpr uint64_t kRevisionPartBytes = uint64_t{8} << 20;
 constexpr Duration kQueryTimeout = Seconds(5);
 
 }  // namespace
 
 absl::StatusOr<WatchBatch> WatchSource::Read(Fiber& fiber, ChangeQuery query) {
   query.bytes_max = environment_.fault_points.Fire("watch.short_page") ? 1 : kPageBytes;
+  query.part_bytes_max =
+      environment_.fault_points.Fire("watch.short_part") ? 1 : kRevisionPartBytes;
   ASSIGN_OR_RETURN(std::string bytes,
                    group_.Query(fiber, PutActor(Actor::Node(), EncodeChangeQuery(query)),
                                 replica::Consistency::kSerializable, fiber.now() + kQueryTimeout));

@@ -63,6 +63,16 @@ void WriteFragments(edge::GrpcOpenStream& call, const Watcher& watcher, const Pi
   call.Write(end.all());
 }
 
+void WriteEvents(edge::GrpcOpenStream& call, Watcher& watcher, const Pieces& response,
+                 size_t fragment_bytes) {
+  watcher.had_events = true;
+  if (watcher.wish.wants_fragments && response.bytes() >= fragment_bytes && response.events() > 1) {
+    WriteFragments(call, watcher, response, fragment_bytes);
+  } else {
+    call.Write(response.all());
+  }
+}
+
 }  // namespace
 
 WatchStream::~WatchStream() {
@@ -124,14 +134,17 @@ bool WatchStream::SendEvents(Watcher& watcher, WatchBatch& batch, std::string_vi
     response.Add(View(batch.Encoded(event, watcher.wish.wants_previous)));
   }
   if (!call_->HasRoom(response.bytes())) return false;
-  watcher.had_events = true;
-  if (watcher.wish.wants_fragments && response.bytes() >= options_.fragment_bytes &&
-      response.events() > 1) {
-    WriteFragments(*call_, watcher, response, options_.fragment_bytes);
-  } else {
-    call_->Write(response.all());
-  }
+  WriteEvents(*call_, watcher, response, options_.fragment_bytes);
   return true;
+}
+
+void WatchStream::SendRuns(Watcher& watcher, const std::vector<std::string>& runs,
+                           std::string_view header) {
+  if (call_ == nullptr) return;
+  const std::string own = EncodeOwnFields(watcher, false);
+  Pieces response(View(header), own);
+  for (const std::string& run : runs) response.Add(run);
+  WriteEvents(*call_, watcher, response, options_.fragment_bytes);
 }
 
 }  // namespace lockstep::kv

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "framework/edge/grpc_service.h"
@@ -54,6 +55,7 @@ class WatchStream final : public std::enable_shared_from_this<WatchStream> {
   ~WatchStream();
 
   const WatchStreamOptions& options() const { return options_; }
+  const WatchLimits& limits() const { return allowance_.limits(); }
 
   // The call, once it is there and until it is over: null before and after.
   void Attach(edge::GrpcOpenStream& call) { call_ = &call; }
@@ -80,6 +82,8 @@ class WatchStream final : public std::enable_shared_from_this<WatchStream> {
   // Sends the watcher the events that are noted for it, which it has no longer then. False: there
   // is no room, nothing was sent. `header`: that field of the response, encoded.
   bool SendEvents(Watcher& watcher, WatchBatch& batch, std::string_view header);
+  // The same with encoded events in runs, whether or not there is room. Fragments end between runs.
+  void SendRuns(Watcher& watcher, const std::vector<std::string>& runs, std::string_view header);
 
   // What is noted for it elsewhere, so that it is noted once.
   struct Noted final {

@@ -29,6 +29,11 @@ struct ChangeQuery final {
   // From one who has read everything before `from` and will go on so: what is compacted meanwhile
   // is kept for it (recent_changes.h).
   bool follows = false;
+  // A revision whose events need more memory than this is read in parts, each a page of its own.
+  // 0: never.
+  uint64_t part_bytes_max = 0;
+  // To read the next part of revision `from`: ChangePage::next_sub of the part before.
+  int64_t from_sub = 0;
 };
 
 // One change, and the row of the version before it: empty if there was none, it was not asked for
@@ -49,6 +54,8 @@ struct ChangePage final {
   // Everything from `from` up to this revision was looked at. Less than `head`: there is more.
   int64_t done = 0;
   std::vector<FoundChange> changes;
+  // Not 0: the page is a part of revision `from`, and not the last one.
+  int64_t next_sub = 0;
 };
 
 std::string EncodeChangeQuery(const ChangeQuery& query);

@@ -20,6 +20,7 @@ using machine::Column;
 
 // Keys deleted between two looks at the range, so that a large range needs little memory.
 constexpr size_t kDeleteChunk = 256;
+constexpr size_t kDeleteChunkBytes = size_t{2} << 20;
 
 struct FoundKey final {
   std::string key;
@@ -161,11 +162,14 @@ absl::StatusOr<int64_t> Changes::Delete(Fiber& fiber, const KeyRange& range,
   std::string behind;  // the keys that were deleted
   for (KeyRange rest = range;; rest = range.From(behind)) {
     found.clear();
+    size_t bytes = 0;
+    const auto has_room = [&] { return found.size() < kDeleteChunk && bytes < kDeleteChunkBytes; };
     RETURN_IF_ERROR(
         VisitNewestRows(fiber, store_, rest,
                         [&](std::string_view key, std::string_view row) -> absl::StatusOr<bool> {
                           found.push_back({std::string(key), std::string(row)});
-                          return found.size() < kDeleteChunk;
+                          bytes += key.size() + row.size();
+                          return has_room();
                         }));
     for (const FoundKey& one : found) {
       ASSIGN_OR_RETURN(const Newest previous, DecodeNewest(one.newest));
@@ -173,7 +177,7 @@ absl::StatusOr<int64_t> Changes::Delete(Fiber& fiber, const KeyRange& range,
       RETURN_IF_ERROR(DeleteOne(one.key, previous, NextRevision()));
       ++deleted;
     }
-    if (found.size() < kDeleteChunk) break;
+    if (has_room() || range.is_point()) break;
     behind = found.back().key + '\0';
     // Whoever deletes very many keys is heard, and answers others, meanwhile.
     fiber.Yield();

@@ -2,11 +2,13 @@
 
 #include "framework/base/check.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/response_meter.h"
 
 namespace lockstep::kv {
 namespace {
 
 constexpr char kHeaderTag = 0x0A;  // field 1, length-delimited, in every response
+constexpr size_t kCompletedHeaderBytes = 64;
 
 void AppendSerialized(const google::protobuf::MessageLite& message, std::string& out) {
   CHECK(message.AppendPartialToString(&out));
@@ -79,6 +81,10 @@ const char* NameOf(CommandKind kind) {
       return "AuthFacts";
     case CommandKind::kRangePart:
       return "RangePart";
+    case CommandKind::kKeyCount:
+      return "KeyCount";
+    case CommandKind::kStoredBytes:
+      return "StoredBytes";
   }
   return "Unknown";
 }
@@ -98,9 +104,14 @@ std::string EncodeCommand(CommandKind kind, std::string_view serialized_request)
 }
 
 std::string EncodeResponse(const google::protobuf::MessageLite& response) {
-  std::string out(1, '\0');
-  // (It writes no message of 2 GiB or more.)
-  return response.AppendPartialToString(&out) ? out : EncodeRefusal(kResponseTooLarge);
+  const size_t bytes = response.ByteSizeLong();
+  if (bytes > kResponseBytesCeiling) return EncodeRefusal(kResponseTooLarge);
+  std::string out;
+  // Without this room CompleteHeader would copy the response into a string of twice its size.
+  if (bytes > kCompletedHeaderBytes) out.reserve(bytes + kCompletedHeaderBytes);
+  out.resize(1 + bytes);
+  response.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(out.data() + 1));
+  return out;
 }
 
 std::string EncodeResponse(std::string_view serialized_response) {

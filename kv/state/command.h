@@ -55,6 +55,8 @@ enum class CommandKind : uint8_t {
   kHashPart = 29,     // HashPartRequest; answers a HashPartResponse
   // A kPut or kTxn that whoever asks wants to propose; answers a UserSpace (user_space.h).
   kUserSpace = 30,
+  kKeyCount = 32,     // nothing; answers a RangeResponse with the count of all keys
+  kStoredBytes = 33,  // stored_bytes.h, for the quota
 };
 
 // etcd's name of the request, for logs and metrics: "Put".

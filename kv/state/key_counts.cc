@@ -8,6 +8,7 @@
 #include "framework/base/status_macros.h"
 #include "kv/state/keyspace.h"
 #include "kv/state/record.h"
+#include "kv/state/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -49,12 +50,14 @@ absl::Status Follow(Fiber& fiber, const machine::StoreView& view, int64_t from, 
                     KeyBlocks& blocks) {
   auto rows = view.NewIterator(Column::kIndex);
   const std::string stop = RevisionKey({to + 1, 0});
+  ScanPacer pacer;
   for (rows->Seek(fiber, RevisionKey({from + 1, 0})); rows->Valid() && rows->key() < stop;
        rows->Next(fiber)) {
     ASSIGN_OR_RETURN(const Revision revision, DecodeRevisionKey(rows->key()));
     ASSIGN_OR_RETURN(const Change change, DecodeChange(rows->value(), revision));
     if (change.is_tombstone) blocks.Change(change.key, -1);
     if (!change.is_tombstone && change.record.version == 1) blocks.Change(change.key, 1);
+    pacer.Pass(fiber, change.record.value.size());
   }
   return rows->status();
 }

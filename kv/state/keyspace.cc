@@ -5,6 +5,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "kv/state/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -136,9 +137,11 @@ absl::Status VisitNewestRows(Fiber& fiber, const machine::StoreView& view, const
     return row.has_value() ? visitor(range.begin(), *row).status() : absl::OkStatus();
   }
   NewestCursor newest(fiber, view, range);
-  for (; newest.Valid(); newest.Next(fiber)) {
-    ASSIGN_OR_RETURN(const bool more, visitor(newest.key(), newest.row()));
+  for (ScanPacer pacer; newest.Valid(); newest.Next(fiber)) {
+    const std::string_view row = newest.row();
+    ASSIGN_OR_RETURN(const bool more, visitor(newest.key(), row));
     if (!more) return absl::OkStatus();
+    pacer.Pass(fiber, row.size());
   }
   return newest.status();
 }
@@ -159,6 +162,7 @@ absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRang
   NewestCursor newest(fiber, view, range);
   HistoryCursor history(fiber, view, range);
   const OldVersion old(view, revision, visitor);
+  ScanPacer pacer;
   while (newest.Valid() || history.Valid()) {
     const bool in_newest =
         newest.Valid() && (!history.Valid() || newest.key() <= std::string_view(history.key()));
@@ -167,6 +171,7 @@ absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRang
     if (in_newest) row = newest.row();
     ASSIGN_OR_RETURN(const bool more, old.Visit(fiber, key, row, history));
     if (!more) break;  // A cursor may have failed before, and hidden keys.
+    pacer.Pass(fiber, row.value_or("").size());
     history.SkipKey(fiber, key);
     if (in_newest) newest.Next(fiber);
   }

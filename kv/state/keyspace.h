@@ -18,7 +18,7 @@
 namespace lockstep::kv {
 
 // Called with a key and the version that was asked for; never a tombstone. Both are valid during
-// the call only. Must not suspend. False ends the walk.
+// the call only. May suspend. False ends the walk.
 using VersionVisitor =
     absl::FunctionRef<absl::StatusOr<bool>(std::string_view key, const Record& record)>;
 // The same with the encoded row of kPrimary (a Newest).

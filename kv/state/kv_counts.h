@@ -31,6 +31,8 @@ class KvCounts final {
   uint64_t put_bytes = 0;     // of keys and values
   uint64_t swept = 0;         // changes that compactions have passed
   uint64_t leases_ended = 0;  // by themselves, or revoked
+  uint64_t leases_expired = 0;
+  uint64_t leases_renewed = 0;
 
   void CountPut(const etcdserverpb::PutRequest& put);
   // A transaction that was answered with a response.

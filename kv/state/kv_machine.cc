@@ -17,6 +17,7 @@
 #include "kv/state/mutants.h"
 #include "kv/state/range.h"
 #include "kv/state/request_checks.h"
+#include "kv/state/stored_bytes.h"
 #include "kv/state/txn.h"
 #include "kv/state/user_space.h"
 #include "kv/state/write.h"
@@ -34,6 +35,8 @@ constexpr Duration kSweepRetryPause = Milliseconds(500);
 constexpr size_t kSweepsUnderWay = 20;
 static_assert(kSweepsUnderWay * kSweepChangesMax >= limits::kPendingProposalsMax);
 static_assert(kSweepsUnderWay < limits::kPendingUpkeepMax, "other upkeep has room");
+// The client port lets so many responses be built at a time.
+constexpr size_t kReadsAtOnce = limits::kResponseBytesHeldMax / limits::kResponseRoomBytes;
 
 // Where the messages of one request live.
 class Messages final {
@@ -78,17 +81,18 @@ std::string EncodeOutcome(Verdict verdict, const google::protobuf::MessageLite& 
 
 absl::StatusOr<std::string> QueryRange(Fiber& fiber, std::string_view body,
                                        const machine::StoreView& view, KeyCounts& counts,
-                                       size_t& usual_bytes) {
+                                       size_t& usual_bytes, ResponseMeter& meter) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::RangeRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
   if (Verdict verdict = CheckRange(*request); verdict != nullptr) return EncodeRefusal(*verdict);
   ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
-  return AnswerRange(fiber, view, head, *request, counts, usual_bytes);
+  return AnswerRange(fiber, view, head, *request, counts, usual_bytes, &meter);
 }
 
 absl::StatusOr<std::string> QueryRangePart(Fiber& fiber, std::string_view body,
-                                           const machine::StoreView& view, size_t& usual_bytes) {
+                                           const machine::StoreView& view, size_t& usual_bytes,
+                                           ResponseMeter& meter) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::RangeRequest>(body);
   if (request == nullptr || request->limit() <= 0 || !IsPlainScan(*request)) {
@@ -96,11 +100,12 @@ absl::StatusOr<std::string> QueryRangePart(Fiber& fiber, std::string_view body,
   }
   if (Verdict verdict = CheckRange(*request); verdict != nullptr) return EncodeRefusal(*verdict);
   ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
-  return AnswerRangePart(fiber, view, head, *request, usual_bytes);
+  return AnswerRangePart(fiber, view, head, *request, usual_bytes, &meter);
 }
 
 absl::StatusOr<std::string> QueryTxn(Fiber& fiber, std::string_view body,
-                                     const machine::StoreView& view, KvCounts& counts) {
+                                     const machine::StoreView& view, KvCounts& counts,
+                                     ResponseMeter& meter) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::TxnRequest>(body);
   if (request == nullptr || !IsReadOnly(*request)) return EncodeRefusal(kUnknownCommand);
@@ -109,9 +114,20 @@ absl::StatusOr<std::string> QueryTxn(Fiber& fiber, std::string_view body,
   ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
   auto& response = messages.New<etcdserverpb::TxnResponse>();
   ASSIGN_OR_RETURN(const Verdict verdict,
-                   ExecuteReadOnlyTxn(fiber, view, head, *request, response));
+                   ExecuteReadOnlyTxn(fiber, view, head, *request, response, &meter));
+  if (meter.is_exceeded()) return EncodeRefusal(meter.refusal());
   if (verdict == nullptr) counts.CountTxn(*request, response);
   return EncodeOutcome(verdict, response);
+}
+
+absl::StatusOr<std::string> QueryKeyCount(Fiber& fiber, const machine::StoreView& view,
+                                          KeyCounts& counts) {
+  ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
+  const KeyRange all(kNoEnd, kNoEnd);
+  ASSIGN_OR_RETURN(const int64_t count, counts.Count(fiber, view, head, all, head.revision));
+  etcdserverpb::RangeResponse response;
+  response.set_count(count);
+  return EncodeResponse(response);
 }
 
 absl::StatusOr<std::string> QueryHashKv(Fiber& fiber, std::string_view body,
@@ -146,20 +162,22 @@ absl::StatusOr<std::string> KvMachine::Apply(Fiber& fiber, std::string_view comm
                    CheckCommand(fiber, auth_, actor, command, context.store()));
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   NotingTransaction noting(context.store(), changes_);
-  return ApplyPermitted(fiber, command, changes_.is_followed() ? noting : context.store());
+  WriteResponse answer(context, limits_);
+  return ApplyPermitted(fiber, command, changes_.is_followed() ? noting : context.store(), answer);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_view command,
-                                                      machine::StoreTransaction& store) {
+                                                      machine::StoreTransaction& store,
+                                                      WriteResponse& answer) {
   if (command.empty()) return EncodeRefusal(kUnknownCommand);
   const std::string_view body = command.substr(1);
   switch (static_cast<CommandKind>(command.front())) {
     case CommandKind::kPut:
-      return ApplyPut(fiber, body, store);
+      return ApplyPut(fiber, body, store, answer);
     case CommandKind::kDeleteRange:
-      return ApplyDeleteRange(fiber, body, store);
+      return ApplyDeleteRange(fiber, body, store, answer);
     case CommandKind::kTxn:
-      return ApplyTxn(fiber, body, store);
+      return ApplyTxn(fiber, body, store, answer);
     case CommandKind::kCompact:
       return ApplyCompact(fiber, body, store);
     case CommandKind::kSweep:
@@ -181,7 +199,8 @@ absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view body,
-                                                machine::StoreTransaction& store) {
+                                                machine::StoreTransaction& store,
+                                                WriteResponse& answer) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::PutRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
@@ -192,13 +211,14 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   auto& response = messages.New<etcdserverpb::PutResponse>();
   Changes changes(store, head_, recent_);
-  RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response));
+  RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response, answer.meter()));
   counts_.CountPut(*request);
-  return EncodeResponse(response);
+  return answer.Finish(response);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyDeleteRange(Fiber& fiber, std::string_view body,
-                                                        machine::StoreTransaction& store) {
+                                                        machine::StoreTransaction& store,
+                                                        WriteResponse& answer) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::DeleteRangeRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
@@ -210,13 +230,14 @@ absl::StatusOr<std::string> KvMachine::ApplyDeleteRange(Fiber& fiber, std::strin
   }
   auto& response = messages.New<etcdserverpb::DeleteRangeResponse>();
   Changes changes(store, head_, recent_);
-  RETURN_IF_ERROR(ExecuteDeleteRange(fiber, changes, *request, response));
+  RETURN_IF_ERROR(ExecuteDeleteRange(fiber, changes, *request, response, answer.meter()));
   ++counts_.deletes;
-  return EncodeResponse(response);
+  return answer.Finish(response);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyTxn(Fiber& fiber, std::string_view body,
-                                                machine::StoreTransaction& store) {
+                                                machine::StoreTransaction& store,
+                                                WriteResponse& answer) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::TxnRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
@@ -226,10 +247,11 @@ absl::StatusOr<std::string> KvMachine::ApplyTxn(Fiber& fiber, std::string_view b
   if (Verdict verdict = alarms_.Refusal(CommandKind::kTxn, puts)) return EncodeRefusal(*verdict);
   auto& response = messages.New<etcdserverpb::TxnResponse>();
   Changes changes(store, head_, recent_);
-  ASSIGN_OR_RETURN(const Verdict verdict,
-                   ExecuteTxn(fiber, changes, lessor_.leases(), *request, response));
-  if (verdict == nullptr) counts_.CountTxn(*request, response);
-  return EncodeOutcome(verdict, response);
+  ASSIGN_OR_RETURN(const Verdict verdict, ExecuteTxn(fiber, changes, lessor_.leases(), *request,
+                                                     response, answer.meter()));
+  if (verdict != nullptr) return EncodeRefusal(*verdict);
+  counts_.CountTxn(*request, response);
+  return answer.Finish(response);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyCompact(Fiber& fiber, std::string_view body,
@@ -318,14 +340,21 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
   const std::string_view body = request.substr(1);
   const auto kind = static_cast<CommandKind>(request.front());
   if (Verdict verdict = alarms_.Refusal(kind, false)) return EncodeRefusal(*verdict);
+  ResponseMeter meter(limits_.bytes_max, &reads_);
+  // Every large range reserves this much in advance, which the meter does not see.
+  range_bytes_ = std::min(range_bytes_, limits_.bytes_max / kReadsAtOnce);
   switch (kind) {
     case CommandKind::kRange:
       ++counts_.ranges;
-      return QueryRange(fiber, body, view, key_counts_, range_bytes_);
+      return QueryRange(fiber, body, view, key_counts_, range_bytes_, meter);
     case CommandKind::kRangePart:
-      return QueryRangePart(fiber, body, view, range_bytes_);
+      return QueryRangePart(fiber, body, view, range_bytes_, meter);
     case CommandKind::kTxn:
-      return QueryTxn(fiber, body, view, counts_);
+      return QueryTxn(fiber, body, view, counts_, meter);
+    case CommandKind::kKeyCount:
+      return QueryKeyCount(fiber, view, key_counts_);
+    case CommandKind::kStoredBytes:
+      return QueryStoredBytes(fiber, view, lessor_.leases().size(), body);
     case CommandKind::kHashKv:
       return QueryHashKv(fiber, body, view);
     case CommandKind::kState:
@@ -334,7 +363,7 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
       return QueryAlarms(body);
     case CommandKind::kLeaseTimeToLive:
     case CommandKind::kLeases:
-      return lessor_.Query(fiber, kind, body, view);
+      return lessor_.Query(fiber, kind, body, view, &meter);
     case CommandKind::kAuthFacts:
       return QueryAuth(auth_, body, head_.revision);
     case CommandKind::kHashReports:
@@ -399,7 +428,8 @@ void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
 void KvMachine::NoteTime(std::string_view request, std::string_view result, Duration took) {
   Actor actor;
   if (!TakeActor(request, actor) || request.empty() || result.empty()) return;
-  counts_.NoteTime(static_cast<CommandKind>(request.front()), result.front() == 0, took);
+  const bool is_ok = result.front() == 0 || result.substr(1) == kResponseNotKept.text;
+  counts_.NoteTime(static_cast<CommandKind>(request.front()), is_ok, took);
 }
 
 std::string KvMachine::DescribeCommand(std::string_view command) const {

@@ -23,6 +23,7 @@
 #include "kv/state/lessor.h"
 #include "kv/state/recent_changes.h"
 #include "kv/state/recent_keys.h"
+#include "kv/state/write_response.h"
 
 namespace lockstep::kv {
 
@@ -32,6 +33,7 @@ namespace lockstep::kv {
 class KvMachine final : public machine::StateMachine {
  public:
   KvMachine() = default;
+  explicit KvMachine(const ResponseLimits& limits) : limits_(limits) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override;
@@ -52,13 +54,15 @@ class KvMachine final : public machine::StateMachine {
 
  private:
   absl::StatusOr<std::string> ApplyPermitted(Fiber& fiber, std::string_view command,
-                                             machine::StoreTransaction& store);
+                                             machine::StoreTransaction& store,
+                                             WriteResponse& answer);
   absl::StatusOr<std::string> ApplyPut(Fiber& fiber, std::string_view body,
-                                       machine::StoreTransaction& store);
+                                       machine::StoreTransaction& store, WriteResponse& answer);
   absl::StatusOr<std::string> ApplyDeleteRange(Fiber& fiber, std::string_view body,
-                                               machine::StoreTransaction& store);
+                                               machine::StoreTransaction& store,
+                                               WriteResponse& answer);
   absl::StatusOr<std::string> ApplyTxn(Fiber& fiber, std::string_view body,
-                                       machine::StoreTransaction& store);
+                                       machine::StoreTransaction& store, WriteResponse& answer);
   absl::StatusOr<std::string> ApplyCompact(Fiber& fiber, std::string_view body,
                                            machine::StoreTransaction& store);
   absl::StatusOr<std::string> ApplySweep(Fiber& fiber, machine::StoreTransaction& store);
@@ -71,6 +75,8 @@ class KvMachine final : public machine::StateMachine {
                                          machine::StoreTransaction& store);
   void SetUnswept(bool unswept);
 
+  const ResponseLimits limits_{};
+  ResponseBudget reads_;
   Head head_;
   Alarms alarms_;
   AuthBook auth_;

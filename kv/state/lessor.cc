@@ -1,7 +1,6 @@
 #include "kv/state/lessor.h"
 
 #include <algorithm>
-#include <limits>
 #include <optional>
 #include <vector>
 
@@ -35,6 +34,20 @@ std::optional<Message> ParseMessage(std::string_view bytes) {
   Message message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
   return message;
+}
+
+absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view,
+                            etcdserverpb::LeaseTimeToLiveResponse& response, ResponseMeter* meter) {
+  for (std::string from;; fiber.Yield()) {
+    ASSIGN_OR_RETURN(const std::vector<std::string> keys,
+                     KeysOfLease(fiber, view, response.id(), from, kKeysChunk));
+    for (const std::string& key : keys) {
+      if (!MayGrow(fiber, meter, key.size() + sizeof(key))) return absl::OkStatus();
+      response.add_keys(key);
+    }
+    if (keys.size() < kKeysChunk) return absl::OkStatus();
+    from = keys.back() + '\0';
+  }
 }
 
 }  // namespace
@@ -100,7 +113,11 @@ absl::StatusOr<std::string> Lessor::Renew(std::string_view body, machine::StoreT
   internal::LeaseRenewResponse response;
   response.mutable_header()->set_revision(head_.revision);
   response.mutable_ttls()->Reserve(request->ids_size());
-  for (const int64_t id : request->ids()) response.add_ttls(leases_.Renew(id, store));
+  for (const int64_t id : request->ids()) {
+    const int64_t ttl = leases_.Renew(id, store);
+    response.add_ttls(ttl);
+    if (ttl > 0) ++counts_.leases_renewed;
+  }
   NoteFresh(had_fresh, now);
   return EncodeResponse(response);
 }
@@ -130,6 +147,7 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
     const std::optional<int64_t> ended = leases_.FirstEnded();
     if (!ended.has_value()) break;
     marks::Reach(kMarkLeaseEnded);
+    ++counts_.leases_expired;
     ASSIGN_OR_RETURN(const int64_t keys, End(fiber, *ended, store));
     work += std::max<int64_t>(1, keys);
   }
@@ -171,13 +189,14 @@ int64_t Lessor::SecondsLeft(int64_t id, MonoTime now) const {
 }
 
 absl::StatusOr<std::string> Lessor::Query(Fiber& fiber, CommandKind kind, std::string_view body,
-                                          const machine::StoreView& view) {
+                                          const machine::StoreView& view, ResponseMeter* meter) {
   return kind == CommandKind::kLeases ? QueryLeases(fiber, view)
-                                      : QueryTimeToLive(fiber, body, view);
+                                      : QueryTimeToLive(fiber, body, view, meter);
 }
 
 absl::StatusOr<std::string> Lessor::QueryTimeToLive(Fiber& fiber, std::string_view body,
-                                                    const machine::StoreView& view) const {
+                                                    const machine::StoreView& view,
+                                                    ResponseMeter* meter) const {
   const auto request = ParseMessage<etcdserverpb::LeaseTimeToLiveRequest>(body);
   if (!request) return EncodeRefusal(kUnknownCommand);
   const int64_t id = request->id();
@@ -187,9 +206,8 @@ absl::StatusOr<std::string> Lessor::QueryTimeToLive(Fiber& fiber, std::string_vi
   response.set_id(id);
   response.set_ttl(-1);
   if (request->keys() && leases_.Has(id)) {
-    ASSIGN_OR_RETURN(std::vector<std::string> keys,
-                     KeysOfLease(fiber, view, id, "", std::numeric_limits<size_t>::max()));
-    for (std::string& key : keys) response.add_keys(std::move(key));
+    RETURN_IF_ERROR(AddKeysOfLease(fiber, view, response, meter));
+    if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
   }
   // Last, because it may have ended meanwhile.
   if (leases_.Has(id)) {

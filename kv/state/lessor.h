@@ -19,6 +19,7 @@
 #include "kv/state/lease_clock.h"
 #include "kv/state/leases.h"
 #include "kv/state/recent_keys.h"
+#include "kv/state/response_meter.h"
 #include "kv/state/tick_pace.h"
 
 namespace lockstep::kv {
@@ -46,7 +47,7 @@ class Lessor final {
   void HoldTime(MonoTime now) { clock_.Set(leases_.time(), now); }
   // kLeaseTimeToLive and kLeases. May suspend.
   absl::StatusOr<std::string> Query(Fiber& fiber, CommandKind kind, std::string_view body,
-                                    const machine::StoreView& view);
+                                    const machine::StoreView& view, ResponseMeter* meter = nullptr);
 
   // Proposes ticks for as long as this replica leads: soon after a grant or renewal, when a lease
   // ends, and now and then, so that a replica that starts anew knows about what time it is. None
@@ -63,7 +64,8 @@ class Lessor final {
   absl::StatusOr<std::string> Tick(Fiber& fiber, std::string_view body,
                                    machine::StoreTransaction& store);
   absl::StatusOr<std::string> QueryTimeToLive(Fiber& fiber, std::string_view body,
-                                              const machine::StoreView& view) const;
+                                              const machine::StoreView& view,
+                                              ResponseMeter* meter) const;
   absl::StatusOr<std::string> QueryLeases(Fiber& fiber, const machine::StoreView& view) const;
 
   // Removes the lease and deletes its keys, in one revision. Answers how many these were.

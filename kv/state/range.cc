@@ -16,6 +16,7 @@
 #include "kv/state/keyspace.h"
 #include "kv/state/marks.h"
 #include "kv/state/mutants.h"
+#include "kv/state/proto_fields.h"
 #include "kv/state/range_writer.h"
 
 namespace lockstep::kv {
@@ -88,6 +89,36 @@ void Sort(const RangeRequest& request, RangeResponse& response) {
                    });
 }
 
+// A sorted range with a limit holds only the keys that can still be in the answer, and one more,
+// which tells that there are more.
+void DropOutranked(const RangeRequest& request, RangeResponse& response, ResponseMeter* meter) {
+  auto& kvs = *response.mutable_kvs();
+  if (request.limit() <= 0 || kvs.size() / 2 <= request.limit()) return;
+  Sort(request, response);
+  while (kvs.size() > request.limit() + 1) {
+    KeyValue& last = *kvs.rbegin();
+    if (meter != nullptr) meter->Remove(ObjectBytes(last.key(), last.value()));
+    // Protobuf keeps a removed element for reuse, with the memory of its strings.
+    std::string().swap(*last.mutable_key());
+    std::string().swap(*last.mutable_value());
+    kvs.RemoveLast();
+  }
+}
+
+// Without its value, if the request neither returns nor sorts by it.
+Record Needed(const RangeRequest& request, Record record) {
+  if (request.keys_only() && request.sort_target() != RangeRequest::VALUE) record.value = {};
+  return record;
+}
+
+// False if the response is too large.
+bool WriteKey(Fiber& fiber, std::string_view key, const Record& record, RangeWriter& writer,
+              ResponseMeter* meter) {
+  if (!MayGrow(fiber, meter, KeyValueBytes(key, record))) return false;
+  writer.Add(key, record, /*has_value=*/true);
+  return true;
+}
+
 void Truncate(const RangeRequest& request, RangeResponse& response) {
   auto& kvs = *response.mutable_kvs();
   if (request.limit() > 0 && kvs.size() > request.limit()) {
@@ -116,8 +147,11 @@ absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, cons
 }
 
 // Calls `collect` with the keys that may be part of the answer, and counts all of the range.
+// Stops when the meter is exceeded. Each key costs it a byte, so that a replica that does not
+// answer gives up a long count.
 absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, const Head& head,
-                                const RangeRequest& request, KeyCounts* counts, int64_t& count,
+                                const RangeRequest& request, KeyCounts* counts,
+                                ResponseMeter* meter, int64_t& count,
                                 absl::FunctionRef<void(std::string_view, const Record&)> collect) {
   const int64_t collect_max = request.count_only() ? 0 : CollectMax(request);
   const bool has_filters = HasFilters(request);
@@ -127,13 +161,14 @@ absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, co
   ASSIGN_OR_RETURN(const Verdict verdict,
                    Visit(fiber, view, head, request,
                          [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+                           if (!MayGrow(fiber, meter, 1)) return false;
                            ++count;
                            if (collected >= collect_max) {
                              return !may_stop || count < collect_max + kWalkMax;
                            }
                            if (has_filters && !PassesFilters(request, record)) return true;
                            ++collected;
-                           collect(key, record);
+                           collect(key, Needed(request, record));
                            return true;
                          }));
   if (verdict != nullptr) return verdict;
@@ -158,14 +193,16 @@ void FillKeyValue(std::string_view key, const Record& record, KeyValue& out) {
 
 absl::StatusOr<Verdict> ExecuteRange(Fiber& fiber, const machine::StoreView& view, const Head& head,
                                      const RangeRequest& request, RangeResponse& response,
-                                     KeyCounts* counts) {
+                                     KeyCounts* counts, ResponseMeter* meter) {
   int64_t count = 0;
   const auto collect = [&](std::string_view key, const Record& record) {
+    if (!MayGrow(fiber, meter, ObjectBytes(key, record.value))) return;
     FillKeyValue(key, record, *response.add_kvs());
+    DropOutranked(request, response, meter);
   };
   ASSIGN_OR_RETURN(const Verdict verdict,
-                   Collect(fiber, view, head, request, counts, count, collect));
-  if (verdict != nullptr) return verdict;
+                   Collect(fiber, view, head, request, counts, meter, count, collect));
+  if (verdict != nullptr || IsExceeded(meter)) return verdict;
   Sort(request, response);
   Truncate(request, response);
   response.mutable_header()->set_revision(head.revision);
@@ -173,14 +210,27 @@ absl::StatusOr<Verdict> ExecuteRange(Fiber& fiber, const machine::StoreView& vie
   return nullptr;
 }
 
+absl::Status MeasureRange(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                          const RangeRequest& request, ResponseMeter& meter) {
+  // With a limit the size depends on which keys are chosen.
+  if (request.limit() > 0 || request.count_only()) return absl::OkStatus();
+  int64_t count = 0;
+  const auto add = [&](std::string_view key, const Record& record) {
+    meter.Add(fiber, ObjectBytes(key, record.value));
+  };
+  return Collect(fiber, view, head, request, nullptr, &meter, count, add).status();
+}
+
 absl::StatusOr<std::string> AnswerRange(Fiber& fiber, const machine::StoreView& view,
                                         const Head& head, const RangeRequest& request,
-                                        KeyCounts& counts, size_t& usual_bytes) {
+                                        KeyCounts& counts, size_t& usual_bytes,
+                                        ResponseMeter* meter) {
   if (NeedsSorting(request)) {
     google::protobuf::Arena arena;
     auto& response = *google::protobuf::Arena::CreateMessage<RangeResponse>(&arena);
     ASSIGN_OR_RETURN(const Verdict verdict,
-                     ExecuteRange(fiber, view, head, request, response, &counts));
+                     ExecuteRange(fiber, view, head, request, response, &counts, meter));
+    if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
     return verdict == nullptr ? EncodeResponse(response) : EncodeRefusal(*verdict);
   }
   int64_t count = 0;
@@ -188,17 +238,18 @@ absl::StatusOr<std::string> AnswerRange(Fiber& fiber, const machine::StoreView& 
   bool has_more = false;
   const auto collect = [&](std::string_view key, const Record& record) {
     has_more = request.limit() > 0 && writer.keys() == static_cast<uint64_t>(request.limit());
-    if (!has_more) writer.Add(key, record, !request.keys_only());
+    if (!has_more) WriteKey(fiber, key, record, writer, meter);
   };
   ASSIGN_OR_RETURN(const Verdict verdict,
-                   Collect(fiber, view, head, request, &counts, count, collect));
+                   Collect(fiber, view, head, request, &counts, meter, count, collect));
+  if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   return std::move(writer).Finish(has_more, count);
 }
 
 absl::StatusOr<std::string> AnswerRangePart(Fiber& fiber, const machine::StoreView& view,
                                             const Head& head, const RangeRequest& request,
-                                            size_t& usual_bytes) {
+                                            size_t& usual_bytes, ResponseMeter* meter) {
   CHECK_GT(request.limit(), 0);
   const auto limit = static_cast<size_t>(request.limit());
   RangeWriter writer(fiber, head.revision, usual_bytes);
@@ -206,11 +257,13 @@ absl::StatusOr<std::string> AnswerRangePart(Fiber& fiber, const machine::StoreVi
   ASSIGN_OR_RETURN(const Verdict verdict,
                    Visit(fiber, view, head, request,
                          [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
-                           has_more = writer.keys() == limit;
-                           if (!has_more) writer.Add(key, record, !request.keys_only());
+                           has_more = writer.keys() == limit ||
+                                      !WriteKey(fiber, key, Needed(request, record), writer, meter);
                            return !has_more;
                          }));
   if (verdict != nullptr) return EncodeRefusal(*verdict);
+  // A part that fills the meter ends early, and the next one goes on from there.
+  if (IsExceeded(meter) && writer.keys() == 0) return EncodeRefusal(meter->refusal());
   const auto count = static_cast<int64_t>(writer.keys());
   return std::move(writer).Finish(has_more, count);
 }

@@ -30,9 +30,9 @@ void RecentChanges::Note(Revision revision, std::string_view row) {
   CHECK(rows_.empty() || rows_.back().revision < revision);
   bytes_ += row.size();
   rows_.push_back({revision, std::string(row), std::nullopt});
-  while (bytes_ > kBytesMax && rows_.front().revision.main < revision.main) {
-    // Nobody has read any of it.
-    if (rows_.front().revision.main >= unread_) return Clear();
+  while (bytes_ > kBytesMax) {
+    // Nobody has read any of it, or this revision alone is too large.
+    if (rows_.front().revision.main >= std::min(unread_, revision.main)) return Clear();
     DropOldest();
   }
 }
@@ -41,6 +41,7 @@ void RecentChanges::DropOldest() {
   for (const int64_t main = rows_.front().revision.main;
        !rows_.empty() && rows_.front().revision.main == main; rows_.pop_front()) {
     bytes_ -= rows_.front().row.size();
+    if (const auto& previous = rows_.front().previous) previous_bytes_ -= previous->size();
   }
 }
 
@@ -53,7 +54,11 @@ absl::Status RecentChanges::KeepFrom(Fiber& fiber, const machine::StoreView& vie
     ASSIGN_OR_RETURN(const Change change, DecodeChange(row.row, row.revision));
     if (!change.previous.has_value()) continue;
     ASSIGN_OR_RETURN(row.previous, view.Get(fiber, Column::kIndex, RevisionKey(*change.previous)));
+    if (row.previous.has_value()) previous_bytes_ += row.previous->size();
+    if (previous_bytes_ > kPreviousBytesMax) break;
   }
+  // Followers that have not read these changes then hear that they are compacted.
+  if (previous_bytes_ > kPreviousBytesMax) Clear();
   return absl::OkStatus();
 }
 

@@ -52,11 +52,13 @@ class RecentChanges final {
 
  private:
   static constexpr size_t kBytesMax = size_t{8} * 1024 * 1024;
+  static constexpr size_t kPreviousBytesMax = 8 * kBytesMax;
 
   void DropOldest();
 
   std::deque<Row> rows_;
   size_t bytes_ = 0;
+  size_t previous_bytes_ = 0;
   int64_t unread_ = 0;  // the first revision that was not read
   bool is_followed_ = false;
 };

@@ -23,6 +23,12 @@ using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 using Ops = google::protobuf::RepeatedPtrField<RequestOp>;
 
+// Compares and operations that read the store, before other fibers get a turn.
+constexpr size_t kTxnReadsPerTurn = 16;
+// Once a response has this size, further ranges are measured before they are built. It is more than
+// any session keeps, so only the answering node comes here.
+constexpr size_t kMeasuredFromBytes = size_t{32} << 20;
+
 int ThreeWay(int64_t a, int64_t b) { return a < b ? -1 : a > b ? 1 : 0; }
 
 // The sign of (what is stored) - (what the compare names). An unset operand is zero or empty.
@@ -64,8 +70,9 @@ bool Holds(const Compare& compare, const Record& record) {
 // Without `changes` and `leases` nothing may be written.
 class TxnRun final {
  public:
-  TxnRun(const machine::StoreView& view, const Head& head, Changes* changes, const Leases* leases)
-      : view_(view), head_(head), changes_(changes), leases_(leases) {}
+  TxnRun(const machine::StoreView& view, const Head& head, Changes* changes, const Leases* leases,
+         ResponseMeter* meter)
+      : view_(view), head_(head), changes_(changes), leases_(leases), meter_(meter) {}
 
   absl::StatusOr<Verdict> Execute(Fiber& fiber, const TxnRequest& request, TxnResponse& response) {
     RETURN_IF_ERROR(Choose(fiber, request));
@@ -84,6 +91,11 @@ class TxnRun final {
   const Ops& NextBranch(const TxnRequest& request) {
     return choices_[next_choice_++] ? request.success() : request.failure();
   }
+  void NoteRead(Fiber& fiber) {
+    if (++reads_ % kTxnReadsPerTurn == 0) fiber.Yield();
+  }
+  // Exceeds the meter if the consecutive ranges from `first` on would. Returns where they end.
+  absl::StatusOr<int> MeasureRanges(Fiber& fiber, const Ops& ops, int first);
 
   absl::Status Choose(Fiber& fiber, const TxnRequest& request);
   absl::StatusOr<bool> HoldsForRange(Fiber& fiber, const Compare& compare);
@@ -98,6 +110,8 @@ class TxnRun final {
   const Head& head_;
   Changes* changes_;
   const Leases* leases_;
+  ResponseMeter* meter_;
+  size_t reads_ = 0;
   std::vector<bool> choices_;  // whether the compares of each transaction held, parents first
   size_t next_choice_ = 0;
 };
@@ -106,6 +120,7 @@ absl::StatusOr<bool> TxnRun::HoldsForRange(Fiber& fiber, const Compare& compare)
   if (changes_ != nullptr && compare.range_end().empty() && compare.target() != Compare::VALUE) {
     if (const auto known = changes_->Recent(compare.key())) return Holds(compare, known->record);
   }
+  NoteRead(fiber);
   bool found = false;
   bool holds = true;
   RETURN_IF_ERROR(VisitNewest(fiber, view_, KeyRange(compare.key(), compare.range_end()),
@@ -146,6 +161,7 @@ absl::StatusOr<Verdict> TxnRun::Check(Fiber& fiber, const TxnRequest& request) {
     if (op.has_request_range()) {
       verdict = CheckRevision(op.request_range());
     } else if (op.has_request_put()) {
+      if (op.request_put().ignore_value() || op.request_put().ignore_lease()) NoteRead(fiber);
       ASSIGN_OR_RETURN(verdict, CheckPutAgainst(fiber, view_, *leases_, op.request_put()));
     } else if (op.has_request_txn()) {
       ASSIGN_OR_RETURN(verdict, Check(fiber, op.request_txn()));
@@ -158,10 +174,27 @@ absl::StatusOr<Verdict> TxnRun::Check(Fiber& fiber, const TxnRequest& request) {
 absl::Status TxnRun::Run(Fiber& fiber, const TxnRequest& request, TxnResponse& response) {
   marks::Sometimes(!choices_[next_choice_], kMarkCompareFailed);
   response.set_succeeded(choices_[next_choice_]);
-  for (const RequestOp& op : NextBranch(request)) {
-    RETURN_IF_ERROR(RunOp(fiber, op, *response.add_responses()));
+  const Ops& ops = NextBranch(request);
+  int measured_end = 0;
+  for (int i = 0; i < ops.size(); ++i) {
+    if (i >= measured_end && meter_ != nullptr && meter_->peak_bytes() > kMeasuredFromBytes) {
+      ASSIGN_OR_RETURN(measured_end, MeasureRanges(fiber, ops, i));
+    }
+    RETURN_IF_ERROR(RunOp(fiber, ops[i], *response.add_responses()));
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<int> TxnRun::MeasureRanges(Fiber& fiber, const Ops& ops, int first) {
+  if (meter_->is_exceeded()) return ops.size();
+  ResponseMeter ahead(meter_->free_bytes());
+  int end = first;
+  for (; end < ops.size() && ops[end].has_request_range() && !ahead.is_exceeded(); ++end) {
+    NoteRead(fiber);
+    RETURN_IF_ERROR(MeasureRange(fiber, view_, head(), ops[end].request_range(), ahead));
+  }
+  if (ahead.is_exceeded()) meter_->Add(fiber, ahead.peak_bytes());
+  return end;
 }
 
 absl::Status TxnRun::RunOp(Fiber& fiber, const RequestOp& op, ResponseOp& response) {
@@ -170,11 +203,14 @@ absl::Status TxnRun::RunOp(Fiber& fiber, const RequestOp& op, ResponseOp& respon
       return RunRange(fiber, op.request_range(), *response.mutable_response_range());
     case RequestOp::kRequestPut:
       CHECK(changes_ != nullptr);
-      return ExecutePut(fiber, *changes_, op.request_put(), *response.mutable_response_put());
+      if (op.request_put().ignore_value() || op.request_put().prev_kv()) NoteRead(fiber);
+      return ExecutePut(fiber, *changes_, op.request_put(), *response.mutable_response_put(),
+                        meter_);
     case RequestOp::kRequestDeleteRange:
       CHECK(changes_ != nullptr);
+      NoteRead(fiber);
       return ExecuteDeleteRange(fiber, *changes_, op.request_delete_range(),
-                                *response.mutable_response_delete_range());
+                                *response.mutable_response_delete_range(), meter_);
     case RequestOp::kRequestTxn: {
       TxnResponse& nested = *response.mutable_response_txn();
       nested.mutable_header();  // present and empty, as etcd's
@@ -188,6 +224,8 @@ absl::Status TxnRun::RunOp(Fiber& fiber, const RequestOp& op, ResponseOp& respon
 
 absl::Status TxnRun::RunRange(Fiber& fiber, const etcdserverpb::RangeRequest& request,
                               etcdserverpb::RangeResponse& response) {
+  if (IsExceeded(meter_)) return absl::OkStatus();
+  NoteRead(fiber);
   const etcdserverpb::RangeRequest* actual = &request;
   etcdserverpb::RangeRequest before_own_writes;
   if (mutant::Enabled(mutant::kM74TxnReadsBeforeOwnWrites) && changes_ != nullptr &&
@@ -196,7 +234,8 @@ absl::Status TxnRun::RunRange(Fiber& fiber, const etcdserverpb::RangeRequest& re
     before_own_writes.set_revision(changes_->base_revision());
     actual = &before_own_writes;
   }
-  ASSIGN_OR_RETURN(const Verdict verdict, ExecuteRange(fiber, view_, head(), *actual, response));
+  ASSIGN_OR_RETURN(const Verdict verdict,
+                   ExecuteRange(fiber, view_, head(), *actual, response, nullptr, meter_));
   CHECK(verdict == nullptr) << "a range passed the checks and was refused: " << verdict->text;
   return absl::OkStatus();
 }
@@ -204,15 +243,16 @@ absl::Status TxnRun::RunRange(Fiber& fiber, const etcdserverpb::RangeRequest& re
 }  // namespace
 
 absl::StatusOr<Verdict> ExecuteTxn(Fiber& fiber, Changes& changes, const Leases& leases,
-                                   const TxnRequest& request, TxnResponse& response) {
-  return TxnRun(changes.store(), changes.head(), &changes, &leases)
+                                   const TxnRequest& request, TxnResponse& response,
+                                   ResponseMeter* meter) {
+  return TxnRun(changes.store(), changes.head(), &changes, &leases, meter)
       .Execute(fiber, request, response);
 }
 
 absl::StatusOr<Verdict> ExecuteReadOnlyTxn(Fiber& fiber, const machine::StoreView& view,
                                            const Head& head, const TxnRequest& request,
-                                           TxnResponse& response) {
-  return TxnRun(view, head, nullptr, nullptr).Execute(fiber, request, response);
+                                           TxnResponse& response, ResponseMeter* meter) {
+  return TxnRun(view, head, nullptr, nullptr, meter).Execute(fiber, request, response);
 }
 
 }  // namespace lockstep::kv

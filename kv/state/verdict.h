@@ -62,6 +62,13 @@ inline constexpr Refusal kResponseTooLarge{GrpcCode::kResourceExhausted,
                                            "etcdserver: the response has 2 GiB or more: read fewer "
                                            "keys at a time; what the request wrote is "
                                            "written"};
+inline constexpr Refusal kResponseOverLimit{
+    GrpcCode::kResourceExhausted,
+    "etcdserver: the response exceeds --max-response-bytes: read fewer keys at a time; what the "
+    "request wrote is written"};
+// Stored in place of a large response. Clients know this text to mean that the write may be
+// applied.
+inline constexpr Refusal kResponseNotKept{GrpcCode::kUnavailable, "etcdserver: request timed out"};
 inline constexpr Refusal kCorrupt{GrpcCode::kDataLoss, "etcdserver: corrupt cluster"};
 // Ours: an entry of a kind that this version does not know, or whose content does not parse.
 inline constexpr Refusal kUnknownCommand{GrpcCode::kInternal, "etcdserver: unknown command"};

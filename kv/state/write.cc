@@ -19,14 +19,16 @@ absl::StatusOr<Verdict> CheckPutAgainst(Fiber& fiber, const machine::StoreView& 
 }
 
 absl::Status ExecutePut(Fiber& fiber, Changes& changes, const etcdserverpb::PutRequest& request,
-                        etcdserverpb::PutResponse& response) {
+                        etcdserverpb::PutResponse& response, ResponseMeter* meter) {
   const Changes::NewValue value{.value = request.value(),
                                 .lease = request.lease(),
                                 .keep_value = request.ignore_value(),
                                 .keep_lease = request.ignore_lease(),
                                 .tell_previous = request.prev_kv()};
   const auto on_previous = [&](std::string_view key, const Record& previous) {
-    FillKeyValue(key, previous, *response.mutable_prev_kv());
+    if (MayGrow(fiber, meter, ObjectBytes(key, previous.value))) {
+      FillKeyValue(key, previous, *response.mutable_prev_kv());
+    }
     return absl::OkStatus();
   };
   RETURN_IF_ERROR(changes.Put(fiber, request.key(), value, on_previous));
@@ -36,10 +38,12 @@ absl::Status ExecutePut(Fiber& fiber, Changes& changes, const etcdserverpb::PutR
 
 absl::Status ExecuteDeleteRange(Fiber& fiber, Changes& changes,
                                 const etcdserverpb::DeleteRangeRequest& request,
-                                etcdserverpb::DeleteRangeResponse& response) {
+                                etcdserverpb::DeleteRangeResponse& response, ResponseMeter* meter) {
   const KeyRange range(request.key(), request.range_end());
   const auto on_previous = [&](std::string_view key, const Record& previous) {
-    if (request.prev_kv()) FillKeyValue(key, previous, *response.add_prev_kvs());
+    if (request.prev_kv() && MayGrow(fiber, meter, ObjectBytes(key, previous.value))) {
+      FillKeyValue(key, previous, *response.add_prev_kvs());
+    }
     return absl::OkStatus();
   };
   ASSIGN_OR_RETURN(const int64_t deleted, changes.Delete(fiber, range, on_previous));

@@ -1,4 +1,5 @@
-// Put and DeleteRange, alone or inside a transaction.
+// Put and DeleteRange, alone or inside a transaction. An exceeded meter leaves the response
+// incomplete, and does not change what is written.
 #ifndef LOCKSTEP_KV_STATE_WRITE_H_
 #define LOCKSTEP_KV_STATE_WRITE_H_
 
@@ -6,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "kv/state/changes.h"
 #include "kv/state/leases.h"
+#include "kv/state/response_meter.h"
 #include "kv/state/verdict.h"
 
 namespace etcdserverpb {
@@ -27,11 +29,12 @@ absl::StatusOr<Verdict> CheckPutAgainst(Fiber& fiber, const machine::StoreView& 
 // first operation. If an earlier operation deleted the key that a put keeps the value of, an empty
 // value is kept (etcd aborts there).
 absl::Status ExecutePut(Fiber& fiber, Changes& changes, const etcdserverpb::PutRequest& request,
-                        etcdserverpb::PutResponse& response);
+                        etcdserverpb::PutResponse& response, ResponseMeter* meter = nullptr);
 
 absl::Status ExecuteDeleteRange(Fiber& fiber, Changes& changes,
                                 const etcdserverpb::DeleteRangeRequest& request,
-                                etcdserverpb::DeleteRangeResponse& response);
+                                etcdserverpb::DeleteRangeResponse& response,
+                                ResponseMeter* meter = nullptr);
 
 }  // namespace lockstep::kv
 

@@ -99,6 +99,8 @@ TEST_F(EtcdMetricsTest, WhatClientsAndPeersDoIsCounted) {
     EXPECT_EQ(Value(text, "etcd_server_quota_backend_bytes"), 123'456'789);
     // Every member applies what one was asked; reads are the one's alone.
     EXPECT_EQ(Value(text, "etcd_mvcc_put_total"), 2);
+    EXPECT_EQ(Value(text, "etcd_debugging_mvcc_keys_total"), 1);
+    EXPECT_EQ(Value(text, "etcd_debugging_mvcc_slow_watcher_total"), 0);
     EXPECT_EQ(Value(text, "etcd_mvcc_txn_total"), 1);
     EXPECT_EQ(Value(text, "etcd_mvcc_delete_total"), 0);
     EXPECT_EQ(Value(text, "etcd_mvcc_range_total"), member == 1 ? 3 : 1);

@@ -14,6 +14,7 @@
 #include "framework/base/mutant_on.h"
 #include "kv/api/errors.h"
 #include "kv/api/services.h"
+#include "kv/state/stored_bytes.h"
 #include "tests/framework/log/log_test_support.h"
 #include "tests/kv/state/test_kv.h"
 
@@ -127,6 +128,11 @@ class FakeGroup final : public replica::GroupClient {
     last_consistency =
         std::exchange(has_caught_up, false) ? replica::Consistency::kLinearizable : consistency;
     if (!failure.ok()) return failure;
+    const std::string count = PutActor(Actor::Node(), EncodeCommand(CommandKind::kStoredBytes, ""));
+    if (!counts_versions && request.starts_with(count)) {
+      return EncodeResponse(EncodeStoredBytesPage(
+          {.next = {1, 0}, .lease_bytes = static_cast<int64_t>(store_bytes)}));
+    }
     return kv_.machine.machine().Query(fiber, request, kv_.machine.store());
   }
   absl::StatusOr<raft::Term> Term(Fiber&, MonoTime) override { return raft::Term(33); }
@@ -178,6 +184,7 @@ class FakeGroup final : public replica::GroupClient {
   Duration answers_after{0};  // of what is proposed
   replica::ReplicaStatus status;
   uint64_t store_bytes = 0;
+  bool counts_versions = false;  // otherwise all of store_bytes counts against the quota
   std::vector<replica::StorageCounts> storage;
   int compactions = 0;
   int proposals = 0;

@@ -61,5 +61,28 @@ TEST_F(SpaceTest, WithLittleSpaceOnItsDiskANodeDeletesAndPutsNothingUntilThereIs
   EXPECT_TRUE(Call(kPut, PutOf("a", "1")).ok());
 }
 
+TEST_F(SpaceTest, LargeFilesDoNotFillTheQuotaButStoredVersionsDo) {
+  Serve({.quota_bytes = 105'000});
+  group_.store_bytes = 1'000'000;
+  group_.counts_versions = true;
+  const auto put = PutOf("a", std::string(10'000, 'v'));
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(Call(kPut, put).ok()) << i;
+    kv_.Compact(Parsed<etcdserverpb::PutResponse>().header().revision());
+  }
+  // A compaction leaves the version at its revision and the one before.
+  ASSERT_TRUE(Call("/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest()).ok());
+  EXPECT_EQ(Parsed<etcdserverpb::StatusResponse>().dbsize() / 1000, 20);
+  for (int i = 0; i < 8; ++i) ASSERT_TRUE(Call(kPut, put).ok()) << i;
+  EXPECT_EQ(Call(kPut, put).message, kNoSpace.text);
+}
+
+TEST_F(SpaceTest, ValuesThatCompressCountAsTheirFilesDo) {
+  Serve({.quota_bytes = 105'000});
+  group_.store_bytes = 1000;
+  group_.counts_versions = true;
+  for (int i = 0; i < 30; ++i) ASSERT_TRUE(Call(kPut, PutOf("a", std::string(10'000, 'v'))).ok());
+}
+
 }  // namespace
 }  // namespace lockstep::kv

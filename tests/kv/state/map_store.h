@@ -87,8 +87,8 @@ class MachineOnMap final {
   MachineOnMap() { Load(); }
 
   // A new incarnation of the machine over the same store.
-  void Load() {
-    machine_ = std::make_unique<KvMachine>();
+  void Load(const ResponseLimits& limits = {}) {
+    machine_ = std::make_unique<KvMachine>(limits);
     InFiber([&](Fiber& fiber) { CHECK_OK(machine_->Load(fiber, store_)); });
   }
   std::string Apply(std::string_view command) {

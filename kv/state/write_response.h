@@ -1,0 +1,32 @@
+// WriteResponse: decides how much of a write's response a replica builds, and where it goes.
+#ifndef LOCKSTEP_KV_STATE_WRITE_RESPONSE_H_
+#define LOCKSTEP_KV_STATE_WRITE_RESPONSE_H_
+
+#include <string>
+
+#include "framework/machine/state_machine.h"
+#include "kv/state/command.h"
+#include "kv/state/response_meter.h"
+
+namespace lockstep::kv {
+
+// Every replica builds a response up to the size that a session keeps. Only the replica whose
+// client waits builds more. Lives for one Apply, and does not suspend.
+class WriteResponse final {
+ public:
+  WriteResponse(machine::ApplyContext& context, const ResponseLimits& limits);
+
+  ResponseMeter* meter() { return &meter_; }
+  // Returns the result of Apply, which is the same on all replicas, and answers the waiting client.
+  std::string Finish(const google::protobuf::MessageLite& response);
+
+ private:
+  machine::ApplyContext& context_;
+  const size_t kept_bytes_max_;
+  const bool is_awaited_;
+  ResponseMeter meter_;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_STATE_WRITE_RESPONSE_H_
