@@ -15,7 +15,7 @@ lockstep_library(cli
     command_loop.cc completion.cc config_file.cc discovery.cc docs_command.cc docs_edit.cc docs_history.cc docs_hub.cc
     docs_import.cc docs_readers.cc docs_serve.cc docs_sync.cc docs_token.cc docs_writers.cc etcd_flags.cc
     import_command.cc inspect_command.cc kv_command.cc kv_flags.cc kv_print.cc kv_requests.cc lease_copy.cc
-    live_copy.cc log_outputs.cc log_place.cc member_command.cc open_ports.cc password.cc plain_text.cc printed_text.cc process_figures.cc self_signed.cc serve.cc
+    live_copy.cc log_outputs.cc log_place.cc member_command.cc open_ports.cc password.cc plain_text.cc printed_text.cc memory_limit.cc process_figures.cc self_signed.cc serve.cc
     serve_command.cc serve_flags.cc serve_identity.cc serve_join.cc serve_plan.cc sim_command.cc snapshot_command.cc
     snapshot_file.cc snapshot_restore.cc status_command.cc steady_client.cc table.cc text_source.cc tls_files.cc
     token_keys.cc txn_text.cc upgrade_command.cc version_command.cc write_batch.cc
@@ -24,7 +24,7 @@ lockstep_library(cli
     config_file.h
     discovery.h docs_command.h docs_hub.h etcd_flags.h kv_flags.h kv_print.h kv_requests.h lease_copy.h live_copy.h
     log_outputs.h log_place.h
-    open_ports.h password.h plain_text.h printed_text.h process_figures.h self_signed.h serve.h serve_flags.h serve_identity.h serve_join.h
+    open_ports.h password.h plain_text.h printed_text.h memory_limit.h process_figures.h self_signed.h serve.h serve_flags.h serve_identity.h serve_join.h
     serve_plan.h service_manager.h snapshot_file.h snapshot_restore.h steady_client.h table.h text_source.h tls_files.h token_keys.h
     write_batch.h docs_expiry.h docs_queries.h docs_memory.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node

@@ -73,6 +73,8 @@ void ServeFlags::AddNodeFlags() {
                     "Of a follower, in ms, at most 50000 (1000)"});
   flags_.push_back({"max-request-bytes", &settings_.kv.max_request_bytes, false,
                     "Of one client request (1572864)"});
+  flags_.push_back({"max-response-bytes", &settings_.kv.max_response_bytes, false,
+                    "Size limit of one response (default: 1/12 of the memory, at most 2 GiB)"});
   flags_.push_back(
       {"max-txn-ops", &settings_.kv.max_txn_ops, false, "Of one transaction, at most 1024 (128)"});
   flags_.push_back({"quota-backend-bytes", &settings_.kv.quota_backend_bytes, false,

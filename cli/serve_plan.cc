@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/log_outputs.h"
+#include "cli/memory_limit.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
@@ -70,6 +71,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   RETURN_IF_ERROR(kv::Check(settings.kv));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
   plan.kv = settings.kv;
+  plan.kv.memory_bytes = ReadMemoryLimit();
   plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
   plan.wal_dir = settings.wal_dir;
   plan.ignored = settings.ignored;

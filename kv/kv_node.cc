@@ -37,7 +37,7 @@ std::vector<std::string> NamesOfRaisedAlarms(Fiber& fiber, Caller& caller) {
 
 void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
   options.client_port.limits.busy_text = std::string(kTooManyRequests.text);
-  options.make_machine = [] { return std::make_unique<KvMachine>(); };
+  options.make_machine = [limits = kv.responses] { return std::make_unique<KvMachine>(limits); };
   options.alarms = [kv](Fiber& fiber, replica::GroupClient& client,
                         runtime::Environment& environment) {
     Caller caller(client, environment, kv.cluster, kv.service);
@@ -55,9 +55,9 @@ void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
                                       runtime::Environment& environment,
                                       const edge::GrpcRegistry& calls, edge::MetricText& text) {
     Caller caller(client, environment, kv.cluster, kv.service);
-    size_t watches = 0;
-    if (const auto services = running->lock()) watches = services->watches();
-    WriteEtcdMetrics(fiber, caller, kv.service, calls, watches, text);
+    const auto services = running->lock();
+    const size_t watches = services != nullptr ? services->watches() : 0;
+    WriteEtcdMetrics(fiber, caller, kv.service, calls, watches, text, services.get());
   };
   if (kv.compaction.is_on() || kv.corruption_check.is_on()) {
     options.upkeep = [kv](Fiber& fiber, replica::GroupClient& client,
@@ -129,6 +129,8 @@ KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
   kv.service.election_timeout = election;
   kv.service.request_bytes_max = request_bytes_max;
   kv.service.watch_fragment_bytes = request_bytes_max + limits::kGrpcOverheadBytes;
+  kv.responses.bytes_max = ResponseBytesMax(settings);
+  kv.service.watch_limits.revision_bytes_max = kv.responses.bytes_max;
   kv.service.txn_ops_max = static_cast<int>(settings.max_txn_ops);
   kv.service.quota_bytes = settings.quota_backend_bytes;
   kv.service.watch_notice_interval = WatchNoticeInterval(settings).value();  // (Check has passed.)

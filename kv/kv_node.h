@@ -12,6 +12,7 @@
 #include "kv/gateway/http_access.h"
 #include "kv/http_side.h"
 #include "kv/kv_settings.h"
+#include "kv/state/response_meter.h"
 
 namespace lockstep::kv {
 
@@ -23,6 +24,7 @@ struct KvNodeOptions final {
   // Whether /v3/... is answered over HTTP, and to whom anything is.
   GatewayOptions gateway;
   HttpAccessPolicy http_access;
+  ResponseLimits responses{};
 };
 
 // Sets what makes a node one of this service: state machine, services, alarms, upkeep, pages,

@@ -9,6 +9,7 @@
 #include "kv/auth_token_flag.h"
 #include "kv/gateway/http_access.h"
 #include "kv/state/request_checks.h"
+#include "kv/state/response_meter.h"
 
 namespace lockstep::kv {
 namespace {
@@ -49,6 +50,11 @@ absl::Status Check(const KvSettings& settings) {
     return absl::InvalidArgumentError(
         absl::StrCat("--max-request-bytes ", settings.max_request_bytes,
                      " is not a number of bytes: etcd's is ", limits::kRequestBytesMax));
+  }
+  if (settings.max_response_bytes < 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--max-response-bytes ", settings.max_response_bytes,
+                     " is negative: give a number of bytes, or 0 for the default"));
   }
   if (settings.max_txn_ops < 1 || settings.max_txn_ops > kTxnOpsCeiling) {
     return absl::InvalidArgumentError(absl::StrCat("--max-txn-ops ", settings.max_txn_ops,
@@ -131,6 +137,15 @@ absl::StatusOr<CorruptionCheckPolicy> CorruptionCheckPolicyOf(const KvSettings& 
                      "' is no duration such as 4h or 30m, of a second or more; 0s is never"));
   }
   return CorruptionCheckPolicy{absl::ToChronoNanoseconds(interval), settings.initial_corrupt_check};
+}
+
+size_t ResponseBytesMax(const KvSettings& settings) {
+  // A response is copied on its way out, and as JSON it grows.
+  constexpr uint64_t kMemoryShare = 12;
+  const uint64_t bytes = settings.max_response_bytes > 0
+                             ? static_cast<uint64_t>(settings.max_response_bytes)
+                             : settings.memory_bytes / kMemoryShare;
+  return bytes == 0 ? kResponseBytesCeiling : std::min<uint64_t>(bytes, kResponseBytesCeiling);
 }
 
 size_t RequestBytesMax(const KvSettings& settings) {

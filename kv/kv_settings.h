@@ -45,6 +45,9 @@ struct KvSettings final {
   bool enable_grpc_gateway = true;
   std::string cors = "*";
   std::string host_whitelist = "*";
+  int64_t max_response_bytes = 0;  // 0: derived from memory_bytes
+  // Not typed: the memory that the process may use. 0: unknown.
+  uint64_t memory_bytes = 0;
 };
 
 // INVALID_ARGUMENT names the flag, its value and what is allowed.
@@ -52,6 +55,8 @@ absl::Status Check(const KvSettings& settings);
 
 // --max-request-bytes, or the most that a node takes, whatever is typed.
 size_t RequestBytesMax(const KvSettings& settings);
+// --max-response-bytes, or else a share of the memory. Less than 2 GiB.
+size_t ResponseBytesMax(const KvSettings& settings);
 
 // --bcrypt-cost, or the default if that is impossible, as with etcd.
 int BcryptCost(const KvSettings& settings);

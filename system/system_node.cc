@@ -8,6 +8,7 @@
 #include "kv/api/caller.h"
 #include "kv/api/space.h"
 #include "kv/auto_compaction.h"
+#include "kv/state/kv_machine.h"
 #include "ranges/gateway.h"
 #include "system/admin_service.h"
 #include "system/catalog_follower.h"
@@ -168,7 +169,15 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
     add_kv(fiber, main, environment, calls, text);
     if (const auto node = setup->running.lock()) node->WriteMetrics(fiber, text);
   };
-  options.describe_hosted = DescribeGroup;
+  options.describe_hosted = [make_kv = options.make_machine](const replica::HostedGroup& group,
+                                                             runtime::Environment& environment) {
+    absl::StatusOr<replica::HostedService> service = DescribeGroup(group, environment);
+    // Every keyspace has the response limits of the main one.
+    if (service.ok() && dynamic_cast<kv::KvMachine*>(service->machine.get()) != nullptr) {
+      service->machine = make_kv();
+    }
+    return service;
+  };
   options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
                                 runtime::Environment&) { setup->running.lock()->Run(fiber, host); };
 }

@@ -160,7 +160,7 @@ GrpcStatus MaintenanceService::Status(const Call& call) {
 void MaintenanceService::FillStatus(Fiber& fiber, const ReplicaStatus& node,
                                     etcdserverpb::StatusResponse& status) {
   const auto store_bytes = caller_.group().StoreBytes(fiber, Caller::LocalDeadline(fiber));
-  status.set_dbsize(static_cast<int64_t>(store_bytes.value_or(0)));
+  status.set_dbsize(static_cast<int64_t>(space_.UsedBytes(fiber, store_bytes.value_or(0))));
   status.set_dbsizeinuse(status.dbsize());
   status.set_leader(node.leader.value());
   status.set_raftindex(node.last_index.value());

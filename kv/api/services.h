@@ -42,6 +42,8 @@ class Services final {
   }
   // Of all clients of this node, now.
   size_t watches() { return watch_.hub().watches(); }
+  size_t unsynced_watches() { return watch_.hub().unsynced_watches(); }
+  Space& space() { return space_; }
 
  private:
   Caller caller_;
