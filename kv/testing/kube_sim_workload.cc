@@ -16,6 +16,8 @@ void KubeSimWorkload::Configure(replica::NodeOptions& options) {
   KvNodeOptions kv;
   kv.cluster = options.cluster;
   kv.service.watch_notice_interval = Milliseconds(500);
+  // Only the answering replica builds a response that has keys.
+  kv.responses.result_bytes_max = kKeyObjectBytes;
   kv::Configure(options, std::move(kv));
   // Programs that do not know leases cannot be members of a cluster that has some.
   options.protocol_version_max = wire::kProtocolVersion;

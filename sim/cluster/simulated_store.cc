@@ -11,6 +11,9 @@
 namespace lockstep::sim {
 namespace {
 
+// A batch of about ten small requests exceeds it.
+constexpr size_t kSmallSpillBytes = 3000;
+
 // A store and the simulated world under it; the store goes first.
 class SimulatedStore final : public machine::OrderedStore {
  public:
@@ -59,6 +62,9 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenRocksOn(
   options.offload = offload;
   options.scattered =
       node.disk().world().draws().Chance("shape.store_scattered", node.id().value(), kMillion / 3);
+  if (node.disk().world().draws().Chance("shape.store_spills", node.id().value(), kMillion / 16)) {
+    options.spill_bytes = kSmallSpillBytes;
+  }
   ASSIGN_OR_RETURN(auto store, store::RocksStore::Open(fiber, options));
   return std::make_unique<SimulatedStore>(std::move(env), std::move(store));
 }
