@@ -8,8 +8,12 @@ An archive holds the directories of stopped nodes and stores, and answers.json: 
 written the data. Answers are compared as JSON, so that their spelling may change.
 """
 
+import contextlib
+import glob
 import json
 import os
+import random
+import resource
 import shutil
 import subprocess
 import sys
@@ -17,6 +21,7 @@ import tarfile
 import tempfile
 
 from hub_openapi import read_token
+from large_results import call, check_peak, fill_for_huge_answer, put
 from support import Cluster, Tools, check, main, run, wait_until
 
 ARCHIVES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
@@ -27,9 +32,16 @@ HOST = "127.81.47.%d"
 # Directory: nodes, number of the first host, further flags.
 CLUSTERS = {
     "kv-format-3": (1, 1, ["--max-protocol-version", "2"]),
-    "kv-format-4": (1, 11, []),
+    "kv-format-4": (1, 11, ["--max-protocol-version", "4"]),
     "kv-three-nodes": (3, 21, []),
+    "kv-format-5": (1, 41, ["--max-protocol-version", "5"]),
+    "kv-format-6": (3, 51, ["--max-protocol-version", "6", "--audit-log"]),
+    "kv-huge-answer": (1, 61, []),
+    "restored": (1, 71, []),
 }
+# What --make writes. The other clusters are in older archives.
+MADE = ["kv-format-5", "kv-format-6", "kv-huge-answer"]
+VECTOR_INDEX = '{"v":"vector"}'
 STORES = ["memory", "memory-sealed"]
 
 DOCUMENTS = [
@@ -41,9 +53,11 @@ DOCUMENTS = [
 ]
 
 
-def open_cluster(command, directory, name, extra=()):
+def open_cluster(command, directory, name, extra=(), is_upgraded=False):
     """The nodes of CLUSTERS[name], whose data is below directory/name."""
     count, first, flags = CLUSTERS[name]
+    if is_upgraded and flags[:1] == ["--max-protocol-version"]:
+        flags = flags[2:]
     base = os.path.join(directory, name)
     os.makedirs(base, exist_ok=True)
     cluster = Cluster(command, count, base, token="released", extra=flags + list(extra))
@@ -92,6 +106,8 @@ def without_moment(answer):
 def answer_to(tools, directory, question):
     done = run([tools.lockstep] + [word.replace("{directory}", directory) for word in question])
     check(done.returncode == 0, "%s: %s%s" % (" ".join(question), done.stdout, done.stderr))
+    if question[0] != "docs" and "json" not in question:
+        return done.stdout.splitlines()
     return [without_moment(json.loads(line)) for line in done.stdout.splitlines()]
 
 
@@ -113,6 +129,86 @@ def fill_kv(tools, node):
     wait_until("a flush", lambda: has_tables(node.data_dir))
     # This is in the log alone.
     check(tools.put(node, "k/09", "the last").returncode == 0, "a put failed")
+
+
+def must_run(tools, *words, stdin=""):
+    done = run([tools.lockstep, *words], stdin)
+    check(done.returncode == 0, "%s: %s%s" % (words, done.stdout, done.stderr))
+    return done.stdout
+
+
+def fill_leases_and_users(tools, node):
+    """Returns questions about them, as do the next three."""
+    at = ["--endpoints", node.client]
+    call(node, "lease/grant", ID=7, TTL=10**8)
+    for words in ("put k/leased yes --lease 7", "role add reader", "role grant-permission reader read k/ --prefix", "user add ann:secret",
+                  "user grant-role ann reader"):
+        must_run(tools, *words.split(), *at)
+    return [words.split() + at for words in ("lease list", "user get ann", "role get reader")]
+
+
+def fill_groups(tools, node):
+    at = ["--endpoints", node.client]
+    events = ["--endpoints", node.client.replace(":2379", ":2479")]
+    for words in ("admin keyspace create events --port-offset 100", "admin partitions create --split-at m", "ranges put alice 100",
+                  "ranges batch add alice -30 add zoe 30"):
+        must_run(tools, *words.split(), *at)
+    for words in ("put event one", "user add root:secret", "user grant-role root root", "auth enable"):
+        must_run(tools, *words.split(), *events)
+    return [["ranges", "get", "alice", "zoe"] + at, ["get", "event", "--user", "root:secret", "-w", "json"] + events]
+
+
+def fill_huge_answer(node):
+    """Leaves an entry in the log on which ff9ab335 runs out of memory at every start."""
+    operations = fill_for_huge_answer(node) + [put("written", "yes")]
+    resource.prlimit(node.process.pid, resource.RLIMIT_AS, (2000 << 20, 2000 << 20))
+    with contextlib.suppress(OSError):
+        call(node, "kv/txn", success=operations)
+    return [["get", "written", "--print-value-only", "--endpoints", node.client]]
+
+
+def fill_vectors(tools, directory):
+    store = os.path.join(directory, "vectors")
+    draw = random.Random(1)
+    lines = [json.dumps({"_id": i, "v": [draw.randint(-99, 99) for _ in range(3)]}) for i in range(1200)]
+    must_run(tools, "docs", "init", store)
+    must_run(tools, "docs", "import", store, "points", "-", stdin="\n".join(lines))
+    must_run(tools, "docs", "index", store, "points", VECTOR_INDEX)
+    check(glob.glob(store + "/vectors/*.graph"), "no graph was saved")
+    return [["docs", "find", "{directory}/vectors", "points", "{}", "--near", '{"v":[1,2,3]}', "--limit", "5"]]
+
+
+def make_cluster(tools, directory, name):
+    """Returns questions with their answers."""
+    with open_cluster(tools.serve, directory, name) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node = cluster.nodes[0]
+        if name == "kv-huge-answer":
+            return [[one, ["yes"]] for one in fill_huge_answer(node)]
+        fill_kv(tools, node)
+        questions = kv_questions(node.client) + fill_leases_and_users(tools, node)
+        if name == "kv-format-6":
+            questions += fill_groups(tools, node)
+        else:
+            with open(os.path.join(directory, "snapshot.key"), "w") as file:
+                file.write("5a" * 32 + "\n")
+            must_run(tools, "snapshot", "save", *snapshot_words(directory), "--endpoints", node.client)
+        answers = [[one, answer_to(tools, directory, one)] for one in questions]
+        for node in cluster.nodes:
+            wait_until("the format of " + name, lambda: format_of(node) == int(name[-1]))
+        for node in cluster.nodes:
+            check(node.terminate() == 0, node.log())
+        return answers
+
+
+def snapshot_words(directory):
+    return [os.path.join(directory, "snapshot.sealed"), "--encrypt-key-file", os.path.join(directory, "snapshot.key")]
+
+
+def format_of(node):
+    with open(os.path.join(node.data_dir, "shard-0", "IDENTITY")) as file:
+        return int(file.read().split()[1])
 
 
 def fill_store(tools, directory, store):
@@ -157,15 +253,8 @@ def make(tools, commit):
     with tempfile.TemporaryDirectory(prefix="lockstep-released-") as directory:
         with open(os.path.join(directory, "passphrase"), "w") as file:
             file.write(PASSPHRASE + "\n")
-        questions = {}
-        for name in CLUSTERS:
-            with open_cluster(tools.serve, directory, name) as cluster:
-                cluster.start()
-                tools.await_leader(cluster.nodes)
-                fill_kv(tools, cluster.nodes[0])
-                questions[name] = [[one, answer_to(tools, directory, one)] for one in kv_questions(cluster.nodes[0].client)]
-                for node in cluster.nodes:
-                    check(node.terminate() == 0, node.log())
+        questions = {"vectors": [[one, answer_to(tools, directory, one)] for one in fill_vectors(tools, directory)]}
+        questions.update({name: make_cluster(tools, directory, name) for name in MADE})
         for store in STORES:
             fill_store(tools, directory, store)
             questions[store] = [[one, answer_to(tools, directory, one)] for one in docs_questions(store)]
@@ -205,22 +294,51 @@ def releases():
 
 
 def nodes_open_their_data(tools, directory):
-    """And write on; with the flags of then, and once more without them."""
+    """And write on; with the flags of then, then without them to finish the upgrade, and once more."""
     for commit in releases():
         place = os.path.join(directory, commit)
         answers = unpack(commit, place)
         for name, questions in answers.items():
             if name not in CLUSTERS:
                 continue
-            for _ in range(2):
-                with open_cluster(tools.serve, place, name) as cluster:
+            for start in range(3):
+                with open_cluster(tools.serve, place, name, is_upgraded=start > 0) as cluster:
                     cluster.start()
                     tools.await_leader(cluster.nodes)
                     compare(tools, place, questions)
                     check(tools.put(cluster.nodes[-1], "new", "yes").returncode == 0, "%s takes no writes" % name)
                     check(tools.get(cluster.nodes[0], "new") == "yes", "%s lost a write" % name)
+                    if start == 1:
+                        finish = [tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]
+                        wait_until("the end of the upgrade", lambda: run(finish).returncode == 0)
                     for node in cluster.nodes:
+                        check_peak(node, 400)
                         check(node.terminate() == 0, node.log())
+        # These were begun by the released program and continued by this one.
+        for audit_log in glob.glob(place + "/*/*/audit*.log"):
+            must_run(tools, "audit", "verify", audit_log)
+
+
+def an_encrypted_snapshot_is_restored(tools, directory):
+    questions = json.dumps(unpack("ff9ab335", directory)["kv-format-5"])
+    with open_cluster(tools.serve, directory, "restored") as cluster:
+        node = cluster.nodes[0]
+        peer = "http://" + node.peer
+        must_run(tools, "snapshot", "restore", *snapshot_words(directory), "--data-dir", node.data_dir, "--name", node.name, "--bump-revision", "0",
+                 "--initial-cluster", "%s=%s" % (node.name, peer), "--initial-advertise-peer-urls", peer, "--initial-cluster-token", "released")
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS["kv-format-5"][1] + ":2379", node.client)))
+
+
+def a_saved_vector_graph_is_loaded(tools, directory):
+    questions = unpack("ff9ab335", directory)["vectors"]
+    graph, = glob.glob(directory + "/vectors/vectors/*.graph")
+    saved = os.stat(graph).st_mtime
+    # Creating the index again waits for its graph, which is built and saved if it cannot be loaded.
+    must_run(tools, "docs", "index", directory + "/vectors", "points", VECTOR_INDEX)
+    check(os.stat(graph).st_mtime == saved, "the graph was built anew")
+    compare(tools, directory, questions)
 
 
 def stores_open_their_data(tools, directory):
@@ -241,7 +359,7 @@ def hub_and_store_sync_on(tools, directory):
         with open_hub(tools, place) as hub:
             hub.start()
             sync(tools, place, hub.nodes[0], "laptop")
-            put = run(["curl", "-sS", "--noproxy", "127.0.0.1", "http://%s/v1/put" % hub.nodes[0].client, "--oauth2-bearer",
+            sent = run(["curl", "-sS", "--noproxy", "127.0.0.1", "http://%s/v1/put" % hub.nodes[0].client, "--oauth2-bearer",
                        read_token(os.path.join(place, "laptop.token")), "-d", '{"coll": "facts", "doc": {"_id": "by curl"}}'])
             sync(tools, place, hub.nodes[0], "laptop")
             done = run([tools.lockstep, "docs", "init", os.path.join(place, "other")])
@@ -252,7 +370,7 @@ def hub_and_store_sync_on(tools, directory):
             def order(documents):
                 return sorted(documents, key=json.dumps)
             check(order(there) == order(here), "the stores differ: %s and %s" % (there, here))
-            check({"_id": "by curl"} in there, "a write of the JSON API has not arrived: %s" % put)
+            check({"_id": "by curl"} in there, "a write of the JSON API has not arrived: %s" % sent)
             check({"_id": "queued"} in here, "what was queued is lost: %s" % here)
             check(hub.nodes[0].terminate() == 0, hub.nodes[0].log())
 
@@ -261,4 +379,4 @@ if __name__ == "__main__":
     if sys.argv[2:3] == ["--make"]:
         make(Tools(os.path.abspath(sys.argv[1])), sys.argv[3])
     else:
-        main([nodes_open_their_data, stores_open_their_data, hub_and_store_sync_on])
+        main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data, hub_and_store_sync_on])
