@@ -58,9 +58,9 @@ void ServeFlags::AddNodeFlags() {
   flags_.push_back({"initial-advertise-peer-urls", &node.initial_advertise_peer_urls, false,
                     "How members reach it (http://localhost:2380)"});
   flags_.push_back({"initial-cluster", &node.initial_cluster, false,
-                    "All members, NAME=PEER-URL,... (this one alone)"});
+                    "All members at the first start, NAME=PEER-URL,... (this one alone)"});
   flags_.push_back({"initial-cluster-state", &node.initial_cluster_state, false,
-                    "new, or existing for a member that has data (new)"});
+                    "new, or existing to join a running cluster (new)"});
   flags_.push_back({"join", &settings_.join, false,
                     "Instead: client URLs of a running cluster, to which this node adds itself"});
   flags_.push_back(
@@ -322,10 +322,10 @@ absl::Status ServeFlags::Settle() {
   if (is_debug_) settings_.log_level = "debug";
   const Flag& cluster = *Find("initial-cluster");
   if (cluster.value && cluster.value->empty()) {
-    return Bad(
-        cluster.source,
-        "--initial-cluster is empty, which would make this member a cluster of its own: name "
-        "the members, or leave it out");
+    settings_.bootstrap_error =
+        Bad(cluster.source,
+            "--initial-cluster is empty, which would make this member a cluster of its own: name "
+            "the members, or leave it out");
   }
   // etcd wants to be told what to advertise only by whoever types flags, and takes "nothing" for an
   // answer.
@@ -339,7 +339,10 @@ absl::Status ServeFlags::Settle() {
     if (!flag.value || flag.value->empty()) continue;
     const std::string promise = BrokenPromise(flag.name, *flag.value, node);
     if (!promise.empty()) {
-      return Bad(flag.source, absl::StrCat("--", flag.name, " is not supported: ", promise));
+      absl::Status error =
+          Bad(flag.source, absl::StrCat("--", flag.name, " is not supported: ", promise));
+      if (!absl::StartsWith(flag.name, "discovery")) return error;
+      settings_.bootstrap_error.Update(error);
     }
     settings_.ignored.push_back("--" + flag.name);
   }

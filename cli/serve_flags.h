@@ -39,6 +39,8 @@ struct ServeSettings final {
   bool check_config = false;
   // What was given and has no effect here: for one line of the log.
   std::vector<std::string> ignored;
+  // Why these flags cannot start a member without data. A member with data ignores it.
+  absl::Status bootstrap_error{};
 };
 
 // One line of a configuration file, or one variable.

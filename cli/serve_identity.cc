@@ -22,55 +22,24 @@ namespace {
 
 constexpr Duration kJoinTimeout = Seconds(10);
 
-// Nothing is claimed: nothing.
-absl::StatusOr<std::optional<replica::Identity>> ReadIdentity(const std::string& data_dir) {
-  absl::Status failure;
-  for (const char* name : {"IDENTITY", "IDENTITY.copy"}) {
-    const auto text = disk::ReadTextFileBlocking(
-        absl::StrCat(data_dir, "/", replica::ShardPath(ShardId(0)), "/", name));
-    if (absl::IsNotFound(text.status()) && failure.ok()) return std::nullopt;
-    replica::Identity identity;
-    const absl::Status decoded =
-        text.ok() ? replica::DecodeIdentity(*text, &identity) : text.status();
-    if (decoded.ok()) return identity;
-    if (failure.ok()) failure = decoded;
+// A copy of a running member's directory would speak in that member's name and lock it out.
+absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
+                                 const replica::NodeConfig& config) {
+  // A member that joined may have the name and the address of the initial member that it replaced.
+  const auto owner = std::ranges::find(identity.initial, identity.node, &replica::Member::id);
+  if (owner == identity.initial.end()) return absl::OkStatus();
+  for (const replica::Member& other : identity.initial) {
+    if (other.id == identity.node || other.name != config.node.name ||
+        other.peers != config.node.peer_advertise) {
+      continue;
+    }
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory belongs to member ", owner->name,
+                     ", but --name and --initial-advertise-peer-urls are those of member ",
+                     other.name, ": choose that member's --data-dir, or pass --name ", owner->name,
+                     " if it has moved here"));
   }
-  return failure;
-}
-
-void SetMembers(const std::vector<replica::Member>& members, replica::NodeOptions& node) {
-  node.members.clear();
-  node.names.clear();
-  for (const replica::Member& member : members) {
-    node.members[member.id] = member.peers;
-    node.names[member.id] = member.name;
-  }
-}
-
-bool Contains(const std::vector<replica::Member>& members, NodeId id) {
-  return std::any_of(members.begin(), members.end(),
-                     [id](const replica::Member& member) { return member.id == id; });
-}
-
-// The flags name the members that the directory began with. (Their ids are made of URLs and token.)
-// The cluster's id may differ all the same: a cluster that was restored has one of its own.
-bool NamesTheSame(const replica::Identity& identity, const replica::NodeConfig& config) {
-  return identity.node == config.self && identity.initial.size() == config.node.members.size() &&
-         std::all_of(identity.initial.begin(), identity.initial.end(),
-                     [&](const replica::Member& member) {
-                       return config.node.members.contains(member.id);
-                     });
-}
-
-void Resume(const replica::Identity& identity, replica::NodeConfig& config) {
-  const bool is_initial = Contains(identity.initial, identity.node);
-  // (Of a version that is no longer read.)
-  if (identity.initial.empty()) return;
-  const bool names_cluster = config.is_new_cluster && config.names_cluster;
-  if (is_initial && names_cluster && !NamesTheSame(identity, config)) return;
-  config.node.cluster = identity.cluster;
-  config.self = identity.node;
-  SetMembers(identity.initial, config.node);
+  return absl::OkStatus();
 }
 
 // The member that is reached where this node is, by whatever order of its shards.
@@ -151,12 +120,32 @@ absl::StatusOr<replica::JoinInfo> Ask(const replica::NodeConfig& config) {
 
 }  // namespace
 
+absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std::string& data_dir) {
+  absl::Status failure;
+  for (const char* name : {"IDENTITY", "IDENTITY.copy"}) {
+    const auto text = disk::ReadTextFileBlocking(
+        absl::StrCat(data_dir, "/", replica::ShardPath(ShardId(0)), "/", name));
+    if (absl::IsNotFound(text.status()) && failure.ok()) return std::nullopt;
+    replica::Identity identity;
+    const absl::Status decoded =
+        text.ok() ? replica::DecodeIdentity(*text, &identity) : text.status();
+    if (decoded.ok()) return identity;
+    if (failure.ok()) failure = decoded;
+  }
+  return failure;
+}
+
 absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config,
                             const std::optional<ClientOptions>& join) {
-  ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentity(data_dir));
+  ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentityBlocking(data_dir));
   if (identity) {
-    Resume(*identity, config);
+    RETURN_IF_ERROR(CheckIsOwnDirectory(*identity, config));
+    replica::AdoptIdentity(*identity, config);
     return join ? CheckSameClusterBlocking(*join, identity->cluster) : absl::OkStatus();
+  }
+  if (config.is_restart) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--data-dir ", data_dir, " was emptied while this member was starting: start it again"));
   }
   if (join) RETURN_IF_ERROR(AddSelfBlocking(*join, config));
   if (config.is_new_cluster) {
@@ -164,9 +153,10 @@ absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& co
     return absl::OkStatus();
   }
   ASSIGN_OR_RETURN(const replica::JoinInfo info, Ask(config));
-  config.node.cluster = info.cluster;
-  config.self = FindSelf(info.list, config)->id;
-  SetMembers(info.list.initial, config.node);
+  replica::AdoptIdentity({.cluster = info.cluster,
+                          .node = FindSelf(info.list, config)->id,
+                          .initial = info.list.initial},
+                         config);
   return absl::OkStatus();
 }
 

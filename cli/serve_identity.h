@@ -11,11 +11,13 @@
 
 namespace lockstep::cli {
 
-// A data directory that is claimed says who the node is, whatever the --initial flags say by now;
-// but flags that name another new cluster than the one it was begun with are a mistake, and the ids
-// are left for the node to refuse. A node without data that joins (--initial-cluster-state
-// existing) asks the other members of --initial-cluster, which must have added it. Fills in
-// cluster, self and members. With `join` the node adds itself to that cluster first. Blocks.
+// The identity of shard 0; nothing if the directory has no data. DATA_LOSS. Blocks.
+absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std::string& data_dir);
+
+// Fills in cluster, self and members. A data directory that is claimed has them, whatever the
+// --initial flags say. A node without data that joins (--initial-cluster-state existing) asks the
+// other members of --initial-cluster, which must have added it. With `join` the node adds itself to
+// that cluster first. Blocks.
 absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config,
                             const std::optional<ClientOptions>& join = {});
 

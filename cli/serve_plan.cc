@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/log_outputs.h"
 #include "cli/memory_limit.h"
+#include "cli/serve_identity.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
@@ -61,20 +62,39 @@ absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& setting
   return std::optional(std::move(cluster));
 }
 
+absl::StatusOr<replica::NodeConfig> NodeConfigOf(const ServeSettings& settings,
+                                                 const std::string& data_dir,
+                                                 std::vector<std::string>& ignored) {
+  // Serve reads the identity again under the directory's lock, and reports an unreadable one.
+  const auto identity = ReadIdentityBlocking(data_dir).value_or(std::nullopt);
+  if (!identity) {
+    RETURN_IF_ERROR(settings.bootstrap_error);
+    return replica::ParseNodeConfig(settings.node);
+  }
+  ASSIGN_OR_RETURN(replica::NodeConfig config,
+                   replica::ParseRestartConfig(settings.node, *identity));
+  if (config.is_new_cluster && !settings.node.initial_cluster.empty()) {
+    const auto typed = replica::ParseMembership(settings.node);
+    if (!typed.ok() || typed->node.members != config.node.members)
+      ignored.emplace_back("--initial-cluster (the members come from the data directory)");
+  }
+  return config;
+}
+
 }  // namespace
 
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
   ServePlan plan;
   ASSIGN_OR_RETURN(plan.log_level, ParseLogLevel(settings.log_level));
   ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
-  ASSIGN_OR_RETURN(plan.config, replica::ParseNodeConfig(settings.node));
+  plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
+  plan.ignored = settings.ignored;
+  ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, plan.data_dir, plan.ignored));
   RETURN_IF_ERROR(kv::Check(settings.kv));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
   plan.kv = settings.kv;
   plan.kv.memory_bytes = ReadMemoryLimit();
-  plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
   plan.wal_dir = settings.wal_dir;
-  plan.ignored = settings.ignored;
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);
   NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);

@@ -51,12 +51,7 @@ class NodeShard final {
   absl::Status Open(Fiber& fiber) {
     ASSIGN_OR_RETURN(groups_, GroupsOf(options_));
     const std::string directory = ShardPath(environment_.shard);
-    // 0 is "unknown".
-    const uint64_t drawn = std::max<uint64_t>(1, environment_.random.Draw("directory.id"));
-    ASSIGN_OR_RETURN(identity_, ClaimDirectory(fiber, environment_.disk, directory,
-                                               {FormatOf(options_.protocol_version_max),
-                                                options_.cluster, environment_.node, shards_, drawn,
-                                                InitialMembers(options_.members, options_.names)}));
+    ASSIGN_OR_RETURN(identity_, Claim(fiber, directory));
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
         options_.open_store(fiber, environment_, directory);
     if (!store.ok()) {
@@ -167,6 +162,28 @@ class NodeShard final {
   }
 
  private:
+  absl::StatusOr<Identity> Claim(Fiber& fiber, const std::string& directory) {
+    // 0 is "unknown".
+    const uint64_t drawn = std::max<uint64_t>(1, environment_.random.Draw("directory.id"));
+    Identity wanted{FormatOf(options_.protocol_version_max),
+                    options_.cluster,
+                    environment_.node,
+                    shards_,
+                    drawn,
+                    InitialMembers(options_.members, options_.names)};
+    absl::StatusOr<Identity> claimed = ClaimDirectory(fiber, environment_.disk, directory, wanted);
+    if (!absl::IsFailedPrecondition(claimed.status())) return claimed;
+    // A restored or recovered cluster has a new id, which the program cannot know. Shard 0 decides,
+    // so that a directory with shards of two clusters is still refused.
+    const auto first = ReadIdentity(fiber, environment_.disk, ShardPath(ShardId(0)));
+    if (!first.ok() || first->cluster == wanted.cluster) return claimed;
+    environment_.trace.Emit(
+        runtime::TraceLevel::kWarning, "node.cluster_from_directory",
+        {{"configured", wanted.cluster.value()}, {"found", first->cluster.value()}});
+    wanted.cluster = first->cluster;
+    return ClaimDirectory(fiber, environment_.disk, directory, wanted);
+  }
+
   void ReadVoters(Fiber& fiber, const std::string& directory) {
     PeerRecords records(environment_.disk, directory);
     if (!records.Load(fiber).ok()) return;
@@ -175,6 +192,7 @@ class NodeShard final {
 
   ShardOptions ShardOptionsOf(const std::string& directory) {
     ShardOptions shard = CommonShardOptions(options_);
+    shard.cluster = identity_.cluster;
     shard.directory = directory;
     shard.groups = Groups();
     shard.members = std::make_shared<const MemberList>(InitialList(identity_.initial));

@@ -271,6 +271,33 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings) {
   return config;
 }
 
+absl::StatusOr<NodeConfig> ParseRestartConfig(NodeSettings settings, const Identity& identity) {
+  settings.initial_cluster.clear();
+  // The default has one http URL, which may not fit the listeners. Peers use the member list
+  // anyway.
+  if (settings.initial_advertise_peer_urls.empty() &&
+      (settings.shards > 1 || IsHttps(WithPlainScheme(settings.listen_peer_urls)))) {
+    settings.initial_advertise_peer_urls = settings.listen_peer_urls;
+  }
+  ASSIGN_OR_RETURN(NodeConfig config, ParseNodeConfig(settings));
+  config.is_restart = true;
+  AdoptIdentity(identity, config);
+  return config;
+}
+
+void AdoptIdentity(const Identity& identity, NodeConfig& config) {
+  // Formats 1 and 2 have no members. ClaimDirectory refuses them.
+  if (identity.initial.empty()) return;
+  config.node.cluster = identity.cluster;
+  config.self = identity.node;
+  config.node.members.clear();
+  config.node.names.clear();
+  for (const Member& member : identity.initial) {
+    config.node.members[member.id] = member.peers;
+    config.node.names[member.id] = member.name;
+  }
+}
+
 NodeOptions ToNodeOptions(const NodeConfig& config) {
   NodeOptions options = config.node;
   if (options.members.contains(config.self)) options.peer_advertise.clear();

@@ -13,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "framework/base/ids.h"
 #include "framework/base/time.h"
+#include "framework/node/identity.h"
 #include "framework/node/node.h"
 #include "framework/node/tls_settings.h"
 #include "framework/node/urls.h"
@@ -59,6 +60,7 @@ struct NodeConfig final {
   NodeOptions node;
   std::optional<TlsPort> client_tls;
   std::optional<TlsPort> peer_tls;
+  bool is_restart = false;  // made by ParseRestartConfig, so it must not start a new cluster
 
   absl::string_view peer_scheme() const { return peer_tls ? kHttps : kHttp; }
 };
@@ -67,6 +69,12 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings);
 // The part of it that says who belongs to a new cluster and who of them this node is: cluster,
 // self, shards, and members with their names. Certificates are not asked for.
 absl::StatusOr<NodeConfig> ParseMembership(const NodeSettings& settings);
+
+// For a member whose data directory has `identity`. As in etcd, --initial-cluster, its token and
+// its state are ignored: the ids and the initial members come from the directory.
+absl::StatusOr<NodeConfig> ParseRestartConfig(NodeSettings settings, const Identity& identity);
+// Replaces the ids and the initial members in `config` with those of `identity`.
+void AdoptIdentity(const Identity& identity, NodeConfig& config);
 
 // `config.node` as it is run. Members that know this node dial what the list says of it, not what
 // it advertises by itself: that may be another name of the same address.

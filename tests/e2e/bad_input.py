@@ -103,15 +103,8 @@ def foreign_and_locked_directories_are_refused(tools, directory):
         done = run(node.command)
         check(done.returncode == 1 and "in use by another process" in done.stderr, done.stderr)
         node.terminate()
-        for flag, value, word in (("--initial-cluster-token", "another", "belongs to cluster"),
-                                  ("--shards", "2", "--shards")):
-            command = list(node.command)
-            if flag in command:
-                command[command.index(flag) + 1] = value
-            else:
-                command += [flag, value]
-            done = run(command)
-            check(done.returncode in (1, 2) and word in done.stderr, "%s: %s" % (flag, done.stderr))
+        done = run(node.command + ["--shards", "2"])
+        check(done.returncode in (1, 2) and "--shards" in done.stderr, done.stderr)
         node.start()
         tools.await_leader(cluster.nodes)
         check(tools.get(node, "k") == "1", "a refused start harmed the data")
