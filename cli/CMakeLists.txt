@@ -13,7 +13,7 @@ lockstep_library(arguments
 lockstep_library(cli
   SOURCES audit_command.cc cert_command.cc check_command.cc child_process.cc client.cc client_settings.cc command.cc
     command_loop.cc completion.cc config_file.cc discovery.cc docs_command.cc docs_edit.cc docs_history.cc docs_hub.cc
-    docs_import.cc docs_readers.cc docs_serve.cc docs_sync.cc docs_token.cc docs_writers.cc etcd_flags.cc
+    docs_import.cc docs_readers.cc docs_serve.cc docs_sync.cc docs_token.cc docs_writers.cc etcd_fence.cc etcd_flags.cc
     import_command.cc inspect_command.cc kv_command.cc kv_flags.cc kv_print.cc kv_requests.cc lease_copy.cc
     live_copy.cc log_outputs.cc log_place.cc member_command.cc open_ports.cc password.cc plain_text.cc printed_text.cc memory_limit.cc process_figures.cc self_signed.cc serve.cc
     serve_command.cc serve_flags.cc serve_identity.cc serve_join.cc serve_plan.cc sim_command.cc snapshot_command.cc
@@ -21,7 +21,7 @@ lockstep_library(cli
     token_keys.cc txn_text.cc upgrade_command.cc version_command.cc write_batch.cc
     service_manager.cc docs_expiry.cc docs_queries.cc docs_mcp.cc docs_memory.cc
   HEADERS audit_command.h child_process.h client.h client_settings.h command.h command_loop.h completion.h
-    config_file.h
+    config_file.h etcd_fence.h
     discovery.h docs_command.h docs_hub.h etcd_flags.h kv_flags.h kv_print.h kv_requests.h lease_copy.h live_copy.h
     log_outputs.h log_place.h
     open_ports.h password.h plain_text.h printed_text.h memory_limit.h process_figures.h self_signed.h serve.h serve_flags.h serve_identity.h serve_join.h

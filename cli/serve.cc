@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cli/etcd_fence.h"
 #include "cli/log_outputs.h"
 #include "cli/log_place.h"
 #include "cli/process_figures.h"
@@ -233,6 +234,11 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
   LogConfiguration(plan, trace);
   if (!logs.advice.empty()) {
     trace.Emit(runtime::TraceLevel::kWarning, "serve.log_stays", {{"advice", logs.advice}});
+  }
+  // A full disk must not keep the node from starting.
+  if (const absl::Status fenced = FenceOutEtcdBlocking(directory->path()); !fenced.ok()) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
+               {{"reason", fenced.message()}});
   }
   const replica::NodeOptions options = ReplicaOptions(plan, *directory);
   return NodeRun(*runtime, options).Run(signals);
