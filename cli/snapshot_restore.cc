@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/command.h"
+#include "cli/etcd_fence.h"
 #include "cli/log_place.h"
 #include "cli/snapshot_file.h"
 #include "disk/data_directory.h"
@@ -67,6 +68,7 @@ absl::Status CheckIsEmpty(const std::string& data_dir) {
   for (files::directory_iterator at(data_dir, error), end; !error && at != end;
        at.increment(error)) {
     const std::string name = at->path().filename();
+    if (name == kEtcdFenceName && at->is_regular_file(error)) continue;
     if (name != kUnfinished && name != "LOCK" && name != "lost+found") found.push_back(name);
   }
   if (error) return FileError(absl::StrCat("--data-dir ", data_dir), error);
@@ -189,6 +191,7 @@ absl::StatusOr<kv::Imported> RestoreTo(const std::string& root, const RestoreSet
 
 // The first shard comes last: without it there is no member.
 absl::Status Publish(const std::string& root, const std::string& data_dir, uint32_t shards) {
+  RETURN_IF_ERROR(FenceOutEtcdBlocking(data_dir));
   std::error_code error;
   for (uint32_t shard = shards; shard-- > 0;) {
     const std::string name = replica::ShardPath(ShardId(shard));
