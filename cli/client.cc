@@ -17,6 +17,7 @@
 #include "cli/command.h"
 #include "cli/discovery.h"
 #include "cli/password.h"
+#include "cli/printed_text.h"
 #include "cli/tls_files.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -287,7 +288,7 @@ edge::GrpcResult Client::AskOneUntil(Fiber& fiber, size_t at, std::string_view m
   }
   if (options_.is_debug) {
     std::fprintf(stderr, "%s %s: %s\n", names_[at].c_str(), std::string(method).c_str(),
-                 result.ok() ? "OK" : result.message.c_str());
+                 result.ok() ? "OK" : ForTerminal(result.message).c_str());
   }
   return result;
 }

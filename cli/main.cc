@@ -13,6 +13,7 @@
 int main(int argc, char** argv) {
   // protobuf would print a line for each malformed request, amid a node's lines of JSON.
   const google::protobuf::LogSilencer silencer;
+  lockstep::cli::ProtectTerminal();
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) {
     environment.emplace_back(*variable);

@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iterator>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -83,6 +84,44 @@ std::string Escape(std::string_view text, const IsShown& is_shown) {
   return out;
 }
 
+bool WriteToDescriptor(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = write(STDOUT_FILENO, bytes.data(), bytes.size());
+    if (written < 0 && errno != EINTR) return false;
+    if (written > 0) bytes.remove_prefix(static_cast<size_t>(written));
+  }
+  return true;
+}
+
+// The number of bytes at the end that begin a UTF-8 sequence without completing it.
+size_t IncompleteTail(std::string_view text) {
+  for (size_t count = 1; count <= std::min<size_t>(3, text.size()); ++count) {
+    const auto byte = static_cast<unsigned char>(text[text.size() - count]);
+    if (byte < 0x80) break;
+    if (byte >= 0xC0) return count < (byte < 0xE0 ? 2U : byte < 0xF0 ? 3U : 4U) ? count : 0;
+  }
+  return 0;
+}
+
+// stdio's buffer may end inside a character, so `cookie` carries that part to the next call.
+ssize_t WriteEscaped(void* cookie, const char* data, size_t size) {
+  std::string& pending = *static_cast<std::string*>(cookie);
+  pending.append(data, size);
+  const size_t complete = pending.size() - IncompleteTail(pending);
+  const bool is_written = WriteToDescriptor(ForTerminal({pending.data(), complete}));
+  pending.erase(0, complete);
+  return is_written ? static_cast<ssize_t>(size) : 0;
+}
+
+[[noreturn]] void ExitForLostOutput() {
+  if (errno == EPIPE) {  // (That signal is ignored while we talk to servers.)
+    std::signal(SIGPIPE, SIG_DFL);
+    std::raise(SIGPIPE);
+  }
+  std::perror("lockstep: standard output");
+  std::_Exit(1);
+}
+
 }  // namespace
 
 std::string GoQuote(std::string_view text) {
@@ -98,19 +137,23 @@ std::string ForTerminal(std::string_view text) {
   });
 }
 
+void ProtectTerminal() {
+  if (isatty(STDOUT_FILENO) == 0) return;
+  // The stream and its cookie live until the process ends. glibc allows assigning to stdout.
+  std::FILE* const escaping =
+      fopencookie(new std::string, "w", {nullptr, &WriteEscaped, nullptr, nullptr});
+  if (escaping == nullptr) ExitForLostOutput();
+  std::setvbuf(escaping, nullptr, _IOLBF, 0);
+  stdout = escaping;
+}
+
 void WriteBytes(std::string_view bytes) {
-  std::fwrite(bytes.data(), 1, bytes.size(), stdout);
   FinishOutput();
+  if (!WriteToDescriptor(bytes)) ExitForLostOutput();
 }
 
 void FinishOutput() {
-  if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return;
-  if (errno == EPIPE) {  // (That signal is ignored while we talk to servers.)
-    std::signal(SIGPIPE, SIG_DFL);
-    std::raise(SIGPIPE);
-  }
-  std::perror("lockstep: standard output");
-  std::_Exit(1);
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) ExitForLostOutput();
 }
 
 void WriteOutput(std::string_view text) {

@@ -15,6 +15,10 @@ std::string GoQuote(std::string_view text);
 // bytes that are no UTF-8, become \x1b, \u009b ...
 std::string ForTerminal(std::string_view text);
 
+// If standard output is a terminal, everything that is printed to `stdout` from now on passes
+// through ForTerminal. Only WriteBytes bypasses that. Call it before the first output.
+void ProtectTerminal();
+
 // To standard output, at once. If nobody takes it any more, the process ends as other programs do:
 // by SIGPIPE if the reader has gone, else with exit code 1 and the reason.
 void WriteBytes(std::string_view bytes);

@@ -5,12 +5,15 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cli/printed_text.h"
 #include "framework/base/check.h"
 
 namespace lockstep::cli {
 namespace {
 
-std::string Printable(const std::string& cell) { return absl::Utf8SafeCHexEscape(cell); }
+std::string Printable(const std::string& cell) {
+  return ForTerminal(absl::Utf8SafeCHexEscape(cell));
+}
 
 // Code points, which is close enough to columns.
 size_t WidthOf(const std::string& text) {

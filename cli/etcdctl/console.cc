@@ -42,12 +42,12 @@ int Console::Run(const std::function<int(Fiber&, Client&)>& work, Interrupts int
 
 void Console::WriteJson(const std::string& json) const {
   // As Go does, so that the line can stand in a web page.
-  WriteBytes(absl::StrReplaceAll(json, {{"<", "\\u003c"},
-                                        {">", "\\u003e"},
-                                        {"&", "\\u0026"},
-                                        {"\u2028", "\\u2028"},
-                                        {"\u2029", "\\u2029"}}) +
-             "\n");
+  WriteOutput(absl::StrReplaceAll(json, {{"<", "\\u003c"},
+                                         {">", "\\u003e"},
+                                         {"&", "\\u0026"},
+                                         {"\u2028", "\\u2028"},
+                                         {"\u2029", "\\u2029"}}) +
+              "\n");
 }
 
 void Console::Note(const std::string& text) const {
@@ -68,7 +68,7 @@ int Console::Fail(ExitCode code, const std::string& text) const {
   if (manner_.is_etcdctl) {
     Note("Error: " + text);
   } else {
-    PrintError(command_, ForTerminal(text));
+    PrintError(command_, text);
   }
   return exit_code(code);
 }
