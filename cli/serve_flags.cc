@@ -1,12 +1,14 @@
 #include "cli/serve_flags.h"
 
 #include <CLI/CLI.hpp>
+#include <map>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "cli/command.h"
 #include "cli/config_file.h"
@@ -108,7 +110,11 @@ void ServeFlags::AddNodeFlags() {
     flags_.push_back({absl::StrCat(prefix, "initial-corrupt-check"),
                       &settings_.kv.initial_corrupt_check, true,
                       "Compare them when this member has started"});
+    flags_.push_back({absl::StrCat(prefix, "compact-hash-check-enabled"), &has_hash_check_, true});
+    flags_.push_back({absl::StrCat(prefix, "compact-hash-check-time"), &hash_check_time_});
   }
+  flags_.push_back({"feature-gates", &feature_gates_, false,
+                    "etcd's feature gates: InitialCorruptCheck=true,CompactHashCheck=true (none)"});
   flags_.push_back({"enable-grpc-gateway", &settings_.kv.enable_grpc_gateway, true,
                     "Answer JSON over HTTP at /v3/ (true)"});
   flags_.push_back({"cors", &settings_.kv.cors, false,
@@ -317,8 +323,41 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment) {
   return Settle();
 }
 
+absl::Status ServeFlags::ApplyFeatureGates() {
+  std::map<std::string, bool> gates;
+  for (const absl::string_view item : absl::StrSplit(feature_gates_, ',', absl::SkipWhitespace())) {
+    const std::pair<std::string, std::string> parts = absl::StrSplit(item, absl::MaxSplits('=', 1));
+    const std::optional<bool> is_on =
+        ParseGoBool(std::string(absl::StripAsciiWhitespace(parts.second)));
+    if (!is_on) {
+      return Bad(Find("feature-gates")->source,
+                 absl::StrCat("--feature-gates '", item, "' is not NAME=true or NAME=false"));
+    }
+    gates[std::string(absl::StripAsciiWhitespace(parts.first))] = *is_on;
+  }
+  // AllAlpha sorts first, so a gate that is named overrides it.
+  for (const auto& [name, is_on] : gates) {
+    if (name == "AllAlpha") {
+      settings_.kv.initial_corrupt_check |= is_on;
+      has_hash_check_ |= is_on;
+    } else if (name == "InitialCorruptCheck") {
+      settings_.kv.initial_corrupt_check = is_on;
+    } else if (name == "CompactHashCheck") {
+      has_hash_check_ = is_on;
+    } else if (!is_on || (name != "LeaseCheckpoint" && name != "LeaseCheckpointPersist")) {
+      // Leases always keep their remaining time, which is what those two ask for.
+      settings_.ignored.push_back(absl::StrCat("--feature-gates ", name));
+    }
+  }
+  const auto check = kv::CorruptionCheckPolicyOf(settings_.kv);
+  if (has_hash_check_ && check.ok() && check->interval == Duration(0))
+    settings_.kv.corrupt_check_time = hash_check_time_;
+  return absl::OkStatus();
+}
+
 // What only shows when everything was read.
 absl::Status ServeFlags::Settle() {
+  RETURN_IF_ERROR(ApplyFeatureGates());
   if (is_debug_) settings_.log_level = "debug";
   const Flag& cluster = *Find("initial-cluster");
   if (cluster.value && cluster.value->empty()) {

@@ -83,10 +83,15 @@ class ServeFlags final {
   absl::Status ReadEnvironment(const std::vector<std::string>& environment);
   absl::Status ReadConfigFile();
   absl::Status NoteUnknown(const FlagValue& value);
+  absl::Status ApplyFeatureGates();
   absl::Status Settle();
 
   ServeSettings settings_;
   bool is_debug_ = false;
+  std::string feature_gates_;
+  bool has_hash_check_ = false;
+  // etcd hashes at each compaction, which Kubernetes asks for every 5 minutes.
+  std::string hash_check_time_ = "5m";
   std::vector<Flag> flags_;
 };
 

@@ -176,6 +176,21 @@ TEST(ServeFlags, EveryFlagOfEtcdStartsANode) {
   for (const auto& [flag, value] : kTexts) ExpectToStart(flag, value);
 }
 
+TEST(ServeFlags, FeatureGatesTurnOnCorruptionChecks) {
+  auto plan = Read({"--feature-gates=InitialCorruptCheck=true, CompactHashCheck=true,Other=true"});
+  ASSERT_TRUE(plan.ok()) << plan.status();
+  EXPECT_TRUE(plan->kv.initial_corrupt_check);
+  EXPECT_EQ(plan->kv.corrupt_check_time, "5m");
+  EXPECT_EQ(plan->ignored, Words{"--feature-gates Other"});
+  plan =
+      Read({"--feature-gates=InitialCorruptCheck=false,AllAlpha=true", "--corrupt-check-time=4h"});
+  ASSERT_TRUE(plan.ok()) << plan.status();
+  EXPECT_FALSE(plan->kv.initial_corrupt_check);
+  EXPECT_EQ(plan->kv.corrupt_check_time, "4h");
+  EXPECT_FALSE(Read({"--feature-gates=InitialCorruptCheck"}).ok());
+  EXPECT_TRUE(ReadFile("experimental-snapshot-catch-up-entries: 5000\n").ok());
+}
+
 // The keys of etcd.conf.yml.sample of each release, with the values that they have there.
 constexpr char kSampleOf34[] = R"(
 name: 'default'
