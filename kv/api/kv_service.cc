@@ -54,6 +54,7 @@ void KvService::AddTo(Gate& gate) {
   gate.Add("/etcdserverpb.KV/DeleteRange", this, &KvService::DeleteRange);
   gate.Add("/etcdserverpb.KV/Txn", this, &KvService::Txn);
   gate.Add("/etcdserverpb.KV/Compact", this, &KvService::Compact);
+  gate.Add("/lockstep.kv.Revisions/Advance", this, &KvService::AdvanceRevision);
 }
 
 GrpcStatus KvService::Range(const Call& call, const etcdserverpb::RangeRequest& range) {
@@ -106,6 +107,14 @@ GrpcStatus KvService::Compact(const Call& call, const etcdserverpb::CompactionRe
   GrpcStatus compacted = caller_.Write(call, CommandKind::kCompact);
   if (!compacted.ok() || !compaction.physical()) return compacted;
   return AwaitSweep(call);
+}
+
+GrpcStatus KvService::AdvanceRevision(const Call& call, const etcdserverpb::CompactionRequest&) {
+  const absl::Status agreed =
+      caller_.group().EnsureAgreed(call.fiber, wire::kSmallResultsVersion, caller_.Deadline(call));
+  if (absl::IsFailedPrecondition(agreed)) return GrpcStatus::Of(agreed);
+  if (!agreed.ok()) return ToGrpcStatus(agreed);
+  return caller_.Write(call, CommandKind::kAdvanceRevision);
 }
 
 GrpcStatus KvService::AwaitSweep(const Call& call) {

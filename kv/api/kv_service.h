@@ -43,6 +43,8 @@ class KvService final {
   edge::GrpcStatus DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRequest& range);
   edge::GrpcStatus Txn(const Call& call, const etcdserverpb::TxnRequest& txn);
   edge::GrpcStatus Compact(const Call& call, const etcdserverpb::CompactionRequest& compaction);
+  // Not in etcd: see CommandKind::kAdvanceRevision.
+  edge::GrpcStatus AdvanceRevision(const Call& call, const etcdserverpb::CompactionRequest&);
   // Whether there is room for what the call's request puts.
   edge::GrpcStatus AdmitPuts(const Call& call, CommandKind kind, size_t put_cost);
   // Proposes sweeps until nothing that was compacted is left.

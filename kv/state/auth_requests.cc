@@ -260,6 +260,13 @@ absl::StatusOr<Verdict> CheckCommand(Fiber& fiber, AuthBook& book, const Actor& 
       return CheckRead<etcdserverpb::DeleteRangeRequest>(*rights, body);
     case CommandKind::kTxn:
       return CheckWrite<etcdserverpb::TxnRequest>(fiber, *rights, body, view);
+    case CommandKind::kAdvanceRevision: {
+      // It is part of an import, which needs write permission for every key but not root.
+      etcdserverpb::DeleteRangeRequest all;
+      all.set_key(std::string(1, '\0'));
+      all.set_range_end(std::string(1, '\0'));
+      return CheckRead<etcdserverpb::DeleteRangeRequest>(*rights, all.SerializeAsString());
+    }
     case CommandKind::kCompact:
     case CommandKind::kAlarm:
     case CommandKind::kAuth:

@@ -37,6 +37,8 @@ const char* NameOf(CommandKind kind) {
       return "Txn";
     case CommandKind::kCompact:
       return "Compaction";
+    case CommandKind::kAdvanceRevision:
+      return "AdvanceRevision";
     case CommandKind::kSweep:
       return "Sweep";
     case CommandKind::kAlarm:

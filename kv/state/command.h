@@ -37,6 +37,9 @@ enum class CommandKind : uint8_t {
   kAuth = 12,        // auth_requests.h: a change of users, roles, or of whether they count
   kAsUser = 13,      // auth_actor.h: another command, or query, and on whose behalf it is
   kHashReport = 14,  // HashReport: what a member's keys are like (hash_checks.h)
+  // Needs protocol version 7. CompactionRequest: the revision and the compaction mark rise to at
+  // least its revision, which may be in the future. No key changes.
+  kAdvanceRevision = 40,
   // Queries.
   kRange = 16,            // RangeRequest
   kHashKv = 17,           // HashKVRequest

@@ -182,6 +182,8 @@ absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_
       return ApplyCompact(fiber, body, store);
     case CommandKind::kSweep:
       return ApplySweep(fiber, store);
+    case CommandKind::kAdvanceRevision:
+      return ApplyAdvance(fiber, body, store);
     case CommandKind::kAlarm:
       return ApplyAlarm(body, store);
     case CommandKind::kLeaseGrant:
@@ -274,6 +276,21 @@ absl::StatusOr<std::string> KvMachine::ApplySweep(Fiber& fiber, machine::StoreTr
   ASSIGN_OR_RETURN(const bool unswept, Sweep(fiber, store, head_, &counts_.swept));
   SetUnswept(unswept);
   return EncodeResponse(unswept ? std::string_view("+") : std::string_view());
+}
+
+absl::StatusOr<std::string> KvMachine::ApplyAdvance(Fiber& fiber, std::string_view body,
+                                                    machine::StoreTransaction& store) {
+  // Leaves room for all later writes.
+  constexpr int64_t kRevisionMax = int64_t{1} << 62;
+  Messages messages;
+  const auto* request = messages.Parse<etcdserverpb::CompactionRequest>(body);
+  if (request == nullptr) return EncodeRefusal(kUnknownCommand);
+  if (request->revision() > kRevisionMax) return EncodeRefusal(kFutureRevision);
+  if (Verdict refusal = alarms_.Refusal(CommandKind::kCompact, false))
+    return EncodeRefusal(*refusal);
+  if (request->revision() <= head_.compacted) return EncodeResponse(HeaderAlone(head_));
+  head_.revision = std::max(head_.revision, request->revision());
+  return ApplyCompact(fiber, body, store);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyAlarm(std::string_view body,

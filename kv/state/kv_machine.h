@@ -66,6 +66,8 @@ class KvMachine final : public machine::StateMachine {
   absl::StatusOr<std::string> ApplyCompact(Fiber& fiber, std::string_view body,
                                            machine::StoreTransaction& store);
   absl::StatusOr<std::string> ApplySweep(Fiber& fiber, machine::StoreTransaction& store);
+  absl::StatusOr<std::string> ApplyAdvance(Fiber& fiber, std::string_view body,
+                                           machine::StoreTransaction& store);
   absl::StatusOr<std::string> ApplyAlarm(std::string_view body, machine::StoreTransaction& store);
   // Raises the alarm CORRUPT for a member whose keys differ.
   absl::StatusOr<std::string> ApplyHashReport(std::string_view body,
