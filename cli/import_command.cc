@@ -15,7 +15,8 @@ namespace {
 constexpr char kImportFooter[] = R"(
 Copies all keys of the cluster at URL, and then every change, until it is told that the writers have
 stopped: by Ctrl-C or SIGTERM. Then it compares all keys once more, and ends. What was copied by an
-earlier run is not written again. Revisions begin anew; `lockstep snapshot restore` keeps them.
+earlier run is not written again. Revisions continue far above the source's, so a watch that resumes
+here gets "compacted"; `lockstep snapshot restore` keeps them instead.
 
 Examples:
   lockstep import etcd-live http://10.0.0.1:2379 --endpoints 10.0.1.1:2379,10.0.1.2:2379

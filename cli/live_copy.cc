@@ -1,6 +1,7 @@
 #include "cli/live_copy.h"
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,7 @@ namespace {
 constexpr char kRangeMethod[] = "/etcdserverpb.KV/Range";
 constexpr Duration kSayPause = Seconds(2);
 constexpr Duration kRewatchPause = Seconds(1);
+constexpr int64_t kRevisionStep = 1'000'000'000;
 
 // All keys of a cluster in their order.
 class KeyReader final {
@@ -93,7 +95,32 @@ absl::StatusOr<int64_t> LiveCopy::CountTarget(Fiber& fiber) {
                    "--endpoints has to name the new one"));
 }
 
+absl::StatusOr<int64_t> LiveCopy::AdvanceTarget(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const Size source, SizeOf(fiber, source_));
+  if (source.revision > std::numeric_limits<int64_t>::max() / 4) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(source_.name(), " is at revision ", source.revision,
+                     ", which is too high to continue from: use lockstep snapshot restore"));
+  }
+  // At least half a step ahead, and rounded so that the next pass or run has nothing to rewrite.
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(((source.revision + kRevisionStep / 2) / kRevisionStep + 1) * kRevisionStep);
+  etcdserverpb::CompactionResponse answer;
+  const absl::Status advanced =
+      target_.Call(fiber, "/lockstep.kv.Revisions/Advance", request, answer);
+  if (advanced.ok()) return request.revision();
+  if (!absl::IsUnimplemented(advanced)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("cannot raise the revision above the source's: ", advanced.message()));
+  }
+  say_(absl::StrCat("warning: ", target_.name(),
+                    " is etcd or an older Lockstep and cannot continue the source's revisions. "
+                    "Restart all clients when they move, or their watches will miss events"));
+  return 0;
+}
+
 absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const int64_t floor, AdvanceTarget(fiber));
   KeyReader wanted(source_, /*is_pinned=*/true);
   KeyReader found(target_, /*is_pinned=*/false);
   WriteBatch batch(target_);
@@ -108,7 +135,8 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
     } else {
       ++compared.keys;
       ASSIGN_OR_RETURN(const int64_t lease, leases_.Ensure(fiber, want->lease()));
-      if (order < 0 || want->value() != have->value() || lease != have->lease()) {
+      if (order < 0 || want->value() != have->value() || lease != have->lease() ||
+          have->mod_revision() <= floor) {
         batch.Put(want->key(), std::move(*want->mutable_value()), lease);
         ++compared.put;
       }

@@ -25,6 +25,9 @@ namespace lockstep::cli {
 // change is made there, too. When a compaction was faster, or a watch was lost, it begins anew, and
 // writes only what differs. In the end all keys are compared once more.
 //
+// Every copied key gets a revision that the source never had. A client that comes over with a
+// revision of the source gets "compacted" or a failed comparison, and reads again.
+//
 // Borrows the clients. Run suspends.
 class LiveCopy final {
  public:
@@ -47,6 +50,10 @@ class LiveCopy final {
     int64_t keys = 0;
   };
   static absl::StatusOr<Size> SizeOf(Fiber& fiber, SteadyClient& client);
+
+  // Raises the target's revision far above the source's and compacts there. Returns that revision,
+  // or 0 if the target has no such method.
+  absl::StatusOr<int64_t> AdvanceTarget(Fiber& fiber);
 
   struct Compared final {
     int64_t revision = 0;  // of the source
