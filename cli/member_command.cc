@@ -17,6 +17,7 @@
 #include "cli/command.h"
 #include "cli/table.h"
 #include "framework/members/member_change.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/urls.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"
@@ -123,6 +124,8 @@ int List(Fiber& fiber, Client& client, const MemberOptions& options) {
 
 int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOptions& options,
            const replica::MemberChange& change, MemberRefusal* refused) {
+  if (!options.peer_urls.empty())
+    client.AddMetadata("peer-scheme", std::string(replica::SchemeIn(options.peer_urls.front())));
   std::string answer;
   const int code =
       client.CallBytes(fiber, what, "/lockstep.Group/ChangeMembers",
@@ -214,6 +217,12 @@ bool AddMembers(const std::string& what, Kind kind, const MemberOptions& options
     if (kv::ParsePeerUrls(absl::StrSplit(urls, ','), &member.peers) != nullptr) {
       PrintError(what, absl::StrCat("--peer-urls '", urls,
                                     "' is not a list of http://HOST:PORT, one for each shard"));
+      return false;
+    }
+    for (const absl::string_view url : absl::StrSplit(urls, ',')) {
+      if (replica::IsHttps(std::string(url)) == replica::IsHttps(options.peer_urls.front()))
+        continue;
+      PrintError(what, "--peer-urls are partly http and partly https: use one scheme per command");
       return false;
     }
     change.steps.push_back({kind, std::move(member)});

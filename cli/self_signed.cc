@@ -64,6 +64,7 @@ absl::Status NameSelfSignedBlocking(const std::string& data_dir, WallTime now,
     return NameFiles(absl::StrCat(data_dir, "/fixtures/", directory), now, *port);
   };
   RETURN_IF_ERROR(name_files(config.client_tls, "client"));
+  RETURN_IF_ERROR(name_files(config.peer_dial_tls, "peer"));
   return name_files(config.peer_tls, "peer");
 }
 

@@ -31,6 +31,7 @@
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "kv/kv_node.h"
+#include "net/connection_capacity.h"
 #include "net/environment.h"
 #include "net/signals.h"
 #include "net/system_devices.h"
@@ -142,6 +143,7 @@ replica::StoreReader ReaderOfStores(const disk::DataDirectory& held) {
 replica::NodeOptions ReplicaOptions(const ServePlan& plan, const disk::DataDirectory& held) {
   replica::NodeOptions options = replica::ToNodeOptions(plan.config);
   if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
+  if (plan.config.peer_dial_tls) options.peer_dial_tls = ToNodeTls(*plan.config.peer_dial_tls);
   if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
   options.process = &ReadProcessFigures;
   if (plan.configure) {
@@ -164,6 +166,18 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan, const disk::DataDirec
   options.store_reader = ReaderOfStores(held);
   ReportReadiness(options);
   return options;
+}
+
+void SettleConnectionLimit(ServePlan& plan) {
+  // Bounds the memory of idle connections where the system's limits are very high.
+  constexpr size_t kDefaultMax = 16'384;
+  const size_t capacity = net::RaiseConnectionCapacity(plan.config.shards);
+  size_t& limit = plan.config.node.client_connections_max;
+  if (limit > capacity) {
+    plan.ignored.push_back(absl::StrCat("--max-client-connections ", limit,
+                                        " (ulimit -n and vm.max_map_count allow ", capacity, ")"));
+  }
+  limit = std::min(limit == 0 ? kDefaultMax : limit, capacity);
 }
 
 void LogConfiguration(const ServePlan& plan, runtime::Trace& trace) {
@@ -252,6 +266,7 @@ absl::Status Serve(const ServePlan& plan) {
   const net::JsonTrace::Options lines{
       .fd = fds.at(0), .level_min = plan.log_level, .more_fds = {fds.begin() + 1, fds.end()}};
   ServePlan settled = plan;
+  SettleConnectionLimit(settled);
   const absl::Status ended = ServeWith(lines, settled);
   net::JsonTrace trace(lines, settled.config.self, ShardId(0));
   return LogEnd(settled, trace, ended);

@@ -141,6 +141,8 @@ void ServeFlags::AddNodeFlags() {
                     "By how much two members' clocks differ in speed, at most (1000)"});
   flags_.push_back({"max-concurrent-streams", &settings_.kv.max_concurrent_streams, false,
                     "Calls of one client at a time (0: 4096)"});
+  flags_.push_back({"max-client-connections", &node.max_client_connections, false,
+                    "Connections of all client ports (0: 16384, or what the system allows)"});
   flags_.push_back({"grpc-keepalive-interval", &settings_.kv.keepalive_interval, false,
                     "After which a silent client is asked whether it lives (0: 1m)"});
   flags_.push_back({"grpc-keepalive-timeout", &settings_.kv.keepalive_timeout, false,

@@ -14,8 +14,10 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls_network.h"
 #include "framework/fiber/scheduler.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/identity.h"
 #include "framework/node/join.h"
+#include "framework/node/peer_schemes.h"
 
 namespace lockstep::cli {
 namespace {
@@ -30,7 +32,7 @@ absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
   if (owner == identity.initial.end()) return absl::OkStatus();
   for (const replica::Member& other : identity.initial) {
     if (other.id == identity.node || other.name != config.node.name ||
-        other.peers != config.node.peer_advertise) {
+        !std::ranges::equal(other.peers, config.node.peer_advertise, replica::IsSameSocket)) {
       continue;
     }
     return absl::FailedPreconditionError(
@@ -46,7 +48,8 @@ absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
 const replica::Member* FindSelf(const replica::MemberList& list,
                                 const replica::NodeConfig& config) {
   for (const replica::Member& member : list.members) {
-    if (member.peers == config.node.peer_advertise) return &member;
+    if (std::ranges::equal(member.peers, config.node.peer_advertise, replica::IsSameSocket))
+      return &member;
   }
   return nullptr;
 }
@@ -74,13 +77,13 @@ absl::Status CheckJoins(const replica::JoinInfo& info, const replica::NodeConfig
   return absl::OkStatus();
 }
 
-// Leaves `tls` empty if peers talk in the clear.
 absl::Status OpenTls(Fiber& fiber, const edge::TlsDevices& devices,
                      const replica::NodeConfig& config, std::unique_ptr<edge::TlsNetwork>& tls) {
-  if (!config.peer_tls) return absl::OkStatus();
+  const auto& port = config.peer_tls ? config.peer_tls : config.peer_dial_tls;
+  if (!port) return replica::PeerNetwork::NoCertificates();
   edge::TlsOptions options;
-  options.policy = config.peer_tls->policy;
-  options.load = [port = *config.peer_tls](Fiber&) { return ReadCredentialsBlocking(port); };
+  options.policy = port->policy;
+  options.load = [port = *port](Fiber&) { return ReadCredentialsBlocking(port); };
   ASSIGN_OR_RETURN(tls, edge::TlsNetwork::Open(fiber, devices, std::move(options)));
   return absl::OkStatus();
 }
@@ -100,14 +103,16 @@ absl::StatusOr<replica::JoinInfo> Ask(const replica::NodeConfig& config) {
   absl::StatusOr<replica::JoinInfo> info;
   loop.Run("join", [&](Fiber& fiber) {
     const absl::Status opened = OpenTls(fiber, loop.devices(), config, tls);
-    if (!opened.ok()) {
+    if (!opened.ok() && config.peer_tls) {
       info = opened;
       return;
     }
     runtime::Network& plain = loop.devices().network;
+    using Dialer = absl::StatusOr<runtime::Network*>;
+    replica::PeerNetwork peers(config.peer_tls ? *tls : plain, plain,
+                               opened.ok() ? Dialer(tls.get()) : Dialer(opened));
     const auto is_good = [&](const replica::JoinInfo& said) { return CheckJoins(said, config); };
-    info = replica::AskToJoin(fiber, tls != nullptr ? *tls : plain, others, is_good,
-                              fiber.now() + kJoinTimeout);
+    info = replica::AskToJoin(fiber, peers, others, is_good, fiber.now() + kJoinTimeout);
   });
   if (absl::IsUnavailable(info.status())) {
     return absl::UnavailableError(absl::StrCat(

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/urls.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -48,6 +49,7 @@ absl::StatusOr<bool> TakeMembers(const std::string& answer, replica::NodeConfig&
                                            config.node.name +
                                            ": choose another --name, or remove that member first");
     } else {
+      peers.front() = replica::WithScheme(replica::SchemeIn(member.peerurls(0)), peers.front());
       config.node.members[NodeId(member.id())] = std::move(peers);
     }
   }

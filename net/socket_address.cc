@@ -59,6 +59,11 @@ runtime::Address SocketAddress::ToString() const {
   char text[INET6_ADDRSTRLEN] = "?";
   if (family() == AF_INET6) {
     const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&storage_);
+    // An IPv4 client of a listener for both families keeps its usual form in logs.
+    if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
+      inet_ntop(AF_INET, &v6->sin6_addr.s6_addr[12], text, sizeof(text));
+      return absl::StrCat(text, ":", ntohs(v6->sin6_port));
+    }
     inet_ntop(AF_INET6, &v6->sin6_addr, text, sizeof(text));
     return absl::StrCat("[", text, "]:", ntohs(v6->sin6_port));
   }

@@ -5,6 +5,7 @@
 
 #include "framework/members/member_codec.h"
 #include "framework/members/mutants.h"
+#include "framework/members/peer_address.h"
 #include "framework/raft/configuration.h"
 
 namespace lockstep::replica {
@@ -134,8 +135,8 @@ class Granting final {
       if (other.id == member.id) continue;
       if (other.peers.size() != member.peers.size()) return MemberRefusal::kBadPeers;
       for (const runtime::Address& address : member.peers) {
-        const bool taken =
-            std::find(other.peers.begin(), other.peers.end(), address) != other.peers.end();
+        const bool taken = std::ranges::any_of(
+            other.peers, [&](const auto& one) { return IsSameSocket(one, address); });
         if (taken) return MemberRefusal::kPeersExist;
       }
     }

@@ -5,6 +5,7 @@
 #include "absl/strings/string_view.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc_health.h"
+#include "framework/node/urls.h"
 
 namespace lockstep::replica {
 namespace {
@@ -60,6 +61,10 @@ absl::Status ClientPort::Listen(runtime::Network& network,
                                 const std::vector<runtime::Address>& addresses) {
   for (const runtime::Address& address : addresses) {
     ASSIGN_OR_RETURN(auto listener, network.Listen(address));
+    if (HasPortZero(address)) {
+      environment_.trace.Emit(runtime::TraceLevel::kInfo, "node.listening",
+                              {{"clients_at", listener->address()}});
+    }
     listeners_.push_back(std::move(listener));
   }
   return absl::OkStatus();

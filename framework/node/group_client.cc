@@ -7,6 +7,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/mutants.h"
+#include "framework/node/peer_schemes.h"
+#include "framework/node/urls.h"
 
 namespace lockstep::replica {
 
@@ -123,10 +125,20 @@ absl::Status GroupClient::StartCompaction(Fiber& fiber, MonoTime deadline) {
 
 absl::StatusOr<MemberRefusal> GroupClient::ChangeMembers(Fiber& fiber, MemberChange change,
                                                          MonoTime deadline) {
-  return Ask(fiber, deadline,
-             [change = std::move(change), deadline](Fiber& serving, Replica& replica) {
-               return replica.ChangeMembers(serving, change, deadline);
-             });
+  const absl::string_view scheme =
+      directory_.slot(environment_.shard).has_peer_tls ? kHttps : kHttp;
+  return Ask(
+      fiber, deadline,
+      [change = std::move(change), scheme, deadline](
+          Fiber& serving, Replica& replica) mutable -> absl::StatusOr<MemberRefusal> {
+        if (replica.is_hosted()) return replica.ChangeMembers(serving, change, deadline);
+        // SettleSchemes copies addresses from the list, which must not be stale.
+        if (NamesScheme(change)) RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
+        SettleSchemes(*replica.members(), scheme, change);
+        if (NamesScheme(change))
+          RETURN_IF_ERROR(replica.EnsureAgreed(serving, wire::kSmallResultsVersion, deadline));
+        return replica.ChangeMembers(serving, change, deadline);
+      });
 }
 
 bool GroupClient::AwaitPlace(Fiber& fiber, NodeId node, Replica::Place place, MonoTime deadline) {

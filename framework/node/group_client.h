@@ -41,6 +41,8 @@ class ShardDirectory final {
     fiber::WaitQueue more_wanted;
     // How far each group had applied when it last answered another shard.
     std::map<GroupId, raft::Index> shown;
+    // Whether the node listens for its peers with TLS.
+    bool has_peer_tls = false;
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
@@ -132,7 +134,7 @@ class GroupClient {
   virtual absl::StatusOr<uint64_t> StoreLiveBytes(Fiber& fiber, MonoTime deadline);
   // Has the store of the group's shard begin to clear away what was deleted.
   virtual absl::Status StartCompaction(Fiber& fiber, MonoTime deadline);
-  // See Replica.
+  // See Replica. Peer addresses may name their scheme (peer_schemes.h).
   virtual absl::StatusOr<MemberRefusal> ChangeMembers(Fiber& fiber, MemberChange change,
                                                       MonoTime deadline);
   virtual bool AwaitPlace(Fiber& fiber, NodeId node, Replica::Place place, MonoTime deadline);

@@ -9,6 +9,7 @@
 #include "framework/base/limits.h"
 #include "framework/members/agreement.h"
 #include "framework/members/member_change.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::replica {
@@ -27,7 +28,9 @@ edge::GrpcStatus ServeChange(Fiber& fiber, const edge::GrpcRequest& request, Gro
   std::optional<MemberChange> change =
       DecodeMemberChange({request.message.data(), request.message.size()});
   if (!change) return {edge::GrpcCode::kInvalidArgument, "malformed change of members"};
+  const absl::string_view scheme = SchemeIn(request.metadata.Find("peer-scheme").value_or(""));
   for (MemberStep& step : change->steps) {
+    for (runtime::Address& address : step.member.peers) address = WithScheme(scheme, address);
     const bool is_new = step.kind == MemberStep::Kind::kAdd && step.member.id == NodeId(0);
     if (is_new) step.member.id = DrawMemberId(random);
   }

@@ -19,7 +19,8 @@ absl::StatusOr<Duration> MaxStaleness(const edge::GrpcRequest& request);
 // machine, as bytes.
 // "/lockstep.Group/Agree": a protocol version in digits, at the leader; see Replica::AgreeOn.
 // "/lockstep.Group/ChangeMembers": an encoded MemberChange, in which who is added without an id
-// gets one; the answer is an encoded MemberRefusal and, if it is none, the new list.
+// gets one; the answer is an encoded MemberRefusal and, if it is none, the new list. The metadata
+// "peer-scheme: https://" names the scheme of the addresses; older servers ignore it.
 void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime::Random& random);
 
 }  // namespace lockstep::replica

@@ -121,6 +121,7 @@ absl::Status HostedGroups::Serve(Fiber& fiber, const NodeOptions& options) {
   runtime::Environment& environment = networks_.environment();
   GroupClient client(environment, directory_, options.group);
   NodeMetrics pages(client, environment, options);
+  pages.AddConnections(networks_.connections());
   if (options.add_pages) options.add_pages(pages, client, environment);
   ClientPort port(environment, directory_, GroupLikeFirst(options, options.group), pages);
   pages.AddService(port.calls());

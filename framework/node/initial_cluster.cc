@@ -52,7 +52,7 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
     }
     const std::string name = part.substr(0, equals);
     const std::string url = WithPlainScheme(part.substr(equals + 1));
-    const auto address = ParseUrl(url);
+    const auto address = ParseUrlWithAnyPort(url);
     if (!address.ok()) {
       return absl::InvalidArgumentError(
           absl::StrCat("--initial-cluster: ", name, ": ", address.status().message()));
@@ -64,6 +64,11 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
                                                      "; every peer URL belongs to one member"));
     }
     by_name[name].push_back(url);
+  }
+  for (const auto& [address, name] : owner) {
+    if (by_name.size() == 1 || !HasPortZero(address)) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--initial-cluster: ", name, " has port 0, which the other members cannot dial"));
   }
   std::vector<InitialMember> members;
   members.reserve(by_name.size());

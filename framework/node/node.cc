@@ -66,6 +66,7 @@ class NodeShard final {
     RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
+    metrics_->AddConnections(networks_.connections());
     if (options_.add_pages) options_.add_pages(*metrics_, client_, environment_);
     RETURN_IF_ERROR(ListenForMetrics());
     RETURN_IF_ERROR(Listen());
@@ -86,6 +87,7 @@ class NodeShard final {
     } published{slot_};
     slot_.shard = shard_.get();
     slot_.requests = &requests;
+    slot_.has_peer_tls = options_.peer_tls.has_value();
     shard_->SetMembers(slot_.members);
     fiber::Scope scope(environment_.scheduler);
     absl::Status ended;
@@ -313,7 +315,7 @@ class NodeShard final {
     metrics_http_ =
         std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace, *metrics_);
     for (const runtime::Address& address : options_.metrics_listen) {
-      ASSIGN_OR_RETURN(auto listener, networks_.plain().Listen(address));
+      ASSIGN_OR_RETURN(auto listener, networks_.monitors().Listen(address));
       metrics_listeners_.push_back(std::move(listener));
     }
     return absl::OkStatus();

@@ -7,8 +7,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/initial_cluster.h"
 
 namespace lockstep::replica {
@@ -53,6 +55,11 @@ absl::Status CheckLimits(const NodeSettings& settings) {
   if (settings.scrub_rate < 0) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--scrub-rate ", settings.scrub_rate, " is negative: use bytes per second, or 0 for none"));
+  }
+  if (settings.max_client_connections < 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--max-client-connections ", settings.max_client_connections,
+                     " is negative: use a number of connections, or 0 for the default"));
   }
   if (settings.disk_reserve_bytes < 0) {
     return absl::InvalidArgumentError(
@@ -125,6 +132,9 @@ absl::Status AddMembers(const NodeSettings& settings, const std::vector<InitialM
   const Urls advertised = SplitUrls(settings.initial_advertise_peer_urls, kPeerUrl);
   ASSIGN_OR_RETURN(config.node.peer_advertise,
                    AddressesOf("--initial-advertise-peer-urls", advertised));
+  const bool mixes_schemes = std::ranges::any_of(initial, [&](const InitialMember& member) {
+    return IsHttps(member.urls.front()) != IsHttps(advertised.front());
+  });
   for (const InitialMember& member : initial) {
     if (member.urls.size() != config.shards) {
       return absl::InvalidArgumentError(
@@ -134,6 +144,8 @@ absl::Status AddMembers(const NodeSettings& settings, const std::vector<InitialM
     }
     const NodeId id = MemberId(member.urls, settings.initial_cluster_token);
     ASSIGN_OR_RETURN(auto addresses, AddressesOf("--initial-cluster", member.urls));
+    for (size_t i = 0; mixes_schemes && i < addresses.size(); ++i)
+      addresses[i] = WithScheme(SchemeIn(member.urls[i]), addresses[i]);
     const bool is_new = config.node.members.emplace(id, std::move(addresses)).second;
     CHECK(is_new) << "two members with the id " << id.value();
     config.node.names[id] = member.name;
@@ -199,7 +211,14 @@ absl::Status AddTls(const NodeSettings& settings, Urls peers, NodeConfig& config
                                             config.node.client_listen, advertised));
   ASSIGN_OR_RETURN(config.peer_tls, parse("peer-", peer_https, settings.peer_tls,
                                           config.node.peer_listen, config.node.peer_advertise));
-  return absl::OkStatus();
+  if (peer_https) return absl::OkStatus();
+  // Incomplete flags are an error only if a peer is known to need them.
+  const auto dialing =
+      parse("peer-", true, settings.peer_tls, config.node.peer_listen, config.node.peer_advertise);
+  config.peer_dial_tls = dialing.value_or(std::nullopt);
+  const bool has_https_peer = std::ranges::any_of(
+      config.node.members, [](const auto& member) { return IsHttps(member.second.front()); });
+  return has_https_peer ? dialing.status() : absl::OkStatus();
 }
 
 // What does not depend on URLs and members. Times become ticks; shorter ones than a tick are one.
@@ -222,6 +241,7 @@ void SetTimersAndRates(const NodeSettings& settings, NodeOptions& options) {
   options.protocol_version_max = static_cast<uint32_t>(settings.max_protocol_version);
   options.snapshots.bytes_per_second = static_cast<uint64_t>(settings.snapshot_rate);
   options.scrub.bytes_per_second = static_cast<uint64_t>(settings.scrub_rate);
+  options.client_connections_max = static_cast<size_t>(settings.max_client_connections);
   options.echo_interval = kEchoInterval;
   options.slow_apply = settings.slow_apply;
   options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
@@ -246,7 +266,6 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings) {
   RETURN_IF_ERROR(CheckTimes(settings));
   ASSIGN_OR_RETURN(NodeConfig config, ParseMembership(settings));
   SetTimersAndRates(settings, config.node);
-  ASSIGN_OR_RETURN(const std::vector<InitialMember> members, MembersOf(settings));
 
   config.node.client_urls = SplitUrls(settings.advertise_client_urls, kClientUrl);
   RETURN_IF_ERROR(AddressesOf("--advertise-client-urls", config.node.client_urls).status());
@@ -256,11 +275,8 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings) {
   if (!settings.listen_metrics_urls.empty()) {
     ASSIGN_OR_RETURN(config.node.metrics_listen, ParseMetricsUrls(settings.listen_metrics_urls));
   }
-  Urls peer_urls;
-  for (const InitialMember& member : members) {
-    peer_urls.insert(peer_urls.end(), member.urls.begin(), member.urls.end());
-  }
-  RETURN_IF_ERROR(AddTls(settings, std::move(peer_urls), config));
+  RETURN_IF_ERROR(
+      AddTls(settings, SplitUrls(settings.initial_advertise_peer_urls, kPeerUrl), config));
   if (config.node.peer_listen.size() != config.shards) {
     return absl::InvalidArgumentError(
         absl::StrCat("--listen-peer-urls has ", config.node.peer_listen.size(),
@@ -273,11 +289,13 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings) {
 
 absl::StatusOr<NodeConfig> ParseRestartConfig(NodeSettings settings, const Identity& identity) {
   settings.initial_cluster.clear();
-  // The default has one http URL, which may not fit the listeners. Peers use the member list
-  // anyway.
-  if (settings.initial_advertise_peer_urls.empty() &&
-      (settings.shards > 1 || IsHttps(WithPlainScheme(settings.listen_peer_urls)))) {
+  // Peers dial what the member list says, so the advertised URLs need not fit the listeners.
+  if (settings.initial_advertise_peer_urls.empty() && settings.shards > 1)
     settings.initial_advertise_peer_urls = settings.listen_peer_urls;
+  if (IsHttps(SplitUrls(settings.listen_peer_urls, kPeerUrl).front())) {
+    settings.initial_advertise_peer_urls = absl::StrReplaceAll(
+        absl::StrJoin(SplitUrls(settings.initial_advertise_peer_urls, kPeerUrl), ","),
+        {{kHttp, kHttps}});
   }
   ASSIGN_OR_RETURN(NodeConfig config, ParseNodeConfig(settings));
   config.is_restart = true;

@@ -46,6 +46,7 @@ struct NodeSettings final {
   TlsSettings client_tls;
   TlsSettings peer_tls;
   TlsLimits tls_limits;
+  int64_t max_client_connections = 0;  // 0: the composer chooses
 };
 
 // Invariants: `node.members` has `self` and nobody twice; every member has `shards` addresses; the
@@ -61,6 +62,7 @@ struct NodeConfig final {
   std::optional<TlsPort> client_tls;
   std::optional<TlsPort> peer_tls;
   bool is_restart = false;  // made by ParseRestartConfig, so it must not start a new cluster
+  std::optional<TlsPort> peer_dial_tls{};  // see NodeOptions
 
   absl::string_view peer_scheme() const { return peer_tls ? kHttps : kHttp; }
 };

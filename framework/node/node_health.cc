@@ -106,6 +106,11 @@ std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& ex
     }
     if (!is_local && status->leader == NodeId(0)) return "RAFT NO LEADER";
   }
+  // Liveness probes ask with `serializable`, and a restart would only move the clients elsewhere.
+  if (!is_local && connections_ != nullptr && connections_->is_reached() &&
+      !Has(excluded, "CONNECTIONS")) {
+    return "TOO MANY CONNECTIONS";
+  }
   const absl::Status read = is_local ? ReadsItsState(fiber) : ReadsTheNewest(fiber);
   return read.ok() ? "" : absl::StrCat("RANGE ERROR:", read.message());
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "framework/edge/connection_limit.h"
 #include "framework/edge/http_registry.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"
@@ -33,6 +34,8 @@ class NodeHealth final {
   NodeHealth& operator=(const NodeHealth&) = delete;
 
   void AddTo(edge::HttpRegistry& pages);
+  // /health fails while the limit is reached, except with `exclude=CONNECTIONS` or `serializable`.
+  void Watch(const edge::ConnectionLimit& limit) { connections_ = &limit; }
 
   // Answers of /health.
   uint64_t healthy_answers() const { return healthy_answers_; }
@@ -66,6 +69,7 @@ class NodeHealth final {
   GroupClient& client_;
   runtime::Environment& environment_;
   const NodeOptions& options_;
+  const edge::ConnectionLimit* connections_ = nullptr;
   uint64_t healthy_answers_ = 0;
   uint64_t other_answers_ = 0;
 };

@@ -4,6 +4,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/mutants.h"
 #include "framework/node/outdated.h"
 
@@ -59,6 +60,11 @@ void NodeMembers::AddGuest(NodeId node, std::string address) {
   if (node == self_.node || Knows(node) || address.empty()) return;
   if (guests_.size() >= kGuestsMax && !guests_.contains(node)) guests_.erase(guests_.begin());
   guests_[node] = std::move(address);
+}
+
+bool NodeMembers::NoteScheme(NodeId node, const runtime::Address& address) {
+  const absl::string_view scheme = SchemeIn(address);
+  return !scheme.empty() && Knows(node) && std::exchange(schemes_[node], scheme) != scheme;
 }
 
 bool NodeMembers::IsGone(NodeId node) const {
@@ -135,7 +141,9 @@ std::map<NodeId, runtime::Address> NodeMembers::Addresses() const {
   std::map<NodeId, runtime::Address> addresses = {guests_.begin(), guests_.end()};
   const auto add = [&](const Member& member) {
     if (member.id == self_.node || self_.shard.value() >= member.peers.size()) return;
-    addresses[member.id] = member.peers[self_.shard.value()];
+    const auto told = schemes_.find(member.id);
+    addresses[member.id] =
+        WithScheme(told == schemes_.end() ? "" : told->second, member.peers[self_.shard.value()]);
   };
   if (list_ == nullptr) return addresses;
   for (const Member& member : list_->members) add(member);

@@ -51,6 +51,9 @@ class NodeMembers final {
   bool SetLeaders(std::set<NodeId> nodes);
   // A node that is in no list we know came and said where it listens: it may know a newer one.
   void AddGuest(NodeId node, std::string address);
+  // The address in an admitted Hello. Its scheme counts while our list names none for that member,
+  // so that a node with an older list can answer and catch up. Returns whether that is news.
+  bool NoteScheme(NodeId node, const runtime::Address& address);
 
   Verdict Admit(const wire::Hello& hello) const;
   // A connection that was admitted may go on.
@@ -84,6 +87,7 @@ class NodeMembers final {
   std::set<NodeId> removed_leaders_;
   std::set<NodeId> configured_;
   std::map<NodeId, std::string> guests_;
+  std::map<NodeId, absl::string_view> schemes_;
 };
 
 }  // namespace lockstep::replica

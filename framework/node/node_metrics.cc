@@ -88,6 +88,17 @@ void NodeMetrics::AddService(const edge::GrpcRegistry& calls) {
   });
 }
 
+void NodeMetrics::AddConnections(const edge::ConnectionLimit& limit) {
+  if (limit.max() == 0) return;
+  health_.Watch(limit);
+  metrics_.AddGroup([&limit](Fiber&, edge::MetricText& text) {
+    text.Gauge("lockstep_client_connections", "Open connections of all client ports", limit.open());
+    text.Gauge("lockstep_client_connections_max", "The limit on client connections", limit.max());
+    text.Counter("lockstep_client_connections_dropped_total",
+                 "Connections closed because of the limit", limit.dropped());
+  });
+}
+
 void NodeMetrics::Write(Fiber& fiber, edge::MetricText& text) {
   const MonoTime deadline = fiber.now() + kLocalTimeout;
   const auto status = client_.Status(fiber, deadline);

@@ -26,6 +26,8 @@ class NodeMetrics final : public edge::HttpRegistry {
   edge::MetricRegistry& metrics() { return metrics_; }
   // Adds the figures of the group's client port, whose `calls` are borrowed, and of its service.
   void AddService(const edge::GrpcRegistry& calls);
+  // Reports the limit, which is borrowed, at /metrics and /health.
+  void AddConnections(const edge::ConnectionLimit& limit);
 
  private:
   void Write(Fiber& fiber, edge::MetricText& text);

@@ -13,6 +13,7 @@ namespace {
 // Nothing if the port has no TLS.
 absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
                                                           runtime::Environment& environment,
+                                                          runtime::Network& below,
                                                           const std::optional<NodeTls>& tls,
                                                           absl::string_view port) {
   if (!tls) return std::unique_ptr<edge::TlsNetwork>();
@@ -22,7 +23,7 @@ absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
   options.load = [&load = tls->load, &environment](Fiber& loading) {
     return load(loading, environment);
   };
-  const edge::TlsDevices devices{environment.scheduler, environment.network, environment.clock,
+  const edge::TlsDevices devices{environment.scheduler, below, environment.clock,
                                  environment.trace};
   auto network = edge::TlsNetwork::Open(fiber, devices, std::move(options));
   if (network.ok()) return network;
@@ -32,26 +33,36 @@ absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
 
 }  // namespace
 
-NodeNetworks::NodeNetworks(const runtime::Environment& environment,
-                           std::unique_ptr<edge::TlsNetwork> peer_tls,
-                           std::unique_ptr<edge::TlsNetwork> client_tls)
-    : plain_(environment.network),
-      peer_tls_(std::move(peer_tls)),
-      client_tls_(std::move(client_tls)),
-      environment_{environment.node,      environment.shard,
-                   environment.scheduler, environment.clock,
-                   environment.random,    peer_tls_ ? *peer_tls_ : environment.network,
-                   environment.disk,      environment.offload,
-                   environment.mailbox,   environment.fault_points,
-                   environment.trace} {}
+NodeNetworks::NodeNetworks(const runtime::Environment& environment, const NodeOptions& options)
+    : sockets_(environment.network, options),
+      plain_(sockets_, environment.trace, options.client_connections_max) {}
+
+absl::Status NodeNetworks::OpenPeers(Fiber& fiber, runtime::Environment& given,
+                                     const NodeOptions& options) {
+  auto tls = OpenTls(fiber, given, sockets_,
+                     options.peer_tls ? options.peer_tls : options.peer_dial_tls, "peer");
+  if (options.peer_tls) RETURN_IF_ERROR(tls.status());
+  // A node that listens in the clear starts with bad credentials, and reports them when it needs
+  // them.
+  absl::StatusOr<runtime::Network*> dialer =
+      tls.ok() ? PeerNetwork::NoCertificates() : tls.status();
+  if (tls.ok()) peer_tls_ = *std::move(tls);
+  if (peer_tls_) dialer = peer_tls_.get();
+  peers_.emplace(options.peer_tls ? **dialer : sockets_, sockets_, dialer);
+  environment_.emplace(runtime::Environment{given.node, given.shard, given.scheduler, given.clock,
+                                            given.random, *peers_, given.disk, given.offload,
+                                            given.mailbox, given.fault_points, given.trace});
+  return absl::OkStatus();
+}
 
 absl::StatusOr<std::unique_ptr<NodeNetworks>> NodeNetworks::Open(Fiber& fiber,
                                                                  runtime::Environment& environment,
                                                                  const NodeOptions& options) {
-  ASSIGN_OR_RETURN(auto peers, OpenTls(fiber, environment, options.peer_tls, "peer"));
-  ASSIGN_OR_RETURN(auto clients, OpenTls(fiber, environment, options.client_tls, "client"));
-  return std::unique_ptr<NodeNetworks>(
-      new NodeNetworks(environment, std::move(peers), std::move(clients)));
+  std::unique_ptr<NodeNetworks> networks(new NodeNetworks(environment, options));
+  RETURN_IF_ERROR(networks->OpenPeers(fiber, environment, options));
+  ASSIGN_OR_RETURN(networks->client_tls_,
+                   OpenTls(fiber, environment, networks->plain_, options.client_tls, "client"));
+  return networks;
 }
 
 void NodeNetworks::Spawn(fiber::Scope& scope) {

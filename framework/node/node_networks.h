@@ -3,11 +3,15 @@
 #define LOCKSTEP_FRAMEWORK_NODE_NODE_NETWORKS_H_
 
 #include <memory>
+#include <optional>
 
 #include "absl/status/statusor.h"
+#include "framework/edge/connection_limit.h"
 #include "framework/edge/tls_network.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/node/node.h"
+#include "framework/node/peer_schemes.h"
+#include "framework/node/wildcard_network.h"
 #include "framework/runtime/environment.h"
 
 namespace lockstep::replica {
@@ -24,21 +28,26 @@ class NodeNetworks final {
   NodeNetworks& operator=(const NodeNetworks&) = delete;
 
   // The shard's environment, whose network is the one between peers.
-  runtime::Environment& environment() { return environment_; }
-  // In the clear.
+  runtime::Environment& environment() { return *environment_; }
+  // For clients, in the clear.
   runtime::Network& plain() { return plain_; }
-  runtime::Network& clients() { return client_tls_ ? *client_tls_ : plain_; }
+  runtime::Network& clients() { return client_tls_ ? *client_tls_ : plain(); }
+  // In the clear, and outside the limit on clients' connections.
+  runtime::Network& monitors() { return sockets_; }
+  const edge::ConnectionLimit& connections() const { return plain_; }
   // Keeps the credentials fresh, in fibers of the scope.
   void Spawn(fiber::Scope& scope);
 
  private:
-  NodeNetworks(const runtime::Environment& environment, std::unique_ptr<edge::TlsNetwork> peer_tls,
-               std::unique_ptr<edge::TlsNetwork> client_tls);
+  NodeNetworks(const runtime::Environment& environment, const NodeOptions& options);
+  absl::Status OpenPeers(Fiber& fiber, runtime::Environment& given, const NodeOptions& options);
 
-  runtime::Network& plain_;
+  WildcardNetwork sockets_;
+  edge::ConnectionLimit plain_;
   std::unique_ptr<edge::TlsNetwork> peer_tls_;
   std::unique_ptr<edge::TlsNetwork> client_tls_;
-  runtime::Environment environment_;
+  std::optional<PeerNetwork> peers_;
+  std::optional<runtime::Environment> environment_;
 };
 
 }  // namespace lockstep::replica

@@ -1,12 +1,23 @@
 #include "framework/node/node_options.h"
 
 #include <algorithm>
+#include <limits>
 #include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 
 namespace lockstep::replica {
+namespace {
+
+// A port's own limit would refuse the connections that the node's limit lets through.
+void LiftPortLimits(const NodeOptions& node, GroupOptions& group) {
+  if (node.client_connections_max == 0) return;
+  group.client_port.connections_max = std::numeric_limits<size_t>::max();
+  group.http_port.connections_max = std::numeric_limits<size_t>::max();
+}
+
+}  // namespace
 
 LogOptions NodeLogOptions() {
   LogOptions log;
@@ -28,6 +39,7 @@ GroupOptions GroupLikeFirst(const NodeOptions& options, GroupId id) {
   group.make_http = options.make_http;
   group.http_port = options.http_port;
   group.on_event = options.on_event;
+  LiftPortLimits(options, group);
   return group;
 }
 
@@ -42,7 +54,7 @@ absl::StatusOr<std::vector<GroupOptions>> GroupsOf(const NodeOptions& options) {
                              : listen->second;
     groups.push_back(std::move(more));
   }
-  groups.insert(groups.end(), options.groups.begin(), options.groups.end());
+  for (const GroupOptions& one : options.groups) LiftPortLimits(options, groups.emplace_back(one));
   std::set<GroupId> seen;
   for (const GroupOptions& one : groups) {
     if (seen.insert(one.group).second) continue;

@@ -83,7 +83,7 @@ LogOptions NodeLogOptions();
 // the order. So it has no base class, and a new field goes to the end. A comment that names a
 // struct says where the field is documented; those of GroupOptions describe the first group.
 struct NodeOptions final {
-  ClusterId cluster;
+  ClusterId cluster;  // for a new data directory; one that is claimed has its own
   // Whom the cluster begins with: every member's peer addresses, one per shard, and its name, if it
   // has one. What a data directory that is claimed already says comes before this.
   std::map<NodeId, std::vector<runtime::Address>> members;
@@ -162,6 +162,11 @@ struct NodeOptions final {
   // Decides which groups are opened at run time. Runs like the first group's `upkeep`, and gets
   // that group's client. Needs `describe_hosted`.
   std::function<void(Fiber&, GroupHost&, GroupClient&, runtime::Environment&)> host_groups;
+  // Credentials for dialing https peers while this node has no `peer_tls` yet.
+  std::optional<NodeTls> peer_dial_tls;
+  // The limit on connections of all client ports together (edge::ConnectionLimit). It replaces each
+  // port's own `connections_max`. 0: only those apply.
+  size_t client_connections_max = 0;
 };
 
 // A group with that id, and otherwise the options of the node's first group.

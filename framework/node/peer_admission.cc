@@ -80,7 +80,7 @@ PeerAdmission::Answer PeerAdmission::Admit(Fiber& fiber, const wire::Hello& hell
   starts_.Note(hello);
   const bool is_guest = !members_.Knows(hello.node);
   if (is_guest) members_.AddGuest(hello.node, hello.address);
-  return {{}, std::move(fatal), is_guest};
+  return {{}, std::move(fatal), is_guest, members_.NoteScheme(hello.node, hello.address)};
 }
 
 wire::Hello PeerAdmission::MakeHello(NodeId to, wire::Purpose purpose) const {

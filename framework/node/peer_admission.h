@@ -35,8 +35,9 @@ class PeerAdmission final {
   // recorded, durably.
   struct Answer final {
     wire::HelloAnswer answer;
-    absl::Status fatal;     // why this node has to stop, if it has to
-    bool is_guest = false;  // it is in no list that is known here: it may know a newer one
+    absl::Status fatal;           // why this node has to stop, if it has to
+    bool is_guest = false;        // it is in no list that is known here: it may know a newer one
+    bool has_new_scheme = false;  // NodeMembers::NoteScheme
   };
   Answer Admit(Fiber& fiber, const wire::Hello& hello);
   // Whether a connection that was admitted may go on.

@@ -9,6 +9,7 @@
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/marks.h"
 
 namespace lockstep::replica {
@@ -128,12 +129,16 @@ uint32_t PeerTransport::VersionOf(NodeId peer) const {
 void PeerTransport::SetPeers(const std::map<NodeId, runtime::Address>& peers) {
   std::erase_if(peers_, [&](const auto& one) {
     const auto stays = peers.find(one.first);
-    return stays == peers.end() || stays->second != one.second->address;
+    return stays == peers.end() || !IsSameSocket(stays->second, one.second->address);
   });
   std::erase_if(counts_, [&](const auto& one) { return !peers.contains(one.first); });
   for (const auto& [id, address] : peers) {
     CHECK_NE(id, environment_.node);
-    if (peers_.contains(id)) continue;
+    if (const auto known = peers_.find(id); known != peers_.end()) {
+      // A peer takes up a new scheme when it restarts. Until then the open connection serves.
+      known->second->address = address;
+      continue;
+    }
     auto peer = std::make_unique<Peer>(id, address, counts_[id]);
     peer->version = options_.protocol_version_max;
     if (is_running_) StartPeer(*peer);

@@ -351,7 +351,7 @@ wire::HelloAnswer Shard::Admit(Fiber& fiber, const wire::Hello& hello) {
   }
   PeerAdmission::Answer admitted = admission_.Admit(fiber, hello);
   if (!admitted.fatal.ok()) Fail(std::move(admitted.fatal));
-  if (admitted.is_guest) DialPeers();
+  if (admitted.is_guest || admitted.has_new_scheme) DialPeers();
   return std::move(admitted.answer);
 }
 

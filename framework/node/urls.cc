@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/peer_address.h"
 
 namespace lockstep::replica {
 namespace {
@@ -38,7 +39,7 @@ absl::StatusOr<std::vector<runtime::Address>> AddressesOf(const char* flag, cons
   std::vector<runtime::Address> addresses;
   std::set<std::string> seen;
   for (const std::string& url : urls) {
-    const auto address = ParseUrl(url);
+    const auto address = ParseUrlWithAnyPort(url);
     if (!address.ok())
       return absl::InvalidArgumentError(absl::StrCat(flag, ": ", address.status().message()));
     if (!seen.insert(*address).second) {
@@ -78,7 +79,7 @@ absl::StatusOr<std::vector<runtime::Address>> ListenAddressesOf(const char* flag
 }
 
 std::string UrlOf(absl::string_view scheme, const runtime::Address& address) {
-  if (!absl::StartsWith(address, kUnixAddress)) return absl::StrCat(scheme, address);
+  if (!absl::StartsWith(address, kUnixAddress)) return WithScheme(scheme, address);
   return absl::StrCat(kUnix, address.substr(kUnixAddress.size()));
 }
 
@@ -101,7 +102,9 @@ std::vector<std::string> ShiftPorts(const std::vector<std::string>& places, int 
 
 bool IsHttps(const std::string& url) { return absl::StartsWith(url, kHttps); }
 
-absl::StatusOr<runtime::Address> ParseUrl(const std::string& url) {
+namespace {
+
+absl::StatusOr<runtime::Address> AddressInUrl(const std::string& url, int port_min) {
   if (absl::StartsWith(url, kUnix) && url.size() > kUnix.size()) {
     return absl::StrCat(kUnixAddress, url.substr(kUnix.size()));
   }
@@ -118,7 +121,7 @@ absl::StatusOr<runtime::Address> ParseUrl(const std::string& url) {
   const size_t colon = address.rfind(':');
   int port = 0;
   const bool has_port = colon != std::string::npos &&
-                        absl::SimpleAtoi(address.substr(colon + 1), &port) && port >= 1 &&
+                        absl::SimpleAtoi(address.substr(colon + 1), &port) && port >= port_min &&
                         port <= 65'535;
   const std::string host = has_port ? address.substr(0, colon) : "";
   const bool is_bracketed = absl::StartsWith(host, "[") && absl::EndsWith(host, "]");
@@ -129,6 +132,18 @@ absl::StatusOr<runtime::Address> ParseUrl(const std::string& url) {
                      "'; write http://HOST:PORT, or http://[IPV6]:PORT"));
   }
   return address;
+}
+
+}  // namespace
+
+absl::StatusOr<runtime::Address> ParseUrl(const std::string& url) { return AddressInUrl(url, 1); }
+
+absl::StatusOr<runtime::Address> ParseUrlWithAnyPort(const std::string& url) {
+  return AddressInUrl(url, 0);
+}
+
+bool HasPortZero(const runtime::Address& address) {
+  return absl::EndsWith(address, ":0") && !absl::StartsWith(address, kUnixAddress);
 }
 
 absl::StatusOr<std::vector<runtime::Address>> ParseMetricsUrls(const std::string& list) {

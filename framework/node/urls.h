@@ -21,7 +21,10 @@ using Urls = std::vector<std::string>;
 // "http://10.0.0.1:2379" as "10.0.0.1:2379", "unix:///run/n1" as "unix:/run/n1". INVALID_ARGUMENT
 // says what is wrong with the URL.
 absl::StatusOr<runtime::Address> ParseUrl(const std::string& url);
-// The other way round; `scheme`: of what is no Unix socket.
+// The same, but port 0 is allowed: a listener then gets a free port, and nobody can dial the URL.
+absl::StatusOr<runtime::Address> ParseUrlWithAnyPort(const std::string& url);
+bool HasPortZero(const runtime::Address& address);
+// The URL of an address. `scheme` is used unless it has one or is a Unix socket.
 std::string UrlOf(absl::string_view scheme, const runtime::Address& address);
 // The URLs or addresses with their ports moved by `offset`. Left out: Unix sockets, and those whose
 // port would not be from 1 to 65535.
