@@ -7,6 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "framework/members/peer_address.h"
 #include "framework/node/urls.h"
 #include "ranges/state/garbage.h"
 
@@ -47,7 +48,7 @@ absl::Status CheckPortOffset(const Catalog& catalog, const replica::MemberList& 
     for (const replica::Member& member : members.members) {
       for (const runtime::Address& address : replica::ShiftPorts(ClientAddresses(member), others))
         taken.insert(address);
-      taken.insert(member.peers.begin(), member.peers.end());
+      for (const runtime::Address& peer : member.peers) taken.insert(replica::WithoutScheme(peer));
     }
   }
   for (const replica::Member& member : members.members) {

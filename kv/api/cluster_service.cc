@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "framework/members/peer_address.h"
 #include "framework/node/timeouts.h"
 #include "framework/node/urls.h"
 #include "kv/api/errors.h"
@@ -19,6 +20,14 @@ replica::Member MemberOf(uint64_t id) {
   replica::Member member;
   member.id = NodeId(id);
   return member;
+}
+
+Verdict ParseWithSchemes(const std::vector<std::string>& urls,
+                         std::vector<runtime::Address>* peers) {
+  if (const Verdict verdict = ParsePeerUrls(urls, peers)) return verdict;
+  for (size_t i = 0; i < urls.size(); ++i)
+    (*peers)[i] = replica::WithScheme(replica::SchemeIn(urls[i]), (*peers)[i]);
+  return nullptr;
 }
 
 }  // namespace
@@ -58,7 +67,7 @@ GrpcStatus ClusterService::MemberList(const Call& call,
 GrpcStatus ClusterService::MemberAdd(const Call& call, const etcdserverpb::MemberAddRequest& add) {
   replica::Member member;
   const Verdict verdict =
-      ParsePeerUrls({add.peerurls().begin(), add.peerurls().end()}, &member.peers);
+      ParseWithSchemes({add.peerurls().begin(), add.peerurls().end()}, &member.peers);
   if (verdict != nullptr) return ToGrpcStatus(*verdict);
   member.id = replica::DrawMemberId(caller_.environment().random);
   member.is_learner = add.islearner();
@@ -81,7 +90,7 @@ GrpcStatus ClusterService::MemberUpdate(const Call& call,
                                         const etcdserverpb::MemberUpdateRequest& update) {
   replica::Member member = MemberOf(update.id());
   const Verdict verdict =
-      ParsePeerUrls({update.peerurls().begin(), update.peerurls().end()}, &member.peers);
+      ParseWithSchemes({update.peerurls().begin(), update.peerurls().end()}, &member.peers);
   if (verdict != nullptr) return ToGrpcStatus(*verdict);
   GrpcStatus changed = Change(call, Kind::kUpdate, std::move(member));
   if (!changed.ok()) return changed;

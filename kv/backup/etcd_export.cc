@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
 #include "framework/members/member_list.h"
+#include "framework/members/peer_address.h"
 #include "framework/wire/codec.h"
 #include "kv/backup/etcd_lease.h"
 #include "kv/proto/rpc.pb.h"
@@ -40,7 +41,7 @@ boost::json::array AsJson(const std::vector<NodeId>& ids) {
 std::string MemberJson(const replica::Member& member, const std::string& peer_scheme) {
   boost::json::array peers;
   for (const runtime::Address& peer : member.peers) {
-    peers.emplace_back(absl::StrCat(peer_scheme, peer));
+    peers.emplace_back(replica::WithScheme(peer_scheme, peer));
   }
   boost::json::object json{{"id", member.id.value()}, {"peerURLs", std::move(peers)}};
   if (member.is_learner) json["isLearner"] = true;
