@@ -9,7 +9,7 @@
 namespace lockstep::replica {
 namespace {
 
-constexpr Duration kRecordRetryPause = Milliseconds(500);
+constexpr Duration kPeerRecordRetryPause = Milliseconds(500);
 
 }  // namespace
 
@@ -38,7 +38,7 @@ void PeerAdmission::RecordDirectories(Fiber& fiber) {
       break;
     }
     if (!all_recorded) {
-      fiber.SleepFor(kRecordRetryPause);
+      fiber.SleepFor(kPeerRecordRetryPause);
     } else if (members_.list() == list) {
       list_changed_.Wait(fiber);
     }
