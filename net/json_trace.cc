@@ -30,6 +30,15 @@ const char* LevelName(runtime::TraceLevel level) {
   return "";
 }
 
+// JSON allows U+0080 to U+009F as they are, but a terminal that shows the log would obey them.
+// REQUIRES: `line` is valid UTF-8.
+void EscapeHighControls(std::string& line) {
+  for (size_t at = line.find('\xC2'); at != std::string::npos; at = line.find('\xC2', at + 1)) {
+    const auto code = static_cast<unsigned char>(line[at + 1]);
+    if (code < 0xA0) line.replace(at, 2, absl::StrFormat("\\u%04x", code));
+  }
+}
+
 }  // namespace
 
 std::string FormatTimestamp(WallTime time) {
@@ -66,6 +75,7 @@ void JsonTrace::Emit(runtime::TraceLevel level, std::string_view name,
         field.value);
   }
   line_ += "}\n";
+  EscapeHighControls(line_);
   WriteLine(options_.fd);
   for (const int fd : options_.more_fds) WriteLine(fd);
 }
