@@ -56,6 +56,7 @@ lockstep_e2e(large_requests)
 lockstep_e2e(large_burst)
 lockstep_e2e(large_results)
 lockstep_e2e(tls)
+lockstep_e2e(operators)
 lockstep_e2e(docs_sync)
 if(NOT LOCKSTEP_SANITIZE)  # it loads the library into an interpreter
   lockstep_e2e(docs_share)

@@ -41,6 +41,23 @@ TEST(KvCompaction, MayBeAskedOncePerRevision) {
   EXPECT_TRUE(kv.Compact(-1).Is(kCompacted));
 }
 
+TEST(KvCompaction, AdvancingKeepsTheKeysAndNeverGoesBack) {
+  TestKv kv;
+  const auto advance = [&](int64_t revision) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    return kv.Call<etcdserverpb::CompactionResponse>(CommandKind::kAdvanceRevision, request);
+  };
+  for (const char* value : {"1", "2"}) kv.Put("a", value);
+  EXPECT_EQ(advance(1000).revision(), 1000);
+  EXPECT_TRUE(kv.Get("a", 999).Is(kCompacted));
+  EXPECT_EQ(Versions(kv), 1u);
+  EXPECT_EQ(kv.Put("a", "3").revision(), 1001);
+  for (const int64_t earlier : {-5, 10, 1000}) EXPECT_EQ(advance(earlier).revision(), 1001);
+  EXPECT_EQ(Show(kv.Get("a", 1000).response), "a=2");
+  EXPECT_TRUE(advance(INT64_MAX).Is(kFutureRevision));
+}
+
 TEST(KvCompaction, CompactedRevisionItselfStaysReadable) {
   TestKv kv;
   for (const char* value : {"1", "2", "3"}) kv.Put("a", value);

@@ -64,5 +64,23 @@ TEST(GroupKinds, AGroupIsNamedOnce) {
   EXPECT_NE(groups.status().message().find("group 9"), std::string::npos);
 }
 
+TEST(GroupKinds, AnyServiceTakesItsClusterFromTheDataDirectory) {
+  bool has_other_options = false;
+  SmallCluster cluster(1, [&](replica::NodeOptions& options) {
+    if (!has_other_options) return;
+    options.cluster = ClusterId(8);
+    options.members.erase(NodeId(2));
+  });
+  ASSERT_TRUE(cluster.RunUntil(Seconds(10), [&] { return cluster.AllHaveLeaders(); }));
+  cluster.node(1).Kill();
+  cluster.node(3).Kill();
+  cluster.world().RunFor(Seconds(3));
+  has_other_options = true;
+  cluster.Boot(1);
+  EXPECT_TRUE(cluster.RunUntil(Seconds(10), [&] {
+    return cluster.replica(1) != nullptr && cluster.AllHaveLeaders();
+  })) << cluster.ended(1);
+}
+
 }  // namespace
 }  // namespace lockstep::sim::testing
