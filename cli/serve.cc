@@ -175,7 +175,7 @@ void SettleConnectionLimit(ServePlan& plan) {
   size_t& limit = plan.config.node.client_connections_max;
   if (limit > capacity) {
     plan.ignored.push_back(absl::StrCat("--max-client-connections ", limit,
-                                        " (ulimit -n and vm.max_map_count allow ", capacity, ")"));
+                                        " (ulimit and vm.max_map_count allow ", capacity, ")"));
   }
   limit = std::min(limit == 0 ? kDefaultMax : limit, capacity);
 }

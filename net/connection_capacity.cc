@@ -15,6 +15,7 @@ constexpr size_t kFilesPerShard = 768;
 constexpr size_t kFilesPerNode = 256;
 // A busy connection has four fibers. Each maps a stack and a guard page.
 constexpr size_t kMappingsPerConnection = 8;
+constexpr size_t kStackBytesPerConnection = size_t{1} << 20;
 constexpr size_t kMappingsPerNode = 16'384;
 constexpr size_t kLinuxMappingsDefault = 65'530;
 
@@ -32,7 +33,10 @@ size_t RaiseConnectionCapacity(uint32_t shards) {
   if (!(std::ifstream("/proc/sys/vm/max_map_count") >> mappings)) mappings = kLinuxMappingsDefault;
   const size_t by_files = LeftForClients(files.rlim_cur, kFilesPerNode + shards * kFilesPerShard);
   const size_t by_mappings = LeftForClients(mappings, kMappingsPerNode) / kMappingsPerConnection;
-  return std::max<size_t>(1, std::min(by_files, by_mappings));
+  rlimit addresses{};
+  CHECK_EQ(getrlimit(RLIMIT_AS, &addresses), 0);
+  const size_t by_addresses = addresses.rlim_cur / 2 / kStackBytesPerConnection;
+  return std::max<size_t>(1, std::min({by_files, by_mappings, by_addresses}));
 }
 
 }  // namespace lockstep::net

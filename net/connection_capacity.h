@@ -8,8 +8,8 @@
 namespace lockstep::net {
 
 // Raises the soft limit on open files to the hard one, as Go programs do. Returns how many
-// connections fit into that and into vm.max_map_count beside a node with so many shards; at
-// least 1.
+// connections fit into that, vm.max_map_count and the address space beside a node with so many
+// shards; at least 1.
 size_t RaiseConnectionCapacity(uint32_t shards);
 
 }  // namespace lockstep::net
