@@ -123,22 +123,32 @@ absl::Status GroupClient::StartCompaction(Fiber& fiber, MonoTime deadline) {
   return Ask(fiber, deadline, [](Fiber&, Replica& replica) { return replica.StartCompaction(); });
 }
 
+namespace {
+
+absl::Status AgreeOnSchemes(Fiber& fiber, Replica& replica, MonoTime deadline) {
+  absl::Status agreed = replica.EnsureAgreed(fiber, wire::kSmallResultsVersion, deadline);
+  // Services report FAILED_PRECONDITION as "no leader".
+  if (!absl::IsFailedPrecondition(agreed)) return agreed;
+  return absl::InvalidArgumentError(
+      absl::StrCat("mixing http and https peers needs newer members: ", agreed.message()));
+}
+
+}  // namespace
+
 absl::StatusOr<MemberRefusal> GroupClient::ChangeMembers(Fiber& fiber, MemberChange change,
                                                          MonoTime deadline) {
   const absl::string_view scheme =
       directory_.slot(environment_.shard).has_peer_tls ? kHttps : kHttp;
-  return Ask(
-      fiber, deadline,
-      [change = std::move(change), scheme, deadline](
-          Fiber& serving, Replica& replica) mutable -> absl::StatusOr<MemberRefusal> {
-        if (replica.is_hosted()) return replica.ChangeMembers(serving, change, deadline);
-        // SettleSchemes copies addresses from the list, which must not be stale.
-        if (NamesScheme(change)) RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
-        SettleSchemes(*replica.members(), scheme, change);
-        if (NamesScheme(change))
-          RETURN_IF_ERROR(replica.EnsureAgreed(serving, wire::kSmallResultsVersion, deadline));
-        return replica.ChangeMembers(serving, change, deadline);
-      });
+  return Ask(fiber, deadline,
+             [change = std::move(change), scheme, deadline](
+                 Fiber& serving, Replica& replica) mutable -> absl::StatusOr<MemberRefusal> {
+               if (replica.is_hosted()) return replica.ChangeMembers(serving, change, deadline);
+               // SettleSchemes copies addresses from the list, which must not be stale.
+               if (NamesScheme(change)) RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
+               SettleSchemes(*replica.members(), scheme, change);
+               if (NamesScheme(change)) RETURN_IF_ERROR(AgreeOnSchemes(serving, replica, deadline));
+               return replica.ChangeMembers(serving, change, deadline);
+             });
 }
 
 bool GroupClient::AwaitPlace(Fiber& fiber, NodeId node, Replica::Place place, MonoTime deadline) {

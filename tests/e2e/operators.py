@@ -164,6 +164,8 @@ def older_members_get_neither_schemes_nor_an_advanced_revision(tools, directory)
     with running(tools, 1, directory, extra=["--max-protocol-version", "6"]) as (node,), running(tools, 1, directory + "/source") as (source,):
         update = ["member", "update", members(tools, node)["n1"]["id"], "--peer-urls"]
         command(tools, node, *update, "http://" + node.peer)
+        refused = call(node, "cluster/member/add", peerURLs=["https://127.0.0.1:1"])
+        check("needs newer members" in refused.get("error", ""), str(refused))
         for words in (update + ["https://" + node.peer], ["import", "etcd-live", source.client, "--replace"]):
             done = run([tools.lockstep, *words, "--endpoints", node.client])
             check(done.returncode == 1 and "version" in done.stderr, "%s: %s" % (words, done.stderr))
