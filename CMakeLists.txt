@@ -67,7 +67,7 @@ include(cmake/Lockstep.cmake)
 
 foreach(folder
     framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
-    framework/store framework/edge framework/log framework/members framework/replica framework/node net disk checkers
+    framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     ranges/proto ranges/state ranges/client ranges system/proto system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector

@@ -7,7 +7,7 @@ include(CMakePackageConfigHelpers)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 
 set(LOCKSTEP_INSTALLED
-  base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node net disk
+  base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery net disk
   checkers sim sim_report sim_shrink sim_cluster sim_interpose flags)
 
 foreach(name ${LOCKSTEP_INSTALLED})

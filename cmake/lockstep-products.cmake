@@ -12,7 +12,7 @@ if(NOT TARGET lockstep::node)
 
   add_library(lockstep::node INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
   target_link_libraries(lockstep::node INTERFACE
-    lockstep::node_folder lockstep::store lockstep::edge lockstep::net lockstep::disk ${LOCKSTEP_NO_MUTANTS})
+    lockstep::recovery lockstep::node_folder lockstep::store lockstep::edge lockstep::net lockstep::disk ${LOCKSTEP_NO_MUTANTS})
 endif()
 
 if(TARGET lockstep::docs_blocking AND NOT TARGET lockstep::docs)

@@ -24,14 +24,26 @@ absl::StatusOr<std::unique_ptr<DataDirectory>> DataDirectory::LockBlocking(
     if (error == 0) error = SyncDirectoryAt(AT_FDCWD, path + "/..");
     if (error != 0) return ErrnoStatus(error, "create directory", path);
   }
+  return Lock(path, O_RDWR | O_CREAT, LOCK_EX);
+}
+
+absl::StatusOr<std::unique_ptr<DataDirectory>> DataDirectory::LockForReadingBlocking(
+    const std::string& path) {
+  auto held = Lock(path, O_RDONLY, LOCK_SH);
+  if (absl::IsNotFound(held.status())) return nullptr;
+  return held;
+}
+
+absl::StatusOr<std::unique_ptr<DataDirectory>> DataDirectory::Lock(const std::string& path,
+                                                                   int open_flags, int lock_mode) {
   const std::string file = absl::StrCat(path, "/LOCK");
-  const int fd = open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  const int fd = open(file.c_str(), open_flags | O_CLOEXEC, 0600);
   if (fd < 0) return ErrnoStatus(errno, "open", file);
   std::unique_ptr<DataDirectory> held(new DataDirectory(path, fd));
   held->directory_ = OpenDirectory::Open(AT_FDCWD, path);
   if (held->directory_ == nullptr) return ErrnoStatus(errno, "open", path);
   held->counts_links_ = !IsUnlinked(fd);
-  if (flock(fd, LOCK_EX | LOCK_NB) == 0) return held;
+  if (flock(fd, lock_mode | LOCK_NB) == 0) return held;
   if (errno == EWOULDBLOCK) {
     return absl::FailedPreconditionError(
         absl::StrCat("data directory ", path, " is in use by another process"));

@@ -17,6 +17,10 @@ class DataDirectory final {
   // Creates the directory, and its parents, if need be. FAILED_PRECONDITION: somebody else holds
   // it. Blocks: call it before the loop runs.
   static absl::StatusOr<std::unique_ptr<DataDirectory>> LockBlocking(const std::string& path);
+  // For a program that only reads: creates nothing, and works on a read-only file system. Returns
+  // null if there is no file LOCK. Errors as above. Blocks.
+  static absl::StatusOr<std::unique_ptr<DataDirectory>> LockForReadingBlocking(
+      const std::string& path);
   DataDirectory(const DataDirectory&) = delete;
   DataDirectory& operator=(const DataDirectory&) = delete;
   ~DataDirectory();
@@ -27,6 +31,8 @@ class DataDirectory final {
   absl::StatusOr<std::string> CurrentPath() const;
 
  private:
+  static absl::StatusOr<std::unique_ptr<DataDirectory>> Lock(const std::string& path,
+                                                             int open_flags, int lock_mode);
   DataDirectory(std::string path, int lock_fd);
 
   std::string path_;

@@ -52,6 +52,7 @@ void GrpcRegistry::Intercept(absl::string_view method, UnaryInterceptor unary,
                              StreamInterceptor streaming) {
   const auto found = methods_.find(method);
   CHECK(found != methods_.end()) << method;
+  found->second.is_guarded = true;
   const auto wrap = [](auto& handler, auto interceptor) {
     handler = [outer = std::move(interceptor), next = std::move(handler)](
                   Fiber& fiber, const GrpcRequest& request, auto&& out) {

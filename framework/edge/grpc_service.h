@@ -109,6 +109,7 @@ struct GrpcMethod final {
   HttpHandler* http = nullptr;     // what answers requests that are no calls
   bool takes_one_message = false;  // of a streaming one: only the server streams
   std::shared_ptr<GrpcCounts> counts = std::make_shared<GrpcCounts>();
+  bool is_guarded = false;  // it has a guard or an interceptor
 };
 
 // The methods of a server. Complete before the first connection; outlives the server.

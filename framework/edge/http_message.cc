@@ -146,6 +146,8 @@ class HttpReader::Core final {
     Parse();
     return taken;
   }
+  int status() const { return static_cast<int>(response_->get().result_int()); }
+  std::string TakeBodyPart() { return std::exchange(response_->get().body(), {}); }
 
  private:
   template <typename Parser>
@@ -247,6 +249,8 @@ bool HttpReader::expects_continue() const { return core_->expects_continue(); }
 size_t HttpReader::body_bytes_announced() const { return core_->body_bytes_announced(); }
 HttpRequest HttpReader::TakeRequest(bool* keep_alive) { return core_->TakeRequest(keep_alive); }
 HttpResponse HttpReader::TakeResponse(bool* keep_alive) { return core_->TakeResponse(keep_alive); }
+int HttpReader::status() const { return core_->status(); }
+std::string HttpReader::TakeBodyPart() { return core_->TakeBodyPart(); }
 
 std::string EncodeRequest(const HttpRequest& request, std::string_view host) {
   CHECK(IsClean(request.method) && IsClean(request.target) && IsClean(host));

@@ -52,6 +52,10 @@ class HttpReader final {
   // behind a chunked body are dropped: nobody here may take them for the header's.
   HttpRequest TakeRequest(bool* keep_alive);
   HttpResponse TakeResponse(bool* keep_alive);
+  // For a response that is too large to hold: its status, and the bytes of its body that arrived
+  // since the last call. REQUIRES: has_header(), on the client side.
+  int status() const;
+  std::string TakeBodyPart();
 
  private:
   class Core;

@@ -241,6 +241,18 @@ absl::StatusOr<std::vector<StorageCounts>> GroupClient::Storage(Fiber& fiber, Mo
       [](ShardDirectory& directory, ShardId shard) { return directory.storage(shard); });
 }
 
+absl::StatusOr<std::vector<HostedGroup>> GroupClient::Hosted(Fiber& fiber, MonoTime deadline) {
+  using Groups = std::vector<HostedGroup>;
+  if (directory_.slot(environment_.shard).shard == nullptr) return NotUp(group_);
+  ASSIGN_OR_RETURN(const std::vector<Groups> shards,
+                   FromAllShards<Groups>(fiber, deadline, [](ShardDirectory& all, ShardId shard) {
+                     return all.slot(shard).shard->hosted().groups();
+                   }));
+  Groups groups;
+  for (const Groups& some : shards) groups.insert(groups.end(), some.begin(), some.end());
+  return groups;
+}
+
 absl::StatusOr<ShardCounts> GroupClient::Counts(Fiber& fiber, MonoTime deadline) {
   ASSIGN_OR_RETURN(
       const std::vector<ShardCounts> shards,

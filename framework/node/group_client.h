@@ -151,6 +151,8 @@ class GroupClient {
   virtual absl::StatusOr<std::vector<StorageCounts>> Storage(Fiber& fiber, MonoTime deadline);
   // Of all shards of this node, together.
   virtual absl::StatusOr<ShardCounts> Counts(Fiber& fiber, MonoTime deadline);
+  // The groups that this node has opened at run time, on all shards.
+  absl::StatusOr<std::vector<HostedGroup>> Hosted(Fiber& fiber, MonoTime deadline);
   // False at the deadline.
   virtual bool AwaitLeader(Fiber& fiber, MonoTime deadline);
   // See Replica.

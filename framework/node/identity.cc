@@ -9,6 +9,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/wire/frames.h"
 
@@ -34,7 +35,7 @@ absl::Status Compare(const Identity& found, const Identity& expected) {
         " on: start the node with the older program, or with an empty --data-dir if the other "
         "members hold the data"));
   }
-  if (found.cluster != expected.cluster) {
+  if (found.cluster != expected.cluster && !IsRestoredFrom(found.cluster, expected.cluster)) {
     return Differs("cluster", found.cluster.value(), expected.cluster.value(),
                    "check --initial-cluster and --initial-cluster-token, or choose another "
                    "--data-dir");
@@ -68,7 +69,18 @@ absl::Status Damaged() {
       "the file IDENTITY is damaged: restore it, or this node from its peers");
 }
 
+constexpr char kUnfinishedBody[] = "unfinished restore";
+constexpr uint64_t kRestoredBit = uint64_t{1} << 63;
+constexpr uint64_t kOriginBits = 0xffffffff;
+
+absl::Status UnfinishedRestore() {
+  return absl::FailedPreconditionError(
+      "a restore or --force-new-cluster did not finish in this data directory; run the same "
+      "command again");
+}
+
 absl::Status Parse(const std::string& body, Identity* identity) {
+  if (body == kUnfinishedBody) return UnfinishedRestore();
   const std::vector<std::string> words = absl::StrSplit(body, ' ');
   uint64_t cluster = 0;
   uint64_t node = 0;
@@ -117,6 +129,27 @@ absl::StatusOr<Identity> ReadIdentity(Fiber& fiber, runtime::Disk& disk,
 absl::Status CheckIdentityFiles(Fiber& fiber, runtime::Disk& disk, const std::string& directory) {
   return TwinFile(disk, PathOf(directory)).Check(fiber);
 }
+
+ClusterId RestoredCluster(ClusterId origin, std::string_view content) {
+  for (uint64_t seed = origin.value();; ++seed) {
+    const ClusterId id(kRestoredBit | (base::Checksum64(content, seed) & ~kOriginBits) |
+                       (origin.value() & kOriginBits));
+    if (id != origin) return id;
+  }
+}
+
+bool IsRestoredFrom(ClusterId restored, ClusterId origin) {
+  return restored != origin && (restored.value() & kRestoredBit) != 0 &&
+         ((restored.value() ^ origin.value()) & kOriginBits) == 0;
+}
+
+absl::Status ReplaceIdentity(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                             const std::optional<Identity>& identity) {
+  return TwinFile(disk, PathOf(directory))
+      .Write(fiber, identity ? BodyFor(*identity) : kUnfinishedBody);
+}
+
+bool IsUnfinishedRestore(const absl::Status& status) { return status == UnfinishedRestore(); }
 
 absl::StatusOr<bool> IsClaimed(Fiber& fiber, runtime::Disk& disk, const std::string& directory) {
   return disk.Exists(fiber, PathOf(directory));

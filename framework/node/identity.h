@@ -4,7 +4,9 @@
 #define LOCKSTEP_FRAMEWORK_NODE_IDENTITY_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -69,6 +71,19 @@ absl::Status CheckIdentityFiles(Fiber& fiber, runtime::Disk& disk, const std::st
 // shards, or has a newer or a too old format; the message says which and what to do. Suspends.
 absl::StatusOr<Identity> ClaimDirectory(Fiber& fiber, runtime::Disk& disk,
                                         const std::string& directory, const Identity& wanted);
+
+// The id of a cluster that is restored from `content`. It differs from `origin`, so the two
+// clusters refuse each other's members, but keeps its lower 32 bits. ClaimDirectory accepts such a
+// directory for a node that is configured with `origin`.
+ClusterId RestoredCluster(ClusterId origin, std::string_view content);
+bool IsRestoredFrom(ClusterId restored, ClusterId origin);
+
+// Replaces the identity of `directory`, which exists. Without an identity it marks a restore in
+// progress: until the next call, reading or claiming the directory fails with a status for which
+// IsUnfinishedRestore is true. Durable on return. Suspends.
+absl::Status ReplaceIdentity(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                             const std::optional<Identity>& identity);
+bool IsUnfinishedRestore(const absl::Status& status);
 
 // Whether somebody has claimed it. Suspends.
 absl::StatusOr<bool> IsClaimed(Fiber& fiber, runtime::Disk& disk, const std::string& directory);

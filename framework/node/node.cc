@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_change.h"
+#include "framework/node/backup_service.h"
 #include "framework/node/client_port.h"
 #include "framework/node/hosted_groups.h"
 #include "framework/node/identity.h"
@@ -50,6 +51,7 @@ class NodeShard final {
 
   absl::Status Open(Fiber& fiber) {
     ASSIGN_OR_RETURN(groups_, GroupsOf(options_));
+    AddBackupService(options_, directory_, groups_.front());
     const std::string directory = ShardPath(environment_.shard);
     ASSIGN_OR_RETURN(identity_, Claim(fiber, directory));
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
@@ -173,16 +175,6 @@ class NodeShard final {
                     shards_,
                     drawn,
                     InitialMembers(options_.members, options_.names)};
-    absl::StatusOr<Identity> claimed = ClaimDirectory(fiber, environment_.disk, directory, wanted);
-    if (!absl::IsFailedPrecondition(claimed.status())) return claimed;
-    // A restored or recovered cluster has a new id, which the program cannot know. Shard 0 decides,
-    // so that a directory with shards of two clusters is still refused.
-    const auto first = ReadIdentity(fiber, environment_.disk, ShardPath(ShardId(0)));
-    if (!first.ok() || first->cluster == wanted.cluster) return claimed;
-    environment_.trace.Emit(
-        runtime::TraceLevel::kWarning, "node.cluster_from_directory",
-        {{"configured", wanted.cluster.value()}, {"found", first->cluster.value()}});
-    wanted.cluster = first->cluster;
     return ClaimDirectory(fiber, environment_.disk, directory, wanted);
   }
 

@@ -5,6 +5,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "framework/members/peer_address.h"
+#include "framework/node/identity.h"
 #include "framework/node/mutants.h"
 #include "framework/node/outdated.h"
 
@@ -86,6 +87,13 @@ bool NodeMembers::HasOtherDirectory(NodeId node, uint64_t directory) const {
 }
 
 NodeMembers::Verdict NodeMembers::Admit(const wire::Hello& hello) const {
+  // Members that --force-new-cluster removed must stop, or they could form a quorum of their own.
+  if (IsRestoredFrom(self_.cluster, hello.cluster) && IsGone(hello.node)) {
+    return {HelloRefusal::kRemoved,
+            absl::StrCat("node ", absl::Hex(hello.node.value()),
+                         " was removed when this cluster was recovered"),
+            {}};
+  }
   if (hello.cluster != self_.cluster) {
     return {HelloRefusal::kOtherCluster,
             absl::StrCat("the peer belongs to cluster ", absl::Hex(hello.cluster.value()),

@@ -19,6 +19,7 @@
 #include "framework/edge/tls_context.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/machine/state_machine.h"
+#include "framework/node/backup_options.h"
 #include "framework/node/group_client.h"
 #include "framework/node/group_host.h"
 #include "framework/node/process_figures.h"
@@ -167,6 +168,7 @@ struct NodeOptions final {
   // The limit on connections of all client ports together (edge::ConnectionLimit). It replaces each
   // port's own `connections_max`. 0: only those apply.
   size_t client_connections_max = 0;
+  BackupOptions backup{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

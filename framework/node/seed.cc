@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
@@ -20,6 +21,7 @@ namespace {
 // Where the log begins. Not at 0: who joins later must be sent the state.
 constexpr raft::Index kSeedIndex(1);
 constexpr raft::Term kSeedTerm(1);
+constexpr Duration kSeedFailurePause = Milliseconds(100);
 
 raft::SnapshotMeta MetaOf(const Identity& identity) {
   raft::SnapshotMeta meta;
@@ -36,7 +38,7 @@ absl::Status CompleteState(Fiber& fiber, const raft::SnapshotMeta& meta, GroupId
   std::unique_ptr<machine::StoreTransaction> last = rows->Begin();
   last->Put(machine::Column::kSystem, kAgreedKey, EncodeVersion(wire::kProtocolVersion));
   last->Put(machine::Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(meta));
-  RETURN_IF_ERROR(rows->Commit(fiber, std::move(last)));
+  RETURN_IF_ERROR(CommitWaiting(fiber, *rows, std::move(last)));
   return store.Flush(fiber);
 }
 
@@ -46,35 +48,66 @@ class WaitingClient final : public LogClient {
   fiber::Event durable;
 };
 
-absl::Status BeginLog(Fiber& fiber, runtime::Environment& environment, const Identity& identity,
-                      const std::string& directory, GroupId group, const raft::SnapshotMeta& meta) {
+absl::Status AppendAndWait(Fiber& fiber, Log& log, GroupId group, raft::Persist persist,
+                           const absl::Status& failure) {
+  WaitingClient client;
+  log.Register(group, client);
+  const absl::Cleanup unregister = [&] { log.Unregister(group); };
+  log.Append(group, std::move(persist));
+  while (!client.durable.Wait(fiber, fiber.now() + kSeedFailurePause)) {
+    RETURN_IF_ERROR(failure);
+    if (log.out_of_space()) return absl::ResourceExhaustedError("the disk of the log is full");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CommitWaiting(Fiber& fiber, machine::GroupStore& store,
+                           std::unique_ptr<machine::StoreTransaction> transaction) {
+  for (;; fiber.SleepFor(Milliseconds(2))) {
+    absl::Status status = store.Commit(fiber, std::move(transaction));
+    if (!absl::IsResourceExhausted(status)) return status;
+  }
+}
+
+absl::Status SeedLog(Fiber& fiber, runtime::Environment& environment, const std::string& directory,
+                     ClusterId cluster, const std::vector<GroupSeed>& groups) {
   LogOptions options;
-  options.cluster = identity.cluster;
+  options.cluster = cluster;
   options.directory = absl::StrCat(directory, "/log");
   std::map<GroupId, RecoveredGroup> found;
   ASSIGN_OR_RETURN(const std::unique_ptr<Log> log, Log::Open(fiber, environment, options, &found));
   if (!found.empty()) return absl::FailedPreconditionError("there is a log already");
-  WaitingClient client;
-  log->Register(group, client);
-  raft::Persist begin;
-  begin.id = raft::WriteId(1);
-  begin.snapshot = meta;
-  begin.hard_state = raft::HardState{meta.term, NodeId(0), meta.index};
-  log->Append(group, std::move(begin));
   absl::Status failure;
-  {
-    fiber::Scope writing(environment.scheduler);
-    writing.Spawn("seed.log", [&](Fiber& writer) {
-      failure = log->Run(writer);
-      client.durable.Set();
-    });
-    client.durable.Wait(fiber);
+  fiber::Scope writing(environment.scheduler);
+  writing.Spawn("seed.log", [&](Fiber& writer) { failure = log->Run(writer); });
+  for (const GroupSeed& seed : groups) {
+    raft::HardState state{seed.applied.term, NodeId(0), seed.applied.index};
+    auto next = seed.entries.begin();
+    for (uint64_t write = 1; write == 1 || next != seed.entries.end(); ++write) {
+      raft::Persist persist;
+      persist.id = raft::WriteId(write);
+      if (write == 1) persist.snapshot = seed.applied;
+      for (size_t bytes = 0; next != seed.entries.end() && bytes < options.batch_bytes_max;
+           ++next) {
+        bytes += next->bytes();
+        persist.entries.push_back(*next);
+        state = {next->term, NodeId(0), next->index};
+      }
+      persist.hard_state = state;
+      RETURN_IF_ERROR(AppendAndWait(fiber, *log, seed.group, std::move(persist), failure));
+    }
   }
-  log->Unregister(group);
-  return failure;
+  return absl::OkStatus();
 }
 
-}  // namespace
+absl::StatusOr<GroupSeed> SeedState(Fiber& fiber, const Identity& identity, GroupId group,
+                                    machine::OrderedStore& store) {
+  const raft::SnapshotMeta meta = MetaOf(identity);
+  RETURN_IF_ERROR(CompleteState(fiber, meta, group, store));
+  return GroupSeed{group, meta};
+}
 
 ClusterId SeededCluster(ClusterId cluster, std::string_view content) {
   // (0 is no cluster.)
@@ -84,10 +117,9 @@ ClusterId SeededCluster(ClusterId cluster, std::string_view content) {
 absl::Status SeedGroup(Fiber& fiber, runtime::Environment& environment,
                        const std::string& directory, const Identity& identity, GroupId group,
                        machine::OrderedStore& store) {
-  const raft::SnapshotMeta meta = MetaOf(identity);
-  RETURN_IF_ERROR(CompleteState(fiber, meta, group, store));
+  ASSIGN_OR_RETURN(const GroupSeed seed, SeedState(fiber, identity, group, store));
   RETURN_IF_ERROR(ClaimDirectory(fiber, environment.disk, directory, identity).status());
-  RETURN_IF_ERROR(BeginLog(fiber, environment, identity, directory, group, meta));
+  RETURN_IF_ERROR(SeedLog(fiber, environment, directory, identity.cluster, {seed}));
   // What older programs do not read is in the state from the beginning.
   TwinFile file(environment.disk, absl::StrCat(directory, "/", kIdentityName));
   return RaiseFormat(fiber, file, FormatOf(wire::kProtocolVersion));

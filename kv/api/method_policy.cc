@@ -79,6 +79,10 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Query", {kRootNow, kRawBytes}},
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
+    {"/lockstep.Group/Backup", {kRootNow, kAudited}},
+
+    // The state machine wants root, or write permission on all keys.
+    {"/lockstep.kv.Revisions/Advance", {kUser, kWrites}},
 
     // The catalog's size is bounded, and it is where a quota is raised.
     {"/lockstep.admin.v1.Admin/Init", {kRootNow, kWrites}},

@@ -95,7 +95,9 @@ SERVICES = {
         "Query": Row(PERMITTED, READS, b"\x12"),
         "Agree": Row(PERMITTED, WRITES, b"5"),
         "ChangeMembers": Row(PERMITTED, WRITES, b"x"),
+        "Backup": Row(PERMITTED, EXPORTS, b""),
     },
+    "lockstep.kv.Revisions": {"Advance": Row(PERMITTED, WRITES, b"\x08\x01")},
     "lockstep.admin.v1.Admin": {
         "Init": Row(PERMITTED, WRITES, {}),
         "CreateKeyspace": Row(PERMITTED, WRITES, {"name": "events"}),

@@ -24,6 +24,7 @@ endfunction()
 # One line for each parser of ours.
 lockstep_fuzz(tape DEPS lockstep_sim)
 lockstep_fuzz(log DEPS lockstep_log)
+lockstep_fuzz(backup DEPS lockstep_node)
 lockstep_fuzz(peer_frames DEPS lockstep_wire)
 lockstep_fuzz(share_frames DEPS lockstep_docs_share)
 lockstep_fuzz(http_request DEPS lockstep_edge)

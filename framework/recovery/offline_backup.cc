@@ -1,0 +1,193 @@
+#include "framework/recovery/offline_backup.h"
+
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
+#include "framework/log/log_recovery.h"
+#include "framework/members/keys.h"
+#include "framework/node/group_records.h"
+#include "framework/node/online_backup.h"
+#include "framework/raft/configuration.h"
+#include "framework/recovery/log_tail.h"
+#include "framework/replica/row_segments.h"
+#include "framework/replica/snapshot_store.h"
+#include "framework/wire/codec.h"
+
+namespace lockstep::replica {
+namespace {
+
+// Returns null if the member stopped before it created the store.
+absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenStoppedStore(
+    Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
+    const std::string& shard_path) {
+  if (!options.store_reader.open) return options.open_store(fiber, environment, shard_path);
+  const std::string path = PathIn(shard_path, options.store_name);
+  ASSIGN_OR_RETURN(const bool exists, environment.disk.Exists(fiber, path));
+  if (!exists) return nullptr;
+  return options.store_reader.open(fiber, environment, path);
+}
+
+absl::StatusOr<RecoveredLog> ReadStoppedLog(Fiber& fiber, runtime::Disk& disk,
+                                            const LogIdentity& identity) {
+  const std::string path = PathIn(ShardPath(identity.shard), "log");
+  absl::StatusOr<RecoveredLog> log = ExamineLog(fiber, disk, path, identity);
+  if (!absl::IsDataLoss(log.status())) return log;
+  return absl::DataLossError(absl::StrCat(
+      log.status().message(),
+      "; use another member or a backup. To keep what precedes the corruption, start this member "
+      "once without --force-new-cluster, which cuts the log there, and try again"));
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<StoppedMember>> StoppedMember::Open(
+    Fiber& fiber, runtime::Environment& environment, const NodeOptions& options) {
+  ASSIGN_OR_RETURN(const Identity identity,
+                   ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0))));
+  std::unique_ptr<StoppedMember> member(new StoppedMember(environment));
+  BackupManifest& manifest = member->manifest_;
+  manifest.id = environment.random.Draw("backup.id");
+  manifest.service = options.backup.service;
+  manifest.cluster = identity.cluster;
+  manifest.node = identity.node;
+  manifest.shards = identity.shard_count;
+  manifest.created = environment.clock.Wall();
+  manifest.is_offline = true;
+  manifest.members = InitialList(identity.initial);
+  for (uint32_t shard = 0; shard < identity.shard_count; ++shard) {
+    RETURN_IF_ERROR(member->OpenShard(fiber, options, ShardId(shard)));
+  }
+  const std::vector<Member>& members = manifest.members.members;
+  member->is_alone_ &= members.size() == 1 && members.front().id == identity.node;
+  return member;
+}
+
+absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, ShardId shard) {
+  runtime::Disk& disk = environment_.disk;
+  const std::string path = ShardPath(shard);
+  ASSIGN_OR_RETURN(const Identity identity, ReadIdentity(fiber, disk, path));
+  if (identity.format_version > FormatOf(options.protocol_version_max) ||
+      identity.format_version < Identity::kFormatVersionMin) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory has format version ", identity.format_version,
+                     ", which this program cannot read; use the program that wrote it"));
+  }
+  ASSIGN_OR_RETURN(RecoveredLog log,
+                   ReadStoppedLog(fiber, disk, {manifest_.cluster, manifest_.node, shard}));
+  ASSIGN_OR_RETURN(stores_.emplace_back(), OpenStoppedStore(fiber, environment_, options, path));
+  GroupRecords records(disk, path);
+  RETURN_IF_ERROR(records.Load(fiber));
+  std::map<GroupId, std::optional<HostedGroup>> found;
+  // If the log files are lost, only the store has the first group.
+  if (options.group.value() % manifest_.shards == shard.value()) found[options.group];
+  for (const auto& [id, recovered] : log.groups) found[id];
+  for (const HostedGroup& one : records.groups()) found[one.group] = one;
+  for (const auto& [id, hosted] : found) {
+    Group& group = groups_[id];
+    group.shard_path = path;
+    RETURN_IF_ERROR(OpenGroup(fiber, id, stores_.back().get(), std::move(log.groups[id]), group));
+    if (group.applied.index == raft::Index(0)) {
+      if (!hosted && group.entries.empty()) continue;
+      std::vector<NodeId>& voters = group.applied.configuration.voters;
+      for (const Member& member : identity.initial) voters.push_back(member.id);
+      if (hosted) voters = hosted->voters;
+    }
+    manifest_.groups.push_back({id, hosted});
+    if (!hosted) RETURN_IF_ERROR(ReadMembers(fiber, identity, id, group));
+    is_alone_ &= raft::Members(group.applied.configuration).size() == 1;
+    for (const raft::Entry& entry : group.entries) {
+      is_alone_ &= entry.kind != raft::EntryKind::kConfiguration;
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status StoppedMember::OpenGroup(Fiber& fiber, GroupId id, machine::OrderedStore* store,
+                                      RecoveredGroup log, Group& group) {
+  if (store != nullptr) {
+    ASSIGN_OR_RETURN(group.rows, OpenGroupRows(fiber, *store, id));
+    ASSIGN_OR_RETURN(group.applied, ReadApplied(fiber, *group.rows));
+  }
+  group.is_staged = group.applied.index < log.snapshot.index;
+  // Rows without an applied index are the remains of an interrupted snapshot installation.
+  if (group.is_staged || group.applied.index == raft::Index(0)) group.rows.reset();
+  if (group.is_staged) group.applied = log.snapshot;
+  const size_t applied = group.applied.index - log.snapshot.index;
+  // A repaired log may end before the state, or have entries that a later leader replaced.
+  if (applied > log.entries.size()) return absl::OkStatus();
+  if (applied > 0 && log.entries[applied - 1].term != group.applied.term) return absl::OkStatus();
+  group.entries.assign(log.entries.begin() + static_cast<ptrdiff_t>(applied), log.entries.end());
+  return absl::OkStatus();
+}
+
+absl::Status StoppedMember::VisitStagedRows(
+    Fiber& fiber, GroupId id, const Group& group,
+    const std::function<absl::Status(const BackupChunk&)>& visit) {
+  SnapshotStore snapshots(environment_.disk, PathIn(group.shard_path, "snapshots"));
+  const auto reader = snapshots.Read(fiber, id, group.applied.index);
+  if (absl::IsNotFound(reader.status())) {
+    return absl::DataLossError(absl::StrCat("this member has lost the state of group ", id.value(),
+                                            "; use another member or a backup"));
+  }
+  RETURN_IF_ERROR(reader.status());
+  RETURN_IF_ERROR((*reader)->ReadBegin(fiber).status());
+  for (;;) {
+    ASSIGN_OR_RETURN(std::optional<wire::SnapshotChunk> chunk, (*reader)->ReadChunk(fiber));
+    if (!chunk) return absl::OkStatus();
+    RETURN_IF_ERROR(visit({id, std::move(chunk->rows)}));
+  }
+}
+
+absl::Status StoppedMember::ReadMembers(Fiber& fiber, const Identity& identity, GroupId id,
+                                        const Group& group) {
+  constexpr machine::Column kSystem = machine::Column::kSystem;
+  std::optional<std::string> stored;
+  if (group.rows != nullptr) {
+    ASSIGN_OR_RETURN(stored, group.rows->Snapshot()->Get(fiber, kSystem, kMembersKey));
+  } else if (group.is_staged) {
+    RETURN_IF_ERROR(VisitStagedRows(fiber, id, group, [&](const BackupChunk& chunk) {
+      for (const wire::SnapshotRow& row : chunk.rows) {
+        if (machine::Column{row.column} == kSystem && row.key == kMembersKey) stored = row.value;
+      }
+      return absl::OkStatus();
+    }));
+  }
+  MemberList list = InitialList(identity.initial);
+  if (stored) {
+    ASSIGN_OR_RETURN(list, DecodeMemberList(*stored));
+  }
+  ApplyMemberChanges(group.entries, group.applied.configuration, list);
+  // Every group has a list, and only that of the first group changes.
+  if (list.version >= manifest_.members.version) manifest_.members = std::move(list);
+  return absl::OkStatus();
+}
+
+absl::Status StoppedMember::WriteBackup(Fiber& fiber, const BackupOutput& output) {
+  BackupWriter writer(output);
+  RETURN_IF_ERROR(writer.Begin(fiber, manifest_));
+  const auto add = [&](const BackupChunk& chunk) {
+    return writer.Add(fiber, EncodeBackupChunk(chunk));
+  };
+  for (const BackupGroup& one : manifest_.groups) {
+    const Group& group = groups_.at(one.id);
+    if (group.is_staged) RETURN_IF_ERROR(VisitStagedRows(fiber, one.id, group, add));
+    if (group.rows != nullptr) {
+      RETURN_IF_ERROR(ReadBackupRows(fiber, one.id, *group.rows->Snapshot(),
+                                     std::bind_front(&BackupWriter::Add, &writer)));
+    }
+    for (auto next = group.entries.begin(); next != group.entries.end();) {
+      BackupChunk chunk{one.id};
+      for (size_t bytes = 0; next != group.entries.end() && bytes < kBackupRecordBytes; ++next) {
+        bytes += next->bytes();
+        chunk.entries.push_back(WithoutMemberChange(*next));
+      }
+      RETURN_IF_ERROR(add(chunk));
+    }
+  }
+  return writer.Finish(fiber);
+}
+
+}  // namespace lockstep::replica

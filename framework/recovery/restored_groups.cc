@@ -1,0 +1,185 @@
+#include "framework/recovery/restored_groups.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/members/agreement.h"
+#include "framework/members/keys.h"
+#include "framework/recovery/log_tail.h"
+#include "framework/replica/row_segments.h"
+#include "framework/wire/codec.h"
+
+namespace lockstep::replica {
+namespace {
+
+using machine::Column;
+
+class RestoreContext final : public machine::ApplyContext {
+ public:
+  RestoreContext(machine::StoreTransaction& store, const raft::SnapshotMeta& entry)
+      : store_(store), entry_(entry) {}
+
+  machine::StoreTransaction& store() override { return store_; }
+  uint64_t index() const override { return entry_.index.value(); }
+  uint64_t term() const override { return entry_.term.value(); }
+  WallTime time() const override { return {entry_.timestamp_ns}; }
+  void Publish(std::string) override {}
+
+ private:
+  machine::StoreTransaction& store_;
+  const raft::SnapshotMeta& entry_;
+};
+
+absl::StatusOr<uint32_t> ReadAgreedVersion(Fiber& fiber, machine::GroupStore& rows,
+                                           const GroupSeed& seed) {
+  Agreement agreement;
+  RETURN_IF_ERROR(agreement.Load(fiber, *rows.Snapshot()));
+  uint32_t version = std::max(agreement.version(), seed.hosted ? wire::kHostedGroupsVersion : 0);
+  for (const raft::Entry& entry : seed.entries) {
+    if (entry.payload) version = std::max(version, VersionProposed(entry.payload).value_or(0));
+  }
+  return version;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, const Parts& parts) {
+  RestoredGroups restored(parts);
+  RETURN_IF_ERROR(restored.Load(fiber));
+  for (auto& [id, group] : restored.groups_) RETURN_IF_ERROR(restored.ApplyTail(fiber, group));
+  const auto& finish = parts.options.backup.finish_restore;
+  if (finish) RETURN_IF_ERROR(finish(fiber, restored));
+  std::vector<GroupSeed> seeds;
+  for (auto& [id, group] : restored.groups_) {
+    RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
+    seeds.push_back(std::move(group.seed));
+  }
+  return seeds;
+}
+
+absl::Status RestoredGroups::Add(Fiber& fiber, const BackupGroup& added) {
+  machine::OrderedStore& store = parts_.stores.Of(added.id);
+  Group& group = groups_[added.id];
+  group.seed.group = added.id;
+  group.seed.hosted = added.hosted;
+  group.rows = store.Group(added.id);
+  if (!added.hosted) return absl::OkStatus();
+  ASSIGN_OR_RETURN(HostedService service,
+                   parts_.options.describe_hosted(*added.hosted, parts_.environment));
+  group.machine = std::move(service.machine);
+  group.ids = std::move(service.ids);
+  if (!service.clock) return absl::OkStatus();
+  return RowSegments(added.id, store, *group.rows, CommitWaiting).Open(fiber);
+}
+
+absl::Status RestoredGroups::Load(Fiber& fiber) {
+  for (const BackupGroup& group : manifest().groups) RETURN_IF_ERROR(Add(fiber, group));
+  ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(parts_.options));
+  for (const GroupOptions& one : fixed) {
+    if (!one.make_machine) continue;
+    if (!Has(one.group)) RETURN_IF_ERROR(Add(fiber, {one.group, std::nullopt}));
+    groups_.at(one.group).machine = one.make_machine();
+  }
+  for (;;) {
+    ASSIGN_OR_RETURN(const std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
+    if (!chunk) return absl::OkStatus();
+    Group& group = groups_.at(chunk->group);
+    std::vector<raft::Entry>& tail = group.seed.entries;
+    tail.insert(tail.end(), chunk->entries.begin(), chunk->entries.end());
+    auto transaction = group.rows->Begin();
+    for (const wire::SnapshotRow& row : chunk->rows) {
+      const Column column{row.column};
+      const bool is_local = column == Column::kSystem && row.key == kSegmentsKey;
+      if (!is_local) transaction->Put(column, row.key, row.value);
+    }
+    RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
+  }
+}
+
+absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
+  GroupSeed& seed = group.seed;
+  ASSIGN_OR_RETURN(seed.agreed_version, ReadAgreedVersion(fiber, *group.rows, seed));
+  if (seed.agreed_version > parts_.options.protocol_version_max) {
+    return TooOldFor(seed.agreed_version, parts_.options.protocol_version_max);
+  }
+  ASSIGN_OR_RETURN(seed.applied, ReadApplied(fiber, *group.rows));
+  if (seed.applied.index == raft::Index(0)) {
+    // The new log must not start at 0, or a member that joins later would get no snapshot. Entry 1
+    // is always the first leader's no-op.
+    seed.applied.index = raft::Index(1);
+    seed.applied.term = raft::Term(1);
+    if (!seed.entries.empty()) {
+      if (seed.entries.front().payload) return absl::DataLossError("a log starts with a command");
+      seed.entries.erase(seed.entries.begin());
+    }
+  }
+  // The applier would clear rows that have no applied index.
+  RETURN_IF_ERROR(ReplaceMembers(fiber, group));
+  if (group.machine == nullptr) return absl::OkStatus();
+  RETURN_IF_ERROR(ApplyLogTail(fiber, parts_.environment, seed.group, *group.rows, *group.machine,
+                               std::exchange(seed.entries, {})));
+  ASSIGN_OR_RETURN(seed.applied, ReadApplied(fiber, *group.rows));
+  return absl::OkStatus();
+}
+
+absl::Status RestoredGroups::ReplaceMembers(Fiber& fiber, Group& group) {
+  GroupSeed& seed = group.seed;
+  raft::Configuration nodes;
+  for (const Member& member : parts_.members.members) nodes.voters.push_back(member.id);
+  seed.applied.configuration = group.ids.ReplicasAt(nodes);
+  auto transaction = group.rows->Begin();
+  transaction->Put(Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(seed.applied));
+  if (!seed.hosted)
+    transaction->Put(Column::kSystem, kMembersKey, EncodeMemberList(parts_.members));
+  // Only the tail needs the old members' sessions.
+  if (seed.entries.empty()) {
+    transaction->DeleteRange(Column::kSystem, "S", "T");
+    transaction->DeleteRange(Column::kSystem, "s", "t");
+  }
+  return CommitWaiting(fiber, *group.rows, std::move(transaction));
+}
+
+absl::StatusOr<std::string> RestoredGroups::Query(Fiber& fiber, GroupId group,
+                                                  std::string_view request) {
+  machine::StateMachine& machine = *groups_.at(group).machine;
+  const auto view = Rows(group).Snapshot();
+  RETURN_IF_ERROR(machine.Load(fiber, *view));
+  return machine.Query(fiber, request, *view);
+}
+
+absl::StatusOr<std::string> RestoredGroups::Apply(Fiber& fiber, GroupId group,
+                                                  std::string_view command) {
+  Group& target = groups_.at(group);
+  RETURN_IF_ERROR(target.machine->Load(fiber, *target.rows->Snapshot()));
+  target.seed.applied.index = target.seed.applied.index + 1;
+  auto transaction = target.rows->Begin();
+  RestoreContext context(*transaction, target.seed.applied);
+  ASSIGN_OR_RETURN(std::string result, target.machine->Apply(fiber, command, context));
+  RETURN_IF_ERROR(CommitWaiting(fiber, *target.rows, std::move(transaction)));
+  return result;
+}
+
+absl::Status RestoredGroups::SetHostedGroups(Fiber& fiber, const std::vector<HostedGroup>& hosted) {
+  for (const BackupGroup& one : manifest().groups) {
+    if (!one.hosted || !Has(one.id) ||
+        std::ranges::count(hosted, one.id, &HostedGroup::group) > 0) {
+      continue;
+    }
+    Report(absl::StrCat("group ", one.id.value(), " is dropped: the service does not list it"));
+    RETURN_IF_ERROR(Rows(one.id).Clear(fiber));
+    groups_.erase(one.id);
+  }
+  for (const HostedGroup& one : hosted) {
+    if (Has(one.group)) continue;
+    Report(
+        absl::StrCat("group ", one.group.value(), " is empty: the member had not opened it yet"));
+    RETURN_IF_ERROR(Add(fiber, {one.group, one}));
+    RETURN_IF_ERROR(ApplyTail(fiber, groups_.at(one.group)));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::replica
