@@ -194,6 +194,11 @@ replica::HostedGroup SystemGroup(std::vector<NodeId> founders) {
   return {kSystemGroup, std::move(founders), std::string(1, kSystemSpec)};
 }
 
+std::optional<ranges::Descriptor> DescriptorOf(const replica::HostedGroup& group) {
+  if (!group.spec.starts_with(kPartitionSpec)) return std::nullopt;
+  return ranges::DecodeDescriptor(std::string_view(group.spec).substr(1));
+}
+
 absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
                                                      runtime::Environment& environment) {
   if (group.spec.starts_with(kSystemSpec)) {
@@ -204,14 +209,12 @@ absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup&
   }
   if (group.spec.starts_with(kKeyspaceSpec))
     return replica::HostedService{std::make_unique<kv::KvMachine>()};
-  if (group.spec.starts_with(kPartitionSpec)) {
-    const auto first = ranges::DecodeDescriptor(std::string_view(group.spec).substr(1));
-    if (first && replica::ReplicaIds::AreValid(first->replicas)) {
-      return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),
-                                    .clock = kSystemGroup,
-                                    .quiesces = true,
-                                    .ids = replica::ReplicaIds(first->replicas)};
-    }
+  const auto first = DescriptorOf(group);
+  if (first && replica::ReplicaIds::AreValid(first->replicas)) {
+    return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),
+                                  .clock = kSystemGroup,
+                                  .quiesces = true,
+                                  .ids = replica::ReplicaIds(first->replicas)};
   }
   return absl::FailedPreconditionError(
       absl::StrCat("group ", group.group.value(),

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,8 @@ void AddPartition(GroupId group, const std::vector<NodeId>& voters,
                   const ranges::Descriptor& descriptor, SystemChange& change);
 
 replica::HostedGroup SystemGroup(std::vector<NodeId> founders);
+// Nothing if the group is not a partition.
+std::optional<ranges::Descriptor> DescriptorOf(const replica::HostedGroup& group);
 // For NodeOptions::describe_hosted.
 absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
                                                      runtime::Environment& environment);

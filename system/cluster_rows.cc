@@ -13,7 +13,6 @@ namespace lockstep::system {
 namespace {
 
 constexpr char kClusterPrefix[] = "_/cluster/";
-constexpr char kMembersVersionKey[] = "_/cluster/members-version";
 constexpr Duration kRowsLookPause = Milliseconds(500);
 constexpr Duration kRowsTimeout = Seconds(2);
 

@@ -13,6 +13,9 @@
 
 namespace lockstep::system {
 
+// The version of the member list that the rows about nodes copy.
+inline constexpr char kMembersVersionKey[] = "_/cluster/members-version";
+
 // Used on shard 0. Borrows what it is made of.
 class ClusterRows final {
  public:

@@ -5,6 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/replica.h"
+#include "system/clock_poll.h"
 #include "system/mutants.h"
 #include "system/system_rows.h"
 
@@ -14,14 +15,41 @@ namespace {
 constexpr char kBoundKey[] = "_/clock/bound";
 // How far the bound is ahead, and so how far stamps jump at an election.
 constexpr Duration kBoundAhead = Seconds(3);
-// While nobody asks, the bound still follows the clock. An election sets it back by so much at
-// most.
+// While nobody asks, the bound still follows the clock.
 constexpr Duration kIdleRaisePause = Seconds(30);
 constexpr Duration kRaiseTimeout = Seconds(2);
 constexpr Duration kRaiseRetryPause = Milliseconds(50);
 constexpr int64_t kPullDivisor = 10;
+// Clocks that differ by less than this agree.
+constexpr Duration kClockTolerance = Milliseconds(250);
+constexpr Duration kPollPause = Seconds(10);
 
 }  // namespace
+
+std::string RaiseBoundCommand(int64_t bound) {
+  return ChangeIfGreaterCommand({{{kBoundKey, SortableNumber(static_cast<uint64_t>(bound))}}});
+}
+
+bool StampClock::IsPollDue() const {
+  // A new leader has no bound yet, and removes any lag before its first stamp.
+  const int64_t tolerance = bound_ == 0 ? 0 : kClockTolerance.count();
+  return next_at_ >= poll_after_ && clock_.Wall().ns - next_ > tolerance;
+}
+
+absl::Status StampClock::JumpToWallTime(Fiber& fiber, replica::Replica& replica) {
+  const WallTime own = clock_.Wall();
+  const MonoTime asked = clock_.Monotonic();
+  const WallTime wanted{own.ns - kClockTolerance.count()};
+  WallTime reached{next_};
+  if (next_ < wanted.ns) {
+    ASSIGN_OR_RETURN(reached, PollClocks(fiber, replica, wanted));
+  }
+  Advance();
+  const bool is_confirmed = reached.ns >= wanted.ns;
+  next_ = std::max(next_, is_confirmed ? own.ns + (next_at_ - asked).count() : reached.ns);
+  if (!is_confirmed) poll_after_ = next_at_ + kPollPause;
+  return absl::OkStatus();
+}
 
 void StampClock::Advance() {
   const MonoTime now = clock_.Monotonic();
@@ -42,6 +70,7 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
   }
   if (next_ == 0 || !mutant::Enabled(mutant::kM444ClockResumesFromMemory)) next_ = first;
   next_at_ = clock_.Monotonic();
+  poll_after_ = next_at_;
   bound_ = 0;
   term_ = term;
   return true;
@@ -49,10 +78,10 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
 
 absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term) {
   Advance();
+  if (IsPollDue()) RETURN_IF_ERROR(JumpToWallTime(fiber, replica));
   const int64_t bound = next_ + kBoundAhead.count();
   // The command may reach a later leader, whose bound it must not lower.
-  const std::string command =
-      ChangeIfGreaterCommand({{{kBoundKey, SortableNumber(static_cast<uint64_t>(bound))}}});
+  const std::string command = RaiseBoundCommand(bound);
   RETURN_IF_ERROR(TookEffect(replica.Propose(fiber, command, fiber.now() + kRaiseTimeout,
                                              machine::Purpose::kUpkeep))
                       .status());

@@ -3,11 +3,13 @@
 //
 // Stamps come from memory and stay below a bound that is a row of the group. A new leader begins
 // above that bound. They advance with the leader's monotonic clock and are pulled towards its wall
-// clock by a tenth at most, so a wrong clock makes their time of day wrong and nothing else.
+// clock by a tenth at most, so a wrong clock makes their time of day wrong and nothing else. After
+// a stop of the cluster they jump forward, to a time that a majority of the voters' clocks confirm.
 #ifndef LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
 #define LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
 
 #include <cstdint>
+#include <string>
 
 #include "framework/fiber/sync.h"
 #include "framework/raft/types.h"
@@ -15,6 +17,9 @@
 #include "framework/runtime/clock.h"
 
 namespace lockstep::system {
+
+// A command of the system group. It never lowers the bound.
+std::string RaiseBoundCommand(int64_t bound);
 
 class StampClock final : public replica::LeaderOffice {
  public:
@@ -29,12 +34,16 @@ class StampClock final : public replica::LeaderOffice {
   absl::StatusOr<bool> Begin(Fiber& fiber, replica::Replica& replica, raft::Term term);
   absl::Status RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term);
   void Advance();
+  // Whether the stamps lag behind this node's wall clock, and the voters should be asked.
+  bool IsPollDue() const;
+  absl::Status JumpToWallTime(Fiber& fiber, replica::Replica& replica);
 
   runtime::Clock& clock_;
   raft::Term term_;      // for which the next three hold; 0: none
   int64_t next_ = 0;     // no stamp from here on was handed out
   MonoTime next_at_;     // when it was last advanced
   int64_t bound_ = 0;    // applied in this term; stamps stay below it
+  MonoTime poll_after_;  // limits the polls of a leader whose clock is ahead
   fiber::Event wanted_;  // a higher bound
   fiber::WaitQueue raised_;
 };

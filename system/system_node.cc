@@ -11,7 +11,9 @@
 #include "kv/state/kv_machine.h"
 #include "ranges/gateway.h"
 #include "system/admin_service.h"
+#include "system/backup.h"
 #include "system/catalog_follower.h"
+#include "system/clock_poll.h"
 #include "system/cluster_rows.h"
 #include "system/config.h"
 #include "system/departures.h"
@@ -68,6 +70,8 @@ class SystemNode final {
     fiber::Scope work(environment_.scheduler);
     work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
     work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
+    work.Spawn("system.clock",
+               [this](Fiber& own) { AnswerClockPolls(own, follower_.system(), environment_); });
     work.Spawn("system.departures", [this](Fiber& own) { ReleaseRemovedMembers(own, follower_); });
     work.Spawn("system.leaders", [this](Fiber& own) {
       GatherLeaders(own, follower_, setup_->system.gathers_leaders);
@@ -86,8 +90,17 @@ class SystemNode final {
     follower_.Follow(fiber, host);
   }
 
+  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) {
+    return system::PrepareBackup(fiber, follower_, gateway_.partitions(), deadline);
+  }
+
   void NoteBackup(const std::string& keyspace, uint64_t bytes) {
     rows_.NoteBackup(keyspace, bytes);
+    if (follower_.catalog().groups.empty()) return;
+    environment_.trace.Emit(
+        runtime::TraceLevel::kWarning, "snapshot.partial",
+        {{"keyspace", keyspace},
+         {"advice", "other keyspaces and partitions are left out; use lockstep backup create"}});
   }
 
   void WriteMetrics(Fiber& fiber, edge::MetricText& text) {
@@ -177,6 +190,10 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
       service->machine = make_kv();
     }
     return service;
+  };
+  ConfigureRestore(options);
+  options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
+    return setup->running.lock()->PrepareBackup(fiber, deadline);
   };
   options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
                                 runtime::Environment&) { setup->running.lock()->Run(fiber, host); };

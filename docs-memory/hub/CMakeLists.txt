@@ -13,6 +13,6 @@ lockstep_library(docs_hub
           hub_cors.cc hub_receipt.cc hub_lineage.cc ${openapi}
   HEADERS hub_audit.h hub_change.h hub_keys.h hub_machine.h hub_node.h hub_push.h hub_read.h hub_request.h hub_retention.h hub_schema.h hub_service.h mutants.h token.h
           api_context.h api_queries.h api_request.h api_scan.h hub_catalog.h hub_commit.h hub_cors.h hub_epoch.h hub_lineage.h hub_receipt.h openapi.h write_lanes.h
-  DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime lockstep_edge lockstep_metrics lockstep_node
+  DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime lockstep_edge lockstep_metrics lockstep_node lockstep_recovery
        lockstep_docs_bson lockstep_docs_query lockstep_docs_update lockstep_docs_aggregate lockstep_docs_store lockstep_docs_sync
   LIBS absl::algorithm_container absl::cleanup absl::status absl::statusor absl::strings)

@@ -7,7 +7,10 @@
 
 namespace lockstep::docs {
 
-// Sets make_machine and make_http.
+// BackupOptions::service of a hub.
+inline constexpr char kHubServiceName[] = "hub";
+
+// Sets make_machine, make_http and backup.
 void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service);
 
 }  // namespace lockstep::docs

@@ -27,8 +27,10 @@ class PartitionMachine final : public machine::StateMachine {
   absl::Status Load(Fiber& fiber, const machine::StoreView& view) override;
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override;
 
- private:
+  // Reads the descriptor, the locks and the unfinished votes. Suspends.
   absl::StatusOr<PartitionState> StateOf(Fiber& fiber, const machine::StoreView& view) const;
+
+ private:
   void TellFacts(uint32_t votes_max, internal::Facts& facts) const;
 
   const Descriptor first_;

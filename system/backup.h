@@ -1,0 +1,36 @@
+// What keyspaces, the catalog and partitions add to backup and restore.
+#ifndef LOCKSTEP_SYSTEM_BACKUP_H_
+#define LOCKSTEP_SYSTEM_BACKUP_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "framework/node/node_options.h"
+#include "kv/backup/revision_bump.h"
+#include "ranges/partitions.h"
+#include "system/catalog_follower.h"
+
+namespace lockstep::system {
+
+// BackupOptions::service of `lockstep serve`.
+inline constexpr char kServiceName[] = "kv";
+
+// All members of a new cluster must use the same.
+struct RestoreOptions final {
+  int64_t revision_bump = kv::kDefaultRevisionBump;  // of every etcd keyspace
+  // Drops the partitions' transactions after this stamp.
+  std::optional<ranges::Stamp> partitions_at{};
+};
+
+// Sets all that a restore needs to know about the service.
+void ConfigureRestore(replica::NodeOptions& options, const RestoreOptions& restore = {});
+
+// For BackupOptions::prepare. Waits until this node has opened all groups, and has all entries of
+// the partitions up to a new stamp. Returns that stamp, or 0 without partitions. Suspends.
+absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
+                                      ranges::Partitions& partitions, MonoTime deadline);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_SYSTEM_BACKUP_H_
