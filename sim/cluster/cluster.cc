@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/node/identity.h"
 #include "framework/node/join.h"
+#include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/simulated_store.h"
 
 namespace lockstep::sim {
@@ -159,6 +160,29 @@ void Cluster::Start() {
   operator_node_->Boot([this](Fiber& fiber, runtime::Environment& environment) {
     operator_->Run(fiber, environment);
   });
+}
+
+std::optional<checkers::Violation> Cluster::CheckRecovery() {
+  if (!HasDrills() || !world_.draws().Chance("drill.recovery", 0, kMillion / 4))
+    return std::nullopt;
+  if (!RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
+    return checkers::Violation{"liveness", "not converged after a drill: " + DescribeProgress(),
+                               "cluster"};
+  }
+  const std::vector<size_t> core = Core();
+  const size_t target = core.at(world_.draws().Range("drill.survivor", 0, 0, core.size() - 1, 0));
+  SimNode& survivor = *nodes_[target];
+  // A store in memory leaves nothing to recover from.
+  if (survivor.disk().Find("shard-0/db/CURRENT") == nullptr) return std::nullopt;
+  recovery_ = std::make_unique<RecoveryDrill>(survivor, *members_[target]->options);
+  absl::Status status = recovery_->Prepare(members_[target]->shared->directory);
+  if (operator_node_) operator_node_->Kill();
+  for (auto& member : members_) member->may_boot = false;
+  for (auto& node : nodes_) node->PowerLoss();
+  if (status.ok()) status = recovery_->Recover();
+  if (status.ok()) return std::nullopt;
+  return checkers::Violation{"recovery", status.ToString(),
+                             absl::StrCat("node ", survivor.id().value())};
 }
 
 void Cluster::CheckImage(SimNode& node) {

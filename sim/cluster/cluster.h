@@ -30,6 +30,8 @@
 
 namespace lockstep::sim {
 
+class RecoveryDrill;
+
 struct ClusterShape final {
   uint32_t nodes = 3;
   uint32_t spares = 0;  // machines that may be added; with them, members change
@@ -127,6 +129,10 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // recovering. REQUIRES and runs as CompareStates.
   std::optional<checkers::Violation> CheckLeadership();
 
+  // In some runs with drills: the cluster is recovered from one node (recovery_drill.h). Call it
+  // after CheckLeadership: it turns off all nodes. Runs the world.
+  std::optional<checkers::Violation> CheckRecovery();
+
   // What nodes hold is within their bounds.
   void CheckBounds();
 
@@ -150,6 +156,8 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // One attempt of a drill each. They return what went wrong, or nothing.
   std::string HandOver(const Leadership& before, uint64_t attempt);
   std::string FailOver(const Leadership& before, Drill drill);
+  // Whether the run has drills, and no disk that may be corrupt.
+  bool HasDrills();
   // Of the first group.
   std::optional<Leadership> NewestLeadership();
   std::optional<Leadership> AwaitLeadership(const Leadership& before, Duration limit);
@@ -230,6 +238,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::unique_ptr<MemberOperator> operator_;  // if members change
   std::unique_ptr<SimNode> operator_node_;
   std::unique_ptr<RollingUpgrade> upgrade_;  // if there is one
+  std::unique_ptr<RecoveryDrill> recovery_;  // kept because pending events refer to its node
   bool keeps_whole_logs_ = false;            // for stores that forget with their process
   bool clients_go_on_ = true;
   uint32_t clients_running_ = 0;

@@ -21,12 +21,15 @@ constexpr Duration kDrillLook = Milliseconds(10);
 
 }  // namespace
 
-std::optional<checkers::Violation> Cluster::CheckLeadership() {
+bool Cluster::HasDrills() {
   const FaultCounters& faults = world_.faults();
-  const bool is_intact = Core().size() == nodes_.size() && world_.rates().damage_every_ns == 0 &&
-                         faults.of(FaultClass::kMisdirectedRead) == 0 &&
-                         faults.of(FaultClass::kMisdirectedWrite) == 0;
-  if (world_.rates().drills == 0 || shape_.spares > 0 || shape_.nodes < 3 || !is_intact) {
+  return world_.rates().drills != 0 && world_.rates().damage_every_ns == 0 &&
+         faults.of(FaultClass::kMisdirectedRead) == 0 &&
+         faults.of(FaultClass::kMisdirectedWrite) == 0;
+}
+
+std::optional<checkers::Violation> Cluster::CheckLeadership() {
+  if (!HasDrills() || Core().size() != nodes_.size() || shape_.spares > 0 || shape_.nodes < 3) {
     return std::nullopt;
   }
   const auto drill = static_cast<Drill>(world_.draws().Range("drill.kind", 0, 0, 2, 0));

@@ -7,12 +7,11 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "framework/base/checksum.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_recovery.h"
-#include "framework/members/keys.h"
 #include "framework/node/identity.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/view_hash.h"
 
 namespace lockstep::sim {
 namespace {
@@ -22,21 +21,6 @@ constexpr Duration kReadLimit = Seconds(10);
 constexpr int kReadAttempts = 4;
 // What takes longer does not happen.
 constexpr Duration kLongUniverse = Seconds(1000);
-
-// The hash of everything a view holds, column by column.
-absl::StatusOr<uint64_t> HashView(Fiber& fiber, const machine::StoreView& view) {
-  uint64_t hash = 0;
-  for (size_t column = 0; column < machine::kColumnCount; ++column) {
-    auto it = view.NewIterator(static_cast<machine::Column>(column));
-    for (it->Seek(fiber, ""); it->Valid(); it->Next(fiber)) {
-      if (column == 0 && it->key() == replica::kSegmentsKey) continue;  // not replicated
-      hash = base::Checksum64(it->key(), hash + column);
-      hash = base::Checksum64(it->value(), hash);
-    }
-    if (!it->status().ok()) return it->status();
-  }
-  return hash;
-}
 
 // (Where there is one group, it has no name.)
 std::string Named(GroupId group) {

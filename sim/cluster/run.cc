@@ -228,6 +228,7 @@ class Run final : public RunControl {
         if (auto violation = cluster_.CheckLogs()) return violation;
         if (auto violation = FirstViolation()) return violation;
         if (auto violation = cluster_.CheckLeadership()) return violation;
+        if (auto violation = cluster_.CheckRecovery()) return violation;
         return cluster_.oracle().violation();
       }
       // Rot that nobody had read before. Whoever has it needs a moment to notice that it does.

@@ -1,0 +1,179 @@
+#include "sim/cluster/recovery_drill.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/online_backup.h"
+#include "framework/recovery/force_new_cluster.h"
+#include "framework/recovery/log_tail.h"
+#include "framework/recovery/restore.h"
+#include "sim/cluster/simulated_store.h"
+#include "sim/cluster/view_hash.h"
+
+namespace lockstep::sim {
+namespace {
+
+constexpr Duration kNodeWorkLimit = Seconds(120);
+constexpr Duration kRecoveredLeaderTimeout = Seconds(30);
+constexpr uint64_t kRecoveryCrashesMax = 3;
+// More than a recovery makes.
+constexpr uint64_t kRecoverySyncsPerShard = 40;
+
+}  // namespace
+
+absl::Status RunOnShard(SimNode& node, ShardId shard, const NodeWork& work) {
+  World& world = node.process().world();
+  runtime::Environment& environment = node.environment(shard);
+  std::optional<absl::Status> result;
+  fiber::Scope scope(environment.scheduler);
+  scope.Spawn("oracle.work", [&](Fiber& fiber) { result = work(fiber, environment); });
+  for (const VirtualTime end = world.now() + kNodeWorkLimit; !result && world.now() < end;) {
+    world.RunFor(Milliseconds(1));
+  }
+  return result.value_or(absl::DeadlineExceededError("it did not finish"));
+}
+
+std::optional<absl::Status> RunUntilCrash(SimNode& node, uint64_t crash_at, bool loses_power,
+                                          const NodeWork& work) {
+  World& world = node.process().world();
+  std::optional<absl::Status> result;
+  uint64_t syncs = 0;
+  node.disk().set_on_sync([&] {
+    if (++syncs == crash_at) loses_power ? node.PowerLoss() : node.Kill();
+  });
+  node.Boot([&](Fiber& fiber, runtime::Environment& environment) {
+    if (environment.shard == ShardId(0)) result = work(fiber, environment);
+  });
+  const VirtualTime end = world.now() + kNodeWorkLimit;
+  while (node.state() != SimNode::State::kOff && world.now() < end && world.Step()) {
+  }
+  node.Kill();
+  node.disk().set_on_sync(nullptr);
+  if (crash_at != 0 && syncs >= crash_at) return std::nullopt;
+  return result.value_or(absl::DeadlineExceededError("it did not finish"));
+}
+
+absl::StatusOr<replica::BackupReader> OpenBackupBytes(Fiber& fiber, const std::string& bytes) {
+  return replica::BackupReader::Open(fiber, [rest = std::string_view(bytes)](Fiber&) mutable {
+    return std::string(std::exchange(rest, {}));
+  });
+}
+
+RecoveryDrill::RecoveryDrill(SimNode& survivor, replica::NodeOptions options)
+    : survivor_(survivor),
+      world_(survivor.process().world()),
+      options_(std::move(options)),
+      network_(world_),
+      node_(world_, network_, {survivor.id(), survivor.name(), survivor.shard_count()}) {
+  options_.observer = nullptr;
+  options_.open_store = OpenSimulatedRocks(node_);
+  options_.store_reader = ReadSimulatedRocks(node_);
+  options_.members = {{node_.id(), options_.peer_advertise}};
+  options_.backup.finish_restore = [this, finish = options_.backup.finish_restore](
+                                       Fiber& fiber, replica::RestoredGroups& groups) {
+    RETURN_IF_ERROR(CompareStates(fiber, groups));
+    return finish ? finish(fiber, groups) : absl::OkStatus();
+  };
+}
+
+absl::Status RecoveryDrill::Prepare(replica::ShardDirectory& directory) {
+  const auto note_states = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+    replica::Shard* const shard = directory.slot(environment.shard).shard;
+    if (shard == nullptr) return absl::UnavailableError("a shard of the survivor is not up");
+    for (const GroupId id : shard->group_ids()) {
+      states_[id].applied = shard->group(id)->status().applied;
+      ASSIGN_OR_RETURN(states_[id].hash,
+                       HashView(fiber, *shard->group(id)->Snapshot(), machine::Column::kPrimary));
+    }
+    return absl::OkStatus();
+  };
+  for (uint32_t shard = 0; shard < survivor_.shard_count(); ++shard) {
+    RETURN_IF_ERROR(RunOnShard(survivor_, ShardId(shard), note_states));
+  }
+  if (!world_.draws().Chance("drill.backup", 0, kMillion / 2)) return absl::OkStatus();
+  return RunOnShard(survivor_, ShardId(0), [&](Fiber& fiber, runtime::Environment& environment) {
+    return replica::WriteOnlineBackup(fiber, environment, directory, options_,
+                                      [&](Fiber&, std::string_view bytes) {
+                                        backup_ += bytes;
+                                        return absl::OkStatus();
+                                      });
+  });
+}
+
+absl::Status RecoveryDrill::CompareStates(Fiber& fiber, replica::RestoredGroups& groups) {
+  for (const auto& [id, state] : states_) {
+    const std::string group = absl::StrCat("group ", id.value());
+    if (!groups.Has(id)) return absl::InternalError(group + " is missing");
+    ASSIGN_OR_RETURN(const raft::SnapshotMeta applied,
+                     replica::ReadApplied(fiber, groups.Rows(id)));
+    ASSIGN_OR_RETURN(const uint64_t hash,
+                     HashView(fiber, *groups.Rows(id).Snapshot(), machine::Column::kPrimary));
+    if (applied.index < state.applied) return absl::InternalError(group + " lost applied entries");
+    // Maintenance goes on without clients, so a group may be ahead.
+    if (applied.index == state.applied && hash != state.hash) {
+      return absl::InternalError(group + " has another state at the same index");
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status RecoveryDrill::Attempt(Fiber& fiber, runtime::Environment& environment) {
+  const replica::RecoveryReport ignore = [](const std::string&) {};
+  if (backup_.empty())
+    return replica::ForceNewCluster(fiber, environment, options_, ignore).status();
+  // An earlier attempt may have crashed after its last step.
+  if (replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0))).ok()) {
+    return environment.disk.SyncDirectory(fiber, replica::ShardPath(ShardId(0)));
+  }
+  ASSIGN_OR_RETURN(replica::BackupReader backup, OpenBackupBytes(fiber, backup_));
+  return replica::RestoreBackup(fiber, environment, options_, backup, ignore).status();
+}
+
+absl::Status RecoveryDrill::Recover() {
+  if (backup_.empty()) node_.disk().CopyContents(survivor_.disk());
+  Draws& draws = world_.draws();
+  const uint64_t syncs = kRecoverySyncsPerShard * node_.shard_count();
+  std::optional<absl::Status> result;
+  for (uint64_t attempt = 0; !result; ++attempt) {
+    const uint64_t crash_at =
+        attempt < kRecoveryCrashesMax ? draws.Range("drill.crash_at", attempt, 0, syncs, 0) : 0;
+    result = RunUntilCrash(node_, crash_at, draws.Chance("drill.power", attempt, kMillion / 2),
+                           std::bind_front(&RecoveryDrill::Attempt, this));
+  }
+  RETURN_IF_ERROR(*result);
+  node_.PowerLoss();
+  return CheckServes();
+}
+
+absl::Status RecoveryDrill::CheckServes() {
+  replica::NodeShared shared(node_.shard_count());
+  absl::Status ended;
+  node_.Boot([&](Fiber& fiber, runtime::Environment& environment) {
+    fiber::Event never;
+    ended.Update(replica::RunNode(fiber, environment, options_, shared, never));
+  });
+  const auto check = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+    replica::Shard* const& shard = shared.directory.slot(environment.shard).shard;
+    while (shard == nullptr) fiber.SleepFor(Milliseconds(10));
+    for (const auto& [id, state] : states_) {
+      if (shared.directory.ShardOf(id) != environment.shard) continue;
+      replica::Replica* const replica = shard->group(id);
+      if (replica == nullptr) return absl::InternalError("the new cluster lacks a group");
+      RETURN_IF_ERROR(replica->CatchUp(fiber, fiber.now() + kRecoveredLeaderTimeout));
+      if (replica->status().applied < state.applied) {
+        return absl::InternalError("the new cluster started without the recovered state");
+      }
+      RETURN_IF_ERROR(replica->machine().CheckInvariants(fiber, *replica->Snapshot()));
+    }
+    return absl::OkStatus();
+  };
+  absl::Status checked;
+  for (uint32_t shard = 0; shard < node_.shard_count() && checked.ok(); ++shard) {
+    checked = RunOnShard(node_, ShardId(shard), check);
+  }
+  node_.Kill();
+  return ended.ok() ? checked : ended;
+}
+
+}  // namespace lockstep::sim
