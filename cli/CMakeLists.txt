@@ -11,7 +11,8 @@ lockstep_library(arguments
 
 # The command as a library, so that tests can call its parts.
 lockstep_library(cli
-  SOURCES audit_command.cc cert_command.cc check_command.cc child_process.cc client.cc client_settings.cc command.cc
+  SOURCES backup_command.cc backup_create.cc backup_download.cc backup_restore.cc node_directory.cc restore_target.cc
+    audit_command.cc cert_command.cc check_command.cc child_process.cc client.cc client_settings.cc command.cc
     command_loop.cc completion.cc config_file.cc discovery.cc docs_command.cc docs_edit.cc docs_history.cc docs_hub.cc
     docs_import.cc docs_readers.cc docs_serve.cc docs_sync.cc docs_token.cc docs_writers.cc etcd_fence.cc etcd_flags.cc
     import_command.cc inspect_command.cc kv_command.cc kv_flags.cc kv_print.cc kv_requests.cc lease_copy.cc
@@ -21,7 +22,7 @@ lockstep_library(cli
     token_keys.cc txn_text.cc upgrade_command.cc version_command.cc write_batch.cc
     service_manager.cc docs_expiry.cc docs_queries.cc docs_mcp.cc docs_memory.cc
   HEADERS audit_command.h child_process.h client.h client_settings.h command.h command_loop.h completion.h
-    config_file.h etcd_fence.h
+    config_file.h etcd_fence.h backup_command.h backup_download.h node_directory.h restore_target.h
     discovery.h docs_command.h docs_hub.h etcd_flags.h kv_flags.h kv_print.h kv_requests.h lease_copy.h live_copy.h
     log_outputs.h log_place.h
     open_ports.h password.h plain_text.h printed_text.h memory_limit.h process_figures.h self_signed.h serve.h serve_flags.h serve_identity.h serve_join.h
@@ -29,7 +30,7 @@ lockstep_library(cli
     write_batch.h docs_expiry.h docs_queries.h docs_memory.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node
        lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_gateway lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync
-       lockstep_system lockstep_docs_hub lockstep_docs_blocking lockstep_docs_command lockstep_docs_mcp
+       lockstep_recovery lockstep_system lockstep_system_proto lockstep_docs_hub lockstep_docs_blocking lockstep_docs_command lockstep_docs_mcp
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json yaml-cpp)
 
 # What DNS servers answer (discovery.cc).

@@ -83,6 +83,7 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));
   Add(AddSnapshot(*app_));
+  Add(AddBackup(*app_));
   Add({AddImport(*app_), AddAuditLog(*app_)});
   if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));

@@ -306,16 +306,19 @@ absl::StatusOr<std::unique_ptr<edge::GrpcClientStream>> Client::OpenStream(
   return endpoint.channel->OpenStream(fiber, {method.data(), method.size()}, options);
 }
 
-absl::StatusOr<std::string> Client::GetPage(Fiber& fiber, size_t at, const std::string& path) {
+absl::StatusOr<Client::HttpRoute> Client::RouteOfHttp(Fiber& fiber, size_t at) {
   const edge::TlsDevices devices = loop_.devices();
-  const std::string address = AddressOf(names_.at(at));
-  std::unique_ptr<edge::TlsNetwork> tls;
-  if (WantsTls(names_[at], options_)) {
-    ASSIGN_OR_RETURN(tls,
-                     edge::TlsNetwork::Open(fiber, devices, TlsOptionsOf(options_, "http/1.1")));
-  }
-  runtime::Network& network = tls == nullptr ? devices.network : *tls;
-  edge::HttpClient http(network, address);
+  HttpRoute route{nullptr, &devices.network, AddressOf(names_.at(at))};
+  if (!WantsTls(names_[at], options_)) return route;
+  ASSIGN_OR_RETURN(route.tls,
+                   edge::TlsNetwork::Open(fiber, devices, TlsOptionsOf(options_, "http/1.1")));
+  route.network = route.tls.get();
+  return route;
+}
+
+absl::StatusOr<std::string> Client::GetPage(Fiber& fiber, size_t at, const std::string& path) {
+  ASSIGN_OR_RETURN(const HttpRoute route, RouteOfHttp(fiber, at));
+  edge::HttpClient http(*route.network, route.address);
   edge::HttpRequest request;
   request.target = path;
   ASSIGN_OR_RETURN(edge::HttpResponse response,

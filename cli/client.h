@@ -122,6 +122,14 @@ class Client final {
                                                                      std::string_view method,
                                                                      const edge::Metadata& metadata,
                                                                      MonoTime deadline);
+  // How an endpoint is dialed for HTTP/1.1.
+  struct HttpRoute final {
+    std::unique_ptr<edge::TlsNetwork> tls;
+    runtime::Network* network = nullptr;  // `tls`, or the loop's
+    runtime::Address address;
+  };
+  // Suspends.
+  absl::StatusOr<HttpRoute> RouteOfHttp(Fiber& fiber, size_t endpoint);
   // GET over HTTP/1.1, from the same port. Anything but 200 is an error. Suspends.
   absl::StatusOr<std::string> GetPage(Fiber& fiber, size_t endpoint, const std::string& path);
   // The next call to this endpoint logs in again.

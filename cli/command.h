@@ -41,6 +41,7 @@ Command AddSim(CLI::App& root);
 Command AddCheck(CLI::App& root);
 std::vector<Command> AddCert(CLI::App& root);
 std::vector<Command> AddSnapshot(CLI::App& root);
+std::vector<Command> AddBackup(CLI::App& root);
 Command AddImport(CLI::App& root);
 std::vector<Command> AddDocs(CLI::App& root);
 

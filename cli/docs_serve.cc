@@ -76,6 +76,7 @@ absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
     ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
     service.cors_origins = std::move(access.origins);
   }
+  plan.service = docs::kHubServiceName;
   plan.configure = [service](replica::NodeOptions& options) {
     docs::ConfigureHub(options, service);
     if (options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};

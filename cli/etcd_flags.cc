@@ -46,7 +46,7 @@ constexpr absl::string_view kSwitches =
     "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist "
     "experimental-memory-mlock "
     "experimental-peer-skip-client-san-verification experimental-stop-grpc-service-on-defrag "
-    "experimental-txn-mode-write-with-shared-buffer force force-new-cluster "
+    "experimental-txn-mode-write-with-shared-buffer force "
     "initial-election-tick-advance max-result-buffer max-retry-attempts "
     "memory-mlock next-cluster-version-compatible peer-election-timeout "
     "peer-heartbeat-interval peer-skip-client-san-verification pre-vote retry-interval "
@@ -83,10 +83,6 @@ std::string BrokenPromise(const std::string& name, const std::string& value,
   if (name == "discovery" || name == "discovery-srv" || name == "discovery-endpoints" ||
       name == "discovery-token") {
     return "nobody would be discovered: name the members in --initial-cluster";
-  }
-  if (name == "force-new-cluster" && ParseGoBool(value) == true) {
-    return "this member would not become a cluster of its own: bring a majority back, or copy its "
-           "keys into a new cluster";
   }
   if (name == "proxy" && ParseGoBool(value) != false) {
     return "this would be a member of its own: leave it out, or use etcd's grpc-proxy";

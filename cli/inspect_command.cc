@@ -185,11 +185,7 @@ std::string AsText(const Shard& shard) {
 absl::StatusOr<std::vector<Shard>> InspectAll(const std::string& directory) {
   ASSIGN_OR_RETURN(const std::vector<uint32_t> numbers, ShardsIn(directory));
   // Held so that no node starts meanwhile.
-  std::unique_ptr<disk::DataDirectory> held;
-  std::error_code error;
-  if (std::filesystem::exists(absl::StrCat(directory, "/LOCK"), error)) {
-    ASSIGN_OR_RETURN(held, disk::DataDirectory::LockBlocking(directory));
-  }
+  ASSIGN_OR_RETURN(const auto held, disk::DataDirectory::LockForReadingBlocking(directory));
   RETURN_IF_ERROR(CheckLogsBlocking(directory, numbers.back() + 1));
   InPlace offload;
   ASSIGN_OR_RETURN(const auto disk, disk::PosixDisk::OpenBlocking(offload, directory, "none"));

@@ -13,11 +13,12 @@
 #include "cli/etcd_fence.h"
 #include "cli/log_outputs.h"
 #include "cli/log_place.h"
+#include "cli/node_directory.h"
 #include "cli/process_figures.h"
+#include "cli/restore_target.h"
 #include "cli/self_signed.h"
 #include "cli/serve_identity.h"
 #include "cli/service_manager.h"
-#include "cli/snapshot_restore.h"
 #include "cli/tls_files.h"
 #include "cli/token_keys.h"
 #include "disk/data_directory.h"
@@ -28,8 +29,7 @@
 #include "framework/node/identity.h"
 #include "framework/node/node.h"
 #include "framework/node/node_members.h"
-#include "framework/store/real_env.h"
-#include "framework/store/rocks_store.h"
+#include "framework/recovery/force_new_cluster.h"
 #include "kv/kv_node.h"
 #include "net/connection_capacity.h"
 #include "net/environment.h"
@@ -108,38 +108,6 @@ net::NodeOptions RuntimeOptions(const ServePlan& plan, const net::JsonTrace::Opt
   return options;
 }
 
-// For stores that nobody has open.
-replica::StoreReader ReaderOfStores(const disk::DataDirectory& held) {
-  const auto options_for =
-      [&held](const std::string& path) -> absl::StatusOr<store::RocksStoreOptions> {
-    ASSIGN_OR_RETURN(const std::string data_dir, held.CurrentPath());
-    store::RocksStoreOptions rocks;
-    rocks.env = store::RealEnv();
-    rocks.path = absl::StrCat(data_dir, "/", path);
-    return rocks;
-  };
-  replica::StoreReader reader;
-  reader.examine = [options_for](Fiber& fiber, runtime::Environment& environment,
-                                 const std::string& path) -> absl::Status {
-    ASSIGN_OR_RETURN(const auto rocks, options_for(path));
-    absl::Status found;
-    environment.offload.Run(fiber, runtime::Lane::kGeneral,
-                            [&] { found = store::RocksStore::Examine(rocks); });
-    return found;
-  };
-  reader.open =
-      [options_for](
-          Fiber& fiber, runtime::Environment& environment,
-          const std::string& path) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
-    ASSIGN_OR_RETURN(const auto rocks, options_for(path));
-    absl::StatusOr<std::unique_ptr<machine::OrderedStore>> opened;
-    environment.offload.Run(fiber, runtime::Lane::kGeneral,
-                            [&] { opened = store::RocksStore::OpenReadOnly(rocks); });
-    return opened;
-  };
-  return reader;
-}
-
 replica::NodeOptions ReplicaOptions(const ServePlan& plan, const disk::DataDirectory& held) {
   replica::NodeOptions options = replica::ToNodeOptions(plan.config);
   if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
@@ -151,19 +119,7 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan, const disk::DataDirec
   } else {
     system::Configure(options, kv::Prepare(options, plan.kv, plan.config));
   }
-  options.open_store =
-      [&held](
-          Fiber& fiber, runtime::Environment& environment,
-          const std::string& directory) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
-    ASSIGN_OR_RETURN(const std::string data_dir, held.CurrentPath());
-    store::RocksStoreOptions rocks;
-    rocks.env = store::RealEnv();
-    rocks.path = absl::StrCat(data_dir, "/", directory, "/state");
-    rocks.offload = &environment.offload;
-    rocks.trace = &environment.trace;
-    return store::RocksStore::Open(fiber, rocks);
-  };
-  options.store_reader = ReaderOfStores(held);
+  UseRocksStores([&held] { return held.CurrentPath(); }, options);
   ReportReadiness(options);
   return options;
 }
@@ -224,6 +180,26 @@ absl::Status CheckIsNotEtcds(const std::string& data_dir) {
       "or from this directory's member/snap/db"));
 }
 
+absl::Status ForceNewClusterBlocking(const ServePlan& plan, const disk::DataDirectory& held,
+                                     runtime::Trace& trace) {
+  const replica::NodeOptions options = ReplicaOptions(plan, held);
+  const auto report = [&](const std::string& sentence) {
+    trace.Emit(runtime::TraceLevel::kWarning, "recovery.report", {{"finding", sentence}});
+  };
+  return RunOnDirectoryBlocking(
+      plan.data_dir, plan.config.self,
+      [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+        ASSIGN_OR_RETURN(const bool is_forced,
+                         replica::ForceNewCluster(fiber, environment, options, report));
+        trace.Emit(runtime::TraceLevel::kWarning,
+                   is_forced ? "recovery.done" : "recovery.not_needed",
+                   {{"advice",
+                     "remove --force-new-cluster before you add members: every start with it "
+                     "removes all other members"}});
+        return absl::OkStatus();
+      });
+}
+
 // Settles in `plan` who the node is.
 absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
   RETURN_IF_ERROR(CheckIsNotEtcds(plan.data_dir));
@@ -234,6 +210,11 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan) {
                    PlaceLogsBlocking(directory->path(), plan.wal_dir, plan.config.shards));
   RETURN_IF_ERROR(
       NameSelfSignedBlocking(directory->path(), net::SystemClock().Wall(), plan.config));
+  RETURN_IF_ERROR(ClaimForServiceBlocking(directory->path(), plan.service));
+  if (plan.forces_new_cluster) {
+    net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+    RETURN_IF_ERROR(ForceNewClusterBlocking(plan, *directory, trace));
+  }
   RETURN_IF_ERROR(SettleIdentity(directory->path(), plan.config, plan.join));
   ASSIGN_OR_RETURN(plan.kv.json_tokens, ReadJsonTokensBlocking(plan.kv));
   const auto open_disk =

@@ -13,6 +13,7 @@
 #include "framework/node/node_config.h"
 #include "framework/runtime/trace.h"
 #include "kv/kv_settings.h"
+#include "system/backup.h"
 
 namespace lockstep::cli {
 
@@ -28,6 +29,8 @@ struct ServePlan final {
   std::optional<ClientOptions> join;  // how to reach the cluster of --join
   // What the node serves, if not etcd's API.
   std::function<void(replica::NodeOptions&)> configure;
+  std::string service = system::kServiceName;  // as `configure` sets it in BackupOptions
+  bool forces_new_cluster = false;
 };
 
 // Blocks until SIGINT or SIGTERM (OK: leadership handed over, calls drained), until this member is

@@ -162,6 +162,8 @@ void ServeFlags::AddNodeFlags() {
   flags_.push_back({"debug", &is_debug_, true, "The same as --log-level=debug"});
   flags_.push_back({"config-file", &settings_.config_file, false,
                     "YAML with these flags as keys; flags and variables are not read then"});
+  flags_.push_back({"force-new-cluster", &settings_.force_new_cluster, true,
+                    "After a lost quorum: keep this member's data and remove all other members"});
   flags_.push_back({"check-config", &settings_.check_config, true,
                     "Say whether the configuration is good, and end"});
 }

@@ -36,6 +36,7 @@ struct ServeSettings final {
   std::string log_outputs;  // "": standard error
   std::string logger = "zap";
   std::string config_file;
+  bool force_new_cluster = false;
   bool check_config = false;
   // What was given and has no effect here: for one line of the log.
   std::vector<std::string> ignored;

@@ -98,6 +98,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);
   NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);
+  plan.forces_new_cluster = settings.force_new_cluster;
   plan.open_ports = FindOpenPorts(settings.node, plan.config);
   // As etcd, a node starts with any number.
   const auto request_bytes = static_cast<int64_t>(kv::RequestBytesMax(settings.kv));

@@ -19,15 +19,17 @@
 #include "framework/edge/digest.h"
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/etcd_snapshot.h"
+#include "kv/backup/revision_bump.h"
 #include "kv/proto/rpc.pb.h"
-#include "net/system_devices.h"
+#include "system/catalog.h"
+#include "system/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {
 
 constexpr char kSnapshotFooter[] = R"(
 Snapshots are etcd's: etcdctl and etcdutl read what this saves, and this reads what etcd 3.4 to 3.6
-saved.
+saved. A snapshot has one keyspace; `lockstep backup` covers a whole cluster.
 
 Examples:
   lockstep snapshot save backup.db --endpoints 10.0.0.1:2379
@@ -43,19 +45,10 @@ ever.
 Exit status: 0 done; 1 it was tried without success: the file is damaged, say; 2 the command line makes
 no sense; 3 the endpoint cannot be reached.)";
 
-// By how much the revision rises if nobody says: no watch or cache of the old cluster knows one
-// that is so high.
-constexpr int64_t kBump = 1'000'000'000;
-
 int ExitCodeOf(const std::string& what, const absl::Status& status) {
   if (status.ok()) return kExitOk;
   PrintError(what, std::string(status.message()));
   return kExitFailed;
-}
-
-void AddKeyFlag(CLI::App& app, std::string& key_file) {
-  app.add_option("--encrypt-key-file", key_file,
-                 "The file is encrypted with the key of 256 bits in this one");
 }
 
 // ---- save
@@ -70,44 +63,25 @@ struct SaveFlags final {
 class Saving final {
  public:
   Saving(std::unique_ptr<disk::OutputFile> file, const std::optional<docs::SecretKey>& key)
-      : file_(std::move(file)) {
-    if (!key) return;
-    net::SystemRandom random;
-    std::string salt;
-    while (salt.size() < kv::kSnapshotSaltBytes) {
-      const uint64_t drawn = random.Draw("snapshot.salt");
-      salt.append(reinterpret_cast<const char*>(&drawn), sizeof(drawn));
-    }
-    sealer_ = std::make_unique<kv::SnapshotSealer>(*key, salt);
-  }
+      : file_(std::move(file), key) {}
 
   absl::Status Add(const std::string& blob) {
     if (!last_.empty()) hash_.Add(last_);
     last_ = blob;
     bytes_ += blob.size();
-    return Write([&](std::string* out) { sealer_->Add(blob, out); }, blob);
+    return file_.AppendBlocking(blob);
   }
   absl::Status Finish() {
     if (last_.size() != edge::kSha256Bytes || hash_.Finish() != last_) {
       return absl::DataLossError(
           "what arrived is not whole: its SHA-256 does not fit. Save it again");
     }
-    RETURN_IF_ERROR(Write([&](std::string* out) { sealer_->Finish(out); }, ""));
-    return file_->CommitBlocking();
+    return file_.CommitBlocking();
   }
   uint64_t bytes() const { return bytes_; }
 
  private:
-  template <typename Seal>
-  absl::Status Write(const Seal& seal, const std::string& plain) {
-    if (sealer_ == nullptr) return file_->AppendBlocking(plain);
-    std::string sealed;
-    seal(&sealed);
-    return file_->AppendBlocking(sealed);
-  }
-
-  const std::unique_ptr<disk::OutputFile> file_;
-  std::unique_ptr<kv::SnapshotSealer> sealer_;
+  SnapshotOutput file_;
   edge::RunningSha256 hash_;
   std::string last_;
   uint64_t bytes_ = 0;
@@ -138,6 +112,28 @@ int Receive(Fiber& fiber, Client& client, Saving& saving) {
   return (*stream)->outcome() == edge::GrpcOutcome::kNeverSent ? kExitUnreachable : kExitFailed;
 }
 
+// etcd and the ports of further keyspaces have no such method.
+void NameWhatIsLeftOut(Fiber& fiber, Client& client) {
+  const edge::GrpcResult answer = client.AskOneUntil(fiber, 0, "/lockstep.admin.v1.Admin/Status",
+                                                     "", fiber.now() + client.command_timeout());
+  admin::v1::StatusResponse status;
+  if (!answer.ok() || !status.ParseFromString(answer.response)) return;
+  std::vector<std::string> missing;
+  size_t partitions = 0;
+  for (const auto& group : status.groups()) {
+    if (group.keyspace().empty()) {
+      ++partitions;
+    } else if (group.keyspace() != system::kMainKeyspace) {
+      missing.push_back("keyspace " + group.keyspace());
+    }
+  }
+  if (partitions > 0) missing.push_back(absl::StrCat(partitions, " partition(s)"));
+  if (missing.empty()) return;
+  PrintError("snapshot save",
+             absl::StrCat("warning: the snapshot has only the keyspace main. It leaves out: ",
+                          absl::StrJoin(missing, ", "), ". `lockstep backup create` saves all"));
+}
+
 int Save(const SaveFlags& flags) {
   constexpr char kWhat[] = "snapshot save";
   if (flags.client.endpoints.size() != 1) {
@@ -154,7 +150,9 @@ int Save(const SaveFlags& flags) {
   if (!file.ok()) return ExitCodeOf(kWhat, file.status());
   Saving saving(*std::move(file), *key);
   const int exit_code = RunClient(kWhat, flags.client, [&](Fiber& fiber, Client& client) {
-    return Receive(fiber, client, saving);
+    const int received = Receive(fiber, client, saving);
+    if (received == kExitOk) NameWhatIsLeftOut(fiber, client);
+    return received;
   });
   if (exit_code == kExitOk) {
     std::printf("Snapshot saved at %s (%s)\n", flags.file.c_str(),
@@ -276,20 +274,11 @@ int RunRestore(RestoreFlags& flags, bool has_mark, bool has_bump) {
 Command AddRestore(CLI::App& parent) {
   auto flags = std::make_shared<RestoreFlags>();
   RestoreSettings& settings = flags->settings;
-  settings.bump = kBump;
+  settings.bump = kv::kDefaultRevisionBump;
   CLI::App* const app =
       parent.add_subcommand("restore", "Make the data directory of a member of a new cluster");
   app->add_option("FILE", settings.file, "The snapshot, the same for all members")->required();
-  app->add_option("--data-dir", settings.data_dir, "What to make (NAME.lockstep)");
-  app->add_option("--name", settings.node.name, "This member's name")->capture_default_str();
-  app->add_option("--initial-cluster", settings.node.initial_cluster,
-                  "The members: NAME=PEER-URL,... (this one alone)");
-  app->add_option("--initial-advertise-peer-urls", settings.node.initial_advertise_peer_urls,
-                  "How the others reach this member (http://localhost:2380)");
-  app->add_option("--initial-cluster-token", settings.node.initial_cluster_token,
-                  "Tells clusters with equal URLs apart")
-      ->capture_default_str();
-  app->add_option("--shards", settings.node.shards, "As `serve` has it")->capture_default_str();
+  AddRestoreTargetFlags(*app, settings.target);
   app->add_flag("--skip-hash-check", settings.skips_hash,
                 "Restore a copy of a member's database, which has no checksum");
   auto* const bump = app->add_option("--bump-revision", settings.bump,
@@ -299,8 +288,6 @@ Command AddRestore(CLI::App& parent) {
   auto* const mark = app->add_flag("--mark-compacted", flags->marks_compacted,
                                    "What is before the new revision is compacted (with "
                                    "--bump-revision)");
-  app->add_option("--wal-dir", settings.wal_dir,
-                  "Where its write-ahead log is, as `serve` has it (in --data-dir)");
   AddKeyFlag(*app, settings.key_file);
   AcceptClientFlags(*app, flags->unused);
   app->footer(kSnapshotFooter);

@@ -1,14 +1,17 @@
 #include "cli/snapshot_file.h"
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cli/plain_text.h"
 #include "disk/text_file.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "net/system_devices.h"
 
 namespace lockstep::cli {
 namespace {
@@ -60,6 +63,43 @@ absl::StatusOr<std::unique_ptr<SnapshotFile>> SnapshotFile::Open(Fiber& fiber,
   }
   file->sealed_ = *std::move(sealed);
   return file;
+}
+
+SnapshotOutput::SnapshotOutput(std::unique_ptr<disk::OutputFile> file,
+                               const std::optional<docs::SecretKey>& key)
+    : file_(std::move(file)) {
+  if (!key) return;
+  net::SystemRandom random;
+  std::string salt;
+  while (salt.size() < kv::kSnapshotSaltBytes) {
+    const uint64_t drawn = random.Draw("snapshot.salt");
+    salt.append(reinterpret_cast<const char*>(&drawn), sizeof(drawn));
+  }
+  sealer_ = std::make_unique<kv::SnapshotSealer>(*key, salt);
+}
+
+absl::Status SnapshotOutput::AppendBlocking(std::string_view bytes) {
+  if (sealer_ == nullptr) return file_->AppendBlocking(bytes);
+  std::string sealed;
+  sealer_->Add(bytes, &sealed);
+  return file_->AppendBlocking(sealed);
+}
+
+absl::Status SnapshotOutput::CommitBlocking() {
+  std::string rest;
+  if (sealer_ != nullptr) sealer_->Finish(&rest);
+  RETURN_IF_ERROR(file_->AppendBlocking(rest));
+  return file_->CommitBlocking();
+}
+
+void AddKeyFlag(CLI::App& app, std::string& key_file) {
+  app.add_option("--encrypt-key-file", key_file,
+                 "The file is encrypted with the key of 256 bits in this one");
+}
+
+absl::Status NamingFile(const std::string& path, const absl::Status& status) {
+  if (status.ok() || absl::StrContains(status.message(), path)) return status;
+  return absl::Status(status.code(), absl::StrCat(path, ": ", status.message()));
 }
 
 absl::Status InFiber(const std::function<absl::Status(Fiber&)>& work) {

@@ -1,4 +1,4 @@
-// SnapshotFile: a snapshot of etcd in a file, encrypted or not.
+// SnapshotFile: an etcd snapshot or a backup in a file, encrypted or not.
 #ifndef LOCKSTEP_CLI_SNAPSHOT_FILE_H_
 #define LOCKSTEP_CLI_SNAPSHOT_FILE_H_
 
@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cli/command.h"
 #include "disk/plain_file.h"
 #include "docs-memory/crypto/primitives.h"
 #include "kv/backup/sealed_snapshot.h"
@@ -47,6 +48,25 @@ class SnapshotFile final {
   Plain plain_;
   std::unique_ptr<kv::SealedSource> sealed_;
 };
+
+// Writes a snapshot or a backup, encrypted if there is a key. Errors as disk::OutputFile.
+class SnapshotOutput final {
+ public:
+  SnapshotOutput(std::unique_ptr<disk::OutputFile> file, const std::optional<docs::SecretKey>& key);
+
+  absl::Status AppendBlocking(std::string_view bytes);
+  absl::Status CommitBlocking();
+
+ private:
+  const std::unique_ptr<disk::OutputFile> file_;
+  std::unique_ptr<kv::SnapshotSealer> sealer_;
+};
+
+// Adds --encrypt-key-file.
+void AddKeyFlag(CLI::App& app, std::string& key_file);
+
+// Puts the path before an error's message, unless the message has it.
+absl::Status NamingFile(const std::string& path, const absl::Status& status);
 
 // Runs `work`, which waits for nothing but its files, in a fiber on this thread.
 absl::Status InFiber(const std::function<absl::Status(Fiber&)>& work);

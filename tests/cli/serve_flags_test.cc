@@ -162,7 +162,7 @@ void ExpectToStart(const std::string& flag, const std::string& value, std::strin
 TEST(ServeFlags, EveryFlagOfEtcdStartsANode) {
   for (const auto name : absl::StrSplit(kSwitches, ' ')) {
     const std::string flag(name);
-    EXPECT_TRUE(Read({"--" + flag}).ok() || flag == "force-new-cluster") << flag;
+    EXPECT_TRUE(Read({"--" + flag}).ok()) << flag;
     for (const char* off : {"false", "0", "F"}) ExpectToStart(flag, off, "no");
   }
   for (const auto name : absl::StrSplit(kDurations, ' ')) {
@@ -283,7 +283,6 @@ TEST(ServeFlags, OnlyBrokenPromisesAreRefused) {
       {"--discovery=http://127.0.0.1:1/x", "--discovery is not supported"},
       {"--discovery-srv=example.org", "--discovery-srv is not supported"},
       {"--discovery-token=t", "--discovery-token is not supported"},
-      {"--force-new-cluster", "--force-new-cluster is not supported"},
       {"--proxy=readonly", "--proxy is not supported"},
       {"--initial-cluster=", "--initial-cluster is empty"},
       {"--name=", "--name is empty"},

@@ -1,0 +1,33 @@
+// The member that `backup restore` or `snapshot restore` creates.
+#ifndef LOCKSTEP_CLI_RESTORE_TARGET_H_
+#define LOCKSTEP_CLI_RESTORE_TARGET_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "cli/command.h"
+#include "cli/node_directory.h"
+#include "framework/node/node_config.h"
+
+namespace lockstep::cli {
+
+struct RestoreTarget final {
+  std::string data_dir;
+  std::string wal_dir;  // "": in data_dir (log_place.h)
+  replica::NodeSettings node;
+};
+
+void AddRestoreTargetFlags(CLI::App& app, RestoreTarget& target);
+
+// Creates and locks the directory, places the logs, sets the stores in `config`, and runs
+// `restore`. After an error the partial data is removed, and so is a directory that this call
+// created. FAILED_PRECONDITION: the directory is in use or not empty; it is unchanged. Blocks.
+absl::Status RestoreIntoBlocking(const RestoreTarget& target, replica::NodeConfig& config,
+                                 const DirectoryWork& restore);
+
+// FAILED_PRECONDITION: an older program's restore into this directory was interrupted. Blocks.
+absl::Status CheckIsRestored(const std::string& data_dir);
+
+}  // namespace lockstep::cli
+
+#endif  // LOCKSTEP_CLI_RESTORE_TARGET_H_
