@@ -89,6 +89,15 @@ TEST(SyncUniverse, BeginsAnewWithAHubThatIsRestoredAgainAndAgain) {
   EXPECT_GT(restored, 8u);
 }
 
+TEST(SyncUniverse, RefillsAHubThatWasWipedOrKeptItsEpoch) {
+  const SyncUniverseReport wiped = RunSyncUniverse({.seed = 21});
+  EXPECT_EQ(wiped.failure, "");
+  EXPECT_GT(wiped.wiped, 0u);
+  const SyncUniverseReport rolled_back = RunSyncUniverse({.seed = 14});
+  EXPECT_EQ(rolled_back.failure, "");
+  EXPECT_GT(rolled_back.rolled_back, 0u);
+}
+
 // In every 8th universe documents have names that protocol 1 does not know, in every 12th some end
 // by an index.
 TEST(SyncUniverse, CarriesNamesOfOthersAndEndsWhatHasEnded) {
@@ -164,11 +173,12 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 314, 314), HasSubstr("converge"));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 195, 195),
+              AnyOf(HasSubstr("converge"), HasSubstr("went back")));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 107, 107), HasSubstr("believes the hub"));
+  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 400, 93, 7), HasSubstr("believes the hub"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
@@ -178,7 +188,7 @@ TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
   EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsAVerdictOfACopysChange) {
-  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 272, 272), Not(IsEmpty()));
+  EXPECT_THAT(FirstFailure(mutant::kM219VerdictOfACopy, 800, 119, 17), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
