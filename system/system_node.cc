@@ -25,6 +25,8 @@ namespace {
 
 // The clock's bound alone makes forty revisions a minute.
 constexpr int64_t kSystemRevisionsKept = 1000;
+// For --force-new-cluster. A later restore of an older backup must still end up above it.
+constexpr int64_t kForcedRevisionBump = kv::kDefaultRevisionBump / 10;
 
 class SystemNode;
 
@@ -191,7 +193,7 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
     }
     return service;
   };
-  ConfigureRestore(options);
+  ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
   options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
     return setup->running.lock()->PrepareBackup(fiber, deadline);
   };

@@ -59,7 +59,7 @@ def one_member_becomes_three_with_shards_and_then_one_again(tools, directory):
             survivor.start()
             tools.await_leader([survivor])
             check(tools.get(survivor, "last") == "write" and tools.get(survivor, "k0") == value, "a write is lost")
-            check(revision(tools, survivor) == before + 10**9, "the revision must rise once")
+            check(revision(tools, survivor) == before + 10**8, "the revision must rise once")
             check(tools.status(survivor)["member_id"] == member, "the member has another id")
             survivor.kill()
         check(os.path.islink(survivor.data_dir + "/shard-1/log"), "the log has left --wal-dir")

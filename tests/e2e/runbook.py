@@ -47,14 +47,14 @@ class Runbook(Nodes):
                               (("ranges", "batch", "put", "a", value, "put", "z", value, *ROOT), 0)):
             wait_until(" ".join(words), lambda: self.call(*words, offset=offset, nodes=[node]).returncode == 0, 60)
 
-    def expect(self, value, node):
+    def expect(self, value, node, seen_revision=500):
         for words, offset in ((("kv", "get", "k", *ROOT), 0), (("kv", "get", "e"), 5),
                               (("ranges", "get", "a", *ROOT), 0), (("ranges", "get", "z", *ROOT), 0)):
             found = wait_until(" ".join(words), lambda: self.call(*words, "--print-value-only", offset=offset, nodes=[node]).stdout, 60)
             check(found == value + "\n", "%s: %r, not %r" % (words, found, value))
         check(self.call("kv", "get", "k", nodes=[node]).returncode == 1, "authentication is off")
         for flags, offset in ((ROOT, 0), ((), 5)):
-            watch = self.call("watch", "k", "--rev", "500", *flags, offset=offset, nodes=[node])
+            watch = self.call("watch", "k", "--rev", str(seen_revision), *flags, offset=offset, nodes=[node])
             check("compacted" in watch.stderr, "a watch from a lost revision: " + watch.stderr)
 
 
@@ -91,7 +91,7 @@ def follow_the_runbook(book):
     for node in book.nodes:
         node.kill()
     book.follow("Restore a backup")
-    book.expect("monday", fourth)
+    book.expect("monday", fourth, seen_revision=10**8 + 500)
     book.write("thursday", fourth)
     check(not any(book.sections.values()), "commands that were not run: %s" % book.sections)
 

@@ -220,6 +220,35 @@ TEST_F(Recovery, PartialTransactionsOfALaggingSurvivorAreNamedAndCanBeCutOff) {
   EXPECT_GT(partial, 0);
 }
 
+TEST_F(Recovery, AServiceThatGuardsOnlyOtherMethodsGivesNoBackups) {
+  BankCluster bank(6, 1);
+  LoseAll(bank);
+  const auto ask = [&](int id, const char* guarded) {
+    bank.AddNodes({id}, 1);
+    replica::NodeOptions& options = bank.options(id);
+    options.host_groups = nullptr;
+    options.backup = {};
+    options.add_services = [guarded](edge::GrpcRegistry& registry, auto&, auto&) {
+      registry.AddGuard(guarded,
+                        [](Fiber&, const edge::GrpcRequest&) { return edge::GrpcStatus(); });
+    };
+    bank.Start(id);
+    bank.world().RunFor(Seconds(3));
+    return Run(bank.node(1), [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+      edge::GrpcChannel channel(environment.scheduler, environment.network,
+                                options.client_listen[0]);
+      ASSIGN_OR_RETURN(const auto stream, channel.OpenStream(fiber, "/lockstep.Group/Backup", {}));
+      stream->Write(fiber, "");
+      stream->EndWrites();
+      std::string bytes;
+      if (stream->Read(fiber, &bytes)) return absl::OkStatus();
+      return {static_cast<absl::StatusCode>(stream->status().code), stream->status().message};
+    });
+  };
+  EXPECT_TRUE(absl::IsPermissionDenied(ask(4, "/lockstep.Group/Query")));
+  EXPECT_EQ(ask(5, "/lockstep.Group/"), absl::OkStatus());
+}
+
 TEST_F(Recovery, EveryChangedOrMissingByteOfABackupIsNoticed) {
   BankCluster bank(5, 1);
   const std::string backup = bank.BackUp(1);
