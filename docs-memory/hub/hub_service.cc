@@ -16,6 +16,8 @@
 namespace lockstep::docs {
 namespace {
 
+// A larger body is parsed only for a known token: 8 MiB of JSON hold the loop for half a second.
+constexpr size_t kAnonymousBodyBytesMax = size_t{64} * 1024;
 // News that come right after each other are told together.
 constexpr Duration kNewsPause = Milliseconds(10);
 constexpr size_t kBucketsMax = 100'000;
@@ -111,6 +113,14 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
   if (path == "/health" && is_get) return {200, Document{{"status", Value("healthy")}}};
   if (path == "/ready" && is_get) return Ready(fiber);
   if (auto wrong = CheckVersion(request)) return *std::move(wrong);
+  if (request.body.size() > kAnonymousBodyBytesMax) {
+    HubCall call;
+    call.what = "claims";
+    call.token_hash = TokenHash(TokenOf(request));
+    if (!EqualSecrets(call.token_hash, options_.admin_token_hash)) {
+      if (HubReply admitted = Ask(fiber, call); admitted.status != 200) return admitted;
+    }
+  }
   const bool is_push = path == "/v1/push" || path == "/push";
   const bool is_pull = path == "/v1/pull" || path == "/pull" || path == "/v1/changes";
   if (is_push && is_post) return Push(fiber, request);

@@ -79,6 +79,9 @@ def check_writes(api):
 
 
 def check_limits(api):
+    for path in ("/v1/push", "/v1/pull"):
+        # The token of a large body is checked first: this one would not parse.
+        same(api.call(path, "x" * 100000, "unknown")[0], 401)
     api.refused("413 E_DOC_TOO_LARGE", "put", coll="l", doc={"text": "x" * 2**20})
     api.refused("413 E_TOO_LARGE", "put", coll="l", docs=[{}] * 1001)
     api.refused("413 E_TOO_LARGE", "put", coll="l", docs=[{"text": "x" * 900000}] * 5)
