@@ -107,14 +107,18 @@ TEST_F(AuthServiceTest, PasswordsThatBcryptWouldSeeOnlyAPartOf) {
   EXPECT_EQ(AddUser("x", std::string(72, 'x')), "");
 }
 
-TEST_F(AuthServiceTest, ClientsCannotBringHashes) {
+TEST_F(AuthServiceTest, AHashStandsInPlaceOfThePassword) {
   etcdserverpb::AuthUserAddRequest add;
   add.set_name("root");
   add.set_password("r");
-  add.set_hashedpassword(HashPassword("other", kBcryptCostMin, std::string(16, 's')));
+  add.set_hashedpassword(
+      absl::Base64Escape(HashPassword("other", kBcryptCostMin, std::string(16, 's'))));
+  EXPECT_EQ(Auth("UserAdd", add), "etcdserver: give either password or hashedPassword, not both");
+  add.clear_password();
   EXPECT_EQ(All({Auth("UserAdd", add), Grant("root", "root"), Auth("AuthEnable")}), "");
-  EXPECT_EQ(LogIn("root", "other"), auth_failed_);
-  EXPECT_NE(LogIn("root", "r"), auth_failed_);
+  EXPECT_EQ(LogIn("root", ""), auth_failed_);
+  Show(LogIn("root", "other"));
+  EXPECT_EQ(Put("a"), "");
 }
 
 TEST_F(AuthServiceTest, UsersWithoutPasswordHaveCertificates) {

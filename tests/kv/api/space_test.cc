@@ -27,12 +27,14 @@ TEST_F(SpaceTest, BeyondTheQuotaPutsAreRefusedAndTheAlarmIsRaised) {
   EXPECT_EQ(status.dbsizequota(), 10'000'000);
 
   etcdserverpb::AlarmRequest request;
+  bool has_caught_up = false;
+  group_.on_catch_up = [&] { has_caught_up = true; };
   ASSERT_TRUE(Call(alarm, request).ok());
   const auto raised = Parsed<etcdserverpb::AlarmResponse>();
   EXPECT_EQ(raised.header().member_id(), 22u);
   ASSERT_EQ(raised.alarms_size(), 1);
   EXPECT_EQ(raised.alarms(0).memberid(), 22u);
-  EXPECT_EQ(group_.last_consistency, replica::Consistency::kLinearizable);
+  EXPECT_TRUE(has_caught_up);
 
   group_.store_bytes = 0;
   EXPECT_TRUE(Call("/etcdserverpb.Maintenance/Defragment", etcdserverpb::DefragmentRequest()).ok());
