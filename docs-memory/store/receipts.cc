@@ -41,9 +41,13 @@ absl::StatusOr<std::optional<std::string>> Receipts::Find(Fiber& fiber,
   if (row) {
     RETURN_IF_ERROR(CheckReceipt(*row));
     const uint64_t number = FromBigEndian(row->substr(0, 8));
-    if (number == write.id.number && row->size() == kReceiptHeaderBytes)
-      return Error(ErrorCode::kOutcomeUnknown, "", "",
-                   "the write was applied, but a purge has removed its result");
+    if (number == write.id.number && row->size() == kReceiptHeaderBytes) {
+      ASSIGN_OR_RETURN(const auto mark, transaction_.Get(fiber, machine::Column::kSystem,
+                                                         ReceiptKey(write.id) + kDocumentMark));
+      if (mark == row)
+        return Error(ErrorCode::kOutcomeUnknown, "", "",
+                     "the write was applied, but a purge has removed its result");
+    }
     if (number == write.id.number) return std::optional(row->substr(kReceiptHeaderBytes));
     if (number > write.id.number) return ReceiptGone();
   }
@@ -77,8 +81,7 @@ absl::Status Receipts::DropDocuments(Fiber& fiber) {
   for (const auto& [mark, header] : marks) {
     const std::string key = mark.substr(0, key_size);
     ASSIGN_OR_RETURN(const auto receipt, transaction_.Get(fiber, machine::Column::kSystem, key));
-    if (receipt && receipt->starts_with(header)) Set(key, header);
-    Set(mark, "");
+    if (receipt && receipt->starts_with(header) && *receipt != header) Set(key, header);
   }
   return absl::OkStatus();
 }

@@ -37,6 +37,14 @@ absl::Status CheckBatchSize(size_t operations) {
                "a batch has 1 to 10000 operations");
 }
 
+bool MayErase(const Operation& operation) {
+  if (operation.sync_input == nullptr) return operation.kind == Kind::kPurge;
+  const auto is_erased = [](const PulledDocument& pulled) { return !pulled.heads.erased.none(); };
+  const auto is_late = [](const SyncRejection& rejection) { return rejection.code == "E_DELETED"; };
+  return std::ranges::any_of(operation.sync_input->documents, is_erased) ||
+         std::ranges::any_of(operation.sync_input->rejections, is_late);
+}
+
 // On a full disk the new log would wait for space, and with it an Open or a Close.
 absl::Status CheckRoomToRewrite(Fiber& fiber, runtime::Disk& disk, uint64_t rows_bytes) {
   const uint64_t needed = rows_bytes + (uint64_t{1} << 20);
@@ -276,7 +284,11 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   while (group.requests.size() < kGroupRequestsMax && work.bytes() < kGroupBytesMax) {
     WriteRequestRef request = writes_.Take();
     if (request == nullptr) break;
-    if (request->forwarded != nullptr) {
+    const absl::Status dropped =
+        MayErase(request->operations[0]) ? receipts.DropDocuments(fiber) : absl::OkStatus();
+    if (!dropped.ok()) {
+      request->status = dropped;
+    } else if (request->forwarded != nullptr) {
       request->status = RunForwarded(fiber, executor, receipts, *request);
     } else if (request->expire_receipts_before_ms) {
       request->status = receipts.Expire(fiber, *request->expire_receipts_before_ms);
@@ -286,12 +298,6 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
     group.requests.push_back(std::move(request));
   }
   std::vector<Mutation> mutations = work.Finish();
-  if (rows_.applier().has_erased()) {
-    if (const absl::Status dropped = receipts.DropDocuments(fiber); !dropped.ok()) {
-      Fail(dropped);
-      return group;
-    }
-  }
   receipts.MoveTo(mutations);
   if (!mutations.empty()) {
     const absl::Status status = Commit(fiber, mutations, std::move(transaction));
