@@ -80,7 +80,6 @@ class Applier final {
   std::vector<std::string> TakeTouched() { return std::exchange(touched_, {}); }
   // Whether files have had something to forget since the last call.
   bool TakeErased() { return std::exchange(has_erased_, false); }
-  bool has_erased() const { return has_erased_; }
   // As before some Commits, whose transaction was undone.
   void Restore(const StoreState& state, CatalogRef catalog) {
     state_ = state;
