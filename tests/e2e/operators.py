@@ -161,7 +161,8 @@ def all_peer_urls_may_change_before_the_first_restart(tools, directory):
 
 def older_members_get_neither_schemes_nor_an_advanced_revision(tools, directory):
     os.mkdir(directory + "/source")
-    with running(tools, 1, directory, extra=["--max-protocol-version", "6"]) as (node,), running(tools, 1, directory + "/source") as (source,):
+    with running(tools, 1, directory, extra=["--max-protocol-version", "6"]) as (node,), \
+            running(tools, 1, directory + "/source") as (source,):
         update = ["member", "update", members(tools, node)["n1"]["id"], "--peer-urls"]
         command(tools, node, *update, "http://" + node.peer)
         refused = call(node, "cluster/member/add", peerURLs=["https://127.0.0.1:1"])
