@@ -4,7 +4,10 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_reader.h>
 
+#include <deque>
+#include <map>
 #include <mutex>  // lint: allow(mutex) RocksDB's threads delete files during an ingestion
 #include <set>
 
@@ -25,6 +28,53 @@ class UnsyncedRun final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 };
 
+// RocksDB 7.8 does not check the status of its seeks to the first and last key of a table that it
+// ingests (GetIngestedFileInfo). After a failed read it adds the table with empty bounds, which
+// loses its rows, or fails an assertion. So ReadBounds does these reads first and checks them, and
+// the ingestion gets the same bytes from memory.
+struct RecordedReads final {
+  bool is_checked = false;
+  std::deque<std::pair<uint64_t, std::string>> by_offset;  // newest first
+};
+
+class RecordedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  RecordedTable(std::unique_ptr<rocksdb::FSRandomAccessFile> file, RecordedReads& reads)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), reads_(reads) {}
+
+  rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
+                         rocksdb::Slice* result, char* scratch,
+                         rocksdb::IODebugContext* debug) const override {
+    for (const auto& [start, bytes] : reads_.by_offset) {
+      if (!reads_.is_checked || offset < start || offset + size > start + bytes.size()) continue;
+      *result = {scratch, bytes.copy(scratch, size, offset - start)};
+      return rocksdb::IOStatus::OK();
+    }
+    rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
+    if (status.ok() && !reads_.is_checked)
+      reads_.by_offset.emplace_front(offset, result->ToString());
+    return status;
+  }
+
+ private:
+  RecordedReads& reads_;
+};
+
+rocksdb::Status ReadBounds(const rocksdb::Options& options, const std::string& path) {
+  rocksdb::SstFileReader table(options);
+  if (rocksdb::Status opened = table.Open(path); !opened.ok()) return opened;
+  rocksdb::ReadOptions reading;
+  reading.fill_cache = false;
+  // In a table of deletions the seek then ends as Incomplete, and does not read all of it.
+  reading.max_skippable_internal_keys = 1;
+  for (const bool is_first : {true, false}) {
+    const std::unique_ptr<rocksdb::Iterator> at(table.NewIterator(reading));
+    is_first ? at->SeekToFirst() : at->SeekToLast();
+    if (!at->status().ok() && !at->status().IsIncomplete()) return at->status();
+  }
+  return rocksdb::Status::OK();
+}
+
 }  // namespace
 
 class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
@@ -42,6 +92,24 @@ class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
     return status;
   }
 
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->NewRandomAccessFile(name, options, file, debug);
+    const Lock lock(mutex_);
+    if (const auto found = recorded_.find(name); status.ok() && found != recorded_.end()) {
+      *file = std::make_unique<RecordedTable>(std::move(*file), found->second);
+    }
+    return status;
+  }
+
+  // Valid until an ingestion has succeeded.
+  RecordedReads& Record(const std::string& name) {
+    const Lock lock(mutex_);
+    return recorded_[name];
+  }
+
   // Only an ingestion links files, and it needs the old name no more. Not every file system has
   // hard links.
   rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to,
@@ -53,8 +121,9 @@ class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
   }
 
   // RocksDB 7.8 deletes the tables of a failed ingestion (ExternalSstFileIngestionJob::Cleanup)
-  // even if the manifest names them and only its fsync failed. The database would not open again.
-  // So they stay, and the next open deletes them if the manifest does not name them.
+  // even if its record is in the manifest, whose fsync and truncation failed. The database would
+  // not open again. So they stay, and the next open deletes them if the manifest does not name
+  // them.
   rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override {
     if (const Lock lock(mutex_); ingested_.contains(name)) return rocksdb::IOStatus::OK();
@@ -64,6 +133,7 @@ class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
   void OnIngestionSucceeded() {
     const Lock lock(mutex_);
     ingested_.clear();
+    recorded_.clear();
   }
 
  private:
@@ -71,6 +141,7 @@ class SpillFiles::FileSystem final : public rocksdb::FileSystemWrapper {
 
   std::mutex mutex_;  // lint: allow(mutex) see above
   std::set<std::string> ingested_;
+  std::map<std::string, RecordedReads> recorded_;
 };
 
 SpillFile::~SpillFile() {
@@ -107,7 +178,13 @@ absl::Status SpillFiles::Ingest(const RocksReader& database, const SpillTables& 
     if (tables[slot].empty()) continue;
     rocksdb::IngestExternalFileArg& column = columns.emplace_back();
     column.column_family = database.handle(static_cast<machine::Column>(slot));
-    for (const SpillFile& table : tables[slot]) column.external_files.push_back(table.path());
+    for (const SpillFile& table : tables[slot]) {
+      RecordedReads& reads = files_->Record(table.path());
+      const rocksdb::Status read = ReadBounds(database.db().GetOptions(), table.path());
+      if (!read.ok()) return absl::UnavailableError(read.ToString());
+      reads.is_checked = true;
+      column.external_files.push_back(table.path());
+    }
     column.options.move_files = true;
     column.options.allow_blocking_flush = false;
     column.options.write_global_seqno = false;

@@ -45,8 +45,21 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
   std::atomic<uint64_t> table_bytes_max = 0;
   std::atomic<int> manifests = 0;
   std::atomic<int> directories = 0;
-  // The sync of a manifest fails that so many others precede. Its bytes are written.
+  // The sync of a manifest fails that so many others precede. Its bytes stay in the file.
   std::atomic<int> manifest_syncs_left = -1;
+  // The same for a read of a table that is to be ingested.
+  std::atomic<int> spill_reads_left = -1;
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus opened = FileSystemWrapper::NewRandomAccessFile(name, options, file, debug);
+    if (opened.ok() && name.find("/spill-") != std::string::npos && !name.ends_with(".run.sst")) {
+      *file = std::make_unique<SpilledTable>(std::move(*file), spill_reads_left);
+    }
+    return opened;
+  }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
@@ -64,6 +77,21 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
   }
 
  private:
+  class SpilledTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+   public:
+    SpilledTable(std::unique_ptr<rocksdb::FSRandomAccessFile>&& file, std::atomic<int>& reads_left)
+        : FSRandomAccessFileOwnerWrapper(std::move(file)), reads_left_(reads_left) {}
+    rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
+                           rocksdb::Slice* result, char* scratch,
+                           rocksdb::IODebugContext* debug) const override {
+      if (reads_left_-- == 0) return PosixError(EIO, "a table");
+      return target()->Read(offset, size, options, result, scratch, debug);
+    }
+
+   private:
+    std::atomic<int>& reads_left_;
+  };
+
   class File final : public rocksdb::FSWritableFileOwnerWrapper {
    public:
     File(std::unique_ptr<rocksdb::FSWritableFile>&& file, FailingFiles& files, std::string name)
@@ -82,14 +110,19 @@ class FailingFiles final : public rocksdb::FileSystemWrapper {
     rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
       const bool is_manifest = name_.find("/MANIFEST-") != std::string::npos;
-      if (is_manifest && files_.manifest_syncs_left-- == 0) return PosixError(EIO, name_);
-      return FSWritableFileOwnerWrapper::Sync(options, debug);
+      is_broken_ |= is_manifest && files_.manifest_syncs_left-- == 0;
+      return is_broken_ ? PosixError(EIO, name_) : target()->Sync(options, debug);
+    }
+    rocksdb::IOStatus Truncate(uint64_t size, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+      return is_broken_ ? PosixError(EIO, name_) : target()->Truncate(size, options, debug);
     }
 
    private:
     FailingFiles& files_;
     const std::string name_;
     uint64_t bytes_ = 0;
+    bool is_broken_ = false;
   };
 
   class Directory final : public rocksdb::FSDirectoryWrapper {
@@ -327,13 +360,14 @@ class RocksSpillTest : public RocksSpaceTest {
  protected:
   static constexpr size_t kRows = 100;
 
-  RocksSpillTest() { options_.spill_bytes = 2000; }
+  RocksSpillTest() { options_.spill_bytes = 20'000; }
 
   std::unique_ptr<machine::StoreTransaction> BeginLarge() {
+    const std::string value(400, 'v');  // so that a table has several blocks
     auto transaction = group_->Begin();
     for (size_t row = 0; row < kRows; ++row) {
-      transaction->Put(Column::kIndex, std::to_string(row), "v");
-      transaction->Put(Column::kHistory, std::to_string(row), "v");
+      transaction->Put(Column::kIndex, std::to_string(row), value);
+      transaction->Put(Column::kHistory, std::to_string(row), value);
     }
     return transaction;
   }
@@ -387,16 +421,39 @@ TEST_F(RocksSpillTest, OnAFullDiskTheCommitCanBeRepeated) {
   });
 }
 
+TEST_F(RocksSpillTest, NoFailedReadOfATableLosesItsRows) {
+  RunInFiber([&](Fiber& fiber) {
+    for (int reads = 0; files_->spill_reads_left < 0; ++reads) {
+      options_.path = FreshDirectory();
+      Open(fiber);
+      files_->spill_reads_left = reads;
+      const absl::Status status = group_->Commit(fiber, BeginLarge());
+      EXPECT_TRUE(reads > 0 || !status.ok());
+      Open(fiber);
+      EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), status.ok() ? kRows : 0) << reads;
+      EXPECT_EQ(Read(fiber, *group_->Snapshot(), Column::kIndex, "5").has_value(), status.ok());
+    }
+    Close();
+  });
+}
+
 TEST_F(RocksSpillTest, AFailedSyncOfTheManifestLeavesAllOrNothing) {
   RunInFiber([&](Fiber& fiber) {
-    // The first record of an ingestion reserves file numbers, and the second names the tables.
-    for (const int syncs : {0, 1}) {
+    bool has_survived_a_failure = false;
+    for (int syncs = 0;; ++syncs) {
+      options_.path = FreshDirectory();
       Open(fiber);
       files_->manifest_syncs_left = syncs;
-      EXPECT_TRUE(absl::IsFailedPrecondition(group_->Commit(fiber, BeginLarge())));
+      const absl::Status status = group_->Commit(fiber, BeginLarge());
+      if (status.ok()) break;
+      ASSERT_LT(files_->manifest_syncs_left, 0) << status;
       Open(fiber);
-      EXPECT_EQ(RowsIn(fiber, *group_->Snapshot()), syncs == 0 ? 0 : kRows);
+      const size_t rows = RowsIn(fiber, *group_->Snapshot());
+      EXPECT_TRUE(rows == 0 || rows == kRows) << rows;
+      has_survived_a_failure |= rows == kRows;
     }
+    // The manifest then named tables that RocksDB would have deleted.
+    EXPECT_TRUE(has_survived_a_failure);
     Close();
   });
 }
