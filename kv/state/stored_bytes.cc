@@ -4,10 +4,12 @@
 #include <type_traits>
 
 #include "framework/base/status_macros.h"
+#include "kv/state/auth_rows.h"
 #include "kv/state/command.h"
 #include "kv/state/compaction.h"
 #include "kv/state/head.h"
 #include "kv/state/key_codec.h"
+#include "kv/state/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -17,6 +19,19 @@ constexpr size_t kStoredPageBytes = size_t{1} << 20;
 constexpr int64_t kLeafElementBytes = 16;
 // The same, the lease's id as the key, and the shortest value.
 constexpr int64_t kStoredLeaseBytes = kLeafElementBytes + 8 + 4;
+
+// Users and roles, and the few other rows that are before the keys.
+absl::StatusOr<int64_t> BytesBeforeKeys(Fiber& fiber, const machine::StoreView& view) {
+  int64_t bytes = 0;
+  ScanPacer pacer;
+  const auto rows = view.NewIterator(machine::Column::kPrimary);
+  for (rows->Seek(fiber, ""); rows->Valid() && rows->key().starts_with('\0'); rows->Next(fiber)) {
+    bytes += static_cast<int64_t>(rows->key().size() + rows->value().size());
+    pacer.Pass(fiber, rows->value().size());
+  }
+  RETURN_IF_ERROR(rows->status());
+  return bytes;
+}
 
 }  // namespace
 
@@ -41,6 +56,11 @@ absl::StatusOr<std::string> QueryStoredBytes(Fiber& fiber, const machine::StoreV
         static_cast<int64_t>(row.key.size() + row.value.size()) + kLeafElementBytes;
     ASSIGN_OR_RETURN(page.next, DecodeRevisionKey(row.key));
     ++page.next.sub;
+  }
+  ASSIGN_OR_RETURN(const AuthHead auth, ReadAuthHead(fiber, view));
+  if (auth != AuthHead{}) {
+    ASSIGN_OR_RETURN(const int64_t auth_bytes, BytesBeforeKeys(fiber, view));
+    page.lease_bytes += auth_bytes;
   }
   return EncodeResponse(EncodeStoredBytesPage(page));
 }
