@@ -100,6 +100,8 @@ void AllowRequests(replica::NodeOptions& options, size_t bytes) {
 void SetClientPort(const KvSettings& settings, replica::NodeOptions& options) {
   options.measures_calls = settings.metrics == "extensive";
   edge::GrpcServerOptions& port = options.client_port;
+  port.budget.overflow_bytes_max =
+      std::min(port.budget.overflow_bytes_max, ResponseBytesMax(settings) / 2);
   if (settings.max_concurrent_streams > 0) {
     constexpr int64_t kMax = std::numeric_limits<uint32_t>::max();
     port.limits.concurrent_calls_max =

@@ -9,7 +9,8 @@ lockstep_library(edge
     gzip.cc http2.cc http2_session.cc http_client.cc http_message.cc http_registry.cc http_server.cc http_types.cc
     memory_budget.cc shared_port.cc signature.cc stream_places.cc tls_context.cc tls_issuer.cc tls_network.cc tls_revocation.cc tls_stream.cc
     tls_verify.cc web_socket.cc web_socket_session.cc
-  HEADERS accept_loop.h connection_limit.h digest.h grpc_budget.h grpc_client.h grpc_client_session.h grpc_connection.h grpc_counts.h
+  HEADERS response_overflow.h
+    accept_loop.h connection_limit.h digest.h grpc_budget.h grpc_client.h grpc_client_session.h grpc_connection.h grpc_counts.h
     grpc_health.h grpc_message.h grpc_method.h grpc_metrics.h grpc_server.h grpc_server_session.h grpc_service.h grpc_types.h
     gzip.h hex_digit.h http2.h http2_session.h http_client.h http_message.h http_registry.h http_server.h http_types.h memory_budget.h
     mutants.h shared_port.h signature.h stream_places.h tls_context.h tls_handles.h tls_issuer.h tls_network.h tls_revocation.h tls_stream.h

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/response_overflow.h"
 #include "framework/edge/web_socket_session.h"
 #include "kv/gateway/answers.h"
 #include "kv/gateway/routes.h"
@@ -152,11 +153,12 @@ HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
   record->Received(message->size());
   const auto room = std::make_shared<AnswerRoom>(server_);
   std::string response;
-  const GrpcStatus status = RunUntil(fiber, facts.deadline, [&](Fiber& running) {
+  GrpcStatus status = RunUntil(fiber, facts.deadline, [&](Fiber& running) {
     const edge::GrpcRequest request{facts.method,   *message,   facts.metadata,
                                     facts.deadline, facts.peer, *room};
     return method.unary(running, request, &response);
   });
+  if (status.ok()) status = edge::AdmitResponse(server_.budget(), response.size());
   record->End(status.code);
   if (!status.ok()) return ErrorAnswer(status);
   record->Sent(response.size());

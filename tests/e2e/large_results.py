@@ -75,6 +75,20 @@ def a_huge_answer_is_refused_and_its_write_is_kept(tools, directory):
             tools.await_leader(cluster.nodes)
 
 
+def answers_that_nobody_reads_do_not_pile_up(tools, directory):
+    with Cluster(tools.serve, 1, directory, extra=["--max-response-bytes", str(25 * MIB)]) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node = cluster.nodes[0]
+        body = json.dumps({"success": fill_for_huge_answer(node)[:1]})
+        connections = [http.client.HTTPConnection(node.client, timeout=120) for _ in range(20)]
+        for connection in connections:
+            connection.request("POST", "/v3/kv/txn", body)
+        codes = {connection.getresponse().status for connection in connections}
+        check(200 in codes and codes <= {200, 429}, "status codes: %s" % codes)
+        check_peak(node, 400)
+
+
 def a_huge_deletion_is_one_revision(tools, directory):
     """Long keys make it as large as the deletion of some 400,000 ordinary ones."""
     keys = ["gone/%05d" % i + "k" * 4000 for i in range(12_800)]
@@ -118,4 +132,5 @@ def values_may_fill_the_quota(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_huge_answer_is_refused_and_its_write_is_kept, a_huge_deletion_is_one_revision, values_may_fill_the_quota])
+    main([a_huge_answer_is_refused_and_its_write_is_kept, answers_that_nobody_reads_do_not_pile_up,
+          a_huge_deletion_is_one_revision, values_may_fill_the_quota])
