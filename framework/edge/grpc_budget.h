@@ -113,6 +113,7 @@ class ConnectionBudget final {
   bool is_queue_full() const {
     return queue_.has_waiters() || queue_.free_bytes() < limits::kResponseRoomBytes;
   }
+  const GrpcBudget& server() const { return server_; }
   StreamPlaces& streams() { return server_.streams; }
   size_t queued_bytes() const { return queued_bytes_; }
   size_t held_bytes() const { return request_bytes_ + queued_bytes_; }

@@ -6,6 +6,7 @@
 
 #include "framework/base/check.h"
 #include "framework/edge/http_types.h"
+#include "framework/edge/response_overflow.h"
 
 namespace lockstep::edge {
 namespace {
@@ -395,6 +396,7 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
     RunHttp(fiber, call);
   } else if (is_unary) {
     GrpcStatus status = call.method().unary(fiber, request, &run.response);
+    if (status.ok()) status = AdmitResponse(budget_.server(), run.response.size());
     if (status.ok() && run.response.size() > kRecycledBufferBytesMax) {
       session_.RespondOwned(call, std::exchange(run.response, {}));
     } else if (status.ok()) {
