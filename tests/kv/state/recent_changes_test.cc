@@ -31,12 +31,15 @@ TEST(RecentChanges, WholeRevisionsThatWereReadMakeRoom) {
   EXPECT_FALSE(changes.Reaches(8));
 }
 
-TEST(RecentChanges, TheNewestRevisionStaysWhateverItsSize) {
+TEST(RecentChanges, NoPartOfARevisionThatIsTooLargeStays) {
   RecentChanges changes;
   changes.Follow(2);
   for (int64_t sub = 0; sub < 9; ++sub) changes.Note({2, sub}, MebibyteRow());
-  ASSERT_TRUE(changes.Reaches(2));
-  EXPECT_EQ(changes.end() - changes.Find(2), 9);
+  changes.Follow(2);
+  changes.Note({2, 9}, "r");
+  changes.Note({3, 0}, "r");
+  EXPECT_FALSE(changes.Reaches(2));
+  EXPECT_TRUE(changes.Reaches(3));
 }
 
 TEST(RecentChanges, AFollowerIsNotToldWhatIsNotCommitted) {
