@@ -37,7 +37,7 @@ class QuotaUsage final {
     int64_t compacted = 0;  // when the last Extend began
     StoredBytesPage last;
 
-    int64_t bytes() const { return version_bytes + last.lease_bytes; }
+    int64_t bytes() const { return version_bytes + last.other_bytes; }
   };
 
   void Run(Fiber& fiber);

@@ -44,7 +44,7 @@ absl::StatusOr<std::string> QueryStoredBytes(Fiber& fiber, const machine::StoreV
   if (!DecodeRevisionKey(body).ok()) return EncodeRefusal(kUnknownCommand);
   ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
   StoredBytesPage page{.next = {head.revision + 1, 0},
-                       .lease_bytes = static_cast<int64_t>(leases) * kStoredLeaseBytes,
+                       .other_bytes = static_cast<int64_t>(leases) * kStoredLeaseBytes,
                        .head = head.revision,
                        .compacted = head.compacted};
   ASSIGN_OR_RETURN(page.swept, SweepPosition(fiber, view));
@@ -60,7 +60,7 @@ absl::StatusOr<std::string> QueryStoredBytes(Fiber& fiber, const machine::StoreV
   ASSIGN_OR_RETURN(const AuthHead auth, ReadAuthHead(fiber, view));
   if (auth != AuthHead{}) {
     ASSIGN_OR_RETURN(const int64_t auth_bytes, BytesBeforeKeys(fiber, view));
-    page.lease_bytes += auth_bytes;
+    page.other_bytes += auth_bytes;
   }
   return EncodeResponse(EncodeStoredBytesPage(page));
 }

@@ -19,7 +19,7 @@ struct StoredBytesPage final {
   int64_t version_bytes = 0;  // of this page
   Revision next{};            // where the next page starts; after `head` if there is none yet
   // The rest describes the whole store.
-  int64_t lease_bytes = 0;
+  int64_t other_bytes = 0;  // leases, users and roles
   int64_t head = 0;
   int64_t compacted = 0;
   Revision swept{};  // no version is removed unless this moves

@@ -131,7 +131,7 @@ class FakeGroup final : public replica::GroupClient {
     const std::string count = PutActor(Actor::Node(), EncodeCommand(CommandKind::kStoredBytes, ""));
     if (!counts_versions && request.starts_with(count)) {
       return EncodeResponse(EncodeStoredBytesPage(
-          {.next = {1, 0}, .lease_bytes = static_cast<int64_t>(store_bytes)}));
+          {.next = {1, 0}, .other_bytes = static_cast<int64_t>(store_bytes)}));
     }
     return kv_.machine.machine().Query(fiber, request, kv_.machine.store());
   }
