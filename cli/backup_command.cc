@@ -50,7 +50,9 @@ std::string KindOfGroup(const replica::BackupManifest& manifest,
   if (!group.hosted) return "keyspace main";
   if (group.id == system::kSystemGroup) return "catalog";
   const auto partition = system::DescriptorOf(*group.hosted);
-  return partition ? "partition " + ranges::Shown(partition->range) : "keyspace";
+  return partition
+             ? absl::StrCat("partition [", partition->range.begin, ", ", partition->range.end, ")")
+             : "keyspace";
 }
 
 absl::StatusOr<std::vector<std::string>> FilesAt(const std::string& path) {

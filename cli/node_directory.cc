@@ -84,9 +84,11 @@ absl::Status ClaimForServiceBlocking(const std::string& data_dir, const std::str
   const std::string found = ReadServiceBlocking(data_dir);
   if (found == service) return absl::OkStatus();
   if (!found.empty()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("--data-dir ", data_dir, " belongs to the service '", found, "', not '",
-                     service, "': `lockstep serve` runs kv, and `lockstep docs serve` runs a hub"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--data-dir ", data_dir, " belongs to the service '", found, "', not '", service,
+        "': `lockstep serve` runs kv, and `lockstep docs serve` runs a hub. If the record is "
+        "wrong, delete the file ",
+        kServiceFileName));
   }
   // A full disk must not keep a node from starting. The next start writes the file.
   const auto file = disk::OutputFile::CreateBlocking(absl::StrCat(data_dir, "/", kServiceFileName));
