@@ -39,11 +39,13 @@ struct LineParts final {
 };
 
 // After an arbitrary prefix, the rest must look like Jepsen's own output: tabs around the type, or
-// a keyword as the function. That rules out prose and printed maps such as {:count 5 :ok 3}.
+// a keyword as the function (nil in a transaction). That rules out prose and printed maps such as
+// {:count 5 :ok 3}.
 bool IsClearlyOperation(std::string_view prefix, bool has_tabs, std::string_view rest) {
   if (has_tabs) return true;
   const size_t function = rest.find_first_not_of(kBlanks);
-  return function != std::string_view::npos && rest[function] == ':' &&
+  return function != std::string_view::npos &&
+         (rest[function] == ':' || rest.substr(function).starts_with("nil [")) &&
          !absl::ascii_isalpha(prefix.back()) &&
          std::ranges::count(prefix, '{') <= std::ranges::count(prefix, '}');
 }
