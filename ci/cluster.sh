@@ -67,7 +67,13 @@ failed() {
 }
 
 for _ in $(seq 100); do
-  if "$BUILD/bin/lockstep" status --endpoints "$endpoints" --quiet >/dev/null 2>&1; then break; fi
+  is_led=false
+  if "$BUILD/bin/lockstep" status --endpoints "$endpoints" --quiet >/dev/null 2>&1; then is_led=true; fi
+  # A node with data ignores --initial-cluster, so new nodes beside it would form a second cluster.
+  if grep -qs 'serve.flags_ignored.*--initial-cluster' "$DATA/n1.log"; then
+    die "$DATA/n1 belongs to a cluster with other --nodes or another --base-port: use those, or choose another --data"
+  fi
+  if $is_led; then break; fi
   if failed; then stop 1; fi
   sleep 0.1
 done
