@@ -38,7 +38,7 @@ absl::StatusOr<std::string> ReadLineageMark(Fiber& fiber, const machine::StoreVi
 
 absl::StatusOr<WireError> CheckLineage(Fiber& fiber, const machine::StoreView& view,
                                        const PullRequest& request) {
-  const WireError behind{503, "E_BEHIND", "this node lacks changes that the client has seen", true};
+  WireError behind{503, "E_BEHIND", "this node lacks changes that the client has seen", true};
   const std::string mark = request.lineage.value_or("");
   uint64_t number = 0;
   if (!mark.empty() && !absl::SimpleAtoi(mark.substr(0, mark.find('.')), &number)) {

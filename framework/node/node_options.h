@@ -84,7 +84,7 @@ LogOptions NodeLogOptions();
 // the order. So it has no base class, and a new field goes to the end. A comment that names a
 // struct says where the field is documented; those of GroupOptions describe the first group.
 struct NodeOptions final {
-  ClusterId cluster;  // for a new data directory; one that is claimed has its own
+  ClusterId cluster;  // a restored data directory has an id that is derived from it
   // Whom the cluster begins with: every member's peer addresses, one per shard, and its name, if it
   // has one. What a data directory that is claimed already says comes before this.
   std::map<NodeId, std::vector<runtime::Address>> members;

@@ -42,7 +42,7 @@ absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view,
     ASSIGN_OR_RETURN(const std::vector<std::string> keys,
                      KeysOfLease(fiber, view, response.id(), from, kKeysChunk));
     for (const std::string& key : keys) {
-      if (!MayGrow(fiber, meter, key.size() + sizeof(key))) return absl::OkStatus();
+      if (!MayGrow(fiber, meter, key.size() + sizeof(std::string))) return absl::OkStatus();
       response.add_keys(key);
     }
     if (keys.size() < kKeysChunk) return absl::OkStatus();

@@ -324,8 +324,9 @@ def an_encrypted_snapshot_is_restored(tools, directory):
     with open_cluster(tools.serve, directory, "restored") as cluster:
         node = cluster.nodes[0]
         peer = "http://" + node.peer
-        must_run(tools, "snapshot", "restore", *snapshot_words(directory), "--data-dir", node.data_dir, "--name", node.name, "--bump-revision", "0",
-                 "--initial-cluster", "%s=%s" % (node.name, peer), "--initial-advertise-peer-urls", peer, "--initial-cluster-token", "released")
+        must_run(tools, "snapshot", "restore", *snapshot_words(directory), "--data-dir", node.data_dir, "--name", node.name,
+                 "--bump-revision", "0", "--initial-cluster", "%s=%s" % (node.name, peer),
+                 "--initial-advertise-peer-urls", peer, "--initial-cluster-token", "released")
         cluster.start()
         tools.await_leader(cluster.nodes)
         compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS["kv-format-5"][1] + ":2379", node.client)))
@@ -379,4 +380,5 @@ if __name__ == "__main__":
     if sys.argv[2:3] == ["--make"]:
         make(Tools(os.path.abspath(sys.argv[1])), sys.argv[3])
     else:
-        main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data, hub_and_store_sync_on])
+        main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data,
+              hub_and_store_sync_on])

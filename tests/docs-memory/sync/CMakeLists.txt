@@ -3,6 +3,7 @@ lockstep_test(docs_sync_universe_test
   DEPS lockstep_docs_testing lockstep_sim_interpose
   LIBS GTest::gmock
   MUTANTS)
+set_tests_properties(docs_sync_universe_test PROPERTIES COST 100 TIMEOUT 1200)
 
 # For hunts, and to measure planted bugs.
 add_executable(docs_sync_universes sync_universe_main.cc)

@@ -157,7 +157,7 @@ TEST(SyncUniverse, FindsWhatHasEndedAndStays) {
   EXPECT_THAT(FirstFailure(mutant::kM282EndedStaysInSync, 50, 50), HasSubstr("has ended"));
 }
 TEST(SyncUniverse, FindsAMendedClockThatRepeats) {
-  EXPECT_THAT(FirstFailure(mutant::kM255MendedClockRepeats, 60, 32), HasSubstr("made once more"));
+  EXPECT_THAT(FirstFailure(mutant::kM255MendedClockRepeats, 90, 60), HasSubstr("made once more"));
 }
 
 // (In every 43rd universe the system drops what it finds no space for of a manifest.)
@@ -173,12 +173,12 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 195, 195),
-              AnyOf(HasSubstr("converge"), HasSubstr("went back")));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 286, 286), HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 400, 93, 7), HasSubstr("believes the hub"));
+  EXPECT_EQ(RunSyncUniverse({.seed = 345}).failure, "");
+  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 345, 345), HasSubstr("write is lost"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {

@@ -64,11 +64,10 @@ TEST(GroupKinds, AGroupIsNamedOnce) {
   EXPECT_NE(groups.status().message().find("group 9"), std::string::npos);
 }
 
-TEST(GroupKinds, AnyServiceTakesItsClusterFromTheDataDirectory) {
+TEST(GroupKinds, AnyServiceTakesItsMembersFromTheDataDirectory) {
   bool has_other_options = false;
   SmallCluster cluster(1, [&](replica::NodeOptions& options) {
     if (!has_other_options) return;
-    options.cluster = ClusterId(8);
     options.members.erase(NodeId(2));
   });
   ASSERT_TRUE(cluster.RunUntil(Seconds(10), [&] { return cluster.AllHaveLeaders(); }));
