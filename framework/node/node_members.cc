@@ -1,5 +1,6 @@
 #include "framework/node/node_members.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/cord.h"
@@ -139,7 +140,10 @@ absl::Status NodeMembers::Heard(const wire::HelloAnswer& answer) const {
 }
 
 absl::Status NodeMembers::CheckSelf() const {
-  if (IsGone(self_.node)) return Removed();
+  // The last voter needs this node's vote until it has applied the removal too. It then refuses
+  // this node's hello, which stops this node.
+  const auto votes = [](const Member& member) { return !member.is_learner; };
+  if (IsGone(self_.node) && std::ranges::count_if(list_->members, votes) > 1) return Removed();
   const bool wiped = list_ != nullptr && list_->Find(self_.node) != nullptr &&
                      HasOtherDirectory(self_.node, self_.directory);
   return wiped ? Wiped() : absl::OkStatus();

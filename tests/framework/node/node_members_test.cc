@@ -166,6 +166,15 @@ TEST_F(NodeMembersTest, ARemovedMemberIsDialedWhileItLeads) {
   EXPECT_FALSE(members_.Addresses().contains(NodeId(2)));
 }
 
+TEST_F(NodeMembersTest, ARemovedNodeWaitsForTheLastVoter) {
+  MemberList list = Without(1);
+  list.Find(NodeId(3))->is_learner = true;
+  SetList(list);
+  members_.SetConfigured({NodeId(2), NodeId(3)});
+  EXPECT_TRUE(members_.CheckSelf().ok());
+  EXPECT_TRUE(WasRemoved(members_.Heard({HelloRefusal::kRemoved, {}, {}})));
+}
+
 TEST_F(NodeMembersTest, ANodeThatWasRemovedStops) {
   SetList(Without(1));
   EXPECT_TRUE(members_.CheckSelf().ok()) << "a configuration needs it";
