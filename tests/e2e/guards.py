@@ -175,8 +175,12 @@ def admin(tools, node, *words):
     return done
 
 
-def free_offset(node):
-    return free_ports(1)[0] - int(node.client.split(":")[1])
+def free_offset(*nodes):
+    """Returns a distance at which the client port of each node has a free port."""
+    ports, spare = [int(node.client.split(":")[1]) for node in nodes], []
+    while not spare or any(port - max(ports) + spare[-1] not in spare for port in ports):
+        spare += free_ports(1)
+    return spare[-1] - max(ports)
 
 
 @contextlib.contextmanager
@@ -354,8 +358,7 @@ def a_closed_keyspace_is_never_open(tools, directory):
         admin(tools, first, "init")
         late.terminate()
         ports = [int(node.client.split(":")[1]) for node in cluster.nodes]
-        spare = free_ports(30)
-        offset = next(port - ports[0] for port in spare if all(port - ports[0] + one in spare for one in ports))
+        offset = free_offset(*cluster.nodes)
 
         def create(timeout):
             with Http2(first.client) as connection:

@@ -26,10 +26,12 @@ class _Block:
     def __init__(self):
         self.ports = iter(())
         self.owned = []
+        self.base = 0
 
     def _own_another(self):
         first, last = _range()
-        for base in range(first, last - BLOCK + 1, BLOCK):
+        # Upwards first, so that the offset from a port to a later one is positive even if another test has just ended.
+        for base in sorted(range(first, last - BLOCK + 1, BLOCK), key=lambda base: base < self.base):
             name = socket.socket(socket.AF_UNIX)
             try:
                 name.bind("\0lockstep-e2e-ports-%d" % base)
@@ -37,6 +39,7 @@ class _Block:
                 name.close()
                 continue
             self.owned.append(name)
+            self.base = base
             self.ports = iter(range(base, base + BLOCK))
             return
         raise RuntimeError("all ports from %d to %d are owned by tests that run" % (first, last))
