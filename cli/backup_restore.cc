@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -25,7 +26,7 @@ struct BackupRestoreFlags final {
   std::string file;
   std::string key_file;
   RestoreTarget target;
-  int64_t revision_bump = kv::kDefaultRevisionBump;
+  std::optional<int64_t> revision_bump;
   int64_t partitions_at = 0;
   bool has_numbered_members = false;
 };
@@ -50,22 +51,24 @@ absl::Status UseNamesAsIds(ClusterId cluster, replica::NodeConfig& config) {
 absl::Status ConfigureService(const BackupRestoreFlags& flags,
                               const replica::BackupManifest& manifest, replica::NodeOptions& node) {
   if (manifest.service != system::kServiceName) {
-    if (flags.revision_bump != kv::kDefaultRevisionBump || flags.partitions_at != 0) {
+    if (flags.revision_bump || flags.partitions_at != 0) {
       return absl::InvalidArgumentError(
           "--bump-revision and --partitions-at apply only to backups of `lockstep serve`");
     }
     if (manifest.service == docs::kHubServiceName) docs::ConfigureHub(node, {});
     return absl::OkStatus();
   }
-  if (flags.revision_bump < 0 || flags.partitions_at < 0) {
+  if (flags.revision_bump.value_or(0) < 0 || flags.partitions_at < 0) {
     return absl::InvalidArgumentError("--bump-revision and --partitions-at must not be negative");
   }
-  system::RestoreOptions restore{flags.revision_bump};
+  system::RestoreOptions restore{
+      .revision_bump = flags.revision_bump.value_or(kv::kDefaultRevisionBump),
+      .skips_to_clock = !flags.revision_bump};
   if (flags.partitions_at > 0) restore.partitions_at = flags.partitions_at;
   system::ConfigureRestore(node, restore);
   // Members that were restored with other flags have other rows, and must refuse each other.
   node.cluster = replica::SeededCluster(
-      node.cluster, absl::StrCat(flags.revision_bump, " ", flags.partitions_at));
+      node.cluster, absl::StrCat(flags.revision_bump.value_or(-1), " ", flags.partitions_at));
   return absl::OkStatus();
 }
 
@@ -104,8 +107,8 @@ Command AddBackupRestore(CLI::App& backup) {
   AddKeyFlag(*app, flags->key_file);
   app->add_option("--bump-revision", flags->revision_bump,
                   "Added to each keyspace's revision, so that resumed watches get 'compacted'; 0 "
-                  "keeps revision and history")
-      ->capture_default_str();
+                  "keeps revision and history (default: 1000000000, and then revisions continue "
+                  "from the clock)");
   app->add_option("--partitions-at", flags->partitions_at,
                   "Stamp after which the partitions' transactions are dropped (default: none)");
   app->add_flag("--numbered-members", flags->has_numbered_members,

@@ -255,6 +255,7 @@ int RunRestore(RestoreFlags& flags, bool has_mark, bool has_bump) {
   constexpr char kWhat[] = "snapshot restore";
   RestoreSettings& settings = flags.settings;
   if (has_mark && !flags.marks_compacted && !has_bump) settings.bump = 0;
+  settings.skips_to_clock = !has_bump && settings.bump > 0;
   std::string wrong;
   if (settings.bump < 0 || settings.bump > std::numeric_limits<int64_t>::max() / 2) {
     wrong = absl::StrCat("--bump-revision ", settings.bump, " is out of range");

@@ -41,7 +41,14 @@ absl::StatusOr<kv::Imported> Import(Fiber& fiber, const RestoreSettings& setting
                                     const kv::EtcdFacts& facts, machine::OrderedStore& store) {
   ASSIGN_OR_RETURN(const auto file, SnapshotFile::Open(fiber, settings.file, settings.key_file));
   ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, file->content()));
-  return kv::ImportSnapshot(fiber, snapshot, facts, settings.bump, *store.Group(kKeys));
+  const auto rows = store.Group(kKeys);
+  ASSIGN_OR_RETURN(const kv::Imported imported,
+                   kv::ImportSnapshot(fiber, snapshot, facts, settings.bump, *rows));
+  if (!settings.skips_to_clock) return imported;
+  auto transaction = rows->Begin();
+  RETURN_IF_ERROR(kv::OpenRevisionGap(fiber, *transaction));
+  RETURN_IF_ERROR(replica::CommitWaiting(fiber, *rows, std::move(transaction)));
+  return imported;
 }
 
 }  // namespace
@@ -60,8 +67,9 @@ absl::Status Restore(const RestoreSettings& settings) {
     const absl::StatusOr<std::string> digest = Examine(fiber, settings, &facts);
     if (!digest.ok()) return NamingFile(settings.file, digest.status());
     // Members that were restored from other files, or not at all, are strangers.
-    identity.cluster =
-        replica::SeededCluster(config.node.cluster, absl::StrCat(*digest, " ", settings.bump));
+    identity.cluster = replica::SeededCluster(
+        config.node.cluster,
+        absl::StrCat(*digest, " ", settings.bump, settings.skips_to_clock ? " clock" : ""));
     return absl::OkStatus();
   }));
   absl::StatusOr<kv::Imported> imported;

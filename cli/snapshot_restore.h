@@ -16,6 +16,7 @@ struct RestoreSettings final {
   RestoreTarget target;
   bool skips_hash = false;
   int64_t bump = 0;
+  bool skips_to_clock = false;  // kv/state/revision_gap.h
 };
 
 // Makes the directory (RestoreIntoBlocking). Says on standard output what it made.

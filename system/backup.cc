@@ -19,9 +19,10 @@ namespace {
 
 constexpr Duration kGroupOpenPause = Milliseconds(20);
 
-absl::Status BumpKeyspace(Fiber& fiber, machine::GroupStore& rows, int64_t bump) {
+absl::Status BumpKeyspace(Fiber& fiber, machine::GroupStore& rows, const RestoreOptions& restore) {
   auto transaction = rows.Begin();
-  RETURN_IF_ERROR(kv::BumpRevision(fiber, *transaction, bump));
+  RETURN_IF_ERROR(kv::BumpRevision(fiber, *transaction, restore.revision_bump));
+  if (restore.skips_to_clock) RETURN_IF_ERROR(kv::OpenRevisionGap(fiber, *transaction));
   return replica::CommitWaiting(fiber, rows, std::move(transaction));
 }
 
@@ -47,8 +48,10 @@ absl::Status RestorePartitions(Fiber& fiber, replica::RestoredGroups& groups,
 }
 
 absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupId main,
-                           const RestoreOptions& restore) {
-  RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(main), restore.revision_bump));
+                           RestoreOptions restore) {
+  restore.skips_to_clock &=
+      restore.revision_bump > 0 && groups.AgreedVersion(main) >= wire::kSmallResultsVersion;
+  RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(main), restore));
   if (!groups.Has(kSystemGroup)) return groups.SetHostedGroups(fiber, {});
   ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,
                    RowsOfAnswer(groups.Query(fiber, kSystemGroup, RowsQuery(kRowsPrefix))));
@@ -62,7 +65,7 @@ absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupI
       TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand({{}, {kMembersVersionKey}})))
           .status());
   for (const auto& [name, group] : catalog.keyspaces) {
-    RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(group), restore.revision_bump));
+    RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(group), restore));
   }
   return absl::OkStatus();
 }

@@ -21,6 +21,8 @@ struct RestoreOptions final {
   int64_t revision_bump = kv::kDefaultRevisionBump;  // of every etcd keyspace
   // Drops the partitions' transactions after this stamp.
   std::optional<ranges::Stamp> partitions_at{};
+  // After the bump, revisions continue from the clock (kv/state/revision_gap.h).
+  bool skips_to_clock = true;
 };
 
 // Sets all that a restore needs to know about the service.

@@ -44,6 +44,8 @@ class RestoredGroups final {
   bool Has(GroupId group) const { return groups_.contains(group); }
   // Commit changes with CommitWaiting.
   machine::GroupStore& Rows(GroupId group) { return *groups_.at(group).rows; }
+  // Every member of the new cluster knows this protocol version.
+  uint32_t AgreedVersion(GroupId group) const { return groups_.at(group).seed.agreed_version; }
   // The time of the group's last entry.
   WallTime LastTime(GroupId group) const { return {groups_.at(group).seed.applied.timestamp_ns}; }
   absl::StatusOr<std::string> Query(Fiber& fiber, GroupId group, std::string_view request);

@@ -29,6 +29,7 @@ ChangeQuery LevelWatchers::NextQuery() const {
 
 void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& query) {
   head_ = batch.head();
+  if (batch.gap() != gap_) SetGap(batch.gap());
   if (empty()) return;
   // Whoever came first meanwhile has set the position, and has perhaps not heard of all that others
   // had.
@@ -86,7 +87,7 @@ void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& du
 
 void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
   CHECK(!watcher.is_level);
-  if (watcher.next <= head) return;
+  if (watcher.next <= head || gap_.CancelsWatch(watcher.next)) return;
   if (empty()) {
     position_ = head;
     next_sub_ = 0;
@@ -100,6 +101,15 @@ void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
   ++size_;
   if (watcher.wish.wants_previous) ++wanting_previous_;
   has_some_.Set();
+}
+
+void LevelWatchers::SetGap(const RevisionGap& gap) {
+  gap_ = gap;
+  std::vector<Watcher*> skipped;
+  group_.VisitAll([&](Watcher& watcher) {
+    if (gap.CancelsWatch(watcher.next)) skipped.push_back(&watcher);
+  });
+  for (Watcher* watcher : skipped) FallBehind(*watcher, watcher->next);
 }
 
 void LevelWatchers::Release(Watcher& watcher) {

@@ -49,6 +49,8 @@ class LevelWatchers final {
   void SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first);
   // It wants everything from `next` on again.
   void FallBehind(Watcher& watcher, int64_t next);
+  // Watchers that wait for a skipped revision fall behind, where they are cancelled.
+  void SetGap(const RevisionGap& gap);
   void Release(Watcher& watcher);
 
   WatchSource& source_;
@@ -57,6 +59,7 @@ class LevelWatchers final {
   int64_t position_ = 0;
   int64_t next_sub_ = 0;  // not 0: the revision after position_ was passed up to this change
   int64_t head_ = 0;
+  RevisionGap gap_;
   size_t size_ = 0;
   size_t wanting_previous_ = 0;
   fiber::Event has_some_;

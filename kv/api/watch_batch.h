@@ -29,6 +29,7 @@ class WatchBatch final {
 
   int64_t head() const { return page_.head; }
   int64_t compacted() const { return page_.compacted; }
+  const RevisionGap& gap() const { return page_.gap; }
   int64_t rights() const { return page_.rights; }
   bool is_compacted() const { return page_.is_compacted; }
   int64_t done() const { return page_.done; }

@@ -78,7 +78,8 @@ bool WatchCatchUp::Serve(Fiber& fiber, WatchStream& stream) {
     return true;
   }
   if (stream.call() == nullptr) return true;
-  if (batch->is_compacted()) CancelCompacted(stream, batch->compacted());
+  if (batch->is_compacted() || batch->gap().end > 0) CancelCompacted(stream, *batch);
+  if (stream.behind() == nullptr) return true;
   if (batch->next_sub() > 0) return ServeLarge(fiber, stream, query, *std::move(batch));
   return Send(stream, *batch);
 }
@@ -128,13 +129,15 @@ void WatchCatchUp::CancelAsCompacted(Watcher& watcher, int64_t compacted) {
   level_.Destroy(watcher);
 }
 
-void WatchCatchUp::CancelCompacted(WatchStream& stream, int64_t compacted) {
+void WatchCatchUp::CancelCompacted(WatchStream& stream, const WatchBatch& batch) {
   if (stream.behind() == nullptr) return;
   std::vector<Watcher*> too_old;
   stream.behind()->VisitAll([&](Watcher& watcher) {
-    if (watcher.next < compacted) too_old.push_back(&watcher);
+    if (watcher.next < batch.compacted() || batch.gap().CancelsWatch(watcher.next)) {
+      too_old.push_back(&watcher);
+    }
   });
-  for (Watcher* watcher : too_old) CancelAsCompacted(*watcher, compacted);
+  for (Watcher* watcher : too_old) CancelAsCompacted(*watcher, batch.compacted());
 }
 
 bool WatchCatchUp::Send(WatchStream& stream, WatchBatch& batch) {

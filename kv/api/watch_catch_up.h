@@ -32,7 +32,7 @@ class WatchCatchUp final {
   // The same for a revision that is read in parts, of which `part` is the first.
   bool ServeLarge(Fiber& fiber, WatchStream& stream, ChangeQuery query, WatchBatch part);
   void CancelAsCompacted(Watcher& watcher, int64_t compacted);
-  void CancelCompacted(WatchStream& stream, int64_t compacted);
+  void CancelCompacted(WatchStream& stream, const WatchBatch& batch);
   bool Send(WatchStream& stream, WatchBatch& batch);
 
   WatchSource& source_;

@@ -15,6 +15,14 @@ absl::Status BumpRevision(Fiber& fiber, machine::StoreTransaction& store, int64_
   }
   head.revision += bump;
   head.compacted = head.revision;
+  head.gap = {};
+  WriteHead(head, store);
+  return absl::OkStatus();
+}
+
+absl::Status OpenRevisionGap(Fiber& fiber, machine::StoreTransaction& store) {
+  ASSIGN_OR_RETURN(Head head, ReadHead(fiber, store));
+  head.gap = {.start = head.revision};
   WriteHead(head, store);
   return absl::OkStatus();
 }

@@ -7,7 +7,7 @@ lockstep_library(kv_state
   HEADERS alarms.h auth_actor.h auth_book.h auth_checks.h auth_refusals.h auth_requests.h auth_rights.h auth_rows.h
     change_query.h changes.h command.h compaction.h etcd_row.h hash_checks.h hash_kv.h head.h invariants.h key_codec.h
     key_counts.h key_sizes.h keyspace.h kv_counts.h kv_machine.h lease_clock.h lease_rows.h leases.h lessor.h marks.h mutants.h
-    put_growth.h range.h proto_fields.h range_writer.h recent_changes.h recent_keys.h record.h request_checks.h revision.h tick_pace.h txn.h
+    put_growth.h range.h proto_fields.h range_writer.h recent_changes.h recent_keys.h record.h request_checks.h revision.h revision_gap.h tick_pace.h txn.h
     user_space.h verdict.h write.h response_meter.h scan_pacer.h stored_bytes.h write_response.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv_proto
   LIBS absl::status absl::statusor absl::strings absl::btree absl::function_ref)

@@ -20,8 +20,8 @@ using machine::Column;
 
 // The query:  varint from  varint bytes_max  varint part_bytes_max  varint from_sub  flags:1
 //             counted key  range_end
-// The page:   varint head  varint compacted + 1  varint rights  flag:1  varint done  varint
-// next_sub
+// The page:   varint head  varint compacted + 1  varint rights  flag:1  varint done
+//             varint next_sub  varint gap start  varint gap end
 //             (varint main  varint sub  counted row  counted previous)*
 
 constexpr char kPreviousWanted = 1;
@@ -242,7 +242,8 @@ absl::StatusOr<ChangePage> DecodeChangePage(std::string_view body) {
   if (ok) {
     page.is_compacted = body.front() != 0;
     body.remove_prefix(1);
-    ok = TakeNumber(body, page.done) && TakeNumber(body, page.next_sub);
+    ok = TakeNumber(body, page.done) && TakeNumber(body, page.next_sub) &&
+         TakeNumber(body, page.gap.start) && TakeNumber(body, page.gap.end);
   }
   while (ok && !body.empty()) {
     FoundChange& change = page.changes.emplace_back();
@@ -279,6 +280,8 @@ absl::StatusOr<std::string> ExecuteChangeQuery(Fiber& fiber, const machine::Stor
   page.push_back(is_compacted ? 1 : 0);
   AppendNumber(done, page);
   AppendNumber(writer.next_sub(), page);
+  AppendNumber(head.gap.start, page);
+  AppendNumber(head.gap.end, page);
   page.append(writer.rows());
   return EncodeResponse(page);
 }

@@ -12,6 +12,7 @@
 #include "framework/machine/ordered_store.h"
 #include "kv/state/recent_changes.h"
 #include "kv/state/record.h"
+#include "kv/state/revision_gap.h"
 
 namespace lockstep::kv {
 
@@ -56,6 +57,7 @@ struct ChangePage final {
   std::vector<FoundChange> changes;
   // Not 0: the page is a part of revision `from`, and not the last one.
   int64_t next_sub = 0;
+  RevisionGap gap{};
 };
 
 std::string EncodeChangeQuery(const ChangeQuery& query);

@@ -46,8 +46,8 @@ absl::StatusOr<int64_t> DeletedVersion(Fiber& fiber, const machine::StoreView& v
 }  // namespace
 
 Revision Changes::NextRevision() {
-  if (count_ == 0) head_.revision = base_revision_ + 1;
-  CHECK_EQ(head_.revision, base_revision_ + 1);
+  if (count_ == 0) head_.revision = head_.gap.Successor(base_revision_);
+  CHECK_EQ(head_.revision, head_.gap.Successor(base_revision_));
   const Revision revision{head_.revision, count_++};
   if (count_ == 1) WriteHead(head_, store_);
   return revision;

@@ -56,7 +56,8 @@ absl::StatusOr<Revision> SweepPosition(Fiber& fiber, const machine::StoreView& v
 Verdict Compact(machine::StoreTransaction& store, int64_t revision, Head& head) {
   if (revision <= head.compacted) return &kCompacted;
   if (revision > head.revision) return &kFutureRevision;
-  head.compacted = revision;
+  // Clients resume at the compacted revision, so it must be readable.
+  head.compacted = head.gap.Contains(revision) ? head.gap.end : revision;
   WriteHead(head, store);
   return nullptr;
 }

@@ -1,11 +1,13 @@
 // Head: how far the key-value store has come. One row, written by every change: revision:8
-// compacted:8, and lease time:8 as soon as there was a lease; little-endian.
+// compacted:8, and lease time:8 as soon as there was a lease; little-endian. A restored store
+// has all three, and gap start:8 gap end:8.
 #ifndef LOCKSTEP_KV_STATE_HEAD_H_
 #define LOCKSTEP_KV_STATE_HEAD_H_
 
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/state/revision.h"
+#include "kv/state/revision_gap.h"
 
 namespace lockstep::kv {
 
@@ -20,7 +22,10 @@ struct Head final {
   int64_t compacted = kNeverCompacted;
   // In milliseconds: leases.h.
   int64_t lease_time = kNeverLeased;
+  RevisionGap gap{};
 
+  // Whether the state at a past revision can no longer be read.
+  bool IsCompacted(int64_t past) const { return past < compacted || gap.Contains(past); }
   bool operator==(const Head&) const = default;
 };
 

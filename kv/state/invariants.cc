@@ -58,6 +58,7 @@ class KeySpaceCheck final {
       ASSIGN_OR_RETURN(const Revision at, DecodeRevisionKey(rows->key()));
       ASSIGN_OR_RETURN(const Change change, DecodeChange(rows->value(), at));
       if (at.main > head_.revision) return Broken("the future", change.key, at);
+      if (head_.gap.Contains(at.main)) return Broken("a skipped revision", change.key, at);
       const Record& record = change.record;
       if (!change.is_tombstone &&
           (record.version < 1 || record.create < kFirstRevision + 1 || record.create > at.main)) {

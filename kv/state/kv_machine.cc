@@ -156,6 +156,10 @@ absl::StatusOr<std::string> QueryState(Fiber& fiber, const machine::StoreView& v
 
 absl::StatusOr<std::string> KvMachine::Apply(Fiber& fiber, std::string_view command,
                                              machine::ApplyContext& context) {
+  if (head_.gap.is_open()) {
+    head_.gap.Close(context.time());
+    WriteHead(head_, context.store());
+  }
   Actor actor;
   if (!TakeActor(command, actor)) return EncodeRefusal(kUnknownCommand);
   ASSIGN_OR_RETURN(const Verdict verdict,
@@ -289,7 +293,11 @@ absl::StatusOr<std::string> KvMachine::ApplyAdvance(Fiber& fiber, std::string_vi
   if (Verdict refusal = alarms_.Refusal(CommandKind::kCompact, false))
     return EncodeRefusal(*refusal);
   if (request->revision() <= head_.compacted) return EncodeResponse(HeaderAlone(head_));
-  head_.revision = std::max(head_.revision, request->revision());
+  if (request->revision() > head_.revision) {
+    head_.revision = std::max(request->revision(), head_.gap.end);
+    // Or a watch that waits for a skipped revision would pass over it without an error.
+    changes_.Clear();
+  }
   return ApplyCompact(fiber, body, store);
 }
 

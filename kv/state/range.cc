@@ -136,7 +136,7 @@ absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, cons
   if (request.revision() > head.revision) return &kFutureRevision;
   const int64_t revision = request.revision() > 0 ? request.revision() : head.revision;
   marks::Sometimes(revision < head.compacted, kMarkCompactedRefused);
-  if (revision < head.compacted) return &kCompacted;
+  if (head.IsCompacted(revision)) return &kCompacted;
   const KeyRange range(request.key(), request.range_end());
   const bool newest =
       revision == head.revision || mutant::Enabled(mutant::kM72RangeIgnoresRevision);

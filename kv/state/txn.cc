@@ -152,7 +152,7 @@ absl::Status TxnRun::Choose(Fiber& fiber, const TxnRequest& request) {
 Verdict TxnRun::CheckRevision(const etcdserverpb::RangeRequest& request) const {
   if (request.revision() == 0) return nullptr;
   if (request.revision() > head().revision) return &kFutureRevision;
-  return request.revision() < head().compacted ? &kCompacted : nullptr;
+  return head().IsCompacted(request.revision()) ? &kCompacted : nullptr;
 }
 
 absl::StatusOr<Verdict> TxnRun::Check(Fiber& fiber, const TxnRequest& request) {

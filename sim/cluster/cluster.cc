@@ -179,7 +179,7 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
   if (operator_node_) operator_node_->Kill();
   for (auto& member : members_) member->may_boot = false;
   for (auto& node : nodes_) node->PowerLoss();
-  if (status.ok()) status = recovery_->Recover();
+  if (status.ok()) status = recovery_->Recover(*workloads_.front());
   if (status.ok()) return std::nullopt;
   return checkers::Violation{"recovery", status.ToString(),
                              absl::StrCat("node ", survivor.id().value())};

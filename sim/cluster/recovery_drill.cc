@@ -130,7 +130,7 @@ absl::Status RecoveryDrill::Attempt(Fiber& fiber, runtime::Environment& environm
   return replica::RestoreBackup(fiber, environment, options_, backup, ignore).status();
 }
 
-absl::Status RecoveryDrill::Recover() {
+absl::Status RecoveryDrill::Recover(Workload& workload) {
   if (backup_.empty()) node_.disk().CopyContents(survivor_.disk());
   Draws& draws = world_.draws();
   const uint64_t syncs = kRecoverySyncsPerShard * node_.shard_count();
@@ -143,10 +143,10 @@ absl::Status RecoveryDrill::Recover() {
   }
   RETURN_IF_ERROR(*result);
   node_.PowerLoss();
-  return CheckServes();
+  return CheckServes(workload);
 }
 
-absl::Status RecoveryDrill::CheckServes() {
+absl::Status RecoveryDrill::CheckServes(Workload& workload) {
   replica::NodeShared shared(node_.shard_count());
   absl::Status ended;
   node_.Boot([&](Fiber& fiber, runtime::Environment& environment) {
@@ -171,6 +171,11 @@ absl::Status RecoveryDrill::CheckServes() {
   absl::Status checked;
   for (uint32_t shard = 0; shard < node_.shard_count() && checked.ok(); ++shard) {
     checked = RunOnShard(node_, ShardId(shard), check);
+  }
+  if (checked.ok()) {
+    checked = RunOnShard(node_, ShardId(0), [&](Fiber& fiber, runtime::Environment& environment) {
+      return workload.CheckRecovered(fiber, environment, options_.client_listen.at(0));
+    });
   }
   node_.Kill();
   return ended.ok() ? checked : ended;

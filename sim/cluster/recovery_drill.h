@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "framework/node/node.h"
 #include "framework/recovery/restored_groups.h"
+#include "sim/cluster/workload.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
 
@@ -39,9 +40,9 @@ class RecoveryDrill final {
 
   // Notes each group's state, and may take a backup. REQUIRES: the cluster is healthy.
   absl::Status Prepare(replica::ShardDirectory& directory);
-  // Checks that the recovered node has those states, keeps the services' invariants and leads all
-  // groups. REQUIRES: the survivor is off.
-  absl::Status Recover();
+  // Checks that the recovered node has those states, keeps the services' invariants, leads all
+  // groups and passes the workload's check. REQUIRES: the survivor is off.
+  absl::Status Recover(Workload& workload);
 
  private:
   struct GroupState final {
@@ -51,7 +52,7 @@ class RecoveryDrill final {
 
   absl::Status Attempt(Fiber& fiber, runtime::Environment& environment);
   absl::Status CompareStates(Fiber& fiber, replica::RestoredGroups& groups);
-  absl::Status CheckServes();
+  absl::Status CheckServes(Workload& workload);
 
   SimNode& survivor_;
   World& world_;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "checkers/violation.h"
 #include "framework/base/time.h"
 #include "framework/edge/grpc_client.h"
@@ -84,6 +85,13 @@ class Workload {
   // Called once, after the last client has returned and the cluster is whole again, or when
   // HasFailed says so: the verdict on everything that was recorded.
   virtual std::optional<checkers::Violation> Check() = 0;
+  // Some runs end with a recovery from one node's disk or backup (recovery_drill.h). This is then
+  // called with the client port of the new cluster's only node; an error fails the run. OnApplied
+  // does not see that cluster. May suspend.
+  virtual absl::Status CheckRecovered(Fiber& /*fiber*/, runtime::Environment& /*environment*/,
+                                      const runtime::Address& /*endpoint*/) {
+    return absl::OkStatus();
+  }
 
   // Operations that were invoked, and those with a known outcome.
   virtual uint64_t invoked() const = 0;

@@ -1,9 +1,11 @@
 #include "system/testing/keyspaces_sim_workload.h"
 
+#include "framework/base/status_macros.h"
 #include "framework/node/urls.h"
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
+#include "system/testing/resumed_watches.h"
 
 namespace lockstep::system {
 namespace {
@@ -45,6 +47,14 @@ std::optional<checkers::Violation> KeyspacesSimWorkload::Check() {
   std::optional<checkers::Violation> violation = second_.Check();
   if (violation) violation->where += " of the keyspace events";
   return violation;
+}
+
+absl::Status KeyspacesSimWorkload::CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                                                  const runtime::Address& endpoint) {
+  RETURN_IF_ERROR(CheckResumedWatches(fiber, environment, endpoint));
+  if (second_.completed() == 0) return absl::OkStatus();
+  return CheckResumedWatches(fiber, environment,
+                             replica::ShiftPorts({endpoint}, kSecondPortOffset).front());
 }
 
 }  // namespace lockstep::system

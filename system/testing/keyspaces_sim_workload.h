@@ -25,6 +25,8 @@ class KeyspacesSimWorkload final : public sim::Workload {
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override;
   bool HasFailed() const override { return main_.HasFailed() || second_.HasFailed(); }
   std::optional<checkers::Violation> Check() override;
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override;
   uint64_t invoked() const override { return main_.invoked() + second_.invoked(); }
   uint64_t completed() const override { return main_.completed() + second_.completed(); }
 

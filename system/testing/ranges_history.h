@@ -37,6 +37,8 @@ class RangesHistory final {
   // What a client has found wrong by itself. The first one counts.
   void Report(checkers::Violation violation);
 
+  // REQUIRES: a read was added.
+  const checkers::StampedOperation& last_read() const { return reads_.back(); }
   VoteMonitor& votes() { return votes_; }
   bool HasFailed() const { return violation_.has_value() || votes_.violation().has_value(); }
   // REQUIRES: no commit is under way, or HasFailed().

@@ -57,6 +57,7 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
   while (plan.go_on()) fiber.SleepFor(kRestLookPause);
   AwaitRest(fiber, environment, plan);
   while (!client.ReadAll(fiber)) fiber.SleepFor(kRestLookPause);
+  last_contents_ = history_.last_read().reads.back().rows;
 }
 
 void RangesSimWorkload::AwaitRest(Fiber& fiber, runtime::Environment& environment,
@@ -90,6 +91,26 @@ std::optional<checkers::Violation> RangesSimWorkload::Check() {
                                "clients"};
   }
   return history_.Check();
+}
+
+absl::Status RangesSimWorkload::CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                                               const runtime::Address& endpoint) {
+  if (!last_contents_) return absl::OkStatus();
+  ranges::Client client(ranges::Connect(environment.scheduler, environment.network, {endpoint}),
+                        environment.random);
+  std::vector<ranges::Row> rows;
+  const auto collect = [&](const ranges::Rows& page) {
+    rows.insert(rows.end(), page.rows.begin(), page.rows.end());
+  };
+  while (!client.Scan(fiber, {}, {}, 0, collect).ok()) {
+    rows.clear();
+    fiber.SleepFor(kRestLookPause);
+  }
+  const auto is_same = [](const ranges::Row& row, const checkers::StampedRow& last) {
+    return row.key == last.key && row.value == last.value;
+  };
+  if (std::ranges::equal(rows, *last_contents_, is_same)) return absl::OkStatus();
+  return absl::InternalError("the recovered partitions differ from the last scan of the old ones");
 }
 
 }  // namespace lockstep::system

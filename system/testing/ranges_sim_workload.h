@@ -29,10 +29,14 @@ class RangesSimWorkload final : public sim::Workload {
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override;
   bool HasFailed() const override { return history_.HasFailed(); }
   std::optional<checkers::Violation> Check() override;
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override;
   uint64_t invoked() const override { return history_.invoked; }
   uint64_t completed() const override { return history_.completed; }
 
  private:
+  using Contents = std::vector<checkers::StampedRow>;
+
   // Returns when some node has neither locks nor unfinished votes.
   static void AwaitRest(Fiber& fiber, runtime::Environment& environment,
                         const sim::ClientPlan& plan);
@@ -40,6 +44,7 @@ class RangesSimWorkload final : public sim::Workload {
   SystemOptions options_;
   std::vector<std::string> bounds_;
   RangesHistory history_;
+  std::optional<Contents> last_contents_;
   uint32_t clients_at_work_ = 0;
 };
 

@@ -15,10 +15,13 @@ def backup(tools, *words, code=0, says=""):
     return done.stdout
 
 
-def restore(tools, path, node, **expected):
+def member_flags(node):
     known = ("--name", "--data-dir", "--wal-dir", "--shards", "--initial-cluster", "--initial-advertise-peer-urls")
-    flags = [word for pair in zip(node.command, node.command[1:]) if pair[0] in known for word in pair]
-    backup(tools, "restore", path, *flags, **expected)
+    return [word for pair in zip(node.command, node.command[1:]) if pair[0] in known for word in pair]
+
+
+def restore(tools, path, node, **expected):
+    backup(tools, "restore", path, *member_flags(node), **expected)
 
 
 def below(directory, name):
@@ -63,6 +66,37 @@ def one_member_becomes_three_with_shards_and_then_one_again(tools, directory):
             check(tools.status(survivor)["member_id"] == member, "the member has another id")
             survivor.kill()
         check(os.path.islink(survivor.data_dir + "/shard-1/log"), "the log has left --wal-dir")
+
+
+def a_second_restore_reuses_no_revision(tools, directory):
+    def must(*words):
+        done = run([tools.lockstep, *words])
+        check(done.returncode == 0, "%s: %s" % (words, done.stderr))
+
+    with Cluster(tools.serve, 1, directory) as old:
+        old.start()
+        tools.await_leader(old.nodes)
+        tools.put(old.nodes[0], "k", "old")
+        must("backup", "create", directory + "/backup", "--endpoints", old.endpoints())
+        must("snapshot", "save", directory + "/snapshot", "--endpoints", old.endpoints())
+    for kind in "backup", "snapshot":
+        seen = 2
+        for count, flags in (1, []), (3, []), (1, ["--bump-revision", "100"]):
+            with Cluster(tools.serve, count, below(directory, kind + str(seen))) as new:
+                for node in new.nodes:
+                    must(kind, "restore", directory + "/" + kind, *member_flags(node), *flags)
+                new.start()
+                tools.await_leader(new.nodes)
+                for node in new.nodes:
+                    must("put", "k", "new", "--endpoints", node.client)
+                if flags:
+                    check(revision(tools, node) == 103, "a bump that the operator chose is not exact")
+                    continue
+                watch = run([tools.lockstep, "watch", "k", "--rev", str(seen + 1), "--endpoints", node.client])
+                check("compacted" in watch.stderr, "a watch of the cluster before: " + watch.stderr)
+                revisions = {revision(tools, node) for node in new.nodes}
+                check(len(revisions) == 1 and min(revisions) > seen + count, "%s after %d" % (revisions, seen))
+                seen = min(revisions)
 
 
 def mistakes_are_refused_and_change_nothing(tools, directory):
@@ -135,4 +169,5 @@ def a_hub_is_restored_and_rescued(tools, directory):
 
 
 if __name__ == "__main__":
-    main([one_member_becomes_three_with_shards_and_then_one_again, mistakes_are_refused_and_change_nothing, a_hub_is_restored_and_rescued])
+    main([one_member_becomes_three_with_shards_and_then_one_again, a_second_restore_reuses_no_revision,
+          mistakes_are_refused_and_change_nothing, a_hub_is_restored_and_rescued])

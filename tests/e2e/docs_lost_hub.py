@@ -153,11 +153,16 @@ def an_erasure_leaves_no_text_and_survives_a_restore(tools, directory):
         one.put(erased=SECRET + " again")
         one.sync()
         away.sync()
+        stale = site.store("stale").sync()
         check(one.files_with(SECRET), "the search finds nothing")
         site.post("/v1/erase", coll="c", id="erased")
         check(not one.sync().files_with(SECRET), "the text is in %s" % one.files_with(SECRET))
         site.hub.restore(site.node, backup)
         for store in one, away, site.store("new"), one:
+            store.sync().expect(kept=1)
+        site.wipe()
+        stale.sync()
+        for store in one, stale, site.store("newer"), one:
             store.sync().expect(kept=1)
         check(not one.files_with(SECRET), "the text came back to %s" % one.files_with(SECRET))
 

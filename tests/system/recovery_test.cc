@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <deque>
 #include <string>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "framework/base/status_macros.h"
@@ -11,6 +13,7 @@
 #include "framework/recovery/offline_backup.h"
 #include "framework/recovery/restore.h"
 #include "system/backup.h"
+#include "system/testing/resumed_watches.h"
 #include "tests/system/bank_cluster.h"
 
 namespace lockstep::system {
@@ -218,6 +221,65 @@ TEST_F(Recovery, PartialTransactionsOfALaggingSurvivorAreNamedAndCanBeCutOff) {
     EXPECT_GE(books.receipts.size(), 40u);
   }
   EXPECT_GT(partial, 0);
+}
+
+TEST_F(Recovery, AMemberThatCrashedWhileInstallingSnapshotsHasTheirRows) {
+  BankCluster bank(7, 1);
+  bank.node(3).PowerLoss();
+  bank.StartTransfers();
+  while (bank.acknowledged().size() < 1500) bank.world().Step();
+  bank.StopTransfers();
+  bank.world().RunFor(Seconds(10));
+  // Each image is the disk after a kill at one fsync of the catch-up.
+  std::deque<sim::SimDiskCore> images;
+  sim::SimNode& node = bank.node(3);
+  node.disk().set_on_sync(
+      [&] { images.emplace_back(bank.world(), node.id()).CopyContents(node.disk()); });
+  bank.Start(3);
+  bank.world().RunFor(Seconds(5));
+  node.disk().set_on_sync(nullptr);
+  LoseAll(bank);
+  size_t receipts = 0;
+  for (sim::SimDiskCore& image : images) {
+    node.disk().CopyContents(image);
+    ASSERT_EQ(Run(node, Force(bank.options(3))), absl::OkStatus());
+    bank.Start(3);
+    const size_t before = std::exchange(receipts, bank.Read(3).receipts.size());
+    ASSERT_GE(receipts, before);
+    node.PowerLoss();
+  }
+  EXPECT_GE(receipts, bank.acknowledged().size());
+}
+
+TEST_F(Recovery, ResumedWatchesGetTheirEventsOrCompacted) {
+  BankCluster bank(8, 1);
+  LoseAll(bank);
+  ASSERT_EQ(Run(bank.node(1), Force(bank.options(1))), absl::OkStatus());
+  bank.Start(1);
+  const auto check = [&](Fiber& fiber, runtime::Environment& environment) {
+    return CheckResumedWatches(fiber, environment, bank.options(1).client_listen[0]);
+  };
+  EXPECT_EQ(Run(bank.node(2), check), absl::OkStatus());
+}
+
+TEST_F(Recovery, ForcingAMemberThatIsAloneChangesNothing) {
+  BankCluster bank(9, 1);
+  LoseAll(bank);
+  ASSERT_EQ(Run(bank.node(1), Force(bank.options(1))), absl::OkStatus());
+  EXPECT_TRUE(absl::StrContains(reported_, "Z); later writes")) << reported_;
+  reported_.clear();
+  ASSERT_EQ(Run(bank.node(1), Force(bank.options(1))), absl::OkStatus());
+  EXPECT_FALSE(absl::StrContains(reported_, "later writes")) << reported_;
+}
+
+TEST_F(Recovery, AProgramThatIsOlderThanTheLogRefusesTheBackup) {
+  BankCluster bank(10, 1);
+  LoseAll(bank);
+  const std::string backup = BackUpOffline(bank, 1);
+  bank.AddNodes({4}, 1);
+  bank.options(4).protocol_version_max = wire::kHostedGroupsVersion;
+  const absl::Status refused = Run(bank.node(4), Restore(bank.options(4), backup));
+  EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << refused;
 }
 
 TEST_F(Recovery, AServiceThatGuardsOnlyOtherMethodsGivesNoBackups) {
