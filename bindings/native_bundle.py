@@ -87,7 +87,7 @@ def copy_relinked(source: Path, target: Path, search_path: str, private: dict[st
 def copy_licenses(libraries: list[Path], folder: Path) -> None:
     """Copies the copyright files of the Debian packages whose code is carried, and the licence texts that they refer to."""
     owners = run("dpkg-query", "--search", *(f"*/{library.parent.name}/{library.name}" for library in libraries))
-    linked_in = ["libbson-dev", "libssl-dev", "libboost1.81-dev", "libxxhash-dev", "libhnswlib-dev"]
+    linked_in = ["libbson-dev", "libssl-dev", "libboost1.81-dev", "libxxhash-dev", "libhnswlib-dev", "libstemmer-dev", "libutf8proc-dev"]
     folder.mkdir()
     shutil.copy(ROOT / "LICENSE", folder / "lockstep.txt")
     for package in {line.split(":")[0] for line in owners.splitlines()}.union(linked_in):

@@ -66,7 +66,7 @@ THIRD_PARTIES = [
     (r"boost/json", ("framework/edge", "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
-    (r"re2/", ("docs-memory/query",), False),
+    (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
     (r"CLI/", ("cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),
     (r"prometheus/", ("framework/edge", "kv", "cli"), False),

@@ -14,9 +14,9 @@ cd "$stage"
 declare -A linked=(
   [lockstep]="libabsl-dev libboost1.81-dev libbson-dev libbz2-dev libcapnp-dev libcli11-dev libcrypt-dev libgflags-dev libhnswlib-dev
     libjemalloc-dev liblz4-dev libnghttp2-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev libssl-dev libstdc++-12-dev
-    libxxhash-dev libyaml-cpp-dev libzstd-dev zlib1g-dev"
+    libstemmer-dev libutf8proc-dev libxxhash-dev libyaml-cpp-dev libzstd-dev zlib1g-dev"
   [lockstep-sim]="libboost1.81-dev libcli11-dev libxxhash-dev"
-  [liblockstep-docs1]="libboost1.81-dev libbson-dev libhnswlib-dev libssl-dev libxxhash-dev"
+  [liblockstep-docs1]="libboost1.81-dev libbson-dev libhnswlib-dev libssl-dev libstemmer-dev libutf8proc-dev libxxhash-dev"
   [liblockstep-dev]="libboost1.81-dev libhnswlib-dev libxxhash-dev"
 )
 

@@ -33,6 +33,6 @@ endif()
 if(NOT LOCKSTEP_SANITIZE)
   # Of Debian's archives, these can be in a shared library.
   set_target_properties(lockstep_docs_shared PROPERTIES
-    RULE_LAUNCH_LINK "${PROJECT_SOURCE_DIR}/cmake/link_archives.sh --only boost_context,bson-,crypto,ssl")
+    RULE_LAUNCH_LINK "${PROJECT_SOURCE_DIR}/cmake/link_archives.sh --only boost_context,bson-,crypto,ssl,stemmer,utf8proc")
   target_link_options(lockstep_docs_shared PRIVATE -Wl,-z,defs)
 endif()
