@@ -174,7 +174,7 @@ Document IndexDefinition::Describe() const {
   writer.AppendBool("sparse", options.sparse);
   if (options.expire_after_seconds)
     writer.AppendInt64("expire_after_seconds", *options.expire_after_seconds);
-  if (options.words.is_stemmed) writer.AppendString("language", "english");
+  if (options.words.is_stemmed) writer.AppendString("language", options.words.language_name());
   if (options.words.is_folded) writer.AppendBool("fold_accents", true);
   if (!options.only.empty()) writer.Append("only", options.only.ref());
   if (misfits != 0) writer.AppendInt64("misfits", misfits);
@@ -199,7 +199,8 @@ IndexDefinition IndexDefinition::FromDocument(std::string_view document) {
   index.options.sparse = FindField(document, "sparse")->boolean();
   if (const auto after = FindField(document, "expire_after_seconds"))
     index.options.expire_after_seconds = after->int64();
-  index.options.words.is_stemmed = FindField(document, "language").has_value();
+  if (const auto language = FindField(document, "language"))
+    index.options.words.SetLanguage(language->string());
   index.options.words.is_folded = FindField(document, "fold_accents").has_value();
   if (const auto only = FindField(document, "only")) {
     index.options.only = Document::FromBytes(std::string(only->bytes));

@@ -31,16 +31,12 @@ uint64_t Log2(uint64_t x) {
 
 TextTerms TermsOf(const IndexDefinition& index, std::string_view document) {
   TextTerms terms;
-  for (const SortField& field : index.fields) {
-    VisitPathAndElements(document, field.path, [&](const ValueRef* value) {
-      if (value == nullptr || !value->is(Type::kString)) return false;
-      for (std::string& word : WordsOf(value->string(), index.options.words)) {
-        ++terms.counts[std::move(word)];
-        ++terms.words;
-      }
-      return false;
-    });
-  }
+  ForEachText(document, index.Paths(), [&](const Path&, std::string_view text) {
+    for (std::string& word : WordsOf(text, index.options.words)) {
+      ++terms.counts[std::move(word)];
+      ++terms.words;
+    }
+  });
   return terms;
 }
 

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_join.h"
 #include "docs-memory/query/computed_value.h"
+#include "docs-memory/query/tokenizer.h"
 
 namespace lockstep::docs {
 namespace {
@@ -20,14 +21,17 @@ constexpr size_t kPassageWordsMax = 64;
 class Highlighter final {
  public:
   Highlighter(const TextSearch& search, std::string_view text) : text_(text) {
-    std::vector<std::string> formed;
-    ForEachWordAt(text, [&](std::string_view word, size_t begin, size_t end) {
-      std::string form = search.form.Of(word);
-      if (form.empty()) return;
-      words_.push_back({begin, end, search.IsHitOutsidePhrases(form)});
-      formed.push_back(std::move(form));
+    // A form can drop a unit, so the positions come from the plain tokens.
+    ForEachToken(text, {}, [&](const TextToken& token) {
+      if (token.units == 1) words_.resize(token.first_unit + 1, {token.begin, token.end});
     });
-    for (const std::vector<std::string>& phrase : search.phrases) MarkPhrase(formed, phrase);
+    const std::vector<TextToken> tokens = TokensOf(text, search.form);
+    for (std::span rest(tokens); !rest.empty(); rest = rest.subspan(1)) {
+      const TextToken& token = rest[0];
+      if (token.is_indexed && search.IsHitOutsidePhrases(token.word))
+        Mark(token.first_unit, token.units);
+      for (const auto& phrase : search.phrases) Mark(token.first_unit, UnitsOfPhrase(rest, phrase));
+    }
   }
 
   // The `texts` of the next passage; nullopt after the last one.
@@ -51,12 +55,10 @@ class Highlighter final {
     bool continues_phrase = false;
   };
 
-  void MarkPhrase(const std::vector<std::string>& formed, const std::vector<std::string>& phrase) {
-    for (size_t at = 0; at + phrase.size() <= formed.size(); ++at) {
-      if (!std::equal(phrase.begin(), phrase.end(), &formed[at])) continue;
-      words_[at].is_hit = true;
-      for (size_t i = at + 1; i < at + phrase.size(); ++i)
-        words_[i].is_hit = words_[i].continues_phrase = true;
+  void Mark(size_t first, size_t count) {
+    for (size_t i = first; i < std::min(first + count, words_.size()); ++i) {
+      words_[i].is_hit = true;
+      if (i > first) words_[i].continues_phrase = true;
     }
   }
 
@@ -89,18 +91,15 @@ Value HighlightsOf(const TextSearch& search, std::string_view document,
                    const std::vector<Path>& paths) {
   ArrayBuilder passages;
   size_t count = 0;
-  for (const Path& path : paths) {
-    VisitPathAndElements(document, path, [&](const ValueRef* value) {
-      if (value == nullptr || !value->is(Type::kString)) return false;
-      Highlighter highlighter(search, value->string());
-      for (; count < kPassagesMax; ++count) {
-        const MaybeValue texts = highlighter.NextPassage();
-        if (!texts) return false;
-        passages.Add(Document{{"path", absl::StrJoin(path, ".")}, {"texts", *texts}}.ref());
-      }
-      return true;
-    });
-  }
+  ForEachText(document, paths, [&](const Path& path, std::string_view text) {
+    if (count == kPassagesMax) return;
+    Highlighter highlighter(search, text);
+    for (; count < kPassagesMax; ++count) {
+      const MaybeValue texts = highlighter.NextPassage();
+      if (!texts) return;
+      passages.Add(Document{{"path", absl::StrJoin(path, ".")}, {"texts", *texts}}.ref());
+    }
+  });
   return passages.Finish();
 }
 

@@ -66,7 +66,9 @@ std::optional<double> NumberIn(ValueRef value) {
 
 // The components of a vector in an array; nothing if there is something else in it.
 std::optional<std::vector<double>> ComponentsOf(ValueRef array) {
+  constexpr size_t kDoubleElementBytesMin = 11;
   std::vector<double> components;
+  components.reserve(array.bytes.size() / kDoubleElementBytesMin);
   ElementReader reader(array);
   Element element;
   while (reader.Next(&element)) {

@@ -3,6 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_QUERY_TEXT_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,15 +19,20 @@ namespace lockstep::docs {
 inline constexpr size_t kWordBytesMax = 64;    // what is longer is cut
 inline constexpr size_t kSearchWordsMax = 64;  // of one search
 
-// Calls `visit` with the words of a text in order: runs of letters, digits and marks of any script,
-// in lower case (Latin, Greek, Cyrillic); an ideograph, kana or the like is a word by itself. There
-// is no list of words that do not count. (Stems and accents: word_form.h.)
+// Calls `visit` with the words that an index holds of a text, in order, in NFKC and case-folded. An
+// identifier gives itself and its parts, and a script without spaces gives pairs of characters
+// (tokenizer.h). There are no stop words. (Stems and accents: word_form.h.)
 void ForEachWord(std::string_view text, absl::FunctionRef<void(std::string_view)> visit);
-// The same, with the range of bytes [begin, end) that each word has in the text.
+// The same, with the range of bytes [begin, end) that each word has in the text. They may overlap.
 void ForEachWordAt(std::string_view text,
                    absl::FunctionRef<void(std::string_view word, size_t begin, size_t end)> visit);
 std::vector<std::string> WordsOf(std::string_view text, const WordForm& form = {});
 bool StartsWithAny(std::string_view word, const std::vector<std::string>& prefixes);
+
+// Visits the strings that a text index over these paths covers, those in arrays too. A path that
+// ends with `$**` covers every string below it.
+using TextVisitor = absl::FunctionRef<void(const Path& path, std::string_view text)>;
+void ForEachText(std::string_view document, const std::vector<Path>& paths, TextVisitor visit);
 
 // The operand of $text: {$search: "words pre* \"a phrase\" -not -these"}. A document matches if it
 // has one of the words or prefixes, every phrase (in one string), and nothing that is excluded.
@@ -39,6 +45,9 @@ struct TextSearch final {
   std::vector<std::string> excluded_prefixes;
   std::vector<std::vector<std::string>> excluded_phrases;
   WordForm form;  // of all of these
+  // $language and $diacriticSensitive. The index must agree with them.
+  std::optional<std::string> language = {};
+  std::optional<bool> keeps_accents = {};
 
   // E_QUERY.
   static absl::StatusOr<TextSearch> Parse(ValueRef operand);

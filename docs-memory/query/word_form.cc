@@ -1,75 +1,87 @@
 #include "docs-memory/query/word_form.h"
 
-#include <cstdint>
+#include <algorithm>
+#include <utility>
 
+#include "absl/strings/ascii.h"
 #include "docs-memory/query/stem.h"
+#include "docs-memory/query/unicode.h"
 
 namespace lockstep::docs {
 namespace {
 
-// U+00C0 to U+017F in two bytes: C3 80 to C5 BF. '.': a letter of its own, see Pair.
-constexpr std::string_view kBases =
-    "aaaaaa.ceeeeiiiidnooooo.ouuuuy.."
-    "aaaaaa.ceeeeiiiidnooooo.ouuuuy.y"
-    "aaaaaaccccccccddddeeeeeeeeeegggg"
-    "gggghhhhiiiiiiiiii..jjkkkllllll."
-    ".llnnnnnnnnnoooooo..rrrrrrssssss"
-    "ssttttttuuuuuuuuuuuuwwyyyzzzzzzs";
-static_assert(kBases.size() == 0x180 - 0xC0);
-
-std::string_view Pair(uint32_t point) {
-  switch (point) {
-    case 0xC6:
-    case 0xE6:
-      return "ae";
-    case 0xDE:
-    case 0xFE:
-      return "th";
-    case 0xDF:
-      return "ss";
-    case 0x132:
-    case 0x133:
-      return "ij";
-    case 0x13F:
-    case 0x140:
-      return "l";
-    case 0x152:
-    case 0x153:
-      return "oe";
-    default:
-      return "";
+// kTextLanguages without "none".
+constexpr auto kStemmedLanguages = [] {
+  std::array<std::string_view, std::ranges::count(kTextLanguages, '|')> names;
+  std::string_view rest = kTextLanguages;
+  for (std::string_view& name : names) {
+    rest.remove_prefix(rest.find('|') + 1);
+    name = rest.substr(0, rest.find('|'));
   }
-}
+  return names;
+}();
 
-std::string Folded(std::string_view word) {
-  std::string folded;
-  for (size_t i = 0; i < word.size(); ++i) {
-    const auto lead = static_cast<uint8_t>(word[i]);
-    const bool is_pair = lead >= 0xC3 && lead <= 0xCD && i + 1 < word.size();
-    const uint32_t point =
-        is_pair ? (lead & 0x1Fu) << 6 | (static_cast<uint8_t>(word[i + 1]) & 0x3Fu) : 0;
-    const bool is_mark = point >= 0x300 && point < 0x370;
-    if (!is_mark && (point < 0xC0 || point >= 0x180)) {
-      folded.push_back(word[i]);
-      continue;
-    }
-    ++i;
-    if (is_mark) continue;
-    const char base = kBases[point - 0xC0];
-    if (base == '.') {
-      folded += Pair(point);
-    } else {
-      folded.push_back(base);
-    }
+struct StemmedScript final {
+  int32_t first;
+  int32_t last;
+  std::string_view main;        // empty: Snowball lacks it
+  std::string_view other = {};  // used if the index names it
+};
+
+constexpr StemmedScript kStemmedScripts[] = {
+    {0x370, 0x3FF, "greek"},    {0x400, 0x52F, "russian", "serbian"},
+    {0x530, 0x58F, "armenian"}, {0x590, 0x5FF, "", "yiddish"},
+    {0x600, 0x6FF, "arabic"},   {0x900, 0x97F, "hindi", "nepali"},
+    {0xB80, 0xBFF, "tamil"}};
+
+// Empty if the word is not stemmed. Words with digits are names, such as hashes.
+std::string_view AlgorithmFor(std::string_view word, std::string_view language) {
+  if (word.empty() || std::ranges::any_of(word, absl::ascii_isdigit)) return {};
+  size_t at = 0;
+  const int32_t first = NextCodePoint(word, at);
+  if (IsUnspaced(ClassOfChar(first))) return {};
+  bool is_latin = true;
+  for (const StemmedScript& script : kStemmedScripts) {
+    if (first >= script.first && first <= script.last)
+      return language == script.other ? script.other : script.main;
+    if (language == script.main || language == script.other) is_latin = false;
   }
-  return folded;
+  // Serbian is written in both alphabets.
+  return is_latin || language == "serbian" ? language : "english";
 }
 
 }  // namespace
 
+bool WordForm::SetLanguage(std::string_view name) {
+  const auto* const found = std::ranges::find(kStemmedLanguages, name);
+  if (found == kStemmedLanguages.end() && name != "none") return false;
+  is_stemmed = name != "none";
+  language = is_stemmed ? static_cast<uint8_t>(found - kStemmedLanguages.begin()) : 0;
+  return true;
+}
+
+std::string_view WordForm::language_name() const {
+  return is_stemmed ? kStemmedLanguages.at(language) : "none";
+}
+
 std::string WordForm::Of(std::string_view word) const {
-  std::string form = is_folded ? Folded(word) : std::string(word);
-  return is_stemmed ? EnglishStem(form) : form;
+  Stemmer stemmer;
+  return std::move(BothOf(word, stemmer)[0]);
+}
+
+std::array<std::string, 2> WordForm::BothOf(std::string_view word, Stemmer& stemmer) const {
+  const auto fold = [this](std::string_view text) {
+    return is_folded ? FoldAccents(text) : std::string(text);
+  };
+  std::string bare = fold(word);
+  const std::string_view algorithm = is_stemmed ? AlgorithmFor(bare, language_name()) : "";
+  if (algorithm.empty()) return {std::move(bare), ""};
+  std::string bare_stem = fold(stemmer.Stem(algorithm, bare));
+  if (bare == word || algorithm == "english") return {std::move(bare_stem), ""};
+  // The other algorithms recognize some endings by their accents.
+  std::string stem = fold(stemmer.Stem(algorithm, word));
+  if (stem == bare_stem) bare_stem.clear();
+  return {std::move(stem), std::move(bare_stem)};
 }
 
 }  // namespace lockstep::docs

@@ -13,6 +13,7 @@
 #include "docs-memory/store/published_state.h"
 #include "docs-memory/store/store_log.h"
 #include "docs-memory/store/store_rows.h"
+#include "docs-memory/store/text_migration.h"
 #include "docs-memory/store/unit_of_work.h"
 #include "framework/base/status_macros.h"
 
@@ -88,6 +89,7 @@ class Store::Core final {
   absl::Status Recover(Fiber& fiber);
   absl::Status Found(Fiber& fiber);
   void StartClock();
+  absl::Status MigrateText(Fiber& fiber);
 
   absl::Status CheckMayWrite() const;
   void RunWriter(Fiber& fiber);
@@ -124,6 +126,7 @@ class Store::Core final {
   StoreCounters counters_;
   raft::WriteId published_early_;  // the last write that readers saw before it was durable
   bool closing_ = false;
+  bool is_text_outdated_ = false;
   bool is_rewriting_ = false;  // nobody else may use the rows or the log
   MonoTime rewrite_retry_at_;
   std::optional<fiber::Scope> log_fiber_;
@@ -155,6 +158,8 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
   RunLog();
   if (state.node == 0) RETURN_IF_ERROR(Found(fiber));
   StartClock();
+  // A store with an outdated index works, only its searches are slow.
+  MigrateText(fiber).IgnoreError();
   // A crash interrupted a purge. If this fails, the store is still readable and tries again later.
   if (rows_.needs_rewrite()) RewriteFiles(fiber).IgnoreError();
   (void)rows_.applier().TakeTouched();  // nobody has seen a state before
@@ -165,6 +170,17 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
                            {"log_bytes", log_->bytes()},
                            {"sealed", int{options_.cipher != nullptr}}});
   return absl::OkStatus();
+}
+
+absl::Status Store::Core::MigrateText(Fiber& fiber) {
+  absl::Status status = MigrateTextIndexes(
+      fiber, rows_, [&] { return CheckRoomToRewrite(fiber, environment_.disk, rows_.bytes()); });
+  is_text_outdated_ = !status.ok();
+  if (is_text_outdated_) {
+    environment_.trace.Emit(runtime::TraceLevel::kError, "docs.text_index_not_rebuilt",
+                            {{"error", std::string(status.message())}});
+  }
+  return status;
 }
 
 // The first entry of a new store says which node it is.
@@ -242,6 +258,8 @@ absl::Status Store::Core::RewriteFiles(Fiber& fiber) {
   RETURN_IF_ERROR(writes_.failure());
   is_rewriting_ = true;
   absl::Status status = CheckRoomToRewrite(fiber, environment_.disk, rows_.bytes());
+  // An outdated text index still has the words of purged documents.
+  if (status.ok() && is_text_outdated_) status = MigrateText(fiber);
   if (status.ok()) status = RestartLog(fiber);
   if (status.ok()) status = rows_.Rewrite(fiber);
   is_rewriting_ = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/query/tokenizer.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/status_macros.h"
 
@@ -14,6 +15,8 @@ namespace {
 using machine::Column;
 
 constexpr size_t kSearchBytesMax = size_t{32} << 20;
+constexpr size_t kTextStatsBytes = 16;
+constexpr size_t kTextSumsBytes = kTextStatsBytes + 4;
 
 std::string DocumentRowKey(std::string_view id) { return "d" + std::string(id); }
 std::string SumsKey() { return "s"; }
@@ -22,19 +25,31 @@ std::string WordPrefix(std::string_view word) { return ("w" + std::string(word))
 std::string Words(uint32_t words) { return BigEndian32(words); }
 std::string Posting(uint32_t count, uint32_t words) { return Words(count) + Words(words); }
 std::string Sums(const TextStats& stats) {
-  return BigEndian64(stats.documents) + BigEndian64(stats.words);
+  return BigEndian64(stats.documents) + BigEndian64(stats.words) + BigEndian32(AnalyzerVersion());
 }
 
 absl::Status Damaged() { return absl::DataLossError("documents: an index of words is damaged"); }
 
-absl::StatusOr<TextStats> ReadSums(Fiber& fiber, const machine::StoreView& view,
-                                   const IndexDefinition& index) {
+struct TextSums final {
+  TextStats stats = {};
+  bool exists = false;
+  bool is_outdated = false;
+  std::string rebuilt_until = {};
+};
+
+absl::StatusOr<TextSums> ReadSums(Fiber& fiber, const machine::StoreView& view,
+                                  const IndexDefinition& index) {
   ASSIGN_OR_RETURN(const auto row,
                    view.Get(fiber, Column::kIndex, IndexPrefix(index.id) + SumsKey()));
-  if (!row) return TextStats();
-  if (row->size() != 16) return Damaged();
+  if (!row) return TextSums();
+  if (row->size() != kTextStatsBytes && row->size() < kTextSumsBytes) return Damaged();
   const std::string_view bytes = *row;
-  return TextStats{FromBigEndian(bytes.substr(0, 8)), FromBigEndian(bytes.substr(8))};
+  if (bytes.substr(kTextStatsBytes, 4) != BigEndian32(AnalyzerVersion()))
+    return TextSums{.exists = true, .is_outdated = true};
+  return TextSums{.stats = {FromBigEndian(bytes.substr(0, 8)), FromBigEndian(bytes.substr(8, 8))},
+                  .exists = true,
+                  .is_outdated = bytes.size() > kTextSumsBytes,
+                  .rebuilt_until = row->substr(kTextSumsBytes)};
 }
 
 struct WordCount final {
@@ -103,15 +118,71 @@ absl::StatusOr<std::vector<WordCount>> ReadPostings(Fiber& fiber, const machine:
   return all;
 }
 
+// What ReadSums and ReadPostings would return, computed from the documents.
+struct ScannedPostings final {
+  TextStats stats;
+  std::vector<std::vector<WordCount>> of_term;
+
+  void Add(std::string_view id, const TextTerms& found, const std::vector<SearchTerm>& terms) {
+    stats.documents += found.words != 0 ? 1u : 0u;
+    stats.words += found.words;
+    for (size_t i = 0; i < terms.size(); ++i) {
+      uint32_t count = 0;
+      for (const auto& [word, times] : found.counts) {
+        if (terms[i].is_prefix ? word.starts_with(terms[i].word) : word == terms[i].word)
+          count += times;
+      }
+      if (count > 0) of_term[i].push_back({std::string(id), count, found.words});
+    }
+  }
+};
+
+absl::StatusOr<ScannedPostings> ScanPostings(Fiber& fiber, const machine::StoreView& view,
+                                             uint32_t collection, const IndexDefinition& index,
+                                             const std::vector<SearchTerm>& terms) {
+  ScannedPostings scanned;
+  scanned.of_term.resize(terms.size());
+  const std::string prefix = DocumentKey(collection, "");
+  const auto rows = view.NewIterator(Column::kPrimary);
+  for (rows->Seek(fiber, prefix); rows->Valid() && rows->key().starts_with(prefix);
+       rows->Next(fiber)) {
+    ASSIGN_OR_RETURN(const Record record, DecodeRecord(rows->value()));
+    if (!record.meta.deleted)
+      scanned.Add(rows->key().substr(prefix.size()), TermsOf(index, record.document), terms);
+  }
+  RETURN_IF_ERROR(rows->status());
+  return scanned;
+}
+
+absl::Status CheckSearchFits(const TextSearch& search, const WordForm& form) {
+  if (search.language && *search.language != form.language_name()) {
+    return Error(ErrorCode::kQuery, "$language", *search.language,
+                 std::string("must be the default_language of the text index: ")
+                     .append(form.language_name()));
+  }
+  if (search.keeps_accents != form.is_folded) return absl::OkStatus();
+  return Error(ErrorCode::kQuery, "$diacriticSensitive", "",
+               "must be false for a text index with foldAccents, and true for one without");
+}
+
 // Ids with their scores, best first; equal ones by id.
 absl::StatusOr<std::vector<std::pair<std::string, uint64_t>>> Rank(Fiber& fiber,
                                                                    const machine::StoreView& view,
+                                                                   uint32_t collection,
                                                                    const IndexDefinition& index,
                                                                    const TextSearch& search) {
-  ASSIGN_OR_RETURN(const TextStats stats, ReadSums(fiber, view, index));
+  ASSIGN_OR_RETURN(const TextSums sums, ReadSums(fiber, view, index));
+  const std::vector<SearchTerm> terms = SearchTermsOf(search);
+  std::optional<ScannedPostings> scanned;
+  if (sums.is_outdated) {
+    ASSIGN_OR_RETURN(scanned, ScanPostings(fiber, view, collection, index, terms));
+  }
+  const TextStats stats = scanned ? scanned->stats : sums.stats;
   std::map<std::string, uint64_t> scores;
-  for (const SearchTerm& term : SearchTermsOf(search)) {
-    ASSIGN_OR_RETURN(const std::vector<WordCount> postings, ReadPostings(fiber, view, index, term));
+  for (size_t i = 0; i < terms.size(); ++i) {
+    ASSIGN_OR_RETURN(
+        const std::vector<WordCount> postings,
+        scanned ? std::move(scanned->of_term[i]) : ReadPostings(fiber, view, index, terms[i]));
     if (postings.size() > stats.documents) return Damaged();
     for (const WordCount& one : postings) {
       if (one.count == 0 || one.count > one.words) return Damaged();
@@ -127,12 +198,17 @@ absl::StatusOr<std::vector<std::pair<std::string, uint64_t>>> Rank(Fiber& fiber,
 }  // namespace
 
 absl::Status TextRows::Load(Fiber& fiber) {
-  ASSIGN_OR_RETURN(stats_, ReadSums(fiber, view_, index_));
+  ASSIGN_OR_RETURN(TextSums sums, ReadSums(fiber, view_, index_));
+  stats_ = sums.stats;
+  is_outdated_ = sums.is_outdated;
+  is_format_marked_ = sums.exists && !sums.is_outdated;
+  rebuilt_until_ = std::move(sums.rebuilt_until);
   return absl::OkStatus();
 }
 
 absl::Status TextRows::Change(Fiber& fiber, std::string_view id, std::string_view before,
                               std::string_view after, std::vector<docs::Change::Write>& writes) {
+  if (is_outdated_) return absl::OkStatus();
   const std::string prefix = IndexPrefix(index_.id);
   const std::string row_key = prefix + DocumentRowKey(id);
   ASSIGN_OR_RETURN(const auto row, view_.Get(fiber, Column::kIndex, row_key));
@@ -167,7 +243,17 @@ absl::Status TextRows::Change(Fiber& fiber, std::string_view id, std::string_vie
 }
 
 void TextRows::Finish(std::vector<docs::Change::Write>& writes) const {
-  writes.push_back({Column::kIndex, IndexPrefix(index_.id) + SumsKey(), Sums(stats_)});
+  if (!is_format_marked_) writes.push_back({Column::kSystem, kRowsFormatKey, kRowsFormat});
+  // No analyzer has the version 0, so no program trusts an index that has missed a change.
+  writes.push_back(
+      {Column::kIndex, IndexPrefix(index_.id) + SumsKey(),
+       is_outdated_ ? std::string(kTextSumsBytes, '\0') : Sums(stats_) + rebuilt_until_});
+}
+
+absl::StatusOr<bool> IsTextIndexCurrent(Fiber& fiber, const machine::StoreView& view,
+                                        const IndexDefinition& index) {
+  ASSIGN_OR_RETURN(const TextSums sums, ReadSums(fiber, view, index));
+  return !sums.is_outdated;
 }
 
 void TextRowsExpected::Add(std::string_view id, std::string_view document) {
@@ -190,6 +276,7 @@ absl::Status BindText(const CollectionInfo& info, Filter& filter) {
   if (filter.text() == nullptr) return absl::OkStatus();
   for (const IndexDefinition& index : info.indexes) {
     if (!index.is_text) continue;
+    RETURN_IF_ERROR(CheckSearchFits(*filter.text(), index.options.words));
     filter.BindText(index.Paths(), index.options.words);
     return absl::OkStatus();
   }
@@ -202,7 +289,7 @@ absl::StatusOr<Plan> PlanFind(Fiber& fiber, const machine::StoreView& view,
   RETURN_IF_ERROR(BindText(info, filter));
   ASSIGN_OR_RETURN(Plan plan, MakePlan({filter, sort, info.indexes, hint, no_scan}));
   if (plan.text == nullptr) return plan;
-  ASSIGN_OR_RETURN(auto ranked, Rank(fiber, view, *plan.text, *filter.text()));
+  ASSIGN_OR_RETURN(auto ranked, Rank(fiber, view, info.id, *plan.text, *filter.text()));
   IndexScan& scan = plan.scans[0];
   for (auto& [id, score] : ranked) {
     scan.ranges.push_back({std::move(id), {}});

@@ -15,6 +15,15 @@
 
 namespace lockstep::docs {
 
+// A store with a text index has this row, which makes programs with format 1 refuse it.
+inline constexpr char kRowsFormatKey[] = "docs.format";
+inline constexpr char kRowsFormat[] = "2";
+
+// False if another analyzer (query/tokenizer.h) made the rows, or their rebuild is unfinished.
+// Writes skip such an index, and searches read the documents instead. Suspends.
+absl::StatusOr<bool> IsTextIndexCurrent(Fiber& fiber, const machine::StoreView& view,
+                                        const IndexDefinition& index);
+
 // Keeps the rows of one index true within one change. An index holds, per document with words, how
 // many; per word and document, how often; and the sums over all documents, which ranking needs.
 // Lives for one call; view and index outlive it.
@@ -32,10 +41,21 @@ class TextRows final {
   // The sums as they are then; last of all.
   void Finish(std::vector<docs::Change::Write>& writes) const;
 
+  // The key of the last id that an unfinished rebuild has indexed; otherwise empty.
+  const std::string& rebuilt_until() const { return rebuilt_until_; }
+  // Lets Change write to an outdated index, and Finish record this progress. Empty: it is done.
+  void SetRebuiltUntil(std::string_view id) {
+    is_outdated_ = false;
+    rebuilt_until_ = id;
+  }
+
  private:
   const machine::StoreView& view_;
   const IndexDefinition& index_;
   TextStats stats_;
+  bool is_outdated_ = false;
+  bool is_format_marked_ = false;
+  std::string rebuilt_until_;
 };
 
 // All rows, without the index's prefix, as the documents say: keys of ids with the documents.

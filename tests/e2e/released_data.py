@@ -348,8 +348,13 @@ def stores_open_their_data(tools, directory):
         answers = unpack(commit, place)
         for store in STORES:
             compare(tools, place, answers[store])
-        done = run([tools.lockstep, "docs", "put", os.path.join(place, "memory"), "facts", '{"_id":"new"}'])
+        done = run([tools.lockstep, "docs", "put", os.path.join(place, "memory"), "facts", '{"_id":"new","text":"API_KEYS"}'])
         check(done.returncode == 0, done.stderr)
+        # That write has rebuilt the text index.
+        compare(tools, place, [one for one in answers["memory"] if "$text" in one[0][-1]])
+        found = answer_to(tools, place, ["docs", "find", "{directory}/memory", "facts", '{"$text":{"$search":"key"}}'])
+        check("API_KEYS" in json.dumps(found), "a part of an identifier is not found: %s" % found)
+        must_run(tools, "docs", "doctor", os.path.join(place, "memory"))
 
 
 def hub_and_store_sync_on(tools, directory):

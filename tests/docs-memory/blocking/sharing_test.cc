@@ -222,7 +222,7 @@ TEST_F(SharingTest, AStoreOfANewerFormatIsRefused) {
         store::RocksStore::Open(fiber, RowsOf(directory_ + "/rows", {}, environment, nullptr)));
     const auto group = rows->Group(kStoreGroup);
     auto transaction = group->Begin();
-    transaction->Put(machine::Column::kSystem, "docs.format", "2");
+    transaction->Put(machine::Column::kSystem, "docs.format", "3");
     RETURN_IF_ERROR(group->Commit(fiber, std::move(transaction)));
     return rows->Flush(fiber);
   };

@@ -1,5 +1,5 @@
 lockstep_test(docs_query_test
-  SOURCES diff_test.cc elements_test.cc manual_test.cc near_test.cc rules_test.cc schema_test.cc words_test.cc aggregate_test.cc
+  SOURCES diff_test.cc elements_test.cc languages_test.cc manual_test.cc near_test.cc rules_test.cc schema_test.cc words_test.cc aggregate_test.cc
   DEPS lockstep_docs_query lockstep_docs_aggregate lockstep_docs_update
   LIBS GTest::gmock)
 

@@ -103,7 +103,7 @@ TEST(WordForm, FoldsMarksAndNothingElse) {
       WordsOf("Z\u00fcrich \u0141\u00f3d\u017a Stra\u00dfe \u00c6r\u00f8 e\u0301te\u0301", folded),
       (Words{"zurich", "lodz", "strasse", "aero", "ete"}));
   EXPECT_EQ(WordsOf("\u0416\u0451 \u03b1\u03ac \u4e2d", folded),
-            WordsOf("\u0416\u0451 \u03b1\u03ac \u4e2d"));
+            WordsOf("\u0416\u0435 \u03b1\u03b1 \u4e2d"));
   EXPECT_EQ(WordsOf("a\u0301 \u0301 b", folded), (Words{"a", "b"})) << "marks alone are no word";
 }
 

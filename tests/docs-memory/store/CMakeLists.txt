@@ -12,7 +12,7 @@ lockstep_test(docs_store_test
   MUTANTS)
 lockstep_test(docs_checked_store_test
   SOURCES checked_store.cc damaged_rows_test.cc encoding_test.cc expiry_test.cc find_test.cc index_life_test.cc kept_history_test.cc
-    read_error_test.cc receipts_test.cc store_life_test.cc sync_queue_test.cc vector_search_test.cc write_result_test.cc
+    read_error_test.cc receipts_test.cc store_life_test.cc sync_queue_test.cc text_migration_test.cc vector_search_test.cc write_result_test.cc
   DEPS lockstep_docs_simulated_rows lockstep_sim_interpose
   LIBS GTest::gmock)
 

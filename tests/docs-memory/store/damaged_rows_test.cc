@@ -124,7 +124,7 @@ TEST_F(DamagedRows, OfTheStateAndTheAuditTrail) {
     Verdict(Column::kHistory, record);
     EXPECT_THAT(Verdict(Column::kHistory, record, std::string(31, 'x')), HasSubstr("is damaged"));
     EXPECT_THAT(Verdict(Column::kHistory, record, std::string(32, 'x')), HasSubstr("was changed"));
-    Overwrite(Column::kSystem, "docs.format", "2");
+    Overwrite(Column::kSystem, "docs.format", "3");
     EXPECT_EQ(CodeOf(Reopen()), "E_VERSION");
   });
 }

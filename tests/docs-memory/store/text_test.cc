@@ -233,13 +233,13 @@ std::string Words(std::string_view text) {
 }
 
 TEST(Words, AreRunsOfLettersAndDigitsInLowerCase) {
-  EXPECT_EQ(Words("It's 2 o'clock, snake_case!"), "it|s|2|o|clock|snake_case");
+  EXPECT_EQ(Words("It's 2 o'clock, snake_case!"), "it|s|2|o|clock|snakecase|snake|case");
   EXPECT_EQ(Words("  \t\n"), "");
-  EXPECT_EQ(Words("\xC3\x84pfel \xC3\x9F\xE2\x80\x94\xC5\xBD"), "\xC3\xA4pfel|\xC3\x9F|\xC5\xBE");
+  EXPECT_EQ(Words("\xC3\x84pfel \xC3\x9F\xE2\x80\x94\xC5\xBD"), "\xC3\xA4pfel|ss|\xC5\xBE");
   EXPECT_EQ(Words("\xD0\x9C\xD0\x98\xD0\xA0 \xCE\xA9"), "\xD0\xBC\xD0\xB8\xD1\x80|\xCF\x89");
   EXPECT_EQ(Words("a\xE6\x97\xA5\xE6\x9C\xAC"
                   "b"),
-            "a|\xE6\x97\xA5|\xE6\x9C\xAC|b");
+            "a|日|日本|本|b");
   EXPECT_EQ(Words("x\xF0\x9F\x98\x80y"), "x|y");
   EXPECT_EQ(WordsOf(std::string(500, 'x'))[0].size(), 61u);
 }
