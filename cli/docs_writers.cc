@@ -15,6 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 #include "cli/docs_command.h"
 #include "cli/docs_expiry.h"
 #include "cli/table.h"
@@ -74,7 +75,8 @@ absl::Status Index(const WriteFlags& flags) {
   options.name = flags.name;
   options.unique = flags.unique;
   options.sparse = flags.sparse;
-  options.words = {flags.language == "english", flags.fold_accents};
+  options.words.SetLanguage(flags.language);
+  options.words.is_folded = flags.fold_accents;
   ASSIGN_OR_RETURN(options.only, ParseJsonFlag("--only", flags.only));
   if (flags.expire_after >= 0) options.expire_after_seconds = flags.expire_after;
   const bool is_known = flags.drop || flags.rebuild;
@@ -272,7 +274,7 @@ Command AddIndex(CLI::App& docs) {
   app->add_flag("--drop", flags->drop, "Drop the index with --name");
   app->add_flag("--rebuild", flags->rebuild, "Make the index with --name anew");
   app->add_option("--language", flags->language, "Of words: which are the same by their stems")
-      ->check(CLI::IsMember({"none", "english"}))
+      ->check(CLI::IsMember(std::vector<std::string>(absl::StrSplit(docs::kTextLanguages, '|'))))
       ->capture_default_str();
   app->add_flag("--fold-accents", flags->fold_accents, "Of words: letters without their marks");
   return {app, [=] { return FinishDocs("index", Index(*flags)); }};

@@ -128,7 +128,7 @@ constexpr FieldRule kIndexFields[] = {
     {"sparse", kBool},
     {"expireAfterSeconds", kCount},
     {"partialFilterExpression", kDocument},
-    {"default_language", kString, false, "none|english"},
+    {"default_language", kString, false, kTextLanguages},
     {"foldAccents", kBool},
 };
 constexpr FieldRule kCreateIndexesFields[] = {

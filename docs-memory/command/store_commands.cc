@@ -19,7 +19,7 @@ IndexOptions IndexOptionsOf(const Fields& index) {
   options.sparse = index.Bool("sparse");
   options.expire_after_seconds = index.OptionalCount("expireAfterSeconds");
   options.only = index.Inner("partialFilterExpression");
-  options.words.is_stemmed = index.String("default_language") == "english";
+  options.words.SetLanguage(index.String("default_language", "none"));
   options.words.is_folded = index.Bool("foldAccents");
   return options;
 }
@@ -36,7 +36,8 @@ Document DescribeIndex(const IndexDefinition& index) {
   if (options.expire_after_seconds)
     writer.AppendInt64("expireAfterSeconds", *options.expire_after_seconds);
   if (!options.only.empty()) writer.Append("partialFilterExpression", options.only.ref());
-  if (options.words.is_stemmed) writer.AppendString("default_language", "english");
+  if (options.words.is_stemmed)
+    writer.AppendString("default_language", options.words.language_name());
   if (options.words.is_folded) writer.AppendBool("foldAccents", true);
   writer.AppendString("state", NameOf(index.state));
   writer.Finish();

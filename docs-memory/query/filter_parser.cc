@@ -8,6 +8,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/query/portable_search.h"
 #include "docs-memory/query/schema.h"
 #include "framework/base/status_macros.h"
 
@@ -118,8 +119,8 @@ class Parser final {
     if (has_text_) return Bad("$text", operand, "a filter has one");
     has_text_ = true;
     RETURN_IF_ERROR(Count("$text"));
-    ASSIGN_OR_RETURN(TextSearch search,
-                     TextSearch::Parse(knows_all_ ? Value(operand) : PortableText(operand)));
+    ASSIGN_OR_RETURN(TextSearch search, knows_all_ ? TextSearch::Parse(operand)
+                                                   : ParsePortableSearch(PortableText(operand)));
     FilterNode node;
     node.op = FilterOp::kText;
     node.field = "$text";

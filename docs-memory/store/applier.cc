@@ -122,10 +122,10 @@ void ReturnToHistory(uint32_t collection, const Value& id, const Record& old, Ch
       {Column::kHistory, VersionKey(collection, KeyOf(id), old.meta.sequence), ""});
 }
 
-// Format 1 has no such row. A version that writes rows which this one would misread must add it.
+// Format 1 has no such row. A version that writes rows which this one would misread must raise it.
 absl::Status CheckRowsFormat(Fiber& fiber, const machine::StoreView& view) {
-  ASSIGN_OR_RETURN(const auto format, view.Get(fiber, Column::kSystem, "docs.format"));
-  if (!format) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto format, view.Get(fiber, Column::kSystem, kRowsFormatKey));
+  if (!format || *format == kRowsFormat) return absl::OkStatus();
   return Error(ErrorCode::kVersion, "", *format,
                "the store has a newer format than this program reads: upgrade Lockstep");
 }

@@ -399,6 +399,8 @@ class Looked final {
 
 absl::Status VerifyText(Fiber& fiber, const ReadState& state, const CollectionInfo& info,
                         const IndexDefinition& index, Looked& looked) {
+  ASSIGN_OR_RETURN(const bool is_current, IsTextIndexCurrent(fiber, *state.view, index));
+  if (!is_current) return absl::OkStatus();
   TextRowsExpected expected(index);
   RETURN_IF_ERROR(
       ForEachDocument(fiber, state, info.id, [&](std::string_view id, std::string_view document) {

@@ -49,6 +49,8 @@ class StoreRows final {
   std::unique_ptr<machine::StoreTransaction> Begin() { return group_->Begin(); }
   absl::Status Commit(Fiber& fiber, uint64_t entry,
                       std::unique_ptr<machine::StoreTransaction> transaction);
+  // The same without a log entry, for rows that can be derived again after a crash.
+  absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> transaction);
   // What is committed, for readers.
   ReadStateRef Snapshot();
 
@@ -74,8 +76,6 @@ class StoreRows final {
   absl::Status CommitOplogLate(Fiber& fiber, const std::vector<Mutation>& mutations);
 
  private:
-  absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> transaction);
-
   runtime::Environment& environment_;
   const StoreOptions& options_;
   machine::OrderedStore& rows_;

@@ -24,6 +24,11 @@ MergeStep MergeStepOf(const Document& base, const Document& local, const Documen
   return local.empty() ? MergeStep::kAdopt : MergeStep::kConflict;
 }
 
+bool NeedsNewerHub(const Document& spec) {
+  const auto language = spec.Find("language");
+  return language && language->string() != "english";
+}
+
 class CatalogMerge final {
  public:
   CatalogMerge(Store& store, HubClient& hub, const SyncScope& scope, Duration timeout)
@@ -36,7 +41,7 @@ class CatalogMerge final {
   absl::Status Call(Fiber& fiber, const Document& request);
   absl::Status LoadBase(Fiber& fiber);
   absl::Status SaveBase(Fiber& fiber);
-  absl::Status Publish(Fiber& fiber);
+  absl::Status Publish(Fiber& fiber, bool needs_newer_hub);
   absl::Status Settle(Fiber& fiber, const DefinitionName& name);
   absl::Status Adopt(Fiber& fiber, const DefinitionName& name, const Document& spec);
   void NoteLocalOnly();
@@ -72,7 +77,8 @@ absl::StatusOr<std::vector<std::string>> CatalogMerge::Run(Fiber& fiber) {
   }
   RETURN_IF_ERROR(LoadBase(fiber));
   const Definitions saved = base_;
-  RETURN_IF_ERROR(Publish(fiber));
+  // A hub refuses a whole request for one definition that it does not know.
+  for (const bool needs_newer_hub : {false, true}) RETURN_IF_ERROR(Publish(fiber, needs_newer_hub));
   for (const DefinitionName& name : Names()) RETURN_IF_ERROR(Settle(fiber, name));
   if (base_ != saved) RETURN_IF_ERROR(SaveBase(fiber));
   return notes_;
@@ -117,14 +123,14 @@ absl::Status CatalogMerge::SaveBase(Fiber& fiber) {
   return store_.Write(fiber, std::move(operation)).status();
 }
 
-absl::Status CatalogMerge::Publish(Fiber& fiber) {
+absl::Status CatalogMerge::Publish(Fiber& fiber, bool needs_newer_hub) {
   Definitions changes;
   Definitions expected;
   for (const DefinitionName& name : Names()) {
     const Document local = LocalSpec(name);
     const Document remote = SpecIn(remote_, name);
     const auto known = NormalizeSpec(name, remote);
-    if (!known.ok() || !MayPublish(name)) continue;
+    if (!known.ok() || !MayPublish(name) || NeedsNewerHub(local) != needs_newer_hub) continue;
     if (MergeStepOf(SpecIn(base_, name), local, *known) != MergeStep::kPublish) continue;
     changes[name] = local;
     expected[name] = remote;

@@ -77,7 +77,7 @@ Document SpecOf(const IndexDefinition& index) {
   writer.Append("fields", index.Key().ref());
   const IndexOptions& options = index.options;
   if (options.sparse) writer.AppendBool("sparse", true);
-  if (options.words.is_stemmed) writer.AppendString("language", "english");
+  if (options.words.is_stemmed) writer.AppendString("language", options.words.language_name());
   if (options.words.is_folded) writer.AppendBool("fold_accents", true);
   if (!options.only.empty()) writer.Append("only", options.only.ref());
   writer.Finish();
@@ -98,9 +98,8 @@ absl::StatusOr<IndexDefinition> ParseIndexSpec(const std::string& name, const Do
     return Error(ErrorCode::kIndex, "index", name, std::string("cannot be shared: ").append(why));
   RETURN_IF_ERROR(CheckSpecFields(spec, {"fields", "sparse", "language", "fold_accents", "only"}));
   options.sparse = fields.BoolOr("sparse", false);
-  options.words.is_stemmed = fields.Has("language");
-  if (fields.StringOr("language", "english") != "english")
-    fields.Fail("language", "is not english");
+  if (!options.words.SetLanguage(fields.StringOr("language", "none")))
+    fields.Fail("language", "is not a language that this version stems");
   options.words.is_folded = fields.BoolOr("fold_accents", false);
   options.only = fields.DocumentOr("only", {});
   const Document keys = fields.DocumentOr("fields", {});

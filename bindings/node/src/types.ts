@@ -88,7 +88,8 @@ export interface IndexOptions {
   sparse?: boolean;
   expireAfterSeconds?: number;
   partialFilterExpression?: Document;
-  default_language?: "none" | "english";
+  /** "none", or a language of Snowball, such as "english" or "german". */
+  default_language?: string;
   foldAccents?: boolean;
 }
 
