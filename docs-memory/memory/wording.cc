@@ -25,7 +25,7 @@ constexpr std::string_view kNegations = "|never|no|not|";
 constexpr std::string_view kFillers = "|a|always|an|any|anymore|did|do|does|now|still|the|";
 // A subject usually has only one value after these. They are stems.
 constexpr std::string_view kSingleValued =
-    "|base in|born in|born on|birthdai is|live in|marri to|name is|work at|work for|";
+    "|base in|born in|born on|birthday is|live in|marri to|name is|work at|work for|";
 constexpr std::string_view kFavorite = "|favorit|favourit|prefer|";
 
 bool IsListed(std::string_view list, const std::string& entry) {
