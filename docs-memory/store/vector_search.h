@@ -24,9 +24,14 @@ struct VectorQuery final {
 // Keys of ids.
 struct VectorCandidates final {
   std::vector<std::string> nearest;
-  // Documents that the index may have in another version than the query's state.
+  // Documents that the index may have in another version than the query's state, and those
+  // that SearchExactly cannot rule out.
   std::vector<std::string> changed;
 };
+
+// An exact search names its field and metric as an index that no catalog has. A guest sends that
+// name, and a host that does not know such names declines. Returns nullopt for any other name.
+std::optional<IndexDefinition> FlatIndexNamed(std::string_view name);
 
 // Implemented in docs-memory/vector. Any thread may call it.
 class VectorSearcher {
@@ -35,6 +40,13 @@ class VectorSearcher {
   // Returns nullopt if the index is not ready, or an exact search is about as cheap. May suspend.
   virtual absl::StatusOr<std::optional<VectorCandidates>> Search(Fiber& fiber,
                                                                  const VectorQuery& query) = 0;
+  // For a query whose index is from FlatIndexNamed. Every document that is not a candidate is
+  // farther away than all of `nearest`. Returns nullopt if reading the documents is about as cheap,
+  // or the collection has more than `query.breadth` of them. May suspend.
+  virtual absl::StatusOr<std::optional<VectorCandidates>> SearchExactly(
+      Fiber& /*fiber*/, const VectorQuery& /*query*/) {
+    return std::optional<VectorCandidates>();
+  }
 };
 
 // A find with `near`.
@@ -47,7 +59,7 @@ struct NearFind final {
   int64_t now_ms = 0;
 };
 
-// Returns a plan over the candidates of a vector index, of which at least skip + limit match the
+// Returns a plan over the candidates of a VectorSearcher, of which at least skip + limit match the
 // filter. Returns `exact`, the plan for the filter, if no index applies or helps. May suspend.
 absl::StatusOr<Plan> PlanNear(Fiber& fiber, const NearFind& find, Plan exact);
 

@@ -9,6 +9,7 @@
 
 #include "docs-memory/bson/error.h"
 #include "docs-memory/testing/workload_universe.h"
+#include "docs-memory/vector/flat_cache.h"
 #include "docs-memory/vector/vector_index.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
@@ -32,6 +33,7 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
           fiber, {.history_ms = random_.Below(2) == 0 ? 10 : 10'000, .versions_max = 1}));
       RETURN_IF_ERROR(points.CreateIndex(fiber, {{"v", "vector"}}));
     }
+    flat_.emplace();
     return Load(fiber, store.state());
   }
 
@@ -46,6 +48,10 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
     ASSIGN_OR_RETURN(auto candidates, index->Search(fiber, query));
     if (candidates) ++checks_;
     return candidates;
+  }
+  absl::StatusOr<std::optional<VectorCandidates>> SearchExactly(Fiber& fiber,
+                                                                const VectorQuery& query) override {
+    return flat_->Search(fiber, query);
   }
 
  private:
@@ -143,14 +149,18 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
   absl::Status CompareWithExact(Fiber& fiber, ReadState state, ValueRef vector, int64_t now_ms) {
     state.vectors = this;
     const Document filter = random_.Below(2) == 0 ? Document() : Document{{"shown", true}};
-    std::string results[2];
-    for (const bool exact : {false, true}) {
-      const FindOptions options{
-          .near = {{"v", vector}}, .limit = 3, .exact = exact, .candidates = 40};
+    // By the graph, by reading every document, and by the flat table.
+    std::string results[3];
+    for (size_t way = 0; way < std::size(results); ++way) {
+      FindOptions options{.near = {{"v", vector}}, .limit = 3, .exact = way > 0, .candidates = 40};
+      if (way == 1) options.hint = "$natural";
       ASSIGN_OR_RETURN(const auto all, FindAllIn(fiber, std::make_shared<ReadState>(state), kPoints,
                                                  filter, options, now_ms));
-      for (const StoredDocument& found : all) results[exact] += ToJson(found.document);
+      for (const StoredDocument& found : all) results[way] += ToJson(found.document);
     }
+    if (results[2] != results[1])
+      return absl::InternalError("the flat table finds " + results[2] + ", a scan finds " +
+                                 results[1]);
     if (results[0] == results[1]) return absl::OkStatus();
     return absl::InternalError("the index finds " + results[0] + ", an exact search finds " +
                                results[1]);
@@ -160,6 +170,7 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
   const bool is_synced_;
   uint64_t hub_sequence_ = 0;
   std::shared_ptr<VectorIndex> index_;
+  std::optional<FlatCache> flat_;
   std::string saved_;
   uint64_t checks_ = 0;
 };

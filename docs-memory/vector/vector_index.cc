@@ -12,8 +12,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "absl/strings/str_cat.h"
-#include "docs-memory/bson/compare.h"
+#include "docs-memory/vector/changed_id.h"
 #include "docs-memory/vector/mutants.h"
 #include "framework/base/status_macros.h"
 
@@ -137,26 +136,12 @@ absl::Status VectorIndex::Build(Fiber& fiber, const ReadState& state, const std:
   return absl::OkStatus();
 }
 
-// nullopt: the change is not one of a document of the collection.
-absl::StatusOr<std::optional<std::string>> VectorIndex::ChangedId(Fiber& fiber,
-                                                                  const ReadState& state,
-                                                                  Sequence sequence) const {
-  ASSIGN_OR_RETURN(const auto row,
-                   state.view->Get(fiber, machine::Column::kHistory, OplogKey(sequence)));
-  if (!row)
-    return absl::DataLossError(absl::StrCat("documents: sequence ", sequence, " has no row"));
-  ASSIGN_OR_RETURN(const Mutation mutation, DecodeOplogRow(*row));
-  const bool is_version = mutation.of_document() || mutation.op == MutationOp::kTrimmed;
-  if (!is_version || mutation.collection != collection_) return std::optional<std::string>();
-  return KeyOf(mutation.id);
-}
-
 absl::Status VectorIndex::CatchUp(Fiber& fiber, const ReadState& state,
                                   const std::stop_token& stop) {
   RETURN_IF_ERROR(CheckFloor(state, followed_));
   while (followed_ < state.state.sequence) {
     RETURN_IF_ERROR(CheckNotStopped(stop));
-    ASSIGN_OR_RETURN(const auto id, ChangedId(fiber, state, followed_ + 1));
+    ASSIGN_OR_RETURN(const auto id, ChangedId(fiber, state, collection_, followed_ + 1));
     std::vector<VectorComponents> vectors;
     if (id) {
       ASSIGN_OR_RETURN(vectors, ReadVectors(fiber, state, *id));
@@ -198,7 +183,7 @@ absl::StatusOr<std::optional<VectorCandidates>> VectorIndex::Search(Fiber& fiber
   // Planted bug M402: the graph is assumed to have every acknowledged write.
   if (!candidates || mutant::Enabled(mutant::kM402GraphBehindReader)) return candidates;
   while (followed < query.state.state.sequence) {
-    ASSIGN_OR_RETURN(auto id, ChangedId(fiber, query.state, ++followed));
+    ASSIGN_OR_RETURN(auto id, ChangedId(fiber, query.state, collection_, ++followed));
     if (id) candidates->changed.push_back(*std::move(id));
   }
   return candidates;

@@ -64,8 +64,6 @@ class VectorIndex final : public VectorSearcher {
   void Put(const std::string& id, const std::vector<VectorComponents>& vectors);
   absl::StatusOr<std::vector<VectorComponents>> ReadVectors(Fiber& fiber, const ReadState& state,
                                                             const std::string& id) const;
-  absl::StatusOr<std::optional<std::string>> ChangedId(Fiber& fiber, const ReadState& state,
-                                                       Sequence sequence) const;
   std::optional<VectorCandidates> SearchGraph(const VectorQuery& query, Sequence& followed) const;
 
   const uint32_t collection_;

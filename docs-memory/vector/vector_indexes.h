@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "docs-memory/store/vector_search.h"
+#include "docs-memory/vector/flat_cache.h"
 #include "docs-memory/vector/graph_files.h"
 
 namespace lockstep::docs {
@@ -38,6 +39,10 @@ class VectorIndexes final : public VectorSearcher {
 
   absl::StatusOr<std::optional<VectorCandidates>> Search(Fiber& fiber,
                                                          const VectorQuery& query) override;
+  absl::StatusOr<std::optional<VectorCandidates>> SearchExactly(Fiber& fiber,
+                                                                const VectorQuery& query) override {
+    return flat_.Search(fiber, query);
+  }
   // Loads or builds the index, and blocks until it has the changes up to `sequence`, or for `wait`.
   // E_CLOSED, CANCELLED if it was dropped, or the failure that ended it.
   absl::StatusOr<Progress> WaitFor(uint32_t collection, const IndexDefinition& index,
@@ -49,6 +54,7 @@ class VectorIndexes final : public VectorSearcher {
 
   const GraphFiles files_;
   const std::function<ReadStateRef()> newest_;
+  FlatCache flat_;
   std::mutex mutex_;  // guards what follows
   bool is_stopped_ = false;
   std::map<uint32_t, std::unique_ptr<IndexKeeper>> keepers_;  // by the id of the index
