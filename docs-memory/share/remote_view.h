@@ -33,6 +33,10 @@ class RemoteView final : public machine::StoreView, public VectorSearcher {
   std::unique_ptr<machine::Iterator> NewIterator(machine::Column column) const override;
   absl::StatusOr<std::optional<VectorCandidates>> Search(Fiber& fiber,
                                                          const VectorQuery& query) override;
+  absl::StatusOr<std::optional<VectorCandidates>> SearchExactly(Fiber& fiber,
+                                                                const VectorQuery& query) override {
+    return Search(fiber, query);
+  }
 
  private:
   class ReadAhead;

@@ -111,12 +111,13 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const ScanRows& scan) {
 absl::StatusOr<Reply> Session::Run(Fiber& fiber, const SearchVectors& search) {
   ASSIGN_OR_RETURN(const ReadStateRef state, ViewOf(search.view));
   const CollectionInfo* const collection = state->catalog->Find(search.collection);
-  const IndexDefinition* const index =
-      collection != nullptr ? collection->Index(search.index) : nullptr;
-  if (vectors_ == nullptr || index == nullptr || !index->vector_metric)
-    return Reply(SearchVectors::Reply());
+  if (vectors_ == nullptr || collection == nullptr) return Reply(SearchVectors::Reply());
+  const std::optional<IndexDefinition> flat = FlatIndexNamed(search.index);
+  const IndexDefinition* const index = flat ? &*flat : collection->Index(search.index);
+  if (index == nullptr || !index->vector_metric) return Reply(SearchVectors::Reply());
   const VectorQuery query{*state, *collection, *index, search.vector, search.count, search.breadth};
-  ASSIGN_OR_RETURN(SearchVectors::Reply candidates, vectors_->Search(fiber, query));
+  ASSIGN_OR_RETURN(SearchVectors::Reply candidates,
+                   flat ? vectors_->SearchExactly(fiber, query) : vectors_->Search(fiber, query));
   return Reply(std::move(candidates));
 }
 
