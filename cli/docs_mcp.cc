@@ -3,15 +3,21 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "cli/command_loop.h"
 #include "cli/docs_expiry.h"
 #include "cli/docs_memory.h"
 #include "cli/printed_text.h"
+#include "cli/text_source.h"
 #include "cli/tls_files.h"
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/mcp/embedder.h"
+#include "docs-memory/mcp/graph_import.h"
 #include "docs-memory/mcp/http_endpoint.h"
 #include "docs-memory/mcp/id_scanner.h"
 #include "docs-memory/mcp/server.h"
@@ -34,13 +40,18 @@ struct McpFlags final {
   std::vector<std::string> origins;
   std::string cert_file;
   std::string key_file;
+  std::string language;
+  std::string import_file;
+  mcp::EmbeddingOptions embedding;
+  std::string embedding_key_file;
+  std::string embedding_ca_file = kSystemTrust;
 };
 
 int64_t WallClockMs() {
   return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
-absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) {
+absl::StatusOr<mcp::ToolOptions> McpOptionsOf(const McpFlags& flags) {
   mcp::ToolOptions options = flags.tools;
   options.collection = flags.memory.collection;
   options.scope = flags.memory.Scope();
@@ -50,13 +61,84 @@ absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) 
       return absl::InvalidArgumentError(
           "--expire-after: give a time from 1s to 36500d, such as 12h");
   }
+  return options;
+}
+
+// Replaces the text index of the memories if it has another language.
+absl::Status SetMemoryLanguage(const mcp::RunCommand& run, const std::string& collection,
+                               const std::string& language) {
+  constexpr char kName[] = "memory_text";
+  ASSIGN_OR_RETURN(const auto indexes, mcp::RunToEnd(run, {{"listIndexes", collection}}));
+  for (const docs::Document& index : indexes) {
+    if (mcp::StringIn(index, "name") != kName) continue;
+    if (mcp::StringIn(index, "default_language").value_or("none") == language)
+      return absl::OkStatus();
+    RETURN_IF_ERROR(mcp::RunChecked(run, {{"dropIndexes", collection}, {"index", kName}}).status());
+  }
+  const docs::Document index{{"key", docs::Document{{"text", "text"}}},
+                             {"name", kName},
+                             {"default_language", language},
+                             {"foldAccents", true}};
+  return mcp::RunChecked(run,
+                         {{"createIndexes", collection}, {"indexes", docs::Value::Array({index})}})
+      .status();
+}
+
+absl::StatusOr<mcp::RunCommand> OpenMcpStore(const McpFlags& flags,
+                                             const mcp::ToolOptions& options) {
   ASSIGN_OR_RETURN(auto run, OpenMemory(flags.memory, options.is_read_only ? IfMissing::kFail
                                                                            : IfMissing::kCreate));
+  if (!flags.language.empty())
+    RETURN_IF_ERROR(SetMemoryLanguage(run, options.collection, flags.language));
   // An empty search reports a wrong scope or collection now, instead of at every call.
   docs::DocumentBuilder probe;
   probe.AddAll({{"searchMemories", options.collection}, {"ids", "none"}});
   probe.AddAll(options.scope);
   RETURN_IF_ERROR(mcp::RunChecked(run, probe.Build()).status());
+  return run;
+}
+
+// Null without the flags.
+absl::StatusOr<mcp::EmbedTexts> OpenMcpEmbedding(const McpFlags& flags) {
+  mcp::EmbeddingOptions options = flags.embedding;
+  if (options.url.empty() && options.model.empty()) return mcp::EmbedTexts();
+  if (flags.embedding_key_file == "-")
+    return absl::InvalidArgumentError(
+        "--embedding-key-file: name a file, or set LOCKSTEP_EMBEDDING_KEY");
+  if (!flags.embedding_key_file.empty()) {
+    ASSIGN_OR_RETURN(options.key, ReadFirstLine(flags.embedding_key_file));
+    if (options.key.starts_with(kUtf8Mark)) options.key.erase(0, kUtf8Mark.size());
+  } else if (const char* const key = std::getenv("LOCKSTEP_EMBEDDING_KEY")) {
+    options.key = key;
+  }
+  if (options.url.starts_with("https://")) {
+    ASSIGN_OR_RETURN(const auto files, ReadCredentialsBlocking("", "", flags.embedding_ca_file));
+    options.trusted = files.trusted;
+  }
+  return mcp::OpenEmbeddingEndpoint(options);
+}
+
+absl::Status ImportMcpGraph(const McpFlags& flags) {
+  ASSIGN_OR_RETURN(const mcp::ToolOptions options, McpOptionsOf(flags));
+  ASSIGN_OR_RETURN(const auto source, TextSource::Open(flags.import_file, ""));
+  ASSIGN_OR_RETURN(const auto memories, mcp::ReadKnowledgeGraph(*source, options));
+  ASSIGN_OR_RETURN(const auto run, OpenMcpStore(flags, options));
+  ASSIGN_OR_RETURN(const int64_t added, mcp::ImportMemories(run, options, memories));
+  WriteBytes(absl::StrCat("imported ", added, " memories; ", std::ssize(memories) - added,
+                          " were there already\n"));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) {
+  ASSIGN_OR_RETURN(mcp::ToolOptions options, McpOptionsOf(flags));
+  ASSIGN_OR_RETURN(const mcp::EmbedTexts embed, OpenMcpEmbedding(flags));
+  ASSIGN_OR_RETURN(mcp::RunCommand run, OpenMcpStore(flags, options));
+  if (embed) {
+    options.takes_vectors = false;
+    const auto report = [](const std::string& message) { PrintError("docs mcp", message); };
+    run = std::bind_front(&mcp::Embedder::Run, std::make_shared<mcp::Embedder>(
+                                                   run, embed, flags.embedding, options, report));
+  }
   return std::make_unique<mcp::Tools>(std::move(run), WallClockMs, std::move(options));
 }
 
@@ -160,6 +242,30 @@ void AddMcpLimits(CLI::App& app, mcp::ToolOptions& tools) {
       ->capture_default_str();
 }
 
+void AddMcpMatching(CLI::App& app, McpFlags& flags) {
+  app.add_option("--language", flags.language,
+                 "Language of the memories, for stemming; the store keeps it")
+      ->check(CLI::IsMember(std::vector<std::string>(absl::StrSplit(docs::kTextLanguages, '|'))))
+      ->option_text("LANGUAGE")
+      ->excludes("--read-only");
+  CLI::Option* const url = app.add_option("--embedding-url", flags.embedding.url,
+                                          "Base URL of an OpenAI-compatible embeddings API");
+  url->needs(app.add_option("--embedding-model", flags.embedding.model,
+                            "Embedding model; a new name re-embeds the memories")
+                 ->needs(url));
+  app.add_option("--embedding-key-file", flags.embedding_key_file,
+                 "Its first line is the API key (default: $LOCKSTEP_EMBEDDING_KEY)")
+      ->needs(url);
+  app.add_option("--embedding-ca-file", flags.embedding_ca_file,
+                 "CA certificates of an https URL (default: the system's)")
+      ->needs(url);
+  app.add_option("--embedding-timeout-ms", flags.embedding.timeout_ms,
+                 "Timeout of one embedding request")
+      ->check(CLI::Range(int64_t{1}, int64_t{600'000}))
+      ->capture_default_str()
+      ->needs(url);
+}
+
 }  // namespace
 
 Command AddDocsMcp(CLI::App& docs) {
@@ -184,7 +290,14 @@ Command AddDocsMcp(CLI::App& docs) {
           ->needs(http);
   cert->needs(
       app.add_option("--key-file", flags->key_file, "The certificate's private key")->needs(cert));
-  return {&app, [flags, http] {
+  AddMcpMatching(app, *flags);
+  const CLI::Option* const import_file =
+      app.add_option("--import", flags->import_file,
+                     "Import the MCP memory server's memory.jsonl, and exit")
+          ->excludes("--http", "--read-only", "--expire-after", "--max-memories",
+                     "--embedding-url");
+  return {&app, [flags, http, import_file] {
+            if (import_file->count() > 0) return FinishDocs("mcp", ImportMcpGraph(*flags));
             return FinishDocs("mcp",
                               http->count() > 0 ? ServeMcpHttp(*flags) : ServeMcpStdio(*flags));
           }};

@@ -71,4 +71,14 @@ std::optional<Document> ObjectIn(const Document& object, std::string_view name) 
   return Document::FromBytes(std::string(value->bytes));
 }
 
+Document WithFields(const Document& object, const Document& fields) {
+  DocumentBuilder merged;
+  ElementReader reader(object.view());
+  for (Element field; reader.Next(&field);) {
+    if (!fields.Find(field.name)) merged.Add(field.name, field.value);
+  }
+  merged.AddAll(fields);
+  return merged.Build();
+}
+
 }  // namespace lockstep::docs::mcp

@@ -40,6 +40,8 @@ struct Request final {
 // Nothing if the field is missing or has another type.
 std::optional<std::string> StringIn(const Document& object, std::string_view name);
 std::optional<Document> ObjectIn(const Document& object, std::string_view name);
+// The object with these fields at its end, in place of any that have their names.
+Document WithFields(const Document& object, const Document& fields);
 
 }  // namespace lockstep::docs::mcp
 

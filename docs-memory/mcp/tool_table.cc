@@ -8,7 +8,7 @@ namespace {
 
 constexpr Tool kTools[] = {
     {"remember", "remember", Effect::kAdds, "text",
-     "importance trust key tags source tier at expiresInSeconds vector",
+     "importance trust key tags source thread author tier at expiresInSeconds vector",
      "Store one fact, preference or event for later conversations. The result lists stored "
      "memories that it may repeat or contradict. They are kept: use link or forget if one is "
      "outdated."},
@@ -20,11 +20,12 @@ constexpr Tool kTools[] = {
      "List memories by words, tags or ids, page by page, including repeats. The query may have "
      "\"exact phrases\" and -excluded words. Without a query, the newest come first."},
     {"update", "revise", Effect::kChanges, "id",
-     "text importance trust key tags source tier at expiresInSeconds vector expectRev",
+     "text importance trust key tags source thread author tier at expiresInSeconds vector "
+     "expectRev",
      "Change the given fields of a memory. The old version stays in its history."},
     {"forget", "forget", Effect::kChanges, "id", "purge",
      "Delete a memory and its links. n is 0 if there was no such memory."},
-    {"history", "memoryHistory", Effect::kReads, "id", "limit",
+    {"history", "memoryHistory", Effect::kReads, "id", "limit maxChars",
      "Show the versions of a memory, newest first, also after it was forgotten."},
     {"link", "link", Effect::kChanges, "from to", "type remove",
      "Link two memories, or remove a link."},
@@ -46,6 +47,8 @@ constexpr std::string_view kArgumentSchemas = R"({
   "tags": {"type": "array", "items": {"type": "string"},
     "description": "Labels; a lookup returns only memories that have all of them"},
   "source": {"type": "string", "description": "Where the fact comes from"},
+  "thread": {"type": "string", "description": "The conversation that it is part of"},
+  "author": {"type": "string", "description": "Who said or wrote it"},
   "tier": {"type": "string", "enum": ["auto", "working", "long-term", "archive"],
     "description": "Pins the tier; by default it follows importance and use"},
   "tiers": {"type": "array", "description": "Only these tiers",
@@ -61,7 +64,7 @@ constexpr std::string_view kArgumentSchemas = R"({
     "description": "The most results to return; default 10"},
   "skip": {"type": "integer", "minimum": 0, "description": "Results to skip, for the next page"},
   "maxChars": {"type": "integer", "minimum": 1,
-    "description": "The total length of the texts returned; default 8000"},
+    "description": "The most characters in the whole answer; 8000 by default in recall and search"},
   "purge": {"type": "boolean", "description": "Also erase its history; cannot be undone"},
   "from": {"type": "string", "description": "The id of the first memory"},
   "to": {"type": "string", "description": "The id of the second memory"},

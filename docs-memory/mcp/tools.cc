@@ -9,6 +9,7 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
+#include "docs-memory/mcp/answer_budget.h"
 #include "docs-memory/mcp/json_rpc.h"
 #include "framework/base/status_macros.h"
 
@@ -66,10 +67,25 @@ absl::StatusOr<Document> RunChecked(const RunCommand& run, const Document& comma
                       : absl::FailedPreconditionError(message);
 }
 
+absl::StatusOr<std::vector<Document>> RunToEnd(const RunCommand& run, const Document& command) {
+  std::vector<Document> all;
+  for (Document next = command;;) {
+    ASSIGN_OR_RETURN(const Document reply, RunChecked(run, next));
+    const ValueRef cursor = *reply.Find("cursor");
+    ElementReader reader(*FindField(cursor, next.Find("getMore") ? "nextBatch" : "firstBatch"));
+    for (Element one; reader.Next(&one);)
+      all.push_back(Document::FromBytes(std::string(one.value.bytes)));
+    const ValueRef id = *FindField(cursor, "id");
+    if (ToInteger(id) == 0) return all;
+    next = {{"getMore", id}};
+  }
+}
+
 std::vector<std::string> Tools::ArgumentsOf(const Tool& tool) const {
   auto names = SplitNames(absl::StrCat(tool.required, " ", tool.optional, " user agent"));
   std::erase_if(names,
                 [this](const std::string& name) { return options_.scope.Find(name).has_value(); });
+  if (!options_.takes_vectors) std::erase(names, "vector");
   return names;
 }
 
@@ -113,10 +129,33 @@ absl::StatusOr<Document> Tools::Execute(const Tool& tool, const Document& argume
   RETURN_IF_ERROR(CheckRate());
   if (!Offers(tool)) return absl::PermissionDeniedError("this server is read-only");
   ASSIGN_OR_RETURN(const Document command, CommandOf(tool, arguments));
+  const auto chars_max = (tool.name == "history" ? arguments : command).Find("maxChars");
+  if (chars_max && !chars_max->is_null()) return RunWithin(tool, command, *ToInteger(*chars_max));
   if (tool.effect != Effect::kAdds || options_.memories_max == 0) return RunChecked(run_, command);
   const std::lock_guard lock(room_mutex_);
   RETURN_IF_ERROR(CheckRoom());
   return RunChecked(run_, command);
+}
+
+absl::StatusOr<Document> Tools::RunWithin(const Tool& tool, const Document& command,
+                                          int64_t chars_max) const {
+  const bool counts_uses = tool.name == "recall" && !options_.is_read_only;
+  // The default budget seldom drops one of the default number of results.
+  const bool counts_at_once =
+      counts_uses && chars_max >= kDefaultMaxChars && !command.Find("limit");
+  ASSIGN_OR_RETURN(
+      const Document reply,
+      RunChecked(run_, counts_at_once ? WithFields(command, {{"touch", true}}) : command));
+  Document answer =
+      FitAnswer(ForModel(reply.ref()), tool.name == "history" ? "versions" : "results", chars_max);
+  const auto results = answer.Find("results");
+  const auto shown = results ? static_cast<int64_t>(CountElements(*results)) : 0;
+  if (!counts_uses || counts_at_once || shown == 0) return answer;
+  // Only the memories that fit count as used, and only now is their number known.
+  const Document touched = run_(WithFields(command, {{"limit", shown}, {"touch", true}}));
+  const auto warning = StringIn(touched, "warning");
+  return warning ? FitAnswer(WithFields(answer, {{"warning", *warning}}), "results", chars_max)
+                 : answer;
 }
 
 absl::StatusOr<Document> Tools::CommandOf(const Tool& tool, const Document& arguments) const {
@@ -133,16 +172,15 @@ absl::StatusOr<Document> Tools::CommandOf(const Tool& tool, const Document& argu
                        "'; this tool takes: ", absl::StrJoin(ArgumentsOf(tool), ", ")));
     }
     ASSIGN_OR_RETURN(const Document field, FieldOf(argument));
-    command.AddAll(field);
+    if (tool.name != "history" || argument.name != "maxChars") command.AddAll(field);
   }
   const auto lacks = [&](std::string_view name) {
     return std::find(unused.begin(), unused.end(), name) != unused.end();
   };
-  if (lacks("maxChars")) command.Add("maxChars", kDefaultMaxChars);
+  if (lacks("maxChars") && tool.name != "history") command.Add("maxChars", kDefaultMaxChars);
   if (tool.effect == Effect::kAdds && options_.expire_after_seconds != 0 &&
       lacks("expiresInSeconds"))
     command.AddAll(ExpiryIn(options_.expire_after_seconds));
-  if (tool.name == "recall") command.Add("touch", !options_.is_read_only);
   return command.Build();
 }
 
@@ -163,6 +201,7 @@ absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
           "at must be a time with an offset, such as 2026-03-01T08:00:00Z");
     return Document{{name, Value::Date(date->ms)}};
   }
+  if (name == "maxChars") RETURN_IF_ERROR(PositiveUpTo(argument, INT64_MAX).status());
   if (name == "limit") RETURN_IF_ERROR(PositiveUpTo(argument, kLimitMax).status());
   if (name == "text" && std::ssize(text) > options_.text_bytes_max) {
     return absl::InvalidArgumentError(

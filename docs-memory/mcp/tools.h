@@ -32,6 +32,7 @@ struct ToolOptions final {
   int64_t memories_max = 0;          // in the scope; 0: any number
   int64_t expire_after_seconds = 0;  // the default and the longest life of a memory; 0: forever
   int64_t calls_per_second_max = 10'000;
+  bool takes_vectors = true;  // false if the server computes them
 };
 
 // Any thread may use it.
@@ -51,6 +52,8 @@ class Tools final {
   }
   std::vector<std::string> ArgumentsOf(const Tool& tool) const;
   absl::StatusOr<Document> Execute(const Tool& tool, const Document& arguments);
+  absl::StatusOr<Document> RunWithin(const Tool& tool, const Document& command,
+                                     int64_t chars_max) const;
   absl::StatusOr<Document> CommandOf(const Tool& tool, const Document& arguments) const;
   absl::StatusOr<Document> FieldOf(const Element& argument) const;
   Document ExpiryIn(int64_t seconds) const;
@@ -68,6 +71,8 @@ class Tools final {
 
 // Runs a command. A reply that is not ok becomes a status with its message.
 absl::StatusOr<Document> RunChecked(const RunCommand& run, const Document& command);
+// The same for a command that returns a cursor: all of its documents.
+absl::StatusOr<std::vector<Document>> RunToEnd(const RunCommand& run, const Document& command);
 
 }  // namespace lockstep::docs::mcp
 

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/mcp/embedding_endpoint.h"
 #include "docs-memory/mcp/server.h"
 #include "framework/base/check.h"
 
@@ -37,5 +38,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const lockstep::docs::mcp::MirroredHeaders headers{"2026-07-28", "tools/call", "recall"};
   lockstep::docs::mcp::CheckMessage(message, nullptr);
   lockstep::docs::mcp::CheckMessage(message, &headers);
+  if (const auto vectors = lockstep::docs::mcp::ParseEmbeddings(message, 2); vectors.ok())
+    CHECK(!vectors->at(0).ref().is_null() && !vectors->at(1).ref().is_null());
   return 0;
 }

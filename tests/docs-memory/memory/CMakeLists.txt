@@ -15,3 +15,7 @@ foreach(part clients conformance)
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mcp_test.sh ${part} $<TARGET_FILE:lockstep> ${CMAKE_BINARY_DIR}/mcp-${part})
   set_tests_properties(docs_mcp_${part} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600)
 endforeach()
+
+add_test(NAME docs_mcp_options
+  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/mcp_options_test.py $<TARGET_FILE:lockstep>)
+set_tests_properties(docs_mcp_options PROPERTIES TIMEOUT 300)

@@ -1,0 +1,229 @@
+#include "docs-memory/mcp/embedding_endpoint.h"
+
+#include <algorithm>
+#include <cmath>
+#include <condition_variable>
+#include <future>
+#include <limits>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/json.h"
+#include "docs-memory/bson/number.h"
+#include "docs-memory/bson/utf8.h"
+#include "docs-memory/query/near.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/http_client.h"
+#include "framework/edge/tls_network.h"
+#include "net/environment.h"
+
+namespace lockstep::docs::mcp {
+namespace {
+
+constexpr size_t kRefusalBytesShown = 300;
+
+struct EmbeddingUrl final {
+  bool is_tls = false;
+  std::string address = {};
+  std::string target = {};
+};
+
+absl::StatusOr<EmbeddingUrl> ParseEmbeddingUrl(std::string_view url) {
+  const auto malformed = [] {
+    return absl::InvalidArgumentError(
+        "the embedding URL must be http://HOST[:PORT]/PATH or https://..., without spaces or a "
+        "password");
+  };
+  EmbeddingUrl parsed{.is_tls = url.starts_with("https://")};
+  if (!parsed.is_tls && !url.starts_with("http://")) return malformed();
+  url.remove_prefix(url.find("//") + 2);
+  const std::string_view host = url.substr(0, url.find_first_of("/?"));
+  if (host.empty() || host[0] == ':' || host.find('@') != std::string_view::npos ||
+      !std::ranges::all_of(url, absl::ascii_isgraph))
+    return malformed();
+  parsed.address = host;
+  if (host.ends_with(']') || host.find(':') == std::string_view::npos)
+    parsed.address += parsed.is_tls ? ":443" : ":80";
+  const size_t query = std::min(url.find('?'), url.size());
+  parsed.target = url.substr(host.size(), query - host.size());
+  while (parsed.target.ends_with('/')) parsed.target.pop_back();
+  if (!parsed.target.ends_with("/embeddings")) parsed.target += "/embeddings";
+  parsed.target += url.substr(query);
+  return parsed;
+}
+
+std::optional<Value> EmbeddingIn(ValueRef item) {
+  const std::vector<VectorComponents> found = VectorsAt(item.bytes, {"embedding"});
+  if (found.empty() || found[0].size() > NearSearch::kComponentsMax) return std::nullopt;
+  const auto fits = [](double number) {
+    return std::abs(number) <= std::numeric_limits<float>::max();
+  };
+  if (!std::ranges::all_of(found[0], fits)) return std::nullopt;
+  return VectorOf({found[0].begin(), found[0].end()});
+}
+
+// Sends requests from a loop on a thread of its own, each over a kept connection.
+class EmbeddingClient final {
+ public:
+  EmbeddingClient(EmbeddingOptions options, EmbeddingUrl url)
+      : options_(std::move(options)), url_(std::move(url)) {}
+
+  absl::Status Start() {
+    auto started = started_.get_future();
+    thread_ = std::jthread([this](const std::stop_token& stop) { RunLoop(stop); });
+    return started.get();
+  }
+
+  absl::StatusOr<std::vector<Value>> Embed(const std::vector<std::string>& texts,
+                                           const std::stop_token& stop) {
+    const auto response = Exchange(RequestFor(texts), stop);
+    if (absl::IsDeadlineExceeded(response.status()))
+      return absl::DeadlineExceededError(
+          absl::StrCat(url_.address, " did not answer within ", options_.timeout_ms, " ms"));
+    RETURN_IF_ERROR(response.status());
+    if (response->status == 200) return ParseEmbeddings(response->body, texts.size());
+    // The message reaches the model, and some servers repeat the key in it.
+    std::string why =
+        absl::StrReplaceAll(response->body, {{options_.key, "***"}, {"\n", " "}, {"\r", ""}});
+    why.resize(Utf8PrefixBytes(std::string_view(why).substr(0, kRefusalBytesShown)));
+    return absl::UnavailableError(
+        absl::StrCat(url_.address, " answered HTTP ", response->status, ": ", why));
+  }
+
+ private:
+  using Outcome = absl::StatusOr<edge::HttpResponse>;
+
+  struct Devices final {
+    net::Loop loop;
+    net::ThreadOffload offload{loop};
+    net::TcpNetwork tcp{loop, offload};
+    net::SystemClock clock;
+    net::JsonTrace trace{{.level_min = runtime::TraceLevel::kError}, NodeId(), ShardId(0)};
+    std::unique_ptr<edge::TlsNetwork> tls;
+    std::vector<std::unique_ptr<edge::HttpClient>> idle;
+    fiber::Scope fibers{loop.scheduler()};
+  };
+
+  edge::HttpRequest RequestFor(const std::vector<std::string>& texts) const {
+    edge::HttpRequest request;
+    request.method = "POST";
+    request.target = url_.target;
+    request.headers.Add("Content-Type", "application/json");
+    if (!options_.key.empty()) request.headers.Add("Authorization", "Bearer " + options_.key);
+    request.body = ToJson({{"model", options_.model}, {"input", BuildArray(texts)}});
+    return request;
+  }
+
+  void RunLoop(const std::stop_token& stop) {
+    Devices devices;
+    devices_ = &devices;
+    const std::stop_callback on_stop(stop, [&] { devices.loop.Stop(); });
+    devices.fibers.Spawn("mcp.embedding_tls",
+                         [this](Fiber& fiber) { started_.set_value(OpenTls(fiber)); });
+    devices.loop.Run();
+  }
+
+  absl::Status OpenTls(Fiber& fiber) {
+    if (!url_.is_tls) return absl::OkStatus();
+    edge::TlsOptions tls;
+    tls.load = [this](Fiber&) { return edge::TlsCredentials{"", "", options_.trusted}; };
+    tls.policy.protocols = {"http/1.1"};
+    tls.policy.verifies_server = true;
+    const edge::TlsDevices below{devices_->loop.scheduler(), devices_->tcp, devices_->clock,
+                                 devices_->trace};
+    ASSIGN_OR_RETURN(devices_->tls, edge::TlsNetwork::Open(fiber, below, std::move(tls)));
+    return absl::OkStatus();
+  }
+
+  Outcome Exchange(const edge::HttpRequest& request, const std::stop_token& stop) {
+    const auto outcome = std::make_shared<std::optional<Outcome>>();
+    const auto send = [this, request, outcome](Fiber& fiber) {
+      Outcome response = Send(fiber, request);
+      const std::lock_guard lock(mutex_);
+      *outcome = std::move(response);
+      answered_.notify_all();
+    };
+    devices_->loop.Post([this, send] { devices_->fibers.Spawn("mcp.embedding", send); });
+    // The caller has a timeout of its own, because resolving a name ignores the fiber's.
+    std::unique_lock lock(mutex_);
+    if (answered_.wait_for(lock, stop, std::chrono::milliseconds(options_.timeout_ms),
+                           [&] { return outcome->has_value(); }))
+      return std::move(**outcome);
+    return stop.stop_requested() ? absl::CancelledError("the server is stopping")
+                                 : absl::DeadlineExceededError("");
+  }
+
+  Outcome Send(Fiber& fiber, const edge::HttpRequest& request) {
+    auto& idle = devices_->idle;
+    const Duration timeout = Milliseconds(options_.timeout_ms);
+    if (idle.empty()) {
+      runtime::Network& tcp = devices_->tcp;
+      idle.push_back(
+          std::make_unique<edge::HttpClient>(url_.is_tls ? *devices_->tls : tcp, url_.address,
+                                             edge::HttpClientOptions{.dial_timeout = timeout}));
+    }
+    std::unique_ptr<edge::HttpClient> client = std::move(idle.back());
+    idle.pop_back();
+    Outcome response = client->Send(fiber, request, fiber.now() + timeout);
+    idle.push_back(std::move(client));
+    return response;
+  }
+
+  const EmbeddingOptions options_;
+  const EmbeddingUrl url_;
+  std::promise<absl::Status> started_;
+  Devices* devices_ = nullptr;  // on the stack of `thread_`
+  std::mutex mutex_;            // guards the outcomes of calls
+  std::condition_variable_any answered_;
+  std::jthread thread_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::vector<Value>> ParseEmbeddings(std::string_view body, size_t count) {
+  const auto malformed = [](const std::string& why) {
+    return absl::UnavailableError("the response " + why);
+  };
+  const auto response = FromJson(body);
+  if (!response.ok()) return malformed("is not a JSON object; check the URL");
+  const auto data = response->Find("data");
+  if (!data || !data->is(Type::kArray) || CountElements(*data) != count)
+    return malformed("does not have one item in `data` for each text");
+  std::vector<Value> vectors(count);
+  ElementReader reader(*data);
+  size_t position = 0;
+  for (Element item; reader.Next(&item); ++position) {
+    auto vector = item.value.is(Type::kDocument) ? EmbeddingIn(item.value) : std::nullopt;
+    if (!vector) return malformed("has an `embedding` that is not 1 to 65536 finite numbers");
+    const auto index = FindField(item.value, "index");
+    const size_t place = index && IsNumber(index->type)
+                             ? static_cast<size_t>(ToInteger(*index).value_or(-1))
+                             : position;
+    if (place >= count || !vectors[place].ref().is_null())
+      return malformed("has a wrong or repeated `index`");
+    vectors[place] = *std::move(vector);
+  }
+  return vectors;
+}
+
+absl::StatusOr<EmbedTexts> OpenEmbeddingEndpoint(const EmbeddingOptions& options) {
+  constexpr size_t kModelBytesMax = 256;
+  ASSIGN_OR_RETURN(EmbeddingUrl url, ParseEmbeddingUrl(options.url));
+  if (options.model.empty() || options.model.size() > kModelBytesMax || !IsUtf8(options.model))
+    return absl::InvalidArgumentError("the embedding model's name must be 1 to 256 bytes of UTF-8");
+  if (!std::ranges::all_of(options.key, absl::ascii_isgraph))
+    return absl::InvalidArgumentError(
+        "the embedding key must be ASCII without spaces or line breaks");
+  const auto client = std::make_shared<EmbeddingClient>(options, std::move(url));
+  RETURN_IF_ERROR(client->Start());
+  return std::bind_front(&EmbeddingClient::Embed, client);
+}
+
+}  // namespace lockstep::docs::mcp
