@@ -5,8 +5,11 @@
 #include <set>
 #include <utility>
 
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
 #include "framework/base/status_macros.h"
@@ -16,6 +19,7 @@ namespace {
 
 constexpr int64_t kVersionsShownMax = 100;
 constexpr size_t kNamesShownMax = 50;
+constexpr size_t kSummaryBatch = 256;
 
 Document DescribeVersion(const ChangeEvent& version) {
   DocumentBuilder fields;
@@ -100,14 +104,53 @@ class Summary final {
   std::set<int32_t> vector_lengths_;
 };
 
+// For a filter that an index of the store may answer, such as a list of ids.
+absl::StatusOr<std::vector<std::string>> ListNewestMatching(Fiber& fiber, const MemoryView& view,
+                                                            const Document& filter) {
+  std::set<std::pair<int64_t, std::string>> sorted;
+  RETURN_IF_ERROR(view.ForEach(fiber, filter, "", {}, [&](const Memory& memory) {
+    sorted.emplace(-memory.at_ms(), KeyOf(memory.id()));
+    return absl::OkStatus();
+  }));
+  std::vector<std::string> ids;
+  ids.reserve(sorted.size());
+  for (const auto& [negated_ms, id] : sorted) ids.push_back(id);
+  return ids;
+}
+
+// One more than the budget allows, to show whether there are more.
+absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& view,
+                                             const SearchRequest& request) {
+  if (request.skip < 0) return Error(ErrorCode::kQuery, "skip", "", "may not be negative");
+  ASSIGN_OR_RETURN(const Filter filter, view.ParseFilter(request.filter, request.search));
+  const auto wanted = static_cast<size_t>(request.budget.items + 1);
+  for (size_t count = static_cast<size_t>(request.skip) + wanted;; count *= 16) {
+    std::vector<std::string> ids;
+    if (request.search.empty() && !request.filter.empty()) {
+      ASSIGN_OR_RETURN(ids, ListNewestMatching(fiber, view, request.filter));
+    } else {
+      RETURN_IF_ERROR(ReadScopeIndex(fiber, view, [&](const IndexSnapshot& index) {
+        ids = ListIds(index, filter.text(), count);
+      }));
+    }
+    std::vector<Memory> page;
+    int64_t skip = request.skip;
+    for (const std::string& id : ids) {
+      ASSIGN_OR_RETURN(auto memory, view.GetByIdKey(fiber, id));
+      if (!memory || !filter.Matches(memory->stored.document.view()) || skip-- > 0) continue;
+      page.push_back(*std::move(memory));
+      if (page.size() == wanted) return page;
+    }
+    if (ids.size() < count) return page;
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<Document> SearchMemories(Fiber& fiber, const MemoryView& view,
                                         const SearchRequest& request) {
   RETURN_IF_ERROR(request.budget.Check());
-  FindOptions options{.skip = request.skip, .limit = request.budget.items + 1};
-  if (request.search.empty()) options.sort = {{"at", -1}};
-  ASSIGN_OR_RETURN(auto found, view.Find(fiber, request.filter, request.search, options));
+  ASSIGN_OR_RETURN(auto found, FindPage(fiber, view, request));
   RETURN_IF_ERROR(view.Annotate(fiber, found));
   ResultList results(request.budget, view.now_ms);
   size_t added = 0;
@@ -137,6 +180,17 @@ absl::StatusOr<std::vector<ChangeEvent>> VersionsInScope(Fiber& fiber, const Mem
   return versions;
 }
 
+absl::StatusOr<Value> ResolveId(Fiber& fiber, const MemoryView& view, ValueRef id) {
+  const auto spelled = id.is(Type::kString) ? IdSpelledBy(id.string()) : std::nullopt;
+  if (!spelled) return Value(id);
+  // History counts, so that forgetting "7" twice does not go on to forget 7.
+  for (const ValueRef form : {id, spelled->ref()}) {
+    ASSIGN_OR_RETURN(const auto versions, VersionsInScope(fiber, view, form));
+    if (!versions.empty()) return Value(form);
+  }
+  return Value(id);
+}
+
 absl::StatusOr<Document> DescribeHistory(Fiber& fiber, const MemoryView& view, ValueRef id,
                                          int64_t limit) {
   if (limit < 1 || limit > kVersionsShownMax)
@@ -151,11 +205,18 @@ absl::StatusOr<Document> DescribeHistory(Fiber& fiber, const MemoryView& view, V
 
 absl::StatusOr<Document> Summarize(Fiber& fiber, const MemoryView& view) {
   Summary summary;
-  RETURN_IF_ERROR(view.ForEach(fiber, {}, "", {}, [&](Memory memory) {
-    absl::Status status = view.Annotate(fiber, {&memory, 1});
-    summary.Add(memory, TierOf(memory, view.now_ms));
+  std::vector<Memory> batch;
+  const auto add_batch = [&] {
+    absl::Status status = view.Annotate(fiber, batch);
+    for (const Memory& memory : batch) summary.Add(memory, TierOf(memory, view.now_ms));
+    batch.clear();
     return status;
+  };
+  RETURN_IF_ERROR(view.ForEach(fiber, {}, "", {}, [&](Memory memory) {
+    batch.push_back(std::move(memory));
+    return batch.size() == kSummaryBatch ? add_batch() : absl::OkStatus();
   }));
+  RETURN_IF_ERROR(add_batch());
   return summary.ToDocument();
 }
 

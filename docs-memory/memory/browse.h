@@ -26,6 +26,9 @@ absl::StatusOr<std::vector<ChangeEvent>> VersionsInScope(Fiber& fiber, const Mem
 absl::StatusOr<Document> DescribeHistory(Fiber& fiber, const MemoryView& view, ValueRef id,
                                          int64_t limit);
 
+// `id`, or the UUID, ObjectId or integer that it spells if the scope knows only that.
+absl::StatusOr<Value> ResolveId(Fiber& fiber, const MemoryView& view, ValueRef id);
+
 // Reads every memory of the scope.
 absl::StatusOr<Document> Summarize(Fiber& fiber, const MemoryView& view);
 

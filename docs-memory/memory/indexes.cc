@@ -12,6 +12,7 @@ namespace lockstep::docs::memory {
 namespace {
 
 constexpr char kTextIndex[] = "memory_text";
+constexpr char kMetaIndex[] = "memory_of";
 
 struct NeededIndex final {
   std::string collection;
@@ -24,14 +25,15 @@ std::vector<NeededIndex> NeededIndexes(const std::string& collection) {
   return {
       {collection, {{"text", "text"}}, {.name = kTextIndex, .words = kWordForm}},
       {collection, {{"user", 1}, {"agent", 1}}, {.name = "memory_scope"}},
+      {collection, {{"agent", 1}}, {.name = "memory_scope_agent", .sparse = true}},
       {collection,
        {{"key", 1}, {"user", 1}, {"agent", 1}, {"at", -1}},
        {.name = "memory_key", .only = {{"key", exists}}}},
       {collection, {{"vectorLength", 1}}, {.name = "memory_vector_length", .sparse = true}},
       {collection,
        {{"vectorModel", 1}, {"vectorLength", 1}},
-       {.name = "memory_vector_model", .only = {{"vectorModel", exists}}}},
-      {MetaCollection(collection), {{"of", 1}}, {.name = "memory_of"}},
+       {.name = "memory_vector_model", .sparse = true}},
+      {MetaCollection(collection), {{"of", 1}}, {.name = kMetaIndex}},
   };
 }
 
@@ -82,6 +84,22 @@ absl::Status EnsureIndexes(Fiber& fiber, Store& store, const std::string& collec
   for (const NeededIndex& needed : NeededIndexes(collection))
     RETURN_IF_ERROR(EnsureIndex(fiber, store, needed));
   return absl::OkStatus();
+}
+
+MetaProbe::MetaProbe(const ReadState& state, const std::string& collection) {
+  const CollectionInfo* const info = state.catalog->Find(MetaCollection(collection));
+  const IndexDefinition* const index = info == nullptr ? nullptr : info->Index(kMetaIndex);
+  if (index == nullptr || index->state != IndexState::kReady || index->misfits > 0) return;
+  prefix_ = IndexPrefix(index->id);
+  entries_ = state.view->NewIterator(machine::Column::kIndex);
+}
+
+absl::StatusOr<bool> MetaProbe::MayHaveMeta(Fiber& fiber, std::string_view id) {
+  if (entries_ == nullptr) return true;
+  const std::string key = prefix_ + std::string(id);
+  entries_->Seek(fiber, key);
+  RETURN_IF_ERROR(entries_->status());
+  return entries_->Valid() && entries_->key().starts_with(key);
 }
 
 }  // namespace lockstep::docs::memory

@@ -15,6 +15,18 @@ bool HasIndexes(const ReadState& state, const std::string& collection);
 // text index without the field `text`, or an index has failed.
 absl::Status EnsureIndexes(Fiber& fiber, Store& store, const std::string& collection);
 
+// Tells from the index alone which memories have neither links nor uses. Borrows the state.
+class MetaProbe final {
+ public:
+  MetaProbe(const ReadState& state, const std::string& collection);
+  // `id` is a key (KeyOf). Suspends.
+  absl::StatusOr<bool> MayHaveMeta(Fiber& fiber, std::string_view id);
+
+ private:
+  std::string prefix_;
+  std::unique_ptr<machine::Iterator> entries_;  // null: the index cannot tell
+};
+
 }  // namespace lockstep::docs::memory
 
 #endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_INDEXES_H_

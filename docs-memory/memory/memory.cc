@@ -2,9 +2,13 @@
 
 #include <algorithm>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/bson/json.h"
+#include "docs-memory/bson/number.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -14,8 +18,24 @@ constexpr size_t kNameBytesMax = 256;
 constexpr size_t kSourceBytesMax = 2048;
 constexpr size_t kTagsMax = 64;
 
-// Keeps the difference of any two dates far from overflow.
-int64_t ClampDate(int64_t ms) { return std::clamp(ms, -(int64_t{1} << 50), int64_t{1} << 50); }
+// A smaller Unix time is in seconds. As milliseconds, it would be before March 1973.
+constexpr int64_t kUnixSecondsMax = 100'000'000'000;
+
+std::optional<int64_t> DateMsOf(ValueRef value) {
+  if (value.is(Type::kDate)) return value.int64();
+  if (IsNumber(value.type)) {
+    const auto time = Truncated(value);
+    if (!time) return std::nullopt;
+    return *time > -kUnixSecondsMax && *time < kUnixSecondsMax ? *time * 1000 : *time;
+  }
+  if (!value.is(Type::kString)) return std::nullopt;
+  // Taking UTC for a missing offset is wrong by hours at most; the time of the import by years.
+  for (const char* missing : {"", "Z", "T00:00Z"}) {
+    const auto date = ParseDate(std::string(value.string()) + missing);
+    if (date.ok()) return date->ms;
+  }
+  return std::nullopt;
+}
 
 Fraction FractionField(const Document& document, std::string_view field) {
   return ToFraction(document.Find(field).value_or(ValueRef())).value_or(Percent(50));
@@ -72,10 +92,14 @@ Fraction Memory::importance() const { return FractionField(stored.document, "imp
 Fraction Memory::trust() const { return FractionField(stored.document, "trust"); }
 
 int64_t Memory::at_ms() const {
-  const auto at = stored.document.Find("at");
+  const auto at = DateMsOf(stored.document.Find("at").value_or(ValueRef()));
   // The revision is the same in every store that has this version.
-  return at && at->is(Type::kDate) ? ClampDate(at->int64())
-                                   : static_cast<int64_t>(stored.meta.rev.ms);
+  return at ? ClampDate(*at) : static_cast<int64_t>(stored.meta.rev.ms);
+}
+
+Moment Memory::moment() const {
+  const ValueRef position = stored.document.Find("position").value_or(ValueRef());
+  return {at_ms(), IsNumber(position.type) ? Truncated(position).value_or(0) : 0, stored.meta.rev};
 }
 
 int64_t Memory::IdleMs(int64_t now_ms) const {
@@ -97,6 +121,21 @@ Document IdFilter(ValueRef id) { return {{"_id", Document{{"$eq", id}}}}; }
 
 std::string IdText(ValueRef id) {
   return id.is(Type::kString) ? std::string(id.string()) : ToText(id);
+}
+
+std::optional<Value> IdSpelledBy(std::string_view text) {
+  const std::string digits(text);
+  std::string json = digits;  // IdText writes these types as Extended JSON
+  if (text.size() == 24) json = R"({"$oid":")" + digits + R"("})";
+  if (text.size() == 36 && text[8] == '-') json = R"({"$uuid":")" + digits + R"("})";
+  if (json.starts_with('{')) {
+    auto value = ValueFromJson(json);
+    if (value.ok() && (value->type() == Type::kObjectId || value->type() == Type::kBinary))
+      return *std::move(value);
+  }
+  int64_t number = 0;
+  if (absl::SimpleAtoi(digits, &number) && std::to_string(number) == digits) return Value(number);
+  return std::nullopt;
 }
 
 absl::Status NoSuchMemory(ValueRef id) {

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_MEMORY_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_MEMORY_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -43,6 +44,14 @@ struct Link final {
   std::string reason;  // why it was detected; empty if a caller made it
 };
 
+// Orders memories in time, alike in every store.
+struct Moment final {
+  int64_t at_ms = 0;
+  int64_t position = 0;
+  Revision rev;
+  auto operator<=>(const Moment&) const = default;
+};
+
 // Anybody may have written the document, so a field of the wrong type counts as missing.
 struct Memory final {
   StoredDocument stored;
@@ -57,11 +66,18 @@ struct Memory final {
   std::string_view text() const { return String("text"); }
   Fraction importance() const;
   Fraction trust() const;
+  // `at` may also be ISO 8601 text or a Unix time. Without it, the time of the last write.
   int64_t at_ms() const;
+  Moment moment() const;
   // The time since `at` or the last use; never negative.
   int64_t IdleMs(int64_t now_ms) const;
   int64_t CountLinks(std::string_view type) const;
 };
+
+// Keeps the difference of any two dates far from overflow.
+inline int64_t ClampDate(int64_t ms) {
+  return std::clamp(ms, -(int64_t{1} << 50), int64_t{1} << 50);
+}
 
 // Empty if the field is missing or not a string.
 std::string_view StringField(const Document& document, std::string_view field);
@@ -69,6 +85,8 @@ std::string_view StringField(const Document& document, std::string_view field);
 Document IdFilter(ValueRef id);
 // A string as it is, other ids as JSON.
 std::string IdText(ValueRef id);
+// The UUID, ObjectId or integer that a string spells, if any. Imported memories have such ids.
+std::optional<Value> IdSpelledBy(std::string_view text);
 absl::Status NoSuchMemory(ValueRef id);
 
 // E_COMMAND unless the name has 1 to 256 bytes.

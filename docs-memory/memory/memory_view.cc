@@ -10,6 +10,8 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/memory/mutants.h"
+#include "docs-memory/memory/relations.h"
+#include "docs-memory/store/text_rows.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -32,6 +34,10 @@ absl::Status AddMeta(Fiber& fiber, const MemoryView& view, const Document& meta,
   if (!supersedes && memory.CountLinks(link->type) >= kLinksReadMax) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto other, view.Get(fiber, link->other));
   if (!other) return absl::OkStatus();
+  // The link may come from a store with other rules, or from before an edit.
+  if (link->type == kContradicts && !link->reason.empty() &&
+      RelationOf(memory, *other).value_or(Relation()).type != kContradicts)
+    return absl::OkStatus();
   if (supersedes) memory.superseded_by = link->other;
   memory.links.push_back(*std::move(link));
   return absl::OkStatus();
@@ -58,14 +64,50 @@ absl::Status ReadMetaOf(Fiber& fiber, const MemoryView& view, std::span<Memory> 
   return absl::OkStatus();
 }
 
-// Of two memories with the same key. With equal dates the smaller id wins, as in the index.
-bool Supersedes(const Memory& a, const Memory& b) {
-  const bool is_newer =
-      a.at_ms() != b.at_ms() ? a.at_ms() > b.at_ms() : Compare(a.id(), b.id()) < 0;
-  return is_newer && RepeatSignature(a.text()) != RepeatSignature(b.text());
+Document MemoryFilter(const Scope& scope, const Document& filter, const std::string& search) {
+  DocumentBuilder all;
+  all.AddAll(scope.ToDocument());
+  all.Add("text", Document{{"$type", "string"}});
+  if (!search.empty()) all.Add("$text", Document{{"$search", search}});
+  if (!filter.empty()) all.Add("$and", Value::Array({filter}));
+  return all.Build();
+}
+
+Document SameKeyFilter(const Memory& memory) {
+  return {{"key", memory.String("key")},
+          {"user", NameOrNull(memory, "user")},
+          {"agent", NameOrNull(memory, "agent")}};
+}
+
+// The index on `at` orders only BSON dates by time. Imported text, numbers and missing dates sort
+// before them, so this reads the newest dates from one end and all of those from the other.
+absl::StatusOr<std::optional<Memory>> FindNewest(Fiber& fiber, const MemoryView& view,
+                                                 const Document& filter) {
+  std::optional<Memory> newest;
+  for (const int32_t direction : {-1, 1}) {
+    ASSIGN_OR_RETURN(const auto cursor, Cursor::Open(fiber, view.state, view.collection, filter,
+                                                     {.sort = {{"at", direction}}}, view.now_ms));
+    for (;;) {
+      ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
+      if (!found) return newest;
+      if (!IsMemoryIn(view.scope, found->document)) continue;
+      const bool is_date = found->document.Find("at").value_or(ValueRef()).is(Type::kDate);
+      Memory memory{*std::move(found)};
+      if (is_date && newest && (direction == 1 || memory.at_ms() < newest->at_ms())) break;
+      if (!newest || memory.moment() > newest->moment()) newest = std::move(memory);
+    }
+  }
+  return newest;
 }
 
 }  // namespace
+
+WordForm MemoryView::word_form() const {
+  const CollectionInfo* const info = state->catalog->Find(collection);
+  if (info == nullptr) return kWordForm;
+  const auto text = std::ranges::find_if(info->indexes, &IndexDefinition::is_text);
+  return text == info->indexes.end() ? kWordForm : text->options.words;
+}
 
 absl::Status MemoryView::ForEach(Fiber& fiber, const Document& filter, const std::string& search,
                                  const FindOptions& options,
@@ -73,13 +115,9 @@ absl::Status MemoryView::ForEach(Fiber& fiber, const Document& filter, const std
   const bool ignores_scope =
       mutant::Enabled(mutant::kM394NearIgnoresScope) && !options.near.empty();
   const Scope within = ignores_scope ? Scope() : scope;
-  DocumentBuilder all;
-  all.AddAll(within.ToDocument());
-  all.Add("text", Document{{"$type", "string"}});
-  if (!search.empty()) all.Add("$text", Document{{"$search", search}});
-  if (!filter.empty()) all.Add("$and", Value::Array({filter}));
   ASSIGN_OR_RETURN(const auto cursor,
-                   Cursor::Open(fiber, state, collection, all.Build(), options, now_ms));
+                   Cursor::Open(fiber, state, collection, MemoryFilter(within, filter, search),
+                                options, now_ms));
   for (;;) {
     ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
     if (!found) return absl::OkStatus();
@@ -100,9 +138,16 @@ absl::StatusOr<std::vector<Memory>> MemoryView::Find(Fiber& fiber, const Documen
 }
 
 absl::StatusOr<std::optional<Memory>> MemoryView::Get(Fiber& fiber, ValueRef id) const {
-  ASSIGN_OR_RETURN(auto found, ReadById(fiber, *state, collection, id, now_ms));
+  return GetByIdKey(fiber, KeyOf(id));
+}
+
+absl::StatusOr<std::optional<Memory>> MemoryView::GetByIdKey(Fiber& fiber,
+                                                             std::string_view id) const {
+  const CollectionInfo* const info = state->catalog->Find(collection);
+  if (info == nullptr) return std::optional<Memory>();
+  ASSIGN_OR_RETURN(auto found, GetDocument(fiber, *state->view, *info, id, now_ms));
   if (!found || !IsMemoryIn(scope, found->document)) return std::optional<Memory>();
-  return std::optional(Memory{*std::move(found)});
+  return std::optional(Memory{{std::move(found->document), found->meta}});
 }
 
 absl::StatusOr<Memory> MemoryView::Require(Fiber& fiber, ValueRef id) const {
@@ -114,12 +159,17 @@ absl::StatusOr<Memory> MemoryView::Require(Fiber& fiber, ValueRef id) const {
 absl::StatusOr<std::optional<Memory>> MemoryView::NewestOfKey(Fiber& fiber,
                                                               const Memory& memory) const {
   if (memory.String("key").empty()) return std::optional<Memory>();
-  const Document same{{"key", memory.String("key")},
-                      {"user", NameOrNull(memory, "user")},
-                      {"agent", NameOrNull(memory, "agent")},
-                      {"_id", Document{{"$ne", memory.id()}}}};
-  ASSIGN_OR_RETURN(auto found, Find(fiber, same, "", {.sort = {{"at", -1}}, .limit = 1}));
-  return found.empty() ? std::optional<Memory>() : std::move(found[0]);
+  const Document other{{"_id", Document{{"$ne", memory.id()}}}};
+  return FindNewest(fiber, *this, {{"$and", Value::Array({SameKeyFilter(memory), other})}});
+}
+
+absl::StatusOr<Filter> MemoryView::ParseFilter(const Document& filter,
+                                               const std::string& search) const {
+  if (filter.empty() && search.empty()) return Filter();
+  ASSIGN_OR_RETURN(Filter parsed, Filter::Parse(MemoryFilter({}, filter, search).view()));
+  if (const CollectionInfo* const info = state->catalog->Find(collection))
+    RETURN_IF_ERROR(BindText(*info, parsed));
+  return parsed;
 }
 
 absl::Status MemoryView::Annotate(Fiber& fiber, std::span<Memory> memories) const {
@@ -127,9 +177,17 @@ absl::Status MemoryView::Annotate(Fiber& fiber, std::span<Memory> memories) cons
     const size_t count = std::min(kIdsPerLookup, memories.size() - from);
     RETURN_IF_ERROR(ReadMetaOf(fiber, *this, memories.subspan(from, count)));
   }
+  std::map<std::string, std::optional<Memory>> newest_by_key;
   for (Memory& memory : memories) {
-    ASSIGN_OR_RETURN(const auto newest, NewestOfKey(fiber, memory));
-    if (newest && Supersedes(*newest, memory)) memory.superseded_by = newest->id();
+    if (memory.String("key").empty()) continue;
+    const Document same = SameKeyFilter(memory);
+    std::optional<Memory>& newest = newest_by_key[same.bytes()];
+    if (!newest) {
+      ASSIGN_OR_RETURN(newest, FindNewest(fiber, *this, same));
+    }
+    if (newest && newest->moment() > memory.moment() &&
+        RepeatSignature(newest->text()) != RepeatSignature(memory.text()))
+      memory.superseded_by = newest->id();
   }
   return absl::OkStatus();
 }
@@ -158,7 +216,9 @@ absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector
                               Document{{"vectorLength", Document{{"$gt", 0}}}}};
   size_t stored_length = 0;
   for (const Document& filter : samples) {
-    ASSIGN_OR_RETURN(const auto found, everybody.Find(fiber, filter, "", {.limit = 1}));
+    // No index finds plain documents, so only the scope is searched for them.
+    const MemoryView& among = filter == plain ? *this : everybody;
+    ASSIGN_OR_RETURN(const auto found, among.Find(fiber, filter, "", {.limit = 1}));
     if (!found.empty()) stored_length = near.LengthIn(found[0].stored.document.view());
     if (stored_length == near.length()) return near;
   }

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_MEMORY_VIEW_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_MEMORY_VIEW_H_
 
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,12 +15,19 @@
 
 namespace lockstep::docs::memory {
 
+class IndexCache;  // index_cache.h
+
 // Usable on any fiber or thread, like the state. A search for words needs EnsureIndexes first.
 struct MemoryView final {
   ReadStateRef state;
   std::string collection;
   Scope scope;
   int64_t now_ms = 0;
+  // Without a cache, each recall reads the whole scope.
+  std::shared_ptr<IndexCache> cache = {};
+
+  // That of the collection's text index.
+  WordForm word_form() const;
 
   // The memories that match `filter` and the text search `search`, if that is not empty.
   absl::Status ForEach(Fiber& fiber, const Document& filter, const std::string& search,
@@ -29,12 +37,18 @@ struct MemoryView final {
                                            const std::string& search,
                                            const FindOptions& options) const;
   absl::StatusOr<std::optional<Memory>> Get(Fiber& fiber, ValueRef id) const;
-  // The same, with NOT_FOUND.
+  // By the key of the id (KeyOf).
+  absl::StatusOr<std::optional<Memory>> GetByIdKey(Fiber& fiber, std::string_view id) const;
+  // Get, with NOT_FOUND.
   absl::StatusOr<Memory> Require(Fiber& fiber, ValueRef id) const;
   // The newest other memory with the same key, user and agent.
   absl::StatusOr<std::optional<Memory>> NewestOfKey(Fiber& fiber, const Memory& memory) const;
 
-  // Reads links and uses. Leaves out links to memories that this view does not have.
+  // Parses `filter` and `search` as ForEach does, for testing memories one by one. E_QUERY.
+  absl::StatusOr<Filter> ParseFilter(const Document& filter, const std::string& search) const;
+
+  // Reads links and uses. Leaves out links to memories that this view does not have, and detected
+  // contradictions that do not hold.
   absl::Status Annotate(Fiber& fiber, std::span<Memory> memories) const;
   // Documents of the collection of links and uses, whatever their scope.
   absl::StatusOr<std::vector<Document>> FindMeta(Fiber& fiber, const Document& filter) const;

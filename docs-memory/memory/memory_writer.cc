@@ -55,11 +55,19 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
                      view.CheckVectorOf(fiber, memory.String("vectorModel"), *vector));
     document = Overlay(document, {{"vectorLength", static_cast<int32_t>(near.length())}});
   }
-  if (has_new_text && !draft.content.Find("at")) {
+  // Revisions change with every edit, so they cannot keep the order of turns with equal dates.
+  if (draft.content.Find("thread") && !document.Find("position"))
+    document = Overlay(document, {{"position", static_cast<int64_t>(view.state->state.sequence)}});
+  if (has_new_text) {
     // The new text must supersede its key even within one millisecond, or with a slow clock.
     ASSIGN_OR_RETURN(const auto newest, view.NewestOfKey(fiber, memory));
-    const int64_t at_ms = newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms;
-    document = Overlay(document, {{"at", Value::Date(at_ms)}});
+    if (!draft.content.Find("at")) {
+      const int64_t at_ms = newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms;
+      document = Overlay(document, {{"at", Value::Date(at_ms)}});
+    } else if (newest && newest->at_ms() == memory.at_ms()) {
+      const int64_t after = std::min(newest->moment().position, INT64_MAX - 1) + 1;
+      document = Overlay(document, {{"position", std::max(after, memory.moment().position)}});
+    }
   }
   if (draft.expires_at_ms) memory.stored.meta.expires_ms = *draft.expires_at_ms;
   return memory;

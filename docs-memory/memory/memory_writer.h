@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/memory_view.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/memory/relations.h"
@@ -36,17 +37,20 @@ struct Tidied final {
 
 // Borrows the store and runs on its thread. Every call that takes a fiber suspends, and may fail as
 // Store::Write does. A memory outside the scope is treated as one that does not exist.
+// Short-lived writers of one store should share a cache, or each reads its whole scope.
 class MemoryWriter final {
  public:
   MemoryWriter(Store& store, std::string collection, Scope scope,
-               Durability durability = Durability::kSync, std::string actor = {})
+               Durability durability = Durability::kSync, std::string actor = {},
+               std::shared_ptr<IndexCache> cache = NewIndexCache())
       : store_(store),
         collection_(std::move(collection)),
         scope_(std::move(scope)),
         durability_(durability),
-        actor_(std::move(actor)) {}
+        actor_(std::move(actor)),
+        cache_(std::move(cache)) {}
 
-  MemoryView View() const { return {store_.state(), collection_, scope_, store_.now_ms()}; }
+  MemoryView View() const { return {store_.state(), collection_, scope_, store_.now_ms(), cache_}; }
 
   // Writes the memory and its detected links atomically. E_COMMAND, E_QUERY, E_DUPLICATE_ID.
   // REQUIRES: the content has a text.
@@ -83,6 +87,7 @@ class MemoryWriter final {
   const Scope scope_;
   const Durability durability_;
   const std::string actor_;
+  const std::shared_ptr<IndexCache> cache_;
 };
 
 }  // namespace lockstep::docs::memory

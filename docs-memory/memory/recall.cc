@@ -2,186 +2,216 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <utility>
 
-#include "absl/strings/str_join.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/memory/mutants.h"
-#include "docs-memory/memory/wording.h"
-#include "docs-memory/query/text.h"
-#include "docs-memory/store/text_rows.h"
+#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/indexes.h"
+#include "docs-memory/memory/ranking.h"
+#include "docs-memory/memory/shortlist.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
 // How many candidates each search contributes, in successive attempts to fill the budget.
-constexpr int64_t kWidths[] = {200, 1600, 12'800};
+constexpr size_t kWidths[] = {200, 1600, 12'800};
 
 // There is no wider attempt once the candidates take more memory than this.
 constexpr size_t kBytesToWidenMax = size_t{8} << 20;
 
-struct Ranked final {
-  Memory memory;
-  Score score;
-  int64_t repeats = 0;
-};
-
-bool RanksBefore(const Ranked& a, const Ranked& b) {
-  if (a.score.total != b.score.total) return a.score.total > b.score.total;
-  if (mutant::Enabled(mutant::kM391TiesByArrival))
-    return a.memory.stored.meta.sequence > b.memory.stored.meta.sequence;
-  if (a.memory.at_ms() != b.memory.at_ms()) return a.memory.at_ms() > b.memory.at_ms();
-  return Compare(a.memory.id(), b.memory.id()) < 0;
-}
-
-// Keeps the best of each group of repeats. Compares the texts and ignores detected links, which an
-// edit in another store may have outdated.
-std::vector<Ranked> FoldRepeats(std::vector<Ranked> ranked) {
-  std::vector<Ranked> kept;
-  std::map<std::array<std::string, 3>, size_t> place_by_text;
-  std::map<std::string, size_t> place_by_id;
-  for (Ranked& one : ranked) {
-    const Memory& memory = one.memory;
-    size_t place = kept.size();
-    for (const Link& link : memory.links) {
-      if (link.type != kRepeats || !link.reason.empty()) continue;
-      const auto other = place_by_id.find(KeyOf(link.other));
-      if (other != place_by_id.end()) place = other->second;
-    }
-    const std::array text{std::string(memory.String("user")), std::string(memory.String("key")),
-                          RepeatSignature(memory.text())};
-    place = place_by_text.emplace(text, place).first->second;
-    place_by_id[KeyOf(memory.id())] = place;
-    if (place == kept.size()) {
-      kept.push_back(std::move(one));
-    } else {
-      ++kept[place].repeats;
-    }
-  }
-  return kept;
-}
-
-// The union of several searches.
-struct Candidates final {
-  std::vector<Memory> memories;
-  std::map<std::string, int64_t> bm25;  // of each of them, by the key of its id
-  int64_t bm25_best = 1;
-  size_t bytes = 0;
-  bool has_more = false;  // a search reached its limit
-};
+// A filter that passes less than one candidate in so many goes to the store's planner.
+constexpr size_t kFilterTriesPerCandidate = 8;
 
 // One run of Recall.
-class Ranker final {
+class Recaller final {
  public:
-  Ranker(const MemoryView& view, const RecallRequest& request)
+  Recaller(const MemoryView& view, const RecallRequest& request)
       : view_(view),
         request_(request),
         now_ms_(request.now_ms.value_or(view.now_ms)),
-        keywords_(Keywords(request.query, kSearchWordsMax)),
-        search_(absl::StrJoin(keywords_, " ")),
-        weights_(request.weights) {
-    if (request.query.empty()) weights_[kWords] = 0;
-    if (!request.vector) weights_[kVector] = 0;
-  }
+        limit_(static_cast<size_t>(request.budget.items)),
+        question_(ReadQuestion(request.query, view.scope.user, now_ms_)),
+        keywords_(question_.keywords, view.word_form()) {}
 
   absl::StatusOr<Recalled> Run(Fiber& fiber) {
-    if (weights_ == Signals{})
-      return Error(ErrorCode::kCommand, "weights", "",
-                   "at least one signal in use needs a weight above 0");
+    ASSIGN_OR_RETURN(filter_, view_.ParseFilter(request_.filter, ""));
     if (request_.vector) {
       ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }
-    std::vector<Ranked> ranked;
-    for (const int64_t width : kWidths) {
-      Candidates candidates;
-      RETURN_IF_ERROR(Gather(fiber, width, candidates));
-      RETURN_IF_ERROR(view_.Annotate(fiber, candidates.memories));
-      ranked = Rank(candidates);
-      if (candidates.bytes > kBytesToWidenMax) break;
-      if (!candidates.has_more || std::ssize(ranked) >= request_.budget.items) break;
+    if (question_.asks_for_overview) near_.reset();
+    for (size_t attempt = 0;; ++attempt) {
+      ASSIGN_OR_RETURN(Shortlist list, Gather(fiber, kWidths[attempt]));
+      if (list.weights == Signals{})
+        return Error(ErrorCode::kCommand, "weights", "",
+                     "at least one signal in use needs a weight above 0");
+      Ranking ranking(view_,
+                      {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_});
+      ASSIGN_OR_RETURN(const std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
+      if (!list.has_more || ranked.size() >= limit_ || ranking.bytes() > kBytesToWidenMax ||
+          attempt + 1 == std::size(kWidths))
+        return FillBudget(ranked);
     }
-    return FillBudget(std::move(ranked));
   }
 
  private:
-  absl::Status Gather(Fiber& fiber, int64_t width, Candidates& candidates) const {
-    if (request_.query.empty() && !request_.vector) {
-      RETURN_IF_ERROR(Search(fiber, "", {.sort = {{"at", -1}}, .limit = width}, candidates));
-      return Search(fiber, "", {.sort = {{"importance", -1}, {"at", -1}}, .limit = width},
-                    candidates);
+  absl::StatusOr<Shortlist> Gather(Fiber& fiber, size_t width) {
+    ShortlistRequest wanted{nullptr, request_.weights, now_ms_, width};
+    const bool has_words = !request_.query.empty() && !question_.asks_for_overview;
+    if (question_.asks_for_overview)
+      wanted.weights[kImportance] += wanted.weights[kWords] + wanted.weights[kVector];
+    if (!has_words) wanted.weights[kWords] = 0;
+    if (!near_) wanted.weights[kVector] = 0;
+    if (has_words || near_) wanted.question = &question_;
+    if (!request_.filter.empty()) {
+      ASSIGN_OR_RETURN(wanted.only, FindPassing(fiber, wanted));
     }
-    if (!search_.empty()) RETURN_IF_ERROR(Search(fiber, search_, {.limit = width}, candidates));
-    if (!request_.vector) return absl::OkStatus();
-    const bool has_more_by_words = candidates.has_more;
-    RETURN_IF_ERROR(
-        Search(fiber, "", {.near = {{"vector", *request_.vector}}, .limit = width}, candidates));
-    return has_more_by_words ? CompleteBm25(fiber, candidates) : absl::OkStatus();
+    if (near_) {
+      ASSIGN_OR_RETURN(wanted.also, FindNearest(fiber, width));
+    }
+    ASSIGN_OR_RETURN(Shortlist list, AskIndex(fiber, wanted));
+    list.has_more = list.has_more || wanted.also.size() == width;
+    return list;
   }
 
-  absl::Status Search(Fiber& fiber, const std::string& search, const FindOptions& options,
-                      Candidates& candidates) const {
-    int64_t count = 0;
-    Document filter = request_.filter;
-    if (!options.near.empty() && !request_.vector_model.empty())
-      filter = {{"vectorModel", request_.vector_model}, {"$and", Value::Array({filter})}};
-    return view_.ForEach(fiber, filter, search, options, [&](Memory memory) {
-      if (++count == options.limit) candidates.has_more = true;
-      candidates.bytes += memory.stored.document.bytes().size();
-      const int64_t bm25 = search.empty() ? 0 : std::max<int64_t>(memory.stored.score, 1);
-      candidates.bm25_best = std::max(candidates.bm25_best, bm25);
-      if (candidates.bm25.emplace(KeyOf(memory.id()), bm25).second)
-        candidates.memories.push_back(std::move(memory));
+  absl::StatusOr<Shortlist> AskIndex(Fiber& fiber, const ShortlistRequest& wanted) const {
+    Shortlist list{{}, wanted.weights};
+    RETURN_IF_ERROR(ReadScopeIndex(
+        fiber, view_, [&](const IndexSnapshot& index) { list = MakeShortlist(index, wanted); }));
+    return list;
+  }
+
+  // The ids of enough candidates that pass the filter.
+  absl::StatusOr<std::vector<std::string>> FindPassing(Fiber& fiber,
+                                                       ShortlistRequest wanted) const {
+    const size_t enough = wanted.count + 1;
+    wanted.count *= kFilterTriesPerCandidate;
+    ASSIGN_OR_RETURN(const Shortlist list, AskIndex(fiber, wanted));
+    std::vector<std::string> ids;
+    for (const Candidate& candidate : list.candidates) {
+      ASSIGN_OR_RETURN(const auto memory, view_.GetByIdKey(fiber, candidate.id));
+      if (memory && filter_.Matches(memory->stored.document.view())) ids.push_back(candidate.id);
+      if (ids.size() == enough) return ids;
+    }
+    if (!list.has_more) return ids;
+    ids.clear();
+    RETURN_IF_ERROR(view_.ForEach(fiber, request_.filter, "", {}, [&](const Memory& memory) {
+      ids.push_back(KeyOf(memory.id()));
       return absl::OkStatus();
-    });
+    }));
+    return ids;
   }
 
-  // A candidate by vector may match words, too, below the limit of the search for words. The plan
-  // of that search has all scores, and reads no document.
-  absl::Status CompleteBm25(Fiber& fiber, Candidates& candidates) const {
-    const Document search{{"$text", Document{{"$search", search_}}}};
-    ASSIGN_OR_RETURN(Filter filter, Filter::Parse(search.view()));
-    const CollectionInfo& info = *view_.state->catalog->Find(view_.collection);
-    ASSIGN_OR_RETURN(const Plan plan,
-                     PlanFind(fiber, *view_.state->view, info, filter, SortSpec(), "", false));
-    const IndexScan& scan = plan.scans[0];
-    for (size_t i = 0; i < scan.text_scores.size(); ++i) {
-      const auto candidate = candidates.bm25.find(scan.ranges[i].begin);
-      if (candidate != candidates.bm25.end()) candidate->second = scan.text_scores[i];
+  // Fills `nearest_`, and returns its ids.
+  absl::StatusOr<std::vector<std::string>> FindNearest(Fiber& fiber, size_t width) {
+    Document filter = request_.filter;
+    if (!request_.vector_model.empty())
+      filter = {{"vectorModel", request_.vector_model}, {"$and", Value::Array({filter})}};
+    const FindOptions options{.near = {{"vector", *request_.vector}},
+                              .limit = static_cast<int64_t>(width)};
+    std::vector<std::string> ids;
+    RETURN_IF_ERROR(view_.ForEach(fiber, filter, "", options, [&](Memory memory) {
+      ids.push_back(KeyOf(memory.id()));
+      nearest_.emplace(ids.back(), std::move(memory));
+      return absl::OkStatus();
+    }));
+    return ids;
+  }
+
+  // Reads only the candidates that can be among the results.
+  absl::StatusOr<std::vector<Ranked*>> Rank(Fiber& fiber, const Shortlist& list, Ranking& ranking) {
+    if (near_) {
+      RETURN_IF_ERROR(AdmitWithVectors(fiber, list, ranking));
+      return ranking.Order();
     }
-    return absl::OkStatus();
-  }
-
-  // Takes the memories out of `candidates`.
-  std::vector<Ranked> Rank(Candidates& candidates) const {
-    std::vector<Ranked> ranked;
-    for (Memory& memory : candidates.memories) {
-      if (!request_.tiers.empty() && !request_.tiers.contains(TierOf(memory, now_ms_))) continue;
-      // Rounded up, so that every match counts.
-      const int64_t best = candidates.bm25_best;
-      const Fraction words = (candidates.bm25[KeyOf(memory.id())] * kOne + best - 1) / best;
-      const Fraction cosine = near_ && (request_.vector_model.empty() ||
-                                        memory.String("vectorModel") == request_.vector_model)
-                                  ? CosineOf(*near_, memory)
-                                  : 0;
-      const Score score = ScoreOf(memory, words, cosine, weights_, now_ms_);
-      ranked.push_back({std::move(memory), score});
+    std::span<const Candidate> rest = list.candidates;
+    std::vector<Ranked*> ranked;
+    for (size_t count = limit_; !rest.empty() && !FillsLimit(ranked); count *= 2) {
+      count = std::min(count, rest.size());
+      RETURN_IF_ERROR(Admit(fiber, rest.first(count), ranking));
+      rest = rest.subspan(count);
+      ranked = ranking.Order();
     }
-    std::sort(ranked.begin(), ranked.end(), RanksBefore);
-    return FoldRepeats(std::move(ranked));
+    if (rest.empty()) return ranked;
+    ASSIGN_OR_RETURN(const auto contenders,
+                     FindContenders(fiber, rest, list.weights, ranked[limit_ - 1]->score.total));
+    if (contenders.empty()) return ranked;
+    RETURN_IF_ERROR(Admit(fiber, contenders, ranking));
+    return ranking.Order();
   }
 
-  Recalled FillBudget(std::vector<Ranked> ranked) const {
+  // Whether the first `limit_` exist and fit the budget.
+  bool FillsLimit(const std::vector<Ranked*>& ranked) const {
+    if (ranked.size() < limit_) return false;
+    int64_t bytes = 0;
+    for (size_t i = 0; i < limit_; ++i) bytes += std::ssize(ranked[i]->memory.text());
+    return bytes <= request_.budget.chars;
+  }
+
+  // The candidates that may score above `threshold`, by themselves or through uses and successors.
+  absl::StatusOr<std::vector<Candidate>> FindContenders(Fiber& fiber,
+                                                        std::span<const Candidate> candidates,
+                                                        const Signals& weights,
+                                                        Fraction threshold) const {
+    std::vector<Candidate> contenders;
+    MetaProbe probe(*view_.state, view_.collection);
+    for (const Candidate& candidate : candidates) {
+      Signals if_just_used = candidate.signals;
+      if_just_used[kRecency] = kOne;
+      if (WeighSignals(if_just_used, weights, kOne).total <= threshold) continue;
+      bool contends = candidate.has_key ||
+                      WeighSignals(candidate.signals, weights, candidate.factor).total > threshold;
+      if (!contends) {
+        ASSIGN_OR_RETURN(contends, probe.MayHaveMeta(fiber, candidate.id));
+      }
+      if (contends) contenders.push_back(candidate);
+    }
+    return contenders;
+  }
+
+  // The index knows no cosine, so every candidate is read.
+  absl::Status AdmitWithVectors(Fiber& fiber, const Shortlist& list, Ranking& ranking) {
+    std::map<std::string, Signals> by_id;
+    for (const auto& [id, memory] : nearest_) by_id[id] = {};
+    for (const Candidate& candidate : list.candidates) by_id[candidate.id] = candidate.signals;
+    std::vector<Candidate> all;
+    all.reserve(by_id.size());
+    for (const auto& [id, signals] : by_id) all.push_back({id, signals});
+    return Admit(fiber, all, ranking);
+  }
+
+  absl::Status Admit(Fiber& fiber, std::span<const Candidate> candidates, Ranking& ranking) {
+    std::vector<Memory> memories;
+    std::vector<Signals> matches;
+    for (const Candidate& candidate : candidates) {
+      std::optional<Memory> memory;
+      if (auto read = nearest_.extract(candidate.id)) {
+        memory = std::move(read.mapped());
+      } else {
+        ASSIGN_OR_RETURN(memory, view_.GetByIdKey(fiber, candidate.id));
+      }
+      if (!memory) continue;
+      matches.push_back(candidate.signals);
+      if (near_ &&
+          (request_.vector_model.empty() || memory->String("vectorModel") == request_.vector_model))
+        matches.back()[kVector] = CosineOf(*near_, *memory);
+      memories.push_back(*std::move(memory));
+    }
+    return ranking.Add(fiber, std::move(memories), matches);
+  }
+
+  Recalled FillBudget(const std::vector<Ranked*>& ranked) const {
     Recalled recalled;
     ResultList results(request_.budget, now_ms_);
     int64_t omitted = 0;
-    for (Ranked& one : ranked) {
-      if (results.is_full() || one.score.total < request_.score_min) break;
-      if (results.HasRoomFor(one.memory) &&
-          results.Add(one.memory,
-                      ExplainScore(one.memory, one.score, keywords_, one.repeats, now_ms_))) {
-        recalled.memories.push_back(std::move(one.memory));
+    for (Ranked* const one : ranked) {
+      if (results.is_full() || one->score.total < request_.score_min) break;
+      if (results.HasRoomFor(one->memory) &&
+          results.Add(one->memory,
+                      ExplainMatch(one->memory, one->score, keywords_, one->repeats, now_ms_))) {
+        recalled.memories.push_back(std::move(one->memory));
       } else {
         ++omitted;
       }
@@ -194,10 +224,12 @@ class Ranker final {
   const MemoryView& view_;
   const RecallRequest& request_;
   const int64_t now_ms_;
-  const std::vector<std::string> keywords_;
-  const std::string search_;
-  Signals weights_;
+  const size_t limit_;
+  const Question question_;
+  const KeywordMatcher keywords_;
+  Filter filter_;
   std::optional<NearSearch> near_;
+  std::map<std::string, Memory> nearest_;  // by the key of the id, until they are admitted
 };
 
 }  // namespace
@@ -207,7 +239,9 @@ absl::StatusOr<Recalled> Recall(Fiber& fiber, const MemoryView& view,
   RETURN_IF_ERROR(request.budget.Check());
   if (request.query.size() > kTextBytesMax)
     return Error(ErrorCode::kCommand, "query", "", "is longer than 64 KiB; shorten it");
-  return Ranker(view, request).Run(fiber);
+  MemoryView cached = view;
+  if (cached.cache == nullptr) cached.cache = NewIndexCache();
+  return Recaller(cached, request).Run(fiber);
 }
 
 }  // namespace lockstep::docs::memory

@@ -1,17 +1,21 @@
 #include "docs-memory/memory/relations.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
-#include "absl/strings/str_join.h"
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/lookalikes.h"
+#include "docs-memory/memory/statement.h"
+#include "docs-memory/query/text.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
-constexpr size_t kKeywordsCompared = 16;
-constexpr int64_t kMemoriesCompared = 16;
+// Below the 70% that make texts similar, because the index only estimates the overlap.
+constexpr Fraction kOverlapToCompare = Percent(60);
 constexpr int kLinksPerType = 3;
 constexpr Fraction kSimilarCosine = Percent(95);
 
@@ -27,15 +31,38 @@ bool HaveNearVectors(const Memory& a, const Memory& b) {
   return near.ok() && CosineOf(*near, b) >= kSimilarCosine;
 }
 
+// Reads the index of the memories that belong to `user`, or to nobody if that is empty.
+absl::Status ReadIndexOfUser(Fiber& fiber, MemoryView view, std::string_view user,
+                             absl::FunctionRef<void(const IndexSnapshot&)> read) {
+  view.scope.user = user;
+  if (!user.empty()) return ReadScopeIndex(fiber, view, read);
+  // In a collection without users, the index that recall uses serves here too.
+  const MemoryView everybody{view.state, view.collection, {}, view.now_ms};
+  ASSIGN_OR_RETURN(const auto owned,
+                   everybody.Find(fiber, {{"user", Document{{"$gt", ""}}}}, "", {.limit = 1}));
+  return ReadScopeIndex(fiber, view, read, owned.empty() ? Owners::kOfScope : Owners::kWithoutUser);
+}
+
 absl::StatusOr<std::vector<Memory>> FindComparable(Fiber& fiber, const MemoryView& view,
-                                                   const Memory& memory) {
+                                                   const Memory& memory,
+                                                   const Statement& statement) {
+  // Vectors and keys relate memories that share few words.
+  const Fraction overlap_min =
+      memory.stored.document.Find("vector") || !memory.String("key").empty() ? 0
+                                                                             : kOverlapToCompare;
+  std::vector<std::string> ids;
+  RETURN_IF_ERROR(
+      ReadIndexOfUser(fiber, view, memory.String("user"), [&](const IndexSnapshot& index) {
+        ids = FindLookalikes(index, memory.text(), overlap_min, statement.Probes());
+      }));
+  std::erase(ids, KeyOf(memory.id()));
   std::vector<Memory> found;
-  const std::string search = absl::StrJoin(Keywords(memory.text(), kKeywordsCompared), " ");
-  if (!search.empty()) {
-    const Document others{{"user", NameOrNull(memory, "user")},
-                          {"_id", Document{{"$ne", memory.id()}}}};
-    ASSIGN_OR_RETURN(found, view.Find(fiber, others, search, {.limit = kMemoriesCompared}));
+  for (const std::string& id : ids) {
+    ASSIGN_OR_RETURN(auto other, view.GetByIdKey(fiber, id));
+    if (other) found.push_back(*std::move(other));
   }
+  // Links are few, and those to the latest versions of a fact make a chain to the current one.
+  std::ranges::stable_sort(found, std::greater(), &Memory::moment);
   ASSIGN_OR_RETURN(auto newest, view.NewestOfKey(fiber, memory));
   if (!newest) return found;
   const ValueRef newest_id = newest->id();
@@ -44,23 +71,46 @@ absl::StatusOr<std::vector<Memory>> FindComparable(Fiber& fiber, const MemoryVie
   return found;
 }
 
+// Different keys name different facts, and "I" is another person for each author.
+bool HaveOtherSubjects(const Memory& a, const Memory& b) {
+  if (!a.String("key").empty() && !b.String("key").empty() && a.String("key") != b.String("key"))
+    return true;
+  if (a.String("author") == b.String("author")) return false;
+  return std::ranges::any_of(
+      WordsOf(std::string(a.text()).append(" ").append(b.text())),
+      [](const std::string& word) { return IsListed("|i|me|my|our|we|you|your|", word); });
+}
+
+// `statement` is that of `a`.
+std::optional<Relation> Relate(const Memory& a, const Statement& statement, const Memory& b) {
+  if (RepeatSignature(a.text()) == RepeatSignature(b.text()))
+    return Relation{a.String("author") == b.String("author") ? kRepeats : kSimilar,
+                    "the same words"};
+  if (HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
+  const std::optional<Relation> wording = statement.Compare(Statement(b.text()));
+  if (wording && (wording->type != kContradicts || !HaveOtherSubjects(a, b))) return wording;
+  if (HaveNearVectors(a, b)) return Relation{kSimilar, "the vectors are near"};
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<Relation> RelationOf(const Memory& a, const Memory& b) {
-  const std::optional<Relation> wording = CompareWording(a.text(), b.text());
-  if (wording && wording->type == kRepeats) return wording;
-  if (HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
-  if (!wording && HaveNearVectors(a, b)) return Relation{kSimilar, "the vectors are near"};
-  return wording;
+  return Relate(a, Statement(a.text()), b);
+}
+
+absl::Status PrepareToFindRelated(Fiber& fiber, const MemoryView& view) {
+  return ReadIndexOfUser(fiber, view, view.scope.user, [](const IndexSnapshot&) {});
 }
 
 absl::StatusOr<std::vector<Related>> FindRelated(Fiber& fiber, const MemoryView& view,
                                                  const Memory& memory) {
-  ASSIGN_OR_RETURN(std::vector<Memory> others, FindComparable(fiber, view, memory));
+  const Statement statement(memory.text());
+  ASSIGN_OR_RETURN(std::vector<Memory> others, FindComparable(fiber, view, memory, statement));
   std::vector<Related> related;
   std::map<std::string_view, int> counts;
   for (Memory& other : others) {
-    const std::optional<Relation> relation = RelationOf(memory, other);
+    const std::optional<Relation> relation = Relate(memory, statement, other);
     if (relation && ++counts[relation->type] <= kLinksPerType)
       related.push_back({std::move(other), *relation});
   }

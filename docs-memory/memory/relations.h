@@ -18,6 +18,9 @@ struct Related final {
 // By wording, key and vector. Symmetric.
 std::optional<Relation> RelationOf(const Memory& a, const Memory& b);
 
+// Puts the index that FindRelated needs for the view's scope into the view's cache.
+absl::Status PrepareToFindRelated(Fiber& fiber, const MemoryView& view);
+
 // Among the memories of the same user, a few of each type. `memory` need not be stored yet.
 absl::StatusOr<std::vector<Related>> FindRelated(Fiber& fiber, const MemoryView& view,
                                                  const Memory& memory);

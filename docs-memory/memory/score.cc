@@ -7,24 +7,38 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/memory/question.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
-#include "docs-memory/query/text.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
 Fraction PenaltyFactor(const Memory& memory, int64_t now_ms) {
   if (memory.superseded_by) return Percent(50);
-  return TierOf(memory, now_ms) == Tier::kArchive ? Percent(90) : kOne;
+  return TierFactor(TierOf(memory, now_ms));
 }
 
-std::string MatchedWords(const Memory& memory, std::vector<std::string> keywords) {
-  const std::vector<std::string> stems = WordsOf(memory.text(), kWordForm);
-  std::erase_if(keywords, [&](const std::string& word) {
-    return std::find(stems.begin(), stems.end(), kWordForm.Of(word)) == stems.end();
-  });
-  return keywords.empty() ? "another indexed field" : "'" + absl::StrJoin(keywords, "', '") + "'";
+void AppendMatch(const Memory& memory, const Score& score, const KeywordMatcher& keywords,
+                 std::vector<std::string>& why) {
+  if (score.inherited_from) {
+    why.push_back("newer than the match " + IdText(*score.inherited_from));
+    return;
+  }
+  const bool is_by_author = score.parts[kAuthor] > 0 && score.signals[kAuthor] == kOne &&
+                            !memory.String("author").empty();
+  if (score.signals[kWords] > 0 || score.parts[kThread] > 0) {
+    const std::vector<std::string> matched = keywords.FindIn(memory.text());
+    if (!matched.empty()) {
+      why.push_back("matches '" + absl::StrJoin(matched, "', '") + "'");
+    } else if (!is_by_author) {
+      why.emplace_back(memory.String("thread").empty() ? "matches another indexed field"
+                                                       : "near a match in its thread");
+    }
+  }
+  if (score.signals[kVector] > 0) why.push_back("cosine " + FractionText(score.signals[kVector]));
+  if (is_by_author) why.push_back("by " + std::string(memory.String("author")));
+  if (score.parts[kTime] > 0) why.push_back("time fits " + FractionText(score.signals[kTime]));
 }
 
 std::string AgeText(const Memory& memory, int64_t now_ms) {
@@ -54,10 +68,22 @@ void AppendDoubts(const Memory& memory, std::vector<std::string>& why) {
 
 Score ScoreOf(const Memory& memory, Fraction words, Fraction cosine, const Signals& weights,
               int64_t now_ms) {
-  Score score;
-  score.signals = {words, cosine, memory.importance(), RecencyOf(memory, now_ms), memory.trust()};
+  return ScoreOfMatch(
+      memory, {words, cosine},
+      {weights[kWords], weights[kVector], weights[kImportance], weights[kRecency], weights[kTrust]},
+      now_ms);
+}
+
+Score ScoreOfMatch(const Memory& memory, Signals match, const Signals& weights, int64_t now_ms) {
+  match[kImportance] = memory.importance();
+  match[kRecency] = RecencyOf(memory, now_ms);
+  match[kTrust] = memory.trust();
+  return WeighSignals(match, weights, PenaltyFactor(memory, now_ms));
+}
+
+Score WeighSignals(const Signals& signals, const Signals& weights, Fraction factor) {
+  Score score{signals};
   const Fraction all_weights = std::accumulate(weights.begin(), weights.end(), Fraction{0});
-  const Fraction factor = PenaltyFactor(memory, now_ms);
   for (size_t i = 0; i < kSignalCount; ++i) {
     score.parts[i] = score.signals[i] * weights[i] * factor / (all_weights * kOne);
     score.total += score.parts[i];
@@ -67,9 +93,13 @@ Score ScoreOf(const Memory& memory, Fraction words, Fraction cosine, const Signa
 
 Document ExplainScore(const Memory& memory, const Score& score,
                       const std::vector<std::string>& keywords, int64_t repeats, int64_t now_ms) {
+  return ExplainMatch(memory, score, KeywordMatcher(keywords, kWordForm), repeats, now_ms);
+}
+
+Document ExplainMatch(const Memory& memory, const Score& score, const KeywordMatcher& keywords,
+                      int64_t repeats, int64_t now_ms) {
   std::vector<std::string> why;
-  if (score.signals[kWords] > 0) why.push_back("matches " + MatchedWords(memory, keywords));
-  if (score.signals[kVector] > 0) why.push_back("cosine " + FractionText(score.signals[kVector]));
+  AppendMatch(memory, score, keywords, why);
   why.push_back("importance " + FractionText(score.signals[kImportance]));
   why.push_back("trust " + FractionText(score.signals[kTrust]));
   why.push_back(AgeText(memory, now_ms));
@@ -77,8 +107,10 @@ Document ExplainScore(const Memory& memory, const Score& score,
   if (repeats > 0) why.push_back(absl::StrCat("remembered ", repeats + 1, " times"));
   AppendDoubts(memory, why);
   DocumentBuilder parts;
-  for (size_t i = 0; i < kSignalCount; ++i)
-    parts.Add(kSignalNames[i], FractionValue(score.parts[i]));
+  for (size_t i = 0; i < kSignalCount; ++i) {
+    if (i <= kTrust || score.parts[i] > 0)
+      parts.Add(kSignalNames[i], FractionValue(score.parts[i]));
+  }
   return {{"score", FractionValue(score.total)},
           {"why", absl::StrJoin(why, "; ")},
           {"parts", parts.Build()}};

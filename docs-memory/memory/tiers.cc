@@ -27,17 +27,23 @@ std::optional<Tier> TierNamed(std::string_view name) {
 Tier TierOf(const Memory& memory, int64_t now_ms) {
   if (const auto pinned = TierNamed(memory.String("tier"))) return *pinned;
   if (memory.superseded_by) return Tier::kArchive;
-  const bool is_promoted = memory.importance() >= kImportanceToPromote ||
-                           memory.uses + memory.CountLinks(kRepeats) >= kUsesToPromote;
-  if (memory.IdleMs(now_ms) >= (is_promoted ? kLongTermFadeMs : kWorkingFadeMs))
-    return Tier::kArchive;
+  return TierByUse(memory.importance(), memory.uses + memory.CountLinks(kRepeats),
+                   memory.IdleMs(now_ms));
+}
+
+Tier TierByUse(Fraction importance, int64_t uses, int64_t idle_ms) {
+  const bool is_promoted = importance >= kImportanceToPromote || uses >= kUsesToPromote;
+  if (idle_ms >= (is_promoted ? kLongTermFadeMs : kWorkingFadeMs)) return Tier::kArchive;
   return is_promoted ? Tier::kLongTerm : Tier::kWorking;
 }
 
+Fraction RecencyIn(Tier tier, int64_t idle_ms) {
+  const int64_t half_ms = tier == Tier::kLongTerm ? kLongTermHalfRecencyMs : kHalfRecencyMs;
+  return kOne * half_ms / (half_ms + idle_ms);
+}
+
 Fraction RecencyOf(const Memory& memory, int64_t now_ms) {
-  const int64_t half_ms =
-      TierOf(memory, now_ms) == Tier::kLongTerm ? kLongTermHalfRecencyMs : kHalfRecencyMs;
-  return kOne * half_ms / (half_ms + memory.IdleMs(now_ms));
+  return RecencyIn(TierOf(memory, now_ms), memory.IdleMs(now_ms));
 }
 
 }  // namespace lockstep::docs::memory

@@ -17,6 +17,10 @@ inline constexpr Tier kTiers[] = {Tier::kWorking, Tier::kLongTerm, Tier::kArchiv
 std::string_view TierName(Tier tier);
 std::optional<Tier> TierNamed(std::string_view name);
 
+// The tier of a memory that is neither pinned nor superseded. `uses` includes repeats.
+Tier TierByUse(Fraction importance, int64_t uses, int64_t idle_ms);
+Fraction RecencyIn(Tier tier, int64_t idle_ms);
+
 // Both REQUIRE an annotated memory.
 Tier TierOf(const Memory& memory, int64_t now_ms);
 // 1 for a memory that was just written or used; falls toward 0, more slowly in the long-term tier.

@@ -13,6 +13,11 @@ namespace lockstep::docs::memory {
 
 inline constexpr WordForm kWordForm{.is_stemmed = true, .is_folded = true};
 
+// Each entry of `list` stands between bars: "|a|an|".
+bool IsListed(std::string_view list, std::string_view word);
+bool IsStopWord(std::string_view word);
+bool HasQuestionMark(std::string_view text);
+
 // The different words of a text in lower case, in their order, without English stop words unless it
 // has no others. Of more than `max`, the longest.
 std::vector<std::string> Keywords(std::string_view text, size_t max);

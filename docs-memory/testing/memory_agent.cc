@@ -17,8 +17,9 @@ constexpr const char* kSharedTexts[] = {"Ann likes tea",     "Ann does not like 
                                         "Bob likes tea",     "Ann lives in Bern",
                                         "Ann lives in Oslo", "Eve likes tea"};
 
-memory::MemoryWriter WriterFor(Store& store, const std::string& user) {
-  return {store, kMemories, {.user = user}};
+memory::MemoryWriter WriterFor(Store& store, const std::string& user,
+                               std::shared_ptr<memory::IndexCache> cache = nullptr) {
+  return {store, kMemories, {.user = user}, Durability::kSync, "", std::move(cache)};
 }
 
 absl::Status CheckLinked(Fiber& fiber, const memory::MemoryView& view, const std::string& a,
@@ -58,10 +59,22 @@ absl::StatusOr<std::string> AskInScope(Fiber& fiber, const memory::MemoryView& v
   return ToJson(recalled.reply) + "\n";
 }
 
+// An index that has followed writes and pulls must answer like one that is built anew.
+absl::Status CheckCachedIndex(Fiber& fiber, memory::MemoryView view) {
+  const memory::RecallRequest request{.query = "Does Eve like tea in Bern?"};
+  ASSIGN_OR_RETURN(const std::string cached, AskInScope(fiber, view, request));
+  view.cache = nullptr;
+  ASSIGN_OR_RETURN(const std::string fresh, AskInScope(fiber, view, request));
+  return cached == fresh ? absl::OkStatus()
+                         : absl::InternalError("a cached index is stale: " + cached + fresh);
+}
+
 }  // namespace
 
 absl::Status MemoryAgent::Step(Fiber& fiber, Store& store) {
   const uint64_t choice = random_.Below(5);
+  if (choice <= 1)
+    RETURN_IF_ERROR(CheckCachedIndex(fiber, WriterFor(store, kSharedUser, cache_).View()));
   if (choice == 0) return RememberContradiction(fiber, store);
   const absl::Status status = choice == 1 ? UseAnchor(fiber, store) : ChangeShared(fiber, store);
   // Other agents create and forget the same ids.
@@ -76,11 +89,13 @@ memory::Draft MemoryAgent::DrawDraft(const std::string& text) {
            {"importance", below(2)},
            {"trust", below(2)},
            {"at", Value::Date(20 * memory::kDayMs * below(2))},
+           {"thread", absl::StrCat("t", text.size() % 2)},
+           {"author", text.starts_with("Ann") ? "Eve" : "Bob"},
            {"vector", Value::Array({1, below(3), below(3)})}}};
 }
 
 absl::Status MemoryAgent::RememberContradiction(Fiber& fiber, Store& store) {
-  memory::MemoryWriter writer = WriterFor(store, name_);
+  memory::MemoryWriter writer = WriterFor(store, name_, cache_);
   const std::string topic = absl::StrCat(name_, "door", ++topics_);
   const std::string yes = topic + "-yes";
   const std::string no = topic + "-no";
@@ -113,7 +128,7 @@ absl::Status MemoryAgent::RememberContradiction(Fiber& fiber, Store& store) {
 }
 
 absl::Status MemoryAgent::ChangeShared(Fiber& fiber, Store& store) {
-  memory::MemoryWriter writer = WriterFor(store, kSharedUser);
+  memory::MemoryWriter writer = WriterFor(store, kSharedUser, cache_);
   const uint64_t number = random_.Below(10);
   const std::string id = absl::StrCat("s", number);
   const memory::Draft draft = DrawDraft(kSharedTexts[random_.Below(std::size(kSharedTexts))]);
@@ -135,7 +150,7 @@ absl::Status MemoryAgent::ChangeShared(Fiber& fiber, Store& store) {
 }
 
 absl::Status MemoryAgent::UseAnchor(Fiber& fiber, Store& store) {
-  memory::MemoryWriter writer = WriterFor(store, kSharedUser);
+  memory::MemoryWriter writer = WriterFor(store, kSharedUser, cache_);
   ASSIGN_OR_RETURN(const auto anchor, writer.View().Get(fiber, Value(kAnchor)));
   if (!anchor) return writer.Remember(fiber, DrawDraft("tea is served"), kAnchor).status();
   ++uses_.attempted;
@@ -181,7 +196,7 @@ absl::StatusOr<std::string> MemoryAgent::Answers(Fiber& fiber, Store& store) con
   for (const memory::RecallRequest& request : requests) {
     for (const char* user : {"", kSharedUser}) {
       ASSIGN_OR_RETURN(const std::string answer,
-                       AskInScope(fiber, WriterFor(store, user).View(), request));
+                       AskInScope(fiber, WriterFor(store, user, cache_).View(), request));
       answers += answer;
     }
   }

@@ -33,6 +33,8 @@ class MemoryAgent final {
   absl::StatusOr<std::string> Answers(Fiber& fiber, Store& store) const;
 
   size_t acknowledged() const { return exists_.size(); }
+  // Call it whenever the store has been opened again.
+  void DropCache() { cache_ = memory::NewIndexCache(); }
 
  private:
   absl::Status RememberContradiction(Fiber& fiber, Store& store);
@@ -46,6 +48,7 @@ class MemoryAgent final {
   int topics_ = 0;
   std::map<std::string, bool> exists_;  // by id; missing while the outcome is unknown
   std::map<std::string, std::string> contradictions_;  // linked whenever both exist
+  std::shared_ptr<memory::IndexCache> cache_;
 };
 
 }  // namespace lockstep::docs

@@ -120,6 +120,7 @@ class MemoryUniverse final {
     ASSIGN_OR_RETURN(const auto rows, OpenSimulatedRows(fiber, environment, *device.node, "rows"));
     ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows,
                                                    {.rules = {}, .log_segment_bytes = 65'536}));
+    device.agent.DropCache();
     RETURN_IF_ERROR(device.agent.CheckOwn(fiber, *store));
     while (admin_.TokenOf("ours").empty()) fiber.SleepFor(kPoll);
     SyncOptions options;

@@ -1,0 +1,99 @@
+#include "docs-memory/memory/lookalikes.h"
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <tuple>
+
+namespace lockstep::docs::memory {
+namespace {
+
+constexpr size_t kOverlapPostingsMax = 1024;
+constexpr size_t kProbePostingsMax = 4096;
+constexpr size_t kLookalikesPerSearch = 6;
+
+struct TermSet final {
+  TermSketch sketch;
+  std::vector<std::span<const ScopeIndex::Posting>> postings;  // of each term, the rarest first
+};
+
+TermSet LookUpTerms(const ScopeIndex& index, std::string_view text) {
+  std::vector<std::string> terms = index.TermsIn(text);
+  std::ranges::sort(terms);
+  terms.erase(std::unique(terms.begin(), terms.end()), terms.end());
+  TermSet set;
+  for (const std::string& term : terms) {
+    set.sketch.Add(TermSketch::Of(term));
+    set.postings.emplace_back();
+    if (const auto* const postings = index.Find(term)) set.postings.back() = *postings;
+  }
+  std::ranges::stable_sort(set.postings, {}, [](const auto& postings) { return postings.size(); });
+  return set;
+}
+
+// Keeps the memories with the greatest overlap, and of those the newest.
+class ClosestMemories final {
+ public:
+  explicit ClosestMemories(const IndexSnapshot& snapshot) : snapshot_(snapshot) {}
+
+  void Offer(Slot slot, Fraction overlap) {
+    const std::tuple offered(overlap, snapshot_.index.entry(slot).at_ms, slot);
+    if (kept_.size() == kLookalikesPerSearch && offered < *kept_.rbegin()) return;
+    if (snapshot_.Has(slot)) kept_.insert(offered);
+    if (kept_.size() > kLookalikesPerSearch) kept_.erase(std::prev(kept_.end()));
+  }
+  void AppendTo(std::vector<std::string>& ids) const {
+    for (const auto& [overlap, at_ms, slot] : kept_) {
+      const std::string& id = snapshot_.index.id(slot);
+      if (std::ranges::count(ids, id) == 0) ids.push_back(id);
+    }
+  }
+
+ private:
+  const IndexSnapshot& snapshot_;
+  std::set<std::tuple<Fraction, int64_t, Slot>, std::greater<>> kept_;
+};
+
+void AppendOverlapping(const IndexSnapshot& snapshot, const TermSet& text, Fraction overlap_min,
+                       std::vector<std::string>& ids) {
+  // A memory that lacks all of these rarest terms cannot reach the overlap.
+  const auto decisive =
+      static_cast<size_t>(std::ssize(text.postings) * (kOne - overlap_min) / kOne + 1);
+  ClosestMemories closest(snapshot);
+  size_t budget = kOverlapPostingsMax;
+  for (const auto& postings :
+       std::span(text.postings).first(std::min(decisive, text.postings.size()))) {
+    for (auto at = postings.rbegin(); at != postings.rend() && budget > 0; ++at, --budget) {
+      const Fraction overlap = text.sketch.Overlap(snapshot.index.sketch(at->slot));
+      if (overlap >= overlap_min) closest.Offer(at->slot, overlap);
+    }
+  }
+  closest.AppendTo(ids);
+}
+
+void AppendContaining(const IndexSnapshot& snapshot, const TermSet& text, const TermSet& probe,
+                      std::vector<std::string>& ids) {
+  if (probe.postings.empty()) return;
+  ClosestMemories closest(snapshot);
+  const auto rarest = probe.postings[0].last(std::min(probe.postings[0].size(), kProbePostingsMax));
+  for (auto at = rarest.rbegin(); at != rarest.rend(); ++at) {
+    const TermSketch& sketch = snapshot.index.sketch(at->slot);
+    if (sketch.Contains(probe.sketch)) closest.Offer(at->slot, text.sketch.Overlap(sketch));
+  }
+  closest.AppendTo(ids);
+}
+
+}  // namespace
+
+std::vector<std::string> FindLookalikes(const IndexSnapshot& snapshot, std::string_view text,
+                                        Fraction overlap_min,
+                                        const std::vector<std::string>& probes) {
+  const TermSet terms = LookUpTerms(snapshot.index, text);
+  std::vector<std::string> ids;
+  AppendOverlapping(snapshot, terms, overlap_min, ids);
+  for (const std::string& probe : probes)
+    AppendContaining(snapshot, terms, LookUpTerms(snapshot.index, probe), ids);
+  return ids;
+}
+
+}  // namespace lockstep::docs::memory

@@ -1,0 +1,72 @@
+// The second stage of ranking: orders memories with their links and uses, puts the current fact
+// before an outdated one, and folds repeats.
+#ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_RANKING_H_
+#define LOCKSTEP_DOCS_MEMORY_MEMORY_RANKING_H_
+
+#include <array>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "docs-memory/memory/memory_view.h"
+#include "docs-memory/memory/question.h"
+#include "docs-memory/memory/score.h"
+
+namespace lockstep::docs::memory {
+
+struct Ranked final {
+  Memory memory;
+  Score score = {};
+  int64_t repeats = 0;  // how many other memories it stands for
+};
+
+// Borrows its arguments for one recall.
+class Ranking final {
+ public:
+  struct Rules final {
+    const Question& question;
+    const KeywordMatcher& keywords;
+    const Filter& filter;
+    const std::set<Tier>& tiers;  // empty: all
+    Signals weights;
+    int64_t now_ms = 0;
+  };
+  Ranking(const MemoryView& view, const Rules& rules) : view_(view), rules_(rules) {}
+
+  // Adds memories that are not annotated yet, each with its match, and their successors.
+  absl::Status Add(Fiber& fiber, std::vector<Memory> memories, const std::vector<Signals>& matches);
+  // Best first. The pointers last as long as the ranking.
+  std::vector<Ranked*> Order();
+  size_t bytes() const { return bytes_; }
+
+ private:
+  struct Node final {
+    Ranked ranked;
+    Moment moment;
+    std::array<std::string, 4> repeat_key;
+    bool is_wanted = false;         // by the filter and the tiers
+    std::optional<Score> own = {};  // nothing: it is here only as a successor
+    Node* successor = nullptr;
+    bool is_listed = false;
+  };
+
+  Node& Insert(Memory memory);
+  // These three return null if there is none.
+  absl::StatusOr<Node*> Load(Fiber& fiber, ValueRef id);
+  absl::StatusOr<Node*> FindNext(Fiber& fiber, const Node& node);
+  absl::StatusOr<Node*> FindSuccessor(Fiber& fiber, const Node& node);
+  bool IsSingledOut(const Memory& older, const Memory& newer) const;
+  void PassOnMatch(const Node& outdated) const;
+  static bool RanksBefore(const Node* a, const Node* b);
+  static std::vector<Ranked*> FoldRepeats(const std::vector<Node*>& sorted);
+
+  const MemoryView& view_;
+  const Rules rules_;
+  std::map<std::string, Node> nodes_;  // by the key of the id
+  size_t bytes_ = 0;
+};
+
+}  // namespace lockstep::docs::memory
+
+#endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_RANKING_H_

@@ -1,0 +1,375 @@
+#include "docs-memory/memory/shortlist.h"
+
+#include <algorithm>
+#include <numeric>
+#include <set>
+#include <utility>
+
+#include "docs-memory/index/text_terms.h"
+
+namespace lockstep::docs::memory {
+namespace {
+
+using Postings = ScopeIndex::Postings;
+
+// The percentage of a word's score that the following and the preceding turns of a thread get, by
+// distance. These and the weights were tuned on three conversations (bench/README.md).
+constexpr size_t kThreadReach = 4;
+using TurnShares = std::array<int64_t, kThreadReach>;
+constexpr TurnShares kSharesAfterQuestion = {90, 50, 0, 0};
+constexpr TurnShares kSharesAfter = {30, 50, 0, 0};
+constexpr TurnShares kSharesBefore = {35, 30, 0, 0};
+// A word in more memories than this counts only for them, which bounds the work.
+constexpr size_t kSharedPostingsMax = 4096;
+constexpr Fraction kMentionOfAuthor = Percent(20);
+constexpr Fraction kMentionOfTime = Percent(45);
+
+// The visible postings of several terms, as if they were one term.
+Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Postings*>& lists) {
+  Postings all;
+  for (const Postings* list : lists) {
+    if (list == nullptr) continue;
+    std::ranges::copy_if(*list, std::back_inserter(all),
+                         [&](const auto& one) { return snapshot.Has(one.slot); });
+  }
+  if (lists.size() == 1) return all;
+  std::ranges::stable_sort(all, {}, &ScopeIndex::Posting::slot);
+  Postings united;
+  for (const ScopeIndex::Posting& one : all) {
+    if (united.empty() || united.back().slot != one.slot) united.push_back({one.slot});
+    united.back().count =
+        static_cast<uint16_t>(std::min(united.back().count + one.count, UINT16_MAX));
+    united.back().is_author |= one.is_author;
+  }
+  return united;
+}
+
+// In 1/256 words.
+int64_t MeanLength(const ScopeIndex& index) {
+  return static_cast<int64_t>(1 + index.words() * 256 / std::max<uint64_t>(index.memories(), 1));
+}
+
+// Bm25 for one term, with the logarithm taken once.
+class TermScorer final {
+ public:
+  TermScorer(const ScopeIndex& index, size_t found) : index_(index), mean_(MeanLength(index)) {
+    const uint64_t all = std::max<uint64_t>(index.memories(), found);
+    if (found > 0) idf_ = static_cast<int64_t>(Bm25({all, all}, found, 1, 1));
+  }
+  // At least 1.
+  int64_t Of(const ScopeIndex::Posting& posting) const {
+    const int64_t count = int64_t{posting.count} * 1024;
+    const int64_t length = int64_t{index_.entry(posting.slot).words} * 256 * 1024 / mean_;
+    return 1 + 22 * count * idf_ / (10 * count + 3072 + 9 * length);
+  }
+
+ private:
+  const ScopeIndex& index_;
+  const int64_t mean_;
+  int64_t idf_ = 0;
+};
+
+// Keeps the `count` slots with the highest scores. Ties go to the newer, then to the smaller id.
+class BestSlots final {
+ public:
+  BestSlots(const ScopeIndex& index, size_t count) : before_{index}, count_(count) {}
+
+  void Offer(Slot slot, int64_t score) {
+    if (cutoff_ && !before_({score, slot}, *cutoff_)) return;
+    kept_.emplace_back(score, slot);
+    if (kept_.size() / 2 > count_) Cut();
+  }
+  // Best first.
+  std::vector<Slot> Finish() {
+    if (kept_.size() > count_) Cut();
+    std::sort(kept_.begin(), kept_.end(), before_);
+    std::vector<Slot> slots(kept_.size());
+    std::ranges::transform(kept_, slots.begin(), &Scored::second);
+    return slots;
+  }
+  bool has_dropped() const { return cutoff_.has_value(); }
+
+ private:
+  using Scored = std::pair<int64_t, Slot>;
+  struct Before final {
+    const ScopeIndex& index;
+    bool operator()(const Scored& a, const Scored& b) const {
+      if (a.first != b.first) return a.first > b.first;
+      const int64_t newer_by = index.entry(a.second).at_ms - index.entry(b.second).at_ms;
+      return newer_by != 0 ? newer_by > 0 : index.id(a.second) < index.id(b.second);
+    }
+  };
+
+  void Cut() {
+    std::nth_element(kept_.begin(), kept_.begin() + static_cast<ptrdiff_t>(count_), kept_.end(),
+                     before_);
+    cutoff_ = kept_[count_];
+    kept_.resize(count_);
+  }
+
+  const Before before_;
+  const size_t count_;
+  std::vector<Scored> kept_;
+  std::optional<Scored> cutoff_;
+};
+
+// The sum, over the terms of a question, of the best score that each term offered.
+struct SumOfBest final {
+  int32_t sum = 0;
+  int32_t of_term = 0;
+
+  void Offer(int64_t score) {
+    if (score <= of_term) return;
+    sum += static_cast<int32_t>(score) - of_term;
+    of_term = static_cast<int32_t>(score);
+  }
+};
+
+// What the terms of a question say about one memory.
+struct Evidence final {
+  SumOfBest words;    // its own words, and shares of its neighbours' words
+  SumOfBest passage;  // all words within kThreadReach turns
+  uint8_t term = 0;   // the last one that reached it
+  uint8_t author_terms = 0;
+  uint8_t date_terms = 0;
+  bool mentions_author = false;
+};
+
+// One run of MakeShortlist.
+class Shortlister final {
+ public:
+  Shortlister(const IndexSnapshot& snapshot, const ShortlistRequest& request)
+      : snapshot_(snapshot),
+        index_(snapshot.index),
+        request_(request),
+        mean_length_(MeanLength(index_)) {}
+
+  Shortlist Run() {
+    if (request_.question != nullptr) Match(*request_.question);
+    const std::vector<Slot> also = SlotsOf(request_.also);
+    if (request_.only) only_ = SlotsOf(*request_.only);
+    Shortlist list;
+    list.weights = Calibrate(also);
+    BestSlots best(index_, request_.count);
+    ForEachCandidate([&](Slot slot, const Evidence& evidence) {
+      const Candidate one = Describe(slot, evidence);
+      best.Offer(slot, one.factor * std::inner_product(one.signals.begin(), one.signals.end(),
+                                                       list.weights.begin(), int64_t{0}));
+    });
+    std::vector<Slot> slots = best.Finish();
+    slots.insert(slots.end(), also.begin(), also.end());
+    list.has_more = best.has_dropped();
+    list.candidates.reserve(slots.size());
+    for (const Slot slot : slots)
+      list.candidates.emplace_back(Describe(slot, EvidenceOf(slot))).id = index_.id(slot);
+    return list;
+  }
+
+ private:
+  void Match(const Question& question) {
+    std::set<std::string> seen;
+    for (const std::string& keyword : question.keywords) {
+      std::vector<const Postings*> forms;
+      for (const std::string& term :
+           index_.TermsIn(keyword + " " + std::string(IrregularForms(keyword)))) {
+        if (seen.insert(term).second) forms.push_back(index_.Find(term));
+      }
+      if (!forms.empty())
+        MatchTerm(UnitePostings(snapshot_, forms),
+                  std::ranges::count(question.dates.words, keyword) > 0);
+    }
+    if (question.dates.periods.empty() || request_.weights[kTime] == 0) return;
+    for (Slot slot = 0; slot < index_.slots(); ++slot) {
+      if (question.dates.Closeness(index_.entry(slot).at_ms) == kOne && snapshot_.Has(slot))
+        Reach(slot);
+    }
+  }
+
+  void MatchTerm(const Postings& postings, bool is_date) {
+    ++term_;
+    if (is_date) ++date_terms_;
+    const TermScorer scorer(index_, postings.size());
+    const bool is_name = std::ranges::any_of(postings, &ScopeIndex::Posting::is_author);
+    const bool is_shared =
+        !is_name && request_.weights[kThread] > 0 && postings.size() <= kSharedPostingsMax;
+    places_.reserve(places_.size() + postings.size());
+    for (const ScopeIndex::Posting& posting : postings) {
+      const int64_t score = scorer.Of(posting);
+      Evidence& own = Reach(posting.slot);
+      own.words.Offer(score);
+      own.passage.Offer(score);
+      own.mentions_author |= is_name;
+      if (posting.is_author) ++own.author_terms;
+      if (is_date) ++own.date_terms;
+      if (!is_shared) continue;
+      Share(posting.slot, score, &ScopeIndex::Entry::previous, kSharesBefore);
+      Share(posting.slot, score, &ScopeIndex::Entry::next,
+            index_.entry(posting.slot).is_question ? kSharesAfterQuestion : kSharesAfter);
+    }
+  }
+
+  void Share(Slot slot, int64_t score, Slot ScopeIndex::Entry::*direction,
+             const TurnShares& shares) {
+    for (const int64_t percent : shares) {
+      do {
+        slot = index_.entry(slot).*direction;
+        if (slot == kNoSlot) return;
+      } while (!snapshot_.Has(slot));
+      Evidence& neighbour = Reach(slot);
+      neighbour.words.Offer(score * percent / 100);
+      neighbour.passage.Offer(score);
+    }
+  }
+
+  // Makes the memory a candidate. The reference lasts until the next call.
+  Evidence& Reach(Slot slot) {
+    const auto [place, is_new] = places_.try_emplace(slot, static_cast<uint32_t>(reached_.size()));
+    if (is_new) reached_.emplace_back(slot, Evidence());
+    Evidence& evidence = reached_[place->second].second;
+    if (std::exchange(evidence.term, term_) != term_)
+      evidence.words.of_term = evidence.passage.of_term = 0;
+    return evidence;
+  }
+
+  Evidence EvidenceOf(Slot slot) const {
+    const auto place = places_.find(slot);
+    return place == places_.end() ? Evidence() : reached_[place->second].second;
+  }
+
+  std::vector<Slot> SlotsOf(const std::vector<std::string>& ids) const {
+    std::vector<Slot> slots;
+    for (const std::string& id : ids) {
+      const Slot slot = index_.SlotOf(id, snapshot_.sequence);
+      if (slot != kNoSlot && snapshot_.Has(slot)) slots.push_back(slot);
+    }
+    return slots;
+  }
+
+  template <typename Visit>
+  void ForEachCandidate(const Visit& visit) const {
+    if (request_.only) {
+      for (const Slot slot : only_) {
+        if (request_.question == nullptr || places_.contains(slot)) visit(slot, EvidenceOf(slot));
+      }
+    } else if (request_.question != nullptr) {
+      for (const auto& [slot, evidence] : reached_) visit(slot, evidence);
+    } else {
+      for (Slot slot = index_.slots(); slot-- > 0;) {
+        if (snapshot_.Has(slot)) visit(slot, Evidence());
+      }
+    }
+  }
+
+  // Finds the best evidence, to which the signals are relative. Returns the weights in use.
+  Signals Calibrate(const std::vector<Slot>& also) {
+    bool has_thread = false;
+    bool has_time = false;
+    const auto note = [&](Slot slot, const Evidence& evidence) {
+      best_words_ = std::max<int64_t>(best_words_, evidence.words.sum);
+      best_passage_ = std::max<int64_t>(best_passage_, evidence.passage.sum);
+      best_author_terms_ = std::max(best_author_terms_, evidence.author_terms);
+      has_thread = has_thread || (evidence.passage.sum > 0 && index_.entry(slot).has_thread);
+      has_time = has_time || TimeSignal(index_.entry(slot), evidence) > 0;
+    };
+    if (request_.question != nullptr) {
+      ForEachCandidate(note);
+      for (const Slot slot : also) note(slot, EvidenceOf(slot));
+    }
+    Signals weights = request_.weights;
+    if (!has_thread) weights[kThread] = 0;
+    if (!has_time) weights[kTime] = 0;
+    if (best_author_terms_ == 0) weights[kAuthor] = 0;
+    return weights;
+  }
+
+  // Without its id.
+  Candidate Describe(Slot slot, const Evidence& evidence) const {
+    const ScopeIndex::Entry& entry = index_.entry(slot);
+    const int64_t idle_ms = std::max<int64_t>(0, ClampDate(request_.now_ms) - entry.at_ms);
+    const Tier tier = entry.pinned_tier.value_or(TierByUse(entry.importance, 0, idle_ms));
+    Candidate candidate{{},
+                        {0, 0, entry.importance, RecencyIn(tier, idle_ms), entry.trust},
+                        TierFactor(tier),
+                        entry.has_key};
+    if (request_.question == nullptr) return candidate;
+    Signals& signals = candidate.signals;
+    // Rounded up, so that every match counts.
+    signals[kWords] = (evidence.words.sum * kOne + best_words_ - 1) / best_words_;
+    // A fact outside any thread must not lose against small talk for that.
+    signals[kThread] = entry.has_thread ? ThreadSignal(entry, evidence) : signals[kWords];
+    signals[kAuthor] = AuthorSignal(entry, evidence);
+    signals[kTime] = TimeSignal(entry, evidence);
+    return candidate;
+  }
+
+  // In a passage on the topic, the longer turns tend to hold the facts.
+  Fraction ThreadSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
+    const int64_t length = int64_t{entry.words} * 256;
+    return evidence.passage.sum * kOne / best_passage_ * length / (length + mean_length_);
+  }
+
+  Fraction AuthorSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
+    if (evidence.author_terms > 0) return evidence.author_terms * kOne / best_author_terms_;
+    if (!evidence.mentions_author) return 0;
+    return entry.has_author ? kMentionOfAuthor : kOne;
+  }
+
+  Fraction TimeSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
+    const Question& question = *request_.question;
+    if (question.dates.periods.empty())
+      return question.asks_when && entry.has_thread && entry.mentions_time ? kMentionOfTime : 0;
+    if (date_terms_ > 0 && evidence.date_terms == date_terms_) return kOne;
+    // The date alone must not beat the best match of the words.
+    return question.dates.Closeness(entry.at_ms) / (evidence.passage.sum > 0 ? 1 : 2);
+  }
+
+  const IndexSnapshot& snapshot_;
+  const ScopeIndex& index_;
+  const ShortlistRequest& request_;
+  const int64_t mean_length_;
+  std::vector<Slot> only_;
+  std::vector<std::pair<Slot, Evidence>> reached_;
+  ProbeMap<Slot, uint32_t> places_;  // in `reached_`
+  uint8_t term_ = 0;
+  uint8_t date_terms_ = 0;
+  int64_t best_words_ = 1;
+  int64_t best_passage_ = 1;
+  uint8_t best_author_terms_ = 0;
+};
+
+void OfferMatches(const IndexSnapshot& snapshot, const TextSearch& search, BestSlots& best) {
+  ProbeMap<Slot, int64_t> scores;
+  const auto add = [&](const std::vector<const Postings*>& lists) {
+    const Postings postings = UnitePostings(snapshot, lists);
+    const TermScorer scorer(snapshot.index, postings.size());
+    for (const ScopeIndex::Posting& posting : postings) scores[posting.slot] += scorer.Of(posting);
+  };
+  for (const std::string& prefix : search.prefixes) add(snapshot.index.FindPrefix(prefix));
+  for (const std::string& word : search.words) {
+    if (!StartsWithAny(word, search.prefixes)) add({snapshot.index.Find(word)});
+  }
+  for (const auto& [slot, score] : scores) best.Offer(slot, score);
+}
+
+}  // namespace
+
+Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request) {
+  return Shortlister(snapshot, request).Run();
+}
+
+std::vector<std::string> ListIds(const IndexSnapshot& snapshot, const TextSearch* search,
+                                 size_t count) {
+  BestSlots best(snapshot.index, count);
+  if (search != nullptr) {
+    OfferMatches(snapshot, *search, best);
+  } else {
+    for (Slot slot = snapshot.index.slots(); slot-- > 0;) {
+      if (snapshot.Has(slot)) best.Offer(slot, 0);
+    }
+  }
+  std::vector<std::string> ids;
+  for (const Slot slot : best.Finish()) ids.push_back(snapshot.index.id(slot));
+  return ids;
+}
+
+}  // namespace lockstep::docs::memory

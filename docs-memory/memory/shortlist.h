@@ -1,0 +1,49 @@
+// The first stage of ranking: scores memories from the scope index, without reading a document.
+#ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_SHORTLIST_H_
+#define LOCKSTEP_DOCS_MEMORY_MEMORY_SHORTLIST_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "docs-memory/memory/question.h"
+#include "docs-memory/memory/scope_index.h"
+#include "docs-memory/memory/score.h"
+#include "docs-memory/query/text.h"
+
+namespace lockstep::docs::memory {
+
+// Ids are keys (KeyOf).
+struct ShortlistRequest final {
+  const Question* question = nullptr;  // null: every memory is a candidate
+  Signals weights = {};
+  int64_t now_ms = 0;
+  size_t count = 0;
+  std::optional<std::vector<std::string>> only = {};  // no other ids are candidates
+  std::vector<std::string> also = {};                 // listed whatever their score
+};
+
+struct Candidate final {
+  std::string id;
+  // As if it had no vector, links or uses.
+  Signals signals = {};
+  Fraction factor = kOne;
+  bool has_key = false;
+};
+
+struct Shortlist final {
+  std::vector<Candidate> candidates;  // best first, then those of `also`
+  Signals weights = {};               // 0 for thread, author and time if no candidate has them
+  bool has_more = false;
+};
+
+Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request);
+
+// The ids of the `count` best matches of the search's words and prefixes by BM25. The caller checks
+// phrases and exclusions. Without a search, the ids of the newest memories.
+std::vector<std::string> ListIds(const IndexSnapshot& snapshot, const TextSearch* search,
+                                 size_t count);
+
+}  // namespace lockstep::docs::memory
+
+#endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_SHORTLIST_H_
