@@ -12,6 +12,7 @@
 #include "docs-memory/bson/value.h"
 #include "docs-memory/command/cursor_table.h"
 #include "docs-memory/command/fields.h"
+#include "docs-memory/memory/index_cache.h"
 
 namespace lockstep::docs {
 
@@ -20,6 +21,7 @@ struct CommandContext final {
   BlockingStore& store;
   CursorTable& cursors;
   Durability durability = Durability::kSync;  // of writes that do not say
+  std::shared_ptr<memory::IndexCache> memory_indexes = memory::NewIndexCache();
 };
 
 // One command that passed its rules. `target`: the value of its first field, if that is a string:
