@@ -54,7 +54,8 @@ absl::Status WithWriter(CommandContext& context, const CommandCall& call, Writer
     durability =
         call.fields.String("durability") == "sync" ? Durability::kSync : Durability::kAsync;
   return OnStoreThread(context, [&](Fiber& fiber, Store& store) {
-    MemoryWriter writer(store, call.target, scope, durability, call.fields.String("actor"));
+    MemoryWriter writer(store, call.target, scope, durability, call.fields.String("actor"),
+                        context.memory_indexes);
     return AppendReply(write(fiber, writer), reply);
   });
 }
@@ -64,7 +65,8 @@ absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& 
                       absl::FunctionRef<Reply(Fiber&, const MemoryView&)> read) {
   ASSIGN_OR_RETURN(const memory::Scope scope, ScopeOf(call.fields));
   RETURN_IF_ERROR(CheckCollectionName(call.target));
-  MemoryView view{context.store.state(), call.target, scope, context.store.now_ms()};
+  MemoryView view{context.store.state(), call.target, scope, context.store.now_ms(),
+                  context.memory_indexes};
   if (view.state->catalog->Find(call.target) != nullptr &&
       !memory::HasIndexes(*view.state, call.target)) {
     RETURN_IF_ERROR(OnStoreThread(context, [&](Fiber& fiber, Store& store) {
@@ -77,8 +79,27 @@ absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& 
   return AppendReply(fields, reply);
 }
 
-ValueRef Required(const CommandCall& call, std::string_view name) {
-  return call.fields.Get(name).value_or(ValueRef());
+absl::StatusOr<Value> MemoryIdOf(Fiber& fiber, const MemoryView& view, const CommandCall& call,
+                                 std::string_view field = "id") {
+  return memory::ResolveId(fiber, view, call.fields.Get(field).value_or(ValueRef()));
+}
+
+// Loads the scope on the caller's thread, because the store's thread serves all other writers. A
+// guest's thread serves no other process, and would pay a round trip for the state.
+absl::Status PrepareDetection(CommandContext& context, const CommandCall& call, Writer& reply) {
+  if (!call.fields.Bool("detect", true) || !context.store.is_host()) return absl::OkStatus();
+  return WithView(context, call, reply, [](Fiber& fiber, const MemoryView& view) -> Reply {
+    RETURN_IF_ERROR(memory::PrepareToFindRelated(fiber, view));
+    return Document();
+  });
+}
+
+Value IdsInAllForms(const std::vector<std::string>& texts) {
+  std::vector<Value> ids(texts.begin(), texts.end());
+  for (const std::string& text : texts) {
+    if (const auto spelled = memory::IdSpelledBy(text)) ids.push_back(*spelled);
+  }
+  return BuildArray(ids);
 }
 
 memory::Draft DraftOf(const Fields& fields) {
@@ -111,7 +132,7 @@ Document FilterOf(const Fields& fields) {
   DocumentBuilder filter;
   if (const auto tags = fields.Strings("tags"); !tags.empty())
     filter.Add("tags", Document{{"$all", BuildArray(tags)}});
-  if (fields.Has("ids")) filter.Add("_id", Document{{"$in", BuildArray(fields.Strings("ids"))}});
+  if (fields.Has("ids")) filter.Add("_id", Document{{"$in", IdsInAllForms(fields.Strings("ids"))}});
   if (fields.Has("filter")) filter.Add("$and", Value::Array({fields.Inner("filter")}));
   return filter.Build();
 }
@@ -161,15 +182,18 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
 absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply) {
   std::optional<std::string> id;
   if (call.fields.Has("id")) id = call.fields.String("id");
+  RETURN_IF_ERROR(PrepareDetection(context, call, reply));
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) {
     return DescribeWritten(writer.Remember(fiber, DraftOf(call.fields), id));
   });
 }
 
 absl::Status Revise(CommandContext& context, const CommandCall& call, Writer& reply) {
-  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) {
-    return DescribeWritten(writer.Revise(fiber, Required(call, "id"), DraftOf(call.fields),
-                                         call.fields.Revision("expectRev")));
+  if (call.fields.Has("text")) RETURN_IF_ERROR(PrepareDetection(context, call, reply));
+  return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
+    ASSIGN_OR_RETURN(const Value id, MemoryIdOf(fiber, writer.View(), call));
+    return DescribeWritten(
+        writer.Revise(fiber, id, DraftOf(call.fields), call.fields.Revision("expectRev")));
   });
 }
 
@@ -202,8 +226,8 @@ absl::Status Search(CommandContext& context, const CommandCall& call, Writer& re
 }
 
 absl::Status Forget(CommandContext& context, const CommandCall& call, Writer& reply) {
-  const ValueRef id = Required(call, "id");
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
+    ASSIGN_OR_RETURN(const Value id, MemoryIdOf(fiber, writer.View(), call));
     ASSIGN_OR_RETURN(const bool existed, call.fields.Bool("purge") ? writer.Purge(fiber, id)
                                                                    : writer.Forget(fiber, id));
     return Document{{"n", existed ? 1 : 0}};
@@ -214,15 +238,17 @@ absl::Status Link(CommandContext& context, const CommandCall& call, Writer& repl
   const auto state =
       call.fields.Bool("remove") ? memory::LinkState::kRemoved : memory::LinkState::kPresent;
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
-    RETURN_IF_ERROR(writer.SetLink(fiber, Required(call, "from"), Required(call, "to"),
-                                   call.fields.String("type", "related"), state));
+    ASSIGN_OR_RETURN(const Value from, MemoryIdOf(fiber, writer.View(), call, "from"));
+    ASSIGN_OR_RETURN(const Value to, MemoryIdOf(fiber, writer.View(), call, "to"));
+    RETURN_IF_ERROR(writer.SetLink(fiber, from, to, call.fields.String("type", "related"), state));
     return Document();
   });
 }
 
 absl::Status History(CommandContext& context, const CommandCall& call, Writer& reply) {
-  return WithView(context, call, reply, [&](Fiber& fiber, const MemoryView& view) {
-    return memory::DescribeHistory(fiber, view, Required(call, "id"), BudgetOf(call.fields).items);
+  return WithView(context, call, reply, [&](Fiber& fiber, const MemoryView& view) -> Reply {
+    ASSIGN_OR_RETURN(const Value id, MemoryIdOf(fiber, view, call));
+    return memory::DescribeHistory(fiber, view, id, BudgetOf(call.fields).items);
   });
 }
 

@@ -61,8 +61,8 @@ inline constexpr FieldRule kRevise[] = {
     kDurability,
     kActor,
 };
-inline constexpr FieldRule kWeights[] = {
-    {"words"}, {"vector"}, {"importance"}, {"recency"}, {"trust"}};
+inline constexpr FieldRule kWeights[] = {{"words"}, {"vector"}, {"importance"}, {"recency"},
+                                         {"trust"}, {"thread"}, {"author"},     {"time"}};
 inline constexpr FieldRule kRecall[] = {
     {"recall", kString, true},
     {"query", kString},

@@ -3,8 +3,12 @@
 
 #include <thread>
 
+#include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/memory_view.h"
+#include "docs-memory/memory/periods.h"
+#include "docs-memory/memory/recall.h"
 #include "docs-memory/memory/wording.h"
 #include "tests/docs-memory/command/command_test.h"
 
@@ -59,6 +63,14 @@ TEST(Wording, FindsWhatTheManualSays) {
       {"Ann's birthday is in May", "Ann's birthday is tomorrow", "contradicts"},
       {"Ann is married to Bob", "Ann is married to Eve", "contradicts"},
       {"My favourite tea is sencha", "My favourite tea is assam", "contradicts"},
+      {"Ann lives in Bern", "Ann has moved to Rome", "contradicts"},
+      {"Lunch is at 12:30", "Lunch is at 1", "contradicts"},
+      {"Bob swims", "Bob quit swimming", "contradicts"},
+      {"Closed ticket 7", "Closed ticket 8", ""},
+      {"Build 7 is green", "Build 8 is green", ""},
+      {"Ann was born in 1990", "Ann was born in Bern", ""},
+      {"Ann lived in Bern", "Ann lives in Rome", ""},
+      {"Does Bob swim?", "Bob does not swim", "similar"},
       {"Ann owes Bob", "Bob owes Ann", "similar"},
       {"Ann writes C++", "Ann writes C#", "similar"},
       {"It is -5 outside", "It is 5 outside", "similar"},
@@ -248,6 +260,275 @@ TEST_F(MemoryTest, RefusesBadInputAndStoresNothing) {
   EXPECT_EQ(Code("remember", {{"text", " "}}), "E_COMMAND");
   EXPECT_EQ(Code("remember", {{"text", std::string(65'537, 'x')}}), "E_COMMAND");
   EXPECT_EQ(Ids({}), "a");
+}
+
+TEST_F(MemoryTest, AMatchOnAnOutdatedFactBringsTheCurrentOneFirst) {
+  Put("a", "Bob drives a Fiat", {{"key", "car"}, {"importance", 1}, {"tags", "old"}});
+  Put("b", "Traded it for a Saab", {{"key", "car"}, {"importance", 0}});
+  const Document question{{"query", "What does Bob drive?"}};
+  EXPECT_EQ(Ids(question), "ba");
+  EXPECT_EQ(Ids({{"query", "Fiat"}, {"weights", Document{{"importance", 100}}}}), "ba");
+  EXPECT_EQ(Ids({{"query", "Fiat"}, {"tiers", "working"}}), "b");
+  EXPECT_EQ(Ids({{"query", "Fiat"}, {"tags", "old"}}), "a");
+  Put("c", "Only a bicycle these days");
+  Do("link", {{"from", "c"}, {"to", "b"}, {"type", "supersedes"}});
+  EXPECT_EQ(Ids({{"query", "Fiat"}, {"limit", 1}}), "c");
+  EXPECT_THAT(At(Do("recall", question), "results.0.why"), HasSubstr("newer than the match a"));
+  Do("link", {{"from", "a"}, {"to", "c"}, {"type", "supersedes"}});
+  EXPECT_EQ(Ids(question), "a");
+}
+
+TEST_F(MemoryTest, OfEqualDatesTheLaterWriteOfAKeyWins) {
+  for (const char* id : {"a", "c", "b"}) Put(id, id, {{"key", "k"}, {"at", Value::Date(0)}});
+  Do("revise", {{"id", "a"}, {"trust", 1}});
+  EXPECT_EQ(FieldOf("a", "supersededBy") + FieldOf("b", "supersededBy"), "\"b\"none");
+}
+
+TEST_F(MemoryTest, AGuessedContradictionLiftsTheNewerFactAndKeepsTheOlder) {
+  Put("a", "Bob lives in Rome", {{"at", Value::Date(0)}});
+  const Document question{{"query", "Where does Bob live?"}};
+  const std::string score = At(Do("recall", question), "results.0.score");
+  Put("b", "Bob moved to Graz with his whole family");
+  EXPECT_EQ(Ids(question), "ba");
+  EXPECT_EQ(At(Do("recall", question), "results.1.score"), score);
+  EXPECT_EQ(Ids({{"query", "Bob in Rome"}}), "ab");
+  EXPECT_EQ(Ids({{"query", "Where did Bob live in 1970?"}}), "ab");
+  Do("revise", {{"id", "b"}, {"trust", 0.1}});
+  EXPECT_EQ(Ids(question), "ab");
+}
+
+TEST_F(MemoryTest, SeparateFactsAreNeitherContradictionsNorRepeats) {
+  for (int i = 0; i < 20; ++i) Put(std::to_string(i), "Closed ticket " + std::to_string(i));
+  Put("a", "I live in Rome", {{"author", "Ann"}});
+  Put("b", "I live in Graz", {{"author", "Bob"}});
+  Put("c", "I live in Graz", {{"author", "Eve"}});
+  Put("d", "The limit is 5", {{"key", "reads"}});
+  Put("e", "The limit is 8", {{"key", "writes"}});
+  // As an earlier release links them.
+  Done(R"({"insert": "c.meta", "documents": [{"of": ["1", "2"], "type": "contradicts",
+                                           "reason": "a number differs"}]})");
+  EXPECT_EQ(At(Do("memorySummary", {}), "contradicted"), "0");
+  EXPECT_EQ(Ids({{"query", "Graz"}}).size(), 2U);
+}
+
+TEST_F(MemoryTest, FindsTheAnswerThatFollowsAQuestionInItsThread) {
+  const Document turn{{"thread", "t"}, {"at", Value::Date(0)}};
+  Put("q", "Which instrument do you play?", turn);
+  Put("x", "In another conversation", {{"thread", "u"}, {"at", Value::Date(0)}});
+  Put("y", "Of another user", {{"thread", "t"}, {"at", Value::Date(0)}, {"user", "bob"}});
+  Put("z", "The oboe", turn);
+  Put("a", "How nice", turn);
+  Do("revise", {{"id", "z"}, {"source", "an edit keeps the order"}});
+  EXPECT_EQ(Ids({{"query", "instrument"}}), "qza");
+  EXPECT_THAT(At(Do("recall", {{"query", "instrument"}}), "results.1.why"),
+              HasSubstr("its thread"));
+  EXPECT_EQ(Ids({{"query", "instrument"}, {"weights", Document{{"thread", 0}}}}), "q");
+  Do("forget", {{"id", "q"}});
+  EXPECT_EQ(Ids({{"query", "instrument"}}), "");
+}
+
+TEST_F(MemoryTest, PrefersTheAuthorAndTheDateThatTheQuestionNames) {
+  Put("a", "I bought a very old lamp", {{"author", "Ann Berg"}, {"at", Value::Date(0)}});
+  Put("b", "Ann, I bought shoes", {{"author", "Bob"}, {"at", Value::Date(40 * memory::kDayMs)}});
+  EXPECT_EQ(Ids({{"query", "What did Ann buy?"}}), "ab");
+  EXPECT_EQ(Ids({{"query", "Who buys?"}}), "ba");
+  EXPECT_EQ(Ids({{"query", "What was bought in January 1970?"}}), "ab");
+  EXPECT_EQ(Ids({{"query", "What happened yesterday?"}, {"now", Value::Date(41 * memory::kDayMs)}}),
+            "b");
+  Put("c", "The shop opened on 1 January 1970");
+  EXPECT_EQ(Ids({{"query", "What opened on 1 January 1970?"}}), "ca");
+}
+
+TEST(Periods, ReadsTheDatesThatTheManualLists) {
+  const int64_t wednesday = ParseDate("2024-03-13T12:00Z")->ms;
+  const char* const cases[][2] = {{"on 3 May, 2023", "2023-05-03+1"},
+                                  {"May 3rd 2023?", "2023-05-03+1"},
+                                  {"the 3rd of Feb", "2024-02-03+1"},
+                                  {"in February", "2024-02-01+29"},
+                                  {"last May", "2023-05-01+31"},
+                                  {"2023-05-03T10:00Z", "2023-05-03+1"},
+                                  {"in 2020", "2020-01-01+366"},
+                                  {"last week", "2024-03-04+7"},
+                                  {"last Friday", "2024-03-08+1"},
+                                  {"three months ago", "2023-12-01+31"},
+                                  {"what did I do today", "2024-03-13+1"},
+                                  {"what to cook today", ""},
+                                  {"May I ask June?", ""},
+                                  {"port 2048", ""},
+                                  {"30 February 2023", ""},
+                                  {"ago", ""},
+                                  {"my last name", ""}};
+  for (const auto& [question, expected] : cases) {
+    const auto periods = memory::FindPeriods(question, wednesday).periods;
+    std::string found;
+    if (!periods.empty()) {
+      AppendDateText(periods[0].begin_ms, found);
+      found = found.substr(0, 10) + "+" +
+              std::to_string((periods[0].end_ms - periods[0].begin_ms) / memory::kDayMs);
+    }
+    EXPECT_EQ(found, expected) << question;
+  }
+}
+
+TEST_F(MemoryTest, AQuestionWithoutATopicGetsTheMostImportantMemories) {
+  Put("a", "Allergic to nuts", {{"user", "ann"}, {"importance", 0.9}, {"at", InDays(-400)}});
+  Put("b", "Knows a joke", {{"user", "ann"}, {"vector", Value::Array({1})}});
+  for (const char* query : {"What do you know about me?", "Who am I?", "Tell me all about Ann"})
+    EXPECT_EQ(Ids({{"query", query}, {"user", "ann"}, {"vector", Value::Array({1})}}), "ab")
+        << query;
+  EXPECT_EQ(Ids({{"query", "What do you know about nuts?"}}), "a");
+  EXPECT_EQ(Ids({{"query", "What do you know about Mars?"}}), "");
+}
+
+TEST_F(MemoryTest, ImportedDatesCountInEveryForm) {
+  const Value dates[] = {Value::Date(0),
+                         "2001-01-01",
+                         1'100'000'000,
+                         "2010-01-01T12:00:00+09:00",
+                         "2010-01-01 04:00:00.123456",
+                         int64_t{1'500'000'000'000}};
+  std::string ids;
+  for (const Value& at : dates) {
+    const std::string id = std::to_string(ids.size());
+    ASSERT_TRUE(c().InsertOne({{"_id", id}, {"text", id}, {"key", "k"}, {"at", at}}).ok());
+    ids.insert(0, id);
+    EXPECT_EQ(Ids({{"query", "0"}, {"limit", 1}}), id);
+  }
+  EXPECT_EQ(Ids({}, "searchMemories"), ids);
+  EXPECT_THAT(FieldOf("3", "at"), HasSubstr("2010-01-01T03:00:00Z"));
+}
+
+TEST_F(MemoryTest, ImportedIdsWorkAsText) {
+  const Value uuid = Value::Binary(4, "0123456789012345");
+  const std::pair<Value, std::string> ids[] = {
+      {uuid, "30313233-3435-3637-3839-303132333435"},
+      {uuid, memory::IdText(uuid)},
+      {Value::ObjectId("012345678901"), "303132333435363738393031"},
+      {7, "7"}};
+  for (const auto& [id, text] : ids) {
+    ASSERT_TRUE(c().InsertOne({{"_id", id}, {"text", "tea"}}).ok());
+    Do("revise", {{"id", text}, {"source", "s"}});
+    EXPECT_EQ(FieldOf(text.c_str(), "source"), "\"s\"");
+    EXPECT_EQ(At(Do("forget", {{"id", text}}), "n"), "1");
+  }
+  ASSERT_TRUE(c().InsertOne({{"_id", 8}, {"text", "tea"}}).ok());
+  Put("8", "coffee");
+  for (const char* count : {"1", "0"}) EXPECT_EQ(At(Do("forget", {{"id", "8"}}), "n"), count);
+}
+
+TEST_F(MemoryTest, ComparesOnlyVectorsOfOneModel) {
+  const Value two = Value::Array({1, 0});
+  const Value three = Value::Array({1, 0, 0});
+  Put("a", "tea", {{"vector", two}, {"vectorModel", "x"}});
+  Put("b", "chess", {{"vector", two}, {"vectorModel", "y"}});
+  Put("c", "golf", {{"vector", three}, {"vectorModel", "z"}});
+  EXPECT_EQ(Ids({{"vector", two}, {"vectorModel", "y"}}), "b");
+  EXPECT_EQ(Ids({{"vector", three}, {"vectorModel", "z"}}), "c");
+  const Document reply = Do("recall", {{"query", "tea"}, {"vector", two}, {"vectorModel", "new"}});
+  EXPECT_THAT(At(reply, "results.0.why"), HasSubstr("matches 'tea'; importance"));
+  EXPECT_EQ(Code("remember", {{"text", "t"}, {"vector", three}, {"vectorModel", "x"}}), "E_QUERY");
+  Do("revise", {{"id", "a"}, {"text", "coffee"}});
+  EXPECT_EQ(FieldOf("a", "vectorModel"), "none");
+}
+
+TEST_F(MemoryTest, FindsARareFilterMatchAndARecentUseAmongManyCandidates) {
+  Put("a", "tea with much milk", {{"tags", "rare"}, {"at", InDays(-50)}});
+  std::vector<Document> many(1700, {{"text", "tea"}});
+  many[0] = {{"_id", "b"}, {"text", "chess one"}, {"at", InDays(-40)}};
+  many[1] = {{"_id", "c"}, {"text", "chess two"}, {"at", InDays(-50)}};
+  ASSERT_TRUE(c().InsertMany(many).ok());
+  EXPECT_EQ(Ids({{"query", "tea"}, {"tags", "rare"}, {"minScore", 0.6}}), "a");
+  EXPECT_EQ(Ids({{"query", "te*"}, {"tags", "rare"}}, "searchMemories"), "a");
+  EXPECT_EQ(Ids({{"query", "chess -one"}}, "searchMemories"), "c");
+  EXPECT_EQ(Ids({{"query", "chess"}, {"skip", 1}}, "searchMemories"), "c");
+  EXPECT_EQ(Ids({{"query", "two"}, {"touch", true}}), "c");
+  EXPECT_EQ(Ids({{"query", "chess"}, {"limit", 1}}), "c");
+}
+
+// Counts the documents that are read.
+class CountingRows final : public machine::StoreView {
+ public:
+  explicit CountingRows(ReadStateRef state) : state_(std::move(state)) {}
+  absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
+                                                 std::string_view key) const override {
+    if (column == machine::Column::kPrimary) ++documents;
+    return state_->view->Get(fiber, column, key);
+  }
+  std::unique_ptr<machine::Iterator> NewIterator(machine::Column column) const override {
+    EXPECT_NE(column, machine::Column::kPrimary) << "scans the collection";
+    return state_->view->NewIterator(column);
+  }
+  mutable int documents = 0;
+
+ private:
+  ReadStateRef state_;
+};
+
+TEST_F(MemoryTest, ReadsItsScopeOnceAndThenOnlyTheResults) {
+  for (int i = 0; i < 60; ++i)
+    Put(std::to_string(i), "note " + std::to_string(i),
+        {{"user", i < 20 ? "ann" : "bob"}, {"agent", i < 10 ? "x" : "y"}, {"at", InDays(-i)}});
+  auto cache = memory::NewIndexCache();
+  const auto documents_read = [&](const memory::Scope& scope) {
+    const auto rows = std::make_shared<CountingRows>(store_->state());
+    const auto state = std::make_shared<ReadState>(*store_->state());
+    state->view = rows;
+    store_->Read([&](Fiber& fiber) {
+      EXPECT_TRUE(memory::Recall(fiber, {state, "c", scope, store_->now_ms(), cache},
+                                 {.query = "note", .budget = {2}})
+                      .ok());
+    });
+    return rows->documents;
+  };
+  EXPECT_EQ(documents_read({.user = "ann"}), 22);
+  EXPECT_EQ(documents_read({.agent = "x"}), 12);
+  Put("new", "chess", {{"user", "ann"}});
+  EXPECT_EQ(documents_read({.user = "ann"}), 2);
+  cache = memory::NewIndexCache(/*bytes_max=*/0);
+  EXPECT_EQ(documents_read({.agent = "x"}), 12);
+  EXPECT_EQ(documents_read({.agent = "x"}), 2);
+  EXPECT_EQ(documents_read({.user = "ann"}), 23);
+  EXPECT_EQ(documents_read({.agent = "x"}), 12);
+}
+
+TEST_F(MemoryTest, TheIndexFollowsPlainWritesAndServesOlderSnapshots) {
+  const auto cache = memory::NewIndexCache();
+  const auto count = [&](const ReadStateRef& state, const char* user, const char* query,
+                         int days = 0) {
+    size_t found = 0;
+    const memory::MemoryView view{state, "c", {user}, InDays(days).ref().int64(), cache};
+    store_->Read(
+        [&](Fiber& fiber) { found = memory::Recall(fiber, view, {query})->memories.size(); });
+    return found;
+  };
+  Put("a", "tea", {{"user", "ann"}, {"thread", "t"}, {"expiresAt", InDays(1)}});
+  Put("b", "yes", {{"user", "ann"}, {"thread", "t"}});
+  const ReadStateRef before = store_->state();
+  EXPECT_EQ(count(before, "ann", "tea", 2), 0U);
+  EXPECT_EQ(count(before, "bob", "chess"), 0U);
+  // Often enough for the replaced versions to force a rebuild.
+  for (int i = 0; i < 300; ++i) {
+    ASSERT_TRUE(
+        c().ReplaceOne({{"_id", "a"}}, {{"text", "chess"}, {"user", "bob"}, {"n", i}}).ok());
+    ASSERT_EQ(count(store_->state(), "bob", "chess"), 1U);
+  }
+  EXPECT_EQ(count(store_->state(), "ann", "tea"), 0U);
+  EXPECT_EQ(count(before, "ann", "tea"), 2U);
+  EXPECT_EQ(count(before, "bob", "chess"), 0U);
+}
+
+TEST_F(MemoryTest, EachThreadRecallsWhatItJustRemembered) {
+  const auto work = [&](int thread) {
+    for (int i = 0; i < 50; ++i) {
+      const std::string id = std::to_string(thread * 100 + i);
+      const std::string user = std::to_string((thread + i) / 4);
+      Put(id, id, {{"user", user}});
+      EXPECT_EQ(Ids({{"query", id}, {"user", user}}), id);
+      EXPECT_EQ(Ids({{"query", id}}), id);
+    }
+  };
+  const std::jthread threads[] = {std::jthread(work, 1), std::jthread(work, 2),
+                                  std::jthread(work, 3)};
 }
 
 }  // namespace
