@@ -104,6 +104,8 @@ Command AddDocsRemember(CLI::App& docs) {
   AddJsonField(app, *call, "--trust", "trust", "How reliable it is, from 0 to 1; default 0.5");
   AddStringField(app, *call, "--key", "key", "Supersedes older memories with this key");
   AddStringField(app, *call, "--source", "source", "Where it comes from");
+  AddStringField(app, *call, "--thread", "thread", "The conversation that it belongs to");
+  AddStringField(app, *call, "--author", "author", "Who said it");
   AddStringField(app, *call, "--tier", "tier", "Pins the tier: working, long-term or archive");
   AddJsonField(app, *call, "--vector", "vector", "Its embedding: [0.1, 0.7, ...]");
   AddJsonField(app, *call, "--metadata", "metadata", "A document of your own");
