@@ -12,12 +12,13 @@ import sqlite3
 import statistics
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Callable
 
 LIMITS = (5, 10, 25)
+TUNING = 3  # the first conversations of the file; the ranking was tuned on these only
 UNANSWERABLE = 5  # LoCoMo's category of adversarial questions
 
 Search = Callable[[str], list[str]]
@@ -26,7 +27,7 @@ Search = Callable[[str], list[str]]
 @dataclass
 class Conversation:
     name: str
-    turns: list[dict[str, Any]]  # id, text, at; oldest first
+    turns: list[dict[str, Any]]  # id, text, at, thread, author; oldest first
     questions: list[tuple[str, set[str]]]  # with the ids of their evidence
 
 
@@ -38,7 +39,8 @@ def read_conversation(sample: dict[str, Any]) -> Conversation:
         at = datetime.strptime(sample["conversation"][name + "_date_time"], "%I:%M %p on %d %B, %Y")
         for turn in session:
             text = f"{turn['speaker']}: {turn['text']} {turn.get('blip_caption', '')}"
-            turns.append({"id": turn["dia_id"], "text": text, "at": {"$date": at.isoformat() + "Z"}})
+            turns.append({"id": turn["dia_id"], "text": text, "at": {"$date": at.isoformat() + "Z"},
+                          "thread": name, "author": turn["speaker"]})
     turns.sort(key=lambda turn: turn["at"]["$date"])
     ids = {turn["id"] for turn in turns}
     questions = [(qa["question"], ids.intersection(re.findall(r"D\d+:\d+", " ".join(qa["evidence"]))))
@@ -64,9 +66,15 @@ class Lockstep:
     def run(self, **command: Any) -> Any:
         return self.call(self.library.lockstep_docs_run_json, self.store, json.dumps(command).encode())
 
-    def search(self, conversation: Conversation, **weights: int) -> Search:
+    def search(self, conversation: Conversation, **weights: float) -> Search:
         fields = {"limit": max(LIMITS), "now": conversation.turns[-1]["at"], "weights": weights}
         return lambda question: [result["id"] for result in self.run(recall=conversation.name, query=question, **fields)["results"]]
+
+    def copy_plain(self, conversation: Conversation) -> Conversation:
+        plain = replace(conversation, name=conversation.name + "-plain")
+        for turn in conversation.turns:
+            self.run(remember=plain.name, id=turn["id"], text=turn["text"], at=turn["at"])
+        return plain
 
     def close(self) -> None:
         self.library.lockstep_docs_close(self.store, None, None)
@@ -106,8 +114,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="the build directory")
     parser.add_argument("data", type=Path, help="locomo10.json")
+    parser.add_argument("--tuning", action="store_true", help="use the three tuning conversations instead of the other seven")
     arguments = parser.parse_args()
     conversations = [read_conversation(sample) for sample in json.loads(arguments.data.read_bytes())]
+    conversations = conversations[:TUNING] if arguments.tuning else conversations[TUNING:]
     with tempfile.TemporaryDirectory() as directory:
         store = Lockstep(arguments.build / "lib/liblockstep-docs.so", directory)
         start = time.process_time()
@@ -120,8 +130,11 @@ def main() -> None:
         report("FTS5, default tokenizer", conversations, lambda one: fts5(one, "unicode61", set()))
         report("FTS5, Porter stemmer", conversations, lambda one: fts5(one, "porter", set()))
         report("FTS5, Porter stemmer, Lockstep's stop words", conversations, lambda one: fts5(one, "porter", lockstep_stop_words()))
-        report("Lockstep `recall`, defaults", conversations, store.search)
-        report("Lockstep `recall`, recency weight 0", conversations, lambda one: store.search(one, recency=0))
+        report("Lockstep, without `thread` and `author`", conversations, lambda one: store.search(store.copy_plain(one)))
+        report("Lockstep, weights of thread, author and time 0", conversations, lambda one: store.search(one, thread=0, author=0, time=0))
+        report("Lockstep, weights of author and time 0", conversations, lambda one: store.search(one, author=0, time=0))
+        report("Lockstep, weight of time 0", conversations, lambda one: store.search(one, time=0))
+        report("Lockstep, defaults", conversations, store.search)
         store.close()
 
 
