@@ -93,6 +93,19 @@ bool AsksForOverview(const std::vector<std::string>& words, std::string_view use
   return asks && is_personal;
 }
 
+// Empty for a regular word.
+std::string_view IrregularForms(std::string_view word) {
+  static const auto& by_stem = *[] {
+    auto* const all = new std::map<std::string, std::string_view>();
+    for (const std::string_view forms : kIrregularWords) {
+      for (const std::string& stem : WordsOf(forms, kWordForm)) all->emplace(stem, forms);
+    }
+    return all;
+  }();
+  const auto found = by_stem.find(kWordForm.Of(word));
+  return found == by_stem.end() ? std::string_view() : found->second;
+}
+
 }  // namespace
 
 Question ReadQuestion(std::string_view query, std::string_view user, int64_t now_ms) {
@@ -111,8 +124,7 @@ Question ReadQuestion(std::string_view query, std::string_view user, int64_t now
 KeywordMatcher::KeywordMatcher(const std::vector<std::string>& keywords, const WordForm& form)
     : form_(form) {
   for (const std::string& word : keywords) {
-    const std::string_view forms = IrregularForms(word);
-    stems_.emplace_back(word, WordsOf(forms.empty() ? word : forms, form));
+    stems_.emplace_back(word, TermsOfKeyword(word, form));
     for (const std::string& stem : stems_.back().second) initials_.push_back(stem[0]);
   }
 }
@@ -133,16 +145,12 @@ std::vector<std::string> KeywordMatcher::FindIn(std::string_view text) const {
   return found;
 }
 
-std::string_view IrregularForms(std::string_view word) {
-  static const auto& by_stem = *[] {
-    auto* const all = new std::map<std::string, std::string_view>();
-    for (const std::string_view forms : kIrregularWords) {
-      for (const std::string& stem : WordsOf(forms, kWordForm)) all->emplace(stem, forms);
-    }
-    return all;
-  }();
-  const auto found = by_stem.find(kWordForm.Of(word));
-  return found == by_stem.end() ? std::string_view() : found->second;
+std::vector<std::string> TermsOfKeyword(std::string_view keyword, const WordForm& form) {
+  const std::string_view irregular = form == kWordForm ? IrregularForms(keyword) : "";
+  if (!irregular.empty()) return WordsOf(irregular, form);
+  // The parts of a compound are keywords of their own, and must not count as the whole.
+  if (WordsOf(keyword).size() > 1) return {form.Of(keyword)};
+  return WordsOf(keyword, form);
 }
 
 }  // namespace lockstep::docs::memory

@@ -34,9 +34,9 @@ class KeywordMatcher final {
   WordForm form_;
 };
 
-// The forms of an English word that a stemmer cannot relate, with spaces between them: "buy bought"
-// for "buys" and for "bought". Empty for a regular word.
-std::string_view IrregularForms(std::string_view word);
+// The terms that count as this keyword: its stems, and irregular English forms that a stemmer
+// cannot relate, such as "bought" for "buys".
+std::vector<std::string> TermsOfKeyword(std::string_view keyword, const WordForm& form);
 
 }  // namespace lockstep::docs::memory
 

@@ -84,6 +84,7 @@ class ScopeIndex final {
   // The last version that was added up to `sequence`, or kNoSlot.
   Slot SlotOf(std::string_view id, Sequence sequence) const;
 
+  const WordForm& form() const { return form_; }
   Slot slots() const { return static_cast<Slot>(entries_.size()); }
   const Entry& entry(Slot slot) const { return entries_[slot]; }
   const TermSketch& sketch(Slot slot) const { return sketches_[slot]; }

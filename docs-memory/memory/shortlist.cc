@@ -170,8 +170,7 @@ class Shortlister final {
     std::set<std::string> seen;
     for (const std::string& keyword : question.keywords) {
       std::vector<const Postings*> forms;
-      for (const std::string& term :
-           index_.TermsIn(keyword + " " + std::string(IrregularForms(keyword)))) {
+      for (const std::string& term : TermsOfKeyword(keyword, index_.form())) {
         if (seen.insert(term).second) forms.push_back(index_.Find(term));
       }
       if (!forms.empty())

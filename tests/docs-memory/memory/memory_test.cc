@@ -339,6 +339,12 @@ TEST_F(MemoryTest, PrefersTheAuthorAndTheDateThatTheQuestionNames) {
   EXPECT_EQ(Ids({{"query", "What opened on 1 January 1970?"}}), "ca");
 }
 
+TEST_F(MemoryTest, AWholeWordWithoutSpacesBeatsOneOfItsCharacters) {
+  Put("a", "私は東京に住んでいます");
+  Put("b", "京都");
+  EXPECT_EQ(Ids({{"query", "東京"}, {"limit", 1}}), "a");
+}
+
 TEST(Periods, ReadsTheDatesThatTheManualLists) {
   const int64_t wednesday = ParseDate("2024-03-13T12:00Z")->ms;
   const char* const cases[][2] = {{"on 3 May, 2023", "2023-05-03+1"},
