@@ -79,8 +79,8 @@ def measure(store: Store, fts5: Fts5, questions: list[str], texts: list[str]) ->
         times[f"{name}: first `recall`"] = mean_ms(memory.recall, questions[:1])
         times[f"{name}: `recall`"] = mean_ms(memory.recall, questions)
         times[f"{name}: FTS5"] = mean_ms(lambda question: fts5.search(question, user), questions)
-        times[f"{name}: `recall` without a query"] = mean_ms(lambda _: memory.recall(), questions[:20])
-        times[f"{name}: `searchMemories`"] = mean_ms(memory.search, questions[:20])
+        times[f"{name}: `recall` without a query"] = mean_ms(lambda _: memory.recall(), questions)
+        times[f"{name}: `searchMemories`"] = mean_ms(memory.search, questions)
     times["`remember`"] = mean_ms(store.memory(user=USER).remember, texts)
     for name, collection in (("the same collection", store.memories), ("a collection without indexes", store.plain)):
         times[f"insert into {name}"] = mean_ms(lambda text: collection.insert_one({"text": text, "user": "other"}), texts)

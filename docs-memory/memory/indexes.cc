@@ -97,7 +97,10 @@ MetaProbe::MetaProbe(const ReadState& state, const std::string& collection) {
 absl::StatusOr<bool> MetaProbe::MayHaveMeta(Fiber& fiber, std::string_view id) {
   if (entries_ == nullptr) return true;
   const std::string key = prefix_ + std::string(id);
-  entries_->Seek(fiber, key);
+  if (sought_.empty() || key < sought_ || (entries_->Valid() && entries_->key() < key)) {
+    entries_->Seek(fiber, key);
+    sought_ = key;
+  }
   RETURN_IF_ERROR(entries_->status());
   return entries_->Valid() && entries_->key().starts_with(key);
 }

@@ -19,11 +19,12 @@ absl::Status EnsureIndexes(Fiber& fiber, Store& store, const std::string& collec
 class MetaProbe final {
  public:
   MetaProbe(const ReadState& state, const std::string& collection);
-  // `id` is a key (KeyOf). Suspends.
+  // `id` is a key (KeyOf). Ascending ids save seeks. Suspends.
   absl::StatusOr<bool> MayHaveMeta(Fiber& fiber, std::string_view id);
 
  private:
   std::string prefix_;
+  std::string sought_;  // `entries_` is at the first key from this one on; empty before a seek
   std::unique_ptr<machine::Iterator> entries_;  // null: the index cannot tell
 };
 

@@ -156,17 +156,23 @@ class Recaller final {
                                                         const Signals& weights,
                                                         Fraction threshold) const {
     std::vector<Candidate> contenders;
-    MetaProbe probe(*view_.state, view_.collection);
+    std::vector<const Candidate*> undecided;
     for (const Candidate& candidate : candidates) {
       Signals if_just_used = candidate.signals;
       if_just_used[kRecency] = kOne;
       if (WeighSignals(if_just_used, weights, kOne).total <= threshold) continue;
-      bool contends = candidate.has_key ||
-                      WeighSignals(candidate.signals, weights, candidate.factor).total > threshold;
-      if (!contends) {
-        ASSIGN_OR_RETURN(contends, probe.MayHaveMeta(fiber, candidate.id));
+      if (candidate.has_key ||
+          WeighSignals(candidate.signals, weights, candidate.factor).total > threshold) {
+        contenders.push_back(candidate);
+      } else {
+        undecided.push_back(&candidate);
       }
-      if (contends) contenders.push_back(candidate);
+    }
+    std::ranges::sort(undecided, {}, &Candidate::id);
+    MetaProbe probe(*view_.state, view_.collection);
+    for (const Candidate* const candidate : undecided) {
+      ASSIGN_OR_RETURN(const bool may_have_meta, probe.MayHaveMeta(fiber, candidate->id));
+      if (may_have_meta) contenders.push_back(*candidate);
     }
     return contenders;
   }
