@@ -123,9 +123,9 @@ def main() -> None:
         start = time.process_time()
         written = [store.run(remember=one.name, **turn) for one in conversations for turn in one.turns]
         each_ms = (time.process_time() - start) * 1000 / len(written)
-        print(f"{len(written)} turns, {each_ms:.2f} ms of processor time for each remember")
+        print(f"{len(written)} turns, {each_ms:.2f} ms of CPU time for each remember")
         print(f"{sum(len(one.questions) for one in conversations)} questions; SQLite {sqlite3.sqlite_version}\n")
-        print("| Search |", *(f"Recall@{limit} |" for limit in LIMITS), "Processor time per question |")
+        print("| Search |", *(f"Recall@{limit} |" for limit in LIMITS), "CPU time per question |")
         print("|---" * (len(LIMITS) + 2) + "|")
         report("FTS5, default tokenizer", conversations, lambda one: fts5(one, "unicode61", set()))
         report("FTS5, Porter stemmer", conversations, lambda one: fts5(one, "porter", set()))
