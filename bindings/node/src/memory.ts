@@ -5,7 +5,7 @@ import type { Connection } from "./connection";
 import type { Embedding, WriteOptions } from "./types";
 
 export type Tier = "working" | "long-term" | "archive";
-export type Signals = Partial<Record<"words" | "vector" | "importance" | "recency" | "trust", number>>;
+export type Signals = Partial<Record<"words" | "vector" | "importance" | "recency" | "trust" | "thread" | "author" | "time", number>>;
 
 export interface Scope {
   user?: string;
