@@ -13,7 +13,7 @@
 namespace lockstep::docs::memory {
 
 // Any fiber or thread may use the cache, always with the same store. Beyond `bytes_max` it drops
-// the least recently used indexes. The largest index does not count, so one big scope is never
+// the least recently used indexes. The largest index does not count, so one big scope is not
 // rebuilt for each call.
 std::shared_ptr<IndexCache> NewIndexCache(size_t bytes_max = size_t{256} << 20);
 

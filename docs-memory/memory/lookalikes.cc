@@ -76,9 +76,11 @@ void AppendContaining(const IndexSnapshot& snapshot, const TermSet& text, const 
   if (probe.postings.empty()) return;
   ClosestMemories closest(snapshot);
   const auto rarest = probe.postings[0].last(std::min(probe.postings[0].size(), kProbePostingsMax));
-  for (auto at = rarest.rbegin(); at != rarest.rend(); ++at) {
-    const TermSketch& sketch = snapshot.index.sketch(at->slot);
-    if (sketch.Contains(probe.sketch)) closest.Offer(at->slot, text.sketch.Overlap(sketch));
+  // From the end, where the newest are, so that few offers displace another.
+  for (size_t i = rarest.size(); i-- > 0;) {
+    const Slot slot = rarest[i].slot;
+    const TermSketch& sketch = snapshot.index.sketch(slot);
+    if (sketch.Contains(probe.sketch)) closest.Offer(slot, text.sketch.Overlap(sketch));
   }
   closest.AppendTo(ids);
 }
