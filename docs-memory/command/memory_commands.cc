@@ -83,8 +83,8 @@ ValueRef Required(const CommandCall& call, std::string_view name) {
 
 memory::Draft DraftOf(const Fields& fields) {
   DocumentBuilder content;
-  for (const char* name :
-       {"text", "importance", "trust", "at", "key", "source", "tier", "metadata", "vector"}) {
+  for (const char* name : {"text", "importance", "trust", "at", "key", "source", "tier", "metadata",
+                           "thread", "author", "vector", "vectorModel"}) {
     if (const auto value = fields.Get(name)) content.Add(name, *value);
   }
   if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));
@@ -139,7 +139,8 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
                                 .vector = fields.Get("vector"),
                                 .filter = FilterOf(fields),
                                 .budget = BudgetOf(fields),
-                                .now_ms = fields.DateMs("now")};
+                                .now_ms = fields.DateMs("now"),
+                                .vector_model = fields.String("vectorModel")};
   for (const std::string& name : fields.Strings("tiers")) {
     const auto tier = memory::TierNamed(name);
     if (!tier)

@@ -28,6 +28,9 @@ std::vector<NeededIndex> NeededIndexes(const std::string& collection) {
        {{"key", 1}, {"user", 1}, {"agent", 1}, {"at", -1}},
        {.name = "memory_key", .only = {{"key", exists}}}},
       {collection, {{"vectorLength", 1}}, {.name = "memory_vector_length", .sparse = true}},
+      {collection,
+       {{"vectorModel", 1}, {"vectorLength", 1}},
+       {.name = "memory_vector_model", .only = {{"vectorModel", exists}}}},
       {MetaCollection(collection), {{"of", 1}}, {.name = "memory_of"}},
   };
 }

@@ -41,7 +41,8 @@ absl::Status CheckContentField(std::string_view name, ValueRef value) {
       return Error(ErrorCode::kCommand, name, "", "is blank; say what to remember");
     return CheckSize(name, value.string(), kTextBytesMax);
   }
-  if (name == "key") return CheckName(name, value.string());
+  if (name == "key" || name == "thread" || name == "author" || name == "vectorModel")
+    return CheckName(name, value.string());
   if (name == "source") return CheckSize(name, value.string(), kSourceBytesMax);
   if (name == "metadata") return CheckSize(name, value.bytes, kTextBytesMax);
   if (name == "tags") return CheckTags(value);
@@ -109,6 +110,8 @@ absl::Status CheckName(std::string_view field, std::string_view name) {
 }
 
 absl::Status CheckContent(const Document& content) {
+  if (content.Find("vectorModel") && !content.Find("vector"))
+    return Error(ErrorCode::kCommand, "vectorModel", "", "needs a vector; give both or neither");
   ElementReader reader(content.view());
   for (Element field; reader.Next(&field);)
     RETURN_IF_ERROR(CheckContentField(field.name, field.value));

@@ -169,6 +169,27 @@ absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector
                    stored_length, "; use the same embedding model, or another collection"));
 }
 
+absl::StatusOr<NearSearch> MemoryView::CheckVectorOf(Fiber& fiber, std::string_view model,
+                                                     ValueRef vector) const {
+  if (model.empty()) return CheckVector(fiber, vector);
+  ASSIGN_OR_RETURN(NearSearch near,
+                   NearSearch::Parse(Document{{"vector", vector}}.view(), Metric::kCosine));
+  const MemoryView everybody{state, collection, {}, now_ms};
+  const auto length = static_cast<int64_t>(near.length());
+  ASSIGN_OR_RETURN(
+      const auto same,
+      everybody.Find(fiber, {{"vectorModel", model}, {"vectorLength", length}}, "", {.limit = 1}));
+  if (!same.empty()) return near;
+  ASSIGN_OR_RETURN(const auto any,
+                   everybody.Find(fiber, {{"vectorModel", model}}, "", {.limit = 1}));
+  const size_t stored_length = any.empty() ? 0 : near.LengthIn(any[0].stored.document.view());
+  if (stored_length == 0 || stored_length == near.length()) return near;
+  return Error(ErrorCode::kQuery, "vector", "",
+               absl::StrCat("has ", length, " numbers, but the stored vectors of the model '",
+                            std::string(model), "' have ", stored_length,
+                            "; if the model has changed, give it a new name"));
+}
+
 Fraction CosineOf(const NearSearch& near, const Memory& memory) {
   constexpr int64_t kNearnessOne = 65'536;
   const int64_t score = near.Of(memory.stored.document.view()).value_or(Nearness()).score;

@@ -41,6 +41,9 @@ struct MemoryView final {
 
   // E_QUERY: it is not a vector, or the collection has only vectors of another length.
   absl::StatusOr<NearSearch> CheckVector(Fiber& fiber, ValueRef vector) const;
+  // The same among the vectors of one model, unless `model` is empty.
+  absl::StatusOr<NearSearch> CheckVectorOf(Fiber& fiber, std::string_view model,
+                                           ValueRef vector) const;
 };
 
 // From 0 to 1; 0 also if the memory has no vector of that length.

@@ -47,9 +47,12 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
       draft.content.Find("text") && StringField(draft.content, "text") != memory.text();
   Document& document = memory.stored.document;
   if (has_new_text) document = Overlay(document, {{"vector", Value()}, {"vectorLength", Value()}});
+  if ((has_new_text || draft.content.Find("vector")) && !draft.content.Find("vectorModel"))
+    document = Overlay(document, {{"vectorModel", Value()}});
   document = Overlay(document, draft.content);
   if (const auto vector = draft.content.Find("vector")) {
-    ASSIGN_OR_RETURN(const NearSearch near, view.CheckVector(fiber, *vector));
+    ASSIGN_OR_RETURN(const NearSearch near,
+                     view.CheckVectorOf(fiber, memory.String("vectorModel"), *vector));
     document = Overlay(document, {{"vectorLength", static_cast<int32_t>(near.length())}});
   }
   if (has_new_text && !draft.content.Find("at")) {

@@ -91,7 +91,7 @@ class Ranker final {
       return Error(ErrorCode::kCommand, "weights", "",
                    "at least one signal in use needs a weight above 0");
     if (request_.vector) {
-      ASSIGN_OR_RETURN(near_, view_.CheckVector(fiber, *request_.vector));
+      ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }
     std::vector<Ranked> ranked;
     for (const int64_t width : kWidths) {
@@ -123,7 +123,10 @@ class Ranker final {
   absl::Status Search(Fiber& fiber, const std::string& search, const FindOptions& options,
                       Candidates& candidates) const {
     int64_t count = 0;
-    return view_.ForEach(fiber, request_.filter, search, options, [&](Memory memory) {
+    Document filter = request_.filter;
+    if (!options.near.empty() && !request_.vector_model.empty())
+      filter = {{"vectorModel", request_.vector_model}, {"$and", Value::Array({filter})}};
+    return view_.ForEach(fiber, filter, search, options, [&](Memory memory) {
       if (++count == options.limit) candidates.has_more = true;
       candidates.bytes += memory.stored.document.bytes().size();
       const int64_t bm25 = search.empty() ? 0 : std::max<int64_t>(memory.stored.score, 1);
@@ -158,7 +161,10 @@ class Ranker final {
       // Rounded up, so that every match counts.
       const int64_t best = candidates.bm25_best;
       const Fraction words = (candidates.bm25[KeyOf(memory.id())] * kOne + best - 1) / best;
-      const Fraction cosine = near_ ? CosineOf(*near_, memory) : 0;
+      const Fraction cosine = near_ && (request_.vector_model.empty() ||
+                                        memory.String("vectorModel") == request_.vector_model)
+                                  ? CosineOf(*near_, memory)
+                                  : 0;
       const Score score = ScoreOf(memory, words, cosine, weights_, now_ms_);
       ranked.push_back({std::move(memory), score});
     }

@@ -23,6 +23,7 @@ struct RecallRequest final {
   Fraction score_min = 0;
   Budget budget = {};
   std::optional<int64_t> now_ms = {};  // for ages; expiry goes by the time of the view
+  std::string vector_model = {};       // compare only the vectors of this model; empty: all
 };
 
 struct Recalled final {

@@ -22,7 +22,7 @@ bool HaveSameKey(const Memory& a, const Memory& b) {
 
 bool HaveNearVectors(const Memory& a, const Memory& b) {
   const auto vector = a.stored.document.Find("vector");
-  if (!vector) return false;
+  if (!vector || a.String("vectorModel") != b.String("vectorModel")) return false;
   const auto near = NearSearch::Parse(Document{{"vector", *vector}}.view(), Metric::kCosine);
   return near.ok() && CosineOf(*near, b) >= kSimilarCosine;
 }

@@ -68,7 +68,8 @@ Document DescribeContent(const Memory& memory) {
   fields.AddAll({{"at", Value::Date(memory.at_ms())},
                  {"importance", FractionValue(memory.importance())},
                  {"trust", FractionValue(memory.trust())}});
-  for (const char* name : {"user", "agent", "key", "tags", "source", "metadata"})
+  for (const char* name :
+       {"user", "agent", "key", "tags", "source", "thread", "author", "vectorModel", "metadata"})
     fields.Copy(memory.stored.document, name);
   if (memory.stored.meta.expires_ms != 0)
     fields.Add("expiresAt", Value::Date(memory.stored.meta.expires_ms));
