@@ -15,6 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "framework/store/fork_safety.h"
+
 namespace lockstep::store {
 namespace {
 
@@ -51,12 +53,16 @@ std::shared_ptr<const DirectoryPin> PinDirectory(const std::string& path) {
   struct Pins final {
     std::mutex mutex;
     std::map<std::optional<Inode>, std::weak_ptr<const DirectoryPin>> by_inode;
+    size_t fork_depth = 0;
   };
+  const ForkGuard no_fork;
   static auto* const pins = new Pins;  // stores may close in exit handlers
   const int fd = open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return nullptr;
   auto pin = std::make_shared<const DirectoryPin>(fd);
   const std::lock_guard lock(pins->mutex);
+  // A forked child may have closed the descriptors that it inherited.
+  if (std::exchange(pins->fork_depth, ForkDepth()) != ForkDepth()) pins->by_inode.clear();
   std::erase_if(pins->by_inode, [](const auto& one) { return one.second.expired(); });
   if (auto shared = pins->by_inode[pin->inode].lock()) return shared;
   pins->by_inode[pin->inode] = pin;
@@ -175,7 +181,10 @@ class PinnedFiles final : public rocksdb::FileSystemWrapper {
   }
   IOStatus LockFile(const std::string& name, const IOOptions& options, rocksdb::FileLock** result,
                     IODebugContext* debug) override {
-    return target()->LockFile(Resolve(name), options, result, debug);
+    // A forked child inherits RocksDB's list of locked paths but no lock, so it spells them anew.
+    std::string path = Resolve(name);
+    if (path.starts_with('/')) path.insert(0, ForkDepth(), '/');
+    return target()->LockFile(path, options, result, debug);
   }
 
  private:
@@ -192,7 +201,7 @@ class PinnedFiles final : public rocksdb::FileSystemWrapper {
 }  // namespace
 
 std::unique_ptr<rocksdb::Env> PinnedEnv(const std::string& directory) {
-  return rocksdb::NewCompositeEnv(std::make_shared<PinnedFiles>(directory));
+  return WithThreadsAfterFork(rocksdb::NewCompositeEnv(std::make_shared<PinnedFiles>(directory)));
 }
 
 std::string WithDirectoryNames(std::string message) {

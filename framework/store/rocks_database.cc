@@ -8,6 +8,7 @@
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
+#include "framework/store/fork_safety.h"
 #include "framework/store/pinned_files.h"
 #include "framework/store/plain_files.h"
 #include "framework/store/rocks_env.h"
@@ -103,17 +105,22 @@ Database::Database() = default;
 
 Database::~Database() {
   if (db == nullptr) return;
+  std::optional<ForkGuard> no_fork;
+  if (pinned != nullptr) no_fork.emplace();
   // Running jobs are told to stop; nothing is flushed.
   rocksdb::CancelAllBackgroundWork(db.get(), /*wait=*/false);
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
     if (handle != nullptr) CHECK(db->DestroyColumnFamilyHandle(handle).ok());
   }
+  db.reset();
 }
 
 // Creating all columns at once costs one attempt at an OPTIONS file; creating them as
 // missing ones in Open costs one each. A crash in between leaves missing ones, which Open then
 // creates. A simulated env refuses OPTIONS files itself, so the light profile needs no wrapper.
 absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) {
+  std::optional<ForkGuard> no_fork;
+  if (options.env == RealEnv()) no_fork.emplace();
   rocksdb::Options rocks = ToRocksOptions(options);
   database.plain = WithPlainErrors(Pinned(options, database));
   rocks.env = database.plain.get();
