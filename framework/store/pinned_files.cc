@@ -184,7 +184,13 @@ class PinnedFiles final : public rocksdb::FileSystemWrapper {
     // A forked child inherits RocksDB's list of locked paths but no lock, so it spells them anew.
     std::string path = Resolve(name);
     if (path.starts_with('/')) path.insert(0, ForkDepth(), '/');
+    const ForkGuard no_fork;
     return target()->LockFile(path, options, result, debug);
+  }
+  IOStatus UnlockFile(rocksdb::FileLock* lock, const IOOptions& options,
+                      IODebugContext* debug) override {
+    const ForkGuard no_fork;
+    return target()->UnlockFile(lock, options, debug);
   }
 
  private:

@@ -106,7 +106,7 @@ Database::Database() = default;
 Database::~Database() {
   if (db == nullptr) return;
   std::optional<ForkGuard> no_fork;
-  if (pinned != nullptr) no_fork.emplace();
+  if (expects_forks) no_fork.emplace();
   // Running jobs are told to stop; nothing is flushed.
   rocksdb::CancelAllBackgroundWork(db.get(), /*wait=*/false);
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
@@ -119,8 +119,9 @@ Database::~Database() {
 // missing ones in Open costs one each. A crash in between leaves missing ones, which Open then
 // creates. A simulated env refuses OPTIONS files itself, so the light profile needs no wrapper.
 absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) {
+  database.expects_forks = options.embedded && options.profile == RocksProfile::kProduction;
   std::optional<ForkGuard> no_fork;
-  if (options.env == RealEnv()) no_fork.emplace();
+  if (database.expects_forks) no_fork.emplace();
   rocksdb::Options rocks = ToRocksOptions(options);
   database.plain = WithPlainErrors(Pinned(options, database));
   rocks.env = database.plain.get();

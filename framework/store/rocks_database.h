@@ -38,6 +38,7 @@ struct Database final {
   RocksReader::Handles handles{};
   // By column. Empty in the light profile and in embedded stores.
   std::array<FlushMarker, machine::kColumnCount> flush_markers;
+  bool expects_forks = false;  // it has real threads, in another program's process
 };
 
 // Opens it, or creates it. Blocks.
