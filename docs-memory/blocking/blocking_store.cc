@@ -34,6 +34,8 @@ struct Reader final {
 
 // A guest waits for a change in slices, so that EndWaits takes effect.
 constexpr std::chrono::milliseconds kGuestWaitSlice(200);
+// How long a stopped host can delay a guest that closes or exits.
+constexpr Duration kClosingBusyTimeout = Seconds(1);
 
 // What the work of the innermost Retrying on this thread has done.
 struct Attempt final {
@@ -112,6 +114,7 @@ class BlockingStore::Core final : public StateObserver {
     return state_->state.sequence > sequence;
   }
   void EndWaits() {
+    runtime_->shard(ShardId(0)).loop().Post([this] { shared_->GiveUpAfter(kClosingBusyTimeout); });
     const std::lock_guard<std::mutex> lock(mutex_);
     waits_ended_ = true;
     changed_.notify_all();

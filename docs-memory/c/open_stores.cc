@@ -3,7 +3,6 @@
 #include <pthread.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <utility>
@@ -17,10 +16,6 @@
 
 namespace lockstep::docs {
 namespace {
-
-// This process has none of the threads of the one that had used stores. (Asking for the process's
-// number in each call would take longer than reading a document.)
-std::atomic<bool> is_forked = false;
 
 // How long a process that ends waits for the calls of its other threads.
 constexpr std::chrono::seconds kExitPatience(5);
@@ -39,7 +34,10 @@ std::once_flag after_first_rows;
 }  // namespace
 
 OpenStores::OpenStores() {
-  CHECK_EQ(pthread_atfork(nullptr, nullptr, [] { is_forked = true; }), 0);
+  const int failed =
+      pthread_atfork([] { Instance().mutex_.lock(); }, [] { Instance().mutex_.unlock(); },
+                     [] { Instance().ForgetParentsStores(); });
+  CHECK_EQ(failed, 0);
 }
 
 OpenStores& OpenStores::Instance() {
@@ -47,17 +45,17 @@ OpenStores& OpenStores::Instance() {
   return *instance;
 }
 
-absl::Status OpenStores::CheckProcess() {
-  if (!is_forked) return absl::OkStatus();
-  return Error(
-      ErrorCode::kClosed, "", "",
-      "the process was forked from one that had used stores, and has none of their threads: "
-      "start it as a new program, or fork before the first store is opened");
+// Runs in the child of a fork, with the lock. The old objects are leaked, because their destructors
+// would wait for threads of the parent and write to its files.
+void OpenStores::ForgetParentsStores() {
+  std::construct_at(&entries_);
+  std::construct_at(&ended_);
+  first_after_fork_ = next_;
+  mutex_.unlock();
 }
 
 absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
                                           const OpenRequest& request) {
-  RETURN_IF_ERROR(CheckProcess());
   auto entry = std::make_unique<Entry>();
   {
     const HostSignals signals;
@@ -78,12 +76,15 @@ absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
 absl::StatusOr<OpenStores::Entry*> OpenStores::Find(uint64_t number) const {
   const auto it = entries_.find(number);
   if (it != entries_.end() && !it->second->is_closing) return it->second.get();
+  if (number != 0 && number < first_after_fork_) {
+    return Error(ErrorCode::kClosed, "", absl::StrCat(number),
+                 "was opened before this process was forked: open the store again");
+  }
   return Error(ErrorCode::kClosed, "", absl::StrCat(number),
                number == 0 ? "is no store: none was opened" : "is no open store: it was closed");
 }
 
 absl::StatusOr<OpenStores::Call> OpenStores::Use(uint64_t number) {
-  RETURN_IF_ERROR(CheckProcess());
   const std::lock_guard<std::mutex> lock(mutex_);
   ASSIGN_OR_RETURN(Entry* const entry, Find(number));
   ++entry->calls;
@@ -96,7 +97,6 @@ void OpenStores::End(Entry& entry) {
 }
 
 absl::Status OpenStores::Close(uint64_t number) {
-  RETURN_IF_ERROR(CheckProcess());
   std::unique_ptr<Entry> closed;
   {
     std::unique_lock<std::mutex> lock(mutex_);
@@ -114,11 +114,6 @@ absl::Status OpenStores::Close(uint64_t number) {
 // What was acknowledged is on the disk anyway; this ends the stores' threads before what they use
 // is gone, and makes the next opening fast.
 void OpenStores::EndWithProcess(int status) {
-  if (!CheckProcess().ok()) {
-    // RocksDB would wait for ever for threads that only the parent has.
-    std::fflush(nullptr);
-    _exit(status);
-  }
   std::vector<std::unique_ptr<Entry>> idle;
   std::unique_lock<std::mutex> lock(mutex_);
   for (auto& [number, entry] : entries_) {
@@ -131,6 +126,11 @@ void OpenStores::EndWithProcess(int status) {
   std::erase_if(entries_, [](const auto& one) { return one.second == nullptr; });
   lock.unlock();
   idle.clear();
+  if (first_after_fork_ != 0) {
+    // RocksDB would wait for ever for threads that only the parent has.
+    std::fflush(nullptr);
+    _exit(status);
+  }
 }
 
 }  // namespace lockstep::docs

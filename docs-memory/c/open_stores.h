@@ -20,9 +20,7 @@ namespace lockstep::docs {
 // Invariants:
 //   1. A number stands for one store, for ever.
 //   2. A store is destroyed when no call uses it any more.
-//   3. A process that was forked from one with an instance uses none: threads of stores, and of
-//   what
-//      they use, are not there.
+//   3. A forked child neither uses nor destroys its parent's stores, whose threads it lacks.
 // Any thread may use it. There is one, which is never destroyed.
 class OpenStores final {
  private:
@@ -56,7 +54,7 @@ class OpenStores final {
     Entry* entry_;  // null: moved away
   };
 
-  // E_CLOSED: the process was forked; what BlockingStore::Open says. Blocks.
+  // Fails as BlockingStore::Open does. Blocks.
   absl::StatusOr<uint64_t> Open(const std::string& directory, const OpenRequest& request);
   // E_CLOSED: it is not open, or not in this process. A store that is being closed is not open.
   absl::StatusOr<Call> Use(uint64_t number);
@@ -68,7 +66,7 @@ class OpenStores final {
  private:
   OpenStores();
   ~OpenStores() = default;
-  static absl::Status CheckProcess();
+  void ForgetParentsStores();
   absl::StatusOr<Entry*> Find(uint64_t number) const;
   void End(Entry& entry);
 
@@ -76,6 +74,7 @@ class OpenStores final {
   std::condition_variable ended_;
   std::map<uint64_t, std::unique_ptr<Entry>> entries_;
   uint64_t next_ = 1;
+  uint64_t first_after_fork_ = 0;  // lower numbers belong to the parent; 0: not forked
 };
 
 }  // namespace lockstep::docs

@@ -109,6 +109,17 @@ void HostLink::ReceiveReplies(Fiber& fiber) {
     call->second->reply = std::move(frame->payload);
     call->second->done.Set();
   }
+  MarkLost();
+}
+
+bool HostLink::Probe(Fiber& fiber, Duration wait) {
+  const uint64_t received = channel_->bytes_received();
+  if (!is_lost_) channel_->Send(++last_number_, EncodeRequest(Ping()));
+  fiber.SleepFor(wait);
+  return channel_->bytes_received() != received;
+}
+
+void HostLink::MarkLost() {
   is_lost_ = true;
   for (const auto& [number, call] : pending_) call->done.Set();
 }

@@ -33,6 +33,10 @@ class HostLink final : public std::enable_shared_from_this<HostLink> {
   // The newest durable state, whose rows are read through this link. Errors as Call.
   absl::StatusOr<ReadStateRef> Newest(Fiber& fiber);
   void Release(uint64_t view);
+  // Pings the host. False: nothing has arrived after `wait`. Suspends.
+  bool Probe(Fiber& fiber, Duration wait);
+  // Ends all calls as if the connection had ended.
+  void MarkLost();
   bool is_lost() const { return is_lost_; }
 
  private:

@@ -20,6 +20,7 @@ namespace {
 constexpr Duration kJoinPauseMin = Milliseconds(1);
 constexpr Duration kJoinPauseMax = Milliseconds(16);
 constexpr Duration kLiveSyncPause = Seconds(1);
+constexpr int kProbesBeforeGivingUp = 10;
 
 // A host that is starting or ending does not answer: E_STORE_IN_USE makes the guest try again.
 absl::Status AsBusy(const absl::Status& status) {
@@ -49,6 +50,7 @@ SharedStore::SharedStore(runtime::Environment& environment, Directory& directory
       joining_(environment.scheduler) {}
 
 SharedStore::~SharedStore() {
+  giving_up_.reset();
   live_sync_.reset();
   joining_.Cancel();
   if (store_ == nullptr) return;
@@ -65,6 +67,7 @@ bool SharedStore::is_joined() const {
 // One fiber joins for all callers, so that a caller may be unwound while the store recovers.
 absl::Status SharedStore::Join(Fiber& fiber) {
   while (!is_joined()) {
+    if (has_given_up_) return join_status_;
     if (joining_.size() == 0) {
       joining_.Spawn("share.join", [this](Fiber& joining) {
         join_status_ = KeepJoining(joining);
@@ -92,10 +95,11 @@ absl::Status SharedStore::KeepJoining(Fiber& fiber) {
 
 absl::Status SharedStore::TryJoin(Fiber& fiber, MonoTime deadline) {
   if (is_closed_) return Error(ErrorCode::kClosed, "", "", "the store was closed");
-  ASSIGN_OR_RETURN(const bool has_lock, directory_.TryLock());
-  if (!has_lock) return BecomeGuest(fiber, deadline);
+  ASSIGN_OR_RETURN(has_lock_, directory_.TryLock());
+  if (!has_lock_) return BecomeGuest(fiber, deadline);
   const absl::Cleanup unlock = [this] {
-    if (store_ == nullptr) directory_.Unlock();
+    has_lock_ = store_ != nullptr;
+    if (!has_lock_) directory_.Unlock();
   };
   return BecomeHost(fiber);
 }
@@ -227,6 +231,27 @@ bool SharedStore::StopSync() {
   const bool had_one = live_sync_.has_value();
   live_sync_.reset();
   return had_one;
+}
+
+bool SharedStore::HearsFromHost(Fiber& fiber, Duration wait) {
+  const std::shared_ptr<HostLink> link = link_;
+  if (link == nullptr) fiber.SleepFor(wait);
+  return (link != nullptr && link->Probe(fiber, wait)) || link != link_ || has_lock_;
+}
+
+void SharedStore::GiveUpAfter(Duration timeout) {
+  if (store_ != nullptr || giving_up_) return;
+  giving_up_.emplace(environment_.scheduler);
+  giving_up_->Spawn("share.give_up", [this, timeout](Fiber& fiber) {
+    for (int silent = 0; silent < kProbesBeforeGivingUp;)
+      silent = HearsFromHost(fiber, timeout / kProbesBeforeGivingUp) ? 0 : silent + 1;
+    has_given_up_ = true;
+    joining_.Cancel();
+    join_status_ = Error(ErrorCode::kStoreInUse, "", "",
+                         "the store was closed while the process that serves it did not answer");
+    join_ended_.WakeAll();
+    if (link_ != nullptr) link_->MarkLost();
+  });
 }
 
 absl::Status SharedStore::Close(Fiber& fiber) {

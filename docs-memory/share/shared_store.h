@@ -100,11 +100,15 @@ class SharedStore final {
   // False: this handle had none.
   bool StopSync();
 
+  // For a handle that is about to close. Once no host has answered for `timeout`, the calls in
+  // progress and all later ones fail as after `busy_timeout`.
+  void GiveUpAfter(Duration timeout);
   // Refuses writes from now on. A host stops serving, and closes the store.
   absl::Status Close(Fiber& fiber);
 
  private:
   bool is_joined() const;
+  bool HearsFromHost(Fiber& fiber, Duration wait);
   absl::Status KeepJoining(Fiber& fiber);
   absl::Status TryJoin(Fiber& fiber, MonoTime deadline);
   absl::Status BecomeHost(Fiber& fiber);
@@ -118,6 +122,8 @@ class SharedStore final {
   Directory& directory_;
   const ShareOptions options_;
   bool is_closed_ = false;
+  bool has_lock_ = false;
+  bool has_given_up_ = false;
 
   // As a guest.
   std::shared_ptr<HostLink> link_;
@@ -135,6 +141,7 @@ class SharedStore final {
   fiber::WaitQueue join_ended_;
   fiber::Scope joining_;
   std::optional<fiber::Scope> live_sync_;
+  std::optional<fiber::Scope> giving_up_;
 };
 
 }  // namespace lockstep::docs::share

@@ -12,8 +12,9 @@
  *
  * Any thread may call anything at any time. A call blocks until it is done: a write until it
  * survives a power loss, unless it says otherwise. A process that ends without lockstep_docs_close,
- * or is killed, loses nothing that was acknowledged. After a fork, the child cannot use stores, and
- * its exit() leaves out what atexit() was told before the first store was opened.
+ * or is killed, loses nothing that was acknowledged. A forked child opens stores anew: the handles
+ * of its parent give E_CLOSED there. Its exit() leaves out what atexit() was told before the first
+ * store was opened.
  *
  * Many processes, and many handles in one process, may have a store open. The first serves the
  * others, and when it ends or is killed another takes over; a write in flight is applied exactly
@@ -72,7 +73,7 @@ int lockstep_docs_wait(lockstep_docs_store store, uint64_t after, uint32_t milli
                        uint64_t* sequence);
 
 /* Closes the store, and makes its next opening fast. Waits for the calls of other threads, and ends
- * those that wait for changes. */
+ * those that wait for changes, or for a serving process that is silent for a second. */
 int lockstep_docs_close(lockstep_docs_store store, void** reply, size_t* reply_size);
 
 /* Of a reply, or NULL. */

@@ -111,7 +111,8 @@ def fork_meanwhile(library, directory):
     if child == 0:
         print("said by the child")
         check(library.run(store, {"count": "c"})["code"] == "E_CLOSED", "a forked process used its parent's store")
-        check(library.open(directory + "-2")[1]["code"] == "E_CLOSED", "a forked process opened a store")
+        check(count_in(library, directory) == 1, "a forked process cannot open its parent's store")
+        insert(library, library.open(directory + "-2")[0], 1)
         return
     check(os.waitpid(child, 0)[1] == 0, "the forked process did not end well")
     insert(library, store, 2)
