@@ -43,6 +43,7 @@ if [ ${#scripts[@]} -gt 0 ]; then
 fi
 if [[ ${scripts[*]} == *bindings/node/* ]]; then
   modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
-  "$modules/.bin/tsc" -p bindings/node --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
+  ci/npm_install.sh tests/bindings/frameworks/package.json "$build/npm-frameworks" >/dev/null || exit 1
+  "$modules/.bin/tsc" -p bindings/node/tsconfig.lint.json --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
 fi
 exit $failed

@@ -69,7 +69,7 @@ endforeach()
 # All that is installed, without the tests: the libraries are parts of these.
 add_custom_target(lockstep_packaged)
 add_dependencies(lockstep_packaged lockstep lockstep-sim lockstep_docs_c lockstep_docs_shared)
-foreach(binding lockstep_docs_python lockstep_docs_node)
+foreach(binding lockstep_docs_python lockstep_docs_node lockstep_docs_mcp_program)
   if(TARGET ${binding})
     add_dependencies(lockstep_packaged ${binding})
   endif()
