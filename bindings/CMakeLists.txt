@@ -17,7 +17,7 @@ file(GLOB python_headers /usr/include/python3.1*)
 find_path(LOCKSTEP_PYTHON_HEADERS Python.h HINTS ${python_headers} DOC "Headers of Python 3.10 or later")
 if(LOCKSTEP_PYTHON_HEADERS)
   lockstep_binding(lockstep_docs_python _native.abi3.so ${LOCKSTEP_PYTHON_HEADERS}
-    python/native/decoder.cc python/native/encoder.cc python/native/module.cc)
+    python/native/decoder.cc python/native/encoder.cc python/native/interruptible.cc python/native/module.cc)
 endif()
 
 find_program(LOCKSTEP_NODE node)
@@ -26,3 +26,17 @@ find_path(LOCKSTEP_NODE_HEADERS node_api.h HINTS ${node}/../../include PATH_SUFF
 if(LOCKSTEP_NODE_HEADERS)
   lockstep_binding(lockstep_docs_node lockstep_docs.node ${LOCKSTEP_NODE_HEADERS} node/native/addon.cc node/native/call_pool.cc)
 endif()
+
+# The MCP server of both packages. Linking lockstep_cli would make an install from source compile the whole key-value store.
+# So the few files are compiled again, and the linker drops their functions that refer to other commands.
+set(mcp_sources command.cc command_loop.cc docs_command.cc docs_expiry.cc docs_mcp.cc docs_memory.cc printed_text.cc
+  text_source.cc tls_files.cc docs_mcp_main.cc)
+list(TRANSFORM mcp_sources PREPEND ${PROJECT_SOURCE_DIR}/cli/)
+add_executable(lockstep_docs_mcp_program ${mcp_sources})
+target_compile_options(lockstep_docs_mcp_program PRIVATE -ffunction-sections -fdata-sections)
+target_link_libraries(lockstep_docs_mcp_program PRIVATE lockstep_flags lockstep_arguments lockstep_docs_mcp lockstep_docs_command
+  lockstep_mutants_off absl::time -fuse-ld=bfd)
+target_link_options(lockstep_docs_mcp_program PRIVATE -Wl,--gc-sections -Wl,--as-needed)
+get_target_property(link_launcher lockstep_docs_shared RULE_LAUNCH_LINK)
+set_target_properties(lockstep_docs_mcp_program PROPERTIES OUTPUT_NAME lockstep-docs-mcp RULE_LAUNCH_LINK "${link_launcher}"
+  RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bindings UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)

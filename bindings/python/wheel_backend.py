@@ -10,6 +10,7 @@ import tempfile
 import zipfile
 from pathlib import Path
 
+from mcp_bundle import PROGRAM, bundle_mcp
 from native_bundle import ROOT, build_directory, bundle, native_module, project_version, run
 
 HERE = Path(__file__).resolve().parent
@@ -19,6 +20,7 @@ NAME = f"lockstep_docs-{project_version()}"
 def metadata() -> str:
     return (f"Metadata-Version: 2.1\nName: lockstep-docs\nVersion: {project_version()}\n"
             "Summary: An embedded, durable document store with memory for agents and sync\n"
+            'Provides-Extra: langgraph\nRequires-Dist: langgraph>=1.0; extra == "langgraph"\n'
             "License: Apache-2.0\nClassifier: Typing :: Typed\nRequires-Python: >=3.10\nDescription-Content-Type: text/markdown\n\n"
             + (HERE / "README.md").read_text(encoding="utf-8"))
 
@@ -32,7 +34,7 @@ def write_wheel(path: Path, files: dict[str, bytes]) -> None:
     with zipfile.ZipFile(path, "w") as wheel:
         for name, content in {**files, record_name: f"{record}{record_name},,\n".encode()}.items():
             entry = zipfile.ZipInfo(name)
-            entry.external_attr = 0o100644 << 16
+            entry.external_attr = (0o100755 if name.endswith(PROGRAM) else 0o100644) << 16
             wheel.writestr(entry, content, zipfile.ZIP_DEFLATED)
 
 
@@ -41,10 +43,12 @@ def make_wheel(build: Path, out: Path) -> Path:
         package = Path(stage, "lockstep_docs")
         shutil.copytree(HERE / "lockstep_docs", package, ignore=shutil.ignore_patterns("__pycache__"))
         bundle(native_module(build, "lockstep_docs_python", "_native.abi3.so"), package, spare=("libstdc++.so.6",))
+        bundle_mcp(build, package)
         files = {str(path.relative_to(stage)): path.read_bytes() for path in sorted(package.rglob("*")) if path.is_file()}
     tag = f"cp310-abi3-manylinux_{platform.libc_ver()[1].replace('.', '_')}_{platform.machine()}"
     files[f"{NAME}.dist-info/METADATA"] = metadata().encode()
     files[f"{NAME}.dist-info/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: lockstep\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
+    files[f"{NAME}.dist-info/entry_points.txt"] = f"[console_scripts]\n{PROGRAM} = lockstep_docs.mcp:main\n".encode()
     out.mkdir(parents=True, exist_ok=True)
     wheel = out / f"{NAME}-{tag}.whl"
     write_wheel(wheel, files)

@@ -1,6 +1,7 @@
 if(NOT LOCKSTEP_SANITIZE)
-  foreach(language python node)
+  foreach(language python node python_langgraph)
     add_test(NAME bindings_${language} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/installed.py ${PROJECT_BINARY_DIR} ${language})
-    set_tests_properties(bindings_${language} PROPERTIES LABELS e2e TIMEOUT 900 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/e2e)
+    set_tests_properties(bindings_${language} PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77
+      ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/e2e)
   endforeach()
 endif()

@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 """Installs a package from a git URL into an empty project. Then runs its tests, its manual, its example and a type check there.
 
-  installed.py BUILD [python|node]
+  installed.py BUILD [python|node|python_langgraph]
 
 The install reuses the library of BUILD. The modules of tests/e2e must be on PYTHONPATH.
 """
 
+import contextlib
+import json
 import os
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from docs_sync import Hub
@@ -17,6 +20,10 @@ from support import check, main
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+FRAMEWORKS_MANUAL = ROOT / "docs/agent-frameworks.md"
+# The frameworks send traces to their makers if the developer's environment says so.
+os.environ.update({f"{maker}_TRACING{version}": "false" for maker in ("LANGSMITH", "LANGCHAIN") for version in ("", "_V2")},
+                  OPENAI_AGENTS_DISABLE_TRACING="1")
 
 
 def output(directory, *command, **environment):
@@ -46,25 +53,72 @@ def run_manual(interpreter, manual, language, program):
     check(expected and printed == expected, f"{manual} promises {expected}, but printed {printed}")
 
 
-def run_example(tools, directory, interpreter, name):
-    shutil.copy(ROOT / "examples/synced-memory" / name, directory)
+@contextlib.contextmanager
+def hub_settings(tools, directory):
     with Hub(tools, 1, directory) as hub:
         hub.start()
-        settings = {"LOCKSTEP_HUB": hub.urls(), "LOCKSTEP_TOKEN": Path(hub.token("token")).read_text().splitlines()[0]}
+        yield {"LOCKSTEP_HUB": hub.urls(), "LOCKSTEP_TOKEN": Path(hub.token("token")).read_text().splitlines()[0]}
+
+
+def run_mcp(directory, command):
+    for tool, arguments in [("remember", {"text": "Ann drinks green tea"}), ("recall", {"query": "tea"})]:
+        request = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
+        done = subprocess.run([command, "mcp-store", "--user", "ann"], cwd=directory, input=json.dumps(request), capture_output=True,
+                              text=True, timeout=100)
+    check(done.returncode == 0 and "Ann drinks green tea" in done.stdout, done)
+    done = subprocess.run([command, "mcp-store", "--usr", "ann"], cwd=directory, input="", capture_output=True, text=True, timeout=100)
+    check(done.returncode == 2 and "--usr" in done.stderr, done)
+
+
+def run_langgraph(tools, directory, interpreter, example, tests):
+    shutil.copy(ROOT / "examples/langgraph-resume" / example, directory)
+    with hub_settings(tools, directory) as settings:
+        printed = output(directory, interpreter, example, **settings)
+        check(printed.endswith("to Bern?\nThe phone has booked the night train to Bern, window seat\n"), printed)
+        output(directory, interpreter, tests, **settings)
+
+
+def run_node_frameworks(tools, project):
+    """The frameworks come last, so that everything else has run without them."""
+    modules = output(ROOT, "ci/npm_install.sh", HERE / "frameworks/package.json", Path(tools.build, "npm-frameworks")).strip()
+    for scope in ("@langchain", "@openai"):
+        shutil.rmtree(Path(project, "node_modules", scope), ignore_errors=True)
+        Path(project, "node_modules", scope).symlink_to(Path(modules, scope))
+    directory = shutil.copytree(HERE / "frameworks", project + "/frameworks")
+    output(directory, modules + "/.bin/vitest", "run", "--globals", "--testTimeout=0", "--hookTimeout=0", "--reporter=dot",
+           "--reporter=json", "--outputFile=report.json")
+    report = json.loads(Path(directory, "report.json").read_text())
+    check(f"all {report['numPassedTests']} tests" in FRAMEWORKS_MANUAL.read_text() and not report["numPendingTests"],
+          f"{report['numPassedTests']} of {report['numTotalTests']} validation tests passed; the manual has another number")
+    run_langgraph(tools, directory, "node", "resume.mjs", "node_agents_test.mjs")
+    run_manual("node", FRAMEWORKS_MANUAL, "js", Path(directory, "manual.mjs"))
+
+
+def run_example(tools, directory, interpreter, name):
+    shutil.copy(ROOT / "examples/synced-memory" / name, directory)
+    with hub_settings(tools, directory) as settings:
         first = output(directory, interpreter, name, "Where does Ann live?", "Ann drinks tea", "Ann lives in Oslo", **settings)
         second = output(directory, interpreter, name, "What does Ann drink?", "Ann lives in Rome", **settings)
     check(re.match(r".* 0 memories.*\nThe phone recalls: Ann lives in Oslo\n  score .*live", first), first)
     check(re.match(r".* 2 memories.*\n.*contradicts 'Ann lives in Oslo'\nThe phone recalls: Ann drinks tea\n.*drink", second), second)
 
 
-def python(tools, directory):
-    """Debian's Python installs and tests; the Python on PATH runs the manual with the same files."""
-    output(directory, "/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip", "venv")
+def install_python(tools, directory, base):
+    output(directory, base, "-m", "venv", "--system-site-packages", "--without-pip", "venv")
     interpreter = Path(directory, "venv/bin/python")
     output(directory, interpreter, "-m", "pip", "install", "--no-index", "--no-cache-dir", git_url(directory),
            LOCKSTEP_BUILD_DIR=tools.build)
+    return interpreter
+
+
+def python(tools, directory):
+    """Debian's Python installs and tests; the Python on PATH runs the manual with the same files."""
+    interpreter = install_python(tools, directory, "/usr/bin/python3")
     output(directory, interpreter, HERE / "python_test.py")
     run_example(tools, directory, interpreter, "memory.py")
+    output(directory, interpreter, HERE / "python_programs_test.py")
+    output(directory, interpreter, HERE / "python_agents_test.py")
+    run_mcp(directory, "venv/bin/lockstep-docs-mcp")
     # Beside the program, the package is found by any Python, and mypy checks its source too.
     shutil.move(next(Path(directory).glob("venv/lib/*/site-packages/lockstep_docs")), directory)
     run_manual("python3", ROOT / "bindings/python/README.md", "python", Path(directory, "manual.py"))
@@ -80,7 +134,22 @@ def node(tools, directory):
     modules = output(ROOT, "ci/npm_install.sh", "package.json", Path(tools.build, "npm-binding")).strip()
     output(directory, modules + "/.bin/tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022", "--skipDefaultLibCheck",
            shutil.copy(HERE / "node_types.mts", directory))
+    run_mcp(directory, "node_modules/.bin/lockstep-docs-mcp")
+    run_node_frameworks(tools, directory)
+
+
+def python_langgraph(tools, directory):
+    """That interpreter also has newer versions of pydantic, pymongo, NumPy and gunicorn than Debian."""
+    if not (base := os.environ.get("LOCKSTEP_LANGGRAPH_PYTHON")):
+        print(f"skipped: LOCKSTEP_LANGGRAPH_PYTHON is not set; see Tests in {FRAMEWORKS_MANUAL}")
+        if sys.argv[2:] == ["python_langgraph"]:
+            sys.exit(77)
+        return
+    interpreter = install_python(tools, directory, base)
+    run_langgraph(tools, directory, interpreter, "resume.py", HERE / "python_langgraph_test.py")
+    run_manual(interpreter, FRAMEWORKS_MANUAL, "python", Path(directory, "manual.py"))
+    output(directory, interpreter, HERE / "python_programs_test.py")
 
 
 if __name__ == "__main__":
-    main([python, node])
+    main([python, node, python_langgraph])

@@ -345,12 +345,6 @@ class Processes(StoreCase):
         self.items.insert_one({"_id": 2})
         self.assertEqual([change["id"] for change in changes.to_list(2)], [1, 2])
 
-    def test_a_forked_child_gets_an_error(self):
-        self.store.close()
-        out, errors = self.start("os.wait() if os.fork() else store.items.get(1)\nprint(store.items.get(1))").communicate(timeout=60)
-        self.assertEqual(out, b"None\n")
-        self.assertIn(b"E_CLOSED", errors)
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,7 +1,11 @@
 // An agent's memory. docs/agent-memory.md of Lockstep explains ranking, tiers and all fields.
 import type { Document } from "bson";
+import { Collection } from "./collection";
 import { withOptions } from "./commands";
 import type { Connection } from "./connection";
+import { Embedder } from "./embedder";
+import { LockstepError } from "./errors";
+import { recheckSoon, Reembedding, warn } from "./reembedding";
 import type { Embedding, WriteOptions } from "./types";
 
 export type Tier = "working" | "long-term" | "archive";
@@ -22,6 +26,12 @@ export interface MemoryFields extends Scope {
   key?: string;
   tags?: readonly string[];
   source?: string;
+  /** The conversation that the text is a turn of. */
+  thread?: string;
+  /** Who said it. */
+  author?: string;
+  /** The embedding model that made the vector. */
+  vectorModel?: string;
   tier?: Tier | "auto";
   expiresAt?: Date;
   metadata?: Document;
@@ -43,6 +53,8 @@ export interface Selection extends Scope {
 
 export interface RecallOptions extends Selection {
   vector?: Embedding;
+  /** Compares only the vectors of this model. */
+  vectorModel?: string;
   tiers?: readonly Tier[];
   weights?: Signals;
   minScore?: number;
@@ -56,6 +68,8 @@ export interface Remembered {
   rev: string;
   /** The memories that the text repeats, contradicts or resembles. */
   related: { id: string; type: string; reason: string; text: string }[];
+  /** For example, why the memory has no vector. */
+  warning?: string;
 }
 
 export interface StoredMemory extends MemoryFields {
@@ -81,15 +95,18 @@ export class Memory {
     private readonly connection: Connection,
     private readonly collection: string,
     private readonly scope: Scope,
-  ) {}
+    private readonly embedder?: Embedder,
+  ) {
+    if (embedder && !(embedder instanceof Embedder)) throw new TypeError("embedder must be new Embedder({model, embed})");
+  }
 
   remember(text: string, options?: RememberOptions & { id?: string }): Promise<Remembered> {
-    return this.run("remember", { text }, options);
+    return this.runEmbedded("remember", text, { text }, options);
   }
 
   /** The memories that fit best, each with its score and the reason. */
   async recall(query?: string, options?: RecallOptions): Promise<Recalled[]> {
-    return (await this.run("recall", { query }, options)).results;
+    return (await this.runEmbedded("recall", query, { query }, options)).results;
   }
 
   /** Text search by words alone. Without a query, the newest memories. */
@@ -98,7 +115,7 @@ export class Memory {
   }
 
   revise(id: string, changes: RememberOptions & { text?: string; expectRev?: string }): Promise<Remembered> {
-    return this.run("revise", { id }, changes);
+    return this.runEmbedded("revise", changes?.text, { id }, changes);
   }
 
   /** Resolves to whether the memory existed. Its old versions stay in the history unless purge is true. */
@@ -123,6 +140,36 @@ export class Memory {
   /** Links repeats and contradictions among memories that came by sync or import. */
   tidy(options?: WriteOptions & { filter?: Document }): Promise<{ examined: number; linked: number; unlinked: number }> {
     return this.run("tidyMemories", {}, options);
+  }
+
+  /** Embeds the memories that have no vector of the embedder's model, and resolves to their number. After an error, call it again. */
+  async reembed(): Promise<number> {
+    return (await this.reembedding().run()).count;
+  }
+
+  private reembedding(): Reembedding {
+    if (!this.embedder) throw new TypeError("reembed needs store.memory({embedder})");
+    const scope = Object.fromEntries(Object.entries(this.scope).map(([name, value]) => [name, { $eq: value }]));
+    const fieldsOf = ([vector]: Float32Array[]) => ({ vector, vectorLength: vector.length });
+    return new Reembedding(new Collection(this.connection, this.collection), scope, this.embedder, "text", fieldsOf);
+  }
+
+  /** Adds the vector of the text. If there is none to be had, runs the command without it and warns. */
+  private async runEmbedded<R = Document>(name: string, text: unknown, fields: Document, options?: Document): Promise<R> {
+    const { embedder } = this;
+    if (embedder && options?.vector) return this.run(name, fields, { vectorModel: embedder.model, ...options });
+    if (!embedder || typeof text !== "string" || !text.trim()) return this.run(name, fields, options);
+    const isRecall = name === "recall";
+    try {
+      const vector = isRecall ? await embedder.query(text) : (await embedder.documents([text]))[0];
+      if (isRecall) await this.reembedding().catchUp(this.connection, this.collection);
+      return await this.run(name, { ...fields, vector, vectorModel: embedder.model }, options);
+    } catch (error) {
+      if (!(error instanceof LockstepError && (error.code === "E_EMBEDDING" || error.field === "vector"))) throw error;
+      const reply = await this.run<R>(name, fields, options);
+      recheckSoon(this.connection);
+      return { ...reply, warning: warn(isRecall ? "recall ranked without vectors" : "the memory was stored without a vector", error) };
+    }
   }
 
   // An undefined user in the scope is sent as null and refused. Leaving it out would show the memories of all users.

@@ -5,8 +5,10 @@ import { Collection } from "./collection";
 import { withOptions } from "./commands";
 import { Connection } from "./connection";
 import { Cursor, type ChangeStream } from "./cursor";
+import type { Embedder } from "./embedder";
 import { hasCode } from "./errors";
 import { Memory, type Scope } from "./memory";
+import { recheckSoon } from "./reembedding";
 import { Transaction } from "./transaction";
 import type { Policy, WatchOptions, WriteOptions } from "./types";
 
@@ -69,10 +71,10 @@ export class Store {
   }
 
   /** An agent's memory. With `user` or `agent` it sees and changes only their memories. */
-  memory(options: Scope & { collection?: string } = {}): Memory {
+  memory(options: Scope & { collection?: string; embedder?: Embedder } = {}): Memory {
     if (typeof options !== "object") throw new TypeError("memory takes an object: {user, agent, collection}");
-    const { collection = "memories", ...scope } = options;
-    return new Memory(this.connection, collection, scope);
+    const { collection = "memories", embedder, ...scope } = options;
+    return new Memory(this.connection, collection, scope, embedder);
   }
 
   /** Runs any command of docs/documents.md, and resolves to its reply. */
@@ -106,7 +108,7 @@ export class Store {
 
   /** Exchanges changes with a hub. */
   async sync(hub: string | readonly string[], options: SyncOptions): Promise<Document> {
-    return this.connection.wait(withOptions({ sync: hub }, options));
+    return this.connection.wait(withOptions({ sync: hub }, options)).finally(() => [this, this.connection].forEach(recheckSoon));
   }
 
   /** Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one. */

@@ -2,6 +2,7 @@
 
 from .collection import Collection, ReturnDocument
 from .cursor import ChangeStream, CommandCursor, Cursor
+from .embedder import Embedder, EmbeddingError
 from .errors import BulkWriteError, ConflictError, DocumentTooLarge, DuplicateKeyError, InvalidDocument, LockstepError, LockstepWarning
 from .memory import Memory
 from .results import DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
@@ -14,6 +15,7 @@ DESCENDING = -1
 TEXT = "text"
 
 __all__ = [
+    "Embedder", "EmbeddingError",
     "ASCENDING", "DESCENDING", "TEXT", "Binary", "BulkWriteError", "ChangeStream", "Collection", "CommandCursor", "ConflictError", "Cursor",
     "DeleteResult", "DocumentTooLarge", "DuplicateKeyError", "InsertManyResult", "InsertOneResult", "InvalidDocument", "LockstepError",
     "Memory", "ObjectId", "RawValue", "Regex", "ReturnDocument", "LockstepWarning", "Store", "Transaction", "UpdateResult", "Vector",

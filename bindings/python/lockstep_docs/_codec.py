@@ -4,6 +4,7 @@ import dataclasses
 import enum
 import re
 import struct
+import sys
 from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
@@ -13,6 +14,8 @@ from uuid import UUID
 
 from . import _decimal128
 from ._dataclasses import to_document
+from ._numpy import from_numpy
+from ._pydantic import from_model, is_model
 from .errors import error_of
 from .values import Binary, ObjectId, RawValue, Regex, Vector
 
@@ -44,15 +47,42 @@ def _regex(value: Regex) -> bytes:
     return _typed(_REGEX, f"{value.pattern}\0{''.join(sorted(value.flags))}\0".encode())
 
 
-@singledispatch
+def _pattern(value: Any) -> Regex:
+    return Regex(value.pattern, "".join(letter for letter, flag in _REGEX_FLAGS.items() if value.flags & flag))
+
+
+def _untyped(value: Any) -> Any:
+    """Keeps the encoder from taking the first of a user's bytes for a BSON type."""
+    return _binary(value) if isinstance(value, bytes) else value
+
+
+def _from_pymongo(value: Any) -> Any:
+    if value._type_marker == _REGEX:
+        return _pattern(value)
+    if hasattr(value, "as_doc"):  # DBRef
+        return value.as_doc()
+    document = sys.modules["bson"].encode({"": value})
+    return _typed(document[4], document[6:-1])
+
+
 def simplify(value: Any) -> Any:
     """Returns a simpler value, or bytes: a BSON type followed by the encoded value."""
+    # This comes first, because pymongo's Code, Int64 and Binary are subclasses of str, int and bytes.
+    if "bson" in sys.modules and isinstance(getattr(type(value), "_type_marker", None), int):
+        return _from_pymongo(value)
+    return _simplify_by_type.dispatch(type(value))(value)
+
+
+@singledispatch
+def _simplify_by_type(value: Any) -> Any:
     if dataclasses.is_dataclass(type(value)):
         return to_document(value)
-    if hasattr(type(value), "tolist"):  # array.array, NumPy, PyTorch
-        return value.tolist()
-    if getattr(value, "_type_marker", None) == _OBJECT_ID:  # pymongo's
-        return ObjectId(value.binary)
+    if is_model(type(value)):
+        return _untyped(from_model(value))
+    if (numpy := sys.modules.get("numpy")) and isinstance(value, (numpy.ndarray, numpy.generic)):
+        return _untyped(from_numpy(value))
+    if hasattr(type(value), "tolist"):  # array.array, pandas, PyTorch
+        return _untyped(value.tolist())
     raise TypeError(f"cannot store a value of type {type(value).__name__}; "
                     "convert it to dict, list, str, int, float, bytes, datetime, UUID, Decimal or a dataclass")
 
@@ -60,7 +90,7 @@ def simplify(value: Any) -> Any:
 _SIMPLIFIERS: dict[type, Callable[[Any], Any]] = {
     datetime: _date,
     UUID: lambda value: _binary(value.bytes, _UUID_SUBTYPE),
-    bytes: lambda value: _binary(value, getattr(value, "subtype", 0)),
+    bytes: lambda value: _binary(bytes(value), getattr(value, "subtype", 0)),
     bytearray: lambda value: _binary(bytes(value)),
     memoryview: lambda value: _binary(bytes(value)),
     Binary: lambda value: _binary(value.data, value.subtype),
@@ -69,8 +99,9 @@ _SIMPLIFIERS: dict[type, Callable[[Any], Any]] = {
     ObjectId: lambda value: _typed(_OBJECT_ID, value.binary),
     RawValue: lambda value: _typed(value.type, value.data),
     Regex: _regex,
-    re.Pattern: lambda value: Regex(value.pattern, "".join(letter for letter, flag in _REGEX_FLAGS.items() if value.flags & flag)),
-    enum.Enum: lambda value: _binary(value.value) if isinstance(value.value, bytes) else value.value,
+    re.Pattern: _pattern,
+    enum.Enum: lambda value: _untyped(value.value),
+    str: str.__str__,
     Mapping: lambda value: dict(value.items()),
     list: list,
     tuple: list,
@@ -78,7 +109,7 @@ _SIMPLIFIERS: dict[type, Callable[[Any], Any]] = {
     float: float,
 }
 for _type, _simplifier in _SIMPLIFIERS.items():
-    simplify.register(_type, _simplifier)
+    _simplify_by_type.register(_type, _simplifier)
 
 
 def _restore_binary(subtype: int, data: bytes) -> Any:

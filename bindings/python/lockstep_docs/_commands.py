@@ -8,6 +8,7 @@ from typing import Any
 
 from ._connection import Document
 from ._dataclasses import to_document
+from ._pydantic import from_model, is_model
 
 Filter = Mapping[str, Any]
 Keys = str | Mapping[str, Any] | Sequence[str | tuple[str, Any]]
@@ -40,7 +41,9 @@ def document_of(value: Any) -> Document:
         return dict(value.items())
     if dataclasses.is_dataclass(type(value)):
         return to_document(value)
-    raise TypeError(f"a document must be a dict or a dataclass, not {type(value).__name__}")
+    if is_model(type(value)):
+        return document_of(from_model(value))
+    raise TypeError(f"a document must be a dict, a dataclass or a pydantic model, not {type(value).__name__}")
 
 
 def documents_of(values: Iterable[Any]) -> list[Any]:

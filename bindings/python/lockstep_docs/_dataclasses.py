@@ -7,6 +7,8 @@ import typing
 from types import NoneType, UnionType
 from typing import Any
 
+from ._pydantic import is_model, to_model
+
 
 def to_document(instance: Any) -> dict[str, Any]:
     """An _id of None is left out, so that the store makes one."""
@@ -56,6 +58,8 @@ def convert(hint: Any, value: Any) -> Any:
         return _sequence(origin, arguments, value)
     if isinstance(value, dict) and dataclasses.is_dataclass(origin):
         return _instance(origin, value)
+    if isinstance(value, dict) and is_model(origin):
+        return to_model(origin, value)
     if isinstance(value, dict) and len(arguments) == 2:
         return {name: convert(arguments[1], item) for name, item in value.items()}
     return value

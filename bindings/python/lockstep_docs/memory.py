@@ -6,12 +6,19 @@ from typing import Any
 
 from ._commands import fields
 from ._connection import Connection, Document
+from ._reembedding import Reembedding, recheck_soon, warn
+from .embedder import Embedder, EmbeddingError
+from .errors import LockstepError
 
 
 class Memory:
     """The memories of a collection that belong to one user and agent. `options` are further fields of the command, in snake case."""
 
-    def __init__(self, connection: Connection, collection: str, user: str | None, agent: str | None) -> None:
+    def __init__(self, connection: Connection, collection: str, user: str | None, agent: str | None,
+                 embedder: Embedder | None = None) -> None:
+        if embedder is not None and not isinstance(embedder, Embedder):
+            raise TypeError('embedder must be lockstep_docs.Embedder(function, "name of the model")')
+        self._embedder = embedder
         self._connection = connection
         self._collection = collection
         self._scope = fields(user=user, agent=agent)
@@ -26,17 +33,50 @@ class Memory:
     def _run(self, name: str, /, **options: Any) -> Document:
         return self._connection.run(self._command(name, **options))
 
+    def _reembedding(self, embedder: Embedder) -> Reembedding:
+        scope = {name: {"$eq": value} for name, value in self._scope.items()}
+        return Reembedding(self._connection, self._collection, scope, embedder, "text",
+                           lambda vectors: {"vector": vectors[0], "vectorLength": len(vectors[0])})
+
+    def _run_embedded(self, name: str, /, **options: Any) -> Document:
+        """Adds the vector of the text or query. If there is none to be had, runs the command without it and warns."""
+        command, embedder, is_recall = self._command(name, **options), self._embedder, name == "recall"
+        text = command.get("query" if is_recall else "text")
+        if embedder and "vector" in command:
+            command.setdefault("vectorModel", embedder.model)
+        if not embedder or "vector" in command or not isinstance(text, str) or not text.strip():
+            return self._connection.run(command)
+        try:
+            vector = embedder.query(text) if is_recall else embedder.documents([text])[0]
+            if is_recall:
+                self._reembedding(embedder).catch_up()
+            return self._connection.run({**command, "vector": vector, "vectorModel": embedder.model})
+        except LockstepError as error:
+            if not isinstance(error, EmbeddingError) and error.field != "vector":
+                raise
+            warning = f"{'recall ranked without vectors' if is_recall else 'the memory was stored without a vector'}: {error}"
+        reply = self._connection.run(command)
+        recheck_soon(self._connection)
+        warn(warning)
+        return {**reply, "warning": warning}
+
+    def reembed(self) -> int:
+        """Embeds the memories that have no vector of the embedder's model, and returns their number. After an error, call it again."""
+        if not self._embedder:
+            raise ValueError("reembed needs store.memory(embedder=...)")
+        return self._reembedding(self._embedder).run()[0]
+
     def remember(self, /, text: str, *, importance: float | None = None, trust: float | None = None, key: str | None = None,
                  tags: Sequence[str] | None = None, vector: Iterable[float] | None = None, expires_at: datetime | timedelta | None = None,
-                 **options: Any) -> Document:
+                 thread: str | None = None, author: str | None = None, **options: Any) -> Document:
         """Stores a text. Returns its id and rev, and in "related" the memories that it repeats or contradicts."""
-        return self._run("remember", text=text, importance=importance, trust=trust, key=key, tags=tags, vector=vector,
-                         expires_at=expires_at, **options)
+        return self._run_embedded("remember", text=text, importance=importance, trust=trust, key=key, tags=tags, vector=vector,
+                                  expires_at=expires_at, thread=thread, author=author, **options)
 
     def recall(self, /, query: str | None = None, *, vector: Iterable[float] | None = None, limit: int | None = None,
                max_chars: int | None = None, **options: Any) -> list[Document]:
         """The memories that fit best, each with id, text, score and why."""
-        return list(self._run("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, **options)["results"])
+        return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, **options)["results"])
 
     def search(self, /, query: str | None = None, **options: Any) -> list[Document]:
         """Text search by words alone. Without a query, the newest memories."""
@@ -44,7 +84,7 @@ class Memory:
 
     def revise(self, /, id: Any, **changes: Any) -> Document:
         """Changes the fields that remember takes."""
-        return self._run("revise", id=id, **changes)
+        return self._run_embedded("revise", id=id, **changes)
 
     def forget(self, /, id: Any, *, purge: bool = False, **options: Any) -> bool:
         """Returns whether the memory existed. Its old versions stay in the history unless purge is true."""

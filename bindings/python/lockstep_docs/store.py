@@ -11,8 +11,11 @@ from typing import Any, Callable, TypeVar, overload
 from ._commands import Filter, document_of, fields
 from ._connection import Connection, Document, interruptible
 from ._dataclasses import convert
+from ._pydantic import is_model
+from ._reembedding import recheck_soon
 from .collection import Collection
 from .cursor import ChangeStream, CommandCursor
+from .embedder import Embedder
 from .errors import ConflictError
 from .memory import Memory
 from .transaction import Transaction, retry_pause
@@ -48,10 +51,10 @@ class Store:
         ...
 
     def get_collection(self, name: str, document_class: Any = dict) -> Collection[Any]:
-        """`document_class` is what reads return: a dataclass, a TypedDict or a class of mappings. The first write creates a collection."""
+        """`document_class` is what reads return: a dataclass, a pydantic model, a TypedDict or a class of mappings."""
         if not isinstance(name, str):
             raise TypeError(f"the name of a collection must be a str, not {type(name).__name__}")
-        if dataclasses.is_dataclass(document_class):
+        if dataclasses.is_dataclass(document_class) or is_model(document_class):
             document_class = functools.partial(convert, document_class)
         return Collection(self._connection, name, document_class)
 
@@ -63,9 +66,10 @@ class Store:
             raise AttributeError(name)
         return self.get_collection(name)
 
-    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None) -> Memory:
+    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None,
+               embedder: Embedder | None = None) -> Memory:
         """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
-        return Memory(self._connection, collection, user, agent)
+        return Memory(self._connection, collection, user, agent, embedder)
 
     def command(self, command: Mapping[str, Any]) -> Document:
         """Runs any command of docs/documents.md, and returns its reply."""
@@ -106,7 +110,9 @@ class Store:
 
         The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file, missing.
         """
-        return self._connection.run_long({"sync": hub, "token": token, **fields(tenant=tenant, live=live, **options)})
+        report = self._connection.run_long({"sync": hub, "token": token, **fields(tenant=tenant, live=live, **options)})
+        recheck_soon(self._connection)
+        return report
 
     def sync_status(self) -> Document:
         """Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one."""

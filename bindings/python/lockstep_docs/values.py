@@ -23,6 +23,15 @@ class ObjectId:
             raise ValueError(f"an ObjectId has 24 hex digits or 12 bytes, not {value!r}")
         object.__setattr__(self, "binary", value)
 
+    def __eq__(self, other: object) -> bool:
+        """Also equal to pymongo's ObjectId of the same bytes, whose hash it shares."""
+        if isinstance(other, ObjectId) or getattr(other, "_type_marker", None) == 7:
+            return bool(self.binary == getattr(other, "binary"))
+        return NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self.binary)
+
     def __str__(self) -> str:
         return self.binary.hex()
 

@@ -75,7 +75,7 @@ class Encoder {
       out_[type_at] = static_cast<char>(type);
       return true;
     };
-    if (PyUnicode_Check(value)) return as(kString) && String(value);
+    if (PyUnicode_CheckExact(value)) return as(kString) && String(value);
     if (PyLong_CheckExact(value)) return Integer(value, type_at);
     if (PyFloat_CheckExact(value)) return as(kDouble) && Number(PyFloat_AsDouble(value));
     if (PyDict_CheckExact(value)) return as(kDocument) && Dict(value, depth);

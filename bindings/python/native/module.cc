@@ -1,14 +1,22 @@
 // lockstep_docs._native: the functions of lockstep/docs.h, with dicts and without the GIL.
 // lockstep_docs/_native.pyi has the signatures.
 #include <new>
+#include <utility>
 
 #include "bindings/python/native/codec.h"
+#include "bindings/python/native/interruptible.h"
 #include "lockstep/docs.h"
 
 namespace lockstep::python {
 namespace {
 
 Hooks& HooksOf(PyObject* module) { return *static_cast<Hooks*>(PyModule_GetState(module)); }
+
+PyObject* TakeReply(PyObject* module, void* reply, const char* skipped) {
+  PyObject* const decoded = Decode(HooksOf(module), static_cast<const char*>(reply), skipped);
+  lockstep_docs_free(reply);
+  return decoded;
+}
 
 // Runs `call(&reply, &size)` without the GIL, and decodes the reply.
 template <typename Call>
@@ -19,9 +27,7 @@ PyObject* CallLibrary(PyObject* module, Call call, const char* skipped = nullptr
   call(&reply, &size);
   PyEval_RestoreThread(thread);
   if (reply == nullptr) return PyErr_NoMemory();
-  PyObject* const decoded = Decode(HooksOf(module), static_cast<const char*>(reply), skipped);
-  lockstep_docs_free(reply);
-  return decoded;
+  return TakeReply(module, reply, skipped);
 }
 
 PyObject* SetHooks(PyObject* module, PyObject* arguments) {
@@ -52,6 +58,7 @@ PyObject* OpenStore(PyObject* module, PyObject* arguments) {
   return Py_BuildValue("kN", store, opened);
 }
 
+template <bool kInterruptible>
 PyObject* RunCommand(PyObject* module, PyObject* arguments) {
   lockstep_docs_store store = 0;
   PyObject* command = nullptr;
@@ -60,12 +67,17 @@ PyObject* RunCommand(PyObject* module, PyObject* arguments) {
   if (!PyArg_ParseTuple(arguments, "kO|s", &store, &command, &skipped)) return nullptr;
   bytes.reserve(512);
   if (!Encode(HooksOf(module), command, bytes)) return nullptr;
-  return CallLibrary(
-      module,
-      [&](void** reply, size_t* size) {
-        lockstep_docs_run(store, bytes.data(), bytes.size(), reply, size);
-      },
-      skipped);
+  if constexpr (kInterruptible) {
+    void* const reply = RunInterruptibly(store, std::move(bytes));
+    return reply == nullptr ? nullptr : TakeReply(module, reply, skipped);
+  } else {
+    return CallLibrary(
+        module,
+        [&](void** reply, size_t* size) {
+          lockstep_docs_run(store, bytes.data(), bytes.size(), reply, size);
+        },
+        skipped);
+  }
 }
 
 PyObject* CloseStore(PyObject* module, PyObject* arguments) {
@@ -88,7 +100,8 @@ PyMethodDef methods[] = {
     {"set_hooks", SetHooks, METH_VARARGS, nullptr},
     {"encode", WithMemoryError<EncodeToBytes>, METH_O, nullptr},
     {"open", WithMemoryError<OpenStore>, METH_VARARGS, nullptr},
-    {"run", WithMemoryError<RunCommand>, METH_VARARGS, nullptr},
+    {"run", WithMemoryError<RunCommand<false>>, METH_VARARGS, nullptr},
+    {"run_interruptibly", WithMemoryError<RunCommand<true>>, METH_VARARGS, nullptr},
     {"close", CloseStore, METH_VARARGS, nullptr},
     {},
 };

@@ -2,20 +2,27 @@
 
 import asyncio
 import functools
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Concatenate, Coroutine, ParamSpec, TypeVar
+
+from .._workers import CALLER_LOOP, Workers
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 # Concurrent writes share one sync of the disk, so more threads than processors pay off.
-CALLS = ThreadPoolExecutor(32, "lockstep-docs")
+CALLS = Workers(32, "lockstep-docs")
 # Change streams must not take the threads of the writes that they wait for. A store has up to 1000 cursors.
-WAITS = ThreadPoolExecutor(1000, "lockstep-docs-watch")
+WAITS = Workers(1000, "lockstep-docs-watch")
 
 
 async def in_thread(call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
-    return await asyncio.wrap_future(CALLS.submit(call, *args, **kwargs))
+    loop = asyncio.get_running_loop()
+
+    def work() -> T:
+        CALLER_LOOP.set(loop)
+        return call(*args, **kwargs)
+
+    return await asyncio.wrap_future(CALLS.submit(work))
 
 
 def awaitable(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:

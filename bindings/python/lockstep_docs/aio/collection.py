@@ -79,4 +79,5 @@ class AsyncMemory:
     link = awaitable(Memory.link)
     history = awaitable(Memory.history)
     summary = awaitable(Memory.summary)
+    reembed = awaitable(Memory.reembed)
     tidy = awaitable(Memory.tidy)

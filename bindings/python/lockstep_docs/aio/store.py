@@ -6,6 +6,7 @@ from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar, overload
 
 from .._commands import Filter
 from .._connection import Document
+from ..embedder import Embedder
 from ..errors import ConflictError
 from ..store import Directory, Store
 from ..transaction import TransactionWrites, retry_pause
@@ -65,8 +66,9 @@ class AsyncStore:
             raise AttributeError(name)
         return self.get_collection(name)
 
-    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None) -> AsyncMemory:
-        return AsyncMemory(self._blocking.memory(collection, user=user, agent=agent))
+    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None,
+               embedder: Embedder | None = None) -> AsyncMemory:
+        return AsyncMemory(self._blocking.memory(collection, user=user, agent=agent, embedder=embedder))
 
     async def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> AsyncChangeStream:
         return await self[""].watch(filter, resume_after=resume_after, newest_only=newest_only)

@@ -1,0 +1,149 @@
+// LangGraph's store. An item is one document with its vectors, in the same layout as in the Python package.
+import { BaseStore } from "@langchain/langgraph-checkpoint";
+import type * as graph from "@langchain/langgraph-checkpoint";
+import type { Document } from "bson";
+import type { Collection } from "../collection.js";
+import { Embedder } from "../embedder.js";
+import { hasCode } from "../errors.js";
+import { digest, indexed } from "../records.js";
+import { recheckSoon, Reembedding, warn } from "../reembedding.js";
+import type { Store } from "../store.js";
+import { textsAt } from "./indexed_texts.js";
+import { matching, pathOf, under } from "./item_queries.js";
+
+export interface LockstepIndexConfig extends Omit<graph.IndexConfig, "embeddings"> {
+  embeddings: Pick<graph.IndexConfig["embeddings"], "embedDocuments" | "embedQuery"> | Embedder;
+  /** Items are embedded again when this name changes. */
+  model?: string;
+}
+
+const projection = { vectors: 0, texts: 0 } as const;
+const SCORE_UNIT = 65_536;
+
+function embedderOf({ embeddings, dims, model = `${dims} dimensions` }: LockstepIndexConfig): Embedder {
+  if (embeddings instanceof Embedder) return embeddings;
+  if (!embeddings?.embedDocuments) throw new TypeError("index.embeddings must be LangChain's Embeddings or an Embedder");
+  return new Embedder({ model, embed: (texts) => embeddings.embedDocuments(texts), embedQuery: (text) => embeddings.embedQuery(text) });
+}
+
+function vectorFields(vectors: Float32Array[]): Document {
+  return { vectors: Object.fromEntries(vectors.map((vector, slot) => [`v${slot}`, vector])), vectorLength: vectors[0].length };
+}
+
+const labelsOf = (path: string) => path.split(".").slice(0, -1);
+
+function itemOf({ path, key, value, createdAt, updatedAt, _score }: Document): graph.SearchItem {
+  return { namespace: labelsOf(path), key, value, createdAt, updatedAt, ...(_score !== undefined && { score: _score / SCORE_UNIT }) };
+}
+
+function fits(namespace: string[], { matchType, path }: graph.MatchCondition): boolean {
+  const start = matchType === "prefix" ? 0 : namespace.length - path.length;
+  return namespace.length >= path.length && path.every((label, at) => label === "*" || label === namespace[start + at]);
+}
+
+/** Keeps the items of graphs in one collection. The caller closes the store. */
+export class LockstepStore extends BaseStore {
+  readonly indexConfig?: LockstepIndexConfig;
+  private readonly embedder?: Embedder;
+  private readonly name: string;
+  private readonly items: () => Promise<Collection>;
+
+  constructor(private readonly documents: Store, options: { collection?: string; index?: LockstepIndexConfig } = {}) {
+    super();
+    this.name = options.collection ?? "langgraph_items";
+    this.items = indexed(documents, this.name, ["path"]);
+    this.indexConfig = options.index;
+    this.embedder = options.index && embedderOf(options.index);
+  }
+
+  /** As in LangGraph's own stores, the reads do not see the writes of their batch. The writes are atomic. */
+  async batch<Op extends graph.Operation[]>(operations: Op): Promise<graph.OperationResults<Op>> {
+    const items = await this.items();
+    const puts = new Map<string, graph.PutOperation>();
+    const results = await Promise.all(operations.map(async (op) => {
+      if ("namespacePrefix" in op) return (await this.find(items, op)).map(itemOf);
+      if (!("key" in op)) return this.namespaces(items, op);
+      const id = digest(pathOf(op.namespace), op.key);
+      if (!("value" in op)) return items.get(id).then((document) => document && itemOf(document));
+      if (op.value === undefined) throw new TypeError(`the value for the key "${op.key}" is undefined; use delete to remove an item`);
+      puts.set(id, { ...op, value: JSON.parse(JSON.stringify(op.value)) });
+      return null;
+    }));
+    await this.write([...puts]);
+    return results as graph.OperationResults<Op>;
+  }
+
+  /** Embeds the indexed items that have no vectors of the current model, and resolves to their number. */
+  async reembed(): Promise<number> {
+    return (await this.reembedding(await this.items(), []).run()).count;
+  }
+
+  private reembedding(items: Collection, prefix: string[]): Reembedding {
+    if (!this.embedder) throw new TypeError("reembed needs new LockstepStore(store, {index})");
+    return new Reembedding(items, under(prefix), this.embedder, "texts", vectorFields, this.indexConfig?.dims);
+  }
+
+  private async namespaces(items: Collection, op: graph.ListNamespacesOperation): Promise<string[][]> {
+    const { matchConditions = [], maxDepth, offset = 0, limit = Infinity } = op;
+    const prefix = [...(matchConditions.find(({ matchType }) => matchType === "prefix")?.path ?? []), "*"];
+    const paths = (await items.distinct("path", under(prefix.slice(0, prefix.indexOf("*"))))) as string[];
+    const fitting = paths.map(labelsOf).filter((labels) => matchConditions.every((condition) => fits(labels, condition)));
+    return [...new Set(fitting.map((labels) => pathOf(labels.slice(0, maxDepth))))].sort().slice(offset, offset + limit).map(labelsOf);
+  }
+
+  private async find(items: Collection, { namespacePrefix, filter, query, limit = 10, offset = 0 }: graph.SearchOperation): Promise<Document[]> {
+    if (limit === 0) return [];
+    const wanted = { ...under(namespacePrefix), ...matching(filter) };
+    if (query && this.embedder) {
+      try {
+        const vector = await this.embedder.query(query, this.indexConfig?.dims);
+        await this.reembedding(items, namespacePrefix).catchUp(this.documents, this.name);
+        return (await this.nearest(items, wanted, vector, offset + limit)).slice(offset);
+      } catch (error) {
+        if (!hasCode(error, "E_EMBEDDING")) throw error;
+        warn("the search returns the newest items instead of the nearest", error);
+      }
+    }
+    return items.find(wanted, { projection, sort: { updatedAt: -1 }, skip: offset, limit }).toArray();
+  }
+
+  /** An item scores as its best vector. Items without vectors come last. */
+  private async nearest(items: Collection, wanted: Document, vector: Float32Array, limit: number): Promise<Document[]> {
+    const comparable = { vectorModel: this.embedder?.model, vectorLength: vector.length };
+    const best = new Map<unknown, Document>();
+    for (let slot = 0; ; slot++) {
+      const near = { [`vectors.v${slot}`]: vector };
+      const hits = await items.find({ ...wanted, ...comparable }, { projection, limit, near, withMeta: true }).toArray();
+      if (!hits.length) break;
+      for (const hit of hits) if (hit._score > (best.get(hit._id)?._score ?? -Infinity)) best.set(hit._id, hit);
+    }
+    const ranked = [...best.values()].sort((a, b) => b._score - a._score || (a._id < b._id ? -1 : 1));
+    if (ranked.length >= limit) return ranked.slice(0, limit);
+    const rest = items.find({ ...wanted, $nor: [comparable] }, { projection, sort: { updatedAt: -1 }, limit: limit - ranked.length });
+    return ranked.concat(await rest.toArray());
+  }
+
+  private textsOf({ value, index }: graph.PutOperation): string[] {
+    if (index === false || !this.indexConfig) return [];
+    return (index ?? this.indexConfig.fields ?? ["$"]).flatMap((path) => textsAt(value, path));
+  }
+
+  private async write(puts: [string, graph.PutOperation][]): Promise<void> {
+    const texts = puts.map(([, op]) => this.textsOf(op));
+    let failure: unknown;
+    const vectors = await this.embedder?.documents(texts.flat(), this.indexConfig?.dims).catch((error) => void (failure = error));
+    const embedded = texts.map(({ length }) =>
+      vectors && length ? { ...vectorFields(vectors.splice(0, length)), vectorModel: this.embedder?.model } : { vectors: null, vectorModel: null });
+    const now = new Date();
+    await this.documents.withTransaction((transaction) => {
+      for (const [at, [_id, { namespace, key, value }]] of puts.entries()) {
+        const $set = { path: pathOf(namespace), key, value, updatedAt: now, ttl: null, expires: null, texts: texts[at], ...embedded[at] };
+        if (value === null) transaction.deleteOne(this.name, { _id });
+        else transaction.updateOne(this.name, { _id }, { $set, $setOnInsert: { createdAt: now } }, { upsert: true });
+      }
+    });
+    if (!failure) return;
+    recheckSoon(this.documents);
+    warn("the items were stored without vectors", failure);
+  }
+}

@@ -1,0 +1,157 @@
+// Tests of the installed Node package: embedding functions, and the adapters inside of their frameworks. All models are fakes.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import * as lg from "@langchain/langgraph";
+import { Agent, MemorySession, Runner, setTracingDisabled, Usage } from "@openai/agents-core";
+import { Embedder, open } from "lockstep-docs";
+import { LockstepSaver, LockstepStore } from "lockstep-docs/langgraph";
+import { LockstepSession } from "lockstep-docs/openai-agents";
+
+setTracingDisabled(true);
+async function fresh(context) {
+  const store = await open(mkdtempSync("agents-"));
+  context.after(() => store.close());
+  return store;
+}
+const sync = (store) => store.sync(process.env.LOCKSTEP_HUB, { token: process.env.LOCKSTEP_TOKEN, tenant: "acme" });
+const topics = (texts) => texts.map((text) => [+/tea|beverage/.test(text), +/Oslo/.test(text), 0.1]);
+const wider = (texts) => topics(texts).map((vector) => [0, ...vector]);
+const embedderOf = (embed, options) => new Embedder({ model: "a", embed, timeoutMs: 600_000, ...options });
+const memoryOf = (store, ...embedding) => store.memory({ user: "ann", embedder: embedderOf(...embedding) });
+const said = (content) => ({ role: "user", content });
+
+test("a new model embeds its scope again, except for a text that it refuses", async (t) => {
+  const store = await fresh(t);
+  const { id } = await memoryOf(store, topics).remember("Likes milk");
+  await memoryOf(store, topics).revise(id, { text: "Likes tea" });
+  await memoryOf(store, topics).remember("Refused");
+  await store.memory({ user: "bob" }).remember("Hates tea");
+  for (const [embed, model] of [[topics, "a"], [(texts) => !texts.includes("Refused") && wider(texts), "b"]]) {
+    const [best] = await memoryOf(store, embed, { model }).recall("beverage");
+    assert.deepEqual([best.text, best.vectorModel], ["Likes tea", model]);
+  }
+  assert.equal(await store.collection("memories").countDocuments({ vectorModel: "b" }), 1);
+});
+
+test("a bad embedding function loses no memory and says why", async (t) => {
+  const store = await fresh(t);
+  await memoryOf(store, topics).remember("Likes tea");
+  const bad = { offline: [() => assert.fail("offline")], timed: [() => new Promise(() => {}), { timeoutMs: 10 }], numbers: [wider],
+    array: [() => [1, 2, 3]], finite: [() => [[NaN, 1, 1]]] };
+  for (const [reason, embedding] of Object.entries(bad)) {
+    const memory = memoryOf(store, ...embedding);
+    const { id, warning } = await memory.remember(reason);
+    assert.match(warning, new RegExp(reason));
+    assert.equal((await memory.recall(reason))[0].id, id);
+    await assert.rejects(memory.reembed(), { code: "E_EMBEDDING" });
+  }
+  assert.equal(await memoryOf(store, topics).reembed(), 5);
+});
+
+function graphOn(checkpointer) {
+  const State = lg.Annotation.Root({ note: lg.Annotation, log: lg.Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+  const inner = new lg.StateGraph(State).addNode("ask", () => ({ log: [lg.interrupt(1), lg.interrupt(2)] })).addEdge(lg.START, "ask");
+  return new lg.StateGraph(State).addNode("inner", inner.compile()).addNode("fan", ({ n }) => ({ log: [n] }))
+    .addConditionalEdges(lg.START, () => ["inner", new lg.Send("fan", { n: 1 }), new lg.Send("fan", { n: 2 })]).compile({ checkpointer });
+}
+
+async function finish(graph, config) {
+  await graph.invoke(new lg.Command({ resume: "a" }), config);
+  return graph.invoke(new lg.Command({ resume: "b" }), config);
+}
+
+test("a history with interrupts, subgraphs and branches equals that of MemorySaver", async (t) => {
+  async function story(saver, durability) {
+    const [graph, config] = [graphOn(saver), { configurable: { thread_id: durability }, durability }];
+    await graph.invoke({ note: "start" }, config);
+    await finish(graph, config);
+    const end = (await graph.getState(config)).config;
+    for (const note of ["left", "right"]) await graph.updateState(end, { note }, "fan");
+    const states = [];
+    for await (const { values, next } of graph.getStateHistory(config)) states.push([values, next]);
+    return states;
+  }
+  const saver = new LockstepSaver(await fresh(t));
+  for (const mode of ["sync", "async", "exit"]) assert.deepEqual(await story(saver, mode), await story(new lg.MemorySaver(), mode));
+  await assert.rejects(saver.deleteThread({ $ne: "" }), TypeError);
+});
+
+test("a large state and a session continue on another store", async (t) => {
+  const [here, there] = [await fresh(t), await fresh(t)];
+  const [note, config] = [randomBytes(600_000).toString("hex"), { configurable: { thread_id: "large" } }];
+  await graphOn(new LockstepSaver(here)).invoke({ note }, config);
+  const sessions = [here, there].map((store) => new LockstepSession(store, { sessionId: "both" }));
+  await Promise.all(sessions.map((session, n) => session.addItems([said(`${n}a`), said(`${n}b`)])));
+  for (const store of [here, there, here]) await sync(store);
+  assert.deepEqual(await sessions[0].getItems(), await sessions[1].getItems());
+  assert.match((await sessions[0].getItems()).map((item) => item.content).join(""), /^(0a0b1a1b|1a1b0a0b)$/);
+  assert.deepEqual(await finish(graphOn(new LockstepSaver(there)), config), { note, log: ["a", "b", 1, 2] });
+  await there.collection("checkpoints").deleteMany({ kind: "chunk" });
+  await assert.rejects(new LockstepSaver(there).getTuple(config), { code: "E_INCOMPLETE" });
+});
+
+test("import and require each get their own copy of LangGraph", () => {
+  const require = createRequire(import.meta.url);
+  assert.equal(Object.getPrototypeOf(LockstepSaver), lg.BaseCheckpointSaver);
+  assert.equal(Object.getPrototypeOf(require("lockstep-docs/langgraph").LockstepStore), require("@langchain/langgraph-checkpoint").BaseStore);
+  assert.equal(require("lockstep-docs/dist/store").open, open);
+});
+
+test("the store's filters and ids", async (t) => {
+  const { items, cases, id } = JSON.parse(readFileSync("filters.json"));
+  const documents = await fresh(t);
+  const store = new LockstepStore(documents);
+  await store.batch(Object.entries(items).map(([key, value]) => ({ namespace: ["u"], key, value })));
+  for (const [filter, keys] of cases) assert.equal((await store.search(["u"], { filter })).map(({ key }) => key).sort().join(""), keys);
+  await store.put(["ü"], "😀\n", {});
+  assert.ok(await documents.collection("langgraph_items").get(id));
+});
+
+test("the store's reads equal those of InMemoryStore, and outlive a failed model", async (t) => {
+  async function story(store) {
+    await store.put(["u", "ann"], "1", { parts: [{ text: "milk" }, { text: "tea" }] });
+    await store.put(["u", "ann", "old"], "2", { a: "Oslo tea", b: "rye" }, ["{a,b}"]);
+    await store.put(["u", "anna"], "3", { city: "Oslo" }, ["$"]);
+    for (const key of "45") await store.put(["u", "ann"], key, { parts: [{ text: "more tea" }] }, false);
+    await store.delete(["u", "ann"], "5");
+    const searches = [[[]], [["u", "ann"]], [["u"], { limit: 1, offset: 1 }]].map(async ([prefix, options]) =>
+      (await store.search(prefix, { query: "beverage", ...options })).map((one) => [one.namespace, one.value, one.score?.toFixed(2)]));
+    const lists = [{}, { maxDepth: 2 }, { prefix: ["*", "ann"] }, { suffix: ["old"] }].map((options) => store.listNamespaces(options));
+    return Promise.all([...searches, ...lists, store.get(["u", "ann"], "5")]);
+  }
+  const documents = await fresh(t);
+  const index = { dims: 3, fields: ["parts[*].text"], embeddings: { embedDocuments: topics, embedQuery: (text) => topics([text])[0] } };
+  assert.deepEqual(await story(new LockstepStore(documents, { index })), await story(new lg.InMemoryStore({ index })));
+  const withDims = (dims) => new LockstepStore(documents, { index: { dims, embeddings: embedderOf(wider) } });
+  await withDims(3).put(["v"], "k", { text: "tea" });
+  assert.equal((await withDims(4).search(["v"], { query: "beverage" }))[0].score.toFixed(2), "1.00");
+  assert.equal(await withDims(4).reembed(), 3);
+});
+
+test("a session behaves as MemorySession does", async (t) => {
+  const getResponse = async ({ input }) => ({
+    usage: new Usage(),
+    output: [{ type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: `saw ${input.length}` }] }],
+  });
+  const [agent, runner] = [new Agent({ name: "fake", model: { getResponse } }), new Runner({ tracingDisabled: true })];
+  const call = (name) => ({ type: "function_call", callId: "1", name, arguments: "{}" });
+  const image = { type: "function_call_result", output: { type: "image", image: { data: new Uint8Array(randomBytes(300_000)) } } };
+  async function story(session) {
+    await runner.run(agent, "one", { session: session() });
+    assert.equal((await runner.run(agent, "two", { session: session() })).finalOutput, "saw 3");
+    await session().addItems([call("old"), said("between"), call("again"), image]);
+    await session().applyHistoryMutations({ mutations: [{ type: "replace_function_call", callId: "1", replacement: call("new") }] });
+    return [await session().popItem(), await session().getItems(), await session().getItems(2), await session().getItems(0)];
+  }
+  const [store, reference] = [await fresh(t), new MemorySession()];
+  const session = () => new LockstepSession(store, { sessionId: "s" });
+  assert.deepEqual(await story(session), await story(() => reference));
+  await session().replaceHistoryWithCompaction([said("summary"), image]);
+  assert.deepEqual(await session().getItems(), [said("summary"), image]);
+  await new LockstepSession(store).addItems([said("another")]);
+  await session().clearSession();
+  assert.deepEqual([await session().popItem(), await store.collection("agent_sessions").countDocuments()], [undefined, 1]);
+});
