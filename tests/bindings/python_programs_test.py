@@ -17,7 +17,6 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 
-import lockstep_docs as docs
 from lockstep_docs import _native
 from python_test import StoreCase
 
