@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "docs-memory/aggregate/accumulated_field.h"
 #include "docs-memory/aggregate/field_paths.h"
 #include "docs-memory/aggregate/stage_parsers.h"
 #include "docs-memory/bson/compare.h"
-#include "docs-memory/query/accumulator.h"
 #include "docs-memory/query/computed_value.h"
 #include "docs-memory/query/named_operands.h"
 #include "framework/base/status_macros.h"
@@ -17,15 +17,9 @@
 namespace lockstep::docs {
 namespace {
 
-struct GroupField final {
-  std::string name;
-  std::string accumulator;
-  Expression input;
-};
-
 struct Grouping final {
   Expression key;
-  std::vector<GroupField> fields = {};
+  std::vector<AccumulatedField> fields = {};
 };
 
 // Returns the groups in the order of their keys.
@@ -40,8 +34,8 @@ class GroupStage final : public Stage {
     Group& group = entry->second;
     if (is_new) {
       group.id = OrNull(id);
-      for (const GroupField& field : spec_.fields)
-        group.accumulators.push_back(MakeAccumulator(field.accumulator));
+      for (const AccumulatedField& field : spec_.fields)
+        group.accumulators.push_back(field.start());
       RETURN_IF_ERROR(memory_.Grow(FixedBytes(entry->first, group)));
       for (const auto& accumulator : group.accumulators)
         RETURN_IF_ERROR(memory_.Grow(accumulator->bytes()));
@@ -59,6 +53,7 @@ class GroupStage final : public Stage {
 
   Pulled Pull(Fiber& /*fiber*/, bool is_input_over) override {
     if (!is_input_over || groups_.empty()) return std::optional<Document>();
+    run_.context.text_score.reset();
     const auto entry = groups_.extract(groups_.begin());
     const Group& group = entry.mapped();
     memory_.Shrink(FixedBytes(entry.key(), group));
@@ -90,19 +85,11 @@ class GroupStage final : public Stage {
   std::map<std::string, Group> groups_;
 };
 
-absl::StatusOr<GroupField> ParseGroupField(const Element& field, const StageScope& scope) {
-  Element call;
-  if (IsOperatorCall(field.value) && CountElements(field.value) == 1)
-    call = ListElements(field.value)[0];
-  const Value one(1);
-  if (call.name == "$count" && call.value == Document().ref()) call = {"$sum", one};
-  if (MakeAccumulator(call.name) == nullptr)
-    return BadOperand(field,
-                      "needs one accumulator: {$count: {}}, " + std::string(kAccumulatorNames));
-  if (call.value.is(Type::kArray))
-    return BadOperand(field, "an accumulator takes one expression, not an array");
-  ASSIGN_OR_RETURN(Expression input, Expression::Parse(call.value, scope.variables));
-  return GroupField{std::string(field.name), std::string(call.name), std::move(input)};
+// MongoDB reads a missing value as null in a key of one field, but not in a key of several.
+Value GroupKeyOf(ValueRef id) {
+  if (!id.is(Type::kDocument) || CountElements(id) != 1 || IsOperatorCall(id)) return id;
+  const Element field = ListElements(id)[0];
+  return Document{{field.name, Document{{"$ifNull", Value::Array({field.value, Value()})}}}};
 }
 
 }  // namespace
@@ -112,11 +99,11 @@ ParsedStage ParseGroup(const Element& stage, const StageScope& scope) {
   if (!id)
     return BadOperand(stage, "needs an _id: the expression to group by, or null for one group");
   RETURN_IF_ERROR(CheckOutputNames(stage.name, stage.value));
-  ASSIGN_OR_RETURN(Expression key, Expression::Parse(*id, scope.variables));
+  ASSIGN_OR_RETURN(Expression key, Expression::Parse(GroupKeyOf(*id), scope.variables));
   Grouping spec{std::move(key)};
   for (const Element& field : ListElements(stage.value)) {
     if (field.name == "_id") continue;
-    ASSIGN_OR_RETURN(GroupField parsed, ParseGroupField(field, scope));
+    ASSIGN_OR_RETURN(AccumulatedField parsed, ParseAccumulatedField(field, scope));
     spec.fields.push_back(std::move(parsed));
   }
   return PlanOf<GroupStage>(std::move(spec));

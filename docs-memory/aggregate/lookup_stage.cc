@@ -1,4 +1,4 @@
-// $lookup: a left outer join, through an index of the source or a table in memory.
+// $lookup and $graphLookup: joins, through an index of the source or a table in memory.
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -11,6 +11,7 @@
 #include "docs-memory/aggregate/stage_parsers.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/query/computed_value.h"
+#include "docs-memory/query/filter.h"
 #include "docs-memory/query/named_operands.h"
 #include "framework/base/status_macros.h"
 
@@ -105,17 +106,43 @@ class JoinTable final {
   std::multimap<std::string, size_t> rows_;
 };
 
+class JoinFinder final {
+ public:
+  JoinFinder(const Join& join, PipelineRun& run) : join_(join), run_(run) {}
+
+  absl::StatusOr<std::unique_ptr<DocumentStream>> FindEqual(Fiber& fiber,
+                                                            const std::vector<ValueRef>& values) {
+    constexpr uint64_t kSeekSteps = 16;
+    RETURN_IF_ERROR(run_.work().Charge(kSeekSteps * values.size()));
+    if (!table_ && SuitsIndex(values) && run_.source.HasIndex(join_.from, join_.foreign_field)) {
+      ArrayBuilder list;
+      for (const ValueRef& value : values) list.Add(value);
+      const Document filter{{join_.foreign_field, Document{{"$in", list.Finish()}}}};
+      return run_.source.Scan(fiber, {join_.from, filter}, run_.work());
+    }
+    if (!table_) RETURN_IF_ERROR(table_.emplace(run_).Load(fiber, join_));
+    return table_->Find(values);
+  }
+
+ private:
+  const Join& join_;
+  PipelineRun& run_;
+  std::optional<JoinTable> table_;
+};
+
 class LookupStage final : public MappingStage {
  public:
   LookupStage(const Join& join, PipelineRun& run)
-      : join_(join), run_(run), memory_(run, "$lookup") {}
+      : join_(join), run_(run), memory_(run, "$lookup"), finder_(join, run) {}
 
  private:
   Pulled Map(Fiber& fiber, Document document) override {
     if (!joined_) {
       const size_t outer_variables = run_.context.variables.size();
       RETURN_IF_ERROR(BindVariables(document));
+      const std::optional<int64_t> outer_score = run_.context.text_score;
       ASSIGN_OR_RETURN(joined_, Collect(fiber, document));
+      run_.context.text_score = outer_score;
       run_.context.variables.resize(outer_variables);
     }
     Document output = WithFieldAt(document, join_.as, joined_->ref());
@@ -150,29 +177,79 @@ class LookupStage final : public MappingStage {
 
   absl::StatusOr<std::unique_ptr<DocumentStream>> Open(Fiber& fiber, const Document& document) {
     if (join_.local.empty()) return RunOverCollection(fiber, join_.plan, join_.from, run_);
-    ASSIGN_OR_RETURN(auto matches, FindEqual(fiber, JoinValues(document, join_.local)));
+    ASSIGN_OR_RETURN(auto matches, finder_.FindEqual(fiber, JoinValues(document, join_.local)));
     return RunOverStream(join_.plan, std::move(matches), run_);
-  }
-
-  absl::StatusOr<std::unique_ptr<DocumentStream>> FindEqual(Fiber& fiber,
-                                                            const std::vector<ValueRef>& values) {
-    constexpr uint64_t kSeekSteps = 16;
-    RETURN_IF_ERROR(run_.work().Charge(kSeekSteps * values.size()));
-    if (!table_ && SuitsIndex(values) && run_.source.HasIndex(join_.from, join_.foreign_field)) {
-      ArrayBuilder list;
-      for (const ValueRef& value : values) list.Add(value);
-      const Document filter{{join_.foreign_field, Document{{"$in", list.Finish()}}}};
-      return run_.source.Scan(fiber, {join_.from, filter}, run_.work());
-    }
-    if (!table_) RETURN_IF_ERROR(table_.emplace(run_).Load(fiber, join_));
-    return table_->Find(values);
   }
 
   const Join& join_;
   PipelineRun& run_;
   MemoryLease memory_;
-  std::optional<JoinTable> table_;
+  JoinFinder finder_;
   MaybeValue joined_;  // kept if it is the same for every document
+};
+
+struct GraphJoin final {
+  Expression start;
+  Join join = {};
+  int64_t depth_max = INT64_MAX;
+  Path depth_field = {};
+  Filter restriction = {};
+};
+
+// A breadth-first search, which visits each document once.
+class GraphLookupStage final : public MappingStage {
+ public:
+  GraphLookupStage(const GraphJoin& spec, PipelineRun& run)
+      : spec_(spec), run_(run), finder_(spec.join, run) {}
+
+ private:
+  struct Search final {
+    MemoryLease memory;
+    std::vector<Value> frontier = {};
+    std::set<std::string> visited = {};
+    ArrayBuilder found = {};
+
+    void Follow(ValueRef value) {
+      if (!value.is(Type::kArray)) return frontier.push_back(value);
+      for (const Element& element : ListElements(value)) frontier.emplace_back(element.value);
+    }
+  };
+
+  Pulled Map(Fiber& fiber, Document document) override {
+    ASSIGN_OR_RETURN(const MaybeValue start, spec_.start.Evaluate(document.view(), run_.context));
+    Search search{{run_, "$graphLookup"}};
+    if (start) search.Follow(*start);
+    for (int64_t depth = 0; depth <= spec_.depth_max && !search.frontier.empty(); ++depth)
+      RETURN_IF_ERROR(Expand(fiber, depth, search));
+    return WithFieldAt(document, spec_.join.as, search.found.Finish().ref());
+  }
+
+  absl::Status Expand(Fiber& fiber, int64_t depth, Search& search) {
+    const std::vector<Value> values = std::exchange(search.frontier, {});
+    ASSIGN_OR_RETURN(const auto matches,
+                     finder_.FindEqual(fiber, std::vector<ValueRef>(values.begin(), values.end())));
+    for (;;) {
+      ASSIGN_OR_RETURN(std::optional<Document> match, matches->Next(fiber));
+      if (!match) return absl::OkStatus();
+      RETURN_IF_ERROR(run_.work().ChargeBytes(match->bytes().size()));
+      ASSIGN_OR_RETURN(const bool is_allowed, spec_.restriction.Test(match->view(), run_.context));
+      if (!is_allowed ||
+          !search.visited.insert(KeyOf(match->Find("_id").value_or(match->ref()))).second)
+        continue;
+      VisitPath(match->view(), spec_.join.local, [&](const ValueRef* value) {
+        if (value != nullptr) search.Follow(*value);
+        return false;
+      });
+      if (!spec_.depth_field.empty())
+        match = WithFieldAt(*match, spec_.depth_field, Value(depth).ref());
+      search.found.Add(match->ref());
+      RETURN_IF_ERROR(search.memory.Grow(MemoryLease::kEntryBytes + 2 * match->bytes().size()));
+    }
+  }
+
+  const GraphJoin& spec_;
+  PipelineRun& run_;
+  JoinFinder finder_;
 };
 
 absl::Status ParseJoinPipeline(ValueRef pipeline, ValueRef let, const StageScope& scope,
@@ -217,6 +294,37 @@ ParsedStage ParseLookup(const Element& stage, const StageScope& scope) {
     RETURN_IF_ERROR(ParseJoinPipeline(*operands[kPipeline],
                                       operands[kLet].value_or(Document().ref()), scope, join));
   return PlanOf<LookupStage>(std::move(join));
+}
+
+ParsedStage ParseGraphLookup(const Element& stage, const StageScope& scope) {
+  enum { kFrom, kAs, kStart, kLocal, kForeign, kDepthMax, kDepthField, kRestriction };
+  ASSIGN_OR_RETURN(const NamedOperands operands,
+                   ReadNamedOperands(stage,
+                                     "from as startWith connectFromField connectToField maxDepth "
+                                     "depthField restrictSearchWithMatch",
+                                     5));
+  if (!operands[kFrom]->is(Type::kString))
+    return BadOperand(stage, "'from' must be the name of a collection");
+  ASSIGN_OR_RETURN(Expression start, Expression::Parse(*operands[kStart], scope.variables));
+  GraphJoin spec{std::move(start)};
+  spec.join.from = operands[kFrom]->string();
+  ASSIGN_OR_RETURN(spec.join.as, ParseFieldPath(stage.name, *operands[kAs]));
+  ASSIGN_OR_RETURN(spec.join.local, ParseFieldPath(stage.name, *operands[kLocal]));
+  ASSIGN_OR_RETURN(spec.join.foreign, ParseFieldPath(stage.name, *operands[kForeign]));
+  spec.join.foreign_field = operands[kForeign]->string();
+  if (operands[kDepthMax]) spec.depth_max = WholeNumberOf(*operands[kDepthMax]).value_or(-1);
+  if (spec.depth_max < 0) return BadOperand(stage, "'maxDepth' must be a whole number from 0 on");
+  if (operands[kDepthField]) {
+    ASSIGN_OR_RETURN(spec.depth_field, ParseFieldPath(stage.name, *operands[kDepthField]));
+  }
+  if (const auto filter = operands[kRestriction]) {
+    if (!filter->is(Type::kDocument))
+      return BadOperand(stage, "'restrictSearchWithMatch' needs a filter");
+    ASSIGN_OR_RETURN(spec.restriction,
+                     Filter::Parse(filter->bytes, FilterWords::kAll, scope.variables));
+    if (spec.restriction.text() != nullptr) return BadOperand(stage, "takes no $text");
+  }
+  return PlanOf<GraphLookupStage>(std::move(spec));
 }
 
 }  // namespace lockstep::docs

@@ -42,9 +42,17 @@ constexpr StageRule kStageRules[] = {
     {"$unwind", ParseUnwind},
     {"$facet", ParseFacet},
     {"$lookup", ParseLookup},
+    {"$graphLookup", ParseGraphLookup},
+    {"$unionWith", ParseUnionWith},
+    {"$bucket", ParseBucket},
+    {"$bucketAuto", ParseBucketAuto},
+    {"$sample", ParseSample},
+    {"$setWindowFields", ParseSetWindowFields},
 };
 
 ParsedStage ParseStage(const Element& stage, const StageScope& scope) {
+  if (stage.name == "$out" || stage.name == "$merge")
+    return BadOperand(stage, "works only as the last stage of the command aggregate");
   std::string known = "no such stage; there are ";
   for (const StageRule& rule : kStageRules) {
     if (rule.name == stage.name) return rule.parse(stage, scope);
@@ -214,6 +222,7 @@ absl::StatusOr<Pipeline> Pipeline::Parse(const std::vector<Document>& stages) {
 std::unique_ptr<DocumentStream> Pipeline::Run(PipelineSource& source, std::string collection,
                                               int64_t now_ms, const PipelineLimits& limits) const {
   PipelineRun run{source, {WorkBudget(limits.work_steps), now_ms}, limits.memory_bytes};
+  run.random_state = limits.seed ^ static_cast<uint64_t>(now_ms);
   return std::make_unique<ResultStream>(plan_, std::move(collection), std::move(run));
 }
 

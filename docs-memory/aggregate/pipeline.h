@@ -23,6 +23,8 @@ class DocumentStream {
   virtual ~DocumentStream() = default;
   // Returns nullopt at the end. May suspend.
   virtual absl::StatusOr<std::optional<Document>> Next(Fiber& fiber) = 0;
+  // The score of the last document, in 1/65536, if $text found it.
+  virtual std::optional<int64_t> text_score() const { return std::nullopt; }
 };
 
 // The documents that a pipeline asks its source for.
@@ -56,6 +58,7 @@ class PipelineSource {
 struct PipelineLimits final {
   size_t memory_bytes = size_t{128} << 20;  // held by all stages together
   uint64_t work_steps = 1'000'000'000;      // see WorkBudget
+  uint64_t seed = 0;                        // together with $$NOW, it decides what $sample picks
 };
 
 struct PipelinePlan;

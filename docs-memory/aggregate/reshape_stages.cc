@@ -112,7 +112,7 @@ class Reshaper final {
   Reshaper(ReshapeMode mode, const Document& input, ExpressionContext& context)
       : mode_(mode), input_(input), context_(context) {}
 
-  Pulled Run(const FieldTree& root) {
+  absl::StatusOr<Document> Run(const FieldTree& root) {
     RETURN_IF_ERROR(WriteFields(root, input_.ref()));
     writer_.Finish();
     return Document::FromBytes(std::move(bytes_));
@@ -189,41 +189,24 @@ class Reshaper final {
 
 class ReshapeStage final : public MappingStage {
  public:
-  ReshapeStage(const Reshape& spec, PipelineRun& run) : spec_(spec), run_(run) {}
+  ReshapeStage(const DocumentTransform& transform, PipelineRun& run)
+      : transform_(transform), run_(run) {}
 
  private:
   Pulled Map(Fiber& /*fiber*/, Document document) override {
-    return Reshaper(spec_.mode, document, run_.context).Run(spec_.root);
+    return transform_(document, run_.context);
   }
 
-  const Reshape& spec_;
+  const DocumentTransform& transform_;
   PipelineRun& run_;
 };
 
-class ReplaceRootStage final : public MappingStage {
- public:
-  ReplaceRootStage(const Expression& root, PipelineRun& run) : root_(root), run_(run) {}
-
- private:
-  Pulled Map(Fiber& /*fiber*/, Document document) override {
-    ASSIGN_OR_RETURN(const MaybeValue root, root_.Evaluate(document.view(), run_.context));
-    if (HasType(root, Type::kDocument)) return Document::FromBytes(std::string(root->ref().bytes));
-    return Error(ErrorCode::kType, "$replaceRoot", ToText(OrNull(root)),
-                 "needs a document; $ifNull gives a default for a null or missing field");
-  }
-
-  const Expression& root_;
-  PipelineRun& run_;
-};
-
-}  // namespace
-
-ParsedStage ParseProjectOrSet(const Element& stage, const StageScope& scope) {
-  ASSIGN_OR_RETURN(Reshape spec, ReshapeParser(stage, scope).Parse());
-  return PlanOf<ReshapeStage>(std::move(spec));
-}
-
-ParsedStage ParseUnset(const Element& stage, const StageScope& /*scope*/) {
+absl::StatusOr<Reshape> ReshapeOf(const Element& stage, const StageScope& scope) {
+  if (stage.name == "$project" || stage.name == "$set" || stage.name == "$addFields")
+    return ReshapeParser(stage, scope).Parse();
+  if (stage.name != "$unset")
+    return BadOperand(
+        stage, "an update takes $set, $addFields, $project, $unset, $replaceRoot and $replaceWith");
   const auto fields = stage.value.is(Type::kArray) ? ListElements(stage.value) : std::vector{stage};
   if (fields.empty()) return BadOperand(stage, "needs at least one field");
   Reshape spec{ReshapeMode::kExclude};
@@ -231,16 +214,51 @@ ParsedStage ParseUnset(const Element& stage, const StageScope& /*scope*/) {
     ASSIGN_OR_RETURN(const Path path, ParseFieldPath(stage.name, field.value));
     RETURN_IF_ERROR(AddLeaf(spec.root, path, std::nullopt));
   }
-  return PlanOf<ReshapeStage>(std::move(spec));
+  return spec;
 }
 
-ParsedStage ParseReplaceRoot(const Element& stage, const StageScope& scope) {
+absl::StatusOr<DocumentTransform> RootReplacementOf(const Element& stage, const StageScope& scope) {
   NamedOperands operands = {stage.value};
   if (stage.name == "$replaceRoot") {
     ASSIGN_OR_RETURN(operands, ReadNamedOperands(stage, "newRoot", 1));
   }
-  ASSIGN_OR_RETURN(Expression root, Expression::Parse(*operands[0], scope.variables));
-  return PlanOf<ReplaceRootStage>(std::move(root));
+  ASSIGN_OR_RETURN(const Expression source, Expression::Parse(*operands[0], scope.variables));
+  return
+      [source](const Document& document, ExpressionContext& context) -> absl::StatusOr<Document> {
+        ASSIGN_OR_RETURN(const MaybeValue root, source.Evaluate(document.view(), context));
+        if (HasType(root, Type::kDocument))
+          return Document::FromBytes(std::string(root->ref().bytes));
+        return Error(ErrorCode::kType, "$replaceRoot", ToText(OrNull(root)),
+                     "needs a document; $ifNull gives a default for a null or missing field");
+      };
+}
+
+ParsedStage PlanReshaping(const Element& stage, const StageScope& scope) {
+  ASSIGN_OR_RETURN(DocumentTransform transform, ParseReshaping(stage, scope));
+  return PlanOf<ReshapeStage>(std::move(transform));
+}
+
+}  // namespace
+
+absl::StatusOr<DocumentTransform> ParseReshaping(const Element& stage, const StageScope& scope) {
+  if (stage.name == "$replaceRoot" || stage.name == "$replaceWith")
+    return RootReplacementOf(stage, scope);
+  ASSIGN_OR_RETURN(Reshape parsed, ReshapeOf(stage, scope));
+  return [spec = std::move(parsed)](const Document& document, ExpressionContext& context) {
+    return Reshaper(spec.mode, document, context).Run(spec.root);
+  };
+}
+
+ParsedStage ParseProjectOrSet(const Element& stage, const StageScope& scope) {
+  return PlanReshaping(stage, scope);
+}
+
+ParsedStage ParseUnset(const Element& stage, const StageScope& scope) {
+  return PlanReshaping(stage, scope);
+}
+
+ParsedStage ParseReplaceRoot(const Element& stage, const StageScope& scope) {
+  return PlanReshaping(stage, scope);
 }
 
 }  // namespace lockstep::docs

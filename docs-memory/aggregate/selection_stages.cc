@@ -1,4 +1,4 @@
-// $match, $skip, $limit and $sort: the stages that do not change documents.
+// $match, $skip, $limit, $sort and $sample: the stages that do not change documents.
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -50,7 +50,7 @@ class WindowStage final : public MappingStage {
 };
 
 struct TopSort final {
-  SortSpec order;
+  SortSpec order;     // empty: random
   int64_t limit = 0;  // 0: none
 };
 
@@ -62,28 +62,46 @@ class SortStage final : public Stage {
 
   absl::Status Push(Fiber& /*fiber*/, Document document) override {
     RETURN_IF_ERROR(run_.work().ChargeBytes(document.bytes().size() * spec_.order.fields().size()));
-    std::string key = spec_.order.KeyOf(document.view(), "");
+    const std::optional<int64_t> score = run_.context.text_score;
+    if (!score && spec_.order.has_score()) return NoTextScore();
+    std::string key = spec_.order.empty()
+                          ? RandomKey()
+                          : spec_.order.KeyOf(document.view(), "", score.value_or(0));
     if (spec_.limit != 0 && std::ssize(sorted_) == spec_.limit) {
       if (key >= sorted_.rbegin()->first) return absl::OkStatus();
       Take(std::prev(sorted_.end()));
     }
-    return memory_.Grow(BytesOf(sorted_.emplace(std::move(key), std::move(document))));
+    return memory_.Grow(
+        BytesOf(sorted_.emplace(std::move(key), Scored{std::move(document), score})));
   }
 
   Pulled Pull(Fiber& /*fiber*/, bool is_input_over) override {
     if (!is_input_over || sorted_.empty()) return std::optional<Document>();
+    run_.context.text_score = sorted_.begin()->second.score;
     return Take(sorted_.begin());
   }
 
  private:
-  using Sorted = std::multimap<std::string, Document>;
+  struct Scored final {
+    Document document;
+    std::optional<int64_t> score;
+  };
+  using Sorted = std::multimap<std::string, Scored>;
+
+  // SplitMix64.
+  std::string RandomKey() {
+    uint64_t bits = run_.random_state += 0x9e3779b97f4a7c15;
+    bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
+    bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
+    return std::to_string(bits ^ bits >> 31);
+  }
 
   static size_t BytesOf(Sorted::iterator entry) {
-    return MemoryLease::kEntryBytes + entry->first.size() + entry->second.bytes().size();
+    return MemoryLease::kEntryBytes + entry->first.size() + entry->second.document.bytes().size();
   }
   Document Take(Sorted::iterator entry) {
     memory_.Shrink(BytesOf(entry));
-    return std::move(sorted_.extract(entry).mapped());
+    return std::move(sorted_.extract(entry).mapped().document);
   }
 
   const TopSort& spec_;
@@ -113,10 +131,17 @@ ParsedStage ParseSkipOrLimit(const Element& stage, const StageScope& /*scope*/) 
   return PlanOf<WindowStage>(skips ? Window{count} : Window{0, count});
 }
 
+ParsedStage ParseSample(const Element& stage, const StageScope& /*scope*/) {
+  ASSIGN_OR_RETURN(const NamedOperands operands, ReadNamedOperands(stage, "size", 1));
+  const int64_t size = WholeNumberOf(*operands[0]).value_or(0);
+  if (size < 1) return BadOperand(stage, "'size' must be a whole number from 1 on");
+  return PlanOf<SortStage>(TopSort{SortSpec(), size});
+}
+
 ParsedStage ParseSort(const Element& stage, const StageScope& scope) {
   if (!stage.value.is(Type::kDocument) || CountElements(stage.value) == 0)
     return BadOperand(stage, "needs {field: 1 or -1, ...}");
-  ASSIGN_OR_RETURN(SortSpec order, SortSpec::Parse(stage.value.bytes));
+  ASSIGN_OR_RETURN(SortSpec order, SortSpec::ParseWithScore(stage.value.bytes));
   return PlanOf<SortStage>(TopSort{std::move(order), scope.outputs_wanted});
 }
 

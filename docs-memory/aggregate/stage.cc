@@ -22,7 +22,7 @@ class ChainStream final : public DocumentStream {
  public:
   ChainStream(std::unique_ptr<DocumentStream> input, const PipelinePlan& plan, PipelineRun& run,
               size_t first)
-      : input_(std::move(input)), chain_(plan, run, first) {}
+      : input_(std::move(input)), run_(run), chain_(plan, run, first) {}
 
   Pulled Next(Fiber& fiber) override {
     for (;;) {
@@ -30,6 +30,7 @@ class ChainStream final : public DocumentStream {
       if (!output.ok() || *output || !chain_.wants_input()) return output;
       ASSIGN_OR_RETURN(std::optional<Document> document, input_->Next(fiber));
       if (document) {
+        run_.context.text_score = input_->text_score();
         RETURN_IF_ERROR(chain_.Push(fiber, *std::move(document)));
       } else {
         input_.reset();
@@ -39,6 +40,7 @@ class ChainStream final : public DocumentStream {
 
  private:
   std::unique_ptr<DocumentStream> input_;  // null after its end
+  PipelineRun& run_;
   StageChain chain_;
 };
 

@@ -19,6 +19,7 @@ struct PipelineRun final {
   ExpressionContext context;
   size_t memory_bytes_max = 0;
   size_t memory_bytes = 0;
+  uint64_t random_state = 0;
 
   WorkBudget& work() { return context.work; }
 };

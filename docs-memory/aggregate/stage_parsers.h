@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "docs-memory/aggregate/stage.h"
+#include "docs-memory/aggregate/transform.h"
 #include "docs-memory/query/path.h"
 
 namespace lockstep::docs {
@@ -29,8 +30,10 @@ absl::StatusOr<PipelinePlan> ParsePipeline(const Element& pipeline, PipelineInpu
 // selection_stages.cc
 ParsedStage ParseMatch(const Element& stage, const StageScope& scope);
 ParsedStage ParseSkipOrLimit(const Element& stage, const StageScope& scope);
+ParsedStage ParseSample(const Element& stage, const StageScope& scope);
 ParsedStage ParseSort(const Element& stage, const StageScope& scope);
 // reshape_stages.cc
+absl::StatusOr<DocumentTransform> ParseReshaping(const Element& stage, const StageScope& scope);
 ParsedStage ParseProjectOrSet(const Element& stage, const StageScope& scope);
 ParsedStage ParseUnset(const Element& stage, const StageScope& scope);
 ParsedStage ParseReplaceRoot(const Element& stage, const StageScope& scope);
@@ -39,6 +42,15 @@ ParsedStage ParseGroup(const Element& stage, const StageScope& scope);
 ParsedStage ParseUnwind(const Element& stage, const StageScope& scope);
 ParsedStage ParseFacet(const Element& stage, const StageScope& scope);
 ParsedStage ParseLookup(const Element& stage, const StageScope& scope);
+
+// lookup_stage.cc, union_stage.cc, window_stage.cc
+ParsedStage ParseGraphLookup(const Element& stage, const StageScope& scope);
+ParsedStage ParseUnionWith(const Element& stage, const StageScope& scope);
+ParsedStage ParseSetWindowFields(const Element& stage, const StageScope& scope);
+
+// bucket_stages.cc
+ParsedStage ParseBucket(const Element& stage, const StageScope& scope);
+ParsedStage ParseBucketAuto(const Element& stage, const StageScope& scope);
 
 }  // namespace lockstep::docs
 

@@ -20,9 +20,9 @@ constexpr FieldRule kInsertFields[] = {
 };
 
 constexpr FieldRule kUpdateStatement[] = {
-    {"q", kDocument, true},   {"u", kDocument, true},       {"multi", kBool},
+    {"q", kDocument, true},   {"u", kUpdate, true},         {"multi", kBool},
     {"upsert", kBool},        {"arrayFilters", kDocuments}, {"expectRev", kRevision},
-    {"resolves", kRevisions}, {"expiresAt", kDate},
+    {"resolves", kRevisions}, {"expiresAt", kDate},         {"sort", kDocument},
 };
 constexpr FieldRule kUpdateFields[] = {
     {"update", kString, true},
@@ -61,11 +61,16 @@ constexpr FieldRule kTransactionFields[] = {
     {"actor", kString},
 };
 
+constexpr FieldRule kBulkWriteFields[] = {
+    {"bulkWrite", kAny, true}, {"commands", kDocuments, true},
+    {"ordered", kBool},        {"durability", kString, false, kDurabilities},
+    {"actor", kString},
+};
 constexpr FieldRule kFindAndModifyFields[] = {
     {"findAndModify", kString, true},
     {"query", kDocument},
     {"sort", kDocument},
-    {"update", kDocument},
+    {"update", kUpdate},
     {"remove", kBool},
     {"new", kBool},
     {"fields", kDocument},
@@ -140,7 +145,12 @@ constexpr FieldRule kDropIndexesFields[] = {
     {"index", kStrings, true},
 };
 constexpr FieldRule kListIndexesFields[] = {{"listIndexes", kString, true}};
-constexpr FieldRule kListCollectionsFields[] = {{"listCollections", kAny, true}};
+constexpr FieldRule kValidatorFields[] = {{"$jsonSchema", kDocument, true}};
+constexpr FieldRule kCreateFields[] = {{"create", kString, true},
+                                       {"validator", kDocument, false, {}, kValidatorFields}};
+constexpr FieldRule kDropFields[] = {{"drop", kString, true}};
+constexpr FieldRule kListCollectionsFields[] = {{"listCollections", kAny, true},
+                                                {"filter", kDocument}};
 // As CollectionPolicy::Describe says it, and `lockstep docs policy` prints it.
 constexpr FieldRule kPolicyFields[] = {
     {"history_ms", kCount}, {"versions_max", kCount}, {"expire_after_ms", kCount},
@@ -173,6 +183,7 @@ constexpr FieldRule kSyncFields[] = {
 };
 constexpr FieldRule kStopSyncFields[] = {{"stopSync", kAny, true}};
 constexpr FieldRule kSyncStatusFields[] = {{"syncStatus", kAny, true}};
+constexpr FieldRule kPingFields[] = {{"ping", kAny, true}};
 constexpr FieldRule kFsyncFields[] = {{"fsync", kAny, true}};
 constexpr FieldRule kStatusFields[] = {{"status", kAny, true}, {"metrics", kBool}};
 
@@ -182,6 +193,7 @@ constexpr CommandRule kCommands[] = {
     {kDeleteFields, RunDelete},
     {kFindAndModifyFields, RunFindAndModify},
     {kTransactionFields, RunTransaction},
+    {kBulkWriteFields, RunBulkWrite},
     {kGetFields, RunGet},
     {kFindFields, RunFind},
     {kAggregateFields, RunAggregate},
@@ -194,6 +206,8 @@ constexpr CommandRule kCommands[] = {
     {kCreateIndexesFields, RunCreateIndexes},
     {kDropIndexesFields, RunDropIndexes},
     {kListIndexesFields, RunListIndexes},
+    {kCreateFields, RunCreate},
+    {kDropFields, RunDrop},
     {kListCollectionsFields, RunListCollections},
     {kSetPolicyFields, RunSetPolicy},
     {memory_commands::kRemember, memory_commands::Remember},
@@ -214,6 +228,7 @@ constexpr CommandRule kCommands[] = {
     {kSyncFields, RunSync},
     {kStopSyncFields, RunStopSync},
     {kSyncStatusFields, RunSyncStatus},
+    {kPingFields, RunPing},
     {kFsyncFields, RunFsync},
     {kStatusFields, RunStatus},
 };

@@ -35,6 +35,8 @@ std::string Wanted(FieldType type) {
       return "an array of revisions";
     case FieldType::kStrings:
       return "a string, or an array of strings";
+    case FieldType::kUpdate:
+      return "a document, or an array of stages";
   }
   return "";
 }
@@ -80,6 +82,8 @@ bool Fits(ValueRef value, FieldType type) {
       return IsArrayOf(value, IsRevision);
     case FieldType::kStrings:
       return IsString(value) || IsArrayOf(value, IsString);
+    case FieldType::kUpdate:
+      return IsDocument(value) || IsArrayOf(value, IsDocument);
   }
   return false;
 }

@@ -27,6 +27,7 @@ enum class FieldType : uint8_t {
   kCounts,     // an array of whole numbers
   kRevisions,  // an array of revisions
   kStrings,    // a string, or an array of strings
+  kUpdate,     // a document, or an array of documents
 };
 
 struct FieldRule final {

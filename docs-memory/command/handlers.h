@@ -15,6 +15,7 @@ absl::Status RunInsert(CommandContext& context, const CommandCall& call, Writer&
 absl::Status RunUpdate(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDelete(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunBulkWrite(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunTransaction(CommandContext& context, const CommandCall& call, Writer& reply);
 
 // Appends what a write has changed, and its warning.
@@ -38,16 +39,21 @@ absl::Status RunSync(CommandContext& context, const CommandCall& call, Writer& r
 absl::Status RunStopSync(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunSyncStatus(CommandContext& context, const CommandCall& call, Writer& reply);
 
+// collection_commands.cc
+absl::Status RunCreate(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunDrop(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunListCollections(CommandContext& context, const CommandCall& call, Writer& reply);
+
 // store_commands.cc
 absl::Status RunCreateIndexes(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDropIndexes(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunListIndexes(CommandContext& context, const CommandCall& call, Writer& reply);
-absl::Status RunListCollections(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunSetPolicy(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunRestore(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunPurge(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunCreateSnapshot(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunDropSnapshot(CommandContext& context, const CommandCall& call, Writer& reply);
+absl::Status RunPing(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunFsync(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status RunStatus(CommandContext& context, const CommandCall& call, Writer& reply);
 

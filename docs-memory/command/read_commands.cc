@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/handlers.h"
+#include "docs-memory/command/pipeline_output.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -108,9 +109,19 @@ absl::Status RunAggregate(CommandContext& context, const CommandCall& call, Writ
     limits.memory_bytes = static_cast<size_t>(*bytes);
   if (const auto steps = fields.OptionalCount("workStepsMax"))
     limits.work_steps = static_cast<uint64_t>(*steps);
-  ASSIGN_OR_RETURN(
-      BlockingCursor results,
-      context.store.collection(call.target).Aggregate(fields.Documents("pipeline"), limits));
+  limits.seed = static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+  std::vector<Document> stages = fields.Documents("pipeline");
+  std::optional<PipelineOutput> output;
+  if (!stages.empty() && PipelineOutput::IsStage(stages.back())) {
+    ASSIGN_OR_RETURN(output, PipelineOutput::Parse(stages.back()));
+    stages.pop_back();
+  }
+  ASSIGN_OR_RETURN(BlockingCursor results,
+                   context.store.collection(call.target).Aggregate(stages, limits));
+  if (output) {
+    RETURN_IF_ERROR(output->Write(context, results, limits.memory_bytes));
+    return OpenCursor(context, call.target, SourceOf(std::vector<Document>()), reply);
+  }
   // MongoDB's drivers put the size into `cursor`.
   const BatchSize size =
       SizeOf(fields.Has("batchSize") ? fields : Fields(fields.Inner("cursor").view()));

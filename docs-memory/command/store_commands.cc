@@ -1,12 +1,14 @@
-// Indexes, collections, policies, old versions, snapshots, and the store as a whole.
+// Indexes, policies, old versions, snapshots, and the store as a whole.
 #include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/failure.h"
 #include "docs-memory/command/handlers.h"
+#include "docs-memory/query/computed_value.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -50,16 +52,59 @@ std::vector<IndexDefinition> IndexesOf(const BlockingStore& store, const std::st
   return info == nullptr ? std::vector<IndexDefinition>() : info->indexes;
 }
 
+// Rewrites {$type: T} as the range of all values of T. Unlike $type, a range is something that the
+// planner and every released program understand in a partial index.
+Document TypesAsRanges(const Document& filter) {
+  const Value least[] = {"", Value::ObjectId(std::string(12, '\0')), Value::Date(INT64_MIN)};
+  DocumentBuilder rewritten;
+  for (const auto& [name, condition] : ListElements(filter.ref())) {
+    if (!condition.is(Type::kDocument) || FindField(condition, "$gte")) {
+      rewritten.Add(name, condition);
+      continue;
+    }
+    DocumentBuilder operators;
+    for (Element one : ListElements(condition)) {
+      for (const Value& value : least) {
+        if (one.name == "$type" && one.value == Value(NameOf(value.type())).ref())
+          one = {"$gte", value};
+      }
+      operators.Add(one.name, one.value);
+    }
+    rewritten.Add(name, operators.Build());
+  }
+  return rewritten.Build();
+}
+
+// Removes the index again if documents violate it.
+absl::Status CreateIndexOrNone(BlockingStore& store, const std::string& name, const Fields& spec) {
+  IndexOptions options = IndexOptionsOf(spec);
+  options.only = TypesAsRanges(options.only);
+  ASSIGN_OR_RETURN(const IndexDefinition wanted, IndexDefinition::Make(spec.Inner("key"), options));
+  BlockingCollection collection = store.collection(name);
+  bool may_be_shared = false;
+  for (const IndexDefinition& index : IndexesOf(store, name)) {
+    if (index.options.name != wanted.options.name) continue;
+    // Sync would drop such an index in the other stores too, where it may work.
+    may_be_shared = !index.options.unique;
+    // A crash, or another interface, may have left a failed one.
+    if (!may_be_shared && index.state == IndexState::kFailed)
+      collection.DropIndex(index.options.name).IgnoreError();
+  }
+  absl::Status status = collection.CreateIndex(spec.Inner("key"), options);
+  if (Is(status, ErrorCode::kUnique) && !may_be_shared)
+    collection.DropIndex(wanted.options.name).IgnoreError();
+  return status;
+}
+
 }  // namespace
 
 // Those before the first one that fails are there.
 absl::Status RunCreateIndexes(CommandContext& context, const CommandCall& call, Writer& reply) {
-  BlockingCollection collection = context.store.collection(call.target);
   const size_t before = IndexesOf(context.store, call.target).size();
   absl::Status status;
   for (const Document& document : call.fields.Documents("indexes")) {
     const Fields index(document.view());
-    status = collection.CreateIndex(index.Inner("key"), IndexOptionsOf(index));
+    status = CreateIndexOrNone(context.store, call.target, index);
     if (!status.ok()) break;
   }
   reply.AppendInt64("numIndexesBefore", static_cast<int64_t>(before));
@@ -89,16 +134,6 @@ absl::Status RunListIndexes(CommandContext& context, const CommandCall& call, Wr
   for (const IndexDefinition& index : IndexesOf(context.store, call.target))
     documents.push_back(DescribeIndex(index));
   return OpenCursor(context, call.target, SourceOf(std::move(documents)), reply);
-}
-
-absl::Status RunListCollections(CommandContext& context, const CommandCall&, Writer& reply) {
-  const ReadStateRef state = context.store.state();
-  std::vector<Document> documents;
-  for (const auto& [name, info] : state->catalog->collections) {
-    documents.push_back(Document{
-        {"name", name}, {"type", "collection"}, {"policy", Value(info->policy.Describe())}});
-  }
-  return OpenCursor(context, "", SourceOf(std::move(documents)), reply);
 }
 
 absl::Status RunSetPolicy(CommandContext& context, const CommandCall& call, Writer&) {
@@ -140,6 +175,10 @@ absl::Status RunDropSnapshot(CommandContext& context, const CommandCall& call, W
   ASSIGN_OR_RETURN(const WriteResult result, context.store.Write(DropSnapshotOp(call.target)));
   AppendChange(result, reply);
   return absl::OkStatus();
+}
+
+absl::Status RunPing(CommandContext& context, const CommandCall&, Writer&) {
+  return context.store.Newest().status();
 }
 
 absl::Status RunFsync(CommandContext& context, const CommandCall&, Writer&) {

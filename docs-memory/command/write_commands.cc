@@ -1,9 +1,10 @@
-// insert, update, delete, findAndModify, transaction.
+// insert, update, delete, findAndModify, transaction, bulkWrite.
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/failure.h"
 #include "docs-memory/command/handlers.h"
@@ -24,6 +25,7 @@ WriteOptions WriteOptionsOf(const CommandContext& context, const Fields& command
   options.actor = command.String("actor");
   options.expect_rev = statement.Revision("expectRev");
   options.expires_at_ms = statement.DateMs("expiresAt").value_or(0);
+  options.pick.sort = statement.Inner("sort");
   options.upsert = statement.Bool("upsert");
   options.resolves = statement.Revisions("resolves");
   options.array_filters = statement.Documents("arrayFilters");
@@ -32,8 +34,10 @@ WriteOptions WriteOptionsOf(const CommandContext& context, const Fields& command
 
 // What is done with documents that `filter` matches: changed by operators, or replaced. (A name of
 // an operator that does not exist must not become a field.)
-absl::StatusOr<Operation> ChangeOp(const std::string& collection, Document filter, Document change,
+absl::StatusOr<Operation> ChangeOp(const std::string& collection, Document filter, ValueRef given,
                                    bool many, WriteOptions options) {
+  Document change = given.is(Type::kArray) ? Document{{"$pipeline", given}}
+                                           : Document::FromBytes(std::string(given.bytes));
   ElementReader reader(change.view());
   Element first;
   const bool is_update = reader.Next(&first) && !first.name.empty() && first.name[0] == '$';
@@ -104,7 +108,7 @@ absl::StatusOr<std::vector<Operation>> UpdatesOf(const CommandContext& context,
     const Fields statement(document.view());
     ASSIGN_OR_RETURN(
         Operation operation,
-        ChangeOp(call.target, statement.Inner("q"), statement.Inner("u"), statement.Bool("multi"),
+        ChangeOp(call.target, statement.Inner("q"), *statement.Get("u"), statement.Bool("multi"),
                  WriteOptionsOf(context, call.fields, statement)));
     operations.push_back(std::move(operation));
   }
@@ -134,7 +138,7 @@ void AppendIds(const WriteResult& result, Writer& reply) {
   reply.End(ids);
 }
 
-// The operations of one command inside a transaction.
+// The operations of one command inside a transaction or a bulk write.
 absl::StatusOr<std::vector<Operation>> OperationsOf(const CommandContext& context,
                                                     const Document& command) {
   ASSIGN_OR_RETURN(const CommandRule* const rule, FindCommand(command.view()));
@@ -157,6 +161,54 @@ absl::StatusOr<std::vector<Operation>> OperationsOf(const CommandContext& contex
   const CommandCall call{fields.String(name), fields};
   if (name == "insert") return InsertsOf(context, call);
   return name == "update" ? UpdatesOf(context, call) : DeletesOf(context, call);
+}
+
+absl::Status AppendOperations(const CommandContext& context, const CommandCall& call,
+                              std::vector<Operation>& operations) {
+  const std::string actor = call.fields.String("actor");
+  for (const Document& command : call.fields.Documents("commands")) {
+    ASSIGN_OR_RETURN(std::vector<Operation> writes, OperationsOf(context, command));
+    for (Operation& write : writes) operations.emplace_back(std::move(write)).options.actor = actor;
+  }
+  return absl::OkStatus();
+}
+
+struct BulkOutcome final {
+  WriteResult sum;  // `ids` has only those of inserts
+  std::vector<Document> upserted;
+
+  // Adds the result of operations [first, end), of which only the last may upsert.
+  void Add(WriteResult part, size_t first, size_t end) {
+    if (part.ids.size() > part.inserted) {
+      upserted.push_back({{"index", static_cast<int64_t>(end - 1)}, {"_id", part.ids.back()}});
+      part.ids.pop_back();
+    }
+    sum.ids.insert(sum.ids.end(), part.ids.begin(), part.ids.end());
+    sum.matched += part.matched;
+    sum.modified += part.modified;
+    sum.deleted += part.deleted;
+    sum.warning.Update(part.warning);
+    for (const RefusedOperation& one : part.refused)
+      sum.refused.push_back({first + one.at, one.why});
+  }
+};
+
+// The result of a batch does not say which of its operations upserted, so each upsert ends one.
+absl::Status WriteBulk(BlockingStore& store, std::vector<Operation> operations, BatchMode mode,
+                       BulkOutcome& outcome) {
+  for (size_t end = 0; end < operations.size();) {
+    const size_t first = end;
+    std::vector<Operation> batch;
+    do {
+      batch.push_back(std::move(operations[end++]));
+    } while (end < operations.size() && batch.size() < kBatchOperationsMax &&
+             !batch.back().options.upsert);
+    ASSIGN_OR_RETURN(WriteResult part,
+                     store.WriteBatch(std::move(batch), Durability::kAsync, mode));
+    outcome.Add(std::move(part), first, end);
+    if (mode == BatchMode::kOrdered && !outcome.sum.refused.empty()) break;
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Operation> ExpectationOf(const Fields& read) {
@@ -227,7 +279,6 @@ absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, 
       return Error(ErrorCode::kCommand, name, "", "has no meaning with remove: true");
   }
   WriteOptions options = WriteOptionsOf(context, fields, fields);
-  options.pick.sort = fields.Inner("sort");
   options.pick.projection = fields.Inner("fields");
   options.pick.returns =
       fields.Bool("new") ? PickOptions::Returns::kAfter : PickOptions::Returns::kBefore;
@@ -235,7 +286,7 @@ absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, 
   if (removes) {
     operation = DeleteOp(call.target, fields.Inner("query"), false, std::move(options));
   } else {
-    ASSIGN_OR_RETURN(operation, ChangeOp(call.target, fields.Inner("query"), fields.Inner("update"),
+    ASSIGN_OR_RETURN(operation, ChangeOp(call.target, fields.Inner("query"), *fields.Get("update"),
                                          false, std::move(options)));
   }
   ASSIGN_OR_RETURN(const WriteResult result, context.store.Write(FindAnd(std::move(operation))));
@@ -249,17 +300,33 @@ absl::Status RunFindAndModify(CommandContext& context, const CommandCall& call, 
   return absl::OkStatus();
 }
 
+absl::Status RunBulkWrite(CommandContext& context, const CommandCall& call, Writer& reply) {
+  ASSIGN_OR_RETURN(const BatchMode mode, ModeOf(call.fields));
+  std::vector<Operation> operations;
+  RETURN_IF_ERROR(AppendOperations(context, call, operations));
+  BulkOutcome outcome;
+  absl::Status status = WriteBulk(context.store, std::move(operations), mode, outcome);
+  if (WriteOptionsOf(context, call.fields, call.fields).durability == Durability::kSync)
+    status.Update(context.store.Sync());
+  AppendCount("nInserted", outcome.sum.ids.size(), reply);
+  AppendCount("nUpserted", outcome.upserted.size(), reply);
+  AppendCount("nMatched", outcome.sum.matched, reply);
+  AppendCount("nModified", outcome.sum.modified, reply);
+  AppendCount("nRemoved", outcome.sum.deleted, reply);
+  reply.Append("upserted", BuildArray(outcome.upserted));
+  AppendIds(outcome.sum, reply);
+  AppendChange(outcome.sum, reply);
+  RETURN_IF_ERROR(status);
+  return AppendRefused(outcome.sum.refused, reply);
+}
+
 absl::Status RunTransaction(CommandContext& context, const CommandCall& call, Writer& reply) {
   const WriteOptions options = WriteOptionsOf(context, call.fields, call.fields);
   std::vector<Operation> operations;
   for (const Document& read : call.fields.Documents("reads")) {
     ASSIGN_OR_RETURN(operations.emplace_back(), ExpectationOf(Fields(read.view())));
   }
-  for (const Document& command : call.fields.Documents("commands")) {
-    ASSIGN_OR_RETURN(std::vector<Operation> writes, OperationsOf(context, command));
-    for (Operation& write : writes)
-      operations.emplace_back(std::move(write)).options.actor = options.actor;
-  }
+  RETURN_IF_ERROR(AppendOperations(context, call, operations));
   WriteResult result;
   if (!operations.empty()) {
     ASSIGN_OR_RETURN(result, context.store.WriteBatch(std::move(operations), options.durability));

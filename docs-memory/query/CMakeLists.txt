@@ -10,3 +10,16 @@ lockstep_library(docs_query
   DEPS lockstep_base lockstep_docs_bson
   LIBS absl::status absl::statusor absl::function_ref absl::strings absl::time)
 target_link_libraries(lockstep_docs_query PRIVATE ${RE2})
+
+target_sources(lockstep_docs_query PRIVATE selection.cc time_zone.cc PUBLIC FILE_SET HEADERS FILES selection.h time_zone.h)
+
+# The rules of time zones are compiled in, so that a query reads no file.
+find_file(TZDATA tzdata.zi PATHS /usr/share/zoneinfo DOC "From the package tzdata" REQUIRED)
+file(STRINGS ${TZDATA} zones REGEX "^[ZL] ")
+list(TRANSFORM zones REPLACE "^(Z|L [^ ]+) ([^ ]+).*" "\\2")
+add_executable(time_zone_generator time_zone_generator.cc)
+target_link_libraries(time_zone_generator PRIVATE absl::strings absl::time)
+set_target_properties(time_zone_generator PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+add_custom_command(OUTPUT time_zones.inc COMMAND time_zone_generator ${zones} > time_zones.inc DEPENDS time_zone_generator ${TZDATA})
+target_sources(lockstep_docs_query PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/time_zones.inc)
+target_include_directories(lockstep_docs_query SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

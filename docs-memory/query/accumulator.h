@@ -14,7 +14,7 @@ class Accumulator {
   virtual ~Accumulator() = default;
   // E_TYPE, E_QUERY_LIMIT.
   virtual absl::Status Add(const MaybeValue& value, WorkBudget& work) = 0;
-  // Call once.
+  // Call once; only those with a scalar result may go on afterwards.
   virtual Value Finish() = 0;
   // Approximate memory use beyond the object itself.
   virtual size_t bytes() const { return 0; }

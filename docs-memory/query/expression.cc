@@ -169,6 +169,12 @@ Evaluated Expression::Evaluate(std::string_view document, ExpressionContext& con
   return EvaluateNode(*root_, {document, context});
 }
 
+absl::Status NoTextScore() {
+  return Error(ErrorCode::kQuery, "$meta", "textScore",
+               "needs $text in the filter or the first $match; use $set to keep the score beyond a "
+               "stage that groups");
+}
+
 bool IsTruthy(const MaybeValue& value) {
   if (IsNullish(value)) return false;
   if (value->type() == Type::kBool) return value->ref().boolean();

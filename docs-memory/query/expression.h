@@ -29,6 +29,8 @@ struct ExpressionContext final {
   std::optional<int64_t> now_ms = {};  // without it, $$NOW is an error
   // Starts with one value for each of the names that the expression was parsed with.
   std::vector<MaybeValue> variables = {};
+  // Of the current document, in 1/65536, if $text found it.
+  std::optional<int64_t> text_score = {};
 };
 
 struct ExpressionNode;
@@ -48,6 +50,9 @@ class Expression final {
   explicit Expression(std::shared_ptr<const ExpressionNode> root) : root_(std::move(root)) {}
   std::shared_ptr<const ExpressionNode> root_;
 };
+
+// E_QUERY for a {$meta: "textScore"} where there is no score.
+absl::Status NoTextScore();
 
 // False for false, zero, null and missing; true for all other values.
 bool IsTruthy(const MaybeValue& value);

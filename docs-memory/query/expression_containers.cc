@@ -265,6 +265,43 @@ Evaluated ApplyArrayToObject(OperatorCall& call) {
   return document.Finish();
 }
 
+// $setField, and $unsetField, which has no value.
+Evaluated ApplySetField(OperatorCall& call) {
+  if (call[1].is_null()) return Value();
+  if (!call[1].is(Type::kDocument)) return call.Needs("a document", call[1]);
+  const std::string_view name = call[0].string();
+  if (name.find('\0') != std::string_view::npos)
+    return call.Needs("a name without U+0000", call[0]);
+  const bool sets = call.Has(2) && call.operand(2);
+  DocumentMerger merged;
+  for (const Element& field : ListElements(call[1])) {
+    if (sets || field.name != name) merged.Set(field.name, field.value);
+  }
+  if (sets) merged.Set(name, call[2]);
+  return merged.Finish();
+}
+
+Evaluated ApplyZip(OperatorCall& call) {
+  std::vector<ElementReader> inputs;
+  for (const Element& input : ListElements(call[0])) {
+    if (input.value.is_null()) return Value();
+    if (!input.value.is(Type::kArray)) return call.Needs("arrays as 'inputs'", input.value);
+    inputs.emplace_back(input.value);
+  }
+  if (inputs.empty()) return call.Needs("at least one array", call[0]);
+  for (ArrayBuilder rows;;) {
+    ArrayBuilder row;
+    for (ElementReader& input : inputs) {
+      Element element;
+      if (!input.Next(&element)) return rows.Finish();
+      row.Add(element.value);
+    }
+    rows.Add(row.Finish());
+  }
+}
+
+Evaluated ApplyBsonSize(OperatorCall& call) { return NarrowestInteger(std::ssize(call[0].bytes)); }
+
 }  // namespace
 
 std::span<const ExpressionOperator> ContainerOperators() {
@@ -299,6 +336,10 @@ std::span<const ExpressionOperator> ContainerOperators() {
       {"$setDifference", ApplySetOperator, kStrict, 2, 2, "a"},
       {"$setIsSubset", ApplySetOperator, kEager, 2, 2, "a"},
       {"$setEquals", ApplySetOperator, kEager, 2, kMany, "a"},
+      {"$zip", ApplyZip, kStrict, 1, 1, "a", "inputs"},
+      {"$bsonSize", ApplyBsonSize, kStrict, 1, 1, "o"},
+      {"$setField", ApplySetField, kEager, 3, 3, "s*", "field input value"},
+      {"$unsetField", ApplySetField, kEager, 2, 2, "s*", "field input"},
       {"$getField", ApplyGetField, kEager, 1, 2, "s*", "field input"},
       {"$objectToArray", ApplyObjectToArray, kStrict, 1, 1, "o"},
       {"$arrayToObject", ApplyArrayToObject, kStrict, 1, 1, "a"},

@@ -1,16 +1,21 @@
-// Expression operators on dates. A time zone is a fixed offset, so that a result does not depend on
-// the machine's time zone database.
+// Expression operators on dates.
 #include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/time/civil_time.h"
+#include "absl/time/time.h"
 #include "docs-memory/bson/date_text.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/query/expression_node.h"
+#include "docs-memory/query/time_zone.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -27,24 +32,33 @@ int64_t FloorDivide(int64_t a, int64_t b) { return a / b - (a % b < 0 ? 1 : 0); 
 struct LocalTime final {
   int64_t ms = 0;  // since 1970-01-01 on that clock
   int64_t offset_ms = 0;
+  TimeZone zone = {};
 
   absl::CivilSecond civil() const { return absl::CivilSecond() + FloorDivide(ms, 1000); }
-  Value ToDate() const { return Value::Date(ms - offset_ms); }
+  Value ToDate() const { return Value::Date(zone.ToUtc(ms)); }
+  // If the clocks repeat this time, keeps the offset that it had before it was moved.
+  Value ToNearDate() const {
+    return zone.OffsetAt(ms - offset_ms) == offset_ms ? Value::Date(ms - offset_ms) : ToDate();
+  }
 };
 
 int64_t StartMs(absl::CivilDay day) { return (day - absl::CivilDay()) * kDayMs; }
+
+absl::StatusOr<TimeZone> TimeZoneOf(const OperatorCall& call, size_t i) {
+  if (!call.Has(i)) return TimeZone();
+  if (const auto zone = TimeZone::Find(call[i].string())) return *zone;
+  return call.Needs("a name such as Europe/Berlin or an offset such as +02:00 as 'timezone'",
+                    call[i]);
+}
 
 absl::StatusOr<LocalTime> LocalTimeOf(const OperatorCall& call, size_t date, size_t zone) {
   const auto ms = InstantOf(call[date]);
   if (!ms) return call.Needs("a date; $toDate converts strings and numbers", call[date]);
   if (*ms < -kDateMsMax || *ms > kDateMsMax)
     return call.Needs("a date within 270,000 years", call[date]);
-  const std::string name(call.Has(zone) ? call[zone].string() : "UTC");
-  if (name == "UTC" || name == "GMT" || name == "Z") return LocalTime{*ms, 0};
-  const auto midnight = ParseDate("1970-01-01T00:00" + name);
-  if (!midnight.ok() || name.starts_with(':'))
-    return call.Needs("UTC or an offset such as +02:00 as 'timezone'", call[zone]);
-  return LocalTime{*ms - midnight->ms, -midnight->ms};
+  ASSIGN_OR_RETURN(const TimeZone rules, TimeZoneOf(call, zone));
+  const int64_t offset = rules.OffsetAt(*ms);
+  return LocalTime{*ms + offset, offset, rules};
 }
 
 struct DatePart final {
@@ -91,6 +105,20 @@ std::optional<DatePart> DatePartOf(const LocalTime& time, char letter) {
   }
 }
 
+// The specifiers that are not padded numbers. Empty for all others.
+std::string DateWordOf(const LocalTime& time, char letter) {
+  static constexpr const char* kMonths[] = {"January",   "February", "March",    "April",
+                                            "May",       "June",     "July",     "August",
+                                            "September", "October",  "November", "December"};
+  if (letter == 'B') return kMonths[time.civil().month() - 1];
+  if (letter == 'b') return {kMonths[time.civil().month() - 1], 3};
+  const int64_t minutes = time.offset_ms / 60'000;
+  if (letter == 'Z') return std::to_string(minutes);
+  if (letter != 'z') return "";
+  return absl::StrCat(minutes < 0 ? "-" : "+",
+                      absl::Dec(std::abs(minutes / 60 * 100 + minutes % 60), absl::kZeroPad4));
+}
+
 // nullopt: an unknown specifier, or a negative year.
 std::optional<std::string> FormatDate(const LocalTime& time, std::string_view format) {
   std::string text;
@@ -99,6 +127,10 @@ std::optional<std::string> FormatDate(const LocalTime& time, std::string_view fo
     if (is_specifier && ++i == format.size()) return std::nullopt;
     if (!is_specifier || format[i] == '%') {
       text += format[i];
+      continue;
+    }
+    if (const std::string word = DateWordOf(time, format[i]); !word.empty()) {
+      text += word;
       continue;
     }
     const auto part = DatePartOf(time, format[i]);
@@ -124,12 +156,14 @@ Evaluated ApplyDateToString(OperatorCall& call) {
   if (call[0].is_null()) return call.Has(3) ? call.operand(3) : Value();
   ASSIGN_OR_RETURN(const LocalTime time, LocalTimeOf(call, 0, 2));
   std::string_view format = kIsoFormat;
-  if (time.offset_ms != 0) format.remove_suffix(1);
+  const bool is_regional = call.Has(2) && call[2].string().find('/') != std::string_view::npos;
+  if (time.offset_ms != 0 || is_regional) format.remove_suffix(1);
   if (call.Has(1)) format = call[1].string();
   RETURN_IF_ERROR(call.work().Charge(format.size()));
   if (const auto text = FormatDate(time, format)) return Value(*text);
-  return call.Needs("a year from 0 on, and only %Y %m %d %H %M %S %L %j %w %u %U %V %G %%",
-                    Value(format));
+  return call.Needs(
+      "a year from 0 on, and only %Y %m %d %H %M %S %L %j %w %u %U %V %G %b %B %z %Z %%",
+      Value(format));
 }
 
 struct TimeUnit final {
@@ -177,6 +211,12 @@ Evaluated ApplyDateTrunc(OperatorCall& call) {
   const int64_t bin = call.Has(2) ? call.Integer(2) : 1;
   if (bin < 1 || bin > kDateMsMax / unit.ms)
     return call.Needs("a positive 'binSize' within 270,000 years", call[2]);
+  if (unit.ms < kDayMs) {
+    // These bins have a fixed length, whatever the clocks do.
+    const int64_t origin = time.zone.ToUtc(StartMs(unit.origin));
+    const int64_t length = bin * unit.ms;
+    return Value::Date(origin + FloorDivide(time.ms - time.offset_ms - origin, length) * length);
+  }
   time.ms = unit.StartOf(FloorDivide(unit.IndexOf(time), bin) * bin);
   return time.ToDate();
 }
@@ -184,8 +224,9 @@ Evaluated ApplyDateTrunc(OperatorCall& call) {
 // Counts the boundaries of units between the two dates.
 Evaluated ApplyDateDiff(OperatorCall& call) {
   ASSIGN_OR_RETURN(const LocalTime start, LocalTimeOf(call, 0, 3));
-  ASSIGN_OR_RETURN(const LocalTime end, LocalTimeOf(call, 1, 3));
+  ASSIGN_OR_RETURN(LocalTime end, LocalTimeOf(call, 1, 3));
   ASSIGN_OR_RETURN(const TimeUnit unit, TimeUnitOf(call, 2, 4));
+  if (unit.ms < kDayMs) end.ms += start.offset_ms - end.offset_ms;
   return Value(unit.IndexOf(end) - unit.IndexOf(start));
 }
 
@@ -196,15 +237,90 @@ Evaluated ApplyDateAdd(OperatorCall& call) {
   if (amount > kDateMsMax / unit.ms || amount < -kDateMsMax / unit.ms)
     return call.Needs("an 'amount' within 270,000 years", call[2]);
   if (call.name() == "$dateSubtract") amount = -amount;
+  if (unit.ms < kDayMs) return Value::Date(time.ms - time.offset_ms + amount * unit.ms);
   if (unit.months == 0) {
     time.ms += amount * unit.ms;
-    return time.ToDate();
+    return time.ToNearDate();
   }
   const absl::CivilDay day(time.civil());
   const absl::CivilMonth month = absl::CivilMonth(day) + amount * unit.months;
   const absl::CivilDay last_day = absl::CivilDay(month + 1) - 1;
   time.ms += (std::min(absl::CivilDay(month) + (day.day() - 1), last_day) - day) * kDayMs;
-  return time.ToDate();
+  return time.ToNearDate();
+}
+
+Evaluated ApplyDateToParts(OperatorCall& call) {
+  static constexpr std::pair<const char*, char> kParts[] = {
+      {"year", 'Y'},   {"month", 'm'},  {"day", 'd'},        {"hour", 'H'},
+      {"minute", 'M'}, {"second", 'S'}, {"millisecond", 'L'}};
+  ASSIGN_OR_RETURN(const LocalTime time, LocalTimeOf(call, 0, 1));
+  DocumentBuilder parts;
+  for (const auto& [name, letter] : kParts)
+    parts.Add(name, NarrowestInteger(DatePartOf(time, letter)->number));
+  return Value(parts.Build());
+}
+
+// A part beyond its range carries over: month 13 is January of the next year.
+Evaluated ApplyDateFromParts(OperatorCall& call) {
+  int64_t parts[] = {0, 1, 1, 0, 0, 0, 0};
+  for (size_t i = 0; i < std::size(parts); ++i) {
+    if (!call.Has(i)) continue;
+    parts[i] = call.Integer(i);
+    const int64_t most = i < 5 ? INT16_MAX : kDateMsMax / 1000;
+    if (parts[i] < -most || parts[i] > most)
+      return call.Needs(absl::StrCat("a part from ", -most, " to ", most), call[i]);
+  }
+  if (parts[0] < 1 || parts[0] > 9999) return call.Needs("a year from 1 to 9999", call[0]);
+  ASSIGN_OR_RETURN(const TimeZone zone, TimeZoneOf(call, 7));
+  const absl::CivilSecond civil(parts[0], parts[1], parts[2], parts[3], parts[4], parts[5]);
+  return Value::Date(zone.ToUtc((civil - absl::CivilSecond()) * 1000 + parts[6]));
+}
+
+// Translates a format for absl::ParseTime, which reads some other specifiers unlike MongoDB.
+std::optional<std::string> ParseTimeFormat(const std::string& format) {
+  const std::string checked = absl::StrReplaceAll(format, {{"%S.%L", "%S"}});
+  for (size_t i = checked.find('%'); i != std::string::npos; i = checked.find('%', i + 2)) {
+    if (std::string_view("YmdHMSbBz%").find(checked[i + 1]) == std::string_view::npos)
+      return std::nullopt;
+  }
+  return absl::StrReplaceAll(format,
+                             {{"%%", "%%"}, {"%S.%L", "%E*S"}, {"%Y", "%E4Y"}, {"%z", "%Ez"}});
+}
+
+// Without a format the text is ISO 8601. An offset in the text wins over the zone.
+std::optional<int64_t> ReadDateText(const std::string& text,
+                                    const std::optional<std::string>& format,
+                                    const TimeZone& zone) {
+  if (format) {
+    absl::Time time;
+    if (!absl::ParseTime(*format, text, &time, nullptr)) return std::nullopt;
+    const int64_t ms = absl::ToUnixMillis(time);
+    if (ms < -kDateMsMax || ms > kDateMsMax) return std::nullopt;
+    return format->find("%Ez") == std::string::npos ? zone.ToUtc(ms) : ms;
+  }
+  if (const auto date = ParseDate(text); date.ok()) return date->ms;
+  for (const char* suffix : {"Z", "T00:00Z"}) {
+    if (const auto date = ParseDate(text + suffix); date.ok()) return zone.ToUtc(date->ms);
+  }
+  return std::nullopt;
+}
+
+Evaluated ApplyDateFromString(OperatorCall& call) {
+  enum { kText, kFormat, kZone, kOnError, kOnNull };
+  ASSIGN_OR_RETURN(const TimeZone zone, TimeZoneOf(call, kZone));
+  std::optional<std::string> format;
+  if (call.Has(kFormat)) {
+    format = ParseTimeFormat(std::string(call[kFormat].string()));
+    if (!format) return call.Needs("only %Y %m %d %H %M %S %S.%L %b %B %z %%", call[kFormat]);
+  }
+  if (call[kText].is_null()) return call.Has(kOnNull) ? call.operand(kOnNull) : Value();
+  if (call[kText].is(Type::kString)) {
+    if (const auto ms = ReadDateText(std::string(call[kText].string()), format, zone))
+      return Value::Date(*ms);
+  }
+  if (call.Has(kOnError)) return call.operand(kOnError);
+  return call.Needs("a date in ISO 8601 or in the given 'format'; 'onError' gives a default",
+                    call[kText]);
 }
 
 }  // namespace
@@ -238,6 +354,11 @@ std::span<const ExpressionOperator> DateOperators() {
       DatePartOperator<'V'>("$isoWeek"),
       DatePartOperator<'G'>("$isoWeekYear"),
       {"$dateToString", ApplyDateToString, kEager, 1, 4, "*ss*", "date format timezone onNull"},
+      {"$dateFromString", ApplyDateFromString, kEager, 1, 5, "*ss*",
+       "dateString format timezone onError onNull"},
+      {"$dateToParts", ApplyDateToParts, kStrict, 1, 2, "*s", "date timezone"},
+      {"$dateFromParts", ApplyDateFromParts, kStrict, 1, 8, "iiiiiiis",
+       "year month day hour minute second millisecond timezone"},
       {"$dateTrunc", ApplyDateTrunc, kStrict, 2, 5, "*sis",
        "date unit binSize timezone startOfWeek"},
       {"$dateDiff", ApplyDateDiff, kStrict, 3, 5, "**s",

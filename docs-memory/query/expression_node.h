@@ -47,6 +47,7 @@ std::span<const ExpressionOperator> StringOperators();
 std::span<const ExpressionOperator> ContainerOperators();
 std::span<const ExpressionOperator> DateOperators();
 std::span<const ExpressionOperator> TypeOperators();
+std::span<const ExpressionOperator> SelectionOperators();
 
 // Conversions that several tables use. They return nullopt for a value that has no such form.
 std::optional<std::string> ConvertToText(ValueRef value);
@@ -98,6 +99,7 @@ class OperatorCall final {
   }
   const Regex& regex() const { return *node_.regex; }
   std::string_view document() const { return frame_.document; }
+  std::optional<int64_t> text_score() const { return frame_.context.text_score; }
   WorkBudget& work() { return frame_.context.work; }
 
   // For operators that are not lazy. operator[] returns null for a missing value.

@@ -144,6 +144,12 @@ Evaluated ApplyLogarithm(OperatorCall& call) {
   return DoubleResult(std::log(number) / std::log(base));
 }
 
+Evaluated ApplyMeta(OperatorCall& call) {
+  if (call[0].string() != "textScore") return call.Needs("\"textScore\"", call[0]);
+  if (!call.text_score()) return NoTextScore();
+  return DoubleResult(static_cast<double>(*call.text_score()) / 65536);
+}
+
 }  // namespace
 
 std::span<const ExpressionOperator> NumberOperators() {
@@ -159,6 +165,7 @@ std::span<const ExpressionOperator> NumberOperators() {
       {"$floor", ApplyRounding<Rounding::kDown>, kStrict, 1, 1, "n"},
       {"$round", ApplyRounding<Rounding::kHalfEven>, kStrict, 1, 2, "ni"},
       {"$trunc", ApplyRounding<Rounding::kTowardZero>, kStrict, 1, 2, "ni"},
+      {"$meta", ApplyMeta, kEager, 1, 1, "s"},
       {"$pow", ApplyPow, kStrict, 2, 2, "n"},
       {"$sqrt", ApplySqrt, kStrict, 1, 1, "n"},
       {"$exp", ApplyExp, kStrict, 1, 1, "n"},

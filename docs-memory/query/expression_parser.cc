@@ -19,9 +19,9 @@ namespace lockstep::docs {
 namespace {
 
 absl::StatusOr<const ExpressionOperator*> FindOperator(std::string_view name) {
-  const std::span<const ExpressionOperator> tables[] = {LogicOperators(),  NumberOperators(),
-                                                        StringOperators(), ContainerOperators(),
-                                                        DateOperators(),   TypeOperators()};
+  const std::span<const ExpressionOperator> tables[] = {
+      LogicOperators(), NumberOperators(), StringOperators(),   ContainerOperators(),
+      DateOperators(),  TypeOperators(),   SelectionOperators()};
   for (const auto table : tables) {
     for (const ExpressionOperator& op : table) {
       if (op.name == name) return &op;
@@ -172,7 +172,7 @@ class ExpressionParser final {
       RETURN_IF_ERROR(is_order ? ParseCall({"$literal", *operand}, node.children.emplace_back())
                                : AddChild(operand, node));
     }
-    if (call.name != "$regexMatch") return absl::OkStatus();
+    if (!call.name.starts_with("$regex")) return absl::OkStatus();
     constexpr size_t kPatternsMax = 100;
     if (++patterns_ > kPatternsMax)
       return BadOperand(call, "an expression has at most 100 of these");

@@ -10,6 +10,7 @@
 
 #include "absl/strings/ascii.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/bson/utf8.h"
 #include "docs-memory/query/expression_node.h"
 #include "framework/base/status_macros.h"
 
@@ -149,6 +150,36 @@ Evaluated ApplyRegexMatch(OperatorCall& call) {
   return Value(call.regex().Matches(call[0].string()));
 }
 
+// $regexFind and $regexFindAll.
+Evaluated ApplyRegexFind(OperatorCall& call) {
+  const bool finds_all = call.name() == "$regexFindAll";
+  ArrayBuilder matches;
+  if (call[0].is_null()) return finds_all ? matches.Finish() : Value();
+  if (!call[0].is(Type::kString)) return call.Needs("a string", call[0]);
+  const std::string_view text = call[0].string();
+  size_t start = 0;
+  do {
+    // A search may read to the end of the text.
+    RETURN_IF_ERROR(call.work().ChargeBytes(text.size()));
+    const std::vector<std::string_view> groups = call.regex().Find(text, start);
+    if (groups.empty()) break;
+    ArrayBuilder captures;
+    for (size_t i = 0; i < groups.size(); ++i) {
+      if (!IsUtf8(groups[i])) return call.Needs("a pattern that splits no character", call[1]);
+      if (i > 0) captures.Add(groups[i].data() == nullptr ? Value() : Value(groups[i]));
+      RETURN_IF_ERROR(CheckComputedBytes(matches.bytes() + captures.bytes()));
+    }
+    start = static_cast<size_t>(groups[0].data() - text.data());
+    const Document match{{"match", groups[0]},
+                         {"idx", NarrowestInteger(CountCodePoints(text.substr(0, start)))},
+                         {"captures", captures.Finish()}};
+    if (!finds_all) return Value(match);
+    matches.Add(match.ref());
+    start += std::max(groups[0].size(), FirstCodePoints(text.substr(start), 1).size());
+  } while (start < text.size());
+  return finds_all ? matches.Finish() : Value();
+}
+
 }  // namespace
 
 std::span<const ExpressionOperator> StringOperators() {
@@ -171,6 +202,8 @@ std::span<const ExpressionOperator> StringOperators() {
       {"$ltrim", ApplyTrim, kStrict, 1, 2, "s", "input chars"},
       {"$rtrim", ApplyTrim, kStrict, 1, 2, "s", "input chars"},
       {"$regexMatch", ApplyRegexMatch, kEager, 2, 3, "*", "input regex options"},
+      {"$regexFind", ApplyRegexFind, kEager, 2, 3, "*", "input regex options"},
+      {"$regexFindAll", ApplyRegexFind, kEager, 2, 3, "*", "input regex options"},
   };
   return kTable;
 }

@@ -105,4 +105,15 @@ bool Regex::Matches(std::string_view text) const {
   return RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), compiled_->re2);
 }
 
+std::vector<std::string_view> Regex::Find(std::string_view text, size_t start) const {
+  const int count = 1 + compiled_->re2.NumberOfCapturingGroups();
+  std::vector<re2::StringPiece> pieces(static_cast<size_t>(count));
+  std::vector<std::string_view> groups;
+  if (!compiled_->re2.Match({text.data(), text.size()}, start, text.size(), RE2::UNANCHORED,
+                            pieces.data(), count))
+    return groups;
+  for (const re2::StringPiece& piece : pieces) groups.emplace_back(piece.data(), piece.size());
+  return groups;
+}
+
 }  // namespace lockstep::docs

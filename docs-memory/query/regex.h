@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 
@@ -23,6 +24,9 @@ class Regex final {
 
   // Whether some part of the text matches.
   bool Matches(std::string_view text) const;
+  // The first match from byte `start` on, then its groups; empty if there is none. They point into
+  // `text`, but a group that did not take part has null data.
+  std::vector<std::string_view> Find(std::string_view text, size_t start) const;
   // What every match begins with, if the pattern is anchored and starts literally; else empty.
   const std::string& prefix() const { return prefix_; }
 

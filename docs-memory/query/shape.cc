@@ -15,7 +15,23 @@
 
 namespace lockstep::docs {
 
+bool IsTextScore(ValueRef value) {
+  return value.is(Type::kDocument) && value == Document{{"$meta", "textScore"}}.ref();
+}
+
+bool SortSpec::has_score() const {
+  return std::any_of(fields_.begin(), fields_.end(),
+                     [](const SortField& field) { return field.is_score; });
+}
+
 absl::StatusOr<SortSpec> SortSpec::Parse(std::string_view document) {
+  ASSIGN_OR_RETURN(SortSpec spec, ParseWithScore(document));
+  if (!spec.has_score()) return spec;
+  return Error(ErrorCode::kQuery, "$meta", "",
+               "sorts only in a store's find and $sort; sort by 1 or -1");
+}
+
+absl::StatusOr<SortSpec> SortSpec::ParseWithScore(std::string_view document) {
   SortSpec spec;
   ElementReader reader(document);
   Element element;
@@ -24,7 +40,8 @@ absl::StatusOr<SortSpec> SortSpec::Parse(std::string_view document) {
     field.field = element.name;
     ASSIGN_OR_RETURN(field.path, ParsePath(element.name));
     const auto order = IsNumber(element.value.type) ? ToInteger(element.value) : std::nullopt;
-    if (order != 1 && order != -1) {
+    field.is_score = IsTextScore(element.value);
+    if (order != 1 && order != -1 && !field.is_score) {
       return Error(ErrorCode::kQuery, element.name, ToText(element.value), "sort by 1 or -1");
     }
     field.ascending = order == 1;
@@ -36,8 +53,18 @@ absl::StatusOr<SortSpec> SortSpec::Parse(std::string_view document) {
 }
 
 std::string SortSpec::KeyOf(std::string_view document, std::string_view id) const {
+  return KeyOf(document, id, 0);
+}
+
+std::string SortSpec::KeyOf(std::string_view document, std::string_view id, int64_t score) const {
   std::string key;
-  for (const SortField& field : fields_) AppendSortKey(document, field.path, field.ascending, key);
+  for (const SortField& field : fields_) {
+    if (field.is_score) {
+      key += docs::KeyOf(Value(-score));
+    } else {
+      AppendSortKey(document, field.path, field.ascending, key);
+    }
+  }
   key += id;
   return key;
 }
@@ -68,7 +95,7 @@ namespace {
 
 constexpr std::string_view kKnown =
     "no such projection; there are 1, 0, {$slice: ...}, {$elemMatch: {...}} and \"array.$\": 1 "
-    "(scores and revisions come with the store's own facts, not by $meta)";
+    "(only a store's find also takes expressions and $meta)";
 
 absl::Status BadProjection(std::string_view field, ValueRef value, std::string_view reason) {
   return Error(ErrorCode::kProjection, field, ToText(value), reason);

@@ -19,7 +19,11 @@ struct SortField final {
   std::string field;
   Path path;
   bool ascending = true;
+  bool is_score = false;  // {$meta: "textScore"}: the best match first, whatever the field has
 };
+
+// Whether the value is {$meta: "textScore"}.
+bool IsTextScore(ValueRef value);
 
 // Up to eight fields; documents that are equal in all of them are in the order of their ids.
 class SortSpec final {
@@ -28,12 +32,16 @@ class SortSpec final {
 
   // {field: 1 or -1, ...}. E_QUERY.
   static absl::StatusOr<SortSpec> Parse(std::string_view document);
+  // Also takes {field: {$meta: "textScore"}}.
+  static absl::StatusOr<SortSpec> ParseWithScore(std::string_view document);
   SortSpec() = default;  // by nothing
 
   const std::vector<SortField>& fields() const { return fields_; }
   bool empty() const { return fields_.empty(); }
+  bool has_score() const;
   // Bytes that sort as the documents shall; `id` is the key of the document's id.
   std::string KeyOf(std::string_view document, std::string_view id) const;
+  std::string KeyOf(std::string_view document, std::string_view id, int64_t score) const;
 
  private:
   std::vector<SortField> fields_;

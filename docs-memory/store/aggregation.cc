@@ -25,13 +25,17 @@ class CursorStream final : public DocumentStream {
     const uint64_t examined = cursor_->documents_examined();
     RETURN_IF_ERROR(work_.Charge(kRowSteps * (examined - std::exchange(charged_, examined))));
     if (!found) return std::optional<Document>();
+    if (cursor_->searches_text()) score_ = found->score;
     return std::move(found->document);
   }
+
+  std::optional<int64_t> text_score() const override { return score_; }
 
  private:
   const std::unique_ptr<Cursor> cursor_;
   WorkBudget& work_;
   uint64_t charged_ = 0;
+  std::optional<int64_t> score_;
 };
 
 class SnapshotSource final : public PipelineSource {

@@ -51,13 +51,27 @@ absl::StatusOr<const CollectionInfo*> CollectionFor(Fiber& fiber, UnitOfWork& wo
   return work.catalog()->Find(name);
 }
 
+absl::Status ReviveCollection(Fiber& fiber, UnitOfWork& work, const std::string& name) {
+  const CollectionInfo* const info = work.catalog()->Find(name);
+  if (info == nullptr || !info->policy.is_dropped) return absl::OkStatus();
+  CollectionPolicy policy = info->policy;
+  policy.is_dropped = false;
+  Mutation revive;
+  revive.op = MutationOp::kSetPolicy;
+  revive.collection = info->id;
+  revive.document = policy.Describe().bytes();
+  return work.Apply(fiber, std::move(revive));
+}
+
 absl::Status CatalogWriter::CreateIndex(Fiber& fiber, const Operation& operation,
                                         WriteResult& result) {
   ASSIGN_OR_RETURN(const CollectionInfo* const info,
                    CollectionFor(fiber, work_, operation.collection));
   const IndexDefinition wanted = IndexDefinition::FromDocument(operation.update.view());
   if (const IndexDefinition* const index = info->Index(operation.index)) {
-    if (AreAlike(*index, wanted) && index->state != IndexState::kFailed) return absl::OkStatus();
+    if (AreAlike(*index, wanted))
+      return index->state == IndexState::kFailed ? RebuildIndex(fiber, operation, result)
+                                                 : absl::OkStatus();
     return Error(ErrorCode::kIndex, "", operation.index, "another index has this name");
   }
   RETURN_IF_ERROR(CheckRoomFor(wanted, *info));

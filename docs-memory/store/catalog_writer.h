@@ -17,6 +17,8 @@ namespace lockstep::docs {
 // again. E_COLLECTION_NAME. Suspends.
 absl::StatusOr<const CollectionInfo*> CollectionFor(Fiber& fiber, UnitOfWork& work,
                                                     const std::string& name);
+// Clears CollectionPolicy::is_dropped, if it is set.
+absl::Status ReviveCollection(Fiber& fiber, UnitOfWork& work, const std::string& name);
 
 // Every function that takes a Fiber& may suspend.
 class CatalogWriter final {

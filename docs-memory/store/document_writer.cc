@@ -48,6 +48,7 @@ absl::Status DocumentWriter::InsertOne(Fiber& fiber, const Operation& operation,
   const Value id(*stored.Find("_id"));
   RETURN_IF_ERROR(CheckId(id));
   RETURN_IF_ERROR(CheckFitsHub(work_.state().sync, operation.collection, stored, work_.options()));
+  RETURN_IF_ERROR(ReviveCollection(fiber, work_, operation.collection));
   ASSIGN_OR_RETURN(const CollectionInfo* const info,
                    CollectionFor(fiber, work_, operation.collection));
   Mutation put;
@@ -110,8 +111,8 @@ absl::Status DocumentWriter::Change(Fiber& fiber, const Operation& operation, Wr
   ASSIGN_OR_RETURN(Filter filter, Filter::Parse(operation.filter.view()));
   std::optional<Update> update;
   if (operation.kind == Operation::Kind::kUpdate) {
-    ASSIGN_OR_RETURN(update,
-                     Update::Parse(operation.update.view(), operation.options.array_filters));
+    ASSIGN_OR_RETURN(update, Update::ParseWithPipeline(operation.update.view(),
+                                                       operation.options.array_filters));
   }
   const Wanted wanted{filter, update ? &*update : nullptr};
   ASSIGN_OR_RETURN(const std::vector<Found> targets, FindTargetsOf(fiber, operation, filter));

@@ -21,6 +21,9 @@ struct CollectionPolicy final {
   // here: what others wrote is taken as it is (violations.h).
   Document schema = {};
   bool schema_warns = false;  // WriteResult::warning instead of E_SCHEMA
+  // Set by the command `drop` and cleared by an insert. The catalog keeps the entry for history and
+  // sync.
+  bool is_dropped = false;
 
   bool operator==(const CollectionPolicy&) const = default;
   // E_POLICY: a number that makes no sense; E_SCHEMA, E_REGEX.

@@ -10,6 +10,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/index/keys.h"
 #include "docs-memory/query/highlight.h"
+#include "docs-memory/store/computed_projection.h"
 #include "docs-memory/store/meta_fields.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/text_rows.h"
@@ -76,8 +77,14 @@ absl::StatusOr<std::unique_ptr<Cursor>> Cursor::Open(Fiber& fiber, ReadStateRef 
                                                      const FindOptions& options, int64_t now_ms) {
   auto cursor = std::unique_ptr<Cursor>(new Cursor());
   ASSIGN_OR_RETURN(cursor->filter_, Filter::Parse(filter.view()));
-  ASSIGN_OR_RETURN(cursor->sort_, SortSpec::Parse(options.sort.view()));
-  ASSIGN_OR_RETURN(cursor->projection_, Projection::Parse(options.projection.view()));
+  ASSIGN_OR_RETURN(cursor->sort_, SortSpec::ParseWithScore(options.sort.view()));
+  if (cursor->sort_.has_score() && cursor->filter_.text() == nullptr) return NoTextScore();
+  // That is the order of a search anyway.
+  if (cursor->sort_.has_score() && cursor->sort_.fields().size() == 1) cursor->sort_ = SortSpec();
+  ASSIGN_OR_RETURN(SplitProjection projection, ParseFindProjection(options.projection));
+  cursor->projection_ = std::move(projection.selected);
+  cursor->computed_ = std::move(projection.computed);
+  cursor->now_ms_ = now_ms;
   if (!options.near.empty()) {
     ASSIGN_OR_RETURN(cursor->near_, NearSearch::Parse(options.near.view(), options.metric));
     if (!options.sort.empty()) return Error(ErrorCode::kQuery, "near", "", "is an order by itself");
@@ -214,13 +221,21 @@ absl::StatusOr<StoredDocument> Cursor::Shape(Fiber& fiber, Found found) const {
   if (has_score_) meta.score = found.score;
   ASSIGN_OR_RETURN(meta.conflicts, ConflictsOf(fiber, found));
   StoredDocument shaped{Document(), found.meta, found.score};
-  if (projection_.keeps_all()) {
+  const bool is_whole = projection_.keeps_all() && !computed_;
+  if (is_whole) {
     shaped.document = std::move(found.document);
   } else {
     ASSIGN_OR_RETURN(shaped.document, projection_.Apply(found.document, filter_));
   }
+  if (computed_) {
+    ExpressionContext context{WorkBudget(kTransformStepsMax), now_ms_};
+    if (searches_text()) context.text_score = found.score;
+    ASSIGN_OR_RETURN(shaped.document, computed_(shaped.document, context));
+    if (shaped.document.bytes().size() > kDocumentBytesHardMax)
+      return Error(ErrorCode::kDocTooLarge, "projection", "", "a result exceeds 16 MiB");
+  }
   if (options_.highlight) {
-    const Document& whole = projection_.keeps_all() ? shaped.document : found.document;
+    const Document& whole = is_whole ? shaped.document : found.document;
     shaped.document = WithHighlights(shaped.document, whole, filter_);
   }
   if (options_.with_meta) shaped.document = WithMeta(shaped.document, meta);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "docs-memory/aggregate/transform.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/query/shape.h"
 #include "docs-memory/store/applier.h"
@@ -46,6 +47,9 @@ class Cursor final {
   absl::StatusOr<std::optional<StoredDocument>> Next(Fiber& fiber);
   // Plan and what it took so far.
   Document Explain() const;
+  bool searches_text() const {
+    return !near_ && !options_.as_of && !options_.as_of_ms && filter_.text() != nullptr;
+  }
   uint64_t documents_examined() const { return walk_ ? walk_->stats().documents_examined : 0; }
 
  private:
@@ -66,6 +70,8 @@ class Cursor final {
   SortSpec sort_;
   std::optional<NearSearch> near_;
   Projection projection_;
+  DocumentTransform computed_;  // after projection_; may be null
+  int64_t now_ms_ = 0;
   FindOptions options_;
   Document past_;  // the plan, if it reads the past
   std::unique_ptr<Walk> walk_;

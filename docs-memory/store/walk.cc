@@ -24,7 +24,7 @@ int64_t ExpiryOf(const CollectionInfo& info, const Record& record) {
 std::string SortKeyOf(const SortSpec& sort, const Found& found) {
   std::string id = found.id;
   if (!sort.empty() && !sort.fields().back().ascending) Invert(id, 0);
-  return sort.KeyOf(found.document.view(), id);
+  return sort.KeyOf(found.document.view(), id, found.score);
 }
 
 namespace {

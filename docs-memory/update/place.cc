@@ -133,8 +133,7 @@ std::string_view Place::NameIn(std::string_view part) {
 absl::StatusOr<Place> Place::Parse(std::string_view field, const ArrayFilters& filters) {
   auto path = ParsePath(field);
   if (!path.ok()) return Error(ErrorCode::kUpdate, field, "", "not a path");
-  if (path->front() == "_id")
-    return Error(ErrorCode::kIdImmutable, field, "", "the _id does not change");
+
   Place place{std::string(field), *std::move(path), false};
   size_t found = 0;
   for (const std::string& part : place.path) {

@@ -37,7 +37,7 @@ struct Place final {
   Path path;
   bool is_positional = false;
 
-  // E_UPDATE, E_ID_IMMUTABLE, E_FIELD_NAME.
+  // E_UPDATE, E_FIELD_NAME.
   static absl::StatusOr<Place> Parse(std::string_view field, const ArrayFilters& filters);
   // The name in `$[name]`; empty if the part of a path is something else.
   static std::string_view NameIn(std::string_view part);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/update/operators.h"
@@ -59,6 +60,23 @@ absl::Status CheckConflicts(std::vector<Touched> all) {
                  "is changed together with '" + std::string(all[i - 1].field) + "'");
   }
   return absl::OkStatus();
+}
+
+// Gives `after` the _id of `before`. Only an upsert may choose an _id.
+absl::StatusOr<Document> KeepId(const Document& before, Document after, bool may_omit,
+                                bool inserting) {
+  const auto id = before.Find("_id");
+  const auto given = after.Find("_id");
+  if (id == given || (!id && inserting)) return after;
+  if (!id || (given ? !Equal(*id, *given) : !may_omit))
+    return Error(ErrorCode::kIdImmutable, "_id", "", "the _id does not change");
+  DocumentBuilder kept;
+  kept.Add("_id", *id);
+  ElementReader reader(after.view());
+  for (Element field; reader.Next(&field);) {
+    if (field.name != "_id") kept.Add(field.name, field.value);
+  }
+  return kept.Build();
 }
 
 }  // namespace
@@ -121,8 +139,29 @@ absl::StatusOr<Update> Update::Parse(std::string_view document,
   return update;
 }
 
+absl::StatusOr<Update> Update::ParseWithPipeline(std::string_view document,
+                                                 const std::vector<Document>& array_filters) {
+  const auto stages = FindField(document, "$pipeline");
+  if (!stages) return Parse(document, array_filters);
+  if (!stages->is(Type::kArray) || CountElements({Type::kDocument, document}) != 1 ||
+      !array_filters.empty())
+    return Error(ErrorCode::kUpdate, "$pipeline", "",
+                 "is an array of stages, without other operators or array filters");
+  Update update;
+  ASSIGN_OR_RETURN(update.pipeline_, ParseTransform(*stages));
+  return update;
+}
+
 absl::StatusOr<Document> Update::Apply(const Document& document,
                                        const UpdateContext& context) const {
+  ExpressionContext evaluation{WorkBudget(kTransformStepsMax), context.now_ms};
+  ASSIGN_OR_RETURN(Document changed,
+                   pipeline_ ? pipeline_(document, evaluation) : ApplyOperators(document, context));
+  return KeepId(document, std::move(changed), pipeline_ != nullptr, context.inserting);
+}
+
+absl::StatusOr<Document> Update::ApplyOperators(const Document& document,
+                                                const UpdateContext& context) const {
   TreeNode root(document.ref());
   const bool has_elements = std::any_of(steps_.begin(), steps_.end(),
                                         [](const auto& step) { return step->place.is_positional; });
@@ -172,7 +211,7 @@ namespace {
 
 absl::Status AddSeed(const std::vector<FilterNode>& conditions, TreeNode& root) {
   for (const FilterNode& node : conditions) {
-    if (node.op == FilterOp::kAnd) {
+    if (node.op == FilterOp::kAnd || (node.op == FilterOp::kOr && node.children.size() == 1)) {
       RETURN_IF_ERROR(AddSeed(node.children, root));
       continue;
     }

@@ -9,7 +9,8 @@ namespace lockstep::docs {
 namespace {
 
 void Check(const Parts& parts) {
-  const auto update = Update::Parse(parts.Get("update").view(), parts.List("array_filters"));
+  const auto update =
+      Update::ParseWithPipeline(parts.Get("update").view(), parts.List("array_filters"));
   const auto filter = Filter::Parse(parts.Get("filter").view());
   const auto before = Canonicalize(parts.Get("document"), {});
   if (!update.ok() || !filter.ok() || !before.ok()) return;
@@ -19,6 +20,10 @@ void Check(const Parts& parts) {
     CHECK_OK(ParseDocument(changed->bytes()).status());
     const auto after = Canonicalize(*changed, {});
     if (!after.ok()) continue;
+    if (before->Find("_id") != after->Find("_id")) {
+      CHECK(is_inserting && !before->Find("_id"));
+      continue;
+    }
     const auto difference = Diff(*before, *after);
     if (!difference.ok()) continue;  // a name that no path leads to
     const auto step = Update::Parse(difference->view());

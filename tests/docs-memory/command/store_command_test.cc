@@ -34,8 +34,22 @@ TEST_F(StoreCommandTest, AnIndexThatDocumentsViolateIsAFailure) {
   const Document reply =
       Run(R"({"createIndexes": "c", "indexes": [{"key": {"n": 1}, "unique": true}]})");
   EXPECT_EQ(At(reply, "code"), "\"E_UNIQUE\"");
-  EXPECT_EQ(At(reply, "numIndexesAfter"), "1") << "it stays, as failed";
-  EXPECT_EQ(At(Done(R"({"listIndexes": "c"})"), "cursor.firstBatch.0.state"), "\"failed\"");
+  EXPECT_EQ(At(reply, "numIndexesAfter"), "0");
+  // The C++ interface leaves the index as failed, as a crash during the command would.
+  EXPECT_FALSE(c().CreateIndex({{"n", 1}}, {.unique = true}).ok());
+  Done(R"({"createIndexes": "c", "indexes": [{"key": {"n": 1}}]})");
+  EXPECT_EQ(At(Done(R"({"listIndexes": "c"})"), "cursor.firstBatch.0.state"), "\"ready\"");
+}
+
+TEST_F(StoreCommandTest, ADroppedCollectionIsListedAgainAfterAWrite) {
+  Done(R"({"bulkWrite": 1, "commands": [{"insert": "c", "documents": [{}, {}]}]})");
+  Done(R"({"aggregate": "c", "pipeline": [{"$out": "d"}]})");
+  Done(R"({"drop": "c"})");
+  EXPECT_EQ(At(Done(R"({"listCollections": 1})"), "cursor.firstBatch.0.name"), "\"d\"");
+  Done(R"({"aggregate": "d", "pipeline": [{"$limit": 1}, {"$merge": "c"}]})");
+  EXPECT_EQ(*c().Count({}), 1u);
+  EXPECT_FALSE(c().policy().is_dropped);
+  EXPECT_EQ(Refused(R"({"create": "c"})"), "E_COMMAND create");
 }
 
 TEST_F(StoreCommandTest, APolicyIsWhatTheStoreHasThen) {

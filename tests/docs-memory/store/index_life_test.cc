@@ -24,7 +24,9 @@ TEST_F(IndexLife, AFailedIndexHasNoRowsUntilItIsRebuilt) {
     Index(R"({"n": 1})", unique_);
     EXPECT_EQ(First().state, IndexState::kFailed);
     EXPECT_EQ(First().build_cursor, KeyOf(Value(3)));
-    EXPECT_EQ(Code(*CreateIndexOp("c", Json(R"({"n": 1})"), unique_)), "E_INDEX");
+    const uint32_t failed_id = First().id;
+    Index(R"({"n": 1})", unique_);
+    EXPECT_NE(First().id, failed_id) << "creating it again builds it again";
     EXPECT_EQ(Do(build_).sequence, 0u);
     Set(3, R"({"n": ")" + std::string(3000, 'x') + "\"}");
     Rebuild();
@@ -39,6 +41,17 @@ TEST_F(IndexLife, AFailedIndexHasNoRowsUntilItIsRebuilt) {
     Index(R"({"m": 1})");
     Do(IndexOp(Kind::kDropIndex, "c", "i"));
     EXPECT_EQ(Rows(Column::kIndex).size(), 3u);
+  });
+}
+
+TEST_F(IndexLife, APipelineUpdateWithANamedTimeZoneIsIndexed) {
+  Live([&] {
+    Do(InsertOp("c", {Json(R"({"_id": 1, "at": {"$date": "2024-07-01T10:00:00Z"}})")}));
+    Index(R"({"n": 1})", unique_);
+    const Document update = Json(R"({"$pipeline": [
+        {"$set": {"n": {"$hour": {"date": "$at", "timezone": "Europe/Berlin"}}}}]})");
+    Do(UpdateOp("c", {}, update, true));
+    EXPECT_EQ(Ids(R"({"n": 12})", {.hint = "i"}), "1");
   });
 }
 

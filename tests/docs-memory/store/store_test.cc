@@ -401,7 +401,8 @@ TEST(Store, SaysWhatItRefuses) {
     EXPECT_EQ(code(c.ReplaceOne(fiber, {}, Json(R"({"$set": {"n": 1}})"), upsert).status()),
               "E_UPDATE");
     EXPECT_EQ(code(c.UpdateOne(fiber, Json("{}"), Json(R"({"n": 1})")).status()), "E_UPDATE");
-    EXPECT_EQ(code(c.UpdateOne(fiber, Json("{}"), Json(R"({"$set": {"_id": 1}})")).status()),
+    ASSERT_TRUE(c.InsertOne(fiber, Document{{"_id", 1}}).ok());
+    EXPECT_EQ(code(c.UpdateOne(fiber, Json("{}"), Json(R"({"$set": {"_id": 99}})")).status()),
               "E_ID_IMMUTABLE");
     EXPECT_EQ(code(c.DeleteMany(fiber, Json(R"({"a": {"$foo": 1}})")).status()), "E_QUERY");
     EXPECT_EQ(IdsOf(fiber, store, R"({"a": {"$regex": "("}})"), "E_REGEX");
