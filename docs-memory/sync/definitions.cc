@@ -87,6 +87,7 @@ Document SpecOf(const IndexDefinition& index) {
 Document SpecOf(const CollectionPolicy& policy) {
   CollectionPolicy shared = policy;
   shared.history_ms = shared.versions_max = std::nullopt;
+  shared.is_dropped = false;
   return shared.Describe();
 }
 
