@@ -1,4 +1,5 @@
 import type { Document } from "bson";
+import { bulkWrite } from "./bulk";
 import { deleteCommand, keysOf, operators, replacement, updateCommand, withOptions } from "./commands";
 import type { Connection } from "./connection";
 import { ChangeStream, Cursor, FindCursor } from "./cursor";
@@ -6,7 +7,7 @@ import { insertMany, setId, withoutEmptyId } from "./insert";
 import type {
   AggregateOptions, Change, DeleteOptions, DeleteResult, Direction, Filter, FindOneAndUpdateOptions, FindOptions, IdOf, IndexOptions,
   InsertManyOptions, InsertManyResult, InsertOneResult, InsertOptions, Keys, PickOptions, Policy, UpdateFilter, UpdateOptions,
-  UpdateResult, Versioned, WatchOptions, WithId,
+  UpdateResult, Versioned, WatchOptions, WithId, BulkOperation, BulkWriteOptions, BulkWriteResult, Update,
 } from "./types";
 
 /** Has the methods of the mongodb driver's collections. A write resolves when it survives a power loss. Failures are LockstepErrors. */
@@ -30,11 +31,16 @@ export class Collection<T extends Document = Document> {
     return { acknowledged: true, insertedCount: insertedIds.length, insertedIds };
   }
 
-  async updateOne(filter: Filter<T>, update: UpdateFilter<T>, options?: UpdateOptions): Promise<UpdateResult<T>> {
+  /** Not atomic, and at most 48 MB. After a refused operation, the error's details have `writeErrors` and the counts. */
+  bulkWrite(operations: readonly BulkOperation<T>[], options?: BulkWriteOptions): Promise<BulkWriteResult> {
+    return bulkWrite(this.connection, this.collectionName, operations, options);
+  }
+
+  async updateOne(filter: Filter<T>, update: Update<T>, options?: UpdateOptions): Promise<UpdateResult<T>> {
     return this.runUpdate(updateCommand(this.collectionName, filter, operators(update), false, options));
   }
 
-  async updateMany(filter: Filter<T>, update: UpdateFilter<T>, options?: UpdateOptions): Promise<UpdateResult<T>> {
+  async updateMany(filter: Filter<T>, update: Update<T>, options?: UpdateOptions): Promise<UpdateResult<T>> {
     return this.runUpdate(updateCommand(this.collectionName, filter, operators(update), true, options));
   }
 
@@ -50,7 +56,7 @@ export class Collection<T extends Document = Document> {
     return this.runDelete(deleteCommand(this.collectionName, filter, true, options));
   }
 
-  async findOneAndUpdate(filter: Filter<T>, update: UpdateFilter<T>, options?: FindOneAndUpdateOptions): Promise<WithId<T> | null> {
+  async findOneAndUpdate(filter: Filter<T>, update: Update<T>, options?: FindOneAndUpdateOptions): Promise<WithId<T> | null> {
     return this.findAndModify({ query: filter, update: operators(update) }, options);
   }
 
@@ -110,6 +116,24 @@ export class Collection<T extends Document = Document> {
     const key = keysOf(keys) ?? [];
     await this.connection.run({ createIndexes: this.collectionName, indexes: [withOptions({ key }, options)] });
     return options.name || [...key].flat().join("_");
+  }
+
+  /** The indexes before one that fails stay. */
+  async createIndexes(indexes: readonly (IndexOptions & { key: Keys<Direction | "text" | "vector"> })[]): Promise<string[]> {
+    const names = [];
+    for (const { key, ...options } of indexes) names.push(await this.createIndex(key, options));
+    return names;
+  }
+
+  async indexExists(names: string | readonly string[]): Promise<boolean> {
+    const indexes = await this.listIndexes().toArray();
+    return [names].flat().every((name) => name === "_id_" || indexes.some((index) => index.name === name));
+  }
+
+  /** Deletes all documents, the indexes and the policy. Sync passes that on. Old versions stay in the history. */
+  async drop(): Promise<boolean> {
+    await this.connection.run({ drop: this.collectionName });
+    return true;
   }
 
   async dropIndex(name: string): Promise<void> {

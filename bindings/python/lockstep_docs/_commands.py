@@ -12,6 +12,10 @@ from ._dataclasses import to_document
 Filter = Mapping[str, Any]
 Keys = str | Mapping[str, Any] | Sequence[str | tuple[str, Any]]
 Projection = Mapping[str, Any] | Iterable[str]
+Update = Mapping[str, Any] | Sequence[Mapping[str, Any]]
+
+# pymongo's options that tune a server.
+_SERVER_OPTIONS = {"allowDiskUse", "background", "comment", "hint", "maxTimeMS", "maxTimeMs", "noCursorTimeout"}
 
 
 def _expiry(value: Any) -> Any:
@@ -43,6 +47,16 @@ def document_of(value: Any) -> Document:
     raise TypeError(f"a document must be a dict or a dataclass, not {type(value).__name__}")
 
 
+def driver_fields(**options: Any) -> Document:
+    """As `fields`, without the options that have no effect here."""
+    named = {name: value for name, value in fields(**options).items() if name not in _SERVER_OPTIONS}
+    if not named.get("bypassDocumentValidation", True):
+        del named["bypassDocumentValidation"]
+    if "sort" in named:
+        named["sort"] = keys_of(named["sort"])
+    return named
+
+
 def documents_of(values: Iterable[Any]) -> list[Any]:
     if isinstance(values, Mapping):
         raise TypeError("insert_many takes a list of documents; use insert_one for one")
@@ -65,6 +79,8 @@ def _has_operators(document: Document) -> bool:
 
 def operators(update: Any) -> Document:
     """The library would take a document without operators for a replacement, and drop all other fields."""
+    if isinstance(update, (list, tuple)) and update:
+        return {"$pipeline": update}
     document = document_of(update)
     if not _has_operators(document):
         raise ValueError('an update needs operators, such as {"$set": {...}}; use replace_one to replace a document')
@@ -79,7 +95,7 @@ def replacement(value: Any) -> Document:
 
 
 def _write(name: str, collection: str, statement: Document, options: Document) -> Document:
-    named = fields(**options)
+    named = driver_fields(**options)
     outer = {field: named.pop(field) for field in ("durability", "actor") if field in named}
     return {name: collection, name + "s": [{**named, **statement}], **outer}
 

@@ -6,6 +6,7 @@ from typing import Any
 from ._commands import document_of
 from ._connection import Connection, Document, encoded
 from .errors import BulkWriteError, LockstepError
+from .results import empty_bulk_result
 from .values import RawValue
 
 _BATCH_DOCUMENTS = 10_000
@@ -18,7 +19,7 @@ def set_id(document: Any, id: Any) -> None:
         document.setdefault("_id", id)
 
 
-def _batches(documents: list[RawValue]) -> Iterator[range]:
+def batches(documents: list[RawValue]) -> Iterator[range]:
     start, size = 0, 0
     for index, document in enumerate(documents):
         if index > start and (index - start == _BATCH_DOCUMENTS or size + len(document.data) > _BATCH_BYTES):
@@ -45,14 +46,15 @@ def insert_many(connection: Connection, command: Document, documents: list[Any])
     values = [encoded(document_of(document)) for document in documents]
     all_ids: list[Any] = []
     errors: list[Document] = []
-    for batch in [range(len(values))] if command.get("atomic") else _batches(values):
+    for batch in [range(len(values))] if command.get("atomic") else batches(values):
         ids, refused = _insert_batch(connection, {**command, "documents": values[batch.start:batch.stop]})
         all_ids += ids
         errors += [{**error, "index": batch[error["index"]]} for error in refused]
         if refused and (command["ordered"] or len(ids) + len(refused) < len(batch)):
             break
     if errors:
-        raise BulkWriteError({**errors[0], "writeErrors": errors, "nInserted": len(all_ids), "ids": all_ids})
+        errors = [{**error, "errmsg": error["message"], "op": documents[error["index"]]} for error in errors]
+        raise BulkWriteError({**errors[0], **empty_bulk_result(), "writeErrors": errors, "nInserted": len(all_ids), "ids": all_ids})
     for document, id in zip(documents, all_ids):
         set_id(document, id)
     return all_ids

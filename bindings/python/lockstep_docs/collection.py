@@ -1,14 +1,19 @@
 """A collection of documents, with the methods of pymongo's."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Callable, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar
 
 from . import _commands
-from ._commands import Filter, Keys, Projection, document_of, documents_of, fields, keys_of, operators
+from ._bulk_write import bulk_write
+from ._commands import Filter, Keys, Projection, Update, document_of, documents_of, driver_fields, fields, keys_of, operators
 from ._connection import Connection, Document
 from ._insert_many import insert_many, set_id
-from .cursor import ChangeStream, CommandCursor, Cursor
-from .results import DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
+from .cursor import ChangeStream, CommandCursor, Cursor, IndexList, index_name, list_indexes
+from .operations import IndexModel
+from .results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
+
+if TYPE_CHECKING:
+    from .store import Store
 
 D = TypeVar("D")
 
@@ -26,6 +31,8 @@ class Collection(Generic[D]):
     `options` are further fields of the command, in snake case. Writes take durability, actor, expires_at and expect_rev.
     """
 
+    database: "Store"  # set by the store
+
     def __init__(self, connection: Connection, name: str, convert: Callable[[Document], D]) -> None:
         self.name = name
         self._connection = connection
@@ -35,11 +42,19 @@ class Collection(Generic[D]):
     def __repr__(self) -> str:
         return f"Collection({self.name!r})"
 
+    def __getitem__(self, name: str) -> "Collection[Document]":
+        """The collection `self.name + "." + name`."""
+        return self.database[self.name + "." + name]
+
+    def with_options(self, *, write_concern: Any = None, read_concern: Any = None, read_preference: Any = None) -> "Collection[D]":
+        """Has no effect: `durability` decides when a write returns, and reads see the newest state."""
+        return self
+
     def insert_one(self, /, document: Any, **options: Any) -> InsertOneResult:
         """Inserts a dict or a dataclass. Without an _id it gets a UUID, which is also added to the dict."""
         command: Document = {"insert": self.name, "documents": [document_of(document)]}
         if options:
-            command.update(fields(**options))
+            command.update(driver_fields(**options))
         reply = self._run(command)
         id = reply["ids"][0]
         set_id(document, id)
@@ -47,18 +62,24 @@ class Collection(Generic[D]):
 
     def insert_many(self, /, documents: Iterable[Any], ordered: bool = True, **options: Any) -> InsertManyResult:
         """Stops at the first refused document and raises BulkWriteError. ordered=False goes on; atomic=True inserts all or none."""
-        command = {"insert": self.name, "ordered": ordered, **fields(**options)}
+        command = {"insert": self.name, "ordered": ordered, **driver_fields(**options)}
         return InsertManyResult(insert_many(self._connection, command, documents_of(documents)))
+
+    def bulk_write(self, /, requests: Iterable[Any], ordered: bool = True, **options: Any) -> BulkWriteResult:
+        """Takes InsertOne, UpdateOne and so on, also pymongo's. Not atomic: it fails as insert_many does."""
+        total = bulk_write(self._connection, self.name, list(requests), driver_fields(ordered=ordered, **options))
+        ids = {entry["index"]: entry["_id"] for entry in total["upserted"]}
+        return BulkWriteResult(total["nInserted"], len(ids), total["nMatched"], total["nModified"], total["nRemoved"], ids, total)
 
     def _update(self, filter: Filter, change: Document, many: bool, upsert: bool, options: Document) -> UpdateResult:
         reply = self._run(_commands.update(self.name, filter, change, many, upsert, options))
         upserted = reply.get("upserted", [])
         return UpdateResult(reply["n"] - len(upserted), reply["nModified"], upserted[0]["_id"] if upserted else None, reply.get("rev"))
 
-    def update_one(self, /, filter: Filter, update: Mapping[str, Any], upsert: bool = False, **options: Any) -> UpdateResult:
+    def update_one(self, /, filter: Filter, update: Update, upsert: bool = False, **options: Any) -> UpdateResult:
         return self._update(filter, operators(update), False, upsert, options)
 
-    def update_many(self, /, filter: Filter, update: Mapping[str, Any], upsert: bool = False, **options: Any) -> UpdateResult:
+    def update_many(self, /, filter: Filter, update: Update, upsert: bool = False, **options: Any) -> UpdateResult:
         return self._update(filter, operators(update), True, upsert, options)
 
     def replace_one(self, /, filter: Filter, replacement: Any, upsert: bool = False, **options: Any) -> UpdateResult:
@@ -71,18 +92,20 @@ class Collection(Generic[D]):
         return DeleteResult(self._run(_commands.delete(self.name, filter, True, options))["n"])
 
     def _find_and_modify(self, filter: Filter, projection: Projection | None, sort: Keys | None, **options: Any) -> D | None:
-        named = fields(fields=keys_of(projection), sort=keys_of(sort), **options)
+        named = driver_fields(fields=keys_of(projection), sort=keys_of(sort), **options)
         found = self._run({"findAndModify": self.name, "query": filter, **named})["value"]
         return None if found is None else self._convert(found)
 
-    def find_one_and_update(self, filter: Filter, update: Mapping[str, Any], projection: Projection | None = None, sort: Keys | None = None,
+    def find_one_and_update(self, filter: Filter, update: Update, projection: Projection | None = None, sort: Keys | None = None,
                             upsert: bool = False, return_document: bool = ReturnDocument.BEFORE, **options: Any) -> D | None:
-        return self._find_and_modify(filter, projection, sort, update=operators(update), upsert=upsert, new=return_document, **options)
+        options.setdefault("new", return_document)
+        return self._find_and_modify(filter, projection, sort, update=operators(update), upsert=upsert, **options)
 
     def find_one_and_replace(self, filter: Filter, replacement: Any, projection: Projection | None = None, sort: Keys | None = None,
                              upsert: bool = False, return_document: bool = ReturnDocument.BEFORE, **options: Any) -> D | None:
         document = _commands.replacement(replacement)
-        return self._find_and_modify(filter, projection, sort, update=document, upsert=upsert, new=return_document, **options)
+        options.setdefault("new", return_document)
+        return self._find_and_modify(filter, projection, sort, update=document, upsert=upsert, **options)
 
     def find_one_and_delete(self, filter: Filter, projection: Projection | None = None, sort: Keys | None = None,
                             **options: Any) -> D | None:
@@ -103,8 +126,11 @@ class Collection(Generic[D]):
     def find(self, filter: Filter | None = None, projection: Projection | None = None, skip: int = 0, limit: int = 0, *,
              sort: Keys | None = None, **options: Any) -> Cursor[D]:
         """Further options: near, metric, highlight, hint, with_meta, as_of_time, snapshot, and the other fields of the command."""
-        named = fields(filter=filter, projection=keys_of(projection), sort=keys_of(sort), skip=skip, limit=limit, **options)
-        return Cursor(self._connection, {"find": self.name, **named}, self._convert)
+        named = driver_fields(filter=filter, projection=keys_of(projection), sort=sort, skip=skip, limit=limit and abs(limit), **options)
+        named.update(fields(hint=options.get("hint")))
+        cursor = Cursor(self._connection, {"find": self.name, **named}, self._convert)
+        cursor.collection = self
+        return cursor
 
     def find_one(self, filter: Any = None, projection: Projection | None = None, **options: Any) -> D | None:
         """A filter that is not a mapping is taken for an _id."""
@@ -114,18 +140,21 @@ class Collection(Generic[D]):
             return self.get(filter["_id"])
         return next(self.find(filter, projection, **options).limit(1), None)
 
-    def count_documents(self, filter: Filter | None = None) -> int:
-        return int(self._run({"count": self.name, **fields(query=filter)})["n"])
+    def count_documents(self, /, filter: Filter | None = None, *, skip: int = 0, limit: int | None = None, **options: Any) -> int:
+        if not skip and limit is None:
+            return int(self._run({"count": self.name, **driver_fields(query=filter, **options)})["n"])
+        window = [{"$skip": skip}] if limit is None else [{"$skip": skip}, {"$limit": limit}]
+        return sum(row["n"] for row in self.aggregate([{"$match": filter or {}}, *window, {"$count": "n"}], **options))
 
-    def estimated_document_count(self) -> int:
+    def estimated_document_count(self, /, **options: Any) -> int:
         """The exact number."""
-        return self.count_documents()
+        return self.count_documents(**options)
 
-    def distinct(self, key: str, filter: Filter | None = None) -> list[Any]:
-        return list(self._run({"distinct": self.name, "key": key, **fields(query=filter)})["values"])
+    def distinct(self, /, key: str, filter: Filter | None = None, **options: Any) -> list[Any]:
+        return list(self._run({"distinct": self.name, "key": key, **driver_fields(query=filter, **options)})["values"])
 
     def aggregate(self, pipeline: Sequence[Mapping[str, Any]], **options: Any) -> CommandCursor[Document]:
-        command = {"aggregate": self.name, "pipeline": pipeline, **fields(**options)}
+        command = {"aggregate": self.name, "pipeline": pipeline, **driver_fields(**options)}
         cursor = CommandCursor(self._connection, command, document_of)
         cursor._accept(self._connection.run_long(command)["cursor"])
         return cursor
@@ -136,18 +165,46 @@ class Collection(Generic[D]):
 
     def create_index(self, /, keys: Keys, **options: Any) -> str:
         """Returns the name when the index is built. Options: name, unique, sparse, expire_after_seconds, and so on."""
-        key = keys_of(keys) or {}
-        self._connection.run_long({"createIndexes": self.name, "indexes": [{"key": key, **fields(**options)}]})
-        return str(options.get("name") or "_".join(f"{field}_{kind}" for field, kind in key.items()))
+        return self.create_indexes([IndexModel(keys, **options)])[0]
 
-    def drop_index(self, name: str) -> None:
-        self._run({"dropIndexes": self.name, "index": name})
+    def create_indexes(self, /, indexes: Iterable[Any], **options: Any) -> list[str]:
+        """Takes IndexModels, also pymongo's. The indexes before one that fails stay."""
+        specs = [driver_fields(**index.document) for index in indexes]
+        for spec in specs:
+            # An ordinary index answers every query that a hashed one does.
+            spec["key"] = {field: 1 if kind == "hashed" else kind for field, kind in spec["key"].items()}
+        self._connection.run_long({"createIndexes": self.name, "indexes": specs, **driver_fields(**options)})
+        return [spec["name"] for spec in specs]
+
+    def drop_index(self, name: Keys) -> None:
+        """Takes the name of an index or its keys. A list of strings is a list of names."""
+        are_names = not isinstance(name, Mapping) and all(isinstance(item, str) for item in name)
+        self._run({"dropIndexes": self.name, "index": name if are_names else index_name(self._connection, self.name, name)})
 
     def drop_indexes(self) -> None:
         self.drop_index("*")
 
-    def list_indexes(self) -> list[Document]:
-        return list(CommandCursor(self._connection, {"listIndexes": self.name}, document_of))
+    def list_indexes(self) -> IndexList:
+        """The indexes that were created, each with its state. _id needs none."""
+        return list_indexes(self._connection, self.name)
+
+    def index_information(self) -> dict[str, Document]:
+        """The indexes by name in pymongo's form, which includes _id_."""
+        if self.name not in self.database.list_collection_names():
+            return {}
+        information: dict[str, Document] = {"_id_": {"v": 2, "key": [("_id", 1)]}}
+        for index in self.list_indexes():
+            name = index.pop("name")
+            if index.pop("state") != "failed" and index["key"] != {"_id": 1}:
+                information[name] = {"v": 2, **index, "key": list(index["key"].items())}
+        return information
+
+    def drop(self, /, **options: Any) -> None:
+        """Deletes all documents, the indexes and the policy. Sync passes that on. Old versions stay in the history."""
+        self._connection.run_long({"drop": self.name, **driver_fields(**options)})
+
+    def rename(self, /, new_name: str, **options: Any) -> None:
+        raise NotImplementedError('a collection cannot be renamed; copy it with aggregate([{"$merge": new_name}]), then drop it')
 
     def set_policy(self, /, **policy: Any) -> None:
         """Replaces the whole policy: history_ms, versions_max, expire_after_ms, append_only, schema, schema_warns."""

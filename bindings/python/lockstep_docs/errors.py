@@ -1,13 +1,30 @@
 """The exceptions of the package. docs/documents.md of Lockstep explains every code."""
 
+import functools
+import sys
 from typing import Any
+
+
+@functools.cache
+def _with_pymongo_base(ours: type, theirs: type) -> type:
+    """A subclass of both. Its attributes hide the properties of pymongo's class, whose constructor does not run."""
+    return type(ours.__name__, (ours, theirs), {"code": None, "details": None, "timeout": False, "_error_labels": frozenset(),
+                                                "__reduce__": lambda error: (ours, (error.details,))})
 
 
 class LockstepError(Exception):
     """An operation failed. `code` is stable, for example "E_UNIQUE". `details` is the whole reply."""
 
+    def __new__(cls: Any, *args: Any, **kwargs: Any) -> Any:
+        # In a program that has imported pymongo, its `except` clauses catch our errors too.
+        errors = sys.modules.get("pymongo.errors")
+        theirs = getattr(errors, cls.__name__, getattr(errors, "WriteError", None))
+        joins = cls.__module__ == __name__ and isinstance(theirs, type) and not issubclass(cls, theirs)
+        actual: Any = _with_pymongo_base(cls, theirs) if joins else cls
+        return Exception.__new__(actual, *args)
+
     def __init__(self, details: dict[str, Any]) -> None:
-        super().__init__(details)
+        Exception.__init__(self, details)
         self.details = details
         self.code: str = details["code"]
         self.field: str | None = details.get("field")
@@ -15,6 +32,10 @@ class LockstepError(Exception):
 
     def __str__(self) -> str:
         return str(self.details["message"]) + (f" ({self.advice})" if self.advice else "")
+
+
+# pymongo's names.
+PyMongoError = OperationFailure = WriteError = LockstepError
 
 
 class DuplicateKeyError(LockstepError):
@@ -34,7 +55,7 @@ class DocumentTooLarge(InvalidDocument):
 
 
 class BulkWriteError(LockstepError):
-    """insert_many refused documents. details["writeErrors"] lists them by index, and details["ids"] those that were inserted."""
+    """Some writes were refused. details has writeErrors by index and the counts; after insert_many also the inserted ids."""
 
 
 class LockstepWarning(UserWarning):

@@ -1,20 +1,25 @@
 """Collection and Memory with coroutines. The blocking classes document the methods."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from .._commands import Filter, Projection
+from .._commands import Filter, Projection, Update
 from .._connection import Document
 from ..collection import Collection
 from ..memory import Memory
 from ..results import Versioned
 from ._threads import awaitable, in_thread
-from .cursor import AsyncChangeStream, AsyncCommandCursor, AsyncCursor
+from .cursor import AsyncChangeStream, AsyncCommandCursor, AsyncCursor, AsyncIndexList
+
+if TYPE_CHECKING:
+    from .store import AsyncStore
 
 D = TypeVar("D")
 
 
 class AsyncCollection(Generic[D]):
+    database: "AsyncStore"  # set by the store
+
     def __init__(self, blocking: Collection[D]) -> None:
         self.name = blocking.name
         self._blocking = blocking
@@ -32,12 +37,26 @@ class AsyncCollection(Generic[D]):
     create_index = awaitable(Collection.create_index)
     drop_index = awaitable(Collection.drop_index)
     drop_indexes = awaitable(Collection.drop_indexes)
-    list_indexes = awaitable(Collection.list_indexes)
+    create_indexes = awaitable(Collection.create_indexes)
+    index_information = awaitable(Collection.index_information)
+    bulk_write = awaitable(Collection.bulk_write)
+    drop = awaitable(Collection.drop)
+    rename = awaitable(Collection.rename)
     set_policy = awaitable(Collection.set_policy)
     history = awaitable(Collection.history)
     diff = awaitable(Collection.diff)
     restore = awaitable(Collection.restore)
     purge = awaitable(Collection.purge)
+
+    def __getitem__(self, name: str) -> "AsyncCollection[Document]":
+        return self.database[self.name + "." + name]
+
+    def with_options(self, **options: Any) -> "AsyncCollection[D]":
+        self._blocking.with_options(**options)
+        return self
+
+    async def list_indexes(self) -> AsyncIndexList:
+        return AsyncIndexList(await in_thread(self._blocking.list_indexes))
 
     async def get(self, id: Any) -> D | None:
         return await in_thread(self._blocking.get, id)
@@ -45,20 +64,22 @@ class AsyncCollection(Generic[D]):
     async def get_versioned(self, id: Any) -> Versioned[D] | None:
         return await in_thread(self._blocking.get_versioned, id)
 
-    def find(self, filter: Filter | None = None, projection: Projection | None = None, **options: Any) -> AsyncCursor[D]:
-        return AsyncCursor(self._blocking.find(filter, projection, **options))
+    def find(self, filter: Filter | None = None, projection: Projection | None = None, *args: int, **options: Any) -> AsyncCursor[D]:
+        cursor = AsyncCursor(self._blocking.find(filter, projection, *args, **options))
+        cursor.collection = self
+        return cursor
 
     async def find_one(self, filter: Any = None, projection: Projection | None = None, **options: Any) -> D | None:
         return await in_thread(self._blocking.find_one, filter, projection, **options)
 
-    async def find_one_and_update(self, filter: Filter, update: Mapping[str, Any], **options: Any) -> D | None:
-        return await in_thread(self._blocking.find_one_and_update, filter, update, **options)
+    async def find_one_and_update(self, filter: Filter, update: Update, *args: Any, **options: Any) -> D | None:
+        return await in_thread(self._blocking.find_one_and_update, filter, update, *args, **options)
 
-    async def find_one_and_replace(self, filter: Filter, replacement: Any, **options: Any) -> D | None:
-        return await in_thread(self._blocking.find_one_and_replace, filter, replacement, **options)
+    async def find_one_and_replace(self, filter: Filter, replacement: Any, *args: Any, **options: Any) -> D | None:
+        return await in_thread(self._blocking.find_one_and_replace, filter, replacement, *args, **options)
 
-    async def find_one_and_delete(self, filter: Filter, **options: Any) -> D | None:
-        return await in_thread(self._blocking.find_one_and_delete, filter, **options)
+    async def find_one_and_delete(self, filter: Filter, *args: Any, **options: Any) -> D | None:
+        return await in_thread(self._blocking.find_one_and_delete, filter, *args, **options)
 
     async def aggregate(self, pipeline: Sequence[Mapping[str, Any]], **options: Any) -> AsyncCommandCursor[Document]:
         return AsyncCommandCursor(await in_thread(self._blocking.aggregate, pipeline, **options))

@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from collections.abc import AsyncIterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Callable, Generic, TypeVar
 
@@ -28,6 +29,14 @@ class AsyncCommandCursor(Generic[D]):
                 return
             self._fetching = self._threads.submit(fetch)
         await asyncio.wrap_future(self._fetching)
+
+    @property
+    def alive(self) -> bool:
+        return self._blocking.alive
+
+    def batch_size(self: C, count: int) -> C:
+        self._blocking.batch_size(count)
+        return self
 
     def __aiter__(self: C) -> C:
         return self
@@ -61,8 +70,9 @@ class AsyncCommandCursor(Generic[D]):
 
 class AsyncCursor(AsyncCommandCursor[D]):
     _blocking: Cursor[D]
+    collection: Any = None
 
-    def sort(self, key_or_list: Keys, direction: int = 1) -> "AsyncCursor[D]":
+    def sort(self, key_or_list: Keys, direction: int | Mapping[str, str] = 1) -> "AsyncCursor[D]":
         self._blocking.sort(key_or_list, direction)
         return self
 
@@ -74,16 +84,46 @@ class AsyncCursor(AsyncCommandCursor[D]):
         self._blocking.limit(count)
         return self
 
-    def batch_size(self, count: int) -> "AsyncCursor[D]":
-        self._blocking.batch_size(count)
-        return self
-
-    def hint(self, index_name: str) -> "AsyncCursor[D]":
+    def hint(self, index_name: Keys) -> "AsyncCursor[D]":
         self._blocking.hint(index_name)
         return self
 
+    def comment(self, value: Any) -> "AsyncCursor[D]":
+        return self
+
+    max_time_ms = allow_disk_use = comment
+
+    def collation(self, collation: Any) -> "AsyncCursor[D]":
+        self._blocking.collation(collation)
+        return self
+
+    def clone(self) -> "AsyncCursor[D]":
+        copy = AsyncCursor(self._blocking.clone())
+        copy.collection = self.collection
+        return copy
+
+    async def rewind(self) -> "AsyncCursor[D]":
+        await self.close()
+        # The fetch of a cancelled task may still use the old cursor.
+        self._blocking, self._fetching = self._blocking.clone(), None
+        return self
+
+    async def distinct(self, key: str) -> list[Any]:
+        return await in_thread(self._blocking.distinct, key)
+
     async def explain(self) -> Document:
         return await in_thread(self._blocking.explain)
+
+
+class AsyncIndexList(list[Document]):
+    """A list that can also be read as pymongo's cursor is."""
+
+    async def __aiter__(self) -> AsyncIterator[Document]:
+        for index in self:
+            yield index
+
+    async def to_list(self, length: int | None = None) -> list[Document]:
+        return self[:length]
 
 
 class AsyncChangeStream(AsyncCommandCursor[Document]):
