@@ -65,6 +65,8 @@ def python(tools, directory):
            LOCKSTEP_BUILD_DIR=tools.build)
     output(directory, interpreter, HERE / "python_test.py")
     run_example(tools, directory, interpreter, "memory.py")
+    output(directory, interpreter, ROOT / "tests/pymongo/compare.py")
+    output(directory, interpreter, ROOT / "tests/pymongo/stores_test.py", tools.build)
     # Beside the program, the package is found by any Python, and mypy checks its source too.
     shutil.move(next(Path(directory).glob("venv/lib/*/site-packages/lockstep_docs")), directory)
     run_manual("python3", ROOT / "bindings/python/README.md", "python", Path(directory, "manual.py"))

@@ -30,6 +30,18 @@ storeTest("values come back", async (items) => {
   assert.equal(bytes.buffer.toString(), "first");
 });
 
+storeTest("bulk writes, pipeline updates and drop", async (items) => {
+  const result = await items.bulkWrite([{ deleteMany: { filter: {} } }, { insertOne: { document: { _id: 1 } } },
+    { updateOne: { filter: { _id: 2 }, update: { $set: { _id: 2 } }, upsert: true } }]);
+  assert.deepEqual([result.insertedIds, result.upsertedIds], [{ 1: 1 }, { 2: 2 }]);
+  await fails("E_UNIQUE", items.createIndex("n", { unique: true }));
+  await assert.rejects(items.replaceOne({}, [{ $set: { n: 1 } }]), TypeError);
+  await items.updateMany({}, [{ $set: { n: "$_id" } }]);
+  assert.ok(await items.indexExists(await items.createIndexes([{ key: { n: 1 }, unique: true }])));
+  await items.drop();
+  assert.deepEqual([await items.countDocuments(), await items.indexExists("n_1")], [0, false]);
+});
+
 function randomDocuments(count) {
   let seed = 1;
   const below = (bound) => (seed = (seed * 48271) % 2147483647) % bound;

@@ -31,11 +31,12 @@ function hasOperators(document: Document): boolean {
 
 /** The library would take a document without operators for a replacement, and drop all other fields. */
 export function operators(update: Document): Document {
-  if (hasOperators(update)) return update;
+  if (hasOperators(update) || (Array.isArray(update) && update.length > 0)) return update;
   throw new TypeError("an update needs operators, such as {$set: {...}}; use replaceOne to replace a document");
 }
 
 export function replacement(document: Document): Document {
+  if (Array.isArray(document)) throw new TypeError("a replacement must be an object; use updateOne for a pipeline");
   if (!hasOperators(document)) return document;
   throw new TypeError("the first field of a replacement cannot begin with $; use updateOne for operators, or put _id first");
 }

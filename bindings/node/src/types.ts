@@ -11,9 +11,11 @@ type Operators = { [operator: `$${string}`]: unknown };
 /** Known fields are checked against their types. Dotted paths and operators are free. */
 export type Filter<T> = { [K in keyof T]?: Match<T[K]> | Operators } & Document;
 export type UpdateFilter<T> = { $set?: Partial<T> & Document; $setOnInsert?: Partial<T> & Document } & Operators;
+/** Operators, or the stages of a pipeline. */
+export type Update<T> = UpdateFilter<T> | readonly Document[];
 export type Direction = 1 | -1 | "asc" | "desc" | "ascending" | "descending";
 export type Keys<V> = string | Record<string, V> | Map<string, V> | readonly (string | readonly [string, V])[];
-export type Sort = Keys<Direction>;
+export type Sort = Keys<Direction | { $meta: "textScore" }>;
 
 export interface WriteOptions {
   /** "sync", the default: the promise resolves when the write survives a power loss. "async": when it can be read. */
@@ -127,6 +129,36 @@ export interface UpdateResult<T> {
   upsertedId: IdOf<T> | null;
   /** Of the last document that was written. */
   rev?: string;
+}
+
+export type BulkOperation<T> =
+  | { insertOne: { document: T } }
+  | { updateOne: BulkUpdate<T> }
+  | { updateMany: BulkUpdate<T> }
+  | { replaceOne: { filter: Filter<T>; replacement: T | Omit<T, "_id">; upsert?: boolean } }
+  | { deleteOne: { filter: Filter<T> } }
+  | { deleteMany: { filter: Filter<T> } };
+
+export interface BulkUpdate<T> {
+  filter: Filter<T>;
+  update: Update<T>;
+  upsert?: boolean;
+  arrayFilters?: Document[];
+}
+
+export interface BulkWriteOptions extends WriteOptions {
+  ordered?: boolean;
+}
+
+/** The ids are listed by the index of their operation. */
+export interface BulkWriteResult {
+  insertedCount: number;
+  matchedCount: number;
+  modifiedCount: number;
+  deletedCount: number;
+  upsertedCount: number;
+  insertedIds: Record<number, unknown>;
+  upsertedIds: Record<number, unknown>;
 }
 
 export interface DeleteResult {

@@ -4,7 +4,8 @@ from .collection import Collection, ReturnDocument
 from .cursor import ChangeStream, CommandCursor, Cursor
 from .errors import BulkWriteError, ConflictError, DocumentTooLarge, DuplicateKeyError, InvalidDocument, LockstepError, LockstepWarning
 from .memory import Memory
-from .results import DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
+from .operations import DeleteMany, DeleteOne, IndexModel, InsertOne, ReplaceOne, UpdateMany, UpdateOne
+from .results import BulkWriteResult, DeleteResult, InsertManyResult, InsertOneResult, UpdateResult, Versioned
 from .store import Store
 from .transaction import Transaction
 from .values import Binary, ObjectId, RawValue, Regex, Vector
@@ -12,8 +13,10 @@ from .values import Binary, ObjectId, RawValue, Regex, Vector
 ASCENDING = 1
 DESCENDING = -1
 TEXT = "text"
+HASHED = "hashed"
 
 __all__ = [
+    "HASHED", "BulkWriteResult", "DeleteMany", "DeleteOne", "IndexModel", "InsertOne", "ReplaceOne", "UpdateMany", "UpdateOne",
     "ASCENDING", "DESCENDING", "TEXT", "Binary", "BulkWriteError", "ChangeStream", "Collection", "CommandCursor", "ConflictError", "Cursor",
     "DeleteResult", "DocumentTooLarge", "DuplicateKeyError", "InsertManyResult", "InsertOneResult", "InvalidDocument", "LockstepError",
     "Memory", "ObjectId", "RawValue", "Regex", "ReturnDocument", "LockstepWarning", "Store", "Transaction", "UpdateResult", "Vector",

@@ -53,7 +53,17 @@ class Store:
             raise TypeError(f"the name of a collection must be a str, not {type(name).__name__}")
         if dataclasses.is_dataclass(document_class):
             document_class = functools.partial(convert, document_class)
-        return Collection(self._connection, name, document_class)
+        collection: Collection[Any] = Collection(self._connection, name, document_class)
+        collection.database = self
+        return collection
+
+    def create_collection(self, name: str, *, validator: Filter | None = None) -> Collection[Document]:
+        """Fails if the collection exists. A validator {"$jsonSchema": ...} becomes the schema of its policy."""
+        self._connection.run({"create": name, **fields(validator=validator)})
+        return self[name]
+
+    def drop_collection(self, name_or_collection: Any) -> None:
+        self[getattr(name_or_collection, "name", name_or_collection)].drop()
 
     def __getitem__(self, name: str) -> Collection[Document]:
         return self.get_collection(name)
@@ -67,16 +77,17 @@ class Store:
         """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
         return Memory(self._connection, collection, user, agent)
 
-    def command(self, command: Mapping[str, Any]) -> Document:
+    def command(self, /, command: str | Mapping[str, Any], value: Any = 1, **options: Any) -> Document:
         """Runs any command of docs/documents.md, and returns its reply."""
-        return {**self._connection.run_long(document_of(command)), "ok": 1}
+        document = {command: value} if isinstance(command, str) else document_of(command)
+        return {**self._connection.run_long({**document, **options}), "ok": 1.0}
 
-    def list_collections(self) -> list[Document]:
+    def list_collections(self, *, filter: Filter | None = None) -> list[Document]:
         """Names and policies."""
-        return list(CommandCursor(self._connection, {"listCollections": 1}, document_of))
+        return list(CommandCursor(self._connection, {"listCollections": 1, **fields(filter=filter)}, document_of))
 
-    def list_collection_names(self) -> list[str]:
-        return [collection["name"] for collection in self.list_collections()]
+    def list_collection_names(self, *, filter: Filter | None = None) -> list[str]:
+        return [collection["name"] for collection in self.list_collections(filter=filter)]
 
     def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> ChangeStream:
         """The changes of all collections."""

@@ -1,11 +1,11 @@
 """Optimistic transactions: writes are collected, and are applied together if no document that was read has changed."""
 
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 from . import _commands
-from ._commands import Filter, document_of, documents_of, fields, operators
+from ._commands import Filter, Update, document_of, documents_of, fields, operators
 from ._connection import Connection, Document, encoded
 from .values import RawValue
 
@@ -54,10 +54,10 @@ class TransactionWrites:
     def insert_many(self, collection: str, documents: Iterable[Any], **options: Any) -> None:
         self._add(collection, {"insert": collection, "documents": list(map(document_of, documents_of(documents))), **fields(**options)})
 
-    def update_one(self, collection: str, filter: Filter, update: Mapping[str, Any], upsert: bool = False, **options: Any) -> None:
+    def update_one(self, collection: str, filter: Filter, update: Update, upsert: bool = False, **options: Any) -> None:
         self._add(collection, _commands.update(collection, filter, operators(update), False, upsert, options))
 
-    def update_many(self, collection: str, filter: Filter, update: Mapping[str, Any], upsert: bool = False, **options: Any) -> None:
+    def update_many(self, collection: str, filter: Filter, update: Update, upsert: bool = False, **options: Any) -> None:
         self._add(collection, _commands.update(collection, filter, operators(update), True, upsert, options))
 
     def replace_one(self, collection: str, filter: Filter, replacement: Any, upsert: bool = False, **options: Any) -> None:

@@ -37,6 +37,7 @@ class AsyncStore:
     command = awaitable(Store.command)
     list_collections = awaitable(Store.list_collections)
     list_collection_names = awaitable(Store.list_collection_names)
+    drop_collection = awaitable(Store.drop_collection)
     sync = awaitable(Store.sync)
     sync_status = awaitable(Store.sync_status)
     stop_sync = awaitable(Store.stop_sync)
@@ -55,7 +56,13 @@ class AsyncStore:
         ...
 
     def get_collection(self, name: str, document_class: Any = dict) -> AsyncCollection[Any]:
-        return AsyncCollection(self._blocking.get_collection(name, document_class))
+        collection: AsyncCollection[Any] = AsyncCollection(self._blocking.get_collection(name, document_class))
+        collection.database = self
+        return collection
+
+    async def create_collection(self, name: str, *, validator: Filter | None = None) -> AsyncCollection[Document]:
+        await in_thread(self._blocking.create_collection, name, validator=validator)
+        return self[name]
 
     def __getitem__(self, name: str) -> AsyncCollection[Document]:
         return self.get_collection(name)
