@@ -7,8 +7,8 @@
 #include <map>
 #include <string>
 
-#include "framework/edge/grpc_health.h"
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_health.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "kv/proto/rpc.pb.h"
 #include "net/json_trace.h"
 #include "net/loop.h"

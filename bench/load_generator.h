@@ -13,7 +13,7 @@
 #include "bench/load_report.h"
 #include "bench/workload.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/clock.h"

@@ -29,7 +29,7 @@
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/check.h"
 #include "framework/base/random.h"
-#include "framework/edge/http_client.h"
+#include "framework/edge/http/http_client.h"
 
 namespace lockstep::docs {
 namespace {

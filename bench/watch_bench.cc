@@ -22,7 +22,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
 #include "net/loop.h"
 #include "net/system_devices.h"

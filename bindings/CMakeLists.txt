@@ -29,8 +29,8 @@ endif()
 
 # The MCP server of both packages. Linking lockstep_cli would make an install from source compile the whole key-value store.
 # So the few files are compiled again, and the linker drops their functions that refer to other commands.
-set(mcp_sources command.cc command_loop.cc docs_command.cc docs_expiry.cc docs_mcp.cc docs_memory.cc printed_text.cc
-  text_source.cc tls_files.cc docs_mcp_main.cc)
+set(mcp_sources command.cc command_loop.cc printed_text.cc tls_files.cc
+  docs/docs_command.cc docs/docs_expiry.cc docs/docs_mcp.cc docs/docs_mcp_main.cc docs/docs_memory.cc docs/text_source.cc)
 list(TRANSFORM mcp_sources PREPEND ${PROJECT_SOURCE_DIR}/cli/)
 add_executable(lockstep_docs_mcp_program ${mcp_sources})
 target_compile_options(lockstep_docs_mcp_program PRIVATE -ffunction-sections -fdata-sections)

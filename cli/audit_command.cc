@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "kv/api/audit_chain.h"
+#include "kv/api/auth/audit_chain.h"
 
 namespace lockstep::cli {
 namespace {

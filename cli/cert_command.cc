@@ -15,7 +15,7 @@
 #include "disk/errno_status.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/tls_issuer.h"
+#include "framework/edge/tls/tls_issuer.h"
 #include "net/system_devices.h"
 
 namespace lockstep::cli {

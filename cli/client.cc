@@ -21,7 +21,7 @@
 #include "cli/tls_files.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http_client.h"
+#include "framework/edge/http/http_client.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::cli {

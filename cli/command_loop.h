@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "framework/base/ids.h"
-#include "framework/edge/tls_network.h"
+#include "framework/edge/tls/tls_network.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/offload.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 
 namespace lockstep::cli {
 

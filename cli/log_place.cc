@@ -12,8 +12,8 @@
 #include "framework/base/ids.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
-#include "framework/node/identity.h"
-#include "framework/node/start_records.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/directory/start_records.h"
 
 namespace lockstep::cli {
 namespace {

@@ -18,7 +18,7 @@
 #include "cli/table.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"
 

@@ -7,7 +7,7 @@
 #include "disk/posix_disk.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/twin_file.h"
+#include "framework/node/directory/twin_file.h"
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "net/environment.h"

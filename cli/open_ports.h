@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
 
 namespace lockstep::cli {

@@ -13,7 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 
 namespace lockstep::cli {
 namespace {

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_CLI_PROCESS_FIGURES_H_
 #define LOCKSTEP_CLI_PROCESS_FIGURES_H_
 
-#include "framework/node/process_figures.h"
+#include "framework/node/monitoring/process_figures.h"
 
 namespace lockstep::cli {
 

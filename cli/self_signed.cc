@@ -12,8 +12,8 @@
 #include "disk/errno_status.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/tls_context.h"
-#include "framework/edge/tls_issuer.h"
+#include "framework/edge/tls/tls_context.h"
+#include "framework/edge/tls/tls_issuer.h"
 
 namespace lockstep::cli {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "framework/base/time.h"
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 
 namespace lockstep::cli {
 

@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "cli/client.h"
 #include "cli/open_ports.h"
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
 #include "kv/kv_settings.h"
 #include "system/backup.h"

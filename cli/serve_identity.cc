@@ -12,12 +12,12 @@
 #include "cli/tls_files.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/tls_network.h"
+#include "framework/edge/tls/tls_network.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/identity.h"
-#include "framework/node/join.h"
-#include "framework/node/peer_schemes.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/peers/join.h"
+#include "framework/node/peers/peer_schemes.h"
 
 namespace lockstep::cli {
 namespace {

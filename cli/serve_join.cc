@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::cli {

@@ -7,7 +7,7 @@
 #include "absl/status/status.h"
 #include "cli/client.h"
 #include "framework/base/ids.h"
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 
 namespace lockstep::cli {
 

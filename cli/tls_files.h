@@ -5,9 +5,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "framework/edge/tls_context.h"
+#include "framework/edge/tls/tls_context.h"
+#include "framework/node/config/tls_settings.h"
 #include "framework/node/node.h"
-#include "framework/node/tls_settings.h"
 
 namespace lockstep::cli {
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "kv/api/json_tokens.h"
+#include "kv/api/auth/json_tokens.h"
 #include "kv/kv_settings.h"
 
 namespace lockstep::cli {

@@ -3,6 +3,9 @@
 # The including project builds only what it links, and does not install our files.
 set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 
+# The former names of moved headers (Install.cmake).
+target_include_directories(lockstep_flags INTERFACE $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/moved>)
+
 get_directory_property(folders SUBDIRECTORIES)
 foreach(folder ${PROJECT_SOURCE_DIR} ${folders})
   get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)

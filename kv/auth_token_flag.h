@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
-#include "kv/api/json_tokens.h"
+#include "kv/api/auth/json_tokens.h"
 
 namespace lockstep::kv {
 

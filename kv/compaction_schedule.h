@@ -11,7 +11,7 @@
 #include <optional>
 
 #include "framework/base/time.h"
-#include "kv/state/revision.h"
+#include "kv/state/mvcc/revision.h"
 
 namespace lockstep::kv {
 

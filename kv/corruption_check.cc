@@ -9,7 +9,7 @@
 #include "framework/wire/frames.h"
 #include "kv/proto/hash_checks.pb.h"
 #include "kv/proto/rpc.pb.h"
-#include "kv/state/auth_actor.h"
+#include "kv/state/auth/auth_actor.h"
 
 namespace lockstep::kv {
 namespace {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "framework/node/shard_counts.h"
-#include "kv/api/quota.h"
-#include "kv/api/raised_alarms.h"
+#include "framework/node/monitoring/shard_counts.h"
+#include "kv/api/quota/quota.h"
+#include "kv/api/quota/raised_alarms.h"
 #include "kv/api/services.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/kv_machine.h"

@@ -5,7 +5,7 @@
 
 #include <cstddef>
 
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "framework/edge/metric_text.h"
 #include "framework/fiber/scheduler.h"
 #include "kv/api/caller.h"

@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "framework/edge/grpc_server.h"
-#include "framework/edge/http_registry.h"
+#include "framework/edge/grpc/grpc_server.h"
+#include "framework/edge/http/http_registry.h"
 #include "kv/gateway/http_access.h"
 #include "kv/gateway/json_values.h"
 

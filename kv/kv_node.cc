@@ -10,7 +10,7 @@
 #include "framework/base/limits.h"
 #include "framework/node/group_client.h"
 #include "kv/api/errors.h"
-#include "kv/api/raised_alarms.h"
+#include "kv/api/quota/raised_alarms.h"
 #include "kv/api/request_size.h"
 #include "kv/api/services.h"
 #include "kv/auto_compaction.h"

@@ -4,8 +4,8 @@
 #ifndef LOCKSTEP_KV_KV_NODE_H_
 #define LOCKSTEP_KV_KV_NODE_H_
 
+#include "framework/node/config/node_config.h"
 #include "framework/node/node.h"
-#include "framework/node/node_config.h"
 #include "kv/api/options.h"
 #include "kv/compaction_schedule.h"
 #include "kv/corruption_check.h"

@@ -11,8 +11,8 @@
 #include "absl/status/statusor.h"
 #include "framework/base/limits.h"
 #include "framework/base/time.h"
-#include "kv/api/bcrypt.h"
-#include "kv/api/json_tokens.h"
+#include "kv/api/auth/bcrypt.h"
+#include "kv/api/auth/json_tokens.h"
 #include "kv/compaction_schedule.h"
 #include "kv/corruption_check.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_method.h"
+#include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/timeouts.h"
 #include "ranges/mutants.h"
 #include "ranges/proto/partition.pb.h"

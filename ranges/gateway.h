@@ -5,7 +5,7 @@
 #include <functional>
 #include <memory>
 
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "framework/edge/metric_text.h"
 #include "framework/runtime/environment.h"
 #include "ranges/committer.h"

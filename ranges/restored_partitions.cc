@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/seed.h"
+#include "framework/node/backup/seed.h"
 #include "ranges/state/partition_machine.h"
 
 namespace lockstep::ranges {

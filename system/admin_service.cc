@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_method.h"
+#include "framework/edge/grpc/grpc_method.h"
 #include "system/cluster_status.h"
 #include "system/config.h"
 #include "system/keyspace_auth.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "ranges/partitions.h"
 #include "system/catalog_follower.h"
 #include "system/keyspace_ports.h"

@@ -21,7 +21,7 @@ struct RestoreOptions final {
   int64_t revision_bump = kv::kDefaultRevisionBump;  // of every etcd keyspace
   // Drops the partitions' transactions after this stamp.
   std::optional<ranges::Stamp> partitions_at{};
-  // After the bump, revisions continue from the clock (kv/state/revision_gap.h).
+  // After the bump, revisions continue from the clock (kv/state/mvcc/revision_gap.h).
   bool skips_to_clock = true;
 };
 

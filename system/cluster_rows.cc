@@ -7,7 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/time.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 
 namespace lockstep::system {
 namespace {

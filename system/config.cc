@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "ranges/state/garbage.h"
 
 namespace lockstep::system {

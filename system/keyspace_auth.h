@@ -6,7 +6,7 @@
 
 #include "absl/status/statusor.h"
 #include "framework/node/group_client.h"
-#include "kv/state/auth_requests.h"
+#include "kv/state/auth/auth_requests.h"
 
 namespace lockstep::system {
 

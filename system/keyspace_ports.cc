@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "system/config.h"
 #include "system/keyspace_auth.h"
 

@@ -6,7 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "kv/api/caller.h"
-#include "kv/api/space.h"
+#include "kv/api/quota/space.h"
 #include "kv/auto_compaction.h"
 #include "kv/state/kv_machine.h"
 #include "ranges/gateway.h"

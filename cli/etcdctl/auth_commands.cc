@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "cli/password.h"
 #include "cli/plain_text.h"
 #include "framework/base/status_macros.h"

@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/etcdctl/console.h"
 #include "cli/etcdctl/watcher.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
-#include "cli/kv_flags.h"
-#include "cli/kv_print.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_flags.h"
+#include "cli/kv/kv_print.h"
+#include "cli/kv/kv_requests.h"
 
 namespace lockstep::cli {
 namespace {

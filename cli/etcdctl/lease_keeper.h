@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "cli/client.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary

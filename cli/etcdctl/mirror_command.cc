@@ -7,7 +7,7 @@
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
 #include "cli/etcdctl/watcher.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

@@ -11,7 +11,7 @@
 #include "cli/etcdctl/definition.h"
 #include "cli/etcdctl/watch_words.h"
 #include "cli/etcdctl/watcher.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
 
 namespace lockstep::cli {

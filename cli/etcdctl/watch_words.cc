@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "cli/arguments.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 

@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "cli/client.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary
 
 namespace lockstep::cli {

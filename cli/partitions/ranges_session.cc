@@ -8,7 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cli/command.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
 #include "framework/base/status_macros.h"
 #include "net/system_devices.h"

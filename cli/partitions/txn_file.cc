@@ -15,7 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/twin_file.h"
+#include "framework/node/directory/twin_file.h"
 
 namespace lockstep::cli {
 namespace {

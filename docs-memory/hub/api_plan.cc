@@ -13,7 +13,7 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/update/update.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs {
 namespace {

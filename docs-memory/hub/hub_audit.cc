@@ -8,7 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 
 namespace lockstep::docs {
 

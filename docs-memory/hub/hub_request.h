@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "docs-memory/bson/value.h"
 #include "docs-memory/hub/hub_machine.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 
 namespace lockstep::docs {
 

@@ -11,7 +11,7 @@
 
 #include "docs-memory/hub/hub_machine.h"
 #include "docs-memory/hub/write_lanes.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 #include "framework/edge/metric_registry.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"

@@ -8,7 +8,7 @@
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs {
 namespace {

@@ -20,8 +20,8 @@
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/query/near.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http_client.h"
-#include "framework/edge/tls_network.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/edge/tls/tls_network.h"
 #include "net/environment.h"
 
 namespace lockstep::docs::mcp {

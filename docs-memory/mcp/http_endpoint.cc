@@ -8,7 +8,7 @@
 #include "absl/strings/strip.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/mcp/server.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs::mcp {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "docs-memory/mcp/tools.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 #include "framework/runtime/offload.h"
 
 namespace lockstep::docs::mcp {

@@ -9,7 +9,7 @@
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/sync_metrics.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/tls_network.h"
+#include "framework/edge/tls/tls_network.h"
 
 namespace lockstep::docs::share {
 namespace {

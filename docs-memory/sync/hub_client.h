@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "docs-memory/sync/protocol.h"
-#include "framework/edge/http_client.h"
+#include "framework/edge/http/http_client.h"
 #include "framework/runtime/network.h"
 
 namespace lockstep::docs {

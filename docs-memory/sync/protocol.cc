@@ -11,7 +11,7 @@
 #include "docs-memory/sync/lists.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs {
 namespace {

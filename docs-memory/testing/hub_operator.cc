@@ -7,7 +7,7 @@
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/hub_client.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http_client.h"
+#include "framework/edge/http/http_client.h"
 
 namespace lockstep::docs {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "disk/data_directory.h"
 #include "disk/posix_disk.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/node/node.h"
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"

@@ -7,7 +7,7 @@
 
 #include "absl/strings/numbers.h"
 #include "checkers/linearizability.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "sim/cluster/workload.h"
 #include "tally_machine.h"
 #include "tally_model.h"

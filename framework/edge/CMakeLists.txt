@@ -4,17 +4,24 @@ find_package(ZLIB REQUIRED)
 find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 
 lockstep_library(edge
-  SOURCES accept_loop.cc connection_limit.cc digest.cc grpc_budget.cc grpc_client.cc grpc_client_session.cc grpc_connection.cc
-    grpc_health.cc grpc_message.cc grpc_metrics.cc grpc_server.cc grpc_server_session.cc grpc_service.cc grpc_types.cc
-    gzip.cc http2.cc http2_session.cc http_client.cc http_message.cc http_registry.cc http_server.cc http_types.cc
-    memory_budget.cc shared_port.cc signature.cc stream_places.cc tls_context.cc tls_issuer.cc tls_network.cc tls_revocation.cc tls_stream.cc
-    tls_verify.cc web_socket.cc web_socket_session.cc
-  HEADERS response_overflow.h
-    accept_loop.h connection_limit.h digest.h grpc_budget.h grpc_client.h grpc_client_session.h grpc_connection.h grpc_counts.h
-    grpc_health.h grpc_message.h grpc_method.h grpc_metrics.h grpc_server.h grpc_server_session.h grpc_service.h grpc_types.h
-    gzip.h hex_digit.h http2.h http2_session.h http_client.h http_message.h http_registry.h http_server.h http_types.h memory_budget.h
-    mutants.h shared_port.h signature.h stream_places.h tls_context.h tls_handles.h tls_issuer.h tls_network.h tls_revocation.h tls_stream.h
-    tls_verify.h web_socket.h web_socket_session.h
+  SOURCES
+    accept_loop.cc connection_limit.cc memory_budget.cc shared_port.cc
+    grpc/grpc_budget.cc grpc/grpc_client.cc grpc/grpc_client_session.cc grpc/grpc_connection.cc grpc/grpc_health.cc
+    grpc/grpc_message.cc grpc/grpc_metrics.cc grpc/grpc_server.cc grpc/grpc_server_session.cc grpc/grpc_service.cc
+    grpc/grpc_types.cc grpc/gzip.cc grpc/http2.cc grpc/http2_session.cc grpc/stream_places.cc
+    http/http_client.cc http/http_message.cc http/http_registry.cc http/http_server.cc http/http_types.cc http/web_socket.cc
+    http/web_socket_session.cc
+    tls/digest.cc tls/signature.cc tls/tls_context.cc tls/tls_issuer.cc tls/tls_network.cc tls/tls_revocation.cc tls/tls_stream.cc
+    tls/tls_verify.cc
+  HEADERS
+    accept_loop.h connection_limit.h hex_digit.h memory_budget.h mutants.h shared_port.h
+    grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
+    grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
+    grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/response_overflow.h grpc/stream_places.h
+    http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h
+    http/web_socket_session.h
+    tls/digest.h tls/signature.h tls/tls_context.h tls/tls_handles.h tls/tls_issuer.h tls/tls_network.h tls/tls_revocation.h
+    tls/tls_stream.h tls/tls_verify.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_metrics
   LIBS absl::cleanup absl::function_ref absl::status absl::statusor absl::strings absl::span Boost::headers ${NGHTTP2_LIBRARY} OpenSSL::SSL ZLIB::ZLIB)
 

@@ -8,8 +8,8 @@
 
 #include "framework/base/limits.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_server.h"
-#include "framework/edge/http_server.h"
+#include "framework/edge/grpc/grpc_server.h"
+#include "framework/edge/http/http_server.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/runtime/network.h"
 #include "framework/runtime/trace.h"

@@ -1,16 +1,27 @@
 lockstep_library(node
-  SOURCES backup_file.cc backup_service.cc online_backup.cc
-    client_port.cc group_client.cc group_records.cc group_service.cc group_state.cc hosted_groups.cc identity.cc initial_cluster.cc inspect.cc
-    join.cc node.cc node_config.cc node_health.cc node_members.cc node_metrics.cc node_networks.cc node_options.cc
-    outdated.cc peer_admission.cc peer_records.cc peer_transport.cc pulse.cc scrubber.cc seed.cc shard.cc snapshot_exchange.cc
-    snapshot_rows.cc snapshot_transfer.cc start_records.cc storage_watch.cc store_care.cc store_return.cc
-    tls_settings.cc twin_file.cc urls.cc peer_schemes.cc wildcard_network.cc
-  HEADERS backup_file.h backup_options.h backup_service.h online_backup.h
-    client_port.h group_client.h group_host.h group_records.h group_service.h hosted_groups.h identity.h initial_cluster.h inspect.h join.h marks.h mutants.h
-    node.h node_config.h node_health.h node_members.h node_metrics.h node_networks.h node_options.h outdated.h
-    peer_admission.h peer_counts.h peer_records.h peer_transport.h process_figures.h pulse.h scrubber.h seed.h shard.h shard_counts.h
-    snapshot_exchange.h snapshot_rows.h snapshot_transfer.h snapshot_turns.h start_records.h storage_watch.h
-    store_care.h store_reader.h store_return.h timeouts.h tls_settings.h twin_file.h urls.h peer_schemes.h wildcard_network.h
+  SOURCES
+    client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc node.cc node_networks.cc node_options.cc
+    shard.cc wildcard_network.cc
+    backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/seed.cc
+    config/initial_cluster.cc config/node_config.cc config/tls_settings.cc config/urls.cc
+    directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
+    directory/start_records.cc directory/twin_file.cc
+    monitoring/node_health.cc monitoring/node_metrics.cc
+    peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
+    snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
+    storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
+  HEADERS
+    client_port.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
+    node_options.h shard.h timeouts.h wildcard_network.h
+    backup/backup_file.h backup/backup_options.h backup/backup_service.h backup/online_backup.h backup/seed.h
+    config/initial_cluster.h config/node_config.h config/tls_settings.h config/urls.h
+    directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
+    directory/start_records.h directory/twin_file.h
+    monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/shard_counts.h
+    peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
+    peers/pulse.h
+    snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
+    storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
           lockstep_metrics lockstep_log lockstep_members lockstep_replica
   LIBS absl::status absl::statusor absl::strings)

@@ -4,8 +4,8 @@
 
 #include "absl/strings/string_view.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_health.h"
-#include "framework/node/urls.h"
+#include "framework/edge/grpc/grpc_health.h"
+#include "framework/node/config/urls.h"
 
 namespace lockstep::replica {
 namespace {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "framework/edge/grpc_server.h"
-#include "framework/edge/http_server.h"
+#include "framework/edge/grpc/grpc_server.h"
+#include "framework/edge/http/http_server.h"
 #include "framework/edge/shared_port.h"
 #include "framework/node/group_client.h"
 #include "framework/node/node.h"

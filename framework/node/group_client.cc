@@ -6,9 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
+#include "framework/node/config/urls.h"
 #include "framework/node/mutants.h"
-#include "framework/node/peer_schemes.h"
-#include "framework/node/urls.h"
+#include "framework/node/peers/peer_schemes.h"
 
 namespace lockstep::replica {
 

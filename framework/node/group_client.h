@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/node/shard.h"
-#include "framework/node/storage_watch.h"
+#include "framework/node/storage/storage_watch.h"
 #include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 

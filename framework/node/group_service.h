@@ -4,7 +4,7 @@
 
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/random.h"
 

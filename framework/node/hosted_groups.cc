@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/client_port.h"
+#include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/mutants.h"
-#include "framework/node/node_metrics.h"
 
 namespace lockstep::replica {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "absl/status/statusor.h"
 #include "framework/edge/connection_limit.h"
-#include "framework/edge/tls_network.h"
+#include "framework/edge/tls/tls_network.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/node/node.h"
-#include "framework/node/peer_schemes.h"
+#include "framework/node/peers/peer_schemes.h"
 #include "framework/node/wildcard_network.h"
 #include "framework/runtime/environment.h"
 

@@ -11,9 +11,9 @@
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_repair.h"
 #include "framework/members/agreement.h"
-#include "framework/node/identity.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
-#include "framework/node/outdated.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/store_space.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 
 namespace lockstep::replica {
 namespace {

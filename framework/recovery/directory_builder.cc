@@ -9,7 +9,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/log/log_names.h"
-#include "framework/node/group_records.h"
+#include "framework/node/directory/group_records.h"
 #include "framework/replica/store_space.h"
 
 namespace lockstep::replica {

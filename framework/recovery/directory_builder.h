@@ -9,9 +9,9 @@
 
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
-#include "framework/node/identity.h"
+#include "framework/node/backup/seed.h"
+#include "framework/node/directory/identity.h"
 #include "framework/node/node_options.h"
-#include "framework/node/seed.h"
 #include "framework/runtime/environment.h"
 
 namespace lockstep::replica {

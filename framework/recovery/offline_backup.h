@@ -11,8 +11,8 @@
 
 #include "absl/status/statusor.h"
 #include "framework/log/log.h"
-#include "framework/node/backup_file.h"
-#include "framework/node/identity.h"
+#include "framework/node/backup/backup_file.h"
+#include "framework/node/directory/identity.h"
 #include "framework/node/node_options.h"
 
 namespace lockstep::replica {

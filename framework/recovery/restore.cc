@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/initial_cluster.h"
+#include "framework/node/config/initial_cluster.h"
 
 namespace lockstep::replica {
 namespace {

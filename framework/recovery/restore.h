@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "framework/node/backup_file.h"
+#include "framework/node/backup/backup_file.h"
 #include "framework/recovery/restored_groups.h"
 
 namespace lockstep::replica {

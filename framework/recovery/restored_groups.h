@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "framework/node/backup_file.h"
+#include "framework/node/backup/backup_file.h"
 #include "framework/recovery/directory_builder.h"
 
 namespace lockstep::replica {

@@ -43,7 +43,7 @@ enum class Purpose : uint8_t {
   kJoin = 2,      // nothing more; a HelloAnswer with what a node that joins has to know comes back
 };
 
-// A process that began to work on a shard's data (framework/node/start_records.h).
+// A process that began to work on a shard's data (framework/node/directory/start_records.h).
 struct Start final {
   uint64_t number = 0;  // from 1
   uint64_t id = 0;      // drawn

@@ -2,21 +2,28 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 find_library(CRYPT_LIBRARY crypt REQUIRED)
 
 lockstep_library(kv_api
-  SOURCES audit_chain.cc audit_log.cc auth_service.cc bcrypt.cc caller.cc cluster_service.cc election_service.cc
-    errors.cc gate.cc identities.cc json_tokens.cc key_line.cc kv_service.cc leader_absence.cc lease_renewals.cc
-    lease_service.cc level_watchers.cc local_watch.cc method_policy.cc request_size.cc
-    lock_service.cc maintenance_service.cc members.cc passwords.cc quota.cc raised_alarms.cc range_stream.cc
-    services.cc snapshot_messages.cc space.cc tokens.cc user_quota.cc user_rates.cc watch_batch.cc watch_catch_up.cc watch_hub.cc
-    watch_admission.cc watch_allowance.cc large_revision.cc quota_usage.cc
-    watch_progress.cc watch_requests.cc watch_service.cc watch_source.cc watch_stream.cc watcher_index.cc
-  HEADERS audit_chain.h audit_log.h auth_service.h bcrypt.h caller.h cluster_service.h election_service.h errors.h
-    gate.h identities.h json_tokens.h key_line.h kv_service.h leader_absence.h lease_renewals.h lease_service.h
-    level_watchers.h local_watch.h method_policy.h request_size.h
-    lock_service.h maintenance_service.h members.h mutants.h options.h passwords.h quota.h raised_alarms.h
-    range_stream.h services.h snapshot_messages.h space.h tokens.h user_quota.h user_rates.h watch_batch.h watch_catch_up.h
-    watch_hub.h watch_admission.h watch_allowance.h
-    watch_progress.h watch_requests.h watch_service.h watch_source.h watch_stream.h watch_work.h watcher.h
-    watcher_index.h large_revision.h quota_usage.h
+  SOURCES
+    caller.cc cluster_service.cc errors.cc gate.cc kv_service.cc leader_absence.cc maintenance_service.cc members.cc
+    method_policy.cc range_stream.cc request_size.cc services.cc snapshot_messages.cc
+    auth/audit_chain.cc auth/audit_log.cc auth/auth_service.cc auth/bcrypt.cc auth/identities.cc auth/json_tokens.cc
+    auth/passwords.cc auth/tokens.cc auth/user_rates.cc
+    lease/lease_renewals.cc lease/lease_service.cc
+    lock/election_service.cc lock/key_line.cc lock/lock_service.cc
+    quota/quota.cc quota/quota_usage.cc quota/raised_alarms.cc quota/space.cc quota/user_quota.cc
+    watch/large_revision.cc watch/level_watchers.cc watch/local_watch.cc watch/watch_admission.cc watch/watch_allowance.cc
+    watch/watch_batch.cc watch/watch_catch_up.cc watch/watch_hub.cc watch/watch_progress.cc watch/watch_requests.cc
+    watch/watch_service.cc watch/watch_source.cc watch/watch_stream.cc watch/watcher_index.cc
+  HEADERS
+    caller.h cluster_service.h errors.h gate.h kv_service.h leader_absence.h maintenance_service.h members.h method_policy.h
+    mutants.h options.h range_stream.h request_size.h services.h snapshot_messages.h
+    auth/audit_chain.h auth/audit_log.h auth/auth_service.h auth/bcrypt.h auth/identities.h auth/json_tokens.h auth/passwords.h
+    auth/tokens.h auth/user_rates.h
+    lease/lease_renewals.h lease/lease_service.h
+    lock/election_service.h lock/key_line.h lock/lock_service.h
+    quota/quota.h quota/quota_usage.h quota/raised_alarms.h quota/space.h quota/user_quota.h
+    watch/large_revision.h watch/level_watchers.h watch/local_watch.h watch/watch_admission.h watch/watch_allowance.h
+    watch/watch_batch.h watch/watch_catch_up.h watch/watch_hub.h watch/watch_progress.h watch/watch_requests.h
+    watch/watch_service.h watch/watch_source.h watch/watch_stream.h watch/watch_work.h watch/watcher.h watch/watcher_index.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_members lockstep_replica lockstep_node
     lockstep_kv_state lockstep_kv_proto lockstep_wire lockstep_kv_backup lockstep_kv_gateway
   LIBS absl::status absl::statusor absl::strings absl::cleanup absl::function_ref ${CRYPT_LIBRARY} absl::btree

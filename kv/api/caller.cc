@@ -9,7 +9,7 @@
 #include "framework/node/timeouts.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
-#include "kv/state/auth_refusals.h"
+#include "kv/state/auth/auth_refusals.h"
 
 namespace lockstep::kv {
 namespace {

@@ -11,11 +11,11 @@
 #include "absl/status/statusor.h"
 #include "framework/base/ids.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"
-#include "kv/api/identities.h"
+#include "kv/api/auth/identities.h"
 #include "kv/api/options.h"
 #include "kv/state/command.h"
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "framework/members/peer_address.h"
+#include "framework/node/config/urls.h"
 #include "framework/node/timeouts.h"
-#include "framework/node/urls.h"
 #include "kv/api/errors.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"

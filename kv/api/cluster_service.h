@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "framework/members/member_change.h"
 #include "kv/api/caller.h"
 #include "kv/api/gate.h"

@@ -4,7 +4,7 @@
 #define LOCKSTEP_KV_API_ERRORS_H_
 
 #include "absl/status/status.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "kv/state/verdict.h"
 
 namespace lockstep::kv {

@@ -3,11 +3,11 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "kv/api/audit_log.h"
+#include "kv/api/auth/audit_log.h"
+#include "kv/api/quota/space.h"
 #include "kv/api/request_size.h"
-#include "kv/api/space.h"
-#include "kv/state/auth_refusals.h"
-#include "kv/state/auth_requests.h"
+#include "kv/state/auth/auth_refusals.h"
+#include "kv/state/auth/auth_requests.h"
 
 namespace lockstep::kv {
 

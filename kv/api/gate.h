@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
+#include "kv/api/auth/user_rates.h"
 #include "kv/api/caller.h"
 #include "kv/api/errors.h"
 #include "kv/api/method_policy.h"
-#include "kv/api/user_rates.h"
 
 namespace lockstep::kv {
 

@@ -4,12 +4,12 @@
 
 #include <cstddef>
 
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/caller.h"
 #include "kv/api/gate.h"
 #include "kv/api/options.h"
-#include "kv/api/space.h"
-#include "kv/api/user_quota.h"
+#include "kv/api/quota/space.h"
+#include "kv/api/quota/user_quota.h"
 
 namespace etcdserverpb {
 class CompactionRequest;

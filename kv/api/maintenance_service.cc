@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "framework/node/storage_watch.h"
+#include "framework/node/storage/storage_watch.h"
 #include "kv/api/errors.h"
-#include "kv/api/raised_alarms.h"
+#include "kv/api/quota/raised_alarms.h"
 #include "kv/api/snapshot_messages.h"
 #include "kv/proto/rpc.pb.h"
 

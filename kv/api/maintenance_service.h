@@ -5,12 +5,12 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "framework/replica/replica.h"
 #include "kv/api/caller.h"
 #include "kv/api/gate.h"
 #include "kv/api/options.h"
-#include "kv/api/space.h"
+#include "kv/api/quota/space.h"
 
 namespace etcdserverpb {
 class AlarmRequest;

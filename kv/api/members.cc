@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {

@@ -10,8 +10,8 @@
 
 #include "framework/base/limits.h"
 #include "framework/base/time.h"
-#include "kv/api/bcrypt.h"
-#include "kv/api/watch_allowance.h"
+#include "kv/api/auth/bcrypt.h"
+#include "kv/api/watch/watch_allowance.h"
 #include "kv/state/request_checks.h"
 
 namespace lockstep::kv {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "framework/base/limits.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/request_checks.h"

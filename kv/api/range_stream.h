@@ -2,8 +2,8 @@
 #ifndef LOCKSTEP_KV_API_RANGE_STREAM_H_
 #define LOCKSTEP_KV_API_RANGE_STREAM_H_
 
-#include "framework/edge/grpc_service.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_service.h"
+#include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/caller.h"
 
 namespace etcdserverpb {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 #include "kv/backup/etcd_export.h"
-#include "kv/state/proto_fields.h"
+#include "kv/state/mvcc/proto_fields.h"
 
 namespace lockstep::kv {
 namespace {

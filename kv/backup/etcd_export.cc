@@ -17,10 +17,10 @@
 #include "kv/backup/etcd_lease.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/alarms.h"
-#include "kv/state/auth_rows.h"
-#include "kv/state/etcd_row.h"
-#include "kv/state/head.h"
-#include "kv/state/lease_rows.h"
+#include "kv/state/auth/auth_rows.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/mvcc/etcd_row.h"
+#include "kv/state/mvcc/head.h"
 
 namespace lockstep::kv {
 namespace {

@@ -13,11 +13,11 @@
 #include "framework/base/time.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/alarms.h"
-#include "kv/state/auth_rows.h"
-#include "kv/state/changes.h"
-#include "kv/state/compaction.h"
-#include "kv/state/lease_rows.h"
-#include "kv/state/leases.h"
+#include "kv/state/auth/auth_rows.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/lease/leases.h"
+#include "kv/state/mvcc/changes.h"
+#include "kv/state/mvcc/compaction.h"
 
 namespace lockstep::kv {
 namespace {

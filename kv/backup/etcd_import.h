@@ -7,7 +7,7 @@
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/backup/etcd_snapshot.h"
-#include "kv/state/head.h"
+#include "kv/state/mvcc/head.h"
 
 namespace lockstep::kv {
 

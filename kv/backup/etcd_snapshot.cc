@@ -8,7 +8,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/crc32c.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {

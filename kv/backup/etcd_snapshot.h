@@ -14,8 +14,8 @@
 #include "framework/fiber/scheduler.h"
 #include "kv/backup/etcd_lease.h"
 #include "kv/bbolt/reader.h"
-#include "kv/state/auth_rows.h"
-#include "kv/state/etcd_row.h"
+#include "kv/state/auth/auth_rows.h"
+#include "kv/state/mvcc/etcd_row.h"
 
 namespace mvccpb {
 class KeyValue;

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "framework/base/status_macros.h"
-#include "kv/state/compaction.h"
-#include "kv/state/key_codec.h"
+#include "kv/state/mvcc/compaction.h"
+#include "kv/state/mvcc/key_codec.h"
 
 namespace lockstep::kv {
 namespace {

@@ -10,9 +10,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "framework/machine/ordered_store.h"
-#include "kv/state/head.h"
-#include "kv/state/record.h"
-#include "kv/state/revision.h"
+#include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/record.h"
+#include "kv/state/mvcc/revision.h"
 
 namespace lockstep::kv {
 

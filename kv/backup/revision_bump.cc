@@ -3,7 +3,7 @@
 #include <limits>
 
 #include "framework/base/status_macros.h"
-#include "kv/state/head.h"
+#include "kv/state/mvcc/head.h"
 
 namespace lockstep::kv {
 

@@ -17,8 +17,9 @@ inline constexpr int64_t kDefaultRevisionBump = 1'000'000'000;
 // overflow. Suspends.
 absl::Status BumpRevision(Fiber& fiber, machine::StoreTransaction& store, int64_t bump);
 
-// Makes the first change after the bump take its revision from the clock (kv/state/revision_gap.h).
-// Suspends. REQUIRES: all members of the new cluster know protocol version 7.
+// Makes the first change after the bump take its revision from the clock
+// (kv/state/mvcc/revision_gap.h). Suspends. REQUIRES: all members of the new cluster know protocol
+// version 7.
 absl::Status OpenRevisionGap(Fiber& fiber, machine::StoreTransaction& store);
 
 }  // namespace lockstep::kv

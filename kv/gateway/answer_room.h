@@ -5,9 +5,9 @@
 
 #include <cstddef>
 
-#include "framework/edge/grpc_budget.h"
-#include "framework/edge/grpc_server.h"
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_budget.h"
+#include "framework/edge/grpc/grpc_server.h"
+#include "framework/edge/grpc/grpc_service.h"
 
 namespace lockstep::kv {
 

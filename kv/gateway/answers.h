@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "framework/edge/grpc_types.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/grpc/grpc_types.h"
+#include "framework/edge/http/http_types.h"
 
 namespace lockstep::kv {
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <utility>
 
-#include "framework/edge/grpc_counts.h"
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_counts.h"
+#include "framework/edge/grpc/grpc_types.h"
 
 namespace lockstep::kv {
 

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/response_overflow.h"
-#include "framework/edge/web_socket_session.h"
+#include "framework/edge/grpc/response_overflow.h"
+#include "framework/edge/http/web_socket_session.h"
 #include "kv/gateway/answers.h"
 #include "kv/gateway/routes.h"
 

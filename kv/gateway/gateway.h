@@ -8,10 +8,10 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "framework/edge/grpc_server.h"
-#include "framework/edge/grpc_service.h"
-#include "framework/edge/http_types.h"
-#include "framework/edge/web_socket_session.h"
+#include "framework/edge/grpc/grpc_server.h"
+#include "framework/edge/grpc/grpc_service.h"
+#include "framework/edge/http/http_types.h"
+#include "framework/edge/http/web_socket_session.h"
 #include "framework/fiber/sync.h"
 #include "kv/gateway/call_record.h"
 #include "kv/gateway/json_values.h"

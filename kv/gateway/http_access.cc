@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/json_text.h"
-#include "framework/edge/web_socket.h"
+#include "framework/edge/http/web_socket.h"
 
 namespace lockstep::kv {
 namespace {

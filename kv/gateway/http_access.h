@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 
 namespace lockstep::kv {
 

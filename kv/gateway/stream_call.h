@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "framework/edge/grpc_service.h"
+#include "framework/edge/grpc/grpc_service.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "kv/gateway/answer_room.h"

@@ -1,13 +1,23 @@
 lockstep_library(kv_state
-  SOURCES alarms.cc auth_actor.cc auth_book.cc auth_checks.cc auth_requests.cc auth_rights.cc auth_rows.cc
-  change_query.cc changes.cc command.cc compaction.cc etcd_row.cc hash_kv.cc head.cc invariants.cc key_codec.cc
-    key_counts.cc key_sizes.cc keyspace.cc kv_counts.cc kv_machine.cc lease_rows.cc leases.cc lessor.cc put_growth.cc
-    range.cc proto_fields.cc range_writer.cc response_meter.cc stored_bytes.cc write_response.cc
-    recent_changes.cc recent_keys.cc record.cc request_checks.cc txn.cc user_space.cc write.cc hash_checks.cc
-  HEADERS alarms.h auth_actor.h auth_book.h auth_checks.h auth_refusals.h auth_requests.h auth_rights.h auth_rows.h
-    change_query.h changes.h command.h compaction.h etcd_row.h hash_checks.h hash_kv.h head.h invariants.h key_codec.h
-    key_counts.h key_sizes.h keyspace.h kv_counts.h kv_machine.h lease_clock.h lease_rows.h leases.h lessor.h marks.h mutants.h
-    put_growth.h range.h proto_fields.h range_writer.h recent_changes.h recent_keys.h record.h request_checks.h revision.h revision_gap.h tick_pace.h txn.h
-    user_space.h verdict.h write.h response_meter.h scan_pacer.h stored_bytes.h write_response.h
+  SOURCES
+    alarms.cc command.cc hash_checks.cc invariants.cc kv_counts.cc kv_machine.cc request_checks.cc response_meter.cc
+    write_response.cc
+    auth/auth_actor.cc auth/auth_book.cc auth/auth_checks.cc auth/auth_requests.cc auth/auth_rights.cc auth/auth_rows.cc
+    auth/user_space.cc
+    lease/lease_rows.cc lease/leases.cc lease/lessor.cc
+    mvcc/changes.cc mvcc/compaction.cc mvcc/etcd_row.cc mvcc/hash_kv.cc mvcc/head.cc mvcc/key_codec.cc mvcc/key_counts.cc
+    mvcc/key_sizes.cc mvcc/keyspace.cc mvcc/proto_fields.cc mvcc/put_growth.cc mvcc/range.cc mvcc/range_writer.cc
+    mvcc/recent_keys.cc mvcc/record.cc mvcc/stored_bytes.cc mvcc/txn.cc mvcc/write.cc
+    watch/change_query.cc watch/recent_changes.cc
+  HEADERS
+    alarms.h command.h hash_checks.h invariants.h kv_counts.h kv_machine.h marks.h mutants.h request_checks.h response_meter.h
+    verdict.h write_response.h
+    auth/auth_actor.h auth/auth_book.h auth/auth_checks.h auth/auth_refusals.h auth/auth_requests.h auth/auth_rights.h
+    auth/auth_rows.h auth/user_space.h
+    lease/lease_clock.h lease/lease_rows.h lease/leases.h lease/lessor.h lease/tick_pace.h
+    mvcc/changes.h mvcc/compaction.h mvcc/etcd_row.h mvcc/hash_kv.h mvcc/head.h mvcc/key_codec.h mvcc/key_counts.h
+    mvcc/key_sizes.h mvcc/keyspace.h mvcc/proto_fields.h mvcc/put_growth.h mvcc/range.h mvcc/range_writer.h mvcc/recent_keys.h
+    mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h
+    watch/change_query.h watch/recent_changes.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv_proto
   LIBS absl::status absl::statusor absl::strings absl::btree absl::function_ref)

@@ -9,9 +9,9 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
-#include "kv/state/head.h"
 #include "kv/state/marks.h"
-#include "kv/state/range.h"
+#include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/range.h"
 
 namespace lockstep::kv {
 namespace {

@@ -7,9 +7,9 @@
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "kv/state/command.h"
-#include "kv/state/head.h"
-#include "kv/state/keyspace.h"
 #include "kv/state/mutants.h"
+#include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/keyspace.h"
 #include "kv/state/verdict.h"
 
 namespace lockstep::kv {

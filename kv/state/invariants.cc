@@ -11,11 +11,11 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "kv/state/compaction.h"
-#include "kv/state/head.h"
-#include "kv/state/key_codec.h"
-#include "kv/state/lease_rows.h"
-#include "kv/state/record.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/mvcc/compaction.h"
+#include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/record.h"
 
 namespace lockstep::kv {
 namespace {

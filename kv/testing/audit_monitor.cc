@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "kv/api/audit_chain.h"
-#include "kv/api/audit_log.h"
+#include "kv/api/auth/audit_chain.h"
+#include "kv/api/auth/audit_log.h"
 
 namespace lockstep::kv {
 namespace {

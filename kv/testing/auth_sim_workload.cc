@@ -5,10 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "kv/api/bcrypt.h"
+#include "kv/api/auth/bcrypt.h"
 #include "kv/kv_node.h"
 #include "kv/proto/rpc.pb.h"
-#include "kv/state/auth_refusals.h"
+#include "kv/state/auth/auth_refusals.h"
 
 namespace lockstep::kv {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "checkers/violation.h"
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/testing/audit_monitor.h"
 #include "kv/testing/rights_log.h"
 #include "kv/testing/user_rate_monitor.h"

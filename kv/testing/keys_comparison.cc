@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/testing/forwarding_machine.h"
 #include "kv/testing/kv_call.h"

@@ -12,7 +12,7 @@
 
 #include "checkers/violation.h"
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/network.h"

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "checkers/kv_history.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 
 namespace lockstep::kv {
 

@@ -14,7 +14,7 @@
 #include "checkers/monitors/revision_monitor.h"
 #include "checkers/violation.h"
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/compaction_schedule.h"
 #include "kv/testing/alarm_log.h"
 #include "kv/testing/keys_comparison.h"

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "kv/state/lessor.h"
+#include "kv/state/lease/lessor.h"
 
 namespace lockstep::kv {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/wire/frames.h"
 #include "kv/kv_node.h"
 #include "kv/proto/rpc.pb.h"

@@ -12,7 +12,7 @@
 
 #include "checkers/monitors/watch_monitor.h"
 #include "checkers/violation.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/sync.h"
 
 namespace etcdserverpb {

@@ -12,7 +12,7 @@
 
 #include "checkers/kv_history.h"
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/testing/applied_log.h"
 #include "kv/testing/watch_session.h"
 #include "sim/cluster/workload.h"

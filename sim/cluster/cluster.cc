@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "framework/node/identity.h"
-#include "framework/node/join.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/peers/join.h"
 #include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/simulated_store.h"
 

@@ -9,7 +9,7 @@
 #include "framework/base/check.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_recovery.h"
-#include "framework/node/identity.h"
+#include "framework/node/directory/identity.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/view_hash.h"
 

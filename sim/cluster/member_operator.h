@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/members/member_change.h"
 #include "framework/runtime/environment.h"
 #include "sim/world.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "framework/node/identity.h"
+#include "framework/node/directory/identity.h"
 #include "sim/cluster/mutants.h"
 
 namespace lockstep::sim {

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "framework/edge/tls_issuer.h"
+#include "framework/edge/tls/tls_issuer.h"
 #include "framework/node/node.h"
 #include "sim/world.h"
 

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/online_backup.h"
+#include "framework/node/backup/online_backup.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/restore.h"

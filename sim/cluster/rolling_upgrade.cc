@@ -1,6 +1,6 @@
 #include "sim/cluster/rolling_upgrade.h"
 
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/members/agreement.h"
 
 namespace lockstep::sim {

@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "checkers/violation.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/node/node.h"
 #include "framework/runtime/environment.h"
 #include "sim/cluster/client_turns.h"

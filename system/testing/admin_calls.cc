@@ -1,6 +1,6 @@
 #include "system/testing/admin_calls.h"
 
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 
 namespace lockstep::system {
 

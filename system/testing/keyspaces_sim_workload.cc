@@ -1,7 +1,7 @@
 #include "system/testing/keyspaces_sim_workload.h"
 
 #include "framework/base/status_macros.h"
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::system {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "kv/proto/rpc.pb.h"
 #include "tests/framework/edge/memory_network.h"
 

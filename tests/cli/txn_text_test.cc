@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::cli {

@@ -11,7 +11,7 @@
 #include "checkers/kv_history.h"
 #include "framework/base/random.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/runtime/clock.h"
 #include "framework/runtime/network.h"

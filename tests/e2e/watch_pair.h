@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::e2e {

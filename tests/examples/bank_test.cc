@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "examples/bank/bank_machine.h"
 #include "framework/base/mutant_on.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "sim/cluster/run.h"

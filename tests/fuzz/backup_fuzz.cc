@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
-#include "framework/node/backup_file.h"
+#include "framework/node/backup/backup_file.h"
 
 namespace lockstep::replica {
 namespace {

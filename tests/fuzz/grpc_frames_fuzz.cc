@@ -12,8 +12,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
-#include "framework/edge/grpc_server_session.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/grpc/grpc_server_session.h"
+#include "framework/edge/http/http_types.h"
 #include "tests/framework/edge/wire.h"
 
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
-#include "framework/edge/http_message.h"
+#include "framework/edge/http/http_message.h"
 
 namespace {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "cli/partitions/txn_file.h"
-#include "framework/node/group_records.h"
+#include "framework/node/directory/group_records.h"
 #include "framework/replica/row_segments.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/ranges/partition_rig.h"

@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_replace.h"
-#include "cli/kv_requests.h"
+#include "cli/kv/kv_requests.h"
 #include "framework/base/check.h"
 #include "kv/proto/rpc.pb.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
-#include "framework/edge/web_socket.h"
+#include "framework/edge/http/web_socket.h"
 
 namespace {
 

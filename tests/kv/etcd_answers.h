@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/state/command.h"
 #include "kv/testing/kv_model.h"
 

@@ -9,7 +9,7 @@
 
 #include "absl/strings/escaping.h"
 #include "cli/arguments.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "kv/testing/kv_model.h"
 #include "kv/testing/kv_workload.h"
 #include "net/loop.h"

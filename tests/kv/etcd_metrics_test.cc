@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "framework/edge/grpc_client.h"
-#include "framework/edge/http_client.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/http/http_client.h"
 #include "kv/kv_node.h"
 #include "kv/proto/rpc.pb.h"
 #include "tests/sim/cluster/small_cluster.h"

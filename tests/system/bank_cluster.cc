@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/online_backup.h"
+#include "framework/node/backup/online_backup.h"
 #include "sim/cluster/simulated_store.h"
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"

@@ -8,7 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/node_members.h"
+#include "framework/node/peers/node_members.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/offline_backup.h"
 #include "framework/recovery/restore.h"

@@ -9,7 +9,7 @@
 
 #include "cli/client.h"
 #include "cli/command_loop.h"
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_server.h"
 
 namespace lockstep::cli {
 

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/sync/syncer.h"
-#include "framework/edge/http_server.h"
+#include "framework/edge/http/http_server.h"
 #include "tests/docs-memory/store/device.h"
 
 namespace lockstep::docs {

@@ -11,7 +11,7 @@
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/check.h"
-#include "framework/edge/http_server.h"
+#include "framework/edge/http/http_server.h"
 #include "framework/store/memory_store.h"
 #include "tests/docs-memory/hub/hub_fixture.h"
 #include "tests/sim/support.h"

@@ -1,5 +1,5 @@
 // The client's core against the server's core and against bytes made by hand.
-#include "framework/edge/grpc_client_session.h"
+#include "framework/edge/grpc/grpc_client_session.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The server's core against bytes made by hand.
-#include "framework/edge/grpc_server_session.h"
+#include "framework/edge/grpc/grpc_server_session.h"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 #include "tests/framework/edge/wire.h"
 
 namespace lockstep::edge {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc_client.h"
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "sim/fault_profile.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "framework/base/random.h"
-#include "framework/edge/grpc_client.h"
-#include "framework/edge/grpc_health.h"
-#include "framework/edge/grpc_metrics.h"
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/grpc/grpc_health.h"
+#include "framework/edge/grpc/grpc_metrics.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "tests/framework/edge/memory_network.h"
 #include "tests/framework/edge/wire.h"
 

@@ -1,8 +1,8 @@
-#include "framework/edge/grpc_types.h"
+#include "framework/edge/grpc/grpc_types.h"
 
 #include <gtest/gtest.h>
 
-#include "framework/edge/grpc_message.h"
+#include "framework/edge/grpc/grpc_message.h"
 
 namespace lockstep::edge {
 namespace {

@@ -1,5 +1,5 @@
 // Handlers by path.
-#include "framework/edge/http_registry.h"
+#include "framework/edge/http/http_registry.h"
 
 #include <gtest/gtest.h>
 

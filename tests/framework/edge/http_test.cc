@@ -8,8 +8,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "framework/edge/http_client.h"
-#include "framework/edge/http_server.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/edge/http/http_server.h"
 #include "tests/framework/edge/memory_network.h"
 
 namespace lockstep::edge {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "framework/edge/grpc_budget.h"
+#include "framework/edge/grpc/grpc_budget.h"
 #include "tests/framework/edge/memory_network.h"
 
 namespace lockstep::edge {

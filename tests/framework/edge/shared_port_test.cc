@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "framework/edge/grpc_client.h"
-#include "framework/edge/http_client.h"
-#include "framework/edge/http_registry.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/edge/http/http_registry.h"
 #include "tests/framework/edge/memory_network.h"
 
 namespace lockstep::edge {

@@ -1,4 +1,4 @@
-#include "framework/edge/signature.h"
+#include "framework/edge/tls/signature.h"
 
 #include <gtest/gtest.h>
 

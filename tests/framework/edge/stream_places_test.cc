@@ -1,4 +1,4 @@
-#include "framework/edge/stream_places.h"
+#include "framework/edge/grpc/stream_places.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc_client.h"
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "tests/framework/edge/memory_network.h"
 
 namespace lockstep::edge {

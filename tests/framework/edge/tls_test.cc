@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "framework/edge/tls_context.h"
-#include "framework/edge/tls_issuer.h"
-#include "framework/edge/tls_network.h"
-#include "framework/edge/tls_stream.h"
+#include "framework/edge/tls/tls_context.h"
+#include "framework/edge/tls/tls_issuer.h"
+#include "framework/edge/tls/tls_network.h"
+#include "framework/edge/tls/tls_stream.h"
 #include "memory_network.h"
 
 namespace lockstep::edge {

@@ -1,6 +1,6 @@
 // The certificates that people have: made here, small, and with what OpenSSL and Go judge
 // differently.
-#include "framework/edge/tls_verify.h"
+#include "framework/edge/tls/tls_verify.h"
 
 #include <gtest/gtest.h>
 #include <openssl/ec.h>
@@ -18,10 +18,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "framework/edge/tls_context.h"
-#include "framework/edge/tls_handles.h"
-#include "framework/edge/tls_issuer.h"
-#include "framework/edge/tls_stream.h"
+#include "framework/edge/tls/tls_context.h"
+#include "framework/edge/tls/tls_handles.h"
+#include "framework/edge/tls/tls_issuer.h"
+#include "framework/edge/tls/tls_stream.h"
 #include "memory_network.h"
 
 namespace lockstep::edge {

@@ -1,12 +1,12 @@
 // WebSockets: frames by hand, and a session over streams in memory.
-#include "framework/edge/web_socket.h"
+#include "framework/edge/http/web_socket.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "framework/edge/web_socket_session.h"
+#include "framework/edge/http/web_socket_session.h"
 #include "tests/framework/edge/memory_network.h"
 
 namespace lockstep::edge {

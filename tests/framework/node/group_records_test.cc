@@ -1,11 +1,11 @@
-#include "framework/node/group_records.h"
+#include "framework/node/directory/group_records.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "framework/node/urls.h"
+#include "framework/node/config/urls.h"
 #include "tests/framework/log/memory_disk.h"
 #include "tests/framework/replica/support.h"
 

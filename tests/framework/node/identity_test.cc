@@ -1,4 +1,4 @@
-#include "framework/node/identity.h"
+#include "framework/node/directory/identity.h"
 
 #include <gtest/gtest.h>
 

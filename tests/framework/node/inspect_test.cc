@@ -1,4 +1,4 @@
-#include "framework/node/inspect.h"
+#include "framework/node/directory/inspect.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "framework/node/node_config.h"
+#include "framework/node/config/node_config.h"
 
 #include <gtest/gtest.h>
 

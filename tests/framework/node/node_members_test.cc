@@ -1,4 +1,4 @@
-#include "framework/node/node_members.h"
+#include "framework/node/peers/node_members.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What a node tells monitors while its group is not up. (Of running nodes: tests/e2e/storage.py.)
-#include "framework/node/node_metrics.h"
+#include "framework/node/monitoring/node_metrics.h"
 
 #include <gtest/gtest.h>
 

@@ -4,9 +4,9 @@
 
 #include <type_traits>
 
-#include "framework/edge/http_message.h"
+#include "framework/edge/http/http_message.h"
 #include "framework/node/client_port.h"
-#include "framework/node/node_metrics.h"
+#include "framework/node/monitoring/node_metrics.h"
 
 // Users name only the fields that they need.
 #pragma GCC diagnostic push

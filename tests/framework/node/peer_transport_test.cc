@@ -1,4 +1,4 @@
-#include "framework/node/peer_transport.h"
+#include "framework/node/peers/peer_transport.h"
 
 #include <gtest/gtest.h>
 

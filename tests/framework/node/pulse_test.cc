@@ -1,4 +1,4 @@
-#include "framework/node/pulse.h"
+#include "framework/node/peers/pulse.h"
 
 #include <gtest/gtest.h>
 

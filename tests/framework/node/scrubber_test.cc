@@ -1,4 +1,4 @@
-#include "framework/node/scrubber.h"
+#include "framework/node/storage/scrubber.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "framework/node/seed.h"
+#include "framework/node/backup/seed.h"
 
 #include <gtest/gtest.h>
 

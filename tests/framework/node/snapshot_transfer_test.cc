@@ -1,5 +1,5 @@
 // A snapshot on its way: connections break, receivers restart, and it goes on where it was.
-#include "framework/node/snapshot_transfer.h"
+#include "framework/node/snapshots/snapshot_transfer.h"
 
 #include <gtest/gtest.h>
 

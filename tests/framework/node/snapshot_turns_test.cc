@@ -1,4 +1,4 @@
-#include "framework/node/snapshot_turns.h"
+#include "framework/node/snapshots/snapshot_turns.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "framework/node/start_records.h"
+#include "framework/node/directory/start_records.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "framework/base/mutant_on.h"
+#include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
-#include "framework/node/outdated.h"
 #include "tests/framework/log/memory_disk.h"
 #include "tests/framework/replica/support.h"
 

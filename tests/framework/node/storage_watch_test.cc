@@ -1,4 +1,4 @@
-#include "framework/node/storage_watch.h"
+#include "framework/node/storage/storage_watch.h"
 
 #include <gtest/gtest.h>
 

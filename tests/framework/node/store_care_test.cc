@@ -1,4 +1,4 @@
-#include "framework/node/store_care.h"
+#include "framework/node/storage/store_care.h"
 
 #include <gtest/gtest.h>
 

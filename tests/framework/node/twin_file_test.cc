@@ -1,4 +1,4 @@
-#include "framework/node/twin_file.h"
+#include "framework/node/directory/twin_file.h"
 
 #include <gtest/gtest.h>
 

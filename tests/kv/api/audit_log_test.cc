@@ -1,5 +1,5 @@
 // Who has changed what, as a file that nobody changes unnoticed.
-#include "kv/api/audit_log.h"
+#include "kv/api/auth/audit_log.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "kv/api/audit_chain.h"
+#include "kv/api/auth/audit_chain.h"
 #include "tests/framework/log/memory_disk.h"
 #include "tests/kv/api/service_testing.h"
 

@@ -1,4 +1,4 @@
-#include "kv/api/auth_service.h"
+#include "kv/api/auth/auth_service.h"
 
 #include <gtest/gtest.h>
 
@@ -7,9 +7,9 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "kv/api/json_tokens.h"
-#include "kv/api/tokens.h"
-#include "kv/state/auth_refusals.h"
+#include "kv/api/auth/json_tokens.h"
+#include "kv/api/auth/tokens.h"
+#include "kv/state/auth/auth_refusals.h"
 #include "tests/kv/api/service_testing.h"
 
 namespace lockstep::kv {

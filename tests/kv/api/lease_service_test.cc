@@ -1,4 +1,4 @@
-#include "kv/api/lease_service.h"
+#include "kv/api/lease/lease_service.h"
 
 #include <gtest/gtest.h>
 

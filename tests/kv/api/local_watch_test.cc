@@ -1,4 +1,4 @@
-#include "kv/api/local_watch.h"
+#include "kv/api/watch/local_watch.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kv/api/quota.h"
+#include "kv/api/quota/quota.h"
 
 #include <gtest/gtest.h>
 

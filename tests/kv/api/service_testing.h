@@ -14,7 +14,7 @@
 #include "framework/base/mutant_on.h"
 #include "kv/api/errors.h"
 #include "kv/api/services.h"
-#include "kv/state/stored_bytes.h"
+#include "kv/state/mvcc/stored_bytes.h"
 #include "tests/framework/log/log_test_support.h"
 #include "tests/kv/state/test_kv.h"
 

@@ -1,4 +1,4 @@
-#include "kv/api/space.h"
+#include "kv/api/quota/space.h"
 
 #include <gtest/gtest.h>
 

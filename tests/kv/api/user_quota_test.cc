@@ -1,4 +1,4 @@
-#include "kv/api/user_quota.h"
+#include "kv/api/quota/user_quota.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kv/proto/election.pb.h"
-#include "kv/state/auth_refusals.h"
+#include "kv/state/auth/auth_refusals.h"
 #include "tests/kv/api/service_testing.h"
 
 namespace lockstep::kv {

@@ -1,4 +1,4 @@
-#include "kv/api/user_rates.h"
+#include "kv/api/auth/user_rates.h"
 
 #include <gtest/gtest.h>
 

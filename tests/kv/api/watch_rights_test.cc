@@ -4,10 +4,10 @@
 #include <memory>
 #include <string>
 
-#include "kv/api/tokens.h"
+#include "kv/api/auth/tokens.h"
 #include "kv/proto/election.pb.h"
-#include "kv/state/auth_refusals.h"
-#include "kv/state/auth_requests.h"
+#include "kv/state/auth/auth_refusals.h"
+#include "kv/state/auth/auth_requests.h"
 #include "tests/kv/api/watch_testing.h"
 
 namespace lockstep::kv {

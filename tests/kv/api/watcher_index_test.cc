@@ -1,4 +1,4 @@
-#include "kv/api/watcher_index.h"
+#include "kv/api/watch/watcher_index.h"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "framework/base/random.h"
-#include "kv/api/watch_stream.h"
-#include "kv/state/key_codec.h"
+#include "kv/api/watch/watch_stream.h"
+#include "kv/state/mvcc/key_codec.h"
 
 namespace lockstep::kv {
 namespace {

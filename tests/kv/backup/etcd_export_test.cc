@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "framework/base/bytes.h"
-#include "framework/edge/digest.h"
+#include "framework/edge/tls/digest.h"
 #include "framework/members/keys.h"
 #include "framework/members/member_list.h"
 #include "framework/wire/codec.h"
 #include "kv/api/snapshot_messages.h"
 #include "kv/bbolt/reader.h"
-#include "kv/state/etcd_row.h"
+#include "kv/state/mvcc/etcd_row.h"
 #include "tests/kv/bbolt/string_source.h"
 #include "tests/kv/state/test_kv.h"
 

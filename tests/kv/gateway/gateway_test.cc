@@ -11,8 +11,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "framework/edge/http_registry.h"
-#include "framework/edge/web_socket.h"
+#include "framework/edge/http/http_registry.h"
+#include "framework/edge/http/web_socket.h"
 #include "kv/proto/rpc.pb.h"
 #include "tests/framework/edge/memory_network.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "framework/base/mutant_on.h"
-#include "kv/api/raised_alarms.h"
+#include "kv/api/quota/raised_alarms.h"
 #include "kv/state/mutants.h"
 #include "tests/kv/state/test_kv.h"
 

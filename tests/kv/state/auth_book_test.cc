@@ -4,7 +4,7 @@
 #include <string>
 
 #include "framework/base/random.h"
-#include "kv/state/change_query.h"
+#include "kv/state/watch/change_query.h"
 #include "tests/kv/state/auth_testing.h"
 
 namespace lockstep::kv {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "kv/state/key_codec.h"
-#include "kv/state/user_space.h"
+#include "kv/state/auth/user_space.h"
+#include "kv/state/mvcc/key_codec.h"
 #include "tests/kv/state/auth_testing.h"
 
 namespace lockstep::kv {

@@ -1,4 +1,4 @@
-#include "kv/state/auth_rights.h"
+#include "kv/state/auth/auth_rights.h"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,8 @@
 
 #include <utility>
 
-#include "kv/state/auth_refusals.h"
-#include "kv/state/auth_requests.h"
+#include "kv/state/auth/auth_refusals.h"
+#include "kv/state/auth/auth_requests.h"
 #include "tests/kv/state/auth_testing.h"
 
 namespace lockstep::kv {

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "kv/proto/lease_commands.pb.h"
-#include "kv/state/auth_refusals.h"
-#include "kv/state/auth_requests.h"
+#include "kv/state/auth/auth_refusals.h"
+#include "kv/state/auth/auth_requests.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

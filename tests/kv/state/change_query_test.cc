@@ -1,4 +1,4 @@
-#include "kv/state/change_query.h"
+#include "kv/state/watch/change_query.h"
 
 #include <gtest/gtest.h>
 

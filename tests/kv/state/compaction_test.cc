@@ -1,11 +1,11 @@
-#include "kv/state/compaction.h"
+#include "kv/state/mvcc/compaction.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "kv/state/record.h"
+#include "kv/state/mvcc/record.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

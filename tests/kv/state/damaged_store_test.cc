@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "framework/base/check.h"
-#include "kv/state/key_codec.h"
-#include "kv/state/lease_rows.h"
-#include "kv/state/record.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/record.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

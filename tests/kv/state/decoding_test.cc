@@ -5,12 +5,12 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/state/auth_requests.h"
-#include "kv/state/change_query.h"
-#include "kv/state/etcd_row.h"
-#include "kv/state/key_codec.h"
-#include "kv/state/record.h"
-#include "kv/state/user_space.h"
+#include "kv/state/auth/auth_requests.h"
+#include "kv/state/auth/user_space.h"
+#include "kv/state/mvcc/etcd_row.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/record.h"
+#include "kv/state/watch/change_query.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

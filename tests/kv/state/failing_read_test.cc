@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "kv/state/change_query.h"
-#include "kv/state/key_codec.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/watch/change_query.h"
 #include "tests/kv/state/auth_testing.h"
 #include "tests/kv/state/counting_store.h"
 

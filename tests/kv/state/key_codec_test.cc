@@ -1,4 +1,4 @@
-#include "kv/state/key_codec.h"
+#include "kv/state/mvcc/key_codec.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 
 #include "framework/base/crc32c.h"
 #include "framework/base/random.h"
-#include "kv/state/record.h"
+#include "kv/state/mvcc/record.h"
 
 namespace lockstep::kv {
 namespace {

@@ -1,4 +1,4 @@
-#include "kv/state/key_sizes.h"
+#include "kv/state/mvcc/key_sizes.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
-#include "kv/state/keyspace.h"
+#include "kv/state/mvcc/keyspace.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "kv/state/auth_actor.h"
+#include "kv/state/auth/auth_actor.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/state/compaction.h"
+#include "kv/state/mvcc/compaction.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

@@ -1,8 +1,8 @@
-#include "kv/state/lease_clock.h"
+#include "kv/state/lease/lease_clock.h"
 
 #include <gtest/gtest.h>
 
-#include "kv/state/leases.h"
+#include "kv/state/lease/leases.h"
 
 namespace lockstep::kv {
 namespace {

@@ -1,4 +1,4 @@
-#include "kv/state/lessor.h"
+#include "kv/state/lease/lessor.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "kv/state/key_codec.h"
-#include "kv/state/record.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/record.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

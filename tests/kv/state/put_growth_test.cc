@@ -1,5 +1,5 @@
 // A transaction gets credit once for each version that it removes.
-#include "kv/state/put_growth.h"
+#include "kv/state/mvcc/put_growth.h"
 
 #include <gtest/gtest.h>
 

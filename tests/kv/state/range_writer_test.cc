@@ -1,4 +1,4 @@
-#include "kv/state/range_writer.h"
+#include "kv/state/mvcc/range_writer.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
-#include "kv/state/range.h"
+#include "kv/state/mvcc/range.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

@@ -1,4 +1,4 @@
-#include "kv/state/recent_keys.h"
+#include "kv/state/mvcc/recent_keys.h"
 
 #include <gtest/gtest.h>
 

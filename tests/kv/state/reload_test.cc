@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/state/change_query.h"
+#include "kv/state/watch/change_query.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

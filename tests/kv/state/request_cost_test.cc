@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
-#include "kv/state/auth_checks.h"
-#include "kv/state/key_codec.h"
-#include "kv/state/lease_rows.h"
-#include "kv/state/put_growth.h"
-#include "kv/state/range_writer.h"
+#include "kv/state/auth/auth_checks.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/put_growth.h"
+#include "kv/state/mvcc/range_writer.h"
 #include "tests/kv/state/counting_store.h"
 #include "tests/kv/state/lessor_testing.h"
 

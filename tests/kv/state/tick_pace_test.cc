@@ -1,4 +1,4 @@
-#include "kv/state/tick_pace.h"
+#include "kv/state/lease/tick_pace.h"
 
 #include <gtest/gtest.h>
 

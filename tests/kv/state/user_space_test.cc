@@ -1,4 +1,4 @@
-#include "kv/state/user_space.h"
+#include "kv/state/auth/user_space.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
-#include "kv/state/keyspace.h"
-#include "kv/state/put_growth.h"
+#include "kv/state/mvcc/keyspace.h"
+#include "kv/state/mvcc/put_growth.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {

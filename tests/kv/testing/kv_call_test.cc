@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "framework/edge/grpc_server.h"
+#include "framework/edge/grpc/grpc_server.h"
 #include "kv/proto/rpc.pb.h"
 #include "tests/sim/support.h"
 

@@ -9,7 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/mutant_on.h"
-#include "framework/edge/grpc_client.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "sim/cluster/run.h"

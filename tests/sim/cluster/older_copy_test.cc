@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/node/identity.h"
+#include "framework/node/directory/identity.h"
 #include "tests/sim/cluster/small_cluster.h"
 
 namespace lockstep::sim::testing {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "framework/edge/http_types.h"
+#include "framework/edge/http/http_types.h"
 #include "tests/docs-memory/sync/dialogue/scripted_group.h"
 
 namespace lockstep::docs::dialogue {

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "framework/edge/http_server.h"
+#include "framework/edge/http/http_server.h"
 #include "tests/docs-memory/sync/dialogue/scripted_hub.h"
 #include "tests/framework/edge/memory_network.h"
 

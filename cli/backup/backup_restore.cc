@@ -1,0 +1,119 @@
+// `lockstep backup restore`.
+#include <CLI/CLI.hpp>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "cli/backup/backup_command.h"
+#include "cli/backup/snapshot_file.h"
+#include "cli/printed_text.h"
+#include "cli/restore_target.h"
+#include "docs-memory/hub/hub_node.h"
+#include "framework/base/status_macros.h"
+#include "framework/recovery/restore.h"
+#include "system/backup.h"
+
+namespace lockstep::cli {
+namespace {
+
+constexpr char kBackupRestore[] = "backup restore";
+
+struct BackupRestoreFlags final {
+  std::string file;
+  std::string key_file;
+  RestoreTarget target;
+  std::optional<int64_t> revision_bump;
+  int64_t partitions_at = 0;
+  bool has_numbered_members = false;
+};
+
+// For programs that set the ids in NodeOptions themselves.
+absl::Status UseNamesAsIds(ClusterId cluster, replica::NodeConfig& config) {
+  const NodeId self = config.self;
+  const auto names = std::exchange(config.node.names, {});
+  for (auto& [id, peers] : std::exchange(config.node.members, {})) {
+    uint64_t number = 0;
+    if (!absl::SimpleAtoi(names.at(id), &number) || number == 0 ||
+        !config.node.members.emplace(number, std::move(peers)).second) {
+      return absl::InvalidArgumentError(absl::StrCat("--numbered-members: the name '", names.at(id),
+                                                     "' is not a unique positive number"));
+    }
+    if (id == self) config.self = NodeId(number);
+  }
+  config.node.cluster = cluster;
+  return absl::OkStatus();
+}
+
+absl::Status ConfigureService(const BackupRestoreFlags& flags,
+                              const replica::BackupManifest& manifest, replica::NodeOptions& node) {
+  if (manifest.service != system::kServiceName) {
+    if (flags.revision_bump || flags.partitions_at != 0) {
+      return absl::InvalidArgumentError(
+          "--bump-revision and --partitions-at apply only to backups of `lockstep serve`");
+    }
+    if (manifest.service == docs::kHubServiceName) docs::ConfigureHub(node, {});
+    return absl::OkStatus();
+  }
+  if (flags.revision_bump.value_or(0) < 0 || flags.partitions_at < 0) {
+    return absl::InvalidArgumentError("--bump-revision and --partitions-at must not be negative");
+  }
+  system::RestoreOptions restore{
+      .revision_bump = flags.revision_bump.value_or(kv::kDefaultRevisionBump),
+      .skips_to_clock = !flags.revision_bump};
+  if (flags.partitions_at > 0) restore.partitions_at = flags.partitions_at;
+  system::ConfigureRestore(node, restore);
+  // Members that were restored with other flags have other rows, and must refuse each other.
+  node.cluster = replica::SeededCluster(
+      node.cluster, absl::StrCat(flags.revision_bump.value_or(-1), " ", flags.partitions_at));
+  return absl::OkStatus();
+}
+
+absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
+  RestoreTarget target = flags.target;
+  ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
+  ASSIGN_OR_RETURN(const auto verified, VerifyBackupFileBlocking(flags.file, flags.key_file));
+  const replica::BackupManifest& manifest = verified.manifest();
+  if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
+  RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
+  if (target.data_dir.empty()) {
+    target.data_dir =
+        target.node.name + (manifest.service == docs::kHubServiceName ? ".hub" : ".lockstep");
+  }
+  const auto report = [](const std::string& text) {
+    PrintError(kBackupRestore, "warning: " + text);
+  };
+  RETURN_IF_ERROR(RestoreIntoBlocking(
+      target, config, [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+        ASSIGN_OR_RETURN(auto backup, OpenBackupFile(fiber, flags.file, flags.key_file));
+        return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
+      }));
+  WriteOutput(absl::StrCat("restored member ", target.node.name, " of ", config.node.members.size(),
+                           " to ", target.data_dir, " from an ", DescribeBackup(verified)));
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+Command AddBackupRestore(CLI::App& backup) {
+  const auto flags = std::make_shared<BackupRestoreFlags>();
+  CLI::App* const app =
+      backup.add_subcommand("restore", "Create the data directory of one member of a new cluster");
+  app->add_option("FILE", flags->file, "The backup, the same for all members")->required();
+  AddRestoreTargetFlags(*app, flags->target);
+  AddKeyFlag(*app, flags->key_file);
+  app->add_option("--bump-revision", flags->revision_bump,
+                  "Added to each keyspace's revision, so that resumed watches get 'compacted'; 0 "
+                  "keeps revision and history (default: 1000000000, and then revisions continue "
+                  "from the clock)");
+  app->add_option("--partitions-at", flags->partitions_at,
+                  "Stamp after which the partitions' transactions are dropped (default: none)");
+  app->add_flag("--numbered-members", flags->has_numbered_members,
+                "Member names are node ids, for a service that sets its ids itself");
+  return {app, [flags] { return EndBackupCommand(kBackupRestore, RunBackupRestore(*flags)); }};
+}
+
+}  // namespace lockstep::cli

@@ -1,0 +1,121 @@
+// lockstep docs serve: a node of the hub that stores of documents are synced with.
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "cli/docs/docs_hub.h"
+#include "cli/serve.h"
+#include "cli/serve_flags.h"
+#include "cli/serve_plan.h"
+#include "docs-memory/hub/hub_node.h"
+#include "docs-memory/hub/token.h"
+#include "framework/base/status_macros.h"
+#include "kv/gateway/http_access.h"
+
+namespace lockstep::cli {
+namespace {
+
+constexpr char kHubFooter[] = R"(
+A hub of one node, or of several that replicate everything. The flags of members, URLs and TLS are
+those of `lockstep serve`. Stores reach any node by HTTP/1.1; with https:// in
+--listen-client-urls, and --cert-file and --key-file, encrypted.
+
+Nobody reaches anything without a token. The administrator's token, the first line of
+--admin-token-file and the same on every node, makes the others: `lockstep docs token`.
+
+Programs without a store use POST /v1/find, /put, /update, /delete and /aggregate with plain JSON.
+GET /v1/openapi.json describes them.
+
+Examples:
+  head -c 32 /dev/urandom | base64 > admin.token
+  lockstep docs serve --name hub --data-dir /var/lib/hub --admin-token-file admin.token
+  lockstep docs serve --name h1 --data-dir /var/lib/h1 --admin-token-file admin.token \
+      --listen-client-urls https://0.0.0.0:7700 --advertise-client-urls https://10.0.0.1:7700 \
+      --cert-file h1.pem --key-file h1-key.pem \
+      --listen-peer-urls http://10.0.0.1:7701 --initial-advertise-peer-urls http://10.0.0.1:7701 \
+      --initial-cluster h1=http://10.0.0.1:7701,h2=http://10.0.0.2:7701,h3=http://10.0.0.3:7701
+
+Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
+
+struct HubServeFlags final {
+  ServeFlags node;
+  std::string admin_token_file;
+  bool is_insecure = false;
+  CLI::Option* cors = nullptr;
+};
+
+bool IsLoopback(const runtime::Address& address) {
+  return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
+         absl::StartsWith(address, "[::1]:");
+}
+
+absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
+  // (The variables are etcd's, and this is not.)
+  if (absl::Status read = flags.node.Resolve({}); !read.ok()) return read;
+  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(flags.node.settings(), ".hub"));
+  std::vector<runtime::Address> in_the_clear = plan.config.node.client_listen_plain;
+  if (!plan.config.client_tls) in_the_clear = plan.config.node.client_listen;
+  for (const runtime::Address& address : in_the_clear) {
+    if (flags.is_insecure || IsLoopback(address)) continue;
+    return absl::InvalidArgumentError(absl::StrCat("--listen-client-urls '", address,
+                                                   "': tokens would cross the network in the ",
+                                                   "clear: use https, or say --insecure"));
+  }
+  docs::HubServiceOptions service;
+  if (!flags.admin_token_file.empty()) {
+    const auto token = ReadToken(flags.admin_token_file);
+    if (!token.ok()) return token.status();
+    service.admin_token_hash = docs::TokenHash(*token);
+  }
+  // The default of `lockstep serve` is "*". A hub allows only what its operator has named.
+  const std::string& cors = flags.node.settings().kv.cors;
+  if (cors != "*" || flags.cors->count() > 0) {
+    ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
+    service.cors_origins = std::move(access.origins);
+  }
+  plan.service = docs::kHubServiceName;
+  plan.configure = [service](replica::NodeOptions& options) {
+    docs::ConfigureHub(options, service);
+    if (options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
+  };
+  return plan;
+}
+
+int RunServe(HubServeFlags& flags) {
+  const auto plan = HubPlanOf(flags);
+  if (!plan.ok()) {
+    PrintError("docs serve", std::string(plan.status().message()));
+    return kExitUsage;
+  }
+  if (flags.node.settings().check_config) {
+    PrintOpenPorts(plan->open_ports);
+    std::printf("%s", Describe(*plan).c_str());
+    return kExitOk;
+  }
+  const absl::Status served = Serve(*plan);
+  if (served.ok()) return kExitOk;
+  PrintError("docs serve", std::string(served.message()));
+  return kExitFailed;
+}
+
+}  // namespace
+
+Command AddDocsServe(CLI::App& docs) {
+  CLI::App* const app =
+      docs.add_subcommand("serve", "Run a node of the hub that stores are synced with");
+  app->footer(kHubFooter);
+  auto flags = std::make_shared<HubServeFlags>();
+  flags->node.AddTo(*app);
+  flags->cors = app->get_option("--cors")->description(
+      "Origins whose web pages may call the hub, separated by commas, or * (none)");
+  app->add_option("--admin-token-file", flags->admin_token_file,
+                  "Its first line is the token that makes and revokes others");
+  app->add_flag("--insecure", flags->is_insecure,
+                "Listen in the clear where other machines can hear it");
+  return {app, [flags] { return RunServe(*flags); }};
+}
+
+}  // namespace lockstep::cli

@@ -1,0 +1,76 @@
+#include "framework/edge/http/web_socket_session.h"
+
+#include "absl/cleanup/cleanup.h"
+
+namespace lockstep::edge {
+namespace {
+
+constexpr size_t kReceiveBytes = size_t{4} * 1024;
+// A client that is silent is asked whether it is there, and has as long again to say so.
+constexpr Duration kSilenceMax = Seconds(60);
+// As GrpcServer.
+constexpr Duration kStallMaxIfShort = Seconds(2);
+// As HttpServer.
+constexpr Duration kSendTimeout = Seconds(30);
+
+}  // namespace
+
+std::optional<std::string> WebSocketSession::Read(Fiber& fiber) {
+  for (;;) {
+    while (std::optional<WebSocketMessage> message = reader_.Next()) {
+      if (message->kind == WebSocketKind::kPing) {
+        if (!Send(fiber, EncodeWebSocketMessage(WebSocketKind::kPong, message->payload))) return {};
+      } else if (message->kind == WebSocketKind::kClose) {
+        Close(fiber, WebSocketEnd::kNormal);
+        return {};
+      } else if (message->kind != WebSocketKind::kPong) {
+        return std::move(message->payload);
+      }
+    }
+    if (reader_.fault()) {
+      Close(fiber, *reader_.fault());
+      return {};
+    }
+    if (!Receive(fiber)) return {};
+  }
+}
+
+bool WebSocketSession::Receive(Fiber& fiber) {
+  bool was_asked = false;
+  MonoTime silent_until = fiber.now() + kSilenceMax;
+  for (bool has_room = !charge_ || charge_->Resize(reader_.held_bytes()); has_room;) {
+    const bool is_charged = charge_ && charge_->bytes() > 0;
+    char bytes[kReceiveBytes];
+    stream_.SetReadDeadline(is_charged ? fiber.now() + kStallMaxIfShort : silent_until);
+    const auto count = stream_.Read(fiber, absl::MakeSpan(bytes));
+    if (count.ok() && *count > 0) {
+      reader_.Feed({bytes, *count});
+      return true;
+    }
+    if (!absl::IsDeadlineExceeded(count.status())) return false;
+    has_room = !is_charged || !charge_->is_server_short();
+    if (fiber.now() < silent_until) continue;
+    if (std::exchange(was_asked, true)) return false;
+    if (!Send(fiber, EncodeWebSocketMessage(WebSocketKind::kPing, ""))) return false;
+    silent_until = fiber.now() + kSilenceMax;
+  }
+  Close(fiber, WebSocketEnd::kTryAgainLater);
+  return false;
+}
+
+bool WebSocketSession::Write(Fiber& fiber, std::string_view text) {
+  return Send(fiber, EncodeWebSocketMessage(WebSocketKind::kText, text));
+}
+
+void WebSocketSession::Close(Fiber& fiber, WebSocketEnd end) {
+  Send(fiber, EncodeWebSocketEnd(end));
+}
+
+bool WebSocketSession::Send(Fiber& fiber, const std::string& frame) {
+  writing_.Acquire(fiber);
+  const absl::Cleanup done = [this] { writing_.Release(); };
+  stream_.SetWriteDeadline(fiber.now() + kSendTimeout);
+  return stream_.Write(fiber, frame).ok();
+}
+
+}  // namespace lockstep::edge

@@ -1,0 +1,36 @@
+// What a service can add to backup and restore. A service with one state machine needs none of it.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_BACKUP_BACKUP_OPTIONS_H_
+#define LOCKSTEP_FRAMEWORK_NODE_BACKUP_BACKUP_OPTIONS_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "framework/base/time.h"
+#include "framework/edge/http/http_types.h"
+
+namespace lockstep::replica {
+
+class RestoredGroups;  // framework/recovery/restored_groups.h
+
+struct BackupOptions final {
+  // Stored in each backup. A restore refuses the backup of a service with another name.
+  std::string service{};
+  // Runs on shard 0 before an online backup pins the groups' states. A service whose transactions
+  // span groups waits here until this node has all of them up to one timestamp, and returns it.
+  // An error fails the backup. May suspend.
+  std::function<absl::StatusOr<int64_t>(Fiber&, MonoTime deadline)> prepare{};
+  // Runs after a restore has loaded all groups, and may change their rows. Every member of the new
+  // cluster runs it, so it must be deterministic. An error fails the restore. May suspend.
+  std::function<absl::Status(Fiber&, RestoredGroups&)> finish_restore{};
+  // For a service with `make_http`, which has no online backup without it. Returns the response
+  // that refuses a request for a backup, or nothing to allow it. May suspend.
+  std::function<std::optional<edge::HttpResponse>(Fiber&, const edge::HttpRequest&)>
+      authorize_http{};
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_BACKUP_BACKUP_OPTIONS_H_

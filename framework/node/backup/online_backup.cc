@@ -1,0 +1,148 @@
+#include "framework/node/backup/online_backup.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/sync.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/snapshots/snapshot_rows.h"
+
+namespace lockstep::replica {
+namespace {
+
+// For all groups together. It bounds the time between the service's timestamp and the last pin.
+constexpr Duration kBackupCatchUpTimeout = Seconds(10);
+
+// The groups of one shard, and their chunks on the way to shard 0.
+struct ShardBackup final {
+  std::map<GroupId, raft::Index> caught_up;
+  fiber::Queue<std::string> chunks{1};  // an empty one comes first, when all states are pinned
+  absl::Status status;
+};
+
+absl::Status BackupUnavailable(const std::string& cause) {
+  return absl::UnavailableError(
+      cause +
+      "; ask another member. If the quorum is lost, stop this member and use "
+      "`lockstep backup create --data-dir`");
+}
+
+// Runs on the shard's thread.
+absl::Status ReadShardForBackup(Fiber& fiber, Shard& shard,
+                                const std::map<GroupId, raft::Index>& caught_up,
+                                const GivePiece& give) {
+  std::map<GroupId, std::unique_ptr<machine::StoreView>> views;
+  for (const auto& [id, index] : caught_up) {
+    Replica* const replica = shard.group(id);
+    // The shard may have reopened its store, with an older state.
+    if (replica == nullptr || replica->status().awaits_state || replica->status().applied < index) {
+      return BackupUnavailable(absl::StrCat("this member is recovering group ", id.value()));
+    }
+    views[id] = replica->Snapshot();
+  }
+  RETURN_IF_ERROR(give(fiber, ""));
+  for (auto& [id, view] : views) {
+    RETURN_IF_ERROR(ReadBackupRows(fiber, id, *view, give));
+    view.reset();
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<raft::Index> CatchUpForBackup(Fiber& fiber, GroupClient group, MonoTime deadline) {
+  auto applied = group.Ask(
+      fiber, deadline, [deadline](Fiber& serving, Replica& replica) -> absl::StatusOr<raft::Index> {
+        RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
+        return replica.status().applied;
+      });
+  if (applied.ok()) return applied;
+  return BackupUnavailable(
+      absl::StrCat("group ", group.group().value(), " has no leader that this member can reach"));
+}
+
+absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environment& environment,
+                                                GroupClient& client, const NodeOptions& options,
+                                                MonoTime deadline) {
+  ASSIGN_OR_RETURN(const Identity identity,
+                   ReadIdentity(fiber, environment.disk, ShardPath(environment.shard)));
+  BackupManifest manifest;
+  manifest.id = environment.random.Draw("backup.id");
+  manifest.service = options.backup.service;
+  manifest.cluster = identity.cluster;
+  manifest.node = identity.node;
+  manifest.shards = identity.shard_count;
+  manifest.created = environment.clock.Wall();
+  RETURN_IF_ERROR(CatchUpForBackup(fiber, client, deadline).status());
+  if (options.backup.prepare) {
+    const absl::StatusOr<int64_t> timestamp = options.backup.prepare(fiber, deadline);
+    if (!timestamp.ok()) return BackupUnavailable(std::string(timestamp.status().message()));
+    manifest.timestamp = *timestamp;
+  }
+  ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(options));
+  for (const GroupOptions& one : fixed) manifest.groups.push_back({one.group, std::nullopt});
+  ASSIGN_OR_RETURN(const std::vector<HostedGroup> hosted, client.Hosted(fiber, deadline));
+  for (const HostedGroup& one : hosted) manifest.groups.push_back({one.group, one});
+  ASSIGN_OR_RETURN(const auto members, client.Members(fiber, deadline));
+  manifest.members = *members;
+  return manifest;
+}
+
+}  // namespace
+
+absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreView& view,
+                            const GivePiece& give) {
+  for (RowPlace place;; fiber.Yield()) {
+    BackupChunk chunk{group};
+    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupRecordBytes, place));
+    if (chunk.rows.empty()) return absl::OkStatus();
+    RETURN_IF_ERROR(give(fiber, EncodeBackupChunk(chunk)));
+  }
+}
+
+absl::Status WriteOnlineBackup(Fiber& fiber, runtime::Environment& environment,
+                               ShardDirectory& directory, const NodeOptions& options,
+                               const BackupOutput& output) {
+  const MonoTime deadline = fiber.now() + kBackupCatchUpTimeout;
+  GroupClient client(environment, directory, options.group);
+  ASSIGN_OR_RETURN(BackupManifest manifest,
+                   PlanOnlineBackup(fiber, environment, client, options, deadline));
+  std::ranges::sort(manifest.groups, {}, [&](const BackupGroup& group) {
+    return std::pair(directory.ShardOf(group.id), group.id);
+  });
+  std::map<ShardId, ShardBackup> shards;
+  for (const BackupGroup& group : manifest.groups) {
+    ASSIGN_OR_RETURN(shards[directory.ShardOf(group.id)].caught_up[group.id],
+                     CatchUpForBackup(fiber, client.Of(group.id), deadline));
+  }
+  fiber::Scope readers(environment.scheduler);
+  for (auto& entry : shards) {
+    readers.Spawn("backup.shard", [&, id = entry.first, &shard = entry.second](Fiber& own) {
+      const auto read = [&directory, id, groups = shard.caught_up](
+                            Fiber& there, const machine::StoreView&, const GivePiece& give) {
+        return ReadShardForBackup(there, *directory.slot(id).shard, groups, give);
+      };
+      GroupClient any = client.Of(shard.caught_up.begin()->first);
+      shard.status = any.ReadState(own, read, [&](Fiber& taking, std::string chunk) {
+        shard.chunks.Push(taking, std::move(chunk));
+      });
+      shard.chunks.Close();
+    });
+  }
+  for (auto& [id, shard] : shards) {
+    if (!shard.chunks.Pop(fiber)) return shard.status;
+  }
+  if (fiber.now() > deadline) return BackupUnavailable("this member did not catch up in time");
+  BackupWriter writer(output);
+  RETURN_IF_ERROR(writer.Begin(fiber, manifest));
+  for (auto& [id, shard] : shards) {
+    while (const auto chunk = shard.chunks.Pop(fiber)) RETURN_IF_ERROR(writer.Add(fiber, *chunk));
+    RETURN_IF_ERROR(shard.status);
+  }
+  return writer.Finish(fiber);
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,173 @@
+#include "framework/node/monitoring/node_health.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/json_text.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/node.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr char kCorrupt[] = "CORRUPT";
+// How long a slow data sync is told.
+constexpr Duration kSlowDiskFor = Seconds(60);
+
+bool Has(const std::vector<std::string>& all, const std::string& one) {
+  return std::find(all.begin(), all.end(), one) != all.end();
+}
+
+edge::HttpResponse HealthAnswer(const std::string& ailment,
+                                const std::optional<std::vector<std::string>>& warnings) {
+  std::string json =
+      absl::StrCat(R"({"health":")", ailment.empty() ? "true" : "false", R"(","reason":)");
+  base::AppendJsonString(json, ailment);
+  if (warnings) {
+    json += R"(,"warnings":[)";
+    for (const std::string& one : *warnings) {
+      if (json.back() != '[') json += ',';
+      base::AppendJsonString(json, one);
+    }
+    json += ']';
+  }
+  return edge::PlainText(ailment.empty() ? 200 : 503, json + "}");
+}
+
+edge::HttpResponse BadQuery() { return edge::PlainText(400, "a bad % in the query\n"); }
+
+}  // namespace
+
+void NodeHealth::AddTo(edge::HttpRegistry& pages) {
+  pages.AddGet("/health", [this](Fiber& fiber, const edge::HttpRequest& request) {
+    return Health(fiber, request);
+  });
+  const Check own{"serializable_read", &NodeHealth::ReadsItsState};
+  AddChecks(pages, "/livez", {own});
+  AddChecks(pages, "/readyz",
+            {{"data_corruption", &NodeHealth::NothingIsCorrupt},
+             own,
+             {"linearizable_read", &NodeHealth::ReadsTheNewest},
+             {"non_learner", &NodeHealth::IsVoter}});
+}
+
+void NodeHealth::AddChecks(edge::HttpRegistry& pages, const std::string& path,
+                           const std::vector<Check>& checks) {
+  const auto add = [&](const std::string& at, const std::vector<Check>& some) {
+    pages.AddGet(at, [this, some](Fiber& fiber, const edge::HttpRequest& request) {
+      return Answer(fiber, request, some);
+    });
+  };
+  add(path, checks);
+  for (const Check& one : checks) add(absl::StrCat(path, "/", one.name), {one});
+}
+
+edge::HttpResponse NodeHealth::Answer(Fiber& fiber, const edge::HttpRequest& request,
+                                      const std::vector<Check>& checks) {
+  const auto excluded = request.Parameters("exclude");
+  const auto verbose = request.Parameter("verbose");
+  if (!excluded.ok() || !verbose.ok()) return BadQuery();
+  std::string told;
+  bool is_well = true;
+  for (const Check& one : checks) {
+    if (checks.size() > 1 && Has(*excluded, one.name)) continue;
+    const absl::Status status = (this->*one.run)(fiber);
+    is_well = is_well && status.ok();
+    absl::StrAppend(&told, status.ok() ? "[+]" : "[-]", one.name,
+                    status.ok() ? std::string(" ok") : absl::StrCat(" failed: ", status.message()),
+                    "\n");
+  }
+  if (!is_well) return edge::PlainText(503, told + "\n");
+  return edge::PlainText(200, absl::StrCat(verbose->has_value() ? told : "", "ok\n"));
+}
+
+edge::HttpResponse NodeHealth::Health(Fiber& fiber, const edge::HttpRequest& request) {
+  const auto excluded = request.Parameters("exclude");
+  const auto serializable = request.Parameter("serializable");
+  const auto verbose = request.Parameter("verbose");
+  if (!excluded.ok() || !serializable.ok() || !verbose.ok()) return BadQuery();
+  const bool is_local = *serializable == "true";
+  const std::string ailment = Ailment(fiber, *excluded, is_local);
+  ++(ailment.empty() ? healthy_answers_ : other_answers_);
+  // (Scripts compare the whole answer: it is longer only for those who ask.)
+  if (!verbose->has_value()) return HealthAnswer(ailment, std::nullopt);
+  return HealthAnswer(ailment, Warnings(fiber));
+}
+
+std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& excluded,
+                                bool is_local) {
+  const auto status = client_.Status(fiber, fiber.now() + kLocalTimeout);
+  if (status.ok()) {
+    for (const std::string& alarm : Alarms(fiber, *status)) {
+      if (!Has(excluded, alarm)) return absl::StrCat("ALARM ", alarm);
+    }
+    if (!is_local && status->leader == NodeId(0)) return "RAFT NO LEADER";
+  }
+  // Liveness probes ask with `serializable`, and a restart would only move the clients elsewhere.
+  if (!is_local && connections_ != nullptr && connections_->is_reached() &&
+      !Has(excluded, "CONNECTIONS")) {
+    return "TOO MANY CONNECTIONS";
+  }
+  const absl::Status read = is_local ? ReadsItsState(fiber) : ReadsTheNewest(fiber);
+  return read.ok() ? "" : absl::StrCat("RANGE ERROR:", read.message());
+}
+
+std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
+  std::vector<std::string> warnings;
+  const auto counts = client_.Counts(fiber, fiber.now() + kLocalTimeout);
+  if (!counts.ok()) return warnings;
+  for (const auto& [id, peer] : counts->peers) {
+    if (peer.is_connected) continue;
+    warnings.push_back(absl::StrCat("member ", absl::Hex(id.value()), " is not connected"));
+  }
+  const MonoTime slow = counts->slow_sync_until;
+  if (slow > MonoTime() && fiber.now() - slow < kSlowDiskFor) {
+    warnings.emplace_back("the disk is slow: a data sync of the log took a second or more");
+  }
+  return warnings;
+}
+
+std::vector<std::string> NodeHealth::Alarms(Fiber& fiber, const ReplicaStatus& status) {
+  std::vector<std::string> alarms;
+  if (options_.alarms) alarms = options_.alarms(fiber, client_, environment_);
+  if (status.awaits_state) alarms.emplace_back(kCorrupt);
+  bool is_short = status.no_space;
+  if (!is_short && options_.disk_reserve_bytes > 0) {
+    const auto space = environment_.disk.FreeSpace(fiber);
+    is_short = space.ok() && space->free_bytes < options_.disk_reserve_bytes;
+  }
+  if (is_short) alarms.emplace_back("NOSPACE");
+  return alarms;
+}
+
+absl::Status NodeHealth::NothingIsCorrupt(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, fiber.now() + kLocalTimeout));
+  if (!Has(Alarms(fiber, status), kCorrupt)) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat("alarm activated: ", kCorrupt));
+}
+
+absl::Status NodeHealth::ReadsItsState(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, fiber.now() + kLocalTimeout));
+  if (status.awaits_state) return absl::UnavailableError("the state comes from another member");
+  return absl::OkStatus();
+}
+
+absl::Status NodeHealth::ReadsTheNewest(Fiber& fiber) {
+  RETURN_IF_ERROR(ReadsItsState(fiber));
+  // As long as a client would wait for a read.
+  const Duration election = static_cast<int64_t>(options_.raft.election_ticks) * options_.tick;
+  return client_.CatchUp(fiber, fiber.now() + Seconds(5) + 2 * election);
+}
+
+absl::Status NodeHealth::IsVoter(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, fiber.now() + kLocalTimeout));
+  const std::vector<NodeId>& voters = status.configuration.voters;
+  if (std::find(voters.begin(), voters.end(), environment_.node) != voters.end())
+    return absl::OkStatus();
+  return absl::FailedPreconditionError("not supported for learner");
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,39 @@
+// ShardCounts: what the log and the connections of a shard have done, for monitors.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_MONITORING_SHARD_COUNTS_H_
+#define LOCKSTEP_FRAMEWORK_NODE_MONITORING_SHARD_COUNTS_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+
+#include "framework/base/histogram.h"
+#include "framework/base/ids.h"
+#include "framework/base/time.h"
+#include "framework/node/peers/peer_counts.h"
+
+namespace lockstep::replica {
+
+// Since the shard was opened. A value.
+struct ShardCounts final {
+  base::Histogram sync_times{base::kDiskScale};  // see Log
+  uint64_t log_bytes = 0;                        // written
+  MonoTime slow_sync_until;                      // see LogStats
+  uint64_t late_heartbeats = 0;  // times that a leader here sent them two intervals late or more
+  std::map<NodeId, PeerCounts> peers;
+
+  // What another shard of the node has counted, besides.
+  void Add(const ShardCounts& other) {
+    sync_times.Add(other.sync_times);
+    log_bytes += other.log_bytes;
+    slow_sync_until = std::max(slow_sync_until, other.slow_sync_until);
+    late_heartbeats += other.late_heartbeats;
+    for (const auto& [id, counts] : other.peers) {
+      const auto [known, is_new] = peers.try_emplace(id, counts);
+      if (!is_new) known->second.Add(counts);
+    }
+  }
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_MONITORING_SHARD_COUNTS_H_

@@ -1,0 +1,227 @@
+#include "kv/api/auth/audit_log.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "framework/base/json_text.h"
+#include "framework/base/status_macros.h"
+#include "kv/api/errors.h"
+#include "kv/api/members.h"
+#include "kv/api/method_policy.h"
+#include "kv/api/mutants.h"
+#include "kv/state/auth/auth_refusals.h"
+
+namespace lockstep::kv {
+namespace {
+
+// Lines that wait while the disk takes none; older ones are lost then.
+constexpr size_t kLinesWaitingMax = 10'000;
+constexpr Duration kWriteAgainPause = Seconds(1);
+// A request that is longer as JSON is truncated.
+constexpr size_t kRequestBytesMax = size_t{64} * 1024;
+constexpr size_t kTextBytesMax = 1024;  // of a name or an error
+constexpr size_t kLineBytesMax = 2 * kRequestBytesMax;
+// Of one write, so that a start knows what may be torn. The last line may go beyond it.
+constexpr size_t kWriteBytesMax = 2 * kLineBytesMax;
+
+constexpr std::string_view kRawPropose = "/lockstep.Group/Propose";
+
+bool LacksRights(const edge::GrpcStatus& status) {
+  return status.code == edge::GrpcCode::kPermissionDenied ||
+         status.code == edge::GrpcCode::kUnauthenticated || status.message == kUserEmpty.text;
+}
+
+// The framework's methods answer OK, and have the refusal in their response.
+edge::GrpcStatus ResultOf(const Call& call, std::string_view method,
+                          const edge::GrpcStatus& status) {
+  if (!status.ok()) return status;
+  if (method == kRawPropose) return Reply(*call.response).status();
+  if (method != "/lockstep.Group/ChangeMembers") return status;
+  const auto refusal = replica::DecodeRefusal(*call.response);
+  const Verdict verdict = refusal ? VerdictOf(*refusal) : nullptr;
+  return verdict == nullptr ? status : ToGrpcStatus(*verdict);
+}
+
+void AppendAuditText(std::string& line, const char* name, std::string_view text) {
+  // Cut between two characters: UTF-8 continuation bytes are 10xxxxxx.
+  size_t size = std::min(text.size(), kTextBytesMax);
+  while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
+  absl::StrAppend(&line, ",\"", name, "\":");
+  base::AppendJsonString(line, text.substr(0, size));
+}
+
+}  // namespace
+
+AuditLog::AuditLog(Caller& caller, const std::string& keyspace)
+    : caller_(caller),
+      path_(keyspace.empty() ? kAuditLogFile : "audit-" + keyspace + ".log"),
+      scope_(caller.environment().scheduler) {
+  scope_.Spawn("kv.audit_log", [this](Fiber& fiber) { Run(fiber); });
+}
+
+edge::GrpcStatus AuditLog::Serve(const Call& call, std::string_view method,
+                                 absl::FunctionRef<edge::GrpcStatus()> serve) {
+  const edge::GrpcRequest& request = call.request;
+  const bool is_always_noted =
+      PolicyOf(method).value_or(MethodPolicy()).Has(MethodPolicy::kAudited);
+  edge::GrpcStatus status{edge::GrpcCode::kCancelled, "the client gave up; it may have been done"};
+  if (!is_always_noted) {
+    status = serve();
+    if (!LacksRights(status)) return status;
+  }
+  // Copies, because the message of a call that is given up goes first.
+  const Credentials credentials = Credentials::Of(request);
+  Asked asked{std::string(method),
+              RequestOf(method, {request.message.data(), request.message.size()}), request.peer,
+              std::string(credentials.token), std::string(credentials.client_name)};
+  absl::Cleanup note_later = [&] {
+    if (scope_.cancelled()) return;
+    scope_.Spawn("kv.audit_given_up",
+                 [this, asked, status](Fiber& fiber) { Add(LineOf(fiber, asked, status)); });
+  };
+  if (is_always_noted) {
+    // The token may expire during the call, or be ended by it.
+    asked.user = UserOf(call.fiber, asked);
+    status = serve();
+  }
+  Add(LineOf(call.fiber, asked, ResultOf(call, method, status)));
+  std::move(note_later).Cancel();
+  const uint64_t mine = noted_;
+  while (written_ < mine && !is_failing_ && done_.Wait(call.fiber, request.deadline)) {
+  }
+  return status;
+}
+
+void AuditLog::NoteRefusal(Fiber& fiber, std::string_view method, std::string_view message,
+                           const std::string& peer, const Credentials& credentials,
+                           const edge::GrpcStatus& status) {
+  if (!LacksRights(status)) return;
+  const Asked asked{std::string(method), RequestOf(method, message), peer,
+                    std::string(credentials.token), std::string(credentials.client_name)};
+  Add(LineOf(fiber, asked, status));
+}
+
+void AuditLog::Add(std::string line) {
+  waiting_.push_back(std::move(line));
+  ++noted_;
+  DropOldest();
+  work_.WakeOne();
+}
+
+void AuditLog::DropOldest() {
+  for (; waiting_.size() > kLinesWaitingMax; ++lost_) waiting_.pop_front();
+}
+
+std::string AuditLog::UserOf(Fiber& fiber, const Asked& asked) {
+  if (!asked.user.empty()) return asked.user;
+  Identities& identities = caller_.identities();
+  // A call that is refused early has not told this member that authentication is enabled.
+  if (!asked.token.empty() && !identities.facts().is_on) identities.Refresh(fiber);
+  Identity identity;
+  identities.Recognize(fiber, {asked.token, asked.client_name}, Caller::LocalDeadline(fiber),
+                       &identity);
+  return identity.user;
+}
+
+std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status) {
+  const std::string user = UserOf(fiber, asked);
+  const absl::Time now = absl::FromUnixNanos(caller_.environment().clock.Wall().ns);
+  std::string line = absl::StrCat(
+      "{\"ts\":\"", absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", now, absl::UTCTimeZone()), "\"");
+  AppendAuditText(line, "user", user);
+  AppendAuditText(line, "peer", asked.peer);
+  AppendAuditText(line, "method", asked.method);
+  absl::StrAppend(&line, ",\"code\":", static_cast<int>(status.code));
+  if (!status.ok()) AppendAuditText(line, "error", status.message);
+  if (!asked.request.empty()) absl::StrAppend(&line, ",\"request\":", asked.request);
+  return line + "}";
+}
+
+std::string AuditLog::RequestOf(std::string_view method, std::string_view bytes) {
+  return bytes.empty() ? "" : summary_.Of(method, bytes, kRequestBytesMax);
+}
+
+void AuditLog::Run(Fiber& fiber) {
+  while (true) {
+    while (waiting_.empty()) work_.Wait(fiber);
+    const absl::Status written = Write(fiber);
+    if (written.ok() == is_failing_) {
+      const std::string text = written.ToString();
+      caller_.environment().trace.Emit(
+          written.ok() ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kError,
+          written.ok() ? "kv.audit_log_works" : "kv.audit_log_failed",
+          {{"file", path_}, {"status", text}});
+    }
+    is_failing_ = !written.ok();
+    done_.WakeAll();
+    if (is_failing_) fiber.SleepFor(kWriteAgainPause);
+  }
+}
+
+absl::Status AuditLog::Write(Fiber& fiber) {
+  if (file_ == nullptr) RETURN_IF_ERROR(Open(fiber));
+  AuditChain chain = chain_;
+  const uint64_t lost = std::exchange(lost_, 0);
+  std::string text;
+  if (torn_ > 0) text = chain.Seal(absl::StrCat("{\"torn\":", torn_, "}"));
+  if (lost > 0) text += chain.Seal(absl::StrCat("{\"lost\":", lost, "}"));
+  std::deque<std::string> lines;
+  while (!waiting_.empty() && text.size() < kWriteBytesMax - kLineBytesMax) {
+    lines.push_back(std::move(waiting_.front()));
+    waiting_.pop_front();
+    text += chain.Seal(lines.back());
+  }
+  const uint64_t noted = noted_ - waiting_.size();
+  absl::Status written = mutant::Enabled(mutant::kM364AuditLogNotSynced)
+                             ? file_->Write(fiber, end_, text)
+                             : file_->WriteAndSync(fiber, end_, text);
+  if (!written.ok()) {
+    file_.reset();
+    lost_ += lost;
+    for (std::string& later : waiting_) lines.push_back(std::move(later));
+    waiting_ = std::move(lines);
+    DropOldest();
+    return written;
+  }
+  torn_ = 0;
+  end_ += text.size();
+  chain_ = chain;
+  written_ = noted;
+  return absl::OkStatus();
+}
+
+absl::Status AuditLog::Open(Fiber& fiber) {
+  runtime::Disk& disk = caller_.environment().disk;
+  auto file = disk.Open(fiber, path_, runtime::OpenMode::kReadWrite);
+  if (absl::IsNotFound(file.status())) {
+    file = disk.Open(fiber, path_, runtime::OpenMode::kCreate);
+    RETURN_IF_ERROR(file.status());
+    RETURN_IF_ERROR(disk.SyncDirectory(fiber, ""));
+  }
+  RETURN_IF_ERROR(file.status());
+  if (!has_end_) RETURN_IF_ERROR(FindEnd(fiber, **file));
+  has_end_ = true;
+  RETURN_IF_ERROR((*file)->Truncate(fiber, end_));
+  file_ = *std::move(file);
+  return absl::OkStatus();
+}
+
+absl::Status AuditLog::FindEnd(Fiber& fiber, runtime::File& file) {
+  ASSIGN_OR_RETURN(const uint64_t size, file.Size(fiber));
+  const uint64_t from = size - std::min<uint64_t>(size, kWriteBytesMax + 2 * kLineBytesMax);
+  std::string tail(size - from, '\0');
+  ASSIGN_OR_RETURN(const size_t read, file.Read(fiber, from, absl::MakeSpan(tail)));
+  tail.resize(read);
+  const std::optional<AuditEnd> end = FindAuditEnd(tail, from == 0, kWriteBytesMax);
+  if (!end.has_value()) return absl::DataLossError("its last lines are no audit log's");
+  end_ = from + end->at;
+  chain_ = end->chain;
+  torn_ = end->torn_bytes;
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::kv

@@ -1,0 +1,123 @@
+#include "kv/api/auth/identities.h"
+
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "framework/edge/tls/digest.h"
+#include "framework/node/timeouts.h"
+#include "kv/api/errors.h"
+#include "kv/api/mutants.h"
+#include "kv/state/auth/auth_refusals.h"
+
+namespace lockstep::kv {
+namespace {
+
+using edge::GrpcStatus;
+
+constexpr size_t kProvenMax = 10'000;
+constexpr size_t kInstanceBytes = 8;
+
+}  // namespace
+
+// As etcd's clients send it, and as its HTTP gateway does.
+Credentials Credentials::Of(const edge::GrpcRequest& request) {
+  auto token = request.metadata.Find("token");
+  if (!token) token = request.metadata.Find("authorization");
+  return {absl::StripPrefix(token.value_or(absl::string_view()), "Bearer "), request.client_name};
+}
+
+bool Identities::Refresh(Fiber& fiber) {
+  const auto outcome = group_.Query(
+      fiber, EncodeCommand(CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kFacts, "")),
+      replica::Consistency::kSerializable, fiber.now() + replica::kLocalTimeout);
+  if (!outcome.ok()) return false;
+  const auto decoded = DecodeOutcome(*outcome);
+  if (!decoded.ok() || !decoded->ok()) return false;
+  std::optional<AuthFacts> facts = AuthFacts::Decode(decoded->body);
+  if (!facts) return false;
+  if (facts->token_key != facts_.token_key) proven_.clear();
+  facts_ = *std::move(facts);
+  if (mutant::Enabled(mutant::kM323TokensOfOneMember)) {
+    facts_.token_key += absl::StrCat(environment_.node.value());
+  }
+  return true;
+}
+
+GrpcStatus Identities::Recognize(Fiber& fiber, const Credentials& credentials, MonoTime deadline,
+                                 Identity* identity) {
+  *identity = {};
+  if (!facts_.is_on) return {};
+  const absl::string_view token = credentials.token;
+  if (token.empty() && !credentials.client_name.empty()) {
+    *identity = {std::string(credentials.client_name), kProvenByCertificate};
+    return {};
+  }
+  std::optional<Identity> found = ReadToken(token);
+  if (!found) {
+    Refresh(fiber);
+    if (!facts_.is_on) return {};
+    if (token.empty()) return ToGrpcStatus(kUserEmpty);
+    found = ReadToken(token);
+    // Users count, and this member has yet to hear what the first token is signed with.
+    const bool needs_key = json_tokens_ == nullptr || !keyspace_.empty();
+    if (!found && needs_key && facts_.token_key.empty()) {
+      const absl::Status caught_up = group_.CatchUp(fiber, deadline);
+      if (!caught_up.ok()) return ToGrpcStatus(caught_up);
+      Refresh(fiber);
+      found = ReadToken(token);
+    }
+    if (!found) return ToGrpcStatus(kInvalidAuthToken);
+  }
+  // Another member gave the token when it knew more than this one does: who may use it is news, and
+  // perhaps what tokens are signed with.
+  if (found->revision > facts_.revision) {
+    Refresh(fiber);
+    if (found->revision > facts_.revision) {
+      const absl::Status caught_up = group_.CatchUp(fiber, deadline);
+      if (!caught_up.ok()) return ToGrpcStatus(caught_up);
+      Refresh(fiber);
+    }
+    found = ReadToken(token);
+    if (!found) return ToGrpcStatus(kInvalidAuthToken);
+  }
+  *identity = *std::move(found);
+  return {};
+}
+
+// Each keyspace draws its own key for simple tokens, whichever kind it issues.
+TokenScope Identities::Scope() const {
+  if (keyspace_.empty()) return {};
+  const std::string digest = edge::HmacSha256(facts_.token_key, "instance");
+  return {keyspace_, absl::BytesToHexString(digest.substr(0, kInstanceBytes))};
+}
+
+std::optional<Identity> Identities::ReadToken(absl::string_view token) {
+  if (token.empty()) return std::nullopt;
+  const std::string_view text(token.data(), token.size());
+  auto proven = proven_.find(text);
+  if (proven == proven_.end()) {
+    std::optional<TokenClaims> claims =
+        json_tokens_ == nullptr ? kv::ReadToken(text, facts_.token_key)
+                                : json_tokens_->Read(text, environment_.clock.Wall(), Scope());
+    if (!claims || claims->user.empty()) return std::nullopt;
+    if (proven_.size() >= kProvenMax) proven_.clear();
+    proven = proven_.emplace(text, *std::move(claims)).first;
+  }
+  const TokenClaims& claims = proven->second;
+  if (claims.until == WallTime() || environment_.clock.Wall() < claims.until) {
+    return Identity{claims.user, claims.revision};
+  }
+  proven_.erase(proven);
+  return std::nullopt;
+}
+
+std::string Identities::GiveToken(const std::string& user, uint64_t revision) {
+  const WallTime now = environment_.clock.Wall();
+  if (json_tokens_ != nullptr) return json_tokens_->Make(user, revision, now, Scope());
+  const WallTime until = token_ttl_ > Duration(0) ? now + token_ttl_ : WallTime();
+  return MakeToken({user, revision, until}, facts_.token_key);
+}
+
+}  // namespace lockstep::kv

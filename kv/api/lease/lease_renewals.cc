@@ -1,0 +1,130 @@
+#include "kv/api/lease/lease_renewals.h"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "framework/fiber/sync.h"
+#include "kv/api/errors.h"
+#include "kv/proto/lease_commands.pb.h"
+#include "kv/proto/rpc.pb.h"
+#include "kv/state/auth/auth_refusals.h"
+
+namespace lockstep::kv {
+namespace {
+
+// Of one command: some milliseconds to apply, and less than any limit of a request.
+constexpr int kRenewalsMax = 10'000;
+
+}  // namespace
+
+class LeaseRenewals::Batch final {
+ public:
+  internal::LeaseRenewRequest request;
+  // The places in `request`, by the token and the certificate's name of who asked.
+  std::map<std::pair<std::string, std::string>, std::vector<int>> askers;
+  // Once `is_done`.
+  edge::GrpcStatus status;
+  std::map<int, edge::GrpcStatus> refused;  // by place
+  internal::LeaseRenewResponse response;
+  fiber::Event is_done;
+};
+
+LeaseRenewals::LeaseRenewals(Caller& caller,
+                             std::function<edge::GrpcStatus(Fiber&, MonoTime)> agree,
+                             Duration timeout)
+    : caller_(caller),
+      agree_(std::move(agree)),
+      timeout_(timeout),
+      scope_(caller.environment().scheduler) {}
+
+LeaseRenewals::Ticket LeaseRenewals::Add(const Credentials& asker, int64_t lease) {
+  if (waiting_.empty() || waiting_.back()->request.ids_size() >= kRenewalsMax) {
+    waiting_.push_back(std::make_shared<Batch>());
+  }
+  const std::shared_ptr<Batch>& batch = waiting_.back();
+  const int place = batch->request.ids_size();
+  batch->request.add_ids(lease);
+  batch->askers[{std::string(asker.token), std::string(asker.client_name)}].push_back(place);
+  Ticket ticket{batch, place};
+  if (!std::exchange(is_running_, true)) {
+    scope_.Spawn("kv.lease_renewals", [this](Fiber& fiber) { Run(fiber); });
+  }
+  return ticket;
+}
+
+edge::GrpcStatus LeaseRenewals::Await(Fiber& fiber, const Ticket& ticket,
+                                      etcdserverpb::LeaseKeepAliveResponse& response) {
+  const Batch& batch = *ticket.batch;
+  ticket.batch->is_done.Wait(fiber);
+  if (!batch.status.ok()) return batch.status;
+  const auto refused = batch.refused.find(ticket.place);
+  if (refused != batch.refused.end()) return refused->second;
+  *response.mutable_header() = batch.response.header();
+  response.set_id(batch.request.ids(ticket.place));
+  response.set_ttl(batch.response.ttls(ticket.place));
+  return {};
+}
+
+void LeaseRenewals::Run(Fiber& fiber) {
+  while (!waiting_.empty()) {
+    const std::shared_ptr<Batch> batch = std::move(waiting_.front());
+    waiting_.pop_front();
+    Renew(fiber, *batch);
+    batch->is_done.Set();
+  }
+  is_running_ = false;
+}
+
+void LeaseRenewals::Renew(Fiber& fiber, Batch& batch) {
+  const MonoTime deadline = fiber.now() + timeout_;
+  batch.status = agree_(fiber, deadline);
+  if (!batch.status.ok()) return;
+  Judge(fiber, batch, deadline);
+  if (batch.refused.size() == static_cast<size_t>(batch.request.ids_size())) return;
+  // (No lease has the id 0.)
+  for (const auto& [place, refusal] : batch.refused) batch.request.set_ids(place, 0);
+  const Reply reply = caller_.ProposeAsMember(fiber, CommandKind::kLeaseRenew,
+                                              batch.request.SerializeAsString(), deadline);
+  batch.status = reply.status();
+  if (!reply.ok()) return;
+  if (!Parse(reply.response(), batch.response) ||
+      batch.response.ttls_size() != batch.request.ids_size()) {
+    batch.status = ToGrpcStatus(kMalformed);
+    return;
+  }
+  caller_.FillHeader(fiber, *batch.response.mutable_header());
+}
+
+void LeaseRenewals::Judge(Fiber& fiber, Batch& batch, MonoTime deadline) {
+  bool has_caught_up = false;
+  for (const auto& each : batch.askers) {
+    const auto& asker = each.first;
+    const auto& places = each.second;
+    internal::LeaseRenewRequest request;
+    for (const int place : places) request.add_ids(batch.request.ids(place));
+    const std::string question = request.SerializeAsString();
+    const auto ask = [&] {
+      return caller_.QueryAs(fiber, {asker.first, asker.second}, CommandKind::kMayRenew, question,
+                             deadline);
+    };
+    Reply reply = ask();
+    const auto is_refused = [&] {
+      return !reply.ok() || reply.response().find('\0') != std::string_view::npos;
+    };
+    // What this node knows may be old: others have given a right meanwhile.
+    if (is_refused() && !has_caught_up) {
+      has_caught_up = caller_.CatchUp(fiber, deadline).ok();
+      reply = ask();
+    }
+    for (size_t i = 0; i < places.size(); ++i) {
+      if (!reply.ok()) {
+        batch.refused[places[i]] = reply.status();
+      } else if (reply.response()[i] == '\0') {
+        batch.refused[places[i]] = ToGrpcStatus(kPermissionDenied);
+      }
+    }
+  }
+}
+
+}  // namespace lockstep::kv

@@ -1,0 +1,66 @@
+// LeaseRenewals: the renewals of all keep-alive streams of a node, many in one command.
+#ifndef LOCKSTEP_KV_API_LEASE_LEASE_RENEWALS_H_
+#define LOCKSTEP_KV_API_LEASE_LEASE_RENEWALS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "framework/base/time.h"
+#include "framework/edge/grpc/grpc_types.h"
+#include "framework/fiber/scheduler.h"
+#include "kv/api/auth/identities.h"
+#include "kv/api/caller.h"
+
+namespace etcdserverpb {
+class LeaseKeepAliveResponse;
+}
+
+namespace lockstep::kv {
+
+// One command is under way; the next takes all that comes meanwhile. Who waits shares one answer,
+// so that a renewal costs little beside its row. Borrows the caller; used on its shard only.
+class LeaseRenewals final {
+ public:
+  class Batch;
+  // One renewal that was asked for.
+  struct Ticket final {
+    std::shared_ptr<Batch> batch;
+    int place = 0;
+  };
+
+  // `agree`: see LeaseService::Agree. `timeout`: of a command.
+  LeaseRenewals(Caller& caller, std::function<edge::GrpcStatus(Fiber&, MonoTime)> agree,
+                Duration timeout);
+  LeaseRenewals(const LeaseRenewals&) = delete;
+  LeaseRenewals& operator=(const LeaseRenewals&) = delete;
+
+  // Does not wait.
+  Ticket Add(const Credentials& asker, int64_t lease);
+  // Suspends until it is known what came of it. OK: `response` says it, with a complete header; a
+  // lease that does not exist has no time to live. Refused: whoever asked may not write all keys of
+  // the lease, or is no user.
+  static edge::GrpcStatus Await(Fiber& fiber, const Ticket& ticket,
+                                etcdserverpb::LeaseKeepAliveResponse& response);
+
+ private:
+  // Until there is nothing more to renew.
+  void Run(Fiber& fiber);
+  void Renew(Fiber& fiber, Batch& batch);
+  // Finds out who may not.
+  void Judge(Fiber& fiber, Batch& batch, MonoTime deadline);
+
+  Caller& caller_;
+  std::function<edge::GrpcStatus(Fiber&, MonoTime)> agree_;
+  Duration timeout_;
+  std::deque<std::shared_ptr<Batch>> waiting_;  // the last may have room
+  bool is_running_ = false;
+  fiber::Scope scope_;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_API_LEASE_LEASE_RENEWALS_H_

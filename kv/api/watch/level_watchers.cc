@@ -1,0 +1,141 @@
+#include "kv/api/watch/level_watchers.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <vector>
+
+#include "framework/base/check.h"
+#include "kv/api/mutants.h"
+
+namespace lockstep::kv {
+namespace {
+
+// Responses that are written before others get a turn.
+constexpr size_t kResponsesAtOnce = 256;
+// Events that are noted for watchers before they are sent.
+constexpr size_t kEventsNotedMax = 10'000;
+
+}  // namespace
+
+ChangeQuery LevelWatchers::NextQuery() const {
+  ChangeQuery query;
+  query.from = empty() ? std::numeric_limits<int64_t>::max() : position_ + 1;
+  query.from_sub = empty() ? 0 : next_sub_;
+  query.follows = !empty();
+  query.wants_previous = wanting_previous_ > 0;
+  return query;
+}
+
+void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& query) {
+  head_ = batch.head();
+  if (batch.gap() != gap_) SetGap(batch.gap());
+  if (empty()) return;
+  // Whoever came first meanwhile has set the position, and has perhaps not heard of all that others
+  // had.
+  if (query.from > position_ + 1) {
+    if (position_ < head_) work_.NoteNews();
+    return;
+  }
+  if (batch.is_compacted()) {
+    while (!group_.empty()) FallBehind(group_.front(), position_ + 1);
+    return;
+  }
+  if (query.from_sub > 0 || batch.next_sub() > 0) return PassPart(batch, query);
+  size_t event = 0;
+  while (event < batch.size() && batch.revision(event) <= position_) ++event;
+  while (event < batch.size()) {
+    const int64_t first = position_ + 1;
+    fiber::ListLink due;
+    event = batch.Match(group_.index(), event, kEventsNotedMax, due);
+    position_ = batch.revision(event - 1);
+    SendDue(fiber, batch, due, first);
+  }
+  position_ = std::max(position_, batch.done());
+  if (position_ < head_) work_.NoteNews();
+}
+
+void LevelWatchers::PassPart(const WatchBatch& batch, const ChangeQuery& query) {
+  work_.NoteNews();
+  if (query.from != position_ + 1 || query.from_sub != next_sub_ || head_ < query.from) return;
+  // A watcher leaves at its first event, so that no event is noted for very many watchers.
+  std::vector<Watcher*> concerned;
+  for (size_t event = 0; event < batch.size() && !empty(); ++event) {
+    concerned.clear();
+    batch.VisitWanting(group_.index(), event,
+                       [&](Watcher& watcher) { concerned.push_back(&watcher); });
+    for (Watcher* watcher : concerned) FallBehind(*watcher, query.from);
+  }
+  next_sub_ = batch.next_sub();
+  position_ = std::max(position_, batch.done());
+}
+
+void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first) {
+  if (!due.linked()) return;
+  const std::string header = source_.EncodedHeader(position_);
+  for (size_t sent = 1; due.linked(); ++sent) {
+    Watcher& watcher = *static_cast<Watcher::Link*>(due.next)->watcher;
+    const bool is_full = source_.environment().fault_points.Fire("watch.full");
+    if (is_full) watcher.Forget();
+    if (is_full || !watcher.stream.SendEvents(watcher, batch, header)) {
+      if (!mutant::Enabled(mutant::kM311FullWatchDropsEvents)) FallBehind(watcher, first);
+    }
+    // Who leaves meanwhile is not due any more.
+    if (sent % kResponsesAtOnce == 0) fiber.Yield();
+  }
+}
+
+void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
+  CHECK(!watcher.is_level);
+  if (watcher.next <= head || gap_.CancelsWatch(watcher.next)) return;
+  if (empty()) {
+    position_ = head;
+    next_sub_ = 0;
+    if (position_ < head_) work_.NoteNews();
+  }
+  if (watcher.next <= position_ && !mutant::Enabled(mutant::kM310WatchJoinsTooEarly)) return;
+  if (next_sub_ > 0 && watcher.next == position_ + 1) return;
+  watcher.stream.TakeFromBehind(watcher);
+  watcher.is_level = true;
+  group_.Add(watcher);
+  ++size_;
+  if (watcher.wish.wants_previous) ++wanting_previous_;
+  has_some_.Set();
+}
+
+void LevelWatchers::SetGap(const RevisionGap& gap) {
+  gap_ = gap;
+  std::vector<Watcher*> skipped;
+  group_.VisitAll([&](Watcher& watcher) {
+    if (gap.CancelsWatch(watcher.next)) skipped.push_back(&watcher);
+  });
+  for (Watcher* watcher : skipped) FallBehind(*watcher, watcher->next);
+}
+
+void LevelWatchers::Release(Watcher& watcher) {
+  group_.Remove(watcher);
+  --size_;
+  watcher.is_level = false;
+  if (watcher.wish.wants_previous) --wanting_previous_;
+  watcher.stream.PutBehind(watcher);
+}
+
+void LevelWatchers::FallBehind(Watcher& watcher, int64_t next) {
+  Release(watcher);
+  watcher.next = std::max(watcher.next, next);
+  work_.NoteBehind(watcher.stream);
+}
+
+void LevelWatchers::Destroy(Watcher& watcher) {
+  if (watcher.is_level) Release(watcher);
+  watcher.stream.Destroy(watcher);
+}
+
+void LevelWatchers::AwaitSome(Fiber& fiber) {
+  while (empty()) {
+    has_some_.Reset();
+    has_some_.Wait(fiber);
+  }
+}
+
+}  // namespace lockstep::kv

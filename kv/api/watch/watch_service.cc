@@ -1,0 +1,33 @@
+#include "kv/api/watch/watch_service.h"
+
+#include <utility>
+
+#include "kv/api/watch/watch_admission.h"
+
+namespace lockstep::kv {
+
+WatchService::WatchService(Caller& caller, ClusterId cluster, const ServiceOptions& options)
+    : caller_(caller),
+      fragment_bytes_(options.watch_fragment_bytes),
+      hub_(caller.group(), caller.environment(),
+           {cluster, options.election_timeout, options.watch_notice_interval,
+            options.watch_limits}) {}
+
+void WatchService::AddTo(Gate& gate) {
+  audit_ = gate.audit();
+  gate.AddStreaming("/etcdserverpb.Watch/Watch", this, &WatchService::Watch);
+}
+
+edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& stream) {
+  WatchStreamOptions options;
+  options.needs_leader = NeedsLeader(call);
+  options.admission = AdmitReaders(caller_, call.request);
+  if (audit_ != nullptr)
+    options.admission = AuditRefusals(*audit_, call.request, std::move(options.admission));
+  options.fragment_bytes = fragment_bytes_;
+  options.client = call.request.peer;
+  stream.KeepOpen(hub_.Open(std::move(options)));
+  return {};
+}
+
+}  // namespace lockstep::kv

@@ -1,0 +1,291 @@
+#include "kv/state/lease/lessor.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "framework/base/status_macros.h"
+#include "kv/proto/lease_commands.pb.h"
+#include "kv/proto/rpc.pb.h"
+#include "kv/state/lease/lease_rows.h"
+#include "kv/state/marks.h"
+#include "kv/state/mutants.h"
+#include "kv/state/mvcc/changes.h"
+#include "kv/state/mvcc/key_codec.h"
+#include "kv/state/verdict.h"
+
+namespace lockstep::kv {
+namespace {
+
+// Lease times, in milliseconds. How long grants and renewals wait for the tick that they count
+// from; and how long there is none, at most, while there are leases.
+constexpr int64_t kFreshPause = 200;
+constexpr int64_t kRecordPause = 1000;
+// How long a new leader waits, so that renewals that had no leader come before its first tick.
+constexpr Duration kFirstTickPause = Milliseconds(300);
+// After a tick that was refused, as the key space is corrupt; and after one that failed.
+constexpr Duration kRefusedPause = Milliseconds(500);
+constexpr Duration kFailedPause = Milliseconds(100);
+// Keys of a lease that are looked up at a time.
+constexpr size_t kKeysChunk = 256;
+
+template <typename Message>
+std::optional<Message> ParseMessage(std::string_view bytes) {
+  Message message;
+  if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
+  return message;
+}
+
+absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view,
+                            etcdserverpb::LeaseTimeToLiveResponse& response, ResponseMeter* meter) {
+  for (std::string from;; fiber.Yield()) {
+    ASSIGN_OR_RETURN(const std::vector<std::string> keys,
+                     KeysOfLease(fiber, view, response.id(), from, kKeysChunk));
+    for (const std::string& key : keys) {
+      if (!MayGrow(fiber, meter, key.size() + sizeof(std::string))) return absl::OkStatus();
+      response.add_keys(key);
+    }
+    if (keys.size() < kKeysChunk) return absl::OkStatus();
+    from = keys.back() + '\0';
+  }
+}
+
+}  // namespace
+
+absl::Status Lessor::Load(Fiber& fiber, const machine::StoreView& view) {
+  RETURN_IF_ERROR(leases_.Load(fiber, view));
+  clock_.Set(leases_.time(), fiber.now());
+  fresh_since_ = leases_.time();
+  changed_.WakeAll();
+  return absl::OkStatus();
+}
+
+// ---- Commands
+
+absl::StatusOr<std::string> Lessor::Apply(Fiber& fiber, CommandKind kind, std::string_view body,
+                                          machine::StoreTransaction& store) {
+  switch (kind) {
+    case CommandKind::kLeaseGrant:
+      return Grant(body, store, fiber.now());
+    case CommandKind::kLeaseRevoke:
+      return Revoke(fiber, body, store);
+    case CommandKind::kLeaseRenew:
+      return Renew(body, store, fiber.now());
+    case CommandKind::kLeaseTick:
+      return Tick(fiber, body, store);
+    default:
+      return EncodeRefusal(kUnknownCommand);
+  }
+}
+
+absl::StatusOr<std::string> Lessor::Grant(std::string_view body, machine::StoreTransaction& store,
+                                          MonoTime now) {
+  const auto request = ParseMessage<etcdserverpb::LeaseGrantRequest>(body);
+  if (!request || request->id() == 0 || request->ttl() <= 0) return EncodeRefusal(kUnknownCommand);
+  if (request->ttl() > kLeaseTtlMax) return EncodeRefusal(kLeaseTtlTooLarge);
+  if (leases_.Has(request->id())) return EncodeRefusal(kLeaseExists);
+  const bool had_fresh = leases_.has_fresh();
+  leases_.Grant(request->id(), request->ttl(), store);
+  NoteFresh(had_fresh, now);
+  etcdserverpb::LeaseGrantResponse response;
+  response.mutable_header()->set_revision(head_.revision);
+  response.set_id(request->id());
+  response.set_ttl(request->ttl());
+  return EncodeResponse(response);
+}
+
+absl::StatusOr<std::string> Lessor::Revoke(Fiber& fiber, std::string_view body,
+                                           machine::StoreTransaction& store) {
+  const auto request = ParseMessage<etcdserverpb::LeaseRevokeRequest>(body);
+  if (!request) return EncodeRefusal(kUnknownCommand);
+  if (!leases_.Has(request->id())) return EncodeRefusal(kLeaseNotFound);
+  RETURN_IF_ERROR(End(fiber, request->id(), store).status());
+  etcdserverpb::LeaseRevokeResponse response;
+  response.mutable_header()->set_revision(head_.revision);
+  return EncodeResponse(response);
+}
+
+absl::StatusOr<std::string> Lessor::Renew(std::string_view body, machine::StoreTransaction& store,
+                                          MonoTime now) {
+  const auto request = ParseMessage<internal::LeaseRenewRequest>(body);
+  if (!request) return EncodeRefusal(kUnknownCommand);
+  const bool had_fresh = leases_.has_fresh();
+  internal::LeaseRenewResponse response;
+  response.mutable_header()->set_revision(head_.revision);
+  response.mutable_ttls()->Reserve(request->ids_size());
+  for (const int64_t id : request->ids()) {
+    const int64_t ttl = leases_.Renew(id, store);
+    response.add_ttls(ttl);
+    if (ttl > 0) ++counts_.leases_renewed;
+  }
+  NoteFresh(had_fresh, now);
+  return EncodeResponse(response);
+}
+
+void Lessor::NoteFresh(bool had_fresh, MonoTime now) {
+  if (had_fresh || !leases_.has_fresh()) return;
+  fresh_since_ = clock_.Read(now);
+  changed_.WakeAll();
+}
+
+absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
+                                         machine::StoreTransaction& store) {
+  const auto tick = ParseMessage<internal::LeaseTick>(body);
+  if (!tick || tick->to() <= tick->from() || tick->until() < tick->to()) {
+    return EncodeRefusal(kUnknownCommand);
+  }
+  const int64_t late = leases_.time() - tick->from();
+  marks::Sometimes(late != 0, kMarkTickRefused);
+  if (late != 0 && !mutant::Enabled(mutant::kM307StaleTickApplied)) {
+    return EncodeResponse(std::string_view());
+  }
+  leases_.Advance(tick->to() + late, tick->until() + late, store);
+  if (!mutant::Enabled(mutant::kM305SlowTickShortens)) {
+    clock_.OnTick(tick->to(), tick->until(), fiber.now());
+  }
+  for (int64_t work = 0; work < kEndedKeysMax;) {
+    const std::optional<int64_t> ended = leases_.FirstEnded();
+    if (!ended.has_value()) break;
+    marks::Reach(kMarkLeaseEnded);
+    ++counts_.leases_expired;
+    ASSIGN_OR_RETURN(const int64_t keys, End(fiber, *ended, store));
+    work += std::max<int64_t>(1, keys);
+  }
+  return EncodeResponse(std::string_view());
+}
+
+absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTransaction& store) {
+  std::optional<Changes> changes;
+  changes.emplace(store, head_, recent_);
+  const auto ignore = [](std::string_view, const Record&) { return absl::OkStatus(); };
+  int64_t deleted = 0;
+  std::string from;
+  while (true) {
+    ASSIGN_OR_RETURN(const std::vector<std::string> keys,
+                     KeysOfLease(fiber, store, id, from, kKeysChunk));
+    for (const std::string& key : keys) {
+      if (mutant::Enabled(mutant::kM303LeaseEndsInPieces)) changes.emplace(store, head_, recent_);
+      ASSIGN_OR_RETURN(const int64_t count, changes->Delete(fiber, KeyRange(key, ""), ignore));
+      deleted += count;
+    }
+    if (keys.size() < kKeysChunk) break;
+    from = keys.back() + '\0';
+    // A leader that is busy for long with very many keys is still heard.
+    fiber.Yield();
+  }
+  leases_.Remove(id, store);
+  ++counts_.leases_ended;
+  counts_.deletes += static_cast<uint64_t>(deleted);
+  return deleted;
+}
+
+// ---- Queries
+
+int64_t Lessor::SecondsLeft(int64_t id, MonoTime now) const {
+  const std::optional<int64_t> end = leases_.End(id);
+  if (!end.has_value()) return leases_.Ttl(id);
+  const int64_t left = (*end - clock_.Read(now)) / 1000;
+  return std::clamp<int64_t>(left, 0, leases_.Ttl(id));
+}
+
+absl::StatusOr<std::string> Lessor::Query(Fiber& fiber, CommandKind kind, std::string_view body,
+                                          const machine::StoreView& view, ResponseMeter* meter) {
+  return kind == CommandKind::kLeases ? QueryLeases(fiber, view)
+                                      : QueryTimeToLive(fiber, body, view, meter);
+}
+
+absl::StatusOr<std::string> Lessor::QueryTimeToLive(Fiber& fiber, std::string_view body,
+                                                    const machine::StoreView& view,
+                                                    ResponseMeter* meter) const {
+  const auto request = ParseMessage<etcdserverpb::LeaseTimeToLiveRequest>(body);
+  if (!request) return EncodeRefusal(kUnknownCommand);
+  const int64_t id = request->id();
+  etcdserverpb::LeaseTimeToLiveResponse response;
+  ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
+  response.mutable_header()->set_revision(head.revision);
+  response.set_id(id);
+  response.set_ttl(-1);
+  if (request->keys() && leases_.Has(id)) {
+    RETURN_IF_ERROR(AddKeysOfLease(fiber, view, response, meter));
+    if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
+  }
+  // Last, because it may have ended meanwhile.
+  if (leases_.Has(id)) {
+    response.set_ttl(SecondsLeft(id, fiber.now()));
+    response.set_grantedttl(leases_.Ttl(id));
+  } else {
+    response.clear_keys();
+  }
+  return EncodeResponse(response);
+}
+
+absl::StatusOr<std::string> Lessor::QueryLeases(Fiber& fiber,
+                                                const machine::StoreView& view) const {
+  etcdserverpb::LeaseLeasesResponse response;
+  ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
+  response.mutable_header()->set_revision(head.revision);
+  for (const int64_t id : leases_.InOrder()) response.add_leases()->set_id(id);
+  return EncodeResponse(response);
+}
+
+// ---- The leader's duty
+
+// For a planted bug.
+void Lessor::RenewAll(Fiber& fiber, machine::Proposer& proposer) const {
+  internal::LeaseRenewRequest all;
+  for (const int64_t id : leases_.InOrder()) all.add_ids(id);
+  static_cast<void>(proposer.Propose(fiber, EncodeCommand(CommandKind::kLeaseRenew, all),
+                                     fiber.now() + Seconds(5)));
+}
+
+MonoTime Lessor::NextTick() const {
+  int64_t next = leases_.time() + kRecordPause;
+  if (leases_.has_fresh()) next = std::min(next, fresh_since_ + kFreshPause);
+  if (const auto end = leases_.FirstEnd()) next = std::min(next, *end);
+  return std::max(clock_.When(next), Later(leases_.time()));
+}
+
+void Lessor::RunTicks(Fiber& fiber, machine::Proposer& proposer) {
+  if (mutant::Enabled(mutant::kM301LeaderCountsTwice)) {
+    clock_.Set(2 * clock_.Read(fiber.now()) - leases_.time(), fiber.now());
+  }
+  if (mutant::Enabled(mutant::kM306LeaderRenewsAll)) RenewAll(fiber, proposer);
+  TickPace pace;
+  MonoTime earliest = fiber.now() + kFirstTickPause;
+  bool is_first = true;
+  while (true) {
+    if (leases_.size() == 0) {
+      changed_.Wait(fiber);
+      continue;
+    }
+    // The first one comes in any case: who starts anew meanwhile may be the next leader.
+    const MonoTime next = std::max(earliest, is_first ? Later(leases_.time()) : NextTick());
+    if (fiber.now() < next) {
+      changed_.Wait(fiber, next);
+      continue;
+    }
+    is_first = false;
+    if (!ProposeTick(fiber, proposer, pace)) earliest = fiber.now() + kRefusedPause;
+  }
+}
+
+bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, TickPace& pace) const {
+  const MonoTime began = fiber.now();
+  internal::LeaseTick tick;
+  tick.set_from(leases_.time());
+  tick.set_to(clock_.Read(began));
+  tick.set_until(tick.to() + pace.allowance() / Milliseconds(1));
+  const auto outcome = proposer.Propose(fiber, EncodeCommand(CommandKind::kLeaseTick, tick),
+                                        began + pace.patience());
+  if (!outcome.ok()) {
+    pace.OnFailed();
+    // (If it failed at once.)
+    fiber.SleepUntil(std::max(fiber.now(), began + kFailedPause));
+    return true;
+  }
+  pace.OnApplied(fiber.now() - began);
+  const auto decoded = DecodeOutcome(*outcome);
+  return decoded.ok() && decoded->ok();
+}
+
+}  // namespace lockstep::kv

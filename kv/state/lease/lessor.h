@@ -1,0 +1,95 @@
+// Lessor: the leases' part of the machine: what their commands do, what can be asked about them,
+// and what a leader has to do so that they end.
+#ifndef LOCKSTEP_KV_STATE_LEASE_LESSOR_H_
+#define LOCKSTEP_KV_STATE_LEASE_LESSOR_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "framework/base/time.h"
+#include "framework/fiber/sync.h"
+#include "framework/machine/ordered_store.h"
+#include "framework/machine/state_machine.h"
+#include "kv/state/command.h"
+#include "kv/state/kv_counts.h"
+#include "kv/state/lease/lease_clock.h"
+#include "kv/state/lease/leases.h"
+#include "kv/state/lease/tick_pace.h"
+#include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/recent_keys.h"
+#include "kv/state/response_meter.h"
+
+namespace lockstep::kv {
+
+// When leases end, one entry deletes at most so many keys, and one lease's more: some milliseconds
+// of work. A lease without keys counts as one.
+inline constexpr int64_t kEndedKeysMax = 500;
+
+// Borrows the machine's head, recent keys and counts. Part of its memory.
+class Lessor final {
+ public:
+  Lessor(Head& head, RecentKeys& recent, KvCounts& counts)
+      : head_(head), recent_(recent), counts_(counts) {}
+  Lessor(const Lessor&) = delete;
+  Lessor& operator=(const Lessor&) = delete;
+
+  const Leases& leases() const { return leases_; }
+
+  absl::Status Load(Fiber& fiber, const machine::StoreView& view);
+  // kLeaseGrant, kLeaseRevoke, kLeaseRenew and kLeaseTick. May suspend.
+  absl::StatusOr<std::string> Apply(Fiber& fiber, CommandKind kind, std::string_view body,
+                                    machine::StoreTransaction& store);
+  // Lease time does not pass while leases can be neither renewed nor revoked: called for every tick
+  // that is refused.
+  void HoldTime(MonoTime now) { clock_.Set(leases_.time(), now); }
+  // kLeaseTimeToLive and kLeases. May suspend.
+  absl::StatusOr<std::string> Query(Fiber& fiber, CommandKind kind, std::string_view body,
+                                    const machine::StoreView& view, ResponseMeter* meter = nullptr);
+
+  // Proposes ticks for as long as this replica leads: soon after a grant or renewal, when a lease
+  // ends, and now and then, so that a replica that starts anew knows about what time it is. None
+  // while there are no leases.
+  void RunTicks(Fiber& fiber, machine::Proposer& proposer);
+
+ private:
+  absl::StatusOr<std::string> Grant(std::string_view body, machine::StoreTransaction& store,
+                                    MonoTime now);
+  absl::StatusOr<std::string> Revoke(Fiber& fiber, std::string_view body,
+                                     machine::StoreTransaction& store);
+  absl::StatusOr<std::string> Renew(std::string_view body, machine::StoreTransaction& store,
+                                    MonoTime now);
+  absl::StatusOr<std::string> Tick(Fiber& fiber, std::string_view body,
+                                   machine::StoreTransaction& store);
+  absl::StatusOr<std::string> QueryTimeToLive(Fiber& fiber, std::string_view body,
+                                              const machine::StoreView& view,
+                                              ResponseMeter* meter) const;
+  absl::StatusOr<std::string> QueryLeases(Fiber& fiber, const machine::StoreView& view) const;
+
+  // Removes the lease and deletes its keys, in one revision. Answers how many these were.
+  absl::StatusOr<int64_t> End(Fiber& fiber, int64_t id, machine::StoreTransaction& store);
+  // A lease was granted or renewed.
+  void NoteFresh(bool had_fresh, MonoTime now);
+  int64_t SecondsLeft(int64_t id, MonoTime now) const;
+  // False if it was refused. Suspends.
+  bool ProposeTick(Fiber& fiber, machine::Proposer& proposer, TickPace& pace) const;
+  void RenewAll(Fiber& fiber, machine::Proposer& proposer) const;
+  // When the leader has to propose the next tick. REQUIRES: there are leases.
+  MonoTime NextTick() const;
+  // When the clock shows more than that.
+  MonoTime Later(int64_t time) const { return clock_.When(time + 1); }
+
+  Head& head_;
+  RecentKeys& recent_;
+  KvCounts& counts_;
+  Leases leases_{head_};
+  LeaseClock clock_;
+  int64_t fresh_since_ = 0;   // by clock_, while there are fresh leases
+  fiber::WaitQueue changed_;  // NextTick may be earlier than it was
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_STATE_LEASE_LESSOR_H_

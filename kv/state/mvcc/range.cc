@@ -1,0 +1,271 @@
+#include "kv/state/mvcc/range.h"
+
+#include <google/protobuf/arena.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+#include "kv/proto/rpc.pb.h"
+#include "kv/state/command.h"
+#include "kv/state/marks.h"
+#include "kv/state/mutants.h"
+#include "kv/state/mvcc/key_counts.h"
+#include "kv/state/mvcc/keyspace.h"
+#include "kv/state/mvcc/proto_fields.h"
+#include "kv/state/mvcc/range_writer.h"
+
+namespace lockstep::kv {
+namespace {
+
+using etcdserverpb::RangeRequest;
+using etcdserverpb::RangeResponse;
+using mvccpb::KeyValue;
+
+// Keys that are only counted, before somebody is asked who knows how many there are.
+constexpr int64_t kWalkMax = 4096;
+
+bool HasFilters(const RangeRequest& request) {
+  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
+         request.min_create_revision() != 0 || request.max_create_revision() != 0;
+}
+
+bool PassesFilters(const RangeRequest& request, const Record& record) {
+  const auto within = [](int64_t value, int64_t min, int64_t max) {
+    return (min == 0 || value >= min) && (max == 0 || value <= max);
+  };
+  return within(record.mod.main, request.min_mod_revision(), request.max_mod_revision()) &&
+         within(record.create, request.min_create_revision(), request.max_create_revision());
+}
+
+// How many keys to collect before the rest is only counted: one more than the limit, which tells
+// whether there are more. Filters and an explicit order need all. An order of NONE with a target
+// other than the key does not: it sorts what the limit let through, as etcd does.
+int64_t CollectMax(const RangeRequest& request) {
+  constexpr int64_t kAll = std::numeric_limits<int64_t>::max();
+  const bool in_key_order =
+      request.sort_order() == RangeRequest::NONE ||
+      (request.sort_order() == RangeRequest::ASCEND && request.sort_target() == RangeRequest::KEY);
+  const bool all =
+      request.limit() <= 0 || request.limit() == kAll || !in_key_order || HasFilters(request);
+  return all ? kAll : request.limit() + 1;
+}
+
+// Whether what CollectMax lets through is in the order that was asked for.
+bool NeedsSorting(const RangeRequest& request) {
+  return request.sort_target() != RangeRequest::KEY ||
+         request.sort_order() == RangeRequest::DESCEND;
+}
+
+// Whether a orders before b by the request's target alone.
+bool TargetLess(RangeRequest::SortTarget target, const KeyValue& a, const KeyValue& b) {
+  switch (target) {
+    case RangeRequest::VERSION:
+      return a.version() < b.version();
+    case RangeRequest::CREATE:
+      return a.create_revision() < b.create_revision();
+    case RangeRequest::MOD:
+      return a.mod_revision() < b.mod_revision();
+    case RangeRequest::VALUE:
+      return a.value() < b.value();
+    default:
+      return a.key() < b.key();
+  }
+}
+
+// Sorts what was collected in key order. Equal targets stay in key order, in both directions.
+void Sort(const RangeRequest& request, RangeResponse& response) {
+  if (!NeedsSorting(request)) return;
+  const bool descend = request.sort_order() == RangeRequest::DESCEND;
+  auto& kvs = *response.mutable_kvs();
+  std::stable_sort(kvs.pointer_begin(), kvs.pointer_end(),
+                   [&](const KeyValue* a, const KeyValue* b) {
+                     return descend ? TargetLess(request.sort_target(), *b, *a)
+                                    : TargetLess(request.sort_target(), *a, *b);
+                   });
+}
+
+// A sorted range with a limit holds only the keys that can still be in the answer, and one more,
+// which tells that there are more.
+void DropOutranked(const RangeRequest& request, RangeResponse& response, ResponseMeter* meter) {
+  auto& kvs = *response.mutable_kvs();
+  if (request.limit() <= 0 || kvs.size() / 2 <= request.limit()) return;
+  Sort(request, response);
+  while (kvs.size() > request.limit() + 1) {
+    KeyValue& last = *kvs.rbegin();
+    if (meter != nullptr) meter->Remove(ObjectBytes(last.key(), last.value()));
+    // Protobuf keeps a removed element for reuse, with the memory of its strings.
+    std::string().swap(*last.mutable_key());
+    std::string().swap(*last.mutable_value());
+    kvs.RemoveLast();
+  }
+}
+
+// Without its value, if the request neither returns nor sorts by it.
+Record Needed(const RangeRequest& request, Record record) {
+  if (request.keys_only() && request.sort_target() != RangeRequest::VALUE) record.value = {};
+  return record;
+}
+
+// False if the response is too large.
+bool WriteKey(Fiber& fiber, std::string_view key, const Record& record, RangeWriter& writer,
+              ResponseMeter* meter) {
+  if (!MayGrow(fiber, meter, KeyValueBytes(key, record))) return false;
+  writer.Add(key, record, /*has_value=*/true);
+  return true;
+}
+
+void Truncate(const RangeRequest& request, RangeResponse& response) {
+  auto& kvs = *response.mutable_kvs();
+  if (request.limit() > 0 && kvs.size() > request.limit()) {
+    response.set_more(true);
+    while (kvs.size() > request.limit()) kvs.RemoveLast();
+  }
+  if (!request.keys_only()) return;
+  for (KeyValue& kv : kvs) kv.clear_value();
+}
+
+// Visits the keys of the request as of its revision; refuses one that cannot be read.
+absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                              const RangeRequest& request, VersionVisitor visitor) {
+  marks::Sometimes(request.revision() > head.revision, kMarkFutureRefused);
+  if (request.revision() > head.revision) return &kFutureRevision;
+  const int64_t revision = request.revision() > 0 ? request.revision() : head.revision;
+  marks::Sometimes(revision < head.compacted, kMarkCompactedRefused);
+  if (head.IsCompacted(revision)) return &kCompacted;
+  const KeyRange range(request.key(), request.range_end());
+  const bool newest =
+      revision == head.revision || mutant::Enabled(mutant::kM72RangeIgnoresRevision);
+  marks::Sometimes(!newest, kMarkReadOfThePast);
+  RETURN_IF_ERROR(newest ? VisitNewest(fiber, view, range, visitor)
+                         : VisitAt(fiber, view, range, revision, visitor));
+  return nullptr;
+}
+
+// Calls `collect` with the keys that may be part of the answer, and counts all of the range.
+// Stops when the meter is exceeded. Each key costs it a byte, so that a replica that does not
+// answer gives up a long count.
+absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                                const RangeRequest& request, KeyCounts* counts,
+                                ResponseMeter* meter, int64_t& count,
+                                absl::FunctionRef<void(std::string_view, const Record&)> collect) {
+  const int64_t collect_max = request.count_only() ? 0 : CollectMax(request);
+  const bool has_filters = HasFilters(request);
+  const bool may_stop = counts != nullptr && collect_max < kWalkMax;
+  int64_t collected = 0;
+  count = 0;
+  ASSIGN_OR_RETURN(const Verdict verdict,
+                   Visit(fiber, view, head, request,
+                         [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+                           if (!MayGrow(fiber, meter, 1)) return false;
+                           ++count;
+                           if (collected >= collect_max) {
+                             return !may_stop || count < collect_max + kWalkMax;
+                           }
+                           if (has_filters && !PassesFilters(request, record)) return true;
+                           ++collected;
+                           collect(key, Needed(request, record));
+                           return true;
+                         }));
+  if (verdict != nullptr) return verdict;
+  if (may_stop && count >= collect_max + kWalkMax) {
+    const int64_t revision = request.revision() > 0 ? request.revision() : head.revision;
+    const KeyRange range(request.key(), request.range_end());
+    ASSIGN_OR_RETURN(count, counts->Count(fiber, view, head, range, revision));
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+void FillKeyValue(std::string_view key, const Record& record, KeyValue& out) {
+  out.set_key(key.data(), key.size());
+  out.set_create_revision(record.create);
+  out.set_mod_revision(record.mod.main);
+  out.set_version(record.version);
+  out.set_value(record.value.data(), record.value.size());
+  out.set_lease(record.lease);
+}
+
+absl::StatusOr<Verdict> ExecuteRange(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                                     const RangeRequest& request, RangeResponse& response,
+                                     KeyCounts* counts, ResponseMeter* meter) {
+  int64_t count = 0;
+  const auto collect = [&](std::string_view key, const Record& record) {
+    if (!MayGrow(fiber, meter, ObjectBytes(key, record.value))) return;
+    FillKeyValue(key, record, *response.add_kvs());
+    DropOutranked(request, response, meter);
+  };
+  ASSIGN_OR_RETURN(const Verdict verdict,
+                   Collect(fiber, view, head, request, counts, meter, count, collect));
+  if (verdict != nullptr || IsExceeded(meter)) return verdict;
+  Sort(request, response);
+  Truncate(request, response);
+  response.mutable_header()->set_revision(head.revision);
+  response.set_count(count);
+  return nullptr;
+}
+
+absl::Status MeasureRange(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                          const RangeRequest& request, ResponseMeter& meter) {
+  // With a limit the size depends on which keys are chosen.
+  if (request.limit() > 0 || request.count_only()) return absl::OkStatus();
+  int64_t count = 0;
+  const auto add = [&](std::string_view key, const Record& record) {
+    meter.Add(fiber, ObjectBytes(key, record.value));
+  };
+  return Collect(fiber, view, head, request, nullptr, &meter, count, add).status();
+}
+
+absl::StatusOr<std::string> AnswerRange(Fiber& fiber, const machine::StoreView& view,
+                                        const Head& head, const RangeRequest& request,
+                                        KeyCounts& counts, size_t& usual_bytes,
+                                        ResponseMeter* meter) {
+  if (NeedsSorting(request)) {
+    google::protobuf::Arena arena;
+    auto& response = *google::protobuf::Arena::CreateMessage<RangeResponse>(&arena);
+    ASSIGN_OR_RETURN(const Verdict verdict,
+                     ExecuteRange(fiber, view, head, request, response, &counts, meter));
+    if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
+    return verdict == nullptr ? EncodeResponse(response) : EncodeRefusal(*verdict);
+  }
+  int64_t count = 0;
+  RangeWriter writer(fiber, head.revision, usual_bytes);
+  bool has_more = false;
+  const auto collect = [&](std::string_view key, const Record& record) {
+    has_more = request.limit() > 0 && writer.keys() == static_cast<uint64_t>(request.limit());
+    if (!has_more) WriteKey(fiber, key, record, writer, meter);
+  };
+  ASSIGN_OR_RETURN(const Verdict verdict,
+                   Collect(fiber, view, head, request, &counts, meter, count, collect));
+  if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
+  if (verdict != nullptr) return EncodeRefusal(*verdict);
+  return std::move(writer).Finish(has_more, count);
+}
+
+absl::StatusOr<std::string> AnswerRangePart(Fiber& fiber, const machine::StoreView& view,
+                                            const Head& head, const RangeRequest& request,
+                                            size_t& usual_bytes, ResponseMeter* meter) {
+  CHECK_GT(request.limit(), 0);
+  const auto limit = static_cast<size_t>(request.limit());
+  RangeWriter writer(fiber, head.revision, usual_bytes);
+  bool has_more = false;
+  ASSIGN_OR_RETURN(const Verdict verdict,
+                   Visit(fiber, view, head, request,
+                         [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+                           has_more = writer.keys() == limit ||
+                                      !WriteKey(fiber, key, Needed(request, record), writer, meter);
+                           return !has_more;
+                         }));
+  if (verdict != nullptr) return EncodeRefusal(*verdict);
+  // A part that fills the meter ends early, and the next one goes on from there.
+  if (IsExceeded(meter) && writer.keys() == 0) return EncodeRefusal(meter->refusal());
+  const auto count = static_cast<int64_t>(writer.keys());
+  return std::move(writer).Finish(has_more, count);
+}
+
+}  // namespace lockstep::kv

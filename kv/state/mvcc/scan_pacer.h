@@ -1,0 +1,30 @@
+// ScanPacer: lets other fibers run during a long scan, so that a leader still sends heartbeats.
+#ifndef LOCKSTEP_KV_STATE_MVCC_SCAN_PACER_H_
+#define LOCKSTEP_KV_STATE_MVCC_SCAN_PACER_H_
+
+#include <cstddef>
+
+#include "framework/fiber/scheduler.h"
+
+namespace lockstep::kv {
+
+class ScanPacer final {
+ public:
+  // Call it after each row. Suspends about once per millisecond of work.
+  void Pass(Fiber& fiber, size_t row_bytes) {
+    cost_ += row_bytes + kRowCost;
+    if (cost_ < kTurnCost) return;
+    cost_ = 0;
+    fiber.Yield();
+  }
+
+ private:
+  static constexpr size_t kRowCost = 1024;
+  static constexpr size_t kTurnCost = size_t{2} << 20;
+
+  size_t cost_ = 0;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_STATE_MVCC_SCAN_PACER_H_
