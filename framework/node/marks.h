@@ -5,14 +5,11 @@
 #include <array>
 
 #include "framework/base/marks.h"
+#include "framework/replica/marks.h"
 
 namespace lockstep::replica {
 
 using marks::Mark;
-
-inline constexpr Mark kMarkScrubFoundLog{"replica.scrub_found_damage_in_log"};
-inline constexpr Mark kMarkScrubFoundStore{"replica.scrub_found_damage_in_store"};
-inline constexpr Mark kMarkPeerIsOlder{"replica.peer_speaks_an_older_version"};
 
 // Rare: no run of a few hundred universes has to reach it.
 inline constexpr Mark kMarkStoreTakenBack{"replica.store_taken_back"};

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "framework/base/marks.h"
+#include "framework/log/marks.h"  // IWYU pragma: export
 
 namespace lockstep::replica {
 
@@ -44,6 +45,11 @@ inline constexpr std::array kMarks = {kMarkRetryAnswered,         kMarkSentAgain
 inline constexpr Mark kMarkConfirmedByQuestion{"replica.leader_confirmed_by_question"};
 inline constexpr Mark kMarkReadWaitsForStamps{"replica.read_waits_for_stamps"};
 inline constexpr Mark kMarkSnapshotInFreshPrefix{"replica.snapshot_in_fresh_prefix"};
+
+// framework/node reaches these. Programs written for 3847626 expect them in this header.
+inline constexpr Mark kMarkScrubFoundLog{"replica.scrub_found_damage_in_log"};
+inline constexpr Mark kMarkScrubFoundStore{"replica.scrub_found_damage_in_store"};
+inline constexpr Mark kMarkPeerIsOlder{"replica.peer_speaks_an_older_version"};
 
 }  // namespace lockstep::replica
 

@@ -43,6 +43,7 @@ std::string PrefixEnd(std::string prefix);
 class GroupPrefixes final {
  public:
   GroupPrefixes(GroupId group, GroupId rows) : own_(GroupPrefix(group)), rows_(GroupPrefix(rows)) {}
+  explicit GroupPrefixes(std::string_view prefix) : own_(prefix), rows_(prefix) {}
   const std::string& Of(machine::Column column) const {
     return column == machine::Column::kSystem ? own_ : rows_;
   }

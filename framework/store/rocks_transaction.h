@@ -31,6 +31,9 @@ class RocksTransaction final : public machine::StoreTransaction {
   // null.
   RocksTransaction(const RocksReader& reader, GroupPrefixes prefixes, bool& is_open,
                    DeferredRows* deferred = nullptr);
+  // With the same prefix in all columns.
+  RocksTransaction(const RocksReader& reader, std::string_view prefix, bool& is_open)
+      : RocksTransaction(reader, GroupPrefixes(prefix), is_open) {}
   ~RocksTransaction() override;
 
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
@@ -56,6 +59,8 @@ class RocksTransaction final : public machine::StoreTransaction {
   // Puts them there. REQUIRES: CanDefer().
   void Defer() const;
   const GroupPrefixes& prefixes() const { return prefixes_; }
+  // The prefix of Column::kSystem.
+  std::string_view prefix() const { return prefixes_.Of(machine::Column::kSystem); }
 
  private:
   WriteOverlay& overlay(machine::Column column) const;

@@ -47,9 +47,13 @@ class Nemesis final {
 
   // A Raft message leaves its node; of the group that has clients, or of another one.
   void OnSent(GroupId group, const raft::Message& message, bool has_clients) {
+    OnSent(message, has_clients);
+    stale_messages_.OnSent(group, message);
+  }
+  // The same, but the message is never delivered again as a stale one.
+  void OnSent(const raft::Message& message, bool has_clients) {
     churn_.OnSent(message.from.value() - 1);
     if (has_clients) ambush_.OnSent(message);
-    stale_messages_.OnSent(group, message);
   }
   // A leader begins to send a snapshot.
   void OnSnapshot(NodeId from, NodeId to) { ambush_.OnSnapshot(from.value() - 1, to.value() - 1); }
