@@ -20,6 +20,7 @@ set(LOCKSTEP_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 set(LOCKSTEP_OPTIMIZE "" CACHE STRING "Extra optimisation flags, after the build type's")
 
 option(LOCKSTEP_DEVELOPER "Also build tests, benchmarks and examples" ${PROJECT_IS_TOP_LEVEL})
+option(LOCKSTEP_PLANTED_BUGS "Compile the bugs of docs/planted-bugs.md, which the tests need" ${LOCKSTEP_DEVELOPER})
 option(LOCKSTEP_UNITY "Compile many sources of a target as one: a first build takes half the time" OFF)
 
 find_program(CCACHE ccache)
@@ -45,8 +46,10 @@ target_include_directories(lockstep_flags INTERFACE
 target_compile_features(lockstep_flags INTERFACE cxx_std_20)
 # Our warnings and our linker are not forced on a project that includes this one.
 if(PROJECT_IS_TOP_LEVEL)
-  # (-Wno-restrict: a false alarm of gcc 12 on string concatenation.)
-  target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wall;-Wextra;-Wshadow;-Wconversion;-Werror;-Wno-restrict>")
+  if(LOCKSTEP_DEVELOPER)
+    # (-Wno-restrict: a false alarm of gcc 12 on string concatenation.)
+    target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wall;-Wextra;-Wshadow;-Wconversion;-Werror;-Wno-restrict>")
+  endif()
   # (Not mold or lld, with which an exception can abort the program: docs/decisions/0050.)
   target_link_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-fuse-ld=gold>)
 endif()
@@ -62,6 +65,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_G
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fclang-abi-compat=17>)
 endif()
 include(cmake/Sanitizers.cmake)
+if(NOT LOCKSTEP_PLANTED_BUGS)
+  add_compile_definitions(LOCKSTEP_WITHOUT_PLANTED_BUGS)
+endif()
 
 include(cmake/Lockstep.cmake)
 

@@ -56,7 +56,17 @@ bool ParseShard(const std::string& text, HuntOptions& hunt) {
          absl::SimpleAtoi(parts[1], &hunt.shards) && hunt.shard < hunt.shards;
 }
 
+bool HasPlantedBugs() {
+#ifdef LOCKSTEP_WITHOUT_PLANTED_BUGS
+  std::fputs("this program has no planted bugs; build one from source with ./dev build\n", stderr);
+  return false;
+#else
+  return true;
+#endif
+}
+
 bool KnowsMutant(const std::string& name) {
+  if (!name.empty() && !HasPlantedBugs()) return false;
   if (name.empty() || FindMutant(name) != nullptr) return true;
   std::fprintf(stderr, "--mutant %s: there is no such bug; known are", name.c_str());
   for (const MutantInfo& info : AllMutants()) std::fprintf(stderr, " %s", info.name);
@@ -67,7 +77,7 @@ bool KnowsMutant(const std::string& name) {
 // Those that are named, separated by commas; all, if none is. Empty: one is not known.
 std::vector<MutantInfo> ChosenMutants(const std::string& names) {
   std::vector<MutantInfo> chosen;
-  if (names.empty()) chosen = AllMutants();
+  if (names.empty() && HasPlantedBugs()) chosen = AllMutants();
   for (const absl::string_view name : absl::StrSplit(names, ',', absl::SkipEmpty())) {
     if (!KnowsMutant(std::string(name))) return {};
     chosen.push_back(*FindMutant(std::string(name)));

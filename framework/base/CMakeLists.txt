@@ -10,4 +10,8 @@ lockstep_library(mutants_on SOURCES marks_on.cc mutant_on.cc HEADERS mutant.h mu
 # As objects too, because the linker does not go back to an archive that precedes its users.
 foreach(choice lockstep_mutants_off lockstep_mutants_on)
   target_link_libraries(${choice} INTERFACE $<BUILD_INTERFACE:$<TARGET_OBJECTS:${choice}>>)
+  if(NOT LOCKSTEP_PLANTED_BUGS)
+    # Users' own planted bugs still need mutant::Enabled.
+    target_compile_options(${choice} PRIVATE -ULOCKSTEP_WITHOUT_PLANTED_BUGS)
+  endif()
 endforeach()

@@ -1,9 +1,9 @@
 // Planted bugs: each is a place where the product can be told to be wrong, so that the simulator
 // can be measured by whether it notices.
 //
-// The objects are the same everywhere; what differs is what is linked. Production executables link
-// `lockstep_mutants_off`, where Enabled is constant false; simulator executables link
-// `lockstep_mutants_on`, where `main` chooses at most one bug per run.
+// Packages are compiled without them (the CMake option LOCKSTEP_PLANTED_BUGS). In a developer's
+// build, linking decides: with `lockstep_mutants_off` Enabled is always false, and with
+// `lockstep_mutants_on` the program chooses at most one bug per run.
 #ifndef LOCKSTEP_FRAMEWORK_BASE_MUTANT_H_
 #define LOCKSTEP_FRAMEWORK_BASE_MUTANT_H_
 
@@ -16,7 +16,14 @@ enum class Id : int { kNone = 0 };
 inline constexpr Id kM160ScrubberSkipsChecksums{160};
 
 // Whether the given bug is planted in this run.
+#ifdef LOCKSTEP_WITHOUT_PLANTED_BUGS
+// The namespace keeps this apart from the function that users' own planted bugs call.
+inline namespace absent {
+constexpr bool Enabled(Id /*id*/) { return false; }
+}  // namespace absent
+#else
 bool Enabled(Id id);
+#endif
 
 }  // namespace lockstep::mutant
 
