@@ -39,7 +39,7 @@ absl::StatusOr<SortSpec> SortSpec::ParseWithScore(std::string_view document) {
     SortField& field = spec.fields_.emplace_back();
     field.field = element.name;
     ASSIGN_OR_RETURN(field.path, ParsePath(element.name));
-    const auto order = IsNumber(element.value.type) ? ToInteger(element.value) : std::nullopt;
+    const int64_t order = IsNumber(element.value.type) ? ToInteger(element.value).value_or(0) : 0;
     field.is_score = IsTextScore(element.value);
     if (order != 1 && order != -1 && !field.is_score) {
       return Error(ErrorCode::kQuery, element.name, ToText(element.value), "sort by 1 or -1");
