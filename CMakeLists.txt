@@ -69,6 +69,7 @@ if(NOT LOCKSTEP_PLANTED_BUGS)
   add_compile_definitions(LOCKSTEP_WITHOUT_PLANTED_BUGS)
 endif()
 
+include(cmake/InstalledHeaders.cmake)
 include(cmake/Lockstep.cmake)
 
 foreach(folder

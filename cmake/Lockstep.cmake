@@ -1,9 +1,15 @@
 # lockstep_library(NAME SOURCES ... HEADERS ... DEPS ... LIBS ...): one folder, one target
 # `lockstep_NAME`. DEPS are our own folders (ci/check_layers.py compares them with the includes),
-# LIBS third parties.
+# LIBS third parties. InstalledHeaders.cmake decides which HEADERS are installed.
 function(lockstep_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;HEADERS;DEPS;LIBS" ${ARGN})
   set(target lockstep_${name})
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  foreach(header ${ARG_HEADERS})
+    if(NOT ${folder}/${header} IN_LIST LOCKSTEP_INSTALLED_HEADERS)
+      list(REMOVE_ITEM ARG_HEADERS ${header})
+    endif()
+  endforeach()
   if(ARG_SOURCES)
     add_library(${target} STATIC ${ARG_SOURCES})
     target_link_libraries(${target} PUBLIC lockstep_flags ${ARG_DEPS} ${ARG_LIBS})

@@ -8,14 +8,13 @@ lockstep_library(docs_query
     portable_search.cc tokenizer.cc unicode.cc
     work_budget.cc accumulator.cc arithmetic.cc computed_value.cc expression_containers.cc expression_dates.cc expression_logic.cc
     expression_numbers.cc expression_parser.cc expression_strings.cc expression_types.cc highlight.cc named_operands.cc
+    selection.cc time_zone.cc
   HEADERS expression.h filter.h filter_parser.h near.h path.h regex.h schema.h shape.h stem.h text.h word_form.h
     portable_search.h tokenizer.h unicode.h
-    accumulator.h arithmetic.h computed_value.h expression_node.h highlight.h named_operands.h work_budget.h
+    accumulator.h arithmetic.h computed_value.h expression_node.h highlight.h named_operands.h work_budget.h selection.h time_zone.h
   DEPS lockstep_base lockstep_docs_bson
   LIBS absl::status absl::statusor absl::function_ref absl::strings absl::time)
 target_link_libraries(lockstep_docs_query PRIVATE ${RE2} ${STEMMER} ${UTF8PROC})
-
-target_sources(lockstep_docs_query PRIVATE selection.cc time_zone.cc PUBLIC FILE_SET HEADERS FILES selection.h time_zone.h)
 
 # The rules of time zones are compiled in, so that a query reads no file.
 find_file(TZDATA tzdata.zi PATHS /usr/share/zoneinfo DOC "From the package tzdata" REQUIRED)

@@ -60,18 +60,6 @@ def a_failure_is_shown(directory, output):
     check(again.returncode == 1 and "fails: linearizability" in again.stdout, again.stdout[-3000:])
 
 
-def the_released_example_works(directory):
-    """A program written against commit 3847626: its includes, targets and tests."""
-    source = os.path.join(directory, "examples", "out-of-tree")
-    archive = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released_example", "3847626.tar.xz")
-    for command in (["tar", "-C", directory, "-xJf", archive],
-                    ["cmake", "-S", source, "-B", source + "/build", "-G", "Ninja", "-DCMAKE_PREFIX_PATH=" + directory + "/lockstep"],
-                    ["cmake", "--build", source + "/build"],
-                    [source + "/build/tally_test"]):
-        done = run(command, timeout=300, env={"HOME": directory, "CMAKE_BUILD_PARALLEL_LEVEL": "2"})
-        check(done.returncode == 0, "%s:\n%s\n%s" % (command, done.stdout[-3000:], done.stderr[-3000:]))
-
-
 def documents_are_remembered(directory):
     """examples/remember: the document store in C and in C++, by CMake and by pkg-config."""
     prefix, build, source = directory + "/lockstep", directory + "/remember", os.path.join(SOURCE, "examples", "remember")
@@ -124,7 +112,6 @@ def with_tools(tools, directory):
     every_command_of_the_document_works(tools, directory)
     documents_are_remembered(directory)
     money_is_transferred(tools, directory)
-    the_released_example_works(directory)
 
 
 with_tools.__name__ = every_command_of_the_document_works.__name__

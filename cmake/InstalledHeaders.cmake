@@ -1,0 +1,33 @@
+# Sets LOCKSTEP_INSTALLED_HEADERS: the public headers, the released ones, and all that these include. Other headers are internal.
+block(PROPAGATE LOCKSTEP_INSTALLED_HEADERS)
+  file(GLOB pending RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/lockstep/*.h)
+  # A service with restore hooks calls this itself.
+  list(APPEND pending framework/recovery/restore.h)
+
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt)
+  file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt lines REGEX "^[^#]")
+  foreach(line ${lines})
+    string(REPLACE " " ";" names ${line})
+    list(POP_FRONT names folder)
+    foreach(name ${names})
+      if(NOT EXISTS ${PROJECT_SOURCE_DIR}/${folder}/${name}.h)
+        message(FATAL_ERROR "The released header ${folder}/${name}.h is missing. "
+          "If it moved, correct cmake/released_headers.txt and add it to cmake/moved_headers.txt.")
+      endif()
+      list(APPEND pending ${folder}/${name}.h)
+    endforeach()
+  endforeach()
+
+  set(LOCKSTEP_INSTALLED_HEADERS "")
+  while(pending)
+    list(POP_BACK pending header)
+    if(NOT DEFINED seen_${header} AND EXISTS ${PROJECT_SOURCE_DIR}/${header})
+      set(seen_${header} TRUE)
+      list(APPEND LOCKSTEP_INSTALLED_HEADERS ${header})
+      file(READ ${PROJECT_SOURCE_DIR}/${header} text)
+      string(REGEX MATCHALL "#include \"[^\"]+" included "${text}")
+      list(TRANSFORM included REPLACE "#include \"" "")
+      list(APPEND pending ${included})
+    endif()
+  endwhile()
+endblock()
