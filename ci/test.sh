@@ -1,10 +1,16 @@
 #!/usr/bin/env bash
-# ci/test.sh BUILD [CTEST OPTIONS]: every test, after everything is built. Ends with ctest's own
-# closing lines; the exit status is ctest's.
+# ci/test.sh BUILD [--all | CTEST OPTIONS]: runs the tests after a build. Without options it leaves out those of long_tests.txt;
+# ctest's options choose among all tests. The exit status is ctest's.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=$1
 shift
+if [ $# -eq 0 ]; then
+  echo "./dev test --all also runs the tests of ci/long_tests.txt"
+  set -- -E "^($(grep -v '^#' ci/long_tests.txt | xargs | tr ' ' '|'))\$"
+elif [ "$1" = --all ]; then
+  shift
+fi
 # With a selection of tests, the sanitizers' trees are built by their tests if those are chosen;
 # otherwise in the background, with the processor time that tests leave while they wait. The sanitizers' tests
 # run last, wait for this build, and report its errors.
