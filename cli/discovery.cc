@@ -13,6 +13,9 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 
+// <arpa/nameser.h> defines this name of an etcd event, and a unity build compiles both together.
+#undef DELETE
+
 namespace lockstep::cli {
 namespace {
 

@@ -93,7 +93,7 @@ absl::Status Delete(const EditFlags& flags) {
                docs::DeleteOp(flags.collection, std::move(filter), flags.many, OptionsOf(flags)));
 }
 
-absl::Status Restore(const EditFlags& flags) {
+absl::Status RestoreVersion(const EditFlags& flags) {
   const auto rev = docs::Revision::FromText(flags.rev);
   if (!rev) return absl::InvalidArgumentError(absl::StrCat("'", flags.rev, "' is no revision"));
   ASSIGN_OR_RETURN(const auto store, OpenDocs(flags.docs, flags.audit));
@@ -150,7 +150,7 @@ std::vector<Command> AddDocsEditors(CLI::App& docs) {
 
   const auto restore_flags = std::make_shared<EditFlags>();
   CLI::App* const restore = Add(docs, "restore", "Write an old version of a document once more",
-                                Restore, commands, restore_flags);
+                                RestoreVersion, commands, restore_flags);
   restore->add_option("COLLECTION", restore_flags->collection, "Where it is")->required();
   restore->add_option("ID", restore_flags->id, "Its _id: JSON, or else a string")->required();
   restore->add_option("REV", restore_flags->rev, "The version: see docs history")->required();

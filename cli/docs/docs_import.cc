@@ -43,9 +43,9 @@ struct ImportFlags final {
 
 // Invariant: documents are written in the order of the file, so that what is there when it stops is
 // the file's beginning.
-class Import final {
+class DocumentImport final {
  public:
-  Import(const ImportFlags& flags, BlockingStore& store, TextSource& source)
+  DocumentImport(const ImportFlags& flags, BlockingStore& store, TextSource& source)
       : flags_(flags),
         collection_(store.collection(flags.collection)),
         store_(store),
@@ -239,7 +239,7 @@ absl::Status RunImport(const ImportFlags& flags) {
     return absl::InvalidArgumentError("--batch must be 1 to 10000");
   ASSIGN_OR_RETURN(const auto source, TextSource::Open(flags.input, flags.encoding));
   ASSIGN_OR_RETURN(const auto store, OpenDocs(flags.docs, flags.audit));
-  Import import(flags, *store, *source);
+  DocumentImport import(flags, *store, *source);
   const absl::Status imported = import.Run();
   const absl::Status closed = store->Close();
   import.Report();
