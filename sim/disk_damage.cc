@@ -95,7 +95,7 @@ void SimDiskCore::SwapContents(SimDiskCore& other) {
   sequence_ = other.sequence_ = std::max(sequence_, other.sequence_);
 }
 
-// (What is off has no names but durable ones. A file of two names becomes two.)
+// All names of the copy are durable. A file of two names becomes two files.
 InodeRef SimDiskCore::CopyOf(const Inode& inode, const std::string& path) {
   auto copy = std::make_shared<Inode>(inode);
   copy->key = KeyOf(node_.value(), StreamId(path));
@@ -110,7 +110,6 @@ InodeRef SimDiskCore::CopyOf(const Inode& inode, const std::string& path) {
 
 void SimDiskCore::CopyContents(const SimDiskCore& other) {
   Note("copy", 0, other.node_.value());
-  CHECK(other.pending_names_.empty());
   pending_names_.clear();
   used_bytes_ = 0;
   root_ = CopyOf(*other.root_, "");

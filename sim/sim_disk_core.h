@@ -125,7 +125,7 @@ class SimDiskCore final {
   void SwapContents(SimDiskCore& other);
   // (nemesis) Holds nothing any more, as a new disk. REQUIRES: the node is off.
   void Wipe();
-  // (nemesis) Holds a copy of what the other holds. REQUIRES: both nodes are off.
+  // (nemesis) Holds a copy of what the other holds. REQUIRES: this node is off.
   void CopyContents(const SimDiskCore& other);
   // Hears of directories whose changed names have just become durable.
   void set_on_names_synced(absl::AnyInvocable<void(std::string_view path)> on_names_synced) {
