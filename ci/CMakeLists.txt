@@ -15,6 +15,8 @@ lockstep_check(check_rules static 120 ${Python3_EXECUTABLE} ci/check_rules.py)
 lockstep_check(check_rules_test static 120 ${Python3_EXECUTABLE} ci/check_rules_test.py)
 lockstep_check(check_index static 120 ${Python3_EXECUTABLE} ci/check_index.py)
 lockstep_check(check_lint static 2400 ci/lint.sh ${PROJECT_BINARY_DIR})
+lockstep_check(check_lint_recent static 2400 ci/lint.sh ${PROJECT_BINARY_DIR} --recent)
+set_tests_properties(check_lint check_lint_recent PROPERTIES RESOURCE_LOCK linters)
 lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
   $<TARGET_FILE:lockstep> $<TARGET_FILE:lockstep-sim> $<TARGET_FILE:lockstep_docs_shared>)
 

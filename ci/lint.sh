@@ -1,18 +1,35 @@
 #!/usr/bin/env bash
-# ci/lint.sh BUILD [FILE...]: the usual linters over files that are new since 3847626, or over the given ones: clang-tidy
+# ci/lint.sh BUILD [--recent | FILE...]: the usual linters over files that are new since 3847626, or over the given ones: clang-tidy
 # (.clang-tidy), shellcheck, flake8, mypy for Python outside of tests/, ESLint (ci/eslint) and tsc. BUILD holds compile_commands.json.
 # Files from before are exempt, also if they were moved. Skipped (77) where git does not know that commit.
+# With --recent, clang-tidy reads only the sources that differ from the upstream branch, or else from the previous commit.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
-build=${1:?usage: ci/lint.sh BUILD [FILE...]}
+build=${1:?usage: ci/lint.sh BUILD [--recent | FILE...]}
 shift
 since=3847626
+recent=
+if [ "${1:-}" = --recent ]; then
+  shift
+  recent=$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD~)
+fi
+
+# Follows moves commit by commit: one diff loses a file that was both rewritten and moved.
+old_files() {
+  {
+    git ls-tree -r --name-only "$since"
+    git log --reverse --topo-order --format= -M --diff-filter=R --name-status "$since..HEAD"
+    git diff -M --diff-filter=R --name-status HEAD
+  } | awk -F '\t' 'NF == 1 || $2 in old { old[$NF]; print $NF }'
+}
+
 if [ $# -gt 0 ]; then
   files=("$@")
 else
   git cat-file -e "$since^{commit}" 2>/dev/null || { echo "lint: commit $since is not in this clone: skipped"; exit 77; }
   # Compared with the working tree, so that it can be asked before a commit.
-  mapfile -t files < <({ git diff -M --diff-filter=A --name-only "$since"; git ls-files -o --exclude-standard; } | sort -u)
+  mapfile -t files < <({ git diff -M --diff-filter=A --name-only "$since"; git ls-files -o --exclude-standard; } |
+    sort -u | grep -vxFf <(old_files))
 fi
 
 cc=() headers=() shell=() python=() typed=() scripts=()
@@ -27,6 +44,10 @@ for file in "${files[@]}"; do
     *) if [[ $file != *.* ]] && head -c 64 "$file" | grep -aq '^#!.*\(bash\|/sh\)'; then shell+=("$file"); fi ;;
   esac
 done
+if [ -n "$recent" ]; then
+  mapfile -t cc < <({ git diff --name-only "$recent"; git ls-files -o --exclude-standard; } | sed 's/\.h$/.cc/' |
+    sort -u | grep -xFf <(printf '%s\n' "${cc[@]}"))
+fi
 echo "lint: ${#cc[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files, ${#scripts[@]} JavaScript and TypeScript files"
 
 failed=0
