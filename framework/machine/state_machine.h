@@ -2,6 +2,7 @@
 //
 // Apply is a pure function of the state and the entry: replicas that apply the same entries have
 // the same state, byte for byte. It sees no clock, entropy, configuration or node identity.
+// Replicas compare what it writes and returns, so a cache must not decide whether a key is written.
 #ifndef LOCKSTEP_FRAMEWORK_MACHINE_STATE_MACHINE_H_
 #define LOCKSTEP_FRAMEWORK_MACHINE_STATE_MACHINE_H_
 
@@ -15,7 +16,12 @@
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
 #include "framework/fiber/scheduler.h"
+#include "framework/machine/machine_version.h"
 #include "framework/machine/ordered_store.h"
+
+namespace lockstep::runtime {
+struct Environment;
+}  // namespace lockstep::runtime
 
 namespace lockstep::machine {
 
@@ -46,6 +52,9 @@ class ApplyContext {
   virtual bool is_awaited() const { return false; }
   // That caller gets `answer` in place of the result of Apply.
   virtual void Answer(std::string /*answer*/) {}
+
+  // The state machine version that the group had agreed on at this entry. A replay sees the same.
+  virtual uint32_t machine_version() const { return kFirstMachineVersion; }
 };
 
 // What a command is for. Upkeep is what keeps a service going: compactions, alarms, changes of
@@ -63,17 +72,36 @@ class Proposer {
                                               MonoTime deadline) = 0;
 };
 
+// What a leader's duty may use. It is valid until the duty is unwound.
+class LeaderContext : public Proposer {
+ public:
+  // Clock, randomness, network and trace of the group's shard (framework/runtime/environment.h).
+  virtual runtime::Environment& environment() = 0;
+  // The term of this leadership. Every later leader of the group has a higher one.
+  virtual uint64_t term() const = 0;
+  // Suspends until all that was committed before the call is applied here. A new leader's state may
+  // lack entries until then. DEADLINE_EXCEEDED: no quorum answered.
+  virtual absl::Status CatchUp(Fiber& fiber, MonoTime deadline) = 0;
+  // A pinned view of the applied state. UNAVAILABLE: this replica has no state that may be read.
+  virtual absl::StatusOr<std::unique_ptr<StoreView>> View() = 0;
+  // A view that is taken after this call includes that entry.
+  virtual uint64_t applied_index() const = 0;
+  // Suspends until applied_index() is at least `index`. Returns false at the deadline.
+  virtual bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) = 0;
+};
+
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
 
   // Executes one command and returns its result. Never fails for what the command says: a bad
   // command has a result that says so. A Status means that this replica's store failed; the replica
-  // stops. May suspend inside store calls, and to let others run.
+  // stops. An exception stops it too, with a message that says how to skip the entry. May suspend
+  // inside store calls, and to let others run.
   virtual absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                             ApplyContext& context) = 0;
 
-  // Answers a question at the view's instant, changing nothing.
+  // Answers a question at the view's instant, changing nothing. An exception fails the call.
   virtual absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
                                             const StoreView& view) = 0;
 
@@ -104,6 +132,26 @@ class StateMachine {
   virtual absl::Status CheckInvariants(Fiber& fiber, const StoreView& view) {
     (void)fiber;
     (void)view;
+    return absl::OkStatus();
+  }
+
+  // Override this instead of LeaderDuty if the duty reads the state or uses the environment.
+  virtual void RunLeaderDuty(Fiber& fiber, LeaderContext& leader) { LeaderDuty(fiber, leader); }
+
+  // Raise this with every change of what Apply writes or returns, and keep the old behaviour while
+  // ApplyContext::machine_version() is lower. A new cluster begins at this version. An existing one
+  // gets there by `lockstep upgrade finish`, and then refuses programs with a lower one.
+  virtual uint32_t HighestMachineVersion() const { return kFirstMachineVersion; }
+  // The version that introduced the command, or kUnknownMachineVersion. It must depend on the bytes
+  // alone. Until that version is agreed, the command fails with FAILED_PRECONDITION and never
+  // reaches Apply, not even in a replay.
+  virtual uint32_t MachineVersionNeeded(std::string_view /*command*/) const {
+    return kFirstMachineVersion;
+  }
+  // Converts the state and the caches from `version` - 1 to `version`. Called for each step, at the
+  // entry that raises the version, and on the empty state of a new cluster. Apply's rules hold.
+  virtual absl::Status MigrateToMachineVersion(Fiber& /*fiber*/, uint32_t /*version*/,
+                                               ApplyContext& /*context*/) {
     return absl::OkStatus();
   }
 };

@@ -169,6 +169,15 @@ struct NodeOptions final {
   // port's own `connections_max`. 0: only those apply.
   size_t client_connections_max = 0;
   BackupOptions backup{};
+  // How often replicas compare their hashes (docs/operations/divergence.md). 0 turns that off.
+  Duration divergence_check_interval = Milliseconds(250);
+  std::vector<std::string> skip_entries{};  // ReplicaOptions
+  // The state machine version at which new groups begin. 0: the first group begins at its machine's
+  // highest, and the others get there by `is_new_cluster` or by `lockstep upgrade finish`.
+  uint32_t initial_machine_version = 0;
+  // The stack size of fibers, and so of Apply and Query. RunNode cannot change it: the code that
+  // creates the shards' schedulers passes it on.
+  size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
 };
 
 // A group with that id, and otherwise the options of the node's first group.

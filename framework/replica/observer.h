@@ -2,10 +2,13 @@
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_OBSERVER_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_OBSERVER_H_
 
+#include <string>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "framework/base/ids.h"
 #include "framework/raft/raft.h"
+#include "framework/replica/entry_digest.h"
 #include "framework/replica/replica_ids.h"
 
 namespace lockstep::replica {
@@ -30,6 +33,14 @@ class ReplicaObserver {
   virtual void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) = 0;
   // Comes before OnStarted. The ids in cores, effects and messages are those of replicas.
   virtual void OnIds(GroupId /*group*/, const ReplicaIds& /*ids*/) {}
+  // Comes before OnApplied of an entry of kind kCommand. `describe` names the command.
+  virtual void OnEntryDigest(GroupId /*group*/, raft::Index /*index*/,
+                             const EntryDigest& /*digest*/,
+                             absl::FunctionRef<std::string()> /*describe*/) {}
+  // This replica has raised the divergence alarm.
+  virtual void OnDivergenceAlarm(GroupId /*group*/, std::string_view /*message*/) {}
+  // The state machine threw an exception while it applied an entry. The replica stops next.
+  virtual void OnApplyThrew(GroupId /*group*/, std::string_view /*message*/) {}
 };
 
 }  // namespace lockstep::replica

@@ -42,16 +42,30 @@ raft::ReadId Masked(raft::ReadId id, const raft::Options& options) {
 
 }  // namespace
 
-class Replica::DutyProposer final : public machine::Proposer {
+class Replica::DutyContext final : public machine::LeaderContext {
  public:
-  explicit DutyProposer(Replica& replica) : replica_(replica) {}
+  DutyContext(Replica& replica, raft::Term term) : replica_(replica), term_(term) {}
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                       MonoTime deadline) override {
     return replica_.Propose(fiber, std::move(command), deadline, machine::Purpose::kUpkeep);
   }
+  runtime::Environment& environment() override { return replica_.environment_; }
+  uint64_t term() const override { return term_.value(); }
+  absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
+    return replica_.CatchUp(fiber, deadline);
+  }
+  absl::StatusOr<std::unique_ptr<machine::StoreView>> View() override {
+    RETURN_IF_ERROR(replica_.CheckReadable());
+    return replica_.Snapshot();
+  }
+  uint64_t applied_index() const override { return replica_.applier_->applied().index.value(); }
+  bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
+    return replica_.AwaitApplied(fiber, raft::Index(index), deadline);
+  }
 
  private:
   Replica& replica_;
+  const raft::Term term_;
 };
 
 Replica::Replica(Parts parts, const ReplicaOptions& options)
@@ -191,6 +205,13 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
 
 bool Replica::AwaitsState() const { return applier_->applied().index < raft_->snapshot().index; }
 
+absl::Status Replica::CheckReadable() const {
+  if (AwaitsState()) {
+    return absl::UnavailableError("the state of this node is being fetched from the leader");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status Replica::Run(Fiber& fiber) {
   fiber::Scope scope(environment_.scheduler);
   absl::Status failure;
@@ -289,9 +310,7 @@ absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stal
 absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view request,
                                            Consistency consistency, MonoTime deadline) {
   if (consistency == Consistency::kLinearizable) RETURN_IF_ERROR(CatchUp(fiber, deadline));
-  if (AwaitsState()) {
-    return absl::UnavailableError("the state of this node is being fetched from the leader");
-  }
+  RETURN_IF_ERROR(CheckReadable());
   const auto view = group_store_->Snapshot();
   // Also when this fiber is unwound.
   struct Open {
@@ -494,13 +513,13 @@ bool Replica::FallAsleep() {
 }
 
 void Replica::ManageDuty(Fiber& fiber) {
-  DutyProposer proposer(*this);
   for (;;) {
     while (raft_->role() != raft::Role::kLeader) waiters_.role.Wait(fiber);
     const raft::Term term = raft_->term();
+    DutyContext context(*this, term);
     fiber::Scope duty(environment_.scheduler);
     duty.Spawn("replica.leader_duty",
-               [&](Fiber& leading) { machine_->LeaderDuty(leading, proposer); });
+               [&](Fiber& leading) { machine_->RunLeaderDuty(leading, context); });
     if (options_.office != nullptr) {
       duty.Spawn("replica.office",
                  [this](Fiber& holding) { options_.office->Hold(holding, *this); });

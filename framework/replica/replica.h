@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -99,6 +100,14 @@ struct ReplicaOptions final {
   DrawStamps draw_stamps{};
   // Only a hosted group may have others than those of the nodes. `bootstrap` holds these ids.
   ReplicaIds ids{};
+  // Keeps running hashes of writes and results, for Replica::CompareStates.
+  bool hashes_state = false;
+  // Entries that are refused instead of applied. Each is GROUP:INDEX:CHECKSUM, as printed when
+  // Apply fails. All members need the same list.
+  std::vector<std::string> skip_entries{};
+  // The state machine version at which the group begins if this replica proposes its first entry.
+  // The machine's highest version limits it.
+  uint32_t initial_machine_version = machine::kFirstMachineVersion;
 };
 
 // What a replica holds for others, and its bounds.
@@ -109,6 +118,16 @@ struct HeldBytes final {
   uint64_t pending_max = 0;
   uint64_t pending_count = 0;
   uint64_t pending_count_max = 0;
+};
+
+// This replica and another one have applied an entry differently.
+struct Divergence final {
+  raft::Index index;            // the first that is known to differ
+  std::string message;          // names the members, the index, the command and the key
+  bool is_in_majority = false;  // a majority of the voters has this replica's state
+  bool is_serving = true;       // false: this replica refuses commands and queries
+
+  bool operator==(const Divergence&) const = default;
 };
 
 struct ReplicaStatus final {
@@ -134,6 +153,12 @@ struct ReplicaStatus final {
   // What the members have agreed on (agreement.h).
   uint32_t agreed_version = 0;
   bool store_no_space = false;  // it is the store, perhaps beside the log
+  // The state machine version that the group has agreed on, and the highest of this program.
+  uint32_t machine_version = machine::kFirstMachineVersion;
+  uint32_t highest_machine_version = machine::kFirstMachineVersion;
+  std::optional<Divergence> divergence{};
+  // Up to this index, a majority of the voters is known to have this replica's hashes.
+  raft::Index verified{};
 };
 
 // What a replica has done since it was opened, for monitors.
@@ -292,6 +317,8 @@ class Replica final : private ApplySink, private EffectListener {
   // See OrderedStore.
   absl::Status StartCompaction() { return store_.StartCompaction(); }
   GroupId group() const { return options_.group; }
+  // UNAVAILABLE: the state is being replaced or has diverged, so clients must not see it.
+  absl::Status CheckReadable() const;
   // A pinned view of the state, and what it reflects is in its kAppliedKey row.
   std::unique_ptr<machine::StoreView> Snapshot() { return group_store_->Snapshot(); }
   machine::StateMachine& machine() { return *machine_; }
@@ -299,7 +326,7 @@ class Replica final : private ApplySink, private EffectListener {
   void SetSubscriber(std::function<void(raft::Index, const std::string&)> subscriber);
 
  private:
-  class DutyProposer;
+  class DutyContext;
 
   Replica(Parts parts, const ReplicaOptions& options);
 
