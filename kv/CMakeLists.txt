@@ -4,5 +4,5 @@ lockstep_library(kv
   HEADERS auth_token_flag.h auto_compaction.h compaction_schedule.h corruption_check.h etcd_metrics.h http_side.h
     kv_node.h kv_settings.h mutants.h
   DEPS lockstep_base lockstep_fiber lockstep_node lockstep_kv_api lockstep_kv_state lockstep_kv_proto lockstep_edge
-    lockstep_kv_gateway lockstep_wire
+    lockstep_gateway lockstep_kv_gateway lockstep_wire
   LIBS absl::status absl::statusor absl::strings absl::time)

@@ -3,8 +3,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kv/gateway/answers.h"
-#include "kv/gateway/gateway.h"
+#include "framework/gateway/answers.h"
+#include "framework/gateway/gateway.h"
+#include "kv/gateway/routes.h"
 
 namespace lockstep::kv {
 namespace {
@@ -22,7 +23,7 @@ class HttpSide final : public edge::HttpHandler {
  public:
   HttpSide(edge::GrpcServer& server, edge::HttpHandler& pages, const GatewayOptions& gateway,
            const HttpAccessPolicy& access)
-      : gateway_(server, pages, gateway.calls_max, gateway.values_max),
+      : gateway_(GatewayApi(), server, pages, gateway.calls_max, gateway.values_max),
         access_(access, gateway.is_there ? static_cast<edge::HttpHandler&>(gateway_) : pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
@@ -33,7 +34,7 @@ class HttpSide final : public edge::HttpHandler {
   }
 
  private:
-  Gateway gateway_;
+  gateway::Gateway gateway_;
   HttpAccess access_;
 };
 
@@ -46,7 +47,7 @@ void AddPages(edge::HttpRegistry& pages, const std::string& version) {
   const std::string json = absl::StrCat(R"({"etcdserver":")", version, R"(","etcdcluster":")",
                                         cluster, R"(","storage":")", cluster, R"("})");
   pages.AddGet("/version",
-               [json](Fiber&, const edge::HttpRequest&) { return JsonAnswer(200, json); });
+               [json](Fiber&, const edge::HttpRequest&) { return gateway::JsonAnswer(200, json); });
 }
 
 std::unique_ptr<edge::HttpHandler> MakeHttpSide(edge::GrpcServer& server, edge::HttpHandler& pages,

@@ -8,8 +8,8 @@
 
 #include "framework/edge/grpc/grpc_server.h"
 #include "framework/edge/http/http_registry.h"
+#include "framework/gateway/json_values.h"
 #include "kv/gateway/http_access.h"
-#include "kv/gateway/json_values.h"
 
 namespace lockstep::kv {
 
@@ -20,7 +20,7 @@ void AddPages(edge::HttpRegistry& pages, const std::string& version);
 struct GatewayOptions final {
   bool is_there = true;
   size_t calls_max = 0;
-  size_t values_max = kJsonValuesMax;  // of the JSON of one request
+  size_t values_max = gateway::kJsonValuesMax;  // of the JSON of one request
 };
 
 // Beside gRPC: the gateway, if there is one, in front of the pages. Borrows both.

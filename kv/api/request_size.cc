@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "kv/gateway/json_values.h"
-#include "kv/gateway/wire_field.h"
+#include "framework/gateway/json_values.h"
+#include "framework/gateway/wire_field.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -23,7 +23,7 @@ bool Nests(int level, int field) {
 }
 
 bool ExceedsFields(size_t& left, std::string_view message, int level, int levels_max) {
-  while (const std::optional<WireField> field = FirstField(message)) {
+  while (const auto field = gateway::FirstField(message)) {
     message.remove_prefix(field->bytes.size());
     if (left-- == 0) return true;
     if (level == levels_max || !Nests(level, field->number)) continue;
@@ -35,7 +35,7 @@ bool ExceedsFields(size_t& left, std::string_view message, int level, int levels
 }  // namespace
 
 size_t RequestFieldsMax(int txn_ops_max) {
-  return std::max(kJsonValuesMax, kFieldsPerTxnOp * static_cast<size_t>(txn_ops_max));
+  return std::max(gateway::kJsonValuesMax, kFieldsPerTxnOp * static_cast<size_t>(txn_ops_max));
 }
 
 bool HasMoreFieldsThan(size_t fields_max, std::string_view message, bool is_txn) {

@@ -15,11 +15,8 @@ add_custom_command(
   DEPENDS ${protos} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
   COMMENT "kv/gateway: descriptors")
 
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(kv_gateway
-  SOURCES answer_room.cc answers.cc gateway.cc http_access.cc json_values.cc message_json.cc request_summary.cc routes.cc stream_call.cc
-    wire_field.cc ${descriptors}
-  HEADERS answer_room.h answers.h call_record.h descriptors.h gateway.h http_access.h json_values.h message_json.h request_summary.h
-    routes.h stream_call.h wire_field.h
-  DEPS lockstep_base lockstep_fiber lockstep_edge
-  LIBS absl::algorithm_container absl::cleanup absl::status absl::statusor absl::strings absl::span protobuf::libprotobuf Boost::json)
+  SOURCES http_access.cc request_summary.cc routes.cc ${descriptors}
+  HEADERS descriptors.h http_access.h request_summary.h routes.h
+  DEPS lockstep_base lockstep_edge lockstep_gateway
+  LIBS absl::algorithm_container absl::status absl::statusor absl::strings absl::span protobuf::libprotobuf)

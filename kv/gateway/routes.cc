@@ -1,5 +1,7 @@
 #include "kv/gateway/routes.h"
 
+#include "kv/gateway/descriptors.h"
+
 namespace lockstep::kv {
 namespace {
 
@@ -91,5 +93,12 @@ std::string_view MethodAt(std::string_view path) {
 }
 
 bool IsGatewayPath(std::string_view path) { return !BehindPrefix(path).empty(); }
+
+gateway::Api GatewayApi() {
+  return {{.descriptors = std::string(Descriptors()), .ignores_unknown_fields = true},
+          [](std::string_view path) {
+            return IsGatewayPath(path) ? std::optional(MethodAt(path)) : std::nullopt;
+          }};
+}
 
 }  // namespace lockstep::kv

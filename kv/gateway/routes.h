@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/types/span.h"
+#include "framework/gateway/gateway.h"
 
 namespace lockstep::kv {
 
@@ -21,6 +22,9 @@ absl::Span<const Route> Routes();
 std::string_view MethodAt(std::string_view path);
 // Whether the path belongs to the gateway, with or without a method behind it.
 bool IsGatewayPath(std::string_view path);
+
+// These routes and their messages. As in etcd, unknown fields of a request are ignored.
+gateway::Api GatewayApi();
 
 }  // namespace lockstep::kv
 

@@ -8,13 +8,14 @@
 
 #include "framework/base/check.h"
 #include "framework/fiber/scheduler.h"
-#include "kv/gateway/json_values.h"
-#include "kv/gateway/message_json.h"
+#include "framework/gateway/json_values.h"
+#include "framework/gateway/message_json.h"
+#include "kv/gateway/routes.h"
 #include "kv/proto/rpc.pb.h"
 
 using lockstep::Fiber;
-using lockstep::kv::JsonValues;
-using lockstep::kv::MessageJson;
+using lockstep::gateway::JsonValues;
+using lockstep::gateway::MessageJson;
 
 namespace {
 
@@ -23,7 +24,7 @@ constexpr char kType[] = "etcdserverpb.TxnRequest";
 // Nothing: they cannot tell, as they give up at exponents that no int holds.
 std::optional<bool> IsTheirs(std::string_view text) {
   boost::json::parse_options options;
-  options.max_depth = lockstep::kv::kJsonDepthMax;
+  options.max_depth = lockstep::gateway::kJsonDepthMax;
   options.allow_invalid_utf8 = true;
   boost::json::error_code error;
   boost::json::parse({text.data(), text.size()}, error, {}, options);
@@ -66,7 +67,7 @@ void CheckMessage(const MessageJson& json, std::string_view text) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static const MessageJson json;  // lint: allow(mutable_static) it takes longer than a run
+  static const MessageJson json(lockstep::kv::GatewayApi().schema);
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   JsonValues values(text);
   const auto first = values.Next();

@@ -1,5 +1,5 @@
 // The gateway in front of gRPC handlers: unary calls, streams, errors, metadata.
-#include "kv/gateway/gateway.h"
+#include "framework/gateway/gateway.h"
 
 #include <gtest/gtest.h>
 
@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/edge/http/http_registry.h"
 #include "framework/edge/http/web_socket.h"
+#include "kv/gateway/routes.h"
 #include "kv/proto/rpc.pb.h"
 #include "tests/framework/edge/memory_network.h"
 
@@ -122,7 +123,7 @@ class GatewayTest : public testing::Test {
   edge::GrpcRegistry registry_;
   edge::HttpRegistry pages_;
   edge::GrpcServer server_{scheduler_, trace_, registry_};
-  Gateway gateway_{server_, pages_};
+  gateway::Gateway gateway_{GatewayApi(), server_, pages_};
   edge::HttpRequest request_;
 
   GrpcStatus status_;
@@ -232,7 +233,7 @@ TEST_F(GatewayTest, CallsAreCountedAsThoseOfAnyClient) {
 
 TEST_F(GatewayTest, MoreCallsThanAreAllowedWaitForTheOthers) {
   events_ = 1000;
-  Gateway gateway(server_, pages_, 1);
+  gateway::Gateway gateway(GatewayApi(), server_, pages_, 1);
   request_.method = "POST";
   request_.body = "{}";
   request_.headers.Add("Grpc-Timeout", "5S");

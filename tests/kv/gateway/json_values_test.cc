@@ -1,12 +1,12 @@
 // What is JSON and what is not, in etcd's words (those of Go's encoding/json).
-#include "kv/gateway/json_values.h"
+#include "framework/gateway/json_values.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 namespace {
 
 // All values of the text, and behind them what is wrong with the rest.
@@ -80,4 +80,4 @@ TEST(JsonValues, MayBeNestedSoFar) {
 }
 
 }  // namespace
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

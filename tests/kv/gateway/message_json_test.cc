@@ -1,5 +1,5 @@
 // etcd's messages as JSON, and the table of paths.
-#include "kv/gateway/message_json.h"
+#include "framework/gateway/message_json.h"
 
 #include <gtest/gtest.h>
 
@@ -13,6 +13,8 @@
 
 namespace lockstep::kv {
 namespace {
+
+using gateway::MessageJson;
 
 std::string Text(const MessageJson& json, const std::string& type, const std::string& bytes) {
   std::string text;
@@ -45,7 +47,7 @@ std::string RefusalOf(const MessageJson& json, const std::string& type, const st
 }
 
 TEST(MessageJson, WritesProtosNamesBytesInBase64AndNoZeros) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   etcdserverpb::RangeResponse response;
   EXPECT_EQ(Text(json, response), "{}");
   response.mutable_header()->set_cluster_id(UINT64_MAX);
@@ -67,7 +69,7 @@ TEST(MessageJson, WritesProtosNamesBytesInBase64AndNoZeros) {
 
 // What is large is written in slices: the same text as in one go, which protobuf writes of a part.
 TEST(MessageJson, WritesLargeMessagesAsSmallOnes) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   etcdserverpb::RangeResponse range;
   range.mutable_header()->set_revision(9);
   std::string kvs;
@@ -102,7 +104,7 @@ TEST(MessageJson, WritesLargeMessagesAsSmallOnes) {
 }
 
 TEST(MessageJson, LetsOthersRunWhileItWritesMuch) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   etcdserverpb::RangeResponse range;
   for (int i = 0; i < 10'000; ++i) range.add_kvs()->set_value(std::string(1000, 'v'));
   fiber::Scheduler scheduler;
@@ -125,7 +127,7 @@ TEST(MessageJson, LetsOthersRunWhileItWritesMuch) {
 }
 
 TEST(MessageJson, ReadsWhatClientsWrite) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   using etcdserverpb::RangeRequest;
   const auto range = Read<RangeRequest>(
       json, R"({"key":"Zm9v","rangeEnd":"_-8=","limit":5,"revision":"7","sort_order":"DESCEND",)"
@@ -147,7 +149,7 @@ TEST(MessageJson, ReadsWhatClientsWrite) {
 }
 
 TEST(MessageJson, SaysWhichFieldIsWrong) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   const std::string range = "etcdserverpb.RangeRequest";
   EXPECT_EQ(RefusalOf(json, range, R"({"key":"***"})"), "illegal base64 data at input byte 0");
   EXPECT_EQ(RefusalOf(json, range, R"({"key":"Zm9v\"*"})"), "illegal base64 data at input byte 4");
@@ -173,7 +175,7 @@ TEST(MessageJson, SaysWhichFieldIsWrong) {
 }
 
 TEST(Routes, EveryMethodOfEtcdHasAPath) {
-  const MessageJson json;
+  const MessageJson json(GatewayApi().schema);
   std::set<std::string_view> methods;
   for (const Route& route : Routes()) {
     EXPECT_FALSE(json.TypesOf(route.method).request.empty());

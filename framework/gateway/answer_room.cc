@@ -1,11 +1,11 @@
-#include "kv/gateway/answer_room.h"
+#include "framework/gateway/answer_room.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "framework/base/check.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 bool AnswerRoom::Reserve(Fiber& fiber, size_t bytes) {
   CHECK_EQ(reserved_bytes_, 0u);
   const size_t wanted = std::min(bytes, options_.queued_bytes_max);
@@ -23,4 +23,4 @@ void AnswerRoom::Hold(size_t bytes) {
   if (reserved_bytes_ > 0) budget_.Unreserve(std::exchange(reserved_bytes_, 0));
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

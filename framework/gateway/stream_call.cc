@@ -1,11 +1,11 @@
-#include "kv/gateway/stream_call.h"
+#include "framework/gateway/stream_call.h"
 
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kv/gateway/answers.h"
+#include "framework/gateway/answers.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 namespace {
 
 using edge::GrpcCode;
@@ -204,4 +204,4 @@ void StreamCall::Append(std::string message) {
   written_.WakeAll();
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

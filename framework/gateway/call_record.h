@@ -1,6 +1,6 @@
 // CallRecord: a call of the gateway, as monitors see it: like that of any client.
-#ifndef LOCKSTEP_KV_GATEWAY_CALL_RECORD_H_
-#define LOCKSTEP_KV_GATEWAY_CALL_RECORD_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_CALL_RECORD_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_CALL_RECORD_H_
 
 #include <cstddef>
 #include <memory>
@@ -9,7 +9,7 @@
 #include "framework/edge/grpc/grpc_counts.h"
 #include "framework/edge/grpc/grpc_types.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 // Counts the call from its beginning; one that goes without an end was cancelled.
 class CallRecord final {
@@ -36,6 +36,6 @@ class CallRecord final {
   bool has_ended_ = false;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_CALL_RECORD_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_CALL_RECORD_H_

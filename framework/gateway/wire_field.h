@@ -1,11 +1,11 @@
 // The fields of a serialized protobuf message, without parsing it into objects.
-#ifndef LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
-#define LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_WIRE_FIELD_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_WIRE_FIELD_H_
 
 #include <optional>
 #include <string_view>
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 // Borrows the message.
 struct WireField final {
@@ -17,6 +17,6 @@ struct WireField final {
 // Nothing: the message is empty or malformed.
 std::optional<WireField> FirstField(std::string_view message);
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_WIRE_FIELD_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_WIRE_FIELD_H_

@@ -1,4 +1,4 @@
-#include "kv/gateway/json_values.h"
+#include "framework/gateway/json_values.h"
 
 #include <string>
 #include <utility>
@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 namespace {
 
 bool IsSpace(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
@@ -172,4 +172,4 @@ absl::StatusOr<std::string_view> JsonValues::Next() {
   return text.substr(0, scan.position());
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

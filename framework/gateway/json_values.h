@@ -1,6 +1,6 @@
 // JsonValues: where one JSON value of a text ends and the next one begins.
-#ifndef LOCKSTEP_KV_GATEWAY_JSON_VALUES_H_
-#define LOCKSTEP_KV_GATEWAY_JSON_VALUES_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_JSON_VALUES_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_JSON_VALUES_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 // A value within a value within a value: what requests of 32 nested transactions take.
 inline constexpr size_t kJsonDepthMax = 99;
@@ -39,6 +39,6 @@ class JsonValues final {
   size_t parts_ = 0;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_JSON_VALUES_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_JSON_VALUES_H_

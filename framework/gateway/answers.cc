@@ -1,11 +1,11 @@
-#include "kv/gateway/answers.h"
+#include "framework/gateway/answers.h"
 
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/json_text.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 using edge::GrpcCode;
 
@@ -72,4 +72,4 @@ std::string StreamError(const edge::GrpcStatus& status) {
   return json + "}}";
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

@@ -1,7 +1,7 @@
 // AnswerRoom: what the answer to one call of the gateway takes of the memory that all clients
 // share.
-#ifndef LOCKSTEP_KV_GATEWAY_ANSWER_ROOM_H_
-#define LOCKSTEP_KV_GATEWAY_ANSWER_ROOM_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_ANSWER_ROOM_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_ANSWER_ROOM_H_
 
 #include <cstddef>
 
@@ -9,7 +9,7 @@
 #include "framework/edge/grpc/grpc_server.h"
 #include "framework/edge/grpc/grpc_service.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 // Lives until the answer is sent. Borrows the server, whose gRPC clients share the memory.
 class AnswerRoom final : public edge::ResponseRoom {
@@ -35,6 +35,6 @@ class AnswerRoom final : public edge::ResponseRoom {
   edge::ConnectionBudget budget_;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_ANSWER_ROOM_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_ANSWER_ROOM_H_

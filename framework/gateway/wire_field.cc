@@ -1,11 +1,11 @@
-#include "kv/gateway/wire_field.h"
+#include "framework/gateway/wire_field.h"
 
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/wire_format_lite.h>
 
 #include <cstdint>
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 std::optional<WireField> FirstField(std::string_view message) {
   using WireFormat = google::protobuf::internal::WireFormatLite;
@@ -26,4 +26,4 @@ std::optional<WireField> FirstField(std::string_view message) {
   return field;
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

@@ -1,6 +1,6 @@
-// MessageJson: requests and responses of etcd's API as JSON, and back.
-#ifndef LOCKSTEP_KV_GATEWAY_MESSAGE_JSON_H_
-#define LOCKSTEP_KV_GATEWAY_MESSAGE_JSON_H_
+// MessageJson: protobuf messages as JSON, and back.
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_MESSAGE_JSON_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_MESSAGE_JSON_H_
 
 #include <memory>
 #include <string>
@@ -9,9 +9,14 @@
 #include "absl/status/statusor.h"
 #include "framework/fiber/scheduler.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
-// What kv/proto says of a gRPC method. Types by their full names ("etcdserverpb.RangeRequest").
+struct JsonSchema final {
+  std::string descriptors;  // a serialized google.protobuf.FileDescriptorSet, with all imports
+  bool ignores_unknown_fields = false;
+};
+
+// What the schema says of a gRPC method. Types by their full names ("etcdserverpb.RangeRequest").
 struct MethodTypes final {
   std::string request;
   std::string response;
@@ -20,19 +25,18 @@ struct MethodTypes final {
 };
 
 // proto3's JSON: bytes in base64, numbers of 64 bits as text, names as in the .proto
-// (lowerCamelCase is read as well), nothing for what is zero. Fields that nobody knows are passed
-// over.
+// (lowerCamelCase is read as well), nothing for what is zero.
 //
 // The descriptors take a millisecond and a megabyte: make one when somebody asks. Not shared by
 // threads.
 class MessageJson final {
  public:
-  MessageJson();
+  explicit MessageJson(const JsonSchema& schema);
   MessageJson(const MessageJson&) = delete;
   MessageJson& operator=(const MessageJson&) = delete;
   ~MessageJson();
 
-  // `method`: "/etcdserverpb.KV/Range". REQUIRES: kv/proto has it.
+  // `method`: "/etcdserverpb.KV/Range". REQUIRES: the schema has it.
   MethodTypes TypesOf(std::string_view method) const;
   // Of one JSON object (JsonValues). INVALID_ARGUMENT names the field and what is wrong with it.
   absl::StatusOr<std::string> ToBytes(const std::string& type, std::string_view json) const;
@@ -45,8 +49,9 @@ class MessageJson final {
   class Slices;
   class Types;
   std::unique_ptr<Types> types_;
+  bool ignores_unknown_fields_;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_MESSAGE_JSON_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_MESSAGE_JSON_H_

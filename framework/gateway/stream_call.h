@@ -1,6 +1,6 @@
 // StreamCall: a streaming call of the gateway. Its messages leave as lines of JSON.
-#ifndef LOCKSTEP_KV_GATEWAY_STREAM_CALL_H_
-#define LOCKSTEP_KV_GATEWAY_STREAM_CALL_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_STREAM_CALL_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_STREAM_CALL_H_
 
 #include <cstddef>
 #include <deque>
@@ -13,11 +13,11 @@
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
-#include "kv/gateway/answer_room.h"
-#include "kv/gateway/call_record.h"
-#include "kv/gateway/message_json.h"
+#include "framework/gateway/answer_room.h"
+#include "framework/gateway/call_record.h"
+#include "framework/gateway/message_json.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 // What a call is made of, whoever asks.
 struct CallFacts final {
@@ -103,6 +103,6 @@ class StreamCall final : public edge::GrpcServerStream {
   fiber::Scope scope_;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_STREAM_CALL_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_STREAM_CALL_H_

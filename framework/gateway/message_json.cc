@@ -1,4 +1,4 @@
-#include "kv/gateway/message_json.h"
+#include "framework/gateway/message_json.h"
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -20,11 +21,10 @@
 #include "absl/strings/str_replace.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "kv/gateway/descriptors.h"
-#include "kv/gateway/json_values.h"
-#include "kv/gateway/wire_field.h"
+#include "framework/gateway/json_values.h"
+#include "framework/gateway/wire_field.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 namespace {
 
 namespace pb = google::protobuf;
@@ -75,8 +75,7 @@ using Conversion = pb::util::Status(pb::util::TypeResolver*, const std::string& 
 
 class MessageJson::Types final {
  public:
-  Types() : pool_(&files_) {
-    const std::string_view bytes = Descriptors();
+  explicit Types(std::string_view bytes) : pool_(&files_) {
     pb::FileDescriptorSet set;
     CHECK(set.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
     for (const pb::FileDescriptorProto& file : set.file()) CHECK(files_.Add(file));
@@ -116,7 +115,37 @@ class MessageJson::Types final {
     return json;
   }
 
+  // Struct and the other well-known types have JSON forms of their own, so they cannot be cut.
+  bool IsOneSlice(const pb::Descriptor& type, std::string_view bytes) {
+    return (bytes.size() <= kSliceBytes && !IsDeeperThan(kSliceLevels, type, bytes)) ||
+           type.file()->package() == "google.protobuf";
+  }
+
  private:
+  // Whether its messages can be nested without limit.
+  bool IsRecursive(const pb::Descriptor& type) {
+    // A type that is met again before its answer is known is part of a cycle.
+    const auto [known, is_new] = is_recursive_.try_emplace(type.full_name(), true);
+    if (!is_new) return known->second;
+    for (int i = 0; i < type.field_count(); ++i) {
+      const pb::Descriptor* const inner = type.field(i)->message_type();
+      if (inner != nullptr && IsRecursive(*inner)) return true;
+    }
+    return known->second = false;
+  }
+
+  bool IsDeeperThan(int levels, const pb::Descriptor& type, std::string_view bytes) {
+    if (!IsRecursive(type)) return false;
+    if (levels == 0) return true;
+    while (const std::optional<WireField> field = FirstField(bytes)) {
+      bytes.remove_prefix(field->bytes.size());
+      const pb::FieldDescriptor* const known = type.FindFieldByNumber(field->number);
+      if (known == nullptr || known->message_type() == nullptr) continue;
+      if (IsDeeperThan(levels - 1, *known->message_type(), field->payload)) return true;
+    }
+    return false;
+  }
+
   // Each is read by itself, so that nothing else matters.
   absl::Status CheckEnums(const pb::Descriptor& type, const boost::json::value& json) {
     if (json.is_array()) {
@@ -147,32 +176,8 @@ class MessageJson::Types final {
   pb::SimpleDescriptorDatabase files_;
   pb::DescriptorPool pool_;
   std::unique_ptr<pb::util::TypeResolver> resolver_;
+  std::map<std::string, bool> is_recursive_;
 };
-
-namespace {
-
-// Of etcd's messages only a transaction and its operations contain each other.
-bool IsRecursive(const pb::Descriptor& type) {
-  return type.name().starts_with("Txn") || type.name().ends_with("Op");
-}
-
-bool IsDeeperThan(int levels, const pb::Descriptor& type, std::string_view bytes) {
-  if (!IsRecursive(type)) return false;
-  if (levels == 0) return true;
-  while (const std::optional<WireField> field = FirstField(bytes)) {
-    bytes.remove_prefix(field->bytes.size());
-    const pb::FieldDescriptor* const known = type.FindFieldByNumber(field->number);
-    if (known == nullptr || known->message_type() == nullptr) continue;
-    if (IsDeeperThan(levels - 1, *known->message_type(), field->payload)) return true;
-  }
-  return false;
-}
-
-bool IsOneSlice(const pb::Descriptor& type, std::string_view bytes) {
-  return bytes.size() <= kSliceBytes && !IsDeeperThan(kSliceLevels, type, bytes);
-}
-
-}  // namespace
 
 // Writes a large message as protobuf would, in slices: a hundred megabytes take a second, in which
 // no client would be served and no peer be heard.
@@ -184,7 +189,7 @@ class MessageJson::Slices final {
   }
 
   absl::Status Add(const pb::Descriptor& type, std::string_view bytes) {
-    if (IsOneSlice(type, bytes)) return AddSlice(type, bytes, 0, 0);
+    if (types_.IsOneSlice(type, bytes)) return AddSlice(type, bytes, 0, 0);
     const char* separator = "{";
     while (!bytes.empty()) {
       ASSIGN_OR_RETURN(const std::string_view run, RunOf(bytes));
@@ -198,13 +203,13 @@ class MessageJson::Slices final {
         const std::string_view value = FirstField(run)->payload;
         absl::StrAppend(&json_, "\"", field->name(), "\":\"", absl::Base64Escape(Absl(value)),
                         "\"");
-      } else if (field->message_type() == nullptr) {
+      } else if (field->message_type() == nullptr || field->is_map()) {
         RETURN_IF_ERROR(AddSlice(type, run, 1, 1));  // without { and }
       } else {
         RETURN_IF_ERROR(AddMessages(*field, run));
       }
     }
-    json_ += '}';
+    json_ += *separator == '{' ? "{}" : "}";
     return absl::OkStatus();
   }
 
@@ -237,13 +242,13 @@ class MessageJson::Slices final {
     while (!run.empty()) {
       json_ += std::exchange(separator, ",");
       size_t size = FirstField(run)->bytes.size();
-      if (!IsOneSlice(*field.containing_type(), run.substr(0, size))) {
+      if (!types_.IsOneSlice(*field.containing_type(), run.substr(0, size))) {
         RETURN_IF_ERROR(Add(*field.message_type(), FirstField(run)->payload));
       } else {
         while (size < run.size()) {
           const size_t next = FirstField(run.substr(size))->bytes.size();
           if (size + next > kSliceBytes) break;
-          if (!IsOneSlice(*field.containing_type(), run.substr(size, next))) break;
+          if (!types_.IsOneSlice(*field.containing_type(), run.substr(size, next))) break;
           size += next;
         }
         RETURN_IF_ERROR(AddSlice(*field.containing_type(), run.substr(0, size), before, behind));
@@ -269,7 +274,9 @@ class MessageJson::Slices final {
   std::string json_;
 };
 
-MessageJson::MessageJson() : types_(std::make_unique<Types>()) {}
+MessageJson::MessageJson(const JsonSchema& schema)
+    : types_(std::make_unique<Types>(schema.descriptors)),
+      ignores_unknown_fields_(schema.ignores_unknown_fields) {}
 MessageJson::~MessageJson() = default;
 
 MethodTypes MessageJson::TypesOf(std::string_view method) const {
@@ -288,7 +295,8 @@ absl::StatusOr<std::string> MessageJson::ToBytes(const std::string& type,
   pb::util::Status status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);
   // (Who is told to pass over fields that nobody knows passes over names of enums, too, and a
   // comparison that was mistyped would be another one.)
-  if (!status.ok() && status.message().find(kUnknownField) != pb::StringPiece::npos) {
+  if (ignores_unknown_fields_ && !status.ok() &&
+      status.message().find(kUnknownField) != pb::StringPiece::npos) {
     options.ignore_unknown_fields = true;
     bytes.clear();
     status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);
@@ -302,10 +310,10 @@ absl::StatusOr<std::string> MessageJson::ToJson(Fiber& fiber, const std::string&
                                                 std::string_view bytes) const {
   const pb::Descriptor* const found = types_->pool().FindMessageTypeByName(type);
   CHECK(found != nullptr) << type;
-  if (IsOneSlice(*found, bytes)) return types_->Write(*found, bytes);
+  if (types_->IsOneSlice(*found, bytes)) return types_->Write(*found, bytes);
   Slices slices(fiber, *types_, bytes.size() / 2 * 3);
   RETURN_IF_ERROR(slices.Add(*found, bytes));
   return slices.TakeJson();
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

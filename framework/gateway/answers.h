@@ -1,13 +1,13 @@
 // What callers of the gateway are told in the words of grpc-gateway, which etcd 3.4 is built with.
-#ifndef LOCKSTEP_KV_GATEWAY_ANSWERS_H_
-#define LOCKSTEP_KV_GATEWAY_ANSWERS_H_
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_ANSWERS_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_ANSWERS_H_
 
 #include <string>
 
 #include "framework/edge/grpc/grpc_types.h"
 #include "framework/edge/http/http_types.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
 int HttpStatusOf(edge::GrpcCode code);
 
@@ -18,6 +18,6 @@ edge::HttpResponse ErrorAnswer(const edge::GrpcStatus& status);
 // stream that failed.
 std::string StreamError(const edge::GrpcStatus& status);
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_ANSWERS_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_ANSWERS_H_

@@ -1,4 +1,4 @@
-#include "kv/gateway/gateway.h"
+#include "framework/gateway/gateway.h"
 
 #include <optional>
 #include <utility>
@@ -10,12 +10,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/group_protocol.h"
 #include "framework/edge/grpc/response_overflow.h"
 #include "framework/edge/http/web_socket_session.h"
-#include "kv/gateway/answers.h"
-#include "kv/gateway/routes.h"
+#include "framework/gateway/answers.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 namespace {
 
 using edge::GrpcCode;
@@ -29,7 +29,7 @@ constexpr size_t kSmallRequestBytes = size_t{256} * 1024;
 // About as long as the conversion takes.
 constexpr Duration kPausePerValue = Microseconds(2);
 
-// The headers that grpc-gateway hands on. Nothing: a timeout that is none.
+// The headers that become metadata. Nothing: a timeout that is none.
 std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
                                  std::string_view method) {
   CallFacts facts;
@@ -37,7 +37,7 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
   facts.peer = request.peer;
   for (const auto& [given, value] : request.headers.all()) {
     const std::string name = absl::AsciiStrToLower(given);
-    if (name == "authorization") {
+    if (name == "authorization" || name == edge::kIdempotencyKeyHeader) {
       facts.metadata.Add(name, value);
     } else if (absl::StartsWith(name, kMetadataPrefix)) {
       facts.metadata.Add(name.substr(sizeof(kMetadataPrefix) - 1), value);
@@ -69,9 +69,9 @@ GrpcStatus RunUntil(Fiber& fiber, MonoTime deadline, const std::function<GrpcSta
 
 }  // namespace
 
-Gateway::Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
+Gateway::Gateway(Api api, edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
                  size_t values_max)
-    : server_(server), others_(others), values_max_(values_max) {
+    : api_(std::move(api)), server_(server), others_(others), values_max_(values_max) {
   if (calls_max > 0) turns_ = std::make_shared<fiber::Semaphore>(calls_max);
 }
 
@@ -86,8 +86,9 @@ std::unique_ptr<CallRecord> Gateway::Begin(Fiber& fiber, const edge::GrpcMethod&
 }
 
 HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
-  if (!IsGatewayPath(request.path())) return others_.Handle(fiber, request);
-  const std::string_view method = MethodAt(request.path());
+  const std::optional<std::string_view> routed = api_.method_at(request.path());
+  if (!routed) return others_.Handle(fiber, request);
+  const std::string_view method = *routed;
   if (method.empty()) return edge::PlainText(404, "Not Found\n");
   const bool is_socket = edge::WantsWebSocket(request);
   if (request.method != "POST" && !is_socket) return edge::PlainText(405, "Method Not Allowed\n");
@@ -111,7 +112,7 @@ HttpResponse Gateway::Call(Fiber& fiber, const std::string& body, CallFacts fact
 }
 
 const MessageJson& Gateway::json() {
-  if (json_ == nullptr) json_ = std::make_unique<MessageJson>();
+  if (json_ == nullptr) json_ = std::make_unique<MessageJson>(api_.schema);
   return *json_;
 }
 
@@ -310,4 +311,4 @@ void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts
   over.Wait(fiber);
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway

@@ -1,9 +1,11 @@
-// Gateway: etcd's API as JSON over HTTP.
-#ifndef LOCKSTEP_KV_GATEWAY_GATEWAY_H_
-#define LOCKSTEP_KV_GATEWAY_GATEWAY_H_
+// Gateway: gRPC methods as JSON over HTTP.
+#ifndef LOCKSTEP_FRAMEWORK_GATEWAY_GATEWAY_H_
+#define LOCKSTEP_FRAMEWORK_GATEWAY_GATEWAY_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -13,24 +15,31 @@
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/http/web_socket_session.h"
 #include "framework/fiber/sync.h"
-#include "kv/gateway/call_record.h"
-#include "kv/gateway/json_values.h"
-#include "kv/gateway/message_json.h"
-#include "kv/gateway/stream_call.h"
+#include "framework/gateway/call_record.h"
+#include "framework/gateway/json_values.h"
+#include "framework/gateway/message_json.h"
+#include "framework/gateway/stream_call.h"
 
-namespace lockstep::kv {
+namespace lockstep::gateway {
 
-// POST /v3/kv/put and so on (routes.h): turns a request into the message that a gRPC client would
-// send, calls the same handler, and turns its answer into JSON. The headers Authorization and
-// Grpc-Metadata-* are the call's metadata, Grpc-Timeout its deadline. Errors and streams look as
-// those of etcd 3.4 (answers.h). The same paths take WebSockets, for streams whose client goes on
-// asking. What is none of its paths is for `others`.
+// What a gateway serves.
+struct Api final {
+  JsonSchema schema;
+  // The gRPC method that a path calls; "": none. Nothing: the path is not the gateway's.
+  std::function<std::optional<std::string_view>(std::string_view path)> method_at;
+};
+
+// For a POST, turns a request into the message that a gRPC client would
+// send, calls the same handler, and turns its answer into JSON. The headers Authorization,
+// Idempotency-Key and Grpc-Metadata-* are the call's metadata, Grpc-Timeout its deadline. Errors
+// and streams look as those of etcd 3.4 (answers.h). The same paths take WebSockets, for streams
+// whose client goes on asking. What is none of its paths is for `others`.
 class Gateway final : public edge::HttpHandler {
  public:
-  // Both are borrowed. The server's options hold here, too. At most `calls_max` calls run at a time
-  // and further ones wait, as if all came from one gRPC client; 0: any number.
+  // The server and `others` are borrowed. The server's options hold here, too. At most `calls_max`
+  // calls run at a time and further ones wait, as if all came from one gRPC client; 0: any number.
   // `values_max`: of the JSON of one request.
-  Gateway(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max = 0,
+  Gateway(Api api, edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max = 0,
           size_t values_max = kJsonValuesMax);
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
@@ -64,6 +73,7 @@ class Gateway final : public edge::HttpHandler {
   std::unique_ptr<CallRecord> Begin(Fiber& fiber, const edge::GrpcMethod& method,
                                     MonoTime deadline);
 
+  const Api api_;
   edge::GrpcServer& server_;
   edge::HttpHandler& others_;
   const size_t values_max_;
@@ -72,6 +82,6 @@ class Gateway final : public edge::HttpHandler {
   std::shared_ptr<fiber::Semaphore> turns_;  // null: every call may run
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::gateway
 
-#endif  // LOCKSTEP_KV_GATEWAY_GATEWAY_H_
+#endif  // LOCKSTEP_FRAMEWORK_GATEWAY_GATEWAY_H_
