@@ -79,6 +79,7 @@ foreach(folder
     ranges/proto ranges/state ranges/client ranges system/proto system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     docs-memory/memory docs-memory/mcp
+    framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     kv/testing system/testing docs-memory/testing docs-memory/c
     cli cli/etcdctl cli/partitions cli/simulate bindings)

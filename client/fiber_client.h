@@ -1,0 +1,58 @@
+// FiberClient: the retries, the failover and the sessions behind lockstep::Client.
+#ifndef LOCKSTEP_CLIENT_FIBER_CLIENT_H_
+#define LOCKSTEP_CLIENT_FIBER_CLIENT_H_
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/client_settings.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/edge/tls/tls_network.h"
+#include "framework/runtime/random.h"
+
+namespace lockstep::client {
+
+// For any number of fibers of one scheduler. The devices outlive it.
+class FiberClient final {
+ public:
+  FiberClient(const edge::TlsDevices& devices, runtime::Random& random, Settings settings)
+      : devices_(devices), random_(random), settings_(std::move(settings)) {}
+
+  absl::StatusOr<std::string> Send(Fiber& fiber, bool is_query, std::string_view bytes,
+                                   const CallOptions& options);
+
+ private:
+  // Carries one command at a time, so the cluster stores one result for it.
+  struct Session {
+    std::string id;
+    uint64_t sequence = 0;
+  };
+  struct Call {
+    const char* method;
+    std::string_view bytes;
+    MonoTime deadline;
+    edge::Metadata metadata{};
+    bool has_effect = false;
+  };
+
+  absl::Status OpenChannels(Fiber& fiber);
+  absl::StatusOr<std::string> SendInSession(Fiber& fiber, const Call& call);
+  absl::StatusOr<std::string> SendNext(Fiber& fiber, Call call, Session& session);
+  absl::StatusOr<std::string> SendWithRetries(Fiber& fiber, const Call& call);
+
+  const edge::TlsDevices devices_;
+  runtime::Random& random_;
+  const Settings settings_;
+  std::unique_ptr<edge::TlsNetwork> tls_;
+  std::deque<edge::GrpcChannel> channels_;
+  size_t current_ = 0;
+  std::vector<Session> idle_sessions_;
+};
+
+}  // namespace lockstep::client
+
+#endif  // LOCKSTEP_CLIENT_FIBER_CLIENT_H_

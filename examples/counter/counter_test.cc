@@ -1,0 +1,12 @@
+#include "counter.h"
+
+#include <lockstep/simulation.h>
+
+lockstep::Operation AddOrGet(lockstep::Turn& turn) {
+  if (turn.Below(3) == 0) return kGet(Name());
+  Amount amount;
+  amount.set_value(turn.id());
+  return kAdd(amount);
+}
+
+SIM_TEST(Counter, SurvivesFaults, 20, lockstep::Simulation(CounterService(), AddOrGet))

@@ -1,0 +1,12 @@
+cmake_minimum_required(VERSION 3.25)
+project(job-queue LANGUAGES C CXX)
+find_package(lockstep REQUIRED)
+enable_testing()
+
+lockstep_schema(jobs_schema jobs.proto)
+foreach(version 1 2)
+  add_executable(job-queue-v${version} job_queue_main.cc)
+  target_compile_definitions(job-queue-v${version} PRIVATE JOB_QUEUE_VERSION=${version})
+  target_link_libraries(job-queue-v${version} PRIVATE jobs_schema lockstep::node)
+endforeach()
+lockstep_sim_test(job_queue_test SOURCES job_queue_test.cc LIBS jobs_schema)

@@ -1,0 +1,9 @@
+find_package(CapnProto REQUIRED)
+lockstep_library(calls
+  SOURCES call_format.cc capnp_check.cc codec.cc
+  HEADERS call_format.h
+  DEPS lockstep_base
+  LIBS absl::status absl::statusor protobuf::libprotobuf CapnProto::capnp)
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+  target_compile_options(lockstep_calls PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
+endif()

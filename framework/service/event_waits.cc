@@ -1,0 +1,95 @@
+#include "framework/service/event_waits.h"
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/service/rows.h"
+#include "framework/service/service_format.h"
+#include "lockstep/method.h"
+
+namespace lockstep::service {
+namespace {
+
+// A node that applies nothing may be cut off. It asks the leader, and allows for an election.
+constexpr Duration kQuorumCheckInterval = Seconds(1);
+constexpr Duration kQuorumCheckTimeout = Seconds(3);
+// Several times what it takes to read a row, which bounds the watcher's share of the CPU.
+constexpr Duration kPausePerBucket = Microseconds(20);
+
+}  // namespace
+
+absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime until,
+                                       absl::FunctionRef<void()> retry) {
+  if (fiber.now() >= until) return false;
+  if (waiters_ == kWaitersMax) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat(kWaitersMax, " calls already wait for events on this node"));
+  }
+  Bucket& bucket = buckets_[wait.bucket];
+  ++waiters_;
+  ++bucket.waiters;
+  const absl::Cleanup leave = [&] {
+    --waiters_;
+    --bucket.waiters;
+  };
+  const uint64_t failures = failures_;
+  if (!is_watching_) StartWatcher();
+  // The event may have come before the watcher knew of this bucket.
+  RETURN_IF_ERROR(Refresh(fiber, {wait.bucket}));
+  while (bucket.notified_at <= wait.notified_at) {
+    if (failures != failures_) {
+      return absl::UnavailableError("this node lost the quorum while the call waited");
+    }
+    if (!bucket.changed.Wait(fiber, until)) return false;
+  }
+  if (!bucket.turn.Acquire(fiber, until)) return false;
+  const absl::Cleanup release = [&] { bucket.turn.Release(); };
+  retry();
+  return true;
+}
+
+void EventWaits::StartWatcher() {
+  is_watching_ = true;
+  watcher_.Spawn("service.events", [this](Fiber& fiber) {
+    if (!Watch(fiber).ok()) ++failures_;
+    is_watching_ = false;
+    for (auto& [number, bucket] : buckets_) bucket.changed.WakeAll();
+  });
+}
+
+absl::Status EventWaits::Refresh(Fiber& fiber, const std::vector<uint16_t>& buckets) {
+  std::string query = internal::EncodeRequest(kEventsQuery, "");
+  for (const uint16_t bucket : buckets) query += Pack(bucket);
+  ASSIGN_OR_RETURN(const std::string indexes,
+                   client_.Query(fiber, query, replica::Consistency::kSerializable,
+                                 fiber.now() + kQuorumCheckTimeout));
+  for (size_t i = 0; i < buckets.size(); ++i) {
+    uint64_t index = 0;
+    Unpack(indexes.substr(i * sizeof(index), sizeof(index)), index);
+    Bucket& bucket = buckets_.at(buckets[i]);
+    // It goes back while a reopened store replays the log.
+    if (std::exchange(bucket.notified_at, index) < index) bucket.changed.WakeAll();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status EventWaits::Watch(Fiber& fiber) {
+  raft::Index seen(0);
+  while (waiters_ > 0) {
+    const auto applied = client_.AwaitApplied(fiber, seen + 1, fiber.now() + kQuorumCheckInterval);
+    if (applied.ok()) {
+      seen = *applied;
+    } else {
+      RETURN_IF_ERROR(client_.CatchUp(fiber, fiber.now() + kQuorumCheckTimeout));
+    }
+    std::vector<uint16_t> awaited;
+    for (const auto& [number, bucket] : buckets_) {
+      if (bucket.waiters > 0) awaited.push_back(number);
+    }
+    RETURN_IF_ERROR(Refresh(fiber, awaited));
+    fiber.SleepFor(kPausePerBucket * std::ssize(awaited));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::service

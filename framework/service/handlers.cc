@@ -1,0 +1,43 @@
+#include "framework/service/handlers.h"
+
+#include <iterator>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+
+namespace lockstep::service {
+
+const Handlers::Handler* Handlers::Find(Kind kind, std::string_view name, uint32_t version) const {
+  const auto found = all(kind).find(name);
+  if (found == all(kind).end()) return nullptr;
+  const auto later = found->second.upper_bound(version);
+  return later == found->second.begin() ? nullptr : &std::prev(later)->second;
+}
+
+absl::StatusOr<const Handlers::Handler*> Handlers::FindMethod(std::string_view name, bool is_query,
+                                                              uint32_t version) const {
+  const Handler* const handler = Find(Kind::kMethod, name, version);
+  if (handler != nullptr && handler->is_query == is_query) return handler;
+  if (handler == nullptr && Find(Kind::kMethod, name) != nullptr) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(Quoted(name), " needs version ", FirstVersion(name),
+                     " of the service, and the cluster is at version ", version,
+                     "; upgrade all members, then run `lockstep upgrade finish`"));
+  }
+  return absl::UnimplementedError(absl::StrCat("the service ", service_->name(), " has no ",
+                                               is_query ? "query " : "command ", Quoted(name)));
+}
+
+uint32_t Handlers::FirstVersion(std::string_view name) const {
+  const auto found = all(Kind::kMethod).find(name);
+  return found == all(Kind::kMethod).end() ? machine::kUnknownMachineVersion
+                                           : found->second.begin()->first;
+}
+
+std::string Quoted(std::string_view bytes) {
+  constexpr size_t kShownBytes = 100;
+  return absl::StrCat("'", absl::CHexEscape(std::string(bytes.substr(0, kShownBytes))),
+                      bytes.size() > kShownBytes ? "...'" : "'");
+}
+
+}  // namespace lockstep::service

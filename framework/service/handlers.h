@@ -1,0 +1,41 @@
+// Handlers: finds what a Service has declared.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_HANDLERS_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_HANDLERS_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "lockstep/service.h"
+
+namespace lockstep::service {
+
+// Borrows the service. A value.
+class Handlers final {
+ public:
+  using Kind = Service::Kind;
+  using Handler = Service::Handler;
+
+  explicit Handlers(const Service& service) : service_(&service) {}
+
+  const Service& service() const { return *service_; }
+  uint32_t version() const { return service_->version_; }
+  const Service::HandlerMap& all(Kind kind) const { return service_->handlers_.at(kind); }
+  // The handler that applies at `version`, or null.
+  const Handler* Find(Kind kind, std::string_view name, uint32_t version = UINT32_MAX) const;
+  // The same for a method. UNIMPLEMENTED, or FAILED_PRECONDITION if a later version has it.
+  absl::StatusOr<const Handler*> FindMethod(std::string_view name, bool is_query,
+                                            uint32_t version = UINT32_MAX) const;
+  // Of a method, or machine::kUnknownMachineVersion.
+  uint32_t FirstVersion(std::string_view name) const;
+
+ private:
+  const Service* service_;
+};
+
+// For messages: the start of `bytes`, escaped and in quotes.
+std::string Quoted(std::string_view bytes);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_HANDLERS_H_

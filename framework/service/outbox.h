@@ -1,0 +1,31 @@
+// The outboxes of a service: one replicated queue, which the leader delivers.
+//
+// A message whose delivery failed leaves the queue, and a timer puts it back at the end. So it
+// blocks no other message, and the leader holds in memory only what it is sending.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_OUTBOX_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_OUTBOX_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "framework/machine/state_machine.h"
+#include "framework/service/handlers.h"
+#include "framework/service/rows.h"
+
+namespace lockstep::service {
+
+// The name of those timers. No timer of a service can have it.
+inline constexpr char kRedeliveryTimer[] = "";
+
+// Returns the message's id.
+uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message);
+// The handler of kRedeliveryTimer.
+void RequeueMessage(Rows& rows, const std::string& timer_key);
+// Applies a kDeliveredCommand at `index`. A repeat changes nothing.
+void ApplyDelivered(Rows& rows, std::string_view outcomes, uint64_t index);
+// Delivers messages until it is unwound.
+[[noreturn]] void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_OUTBOX_H_

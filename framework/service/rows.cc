@@ -1,0 +1,89 @@
+#include "framework/service/rows.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace lockstep::service {
+namespace {
+
+// A long scan lets the loop serve its sockets after this many rows.
+constexpr size_t kRowsPerPause = 4096;
+
+void ThrowIfFailed(const absl::Status& status) {
+  if (!status.ok()) throw StoreFailed{status};  // lint: allow(throw) see StoreFailed
+}
+
+// The lowest key after all keys with the prefix. REQUIRES: it has a byte below 0xff.
+std::string PrefixEnd(std::string prefix) {
+  prefix.resize(prefix.find_last_not_of('\xff') + 1);
+  ++prefix.back();
+  return prefix;
+}
+
+// Merges stored rows and changes, which both run in the direction of the range.
+template <typename Change>
+std::vector<machine::Row> MergeRows(Fiber& fiber, machine::Iterator& stored, Change change,
+                                    Change changes_end, const internal::RowRange& range) {
+  std::vector<machine::Row> rows;
+  for (size_t steps = 1;; ++steps) {
+    ThrowIfFailed(stored.status());
+    const bool has_stored = stored.Valid() && stored.key() >= range.from && stored.key() < range.to;
+    if (!has_stored && change == changes_end) return rows;
+    bool passes_stored = true;
+    if (has_stored && (change == changes_end || (range.reverse ? stored.key() > change->first
+                                                               : stored.key() < change->first))) {
+      rows.push_back({std::string(stored.key()), std::string(stored.value())});
+    } else {
+      passes_stored = has_stored && stored.key() == change->first;
+      if (change->second) rows.push_back({change->first, *change->second});
+      ++change;
+    }
+    if (rows.size() == range.limit) return rows;
+    if (steps % kRowsPerPause == 0) fiber.SleepFor(Duration(1));
+    if (passes_stored) range.reverse ? stored.Previous(fiber) : stored.Next(fiber);
+  }
+}
+
+}  // namespace
+
+std::optional<std::string> Rows::Get(std::string_view key) const {
+  if (const auto changed = changes_.find(key); changed != changes_.end()) return changed->second;
+  auto value = view_.Get(fiber_, column_, key);
+  ThrowIfFailed(value.status());
+  return *std::move(value);
+}
+
+uint64_t Rows::GetNumber(std::string_view key) const {
+  return base::ReadBigEndian(Get(key).value_or(""));
+}
+
+std::vector<machine::Row> Rows::Scan(const internal::RowRange& range) const {
+  internal::RowRange bounds = range;
+  const std::string end = PrefixEnd(range.prefix);
+  bounds.from = std::max(range.from, range.prefix);
+  bounds.to = std::min(range.to.value_or(end), end);
+  if (bounds.from >= bounds.to || range.limit == 0) return {};
+  const auto first = changes_.lower_bound(bounds.from);
+  const auto last = changes_.lower_bound(*bounds.to);
+  const std::unique_ptr<machine::Iterator> stored = view_.NewIterator(column_);
+  if (!range.reverse) {
+    stored->Seek(fiber_, bounds.from);
+    return MergeRows(fiber_, *stored, first, last, bounds);
+  }
+  stored->SeekBefore(fiber_, *bounds.to);
+  return MergeRows(fiber_, *stored, std::make_reverse_iterator(last),
+                   std::make_reverse_iterator(first), bounds);
+}
+
+void Rows::Set(std::string key, std::optional<std::string> value) {
+  changes_.insert_or_assign(std::move(key), std::move(value));
+}
+
+void Rows::WriteTo(machine::StoreTransaction& store) {
+  for (const auto& [key, value] : changes_) {
+    value ? store.Put(column_, key, *value) : store.Delete(column_, key);
+  }
+  changes_.clear();
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,70 @@
+// Rows: changes in memory over a view of the store. They are written together or dropped.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_ROWS_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_ROWS_H_
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "framework/base/check.h"
+#include "framework/machine/ordered_store.h"
+#include "lockstep/table.h"
+
+namespace lockstep::service {
+
+// Thrown by Rows, so that handlers need not check. It is no std::exception, which they may catch.
+struct StoreFailed final {
+  absl::Status status;
+};
+
+// Returns what `body` returns, a Status or StatusOr, or the store's error.
+template <typename Body>
+auto CatchStoreFailure(const Body& body) -> decltype(body()) {
+  try {
+    return body();
+  } catch (const StoreFailed& failed) {
+    return failed.status;
+  }
+}
+
+// For the framework's own rows and commands.
+template <typename... Fields>
+std::string Pack(const Fields&... fields) {
+  return Codec<std::tuple<Fields...>>::Encode({fields...});
+}
+template <typename... Fields>
+void Unpack(std::string_view bytes, Fields&... fields) {
+  auto decoded = Codec<std::tuple<Fields...>>::Decode(bytes);
+  CHECK(decoded.has_value()) << "a malformed row or command of a typed service";
+  std::tie(fields...) = *std::move(decoded);
+}
+
+// Of one column. Reads may suspend.
+class Rows final {
+ public:
+  Rows(Fiber& fiber, const machine::StoreView& view,
+       machine::Column column = machine::Column::kIndex)
+      : fiber_(fiber), view_(view), column_(column) {}
+
+  std::optional<std::string> Get(std::string_view key) const;
+  // 0 if the row is absent.
+  uint64_t GetNumber(std::string_view key) const;
+  std::vector<machine::Row> Scan(const internal::RowRange& range) const;
+  // Without a value, deletes.
+  void Set(std::string key, std::optional<std::string> value);
+  // Moves the changes into `store`.
+  void WriteTo(machine::StoreTransaction& store);
+
+ private:
+  Fiber& fiber_;
+  const machine::StoreView& view_;
+  const machine::Column column_;
+  std::map<std::string, std::optional<std::string>, std::less<>> changes_;
+};
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_ROWS_H_

@@ -1,0 +1,92 @@
+#include "lockstep/service.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "framework/edge/group_protocol.h"
+#include "framework/gateway/gateway.h"
+#include "framework/node/node_options.h"
+#include "framework/service/proto_schema.h"
+#include "framework/service/typed_machine.h"
+#include "framework/service/typed_port.h"
+
+namespace lockstep {
+namespace {
+
+void CheckName(std::string_view name) {
+  CHECK(!name.empty() && edge::IsPrintableAscii(name) && name.find(' ') == name.npos)
+      << "the name " << service::Quoted(name) << " must be printable ASCII without spaces";
+}
+
+void GuardPlainMethods(const Service& service, edge::GrpcRegistry& registry) {
+  // As a prefix, the first also covers ProposeOnce.
+  for (const char* prefix : {edge::kGroupPropose, edge::kGroupQuery}) {
+    registry.AddGuard(prefix, [&service](Fiber&, const edge::GrpcRequest& request) {
+      const bool is_query = request.method == edge::kGroupQuery;
+      return edge::GrpcStatus::Of(
+          service::AuthorizeCall(service, request, is_query ? "Query" : "Propose", is_query));
+    });
+  }
+}
+
+// A path is that of the gRPC method.
+gateway::Api JsonApiOf(const std::vector<std::string>& rpcs) {
+  const auto method_at = [rpcs](std::string_view path) -> std::optional<std::string_view> {
+    if (path.starts_with('/') && std::ranges::count(rpcs, path.substr(1)) > 0) return path;
+    return std::nullopt;
+  };
+  return {{.descriptors = service::SerializeFiles(service::FilesOf(rpcs))}, method_at};
+}
+
+}  // namespace
+
+Service::Service(std::string name, uint32_t version)
+    : name_(std::move(name)),
+      version_(version),
+      handlers_{{Kind::kMethod, {}}, {Kind::kTimer, {}}, {Kind::kOutbox, {}}} {
+  CheckName(name_);
+  CHECK(version >= 1 && version != machine::kUnknownMachineVersion) << "versions count from 1";
+}
+
+Service::Service(std::string name, MakeMachine make_machine) : Service(std::move(name)) {
+  CHECK(make_machine != nullptr);
+  make_machine_ = std::move(make_machine);
+}
+
+absl::Status Service::Malformed(const char* what) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("the ", what, " is malformed or does not have the handler's type"));
+}
+
+void Service::Register(Kind kind, std::string_view name, Since since, Handler handler) {
+  CheckName(name);
+  CHECK(make_machine_ == nullptr) << "a service with a plain state machine takes no handlers";
+  CHECK(since.version >= 1 && since.version <= version_)
+      << name << " is declared since version " << since.version << ", but the service has version "
+      << version_ << "; pass the new version to the constructor of Service";
+  if (kind == Kind::kMethod && service::IsRpc(name)) {
+    CHECK_OK(service::CheckRpc(std::string(name), handler));
+  }
+  auto& versions = handlers_.at(kind)[std::string(name)];
+  CHECK(versions.empty() || versions.begin()->second.is_query == handler.is_query)
+      << name << " is declared both as a command and as a query";
+  CHECK(versions.emplace(since.version, std::move(handler)).second)
+      << name << " has two handlers for version " << since.version;
+}
+
+void Service::Configure(replica::NodeOptions& options) const {
+  if (make_machine_) {
+    options.make_machine = make_machine_;
+    options.add_services = [this](edge::GrpcRegistry& registry, replica::GroupClient&,
+                                  runtime::Environment&) { GuardPlainMethods(*this, registry); };
+    return;
+  }
+  const service::Handlers handlers(*this);
+  options.make_machine = std::bind_front(service::MakeTypedMachine, handlers);
+  options.add_services = std::bind_front(service::AddTypedMethods, handlers);
+  options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {
+    return std::make_unique<gateway::Gateway>(JsonApiOf(service::RpcsOf(handlers)), server, pages);
+  };
+}
+
+}  // namespace lockstep

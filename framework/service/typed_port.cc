@@ -1,0 +1,158 @@
+#include "framework/service/typed_port.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "framework/base/limits.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/group_protocol.h"
+#include "framework/node/group_calls.h"
+#include "framework/service/event_waits.h"
+#include "framework/service/proto_schema.h"
+#include "framework/service/reflection.h"
+#include "framework/service/rows.h"
+#include "framework/service/service_format.h"
+
+namespace lockstep::service {
+namespace {
+
+using Result = absl::StatusOr<std::string>;
+
+// A wait ends this long before the caller's deadline, so that the answer arrives in time.
+constexpr Duration kAnswerMargin = Milliseconds(500);
+constexpr size_t kSmallAnswerBytes = size_t{64} << 10;
+
+std::string_view MessageOf(const edge::GrpcRequest& request) {
+  return {request.message.data(), request.message.size()};
+}
+
+bool HasKey(const edge::GrpcRequest& request) {
+  return request.metadata.Find(edge::kIdempotencyKeyHeader).has_value();
+}
+
+class TypedPort final {
+ public:
+  TypedPort(Handlers handlers, replica::GroupClient& client, runtime::Environment& environment)
+      : handlers_(handlers),
+        client_(client),
+        clock_(environment.clock),
+        waits_(environment.scheduler, client) {}
+
+  // A call of lockstep.Group. Returns the state machine's result.
+  Result ServeBytes(Fiber& fiber, const edge::GrpcRequest& request, bool is_query) {
+    const std::string_view bytes = MessageOf(request);
+    const std::string_view method = SplitRequest(bytes).method;
+    RETURN_IF_ERROR(handlers_.FindMethod(method, is_query).status());
+    RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, is_query));
+    return is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes);
+  }
+
+  // Returns the handler's response or error.
+  Result ServeRpc(Fiber& fiber, const edge::GrpcRequest& request, const std::string& method) {
+    const Handlers::Handler& handler = *handlers_.Find(Handlers::Kind::kMethod, method);
+    RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, handler.is_query));
+    // A retry may have its fields or map entries in another order, and is still the same request.
+    const std::string bytes = internal::EncodeRequest(
+        method,
+        HasKey(request) ? Normalized(handler.input_type, MessageOf(request)) : MessageOf(request));
+    ASSIGN_OR_RETURN(const std::string result,
+                     handler.is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes));
+    ASSIGN_OR_RETURN(const std::string_view response, internal::DecodeResult(result));
+    return std::string(response);
+  }
+
+ private:
+  Result ReadHere(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
+    return client_.Query(fiber, std::string(bytes), replica::Consistency::kSerializable,
+                         replica::QuorumDeadline(fiber, request));
+  }
+
+  Result Read(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
+    RETURN_IF_ERROR(replica::CatchUpForCall(fiber, request, client_));
+    const auto read = [&] { return ReadHere(fiber, request, bytes); };
+    {
+      Result result = WaitOut(fiber, request, read(), read);
+      if (!result.ok() || result->size() <= kSmallAnswerBytes) return result;
+    }
+    // Reserving before the first read would let a few waiting calls hold all the room.
+    if (request.room.Reserve(fiber, limits::kResponseRoomBytes)) return read();
+    return absl::ResourceExhaustedError(request.room.Busy().message);
+  }
+
+  Result Write(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
+    const auto propose = [&] {
+      return replica::ProposeForCall(fiber, request, client_, bytes, kWaitingPrefix);
+    };
+    Result result = WaitOut(fiber, request, propose(), [&] {
+      const std::string dry_run = internal::EncodeRequest(kDryRunQuery, Pack(clock_.Wall().ns));
+      Result tried = ReadHere(fiber, request, dry_run + std::string(bytes));
+      return !tried.ok() || IsWaitingResult(*tried) ? tried : propose();
+    });
+    const bool has_timed_out =
+        result.ok() ? IsWaitingResult(*result) : absl::IsAlreadyExists(result.status());
+    // The last run's result is stored, so a copy of the call on another node cannot succeed later.
+    return has_timed_out ? replica::ProposeForCall(fiber, request, client_, bytes) : result;
+  }
+
+  // Retries after each event until the handler no longer waits or its time is up.
+  Result WaitOut(Fiber& fiber, const edge::GrpcRequest& request, Result result,
+                 absl::FunctionRef<Result()> retry) {
+    const MonoTime start = fiber.now();
+    const MonoTime last =
+        request.deadline - std::min(kAnswerMargin, (request.deadline - start) / 4);
+    while (const std::optional<Wait> wait = result.ok() ? WaitOf(*result) : std::nullopt) {
+      ASSIGN_OR_RETURN(const bool has_retried,
+                       waits_.Await(fiber, *wait, std::min(last, start + wait->timeout),
+                                    [&] { result = retry(); }));
+      if (!has_retried) break;
+    }
+    return result;
+  }
+
+  const Handlers handlers_;
+  replica::GroupClient& client_;
+  runtime::Clock& clock_;
+  EventWaits waits_;
+};
+
+}  // namespace
+
+absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& request,
+                           std::string_view method, bool is_query) {
+  constexpr absl::string_view kBearer = "Bearer ";
+  absl::string_view token = request.metadata.Find("authorization").value_or("");
+  token.remove_prefix(absl::StartsWithIgnoreCase(token, kBearer) ? kBearer.size() : token.size());
+  const absl::string_view name = request.client_name;
+  try {
+    return service.Authorize(
+        {method, is_query, {token.data(), token.size()}, {name.data(), name.size()}});
+  } catch (const std::exception&) {
+    // The caller is not known yet, so it does not get the exception's text.
+    return absl::InternalError("the service's Authorize threw an exception");
+  }
+}
+
+void AddTypedMethods(Handlers handlers, edge::GrpcRegistry& registry, replica::GroupClient& client,
+                     runtime::Environment& environment) {
+  const auto port = std::make_shared<TypedPort>(handlers, client, environment);
+  for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
+    const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
+                              const edge::UnaryHandler&) {
+      const bool is_query = request.method == edge::kGroupQuery;
+      return replica::Respond(port->ServeBytes(fiber, request, is_query), response);
+    };
+    registry.Intercept(method, serve, nullptr);
+  }
+  const std::vector<std::string> rpcs = RpcsOf(handlers);
+  for (const std::string& rpc : rpcs) {
+    registry.AddUnary("/" + rpc, [port, rpc](Fiber& fiber, const edge::GrpcRequest& request,
+                                             std::string* response) {
+      return replica::Respond(port->ServeRpc(fiber, request, rpc), response);
+    });
+  }
+  if (!rpcs.empty()) AddReflection(registry, rpcs);
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,22 @@
+// The client port of a typed service: its gRPC methods, and calls that wait.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
+
+#include "framework/edge/grpc/grpc_service.h"
+#include "framework/node/group_client.h"
+#include "framework/service/handlers.h"
+
+namespace lockstep::service {
+
+// Asks Service::Authorize about the call.
+absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& request,
+                           std::string_view method, bool is_query);
+
+// Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
+// own methods. REQUIRES: the registry has lockstep.Group.
+void AddTypedMethods(Handlers handlers, edge::GrpcRegistry& registry, replica::GroupClient& client,
+                     runtime::Environment& environment);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_

@@ -1,0 +1,74 @@
+// Timer and Outbox: work that a command leaves for later. Both are part of the replicated state, so
+// they survive crashes, leader changes and a restore. Their names must not change.
+#ifndef LOCKSTEP_LOCKSTEP_EFFECTS_H_
+#define LOCKSTEP_LOCKSTEP_EFFECTS_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "framework/runtime/environment.h"
+#include "lockstep/table.h"
+
+namespace lockstep {
+
+// One timer per key. Its handler runs once, like a command, and never before the delay has elapsed
+// on the leaders' monotonic clocks. Wall clocks play no part. Time without a leader does not count,
+// and each leader change can add a 16th of the remaining delay (between 0.25 and 10 s).
+template <typename Key>
+struct Timer final {
+  std::string_view name;
+
+  // Replaces the key's timer, if it has one. The delay is clamped to between 0 and 100 years.
+  void Set(Transaction& transaction, const Key& key, Duration delay) const {
+    transaction.SetTimer(name, Codec<Key>::Encode(key), delay);
+  }
+  void Cancel(Transaction& transaction, const Key& key) const {
+    transaction.SetTimer(name, Codec<Key>::Encode(key), std::nullopt);
+  }
+};
+
+// Messages for the outside world. After the command has committed, the leader calls the outbox's
+// handler until it returns OK: at least once, in no fixed order, for 16 messages at a time. The
+// pause after a failure doubles from 0.1 s to 60 s.
+template <typename Message>
+struct Outbox final {
+  std::string_view name;
+
+  // Returns the Delivery::id.
+  uint64_t Send(Transaction& transaction, const Message& message) const {
+    return transaction.AddMessage(name, Codec<Message>::Encode(message));
+  }
+};
+
+// One attempt to deliver a message. The handler runs in a fiber of the node, so it must not block
+// the thread. It is unwound after 60 s, or when the node stops leading.
+struct Delivery final {
+  struct PostOptions {
+    std::string content_type = "application/json";
+    std::vector<std::pair<std::string, std::string>> headers{};
+    Duration timeout = Seconds(5);
+    std::string trusted_pem{};  // the CA certificates, required for https://
+  };
+
+  // Sends an HTTP POST with the headers Idempotency-Key (id) and Lockstep-Fencing-Token. Returns OK
+  // for a 2xx status. Does not follow redirects. Suspends.
+  absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
+  absl::Status Post(std::string_view url, std::string body) const;
+
+  // The same in all attempts, and higher for later messages. A receiver drops repeats by it.
+  uint64_t id;
+  // Higher for each new leader. A receiver that rejects lower tokens shuts out a deposed leader.
+  uint64_t fencing_token;
+  // How many failed attempts were recorded. Return OK to give a message up.
+  uint64_t failures;
+  Fiber& fiber;
+  runtime::Environment& environment;
+};
+
+}  // namespace lockstep
+
+#endif  // LOCKSTEP_LOCKSTEP_EFFECTS_H_
