@@ -9,6 +9,7 @@ lockstep_library(node
     monitoring/node_health.cc monitoring/node_metrics.cc
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
+    group_calls.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
   HEADERS
     client_port.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
@@ -21,6 +22,7 @@ lockstep_library(node
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
     peers/pulse.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
+    group_calls.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
           lockstep_metrics lockstep_log lockstep_members lockstep_replica

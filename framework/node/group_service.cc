@@ -7,21 +7,17 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
+#include "framework/edge/group_protocol.h"
 #include "framework/members/agreement.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
+#include "framework/node/group_calls.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::replica {
 namespace {
 
-// A request without a deadline of its own does not wait for ever.
-constexpr Duration kRequestTimeout = Seconds(7);
 constexpr int64_t kMaxStalenessMs = 24 * int64_t{3600} * 1000;
-
-MonoTime DeadlineOf(Fiber& fiber, const edge::GrpcRequest& request) {
-  return std::min(request.deadline, fiber.now() + kRequestTimeout);
-}
 
 edge::GrpcStatus ServeChange(Fiber& fiber, const edge::GrpcRequest& request, GroupClient& client,
                              runtime::Random& random, std::string* response) {
@@ -34,7 +30,7 @@ edge::GrpcStatus ServeChange(Fiber& fiber, const edge::GrpcRequest& request, Gro
     const bool is_new = step.kind == MemberStep::Kind::kAdd && step.member.id == NodeId(0);
     if (is_new) step.member.id = DrawMemberId(random);
   }
-  const MonoTime deadline = DeadlineOf(fiber, request);
+  const MonoTime deadline = QuorumDeadline(fiber, request);
   const auto refusal = client.ChangeMembers(fiber, *change, deadline);
   if (!refusal.ok()) return edge::GrpcStatus::Of(refusal.status());
   *response = EncodeRefusal(*refusal);
@@ -73,41 +69,26 @@ void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime:
         if (!version) {
           return {edge::GrpcCode::kInvalidArgument, "malformed protocol version"};
         }
-        const absl::Status agreed = client.AgreeOn(fiber, *version, DeadlineOf(fiber, request));
+        const absl::Status agreed = client.AgreeOn(fiber, *version, QuorumDeadline(fiber, request));
         return agreed.ok() ? edge::GrpcStatus() : edge::GrpcStatus::Of(agreed);
       });
-  registry.AddUnary("/lockstep.Group/Propose",
-                    [&client](Fiber& fiber, const edge::GrpcRequest& request,
-                              std::string* response) -> edge::GrpcStatus {
-                      auto result = client.Propose(fiber, std::string(request.message),
-                                                   DeadlineOf(fiber, request));
-                      if (!result.ok()) return edge::GrpcStatus::Of(result.status());
-                      *response = *std::move(result);
-                      return {};
-                    });
-  registry.AddUnary("/lockstep.Group/Query",
-                    [&client](Fiber& fiber, const edge::GrpcRequest& request,
-                              std::string* response) -> edge::GrpcStatus {
-                      const auto asked = request.metadata.Find("consistency");
-                      const Consistency consistency = asked && *asked == "serializable"
-                                                          ? Consistency::kSerializable
-                                                          : Consistency::kLinearizable;
-                      const MonoTime deadline = DeadlineOf(fiber, request);
-                      const auto staleness = MaxStaleness(request);
-                      if (!staleness.ok()) return edge::GrpcStatus::Of(staleness.status());
-                      if (consistency == Consistency::kLinearizable || *staleness > Duration(0)) {
-                        const absl::Status caught_up = client.CatchUp(fiber, deadline, *staleness);
-                        if (!caught_up.ok()) return edge::GrpcStatus::Of(caught_up);
-                      }
-                      if (!request.room.Reserve(fiber, limits::kResponseRoomBytes)) {
-                        return request.room.Busy();
-                      }
-                      auto result = client.Query(fiber, std::string(request.message),
-                                                 Consistency::kSerializable, deadline);
-                      if (!result.ok()) return edge::GrpcStatus::Of(result.status());
-                      *response = *std::move(result);
-                      return {};
-                    });
+  for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce}) {
+    registry.AddUnary(
+        method, [&client](Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
+          const std::string_view command(request.message.data(), request.message.size());
+          return Respond(ProposeForCall(fiber, request, client, command), response);
+        });
+  }
+  registry.AddUnary(edge::kGroupQuery, [&client](Fiber& fiber, const edge::GrpcRequest& request,
+                                                 std::string* response) {
+    const MonoTime deadline = QuorumDeadline(fiber, request);
+    const absl::Status caught_up = CatchUpForCall(fiber, request, client);
+    if (!caught_up.ok()) return edge::GrpcStatus::Of(caught_up);
+    if (!request.room.Reserve(fiber, limits::kResponseRoomBytes)) return request.room.Busy();
+    return Respond(
+        client.Query(fiber, std::string(request.message), Consistency::kSerializable, deadline),
+        response);
+  });
 }
 
 }  // namespace lockstep::replica

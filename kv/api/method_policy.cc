@@ -76,6 +76,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
 
     // A command as bytes names its own user, so only root may send one.
     {"/lockstep.Group/Propose", {kRootNow, kGrows | kRawBytes}},
+    {"/lockstep.Group/ProposeOnce", {kRootNow, kGrows | kRawBytes}},
     {"/lockstep.Group/Query", {kRootNow, kRawBytes}},
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},

@@ -92,6 +92,7 @@ SERVICES = {
     },
     "lockstep.Group": {
         "Propose": Row(PERMITTED, GROWS, b"\x0d\x01\x01\x0a\x01k"),  # a member's put
+        "ProposeOnce": Row(PERMITTED, GROWS, b"\x0d\x01\x01\x0a\x01k"),
         "Query": Row(PERMITTED, READS, b"\x12"),
         "Agree": Row(PERMITTED, WRITES, b"5"),
         "ChangeMembers": Row(PERMITTED, WRITES, b"x"),

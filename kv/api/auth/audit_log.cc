@@ -39,7 +39,7 @@ bool LacksRights(const edge::GrpcStatus& status) {
 edge::GrpcStatus ResultOf(const Call& call, std::string_view method,
                           const edge::GrpcStatus& status) {
   if (!status.ok()) return status;
-  if (method == kRawPropose) return Reply(*call.response).status();
+  if (method.starts_with(kRawPropose)) return Reply(*call.response).status();
   if (method != "/lockstep.Group/ChangeMembers") return status;
   const auto refusal = replica::DecodeRefusal(*call.response);
   const Verdict verdict = refusal ? VerdictOf(*refusal) : nullptr;

@@ -1,0 +1,59 @@
+#include "framework/node/group_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/group_protocol.h"
+#include "framework/node/group_service.h"
+#include "framework/replica/keyed_results.h"
+
+namespace lockstep::replica {
+
+MonoTime QuorumDeadline(Fiber& fiber, const edge::GrpcRequest& request) {
+  // A request without a deadline of its own does not wait for ever.
+  constexpr Duration kLongest = Seconds(7);
+  const auto asked = request.metadata.Find(edge::kQuorumTimeoutHeader);
+  const Duration timeout = asked ? edge::ParseGrpcTimeout(*asked).value_or(kLongest) : kLongest;
+  return std::min(request.deadline, fiber.now() + std::min(timeout, kLongest));
+}
+
+absl::StatusOr<std::string> ProposeForCall(Fiber& fiber, const edge::GrpcRequest& request,
+                                           GroupClient& client, std::string_view command,
+                                           std::string_view retry_prefix) {
+  const MonoTime deadline = QuorumDeadline(fiber, request);
+  const auto key = request.metadata.Find(edge::kIdempotencyKeyHeader);
+  if (!key) return client.Propose(fiber, std::string(command), deadline);
+  KeyedCommand keyed{{key->data(), key->size()}, std::nullopt, retry_prefix, command};
+  RETURN_IF_ERROR(edge::CheckIdempotencyKey(keyed.key));
+  if (const auto text = request.metadata.Find(edge::kSequenceHeader)) {
+    int64_t sequence = 0;
+    if (!absl::SimpleAtoi(*text, &sequence) || sequence < 0) {
+      return absl::InvalidArgumentError("session-sequence is not a number from 0 to 2^63 - 1");
+    }
+    keyed.sequence = sequence;
+    if (sequence == 0) keyed.command = {};
+  }
+  return client.Ask(
+      fiber, deadline,
+      [bytes = EncodeKeyedCommand(keyed), deadline](Fiber& serving, Replica& replica) mutable {
+        return replica.ProposeKeyed(serving, std::move(bytes), deadline);
+      });
+}
+
+absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, GroupClient& client) {
+  ASSIGN_OR_RETURN(const Duration staleness, MaxStaleness(request));
+  if (staleness == Duration(0) && request.metadata.Find("consistency") == "serializable") {
+    return absl::OkStatus();
+  }
+  return client.CatchUp(fiber, QuorumDeadline(fiber, request), staleness);
+}
+
+edge::GrpcStatus Respond(absl::StatusOr<std::string> result, std::string* response) {
+  if (!result.ok()) return edge::GrpcStatus::Of(result.status());
+  *response = *std::move(result);
+  return {};
+}
+
+}  // namespace lockstep::replica

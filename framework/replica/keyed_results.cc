@@ -1,0 +1,207 @@
+#include "framework/replica/keyed_results.h"
+
+#include <utility>
+
+#include "framework/base/bytes.h"
+#include "framework/base/checksum.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/varint.h"
+#include "framework/members/member_codec.h"
+
+namespace lockstep::replica {
+namespace {
+
+// The last byte of a result.
+enum class KeyedOutcome : char {
+  kExecuted = 'x',
+  kKnown = 'k',
+  kFinal = 'f',
+  kReused = 'r',
+  kExpired = 'e'
+};
+
+std::string WithOutcome(std::string result, KeyedOutcome outcome) {
+  result.push_back(static_cast<char>(outcome));
+  return result;
+}
+
+struct KeyedRecord {
+  uint64_t slot = 0;
+  uint64_t slot_bytes = 0;
+  uint64_t sequence = 0;
+  uint64_t command_hash = 0;
+  std::string result{};
+};
+
+class KeyedRows final {
+ public:
+  KeyedRows(Fiber& fiber, machine::StoreTransaction& store, uint64_t bytes_max)
+      : fiber_(fiber), store_(store), bytes_max_(bytes_max) {}
+
+  absl::StatusOr<std::optional<KeyedRecord>> Read(const std::string& key) {
+    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber_, kColumn, key));
+    if (!row) return std::nullopt;
+    MemberReader in(*row);
+    KeyedRecord record{in.U64(), in.U64(), in.U64(), in.U64(), in.String()};
+    if (!in.done()) return Malformed();
+    return record;
+  }
+
+  absl::Status Write(const std::string& key, KeyedRecord record) {
+    ASSIGN_OR_RETURN(const auto ends, store_.Get(fiber_, kColumn, kQueueKey));
+    if (ends) {
+      MemberReader in(*ends);
+      tail_ = in.U64();
+      head_ = in.U64();
+      if (!in.done()) return Malformed();
+    }
+    // A session in use keeps its slot for a while, so most of its commands write one row.
+    const uint64_t bytes = key.size() + record.result.size() + kKeyedSlotOverheadBytes;
+    if (bytes > record.slot_bytes || head_ - record.slot > bytes_max_ / 2) {
+      record.slot = head_;
+      record.slot_bytes = bytes;
+      RETURN_IF_ERROR(AddSlot(key, bytes));
+    }
+    MemberWriter out;
+    for (const uint64_t n :
+         {record.slot, record.slot_bytes, record.sequence, record.command_hash}) {
+      out.U64(n);
+    }
+    out.String(record.result);
+    store_.Put(kColumn, key, out.Take());
+    return absl::OkStatus();
+  }
+
+ private:
+  static constexpr machine::Column kColumn = machine::Column::kSystem;
+  static constexpr char kQueueKey[] = "K";
+
+  static std::string SlotKey(uint64_t slot) { return kQueueKey + base::BigEndian64(slot); }
+  static absl::Status Malformed() {
+    return absl::DataLossError("a row of the idempotency keys is missing or malformed");
+  }
+
+  absl::Status AddSlot(const std::string& key, uint64_t bytes) {
+    while (tail_ < head_ && head_ + bytes - tail_ > bytes_max_) RETURN_IF_ERROR(DropOldest());
+    MemberWriter slot;
+    slot.U64(bytes);
+    slot.String(key);
+    store_.Put(kColumn, SlotKey(head_), slot.Take());
+    MemberWriter ends;
+    ends.U64(tail_);
+    ends.U64(head_ + bytes);
+    store_.Put(kColumn, kQueueKey, ends.Take());
+    return absl::OkStatus();
+  }
+
+  absl::Status DropOldest() {
+    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber_, kColumn, SlotKey(tail_)));
+    if (!row) return Malformed();
+    MemberReader in(*row);
+    const uint64_t bytes = in.U64();
+    const std::string key = in.String();
+    if (!in.done()) return Malformed();
+    ASSIGN_OR_RETURN(const auto record, Read(key));
+    if (record && record->slot == tail_) store_.Delete(kColumn, key);
+    store_.Delete(kColumn, SlotKey(tail_));
+    tail_ += bytes;
+    return absl::OkStatus();
+  }
+
+  Fiber& fiber_;
+  machine::StoreTransaction& store_;
+  const uint64_t bytes_max_;
+  uint64_t tail_ = 0;
+  uint64_t head_ = 0;
+};
+
+}  // namespace
+
+std::string EncodeKeyedCommand(const KeyedCommand& keyed) {
+  std::string out;
+  base::AppendVarint(keyed.sequence ? *keyed.sequence + 1 : 0, out);
+  for (const std::string_view text : {keyed.key, keyed.retry_prefix}) {
+    base::AppendVarint(text.size(), out);
+    out += text;
+  }
+  out += keyed.command;
+  return out;
+}
+
+std::optional<KeyedCommand> DecodeKeyedCommand(std::string_view bytes) {
+  KeyedCommand keyed;
+  const std::optional<uint64_t> sequence = base::TakeVarint(bytes);
+  if (!sequence) return std::nullopt;
+  if (*sequence > 0) keyed.sequence = *sequence - 1;
+  for (std::string_view* text : {&keyed.key, &keyed.retry_prefix}) {
+    const std::optional<uint64_t> size = base::TakeVarint(bytes);
+    if (!size || *size > bytes.size()) return std::nullopt;
+    *text = bytes.substr(0, *size);
+    bytes.remove_prefix(*size);
+  }
+  keyed.command = bytes;
+  return keyed;
+}
+
+absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& store,
+                                       const KeyedCommand& keyed,
+                                       absl::FunctionRef<absl::StatusOr<std::string>()> apply,
+                                       uint64_t bytes_max) {
+  KeyedRows rows(fiber, store, bytes_max);
+  const std::string key = (keyed.sequence ? "ks" : "kk") + std::string(keyed.key);
+  ASSIGN_OR_RETURN(std::optional<KeyedRecord> record, rows.Read(key));
+  if (keyed.sequence == 0u) {
+    if (!record) RETURN_IF_ERROR(rows.Write(key, {}));
+    return WithOutcome("", KeyedOutcome::kKnown);
+  }
+  if (keyed.sequence && (!record || *keyed.sequence < record->sequence)) {
+    return WithOutcome("", KeyedOutcome::kExpired);
+  }
+  const auto may_retry = [&](std::string_view result) {
+    return !keyed.retry_prefix.empty() && result.starts_with(keyed.retry_prefix);
+  };
+  const uint64_t hash = base::Checksum64(keyed.command);
+  if (record && record->sequence == keyed.sequence.value_or(0)) {
+    if (record->command_hash != hash) return WithOutcome("", KeyedOutcome::kReused);
+    if (may_retry(record->result)) return WithOutcome("", KeyedOutcome::kFinal);
+    return WithOutcome(std::move(record->result), KeyedOutcome::kKnown);
+  }
+  ASSIGN_OR_RETURN(std::string result, apply());
+  if (!may_retry(result)) {
+    KeyedRecord next = std::move(record).value_or(KeyedRecord());
+    next.sequence = keyed.sequence.value_or(0);
+    next.command_hash = hash;
+    next.result = result;
+    RETURN_IF_ERROR(rows.Write(key, std::move(next)));
+  }
+  return ExecutedKeyedResult(std::move(result));
+}
+
+std::string ExecutedKeyedResult(std::string result) {
+  return WithOutcome(std::move(result), KeyedOutcome::kExecuted);
+}
+
+std::optional<std::string_view> ResultIfExecuted(std::string_view encoded) {
+  if (!encoded.ends_with(static_cast<char>(KeyedOutcome::kExecuted))) return std::nullopt;
+  return encoded.substr(0, encoded.size() - 1);
+}
+
+absl::StatusOr<std::string> DecodeKeyedResult(std::string encoded) {
+  switch (static_cast<KeyedOutcome>(encoded.empty() ? '\0' : encoded.back())) {
+    case KeyedOutcome::kExecuted:
+    case KeyedOutcome::kKnown:
+      encoded.pop_back();
+      return encoded;
+    case KeyedOutcome::kFinal:
+      return absl::AlreadyExistsError("the command has a final result");
+    case KeyedOutcome::kReused:
+      return absl::InvalidArgumentError(
+          "the idempotency key was already used for a different request; use a new key for each "
+          "request");
+    case KeyedOutcome::kExpired:
+      return absl::OutOfRangeError("the client's session has expired or is at a later sequence");
+  }
+  return absl::InternalError("the result of a command with an idempotency key is malformed");
+}
+
+}  // namespace lockstep::replica
