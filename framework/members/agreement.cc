@@ -38,6 +38,12 @@ std::optional<uint32_t> DecodeVersion(std::string_view text) {
   return version > 0 ? std::optional(version) : std::nullopt;
 }
 
+std::string EncodeMachineVersion(uint32_t version) { return absl::StrCat("m", version); }
+
+std::optional<uint32_t> DecodeMachineVersion(std::string_view text) {
+  return text.starts_with('m') ? DecodeVersion(text.substr(1)) : std::nullopt;
+}
+
 absl::Status Agreement::Load(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kAgreedKey));
   version_ = wire::kProtocolVersionMin;

@@ -30,6 +30,11 @@ std::string EncodeVersion(uint32_t version);
 // Nothing if the text is no version.
 std::optional<uint32_t> DecodeVersion(std::string_view text);
 
+// A state machine version, as the command of a kAgree or kRegister envelope. DecodeVersion finds no
+// protocol version in it.
+std::string EncodeMachineVersion(uint32_t version);
+std::optional<uint32_t> DecodeMachineVersion(std::string_view text);
+
 // What one group's members have agreed on, as replicated state: a row of Column::kSystem, so that
 // it is in every snapshot. Never goes down. Owned by the Applier, used by its fiber only, but for
 // version(). Only Load suspends.

@@ -20,6 +20,9 @@ inline constexpr std::string_view kMembersKey = "m";
 // The protocol version that the members have agreed on, in digits (agreement.h).
 inline constexpr std::string_view kAgreedKey = "v";
 
+// The running hashes of writes and results (framework/replica/hash_history.h).
+inline constexpr std::string_view kHashesKey = "hashes";
+
 // Where this replica keeps the rows of its service (framework/replica/row_segments.h). It differs
 // between replicas.
 inline constexpr std::string_view kSegmentsKey = "x";

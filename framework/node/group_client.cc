@@ -179,9 +179,13 @@ void GroupClient::AwaitChange(Fiber& fiber, const MemberChange& change, MonoTime
 }
 
 absl::Status GroupClient::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
-  return Ask(fiber, deadline, [version, deadline](Fiber& serving, Replica& replica) {
-    return replica.AgreeOn(serving, version, deadline);
-  });
+  const auto agree = [version, deadline](Fiber& serving, Replica& replica) -> absl::StatusOr<bool> {
+    RETURN_IF_ERROR(replica.AgreeOn(serving, version, deadline));
+    return replica.is_hosted();
+  };
+  ASSIGN_OR_RETURN(const bool is_hosted, Ask(fiber, deadline, agree));
+  if (is_hosted || version < wire::kStateReportsVersion) return absl::OkStatus();
+  return FinishUpgradeOfOthers(fiber, deadline);
 }
 
 absl::Status GroupClient::EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline) {
@@ -251,6 +255,33 @@ absl::StatusOr<std::vector<HostedGroup>> GroupClient::Hosted(Fiber& fiber, MonoT
   Groups groups;
   for (const Groups& some : shards) groups.insert(groups.end(), some.begin(), some.end());
   return groups;
+}
+
+absl::Status GroupClient::FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline) {
+  constexpr size_t kGroupsAtOnce = 64;
+  using Ids = std::vector<GroupId>;
+  if (directory_.slot(environment_.shard).shard == nullptr) return NotUp(group_);
+  const auto list = [](ShardDirectory& all, ShardId id) { return all.slot(id).shard->group_ids(); };
+  ASSIGN_OR_RETURN(const std::vector<Ids> shards, FromAllShards<Ids>(fiber, deadline, list));
+  const auto finish = [deadline](Fiber& serving, Replica& replica) {
+    return replica.FinishUpgrade(serving, deadline);
+  };
+  absl::Status failure;
+  fiber::WaitQueue ended;
+  fiber::Scope scope(environment_.scheduler);
+  for (const Ids& ids : shards) {
+    for (const GroupId id : ids) {
+      if (id == group_) continue;
+      while (scope.size() >= kGroupsAtOnce) ended.Wait(fiber);
+      scope.Spawn("group.upgrade", [&, id](Fiber& asking) {
+        const absl::Status status = Of(id).Ask(asking, deadline, finish);
+        failure.Update({status.code(), absl::StrCat("group ", id.value(), ": ", status.message())});
+        ended.WakeAll();
+      });
+    }
+  }
+  while (scope.size() > 0) ended.Wait(fiber);
+  return failure;
 }
 
 absl::StatusOr<ShardCounts> GroupClient::Counts(Fiber& fiber, MonoTime deadline) {

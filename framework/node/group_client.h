@@ -141,6 +141,8 @@ class GroupClient {
   // Suspends until a granted change is carried out, as far as that does not wait for somebody to
   // start or to catch up, or until the deadline.
   virtual void AwaitChange(Fiber& fiber, const MemberChange& change, MonoTime deadline);
+  // See Replica. Unless the group is hosted, it also finishes the upgrade of the node's other
+  // groups.
   virtual absl::Status AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline);
   virtual absl::Status EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline);
   virtual absl::Status TransferLeadership(Fiber& fiber, NodeId target, MonoTime deadline);
@@ -174,6 +176,7 @@ class GroupClient {
   template <typename T>
   absl::StatusOr<std::vector<T>> FromAllShards(Fiber& fiber, MonoTime deadline,
                                                T (*read)(ShardDirectory&, ShardId));
+  absl::Status FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline);
   bool IsOnThisShard() const { return directory_.ShardOf(group_) == environment_.shard; }
   // REQUIRES: IsOnThisShard(). Null while it is not up.
   Replica* ReplicaHere() const;

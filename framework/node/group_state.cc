@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/group_client.h"
 
@@ -17,9 +18,7 @@ constexpr Duration kBeginTimeout = Seconds(5);
 
 absl::Status ReadFrom(Fiber& fiber, Replica& replica, const StateReader& read,
                       const GivePiece& give) {
-  if (replica.status().awaits_state) {
-    return absl::UnavailableError("the state of this node is being fetched from the leader");
-  }
+  RETURN_IF_ERROR(replica.CheckReadable());
   const auto view = replica.Snapshot();
   return read(fiber, *view, give);
 }

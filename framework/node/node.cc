@@ -33,6 +33,8 @@ constexpr Duration kHandOverTimeout = Seconds(2);
 constexpr Duration kRegisterTimeout = Seconds(5);
 constexpr Duration kRegisterPause = Milliseconds(50);
 constexpr Duration kAgreePause = Milliseconds(200);
+// Further groups get none, because there may be thousands.
+constexpr size_t kFirstGroupHashHistoryBytes = 2 * 1024 * 1024;
 
 // One shard of a running node; RunNode's locals, with names.
 class NodeShard final {
@@ -249,6 +251,19 @@ class NodeShard final {
              .ok()) {
       fiber.SleepFor(kAgreePause);
     }
+    if (options_.initial_machine_version > 0) return;
+    for (size_t i = 1; i < groups_.size(); ++i) {
+      while (!RaiseMachineVersion(fiber, groups_[i].group).ok()) fiber.SleepFor(kAgreePause);
+    }
+  }
+
+  absl::Status RaiseMachineVersion(Fiber& fiber, GroupId group) {
+    const MonoTime deadline = fiber.now() + kRegisterTimeout;
+    return client_.Of(group).Ask(fiber, deadline, [deadline](Fiber& serving, Replica& replica) {
+      const ReplicaStatus status = replica.status();
+      if (status.machine_version == status.highest_machine_version) return absl::OkStatus();
+      return replica.FinishUpgrade(serving, deadline);
+    });
   }
 
   MemberChange Untold(const Member& known) const {
@@ -283,6 +298,12 @@ class NodeShard final {
     ReplicaOptions replica = CommonReplicaOptions(options_);
     replica.group = group.group;
     replica.members = InitialList(identity_.initial);
+    const bool is_first = group.group == options_.group;
+    if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes;
+    // A further group may get its first entry in the middle of a rolling upgrade.
+    if (is_first) replica.initial_machine_version = UINT32_MAX;
+    if (options_.initial_machine_version > 0)
+      replica.initial_machine_version = options_.initial_machine_version;
     replica.keeps_removed = options_.host_groups != nullptr;
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
     ASSIGN_OR_RETURN(Replica* const opened, shard_->AddGroup(fiber, replica, group.make_machine()));

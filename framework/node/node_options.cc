@@ -76,6 +76,7 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
   shard.snapshots = options.snapshots;
   shard.protocol_version_max = options.protocol_version_max;
   shard.echo_interval = options.echo_interval;
+  shard.divergence_check_interval = options.divergence_check_interval;
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
   // A lost connection starts an election, which must not come sooner than the operator wants.
   shard.delivery_timeout =
@@ -90,6 +91,9 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
   replica.proposals = options.proposals;
   replica.protocol_version_max = options.protocol_version_max;
   replica.slow_apply = options.slow_apply;
+  replica.hashes_state = options.divergence_check_interval > Duration(0) &&
+                         options.protocol_version_max >= wire::kStateReportsVersion;
+  replica.skip_entries = options.skip_entries;
   return replica;
 }
 

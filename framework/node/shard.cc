@@ -168,6 +168,9 @@ absl::Status Shard::Run(Fiber& fiber) {
   work_->Spawn("shard.space", [&](Fiber& waiting) {
     fail(AwaitSpaceForStore(waiting, environment_, store_, options_.directory));
   });
+  if (options_.divergence_check_interval > Duration(0)) {
+    work_->Spawn("shard.compare", [&](Fiber& comparing) { CompareStates(comparing); });
+  }
   failed_.Wait(fiber);
   work_.reset();
   if (failure_ == Outdated()) (void)Condemn(fiber, admission_.starts().file());
@@ -370,6 +373,13 @@ void Shard::TickGroups(Fiber& fiber) {
   }
 }
 
+void Shard::CompareStates(Fiber& fiber) {
+  for (;;) {
+    fiber.SleepFor(options_.divergence_check_interval);
+    for (auto& [id, replica] : groups_) replica->CompareStates(fiber);
+  }
+}
+
 bool Shard::Leads() const {
   return std::any_of(groups_.begin(), groups_.end(), [](const auto& one) {
     return one.second->raft().role() == raft::Role::kLeader;
@@ -384,6 +394,9 @@ ShardCounts Shard::counts() const {
   counts.slow_sync_until = log.slow_sync_until;
   counts.late_heartbeats = late_heartbeats_;
   counts.peers = transport_.counts();
+  for (const auto& [id, replica] : groups_) {
+    if (const auto& divergence = replica->divergence()) counts.diverged[id] = *divergence;
+  }
   return counts;
 }
 
@@ -442,6 +455,14 @@ void Shard::OnQuestion(NodeId from, const wire::Question& question) {
 
 void Shard::OnAnswer(const wire::Answer& answer) {
   if (Replica* replica = group(answer.group)) replica->ReceiveAnswer(answer);
+}
+
+void Shard::OnStateReport(NodeId from, const wire::StateReport& report) {
+  if (Replica* replica = group(report.group)) replica->ReceiveStateReport(from, report);
+}
+
+void Shard::OnVersionPoll(NodeId from, const wire::VersionPoll& poll) {
+  if (Replica* replica = group(poll.group)) replica->ReceiveVersionPoll(from, poll);
 }
 
 void Shard::OnUnreachable(NodeId peer) {

@@ -58,6 +58,7 @@ struct ShardOptions final {
   // Between two heartbeats of its groups' leaders; a later one is counted as late.
   raft::Ticks heartbeat_ticks = raft::Options().heartbeat_ticks;
   Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
+  Duration divergence_check_interval{0};  // see NodeOptions
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.
@@ -151,6 +152,8 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnForwardRefused(const wire::ForwardRefused& refused) override;
   void OnQuestion(NodeId from, const wire::Question& question) override;
   void OnAnswer(const wire::Answer& answer) override;
+  void OnStateReport(NodeId from, const wire::StateReport& report) override;
+  void OnVersionPoll(NodeId from, const wire::VersionPoll& poll) override;
   void OnUnreachable(NodeId peer) override;
   void OnConnectionLost(NodeId peer) override;
   void TakeSnapshot(Fiber& fiber, const wire::Hello& from, runtime::Stream& stream,
@@ -159,6 +162,7 @@ class Shard final : private PeerHandler, public PeerLink {
   absl::Status OpenLog(Fiber& fiber);
   void RunReplica(Replica& replica);
   void TickGroups(Fiber& fiber);
+  void CompareStates(Fiber& fiber);
   // Any of its groups.
   bool Leads() const;
   // Returns only with a failure.

@@ -65,13 +65,15 @@ raft::Entry WithoutMemberChange(raft::Entry entry) {
 
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,
                           machine::GroupStore& rows, machine::StateMachine& machine,
-                          std::vector<raft::Entry> tail) {
+                          std::vector<raft::Entry> tail,
+                          const std::vector<std::string>& skip_entries) {
   if (tail.empty()) return absl::OkStatus();
   TailSink sink;
   sink.last = tail.back().index;
   SnapshotStore no_snapshots(environment.disk, "");
-  Applier applier({group, rows, machine, no_snapshots, sink, environment.fault_points, nullptr},
-                  {});
+  Applier::Parts parts{group, rows, machine, no_snapshots, sink, environment.fault_points, nullptr};
+  parts.skip_entries = skip_entries;
+  Applier applier(parts, {});
   RETURN_IF_ERROR(applier.Recover(fiber, {}));
   applier.Enqueue(std::move(tail));
   absl::Status failure;

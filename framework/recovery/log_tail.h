@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_RECOVERY_LOG_TAIL_H_
 #define LOCKSTEP_FRAMEWORK_RECOVERY_LOG_TAIL_H_
 
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -27,7 +28,8 @@ raft::Entry WithoutMemberChange(raft::Entry entry);
 // Suspends. REQUIRES: the rows have an applied index, and the tail follows it.
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,
                           machine::GroupStore& rows, machine::StateMachine& machine,
-                          std::vector<raft::Entry> tail);
+                          std::vector<raft::Entry> tail,
+                          const std::vector<std::string>& skip_entries = {});
 
 }  // namespace lockstep::replica
 

@@ -9,6 +9,7 @@
 #include "framework/members/agreement.h"
 #include "framework/members/keys.h"
 #include "framework/recovery/log_tail.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/replica/row_segments.h"
 #include "framework/wire/codec.h"
 
@@ -19,18 +20,21 @@ using machine::Column;
 
 class RestoreContext final : public machine::ApplyContext {
  public:
-  RestoreContext(machine::StoreTransaction& store, const raft::SnapshotMeta& entry)
-      : store_(store), entry_(entry) {}
+  RestoreContext(machine::StoreTransaction& store, const raft::SnapshotMeta& entry,
+                 uint32_t version)
+      : store_(store), entry_(entry), version_(version) {}
 
   machine::StoreTransaction& store() override { return store_; }
   uint64_t index() const override { return entry_.index.value(); }
   uint64_t term() const override { return entry_.term.value(); }
   WallTime time() const override { return {entry_.timestamp_ns}; }
   void Publish(std::string) override {}
+  uint32_t machine_version() const override { return version_; }
 
  private:
   machine::StoreTransaction& store_;
   const raft::SnapshotMeta& entry_;
+  const uint32_t version_;
 };
 
 absl::StatusOr<uint32_t> ReadAgreedVersion(Fiber& fiber, machine::GroupStore& rows,
@@ -119,8 +123,11 @@ absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
   // The applier would clear rows that have no applied index.
   RETURN_IF_ERROR(ReplaceMembers(fiber, group));
   if (group.machine == nullptr) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint32_t version,
+                   machine::ReadMachineVersion(fiber, *group.rows->Snapshot()));
+  RETURN_IF_ERROR(CheckMachineSupports(*group.machine, seed.group, version));
   RETURN_IF_ERROR(ApplyLogTail(fiber, parts_.environment, seed.group, *group.rows, *group.machine,
-                               std::exchange(seed.entries, {})));
+                               std::exchange(seed.entries, {}), parts_.options.skip_entries));
   ASSIGN_OR_RETURN(seed.applied, ReadApplied(fiber, *group.rows));
   return absl::OkStatus();
 }
@@ -156,7 +163,8 @@ absl::StatusOr<std::string> RestoredGroups::Apply(Fiber& fiber, GroupId group,
   RETURN_IF_ERROR(target.machine->Load(fiber, *target.rows->Snapshot()));
   target.seed.applied.index = target.seed.applied.index + 1;
   auto transaction = target.rows->Begin();
-  RestoreContext context(*transaction, target.seed.applied);
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, *transaction));
+  RestoreContext context(*transaction, target.seed.applied, version);
   ASSIGN_OR_RETURN(std::string result, target.machine->Apply(fiber, command, context));
   RETURN_IF_ERROR(CommitWaiting(fiber, *target.rows, std::move(transaction)));
   return result;

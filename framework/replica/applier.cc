@@ -4,12 +4,17 @@
 #include <functional>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/crash_report.h"
+#include "framework/replica/digesting_transaction.h"
+#include "framework/replica/hash_history.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -34,6 +39,16 @@ absl::Status ClearIncompleteState(Fiber& fiber, machine::GroupStore& store) {
   return applied ? absl::OkStatus() : store.Clear(fiber);
 }
 
+absl::StatusOr<bool> HasServiceRows(Fiber& fiber, const machine::StoreView& view) {
+  for (const Column column : {Column::kPrimary, Column::kHistory, Column::kIndex}) {
+    const auto row = view.NewIterator(column);
+    row->Seek(fiber, "");
+    if (row->Valid()) return true;
+    RETURN_IF_ERROR(row->status());
+  }
+  return false;
+}
+
 }  // namespace
 
 // One batch, as the state machine sees it.
@@ -42,14 +57,25 @@ class Applier::Context final : public machine::ApplyContext {
   Context(const Applier& applier, machine::StoreTransaction& store)
       : applier_(applier), store_(store) {}
 
-  void MoveTo(const raft::Entry& entry) { entry_ = &entry; }
+  void MoveTo(const raft::Entry& entry) {
+    entry_ = &entry;
+    is_refused = false;
+    agreed = {};
+    if (applier_.digesting_ != nullptr) applier_.digesting_->BeginEntry(store_);
+  }
+  const raft::Entry& entry() const { return *entry_; }
+  // For the framework's own rows, whose writes depend on where batches end.
+  machine::StoreTransaction& unhashed_store() { return store_; }
   void SetRequest(SessionId session, RequestNumber number) {
     session_ = session;
     number_ = number;
   }
   std::optional<std::string> TakeAnswer() { return std::exchange(answer_, std::nullopt); }
 
-  machine::StoreTransaction& store() override { return store_; }
+  machine::StoreTransaction& store() override {
+    return applier_.digesting_ != nullptr ? *applier_.digesting_ : store_;
+  }
+  uint32_t machine_version() const override { return applier_.machine_version_; }
   uint64_t index() const override { return entry_->index.value(); }
   uint64_t term() const override { return entry_->term.value(); }
   WallTime time() const override { return WallTime{entry_->timestamp_ns}; }
@@ -67,7 +93,9 @@ class Applier::Context final : public machine::ApplyContext {
 
   const std::vector<std::pair<raft::Index, std::string>>& published() const { return published_; }
 
-  MonoTime since;  // when the entry before was applied
+  MonoTime since;           // when the entry before was applied
+  bool is_refused = false;  // see EntryDigest
+  std::string_view agreed;  // see HashHistory::Add
 
  private:
   const Applier& applier_;
@@ -83,9 +111,17 @@ Applier::Applier(const Parts& parts, raft::Configuration bootstrap, MemberList m
     : parts_(parts),
       bootstrap_(std::move(bootstrap)),
       members_(std::move(members)),
-      visible_members_(members_.list()) {}
+      visible_members_(members_.list()) {
+  if (parts_.hashes_state) hashes_ = std::make_unique<HashHistory>();
+  if (parts_.hashes_state || parts_.observer != nullptr) {
+    digesting_ = std::make_unique<DigestingTransaction>();
+  }
+}
+
+Applier::~Applier() = default;
 
 absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start) {
+  RETURN_IF_ERROR(CheckSkipTokens(parts_.skip_entries));
   if (parts_.store_with_segments != nullptr) {
     segments_ =
         std::make_unique<RowSegments>(parts_.group, *parts_.store_with_segments, parts_.store,
@@ -123,7 +159,10 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(sessions_.Load(fiber, *view));
   RETURN_IF_ERROR(members_.Load(fiber, *view));
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));
+  ASSIGN_OR_RETURN(machine_version_, machine::ReadMachineVersion(fiber, *view));
+  RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
+  if (hashes_ != nullptr) RETURN_IF_ERROR(hashes_->Load(fiber, *view, reached.index));
   // Last: until then nobody reads this state.
   applied_ = std::move(reached);
   ShowMembers();
@@ -144,6 +183,7 @@ void Applier::EnqueueInstall(const raft::SnapshotMeta& meta) {
 }
 
 absl::Status Applier::Run(Fiber& fiber) {
+  CrashReport crash_report(fiber, parts_.group, parts_.machine, guarded_);
   for (;;) {
     if (install_) {
       const raft::SnapshotMeta meta = *std::exchange(install_, std::nullopt);
@@ -190,6 +230,9 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     reached.index = entry.index;
     reached.term = entry.term;
     reached.timestamp_ns = entry.timestamp_ns;
+    // A retry is answered with a stored result, which an older program may have computed.
+    const bool is_retry = !result.empty() && requests.back().admission != Admission::kNew;
+    HashEntry(context, is_retry ? std::string_view() : result);
     if (parts_.observer != nullptr) parts_.observer->OnApplied(parts_.group, entry, result);
     if (entry.kind != raft::EntryKind::kCommand) continue;
     if (auto answer = context.TakeAnswer()) requests.back().result = *std::move(answer);
@@ -208,6 +251,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
   }
   sessions_.FinishBatch(*store);
   members_.FinishBatch(*store);
+  if (hashes_ != nullptr) hashes_->FinishBatch(*store);
   const std::string meta = wire::EncodeSnapshotMeta(reached);
   store->Put(Column::kSystem, kAppliedKey, meta);
   RETURN_IF_ERROR(Commit(fiber, std::move(store)));
@@ -217,6 +261,16 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
   ShowMembers();
   parts_.sink.OnBatchApplied(applied_.index, std::move(requests));
   return absl::OkStatus();
+}
+
+void Applier::HashEntry(const Context& context, std::string_view result) {
+  if (digesting_ == nullptr) return;
+  const EntryDigest& digest = digesting_->FinishEntry(result, context.is_refused);
+  if (hashes_ != nullptr) hashes_->Add(digest, context.agreed);
+  const raft::Entry& entry = context.entry();
+  if (parts_.observer == nullptr || entry.kind != raft::EntryKind::kCommand) return;
+  parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
+                                 [&] { return DescribeEntry(parts_.machine, entry); });
 }
 
 // Planted bug M19: what a flush or a snapshot sees in between has the index and not the entry.
@@ -252,7 +306,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   request.session = envelope->session;
   request.number = envelope->number;
   if (envelope->kind == EnvelopeKind::kRegister) {
-    sessions_.Register(envelope->session, envelope->owner, context.store());
+    RETURN_IF_ERROR(Register(fiber, *envelope, context));
     return request;
   }
   const std::string* known = nullptr;
@@ -261,14 +315,89 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   if (request.admission != Admission::kNew) return request;
   if (envelope->kind == EnvelopeKind::kMembers) {
     request.result = members_.Apply(envelope->command, configuration);
-  } else if (envelope->kind == EnvelopeKind::kAgree) {
-    agreement_.Apply(envelope->command, context.store());
+  } else if (envelope->kind == EnvelopeKind::kAgree && !DecodeMachineVersion(envelope->command)) {
+    agreement_.Apply(envelope->command, context.unhashed_store());
+    context.agreed = envelope->command;
   } else {
-    context.SetRequest(envelope->session, envelope->number);
-    ASSIGN_OR_RETURN(request.result, ApplyMeasured(fiber, envelope->command, context));
+    ASSIGN_OR_RETURN(request.result, Execute(fiber, *envelope, context));
   }
   sessions_.Record(envelope->session, envelope->number, request.result);
   return request;
+}
+
+template <typename Code>
+absl::Status Applier::Guarded(const raft::Entry& entry, const Code& code) {
+  guarded_ = &entry;
+  const absl::Cleanup unguard = [this] { guarded_ = nullptr; };
+  absl::Status status;
+  const std::optional<std::string> thrown = ExceptionOf([&] { status = code(); });
+  if (!thrown) return status;
+  // Going on is not safe: the machine's caches may be half updated, and other replicas may not
+  // throw.
+  const std::string message =
+      absl::StrCat("Apply threw at index ", entry.index.value(), " of group ", parts_.group.value(),
+                   " (", DescribeEntry(parts_.machine, entry), "): ", *thrown, "; ", kSkipAdvice,
+                   SkipToken(parts_.group, entry).data());
+  if (parts_.observer != nullptr) parts_.observer->OnApplyThrew(parts_.group, message);
+  return absl::InternalError(message);
+}
+
+bool Applier::Skips(const raft::Entry& entry) {
+  const std::vector<std::string>& tokens = parts_.skip_entries;
+  if (tokens.empty() ||
+      std::count(tokens.begin(), tokens.end(), SkipToken(parts_.group, entry).data()) == 0) {
+    return false;
+  }
+  parts_.sink.OnSkipped(entry);
+  return true;
+}
+
+absl::StatusOr<std::string> Applier::Execute(Fiber& fiber, const Envelope& envelope,
+                                             Context& context) {
+  if (Skips(context.entry())) return NotAppliedResult(NotApplied::kSkipped, envelope.session);
+  context.SetRequest(envelope.session, envelope.number);
+  std::string result;
+  const auto execute = [&]() -> absl::Status {
+    if (envelope.kind == EnvelopeKind::kAgree) {
+      return RaiseMachineVersion(fiber, DecodeMachineVersion(envelope.command).value_or(0),
+                                 context);
+    }
+    context.is_refused = parts_.machine.MachineVersionNeeded(envelope.command) > machine_version_;
+    if (context.is_refused) {
+      result = NotAppliedResult(NotApplied::kNeedsVersion, envelope.session);
+    } else {
+      ASSIGN_OR_RETURN(result, ApplyMeasured(fiber, envelope.command, context));
+    }
+    return absl::OkStatus();
+  };
+  RETURN_IF_ERROR(Guarded(context.entry(), execute));
+  return result;
+}
+
+// A group's first registration precedes all commands, so it sets the initial version.
+absl::Status Applier::Register(Fiber& fiber, const Envelope& envelope, Context& context) {
+  const bool is_first = sessions_.size() == 0;
+  sessions_.Register(envelope.session, envelope.owner, context.unhashed_store());
+  const uint32_t version = DecodeMachineVersion(envelope.command).value_or(0);
+  if (!is_first || version <= machine_version_) return absl::OkStatus();
+  // A restored state has no sessions either, and keeps its version.
+  ASSIGN_OR_RETURN(const bool is_restored, HasServiceRows(fiber, context.store()));
+  if (is_restored || Skips(context.entry())) return absl::OkStatus();
+  context.SetRequest(envelope.session, envelope.number);
+  return Guarded(context.entry(), [&] { return RaiseMachineVersion(fiber, version, context); });
+}
+
+absl::Status Applier::RaiseMachineVersion(Fiber& fiber, uint32_t version, Context& context) {
+  if (version <= machine_version_) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, version));
+  while (machine_version_ < version) {
+    ++machine_version_;
+    context.store().Put(Column::kSystem, machine::kMachineVersionKey,
+                        EncodeVersion(machine_version_));
+    RETURN_IF_ERROR(parts_.machine.MigrateToMachineVersion(fiber, machine_version_, context));
+  }
+  parts_.sink.OnMachineVersionRaised(context.entry().index, version);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::string> Applier::ApplyMeasured(Fiber& fiber, std::string_view command,

@@ -35,6 +35,9 @@
 
 namespace lockstep::replica {
 
+class DigestingTransaction;
+class HashHistory;
+
 // How one request of a session ended, as seen when its entry was applied here.
 struct AppliedRequest final {
   SessionId session;
@@ -63,6 +66,9 @@ class ApplySink {
   }
   // Whether a caller on this node waits for the request.
   virtual bool IsAwaited(SessionId /*session*/, RequestNumber /*number*/) const { return false; }
+  // Parts::skip_entries names this entry.
+  virtual void OnSkipped(const raft::Entry& /*entry*/) {}
+  virtual void OnMachineVersionRaised(raft::Index /*index*/, uint32_t /*version*/) {}
 };
 
 class Applier final {
@@ -83,10 +89,13 @@ class Applier final {
     Duration slow_apply = Milliseconds(100);
     // The shard's store if the group's rows have a local prefix (row_segments.h); otherwise null.
     machine::OrderedStore* store_with_segments = nullptr;
+    bool hashes_state = false;                // see ReplicaOptions
+    std::vector<std::string> skip_entries{};  // see ReplicaOptions
   };
 
   // `bootstrap`, `members`: what holds before the first entry.
   Applier(const Parts& parts, raft::Configuration bootstrap, MemberList members = {});
+  ~Applier();
 
   // Reads what the store holds; finishes the installation of a snapshot up to `log_start` that a
   // crash interrupted. If the store ends before `log_start` and no such snapshot is staged, the
@@ -111,6 +120,9 @@ class Applier final {
   const ClientSessions& sessions() const { return sessions_; }
   const std::shared_ptr<const MemberList>& members() const { return visible_members_; }
   uint32_t agreed_version() const { return agreement_.version(); }
+  uint32_t machine_version() const { return machine_version_; }
+  // Null without Parts::hashes_state.
+  HashHistory* hashes() { return hashes_.get(); }
   // What it took to hand a batch to the store, waiting for it included.
   const base::Histogram& commit_times() const { return commit_times_; }
 
@@ -126,6 +138,15 @@ class Applier final {
   absl::StatusOr<AppliedRequest> ApplyCommand(Fiber& fiber, const raft::Entry& entry,
                                               const raft::Configuration& configuration,
                                               Context& context);
+  // Returns the result for the session. A command that is refused or skipped has one, too.
+  absl::StatusOr<std::string> Execute(Fiber& fiber, const Envelope& envelope, Context& context);
+  absl::Status Register(Fiber& fiber, const Envelope& envelope, Context& context);
+  absl::Status RaiseMachineVersion(Fiber& fiber, uint32_t version, Context& context);
+  bool Skips(const raft::Entry& entry);
+  // Runs code of the state machine. An exception or a crash in it names the entry.
+  template <typename Code>
+  absl::Status Guarded(const raft::Entry& entry, const Code& code);
+  void HashEntry(const Context& context, std::string_view result);
   void ShowMembers();
   absl::Status InstallSnapshot(Fiber& fiber, const raft::SnapshotMeta& meta);
   absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> store) {
@@ -147,6 +168,10 @@ class Applier final {
   ClientSessions sessions_;
   MemberBook members_;
   Agreement agreement_;
+  uint32_t machine_version_ = machine::kFirstMachineVersion;
+  std::unique_ptr<DigestingTransaction> digesting_;  // null: neither hashes_ nor an observer
+  std::unique_ptr<HashHistory> hashes_;
+  const raft::Entry* guarded_ = nullptr;  // while the state machine runs
   std::shared_ptr<const MemberList> visible_members_;
   std::deque<raft::Entry> queue_;
   std::optional<raft::SnapshotMeta> install_;

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "framework/machine/ordered_store.h"
+
 namespace lockstep::replica {
 
 struct EntryDigest final {
@@ -18,6 +20,8 @@ struct EntryDigest final {
   // The first keys that were written, each with a hash of its value (docs/formats.md).
   std::string keys;
 
+  // Does nothing once the list is full.
+  void AddKey(machine::Column column, std::string_view key, uint64_t key_hash, uint64_t value_hash);
   bool Matches(const EntryDigest& other) const {
     return writes == other.writes && (result == other.result || is_refused || other.is_refused);
   }

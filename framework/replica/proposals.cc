@@ -224,7 +224,7 @@ Unsent Proposals::TakeUnsent(MonoTime now, size_t bytes_max) {
   Unsent taken;
   std::vector<wire::ForwardItem>& items = taken.items;
   if (!registered_ && !unsent_.empty()) {
-    const Envelope envelope{EnvelopeKind::kRegister, session_, {}, {}, owner_, {}};
+    const Envelope envelope{EnvelopeKind::kRegister, session_, {}, {}, owner_, registration_};
     items.push_back(
         {RequestNumber(0), std::make_shared<const std::string>(EncodeEnvelope(envelope))});
   }

@@ -103,6 +103,8 @@ class Proposals final {
   // A snapshot replaced the state: what it covers is answered from its sessions.
   void OnSnapshotInstalled(const ClientSessions& sessions);
 
+  // The command of the envelope that registers the session.
+  void set_registration(std::string command) { registration_ = std::move(command); }
   SessionId session() const { return session_; }
   RequestNumber acked_below() const;
   bool IsPending(SessionId session, RequestNumber number) const {
@@ -169,6 +171,7 @@ class Proposals final {
   RequestNumber watched_;  // one request after another shows how long answers take
   Duration last_wait_{0};
   bool registered_ = false;
+  std::string registration_;
   RequestNumber next_{1};
   size_t request_bytes_ = 0;
   size_t waiting_bytes_ = 0;  // of those who wait for their turn

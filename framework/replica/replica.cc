@@ -13,6 +13,8 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/divergence_check.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -87,6 +89,10 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
   options_.raft.self = ids().ReplicaAt(environment_.node);
   options_.raft.precedence_seed = base::Mix64(options_.group.value());
   options_.raft.random_seed = environment_.random.Draw("raft.election");
+  const uint32_t version =
+      std::min(options.initial_machine_version, machine_->HighestMachineVersion());
+  if (version > machine::kFirstMachineVersion)
+    proposals_.set_registration(EncodeMachineVersion(version));
 }
 
 Replica::~Replica() { log_.Unregister(options_.group); }
@@ -107,7 +113,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                      *replica, replica->environment_.fault_points, replica->observer_,
                      replica->options_.protocol_version_max, &replica->store_,
                      &replica->environment_.clock, replica->options_.slow_apply,
-                     options.has_segments ? &replica->store_ : nullptr},
+                     options.has_segments ? &replica->store_ : nullptr, options.hashes_state,
+                     options.skip_entries},
       options.bootstrap, options.members);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
@@ -121,6 +128,10 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                         replica->snapshots_},
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
   replica->OpenLeaderCalls();
+  if (options.hashes_state) {
+    replica->check_ = std::make_unique<DivergenceCheck>(
+        *replica, *replica->applier_->hashes(), replica->peers_, options.hash_history_bytes);
+  }
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
   if (replica->observer_ != nullptr) {
@@ -209,7 +220,7 @@ absl::Status Replica::CheckReadable() const {
   if (AwaitsState()) {
     return absl::UnavailableError("the state of this node is being fetched from the leader");
   }
-  return absl::OkStatus();
+  return CheckServing();
 }
 
 absl::Status Replica::Run(Fiber& fiber) {
@@ -285,6 +296,8 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
     return absl::ResourceExhaustedError("too many requests are pending");
   }
+  RETURN_IF_ERROR(CheckServing());
+  RETURN_IF_ERROR(CheckVersionOf(fiber, command, deadline));
   RETURN_IF_ERROR(AgreeOnSize(fiber, command.size(), deadline));
   WakeUp();
   absl::StatusOr<std::string> result =
@@ -292,6 +305,7 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
   // (What is refused has not failed: it never began.)
   const bool has_failed = !result.ok() && !absl::IsResourceExhausted(result.status());
   counts_.failed_proposals += has_failed ? 1 : 0;
+  if (result.ok()) RETURN_IF_ERROR(CheckWasApplied(*result, proposals_.session()));
   return result;
 }
 
@@ -318,8 +332,13 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
     ~Open() { --count; }
   } const open{++counts_.open_queries};
   const MonoTime begun = environment_.clock.Monotonic();
-  ASSIGN_OR_RETURN(std::string answer, machine_->Query(fiber, request, *view));
-  machine_->NoteTime(request, answer, environment_.clock.Monotonic() - begun);
+  absl::StatusOr<std::string> answer;
+  if (const auto thrown = ExceptionOf([&] { answer = machine_->Query(fiber, request, *view); })) {
+    environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.query_threw",
+                            {{"group", options_.group.value()}, {"error", *thrown}});
+    return absl::InternalError("Query threw " + *thrown);
+  }
+  if (answer.ok()) machine_->NoteTime(request, *answer, environment_.clock.Monotonic() - begun);
   return answer;
 }
 
@@ -514,7 +533,7 @@ bool Replica::FallAsleep() {
 
 void Replica::ManageDuty(Fiber& fiber) {
   for (;;) {
-    while (raft_->role() != raft::Role::kLeader) waiters_.role.Wait(fiber);
+    while (raft_->role() != raft::Role::kLeader || !IsServing()) waiters_.role.Wait(fiber);
     const raft::Term term = raft_->term();
     DutyContext context(*this, term);
     fiber::Scope duty(environment_.scheduler);
@@ -524,7 +543,7 @@ void Replica::ManageDuty(Fiber& fiber) {
       duty.Spawn("replica.office",
                  [this](Fiber& holding) { options_.office->Hold(holding, *this); });
     }
-    while (raft_->role() == raft::Role::kLeader && raft_->term() == term) {
+    while (raft_->role() == raft::Role::kLeader && raft_->term() == term && IsServing()) {
       waiters_.role.Wait(fiber);
     }
   }
@@ -634,7 +653,11 @@ ReplicaStatus Replica::status() const {
           .has_lease = raft_->has_lease(),
           .disk_stalls = disk_stalls_,
           .agreed_version = agreed_version(),
-          .store_no_space = store_lacks_space};
+          .store_no_space = store_lacks_space,
+          .machine_version = applier_->machine_version(),
+          .highest_machine_version = machine_->HighestMachineVersion(),
+          .divergence = divergence_,
+          .verified = check_ != nullptr ? check_->Verified() : raft::Index(0)};
 }
 
 uint64_t Replica::store_bytes() const {
@@ -705,7 +728,26 @@ void Replica::OnSlowApply(raft::Index index, std::string_view command, Duration 
                            {"command", machine_->DescribeCommand(command)}});
 }
 
+// The machine does not describe the command: that may crash as Apply did.
+void Replica::OnSkipped(const raft::Entry& entry) {
+  environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.entry_skipped",
+                          {{"group", options_.group.value()},
+                           {"index", entry.index.value()},
+                           {"advice", "keep --skip-entry on all members, new ones too"}});
+}
+
+void Replica::OnMachineVersionRaised(raft::Index index, uint32_t version) {
+  environment_.trace.Emit(
+      runtime::TraceLevel::kInfo, "replica.machine_version",
+      {{"group", options_.group.value()}, {"index", index.value()}, {"version", version}});
+}
+
 void Replica::OnSnapshotWanted(NodeId follower) {
+  // A copy of a diverged state could give that state the majority.
+  if (!IsServing()) {
+    withheld_snapshots_.insert(follower);
+    return;
+  }
   peers_.StartSnapshot(options_.group, ids().NodeOf(follower));
 }
 
@@ -716,6 +758,7 @@ void Replica::OnEvent(const raft::Event& event) {
                              {"role", static_cast<int>(role->role)},
                              {"term", role->term.value()}});
     appended_.Clear();
+    withheld_snapshots_.clear();
     waiters_.role.WakeAll();
   } else if (const auto* leader = std::get_if<raft::LeaderChanged>(&event)) {
     environment_.trace.Emit(runtime::TraceLevel::kInfo, "raft.leader",

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +38,8 @@
 
 namespace lockstep::replica {
 
+class DivergenceCheck;
+
 enum class Consistency {
   kLinearizable,  // reflects every write that was acknowledged before the call
   kSerializable,  // reflects some prefix of the writes: this replica's
@@ -57,7 +61,7 @@ class PeerLink : public MessageSink {
   virtual void OnAwake(GroupId group) = 0;
   // Its log has grown by more than should wait for the next round of CompactLog.
   virtual void OnLogGrown() = 0;
-  // A wire::Question or a wire::Answer. Only groups with an office or with stamps send them.
+  // A wire::Question, Answer, StateReport or VersionPoll.
   virtual void SendFrame(NodeId /*to*/, wire::Frame /*frame*/) {}
 };
 
@@ -102,6 +106,9 @@ struct ReplicaOptions final {
   ReplicaIds ids{};
   // Keeps running hashes of writes and results, for Replica::CompareStates.
   bool hashes_state = false;
+  // Memory for hashes that all peers have compared. With them, the alarm can name an entry that a
+  // restarted peer replays differently.
+  size_t hash_history_bytes = 0;
   // Entries that are refused instead of applied. Each is GROUP:INDEX:CHECKSUM, as printed when
   // Apply fails. All members need the same list.
   std::vector<std::string> skip_entries{};
@@ -204,13 +211,15 @@ class Replica final : private ApplySink, private EffectListener {
 
   // Executes a command on the replicated state machine, exactly once, and returns its result.
   // RESOURCE_EXHAUSTED: refused, nothing happened. DEADLINE_EXCEEDED, ABORTED: outcome unknown.
+  // FAILED_PRECONDITION: it needs a newer state machine version. UNAVAILABLE: the state has
+  // diverged.
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                       machine::Purpose purpose = machine::Purpose::kRequest);
   // OK: what this replica answers from now on is not older than this call, or than that long before
   // it by this node's own clock. DEADLINE_EXCEEDED: no leader confirmed that in time.
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness = Duration(0));
   // Asks this replica's state machine, after CatchUp if it is to be linearizable. UNAVAILABLE: its
-  // state is being replaced.
+  // state is being replaced or has diverged. INTERNAL: the machine threw an exception.
   absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request, Consistency consistency,
                                     MonoTime deadline);
   // For a group with stamps. OK: every entry with that stamp or a smaller one is applied here or
@@ -250,10 +259,15 @@ class Replica final : private ApplySink, private EffectListener {
 
   // Has the members agree that they speak this version, for good. FAILED_PRECONDITION: this replica
   // does not lead, or a member does not speak it, or is not there to say so. Else as Propose.
+  // From wire::kStateReportsVersion on, it includes FinishUpgrade.
   absl::Status AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline);
   // The same from any member, for a command that needs this version, and at once if they have
   // agreed. FAILED_PRECONDITION: a member does not speak it, or is not there to say so.
   absl::Status EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline);
+  // Raises the state machine version to the highest of the members' programs, and the protocol to
+  // wire::kStateReportsVersion. Any member may call it. FAILED_PRECONDITION: a member is older than
+  // another, or is not connected. Else as Propose.
+  absl::Status FinishUpgrade(Fiber& fiber, MonoTime deadline);
   // As applied here.
   uint32_t agreed_version() const {
     return std::max(applier_->agreed_version(),
@@ -266,6 +280,8 @@ class Replica final : private ApplySink, private EffectListener {
   void ReceiveForwardRefused(const wire::ForwardRefused& refused);
   void ReceiveQuestion(NodeId from, const wire::Question& question);
   void ReceiveAnswer(const wire::Answer& answer);
+  void ReceiveStateReport(NodeId from, const wire::StateReport& report);
+  void ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll);
   void SnapshotSent(NodeId to, raft::Index index, bool ok);
   // As leader, how the member is; nothing: it is none, or this replica does not lead.
   std::optional<raft::PeerStatus> Peer(NodeId id) const;
@@ -284,6 +300,9 @@ class Replica final : private ApplySink, private EffectListener {
   void Tick(uint64_t number);
   // True if there is nothing to tick for; PeerLink::OnAwake says when there is again.
   bool FallAsleep();
+  // One round of the divergence check. The Shard calls it regularly, also while the group is idle.
+  void CompareStates(Fiber& fiber);
+  const std::optional<Divergence>& divergence() const { return divergence_; }
   // Lets the log forget what the flushed state covers; asks for a flush if it retains too much.
   // LogBacklog explains `is_shard_due` and the share.
   absl::Status CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
@@ -352,7 +371,14 @@ class Replica final : private ApplySink, private EffectListener {
   // Before a command of that size is proposed: has the members agree that they read it, if need be.
   // INVALID_ARGUMENT: it is too large, for all or for older members. Suspends.
   absl::Status AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline);
-  absl::Status ProposeVersion(Fiber& fiber, uint32_t version, MonoTime deadline);
+  absl::Status ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline);
+  absl::Status CheckVersionOf(Fiber& fiber, std::string_view command, MonoTime deadline);
+  // Returns the highest state machine version of each member; 0 if it did not answer.
+  std::map<NodeId, uint32_t> PollMachineVersions(Fiber& fiber, MonoTime deadline);
+  void UpdateDivergence();
+  void UpdatePriority();
+  bool IsServing() const { return !divergence_ || divergence_->is_serving; }
+  absl::Status CheckServing() const;
   // `is_newest`: the wanted list was asked for after the configuration last changed.
   void ApproachWanted(bool is_newest = false);
   [[noreturn]] void ConfirmWanted(Fiber& fiber);
@@ -371,6 +397,8 @@ class Replica final : private ApplySink, private EffectListener {
   bool IsAwaited(SessionId session, RequestNumber number) const override {
     return proposals_.IsPending(session, number);
   }
+  void OnSkipped(const raft::Entry& entry) override;
+  void OnMachineVersionRaised(raft::Index index, uint32_t version) override;
   // EffectListener
   void OnReads(std::vector<raft::ReadReady> ready, std::vector<raft::ReadId> failed) override;
   void OnSnapshotWanted(NodeId follower) override;
@@ -394,8 +422,17 @@ class Replica final : private ApplySink, private EffectListener {
   AppendedRequests appended_;  // while this replica leads
   Reads reads_;
   Reconfiguration reconfiguration_;
-  std::unique_ptr<Stamping> stamping_;  // null: the group has no stamps
-  std::unique_ptr<LeaderCalls> calls_;  // null: nor has it an office
+  std::unique_ptr<Stamping> stamping_;      // null: the group has no stamps
+  std::unique_ptr<LeaderCalls> calls_;      // null: nor has it an office
+  std::unique_ptr<DivergenceCheck> check_;  // null: no hashes are compared
+  std::optional<Divergence> divergence_;
+  std::set<ReplicaId> withheld_snapshots_;  // wanted of this leader while it was not serving
+  struct VersionPolls final {
+    uint64_t count = 0;
+    std::map<uint64_t, std::map<NodeId, uint32_t>> open;  // answers, by wire::VersionPoll::id
+    fiber::WaitQueue answered;
+  };
+  VersionPolls polls_;
   // Who waits for what.
   struct Waiters final {
     fiber::WaitQueue applied;  // a higher applied index

@@ -1,9 +1,12 @@
 // A replica has its members agree on a version (agreement.h).
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/agreement.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/replica.h"
 
@@ -60,15 +63,16 @@ absl::Status Replica::EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime dead
     return TooOldFor(version, options_.protocol_version_max);
   }
   RETURN_IF_ERROR(AllSpeak(version));
-  return ProposeVersion(fiber, version, deadline);
+  return ProposeAgreement(fiber, EncodeVersion(version), deadline);
 }
 
-absl::Status Replica::ProposeVersion(Fiber& fiber, uint32_t version, MonoTime deadline) {
+absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
   WakeUp();
-  return proposals_
-      .Propose(fiber, EncodeVersion(version), deadline, machine::Purpose::kUpkeep,
-               EnvelopeKind::kAgree)
-      .status();
+  const SessionId session = proposals_.session();
+  ASSIGN_OR_RETURN(const std::string result,
+                   proposals_.Propose(fiber, std::move(command), deadline,
+                                      machine::Purpose::kUpkeep, EnvelopeKind::kAgree));
+  return CheckWasApplied(result, session);
 }
 
 absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
@@ -80,9 +84,8 @@ absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline)
   if (raft_->role() != raft::Role::kLeader) {
     return absl::FailedPreconditionError("this node does not lead");
   }
-  if (agreed_version() >= version) return absl::OkStatus();
-  RETURN_IF_ERROR(AllSpeak(version));
-  return ProposeVersion(fiber, version, deadline);
+  if (version >= wire::kStateReportsVersion) RETURN_IF_ERROR(FinishUpgrade(fiber, deadline));
+  return EnsureAgreed(fiber, version, deadline);
 }
 
 }  // namespace lockstep::replica

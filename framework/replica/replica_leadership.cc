@@ -38,7 +38,12 @@ void Replica::GiveUpLeadership() {
 
 void Replica::SetPreferred(bool is_preferred) {
   if (is_stopping_ || std::exchange(is_preferred_, is_preferred) == is_preferred) return;
-  raft_->SetPriority(options_.raft.priority + (is_preferred ? 1 : 0));
+  UpdatePriority();
+}
+
+void Replica::UpdatePriority() {
+  const bool should_lead = !is_stopping_ && IsServing();
+  raft_->SetPriority(should_lead ? options_.raft.priority + (is_preferred_ ? 1 : 0) : 0);
   // The leader learns it from the answers to its heartbeats.
   WakeUp();
 }

@@ -303,6 +303,21 @@ SnapshotChunk BodyReader::Read(schema::Frame::SnapshotChunk::Reader r) {
   return f;
 }
 
+StateReport ReadStateReport(schema::Frame::StateReport::Reader r) {
+  std::vector<StateHashes> hashes;
+  for (const auto one : r.getHashes()) {
+    hashes.push_back({raft::Index(one.getIndex()), one.getWrites(), one.getResults()});
+  }
+  return {GroupId(r.getGroup()),
+          {raft::Index(r.getWritesOrigin()), raft::Index(r.getResultsOrigin())},
+          std::move(hashes),
+          raft::Index(r.getOldest()),
+          raft::Index(r.getVerified()),
+          r.getWantsReply(),
+          raft::Index(r.getKeysIndex()),
+          StringOf(r.getKeys())};
+}
+
 Frame BodyReader::Read(schema::Frame::Reader r) {
   switch (r.which()) {
     case schema::Frame::HELLO:
@@ -326,6 +341,12 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
       const auto call = r.getAnswer();
       return Answer{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),
                     call.getNumber()};
+    }
+    case schema::Frame::STATE_REPORT:
+      return ReadStateReport(r.getStateReport());
+    case schema::Frame::VERSION_POLL: {
+      const auto poll = r.getVersionPoll();
+      return VersionPoll{GroupId(poll.getGroup()), poll.getId(), poll.getHighest()};
     }
     case schema::Frame::ECHO:
       return Echo{r.getEcho().getSentNs(), r.getEcho().getIsAnswer()};

@@ -26,6 +26,7 @@ constexpr size_t kGroupRecordWords = 5;
 constexpr size_t kRowWords = 3;
 constexpr size_t kForwardItemWords = 2;
 constexpr size_t kStartWords = 3;
+constexpr size_t kStateHashesWords = 3;
 
 constexpr size_t DataWords(size_t bytes) { return (bytes + kAlignment - 1) / kAlignment; }
 
@@ -83,6 +84,10 @@ struct FrameWords final {
   size_t operator()(const Echo&) const { return 2; }
   size_t operator()(const Question&) const { return 5; }
   size_t operator()(const Answer&) const { return 5; }
+  size_t operator()(const StateReport& f) const {
+    return 10 + kStateHashesWords * f.hashes.size() + DataWords(f.keys.size());
+  }
+  size_t operator()(const VersionPoll&) const { return 3; }
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
   size_t operator()(const HelloAnswer& f) const {
@@ -324,6 +329,29 @@ struct FillFrame final {
     out.getQuestion().setReplica(f.replica.value());
   }
   void operator()(const Answer& f) { WriteCall(out.initAnswer(), f, f.value); }
+  void operator()(const StateReport& f) {
+    auto b = out.initStateReport();
+    b.setGroup(f.group.value());
+    b.setWritesOrigin(f.origins.writes.value());
+    b.setResultsOrigin(f.origins.results.value());
+    auto list = b.initHashes(Count(f.hashes.size()));
+    for (capnp::uint i = 0; i < list.size(); ++i) {
+      list[i].setIndex(f.hashes[i].index.value());
+      list[i].setWrites(f.hashes[i].writes);
+      list[i].setResults(f.hashes[i].results);
+    }
+    b.setOldest(f.oldest.value());
+    b.setVerified(f.verified.value());
+    b.setWantsReply(f.wants_reply);
+    b.setKeysIndex(f.keys_index.value());
+    b.setKeys(DataOf(f.keys));
+  }
+  void operator()(const VersionPoll& f) {
+    auto b = out.initVersionPoll();
+    b.setGroup(f.group.value());
+    b.setId(f.id);
+    b.setHighest(f.highest);
+  }
   void operator()(const Echo& f) {
     schema::Frame::Echo::Builder echo = out.initEcho();
     echo.setSentNs(f.sent_ns);

@@ -25,6 +25,7 @@ namespace lockstep::wire {
 //      of the key-value store.
 //   6: groups may be opened at run time. Their leaders answer a Question.
 //   7: client sessions keep only small results. Services may store what came with this version.
+//      Replicas exchange StateReport and VersionPoll.
 inline constexpr uint32_t kProtocolVersion = 7;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;
@@ -35,6 +36,7 @@ inline constexpr uint32_t kLeasesAndUsersVersion = 5;
 inline constexpr uint32_t kEchoVersion = 5;
 inline constexpr uint32_t kHostedGroupsVersion = 6;
 inline constexpr uint32_t kSmallResultsVersion = 7;
+inline constexpr uint32_t kStateReportsVersion = 7;
 
 // What a connection is for. Bulk never delays consensus: a snapshot has a connection of its own.
 enum class Purpose : uint8_t {
@@ -160,6 +162,38 @@ struct Answer final {
   uint64_t value = 0;
 };
 
+// A replica's running hashes after the entry at `index` (framework/replica/hash_history.h).
+struct StateHashes final {
+  raft::Index index;
+  uint64_t writes = 0;
+  uint64_t results = 0;
+};
+
+// The indexes after which the two hashes start. Only hashes of the same origin can be compared.
+struct HashOrigins final {
+  raft::Index writes;
+  raft::Index results;  // not below `writes`
+};
+
+// Between any two replicas of a group (framework/replica/divergence_check.h).
+struct StateReport final {
+  GroupId group;
+  HashOrigins origins;
+  std::vector<StateHashes> hashes;  // the newest last; none if the sender keeps no hashes
+  raft::Index oldest;               // the sender has forgotten earlier hashes
+  raft::Index verified;             // up to here, a majority of the voters has the sender's hashes
+  bool wants_reply = false;
+  raft::Index keys_index;  // the first entry that differs from the receiver's; 0: unknown
+  std::string keys;        // EntryDigest::keys of that entry
+};
+
+// Asks for, or tells, the highest state machine version of a replica's program.
+struct VersionPoll final {
+  GroupId group;
+  uint64_t id = 0;
+  uint32_t highest = 0;  // 0 in the question
+};
+
 struct SnapshotBegin final {
   GroupId group;
   raft::SnapshotMeta meta;
@@ -203,7 +237,7 @@ struct SnapshotResult final {
 
 using Frame = std::variant<Hello, RaftMessages, Forward, ForwardRefused, SnapshotBegin,
                            SnapshotChunk, SnapshotEnd, SnapshotResult, HelloAnswer, SnapshotResume,
-                           Progress, Echo, Question, Answer>;
+                           Progress, Echo, Question, Answer, StateReport, VersionPoll>;
 
 }  // namespace lockstep::wire
 

@@ -123,6 +123,8 @@ struct Frame {
     echo @11 :Echo;
     question @12 :Call;
     answer @13 :Call;
+    stateReport @14 :StateReport;
+    versionPoll @15 :VersionPoll;
   }
 
   struct Hello {
@@ -156,6 +158,27 @@ struct Frame {
     term @2 :UInt64;
     number @3 :UInt64;  # a question's count, an answer's value
     replica @4 :UInt64;  # that asks
+  }
+  struct StateReport {
+    group @0 :UInt64;
+    writesOrigin @1 :UInt64;
+    resultsOrigin @2 :UInt64;
+    hashes @3 :List(Hashes);
+    oldest @4 :UInt64;
+    verified @5 :UInt64;
+    wantsReply @6 :Bool;
+    keysIndex @7 :UInt64;
+    keys @8 :Data;
+    struct Hashes {
+      index @0 :UInt64;
+      writes @1 :UInt64;
+      results @2 :UInt64;
+    }
+  }
+  struct VersionPoll {
+    group @0 :UInt64;
+    id @1 :UInt64;
+    highest @2 :UInt32;
   }
   struct HelloAnswer {
     refusal @0 :UInt8;

@@ -68,6 +68,8 @@ class CorruptionCheckTest : public testing::Test {
     options.raft.election_ticks = 20;
     options.raft.first_election_ticks = 5;
     options.raft.quiesce_ticks = 40;
+    // It would stop the wrong member before the keys are compared.
+    options.divergence_check_interval = Duration(0);
     KvNodeOptions kv;
     kv.cluster = options.cluster;
     kv.corruption_check.interval = kInterval;

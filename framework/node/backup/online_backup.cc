@@ -43,6 +43,7 @@ absl::Status ReadShardForBackup(Fiber& fiber, Shard& shard,
     if (replica == nullptr || replica->status().awaits_state || replica->status().applied < index) {
       return BackupUnavailable(absl::StrCat("this member is recovering group ", id.value()));
     }
+    RETURN_IF_ERROR(replica->CheckReadable());
     views[id] = replica->Snapshot();
   }
   RETURN_IF_ERROR(give(fiber, ""));

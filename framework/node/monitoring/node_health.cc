@@ -37,6 +37,12 @@ edge::HttpResponse HealthAnswer(const std::string& ailment,
   return edge::PlainText(ailment.empty() ? 200 : 503, json + "}");
 }
 
+// These pages need no login, so they show neither the command nor the key.
+std::string DivergenceInBrief(GroupId group, const Divergence& divergence) {
+  return absl::StrCat("replicas of group ", group.value(), " differ at index ",
+                      divergence.index.value(), "; see replica.diverged in the log");
+}
+
 edge::HttpResponse BadQuery() { return edge::PlainText(400, "a bad % in the query\n"); }
 
 }  // namespace
@@ -97,12 +103,22 @@ edge::HttpResponse NodeHealth::Health(Fiber& fiber, const edge::HttpRequest& req
   return HealthAnswer(ailment, Warnings(fiber));
 }
 
+std::map<GroupId, Divergence> NodeHealth::Divergences(Fiber& fiber) {
+  auto counts = client_.Counts(fiber, fiber.now() + kLocalTimeout);
+  if (!counts.ok()) return {};
+  return std::move(counts->diverged);
+}
+
 std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& excluded,
                                 bool is_local) {
   const auto status = client_.Status(fiber, fiber.now() + kLocalTimeout);
   if (status.ok()) {
     for (const std::string& alarm : Alarms(fiber, *status)) {
       if (!Has(excluded, alarm)) return absl::StrCat("ALARM ", alarm);
+    }
+    for (const auto& [group, divergence] : Divergences(fiber)) {
+      if (divergence.is_in_majority || Has(excluded, "DIVERGED")) continue;
+      return "ALARM DIVERGED: " + DivergenceInBrief(group, divergence);
     }
     if (!is_local && status->leader == NodeId(0)) return "RAFT NO LEADER";
   }
@@ -122,6 +138,9 @@ std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
   for (const auto& [id, peer] : counts->peers) {
     if (peer.is_connected) continue;
     warnings.push_back(absl::StrCat("member ", absl::Hex(id.value()), " is not connected"));
+  }
+  for (const auto& [group, divergence] : counts->diverged) {
+    warnings.push_back(DivergenceInBrief(group, divergence));
   }
   const MonoTime slow = counts->slow_sync_until;
   if (slow > MonoTime() && fiber.now() - slow < kSlowDiskFor) {
@@ -145,6 +164,9 @@ std::vector<std::string> NodeHealth::Alarms(Fiber& fiber, const ReplicaStatus& s
 
 absl::Status NodeHealth::NothingIsCorrupt(Fiber& fiber) {
   ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, fiber.now() + kLocalTimeout));
+  for (const auto& [group, divergence] : Divergences(fiber)) {
+    if (!divergence.is_serving) return absl::DataLossError(DivergenceInBrief(group, divergence));
+  }
   if (!Has(Alarms(fiber, status), kCorrupt)) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("alarm activated: ", kCorrupt));
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,9 @@ class NodeHealth final {
   void AddTo(edge::HttpRegistry& pages);
   // /health fails while the limit is reached, except with `exclude=CONNECTIONS` or `serializable`.
   void Watch(const edge::ConnectionLimit& limit) { connections_ = &limit; }
+
+  // The alarms of all groups of the node.
+  std::map<GroupId, Divergence> Divergences(Fiber& fiber);
 
   // Answers of /health.
   uint64_t healthy_answers() const { return healthy_answers_; }

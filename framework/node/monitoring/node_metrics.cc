@@ -54,8 +54,23 @@ void AddReplica(const ReplicaStatus& status, NodeId self, edge::MetricText& text
              "1 while the store keeps in memory what it cannot write", status.store_no_space);
   text.Gauge("lockstep_agreed_protocol_version", "What the members have agreed on",
              status.agreed_version);
+  text.Gauge("lockstep_machine_version", "The agreed state machine version",
+             status.machine_version);
+  text.Gauge("lockstep_machine_version_max", "The highest state machine version of this program",
+             status.highest_machine_version);
+  text.Gauge("lockstep_verified_index", "The last entry at which a majority had this node's hashes",
+             status.verified.value());
   text.Counter("lockstep_leader_disk_stalls_total", "Leaderships given up for a slow disk",
                status.disk_stalls);
+}
+
+void AddDivergences(const std::map<GroupId, Divergence>& groups, edge::MetricText& text) {
+  text.Gauge("lockstep_diverged_groups", "Groups in which this node differs from another member",
+             groups.size());
+  for (const auto& [group, divergence] : groups) {
+    text.Gauge("lockstep_divergence_index", "The first entry that is known to differ",
+               divergence.index.value(), {{"group", std::to_string(group.value())}});
+  }
 }
 
 const NodeOptions& DefaultNodeOptions() {
@@ -104,6 +119,7 @@ void NodeMetrics::Write(Fiber& fiber, edge::MetricText& text) {
   const auto status = client_.Status(fiber, deadline);
   text.Gauge("lockstep_up", "1 if the node's main group is up", status.ok());
   if (status.ok()) AddReplica(*status, environment_.node, text);
+  AddDivergences(health_.Divergences(fiber), text);
   const auto store_bytes = client_.StoreBytes(fiber, deadline);
   if (store_bytes.ok()) text.Gauge("lockstep_store_bytes", "What the store takes", *store_bytes);
   const auto space = environment_.disk.FreeSpace(fiber);

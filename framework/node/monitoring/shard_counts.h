@@ -10,6 +10,7 @@
 #include "framework/base/ids.h"
 #include "framework/base/time.h"
 #include "framework/node/peers/peer_counts.h"
+#include "framework/replica/replica.h"
 
 namespace lockstep::replica {
 
@@ -20,6 +21,7 @@ struct ShardCounts final {
   MonoTime slow_sync_until;                      // see LogStats
   uint64_t late_heartbeats = 0;  // times that a leader here sent them two intervals late or more
   std::map<NodeId, PeerCounts> peers;
+  std::map<GroupId, Divergence> diverged{};  // now
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -27,6 +29,7 @@ struct ShardCounts final {
     log_bytes += other.log_bytes;
     slow_sync_until = std::max(slow_sync_until, other.slow_sync_until);
     late_heartbeats += other.late_heartbeats;
+    diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);
       if (!is_new) known->second.Add(counts);

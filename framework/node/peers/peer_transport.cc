@@ -31,6 +31,9 @@ size_t BytesOf(const wire::Frame& frame) {
   if (const auto* forward = std::get_if<wire::Forward>(&frame)) {
     for (const wire::ForwardItem& item : forward->items) bytes += wire::EncodedBytesMax(item);
   }
+  if (const auto* report = std::get_if<wire::StateReport>(&frame)) {
+    bytes += report->hashes.size() * sizeof(wire::StateHashes) + report->keys.size();
+  }
   return bytes;
 }
 
@@ -457,6 +460,10 @@ void PeerTransport::Dispatch(NodeId from, wire::Frame frame) {
     handler_.OnQuestion(from, *question);
   } else if (const auto* answer = std::get_if<wire::Answer>(&frame)) {
     handler_.OnAnswer(*answer);
+  } else if (const auto* report = std::get_if<wire::StateReport>(&frame)) {
+    handler_.OnStateReport(from, *report);
+  } else if (const auto* poll = std::get_if<wire::VersionPoll>(&frame)) {
+    handler_.OnVersionPoll(from, *poll);
   }
 }
 

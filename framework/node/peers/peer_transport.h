@@ -53,6 +53,8 @@ class PeerHandler {
   virtual void OnForwardRefused(const wire::ForwardRefused& refused) = 0;
   virtual void OnQuestion(NodeId /*from*/, const wire::Question& /*question*/) {}
   virtual void OnAnswer(const wire::Answer& /*answer*/) {}
+  virtual void OnStateReport(NodeId /*from*/, const wire::StateReport& /*report*/) {}
+  virtual void OnVersionPoll(NodeId /*from*/, const wire::VersionPoll& /*poll*/) {}
   // Our connection to the peer broke: what was under way to it is lost.
   virtual void OnUnreachable(NodeId peer) = 0;
   // The peer's connection to us ended: its process may be dead.

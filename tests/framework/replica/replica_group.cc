@@ -144,6 +144,10 @@ void GroupNode::SendFrame(NodeId to, wire::Frame frame) {
   CHECK(to != NodeId(0) && to != NodeId(id_));
   if (const auto* question = std::get_if<wire::Question>(&frame)) {
     group_.parcels_.push_back({id_, to.value(), *question});
+  } else if (const auto* report = std::get_if<wire::StateReport>(&frame)) {
+    group_.parcels_.push_back({id_, to.value(), *report});
+  } else if (const auto* poll = std::get_if<wire::VersionPoll>(&frame)) {
+    group_.parcels_.push_back({id_, to.value(), *poll});
   } else {
     group_.parcels_.push_back({id_, to.value(), std::get<wire::Answer>(frame)});
   }
@@ -274,6 +278,10 @@ void ReplicaGroup::Deliver(Parcel parcel) {
     replica->ReceiveQuestion(NodeId(parcel.from), *question);
   } else if (const auto* answer = std::get_if<wire::Answer>(&parcel.content)) {
     replica->ReceiveAnswer(*answer);
+  } else if (const auto* report = std::get_if<wire::StateReport>(&parcel.content)) {
+    replica->ReceiveStateReport(NodeId(parcel.from), *report);
+  } else if (const auto* poll = std::get_if<wire::VersionPoll>(&parcel.content)) {
+    replica->ReceiveVersionPoll(NodeId(parcel.from), *poll);
   } else {
     replica->ReceiveForwardRefused(std::get<wire::ForwardRefused>(parcel.content));
   }

@@ -25,7 +25,8 @@ namespace lockstep::replica {
 struct Parcel final {
   uint64_t from = 0;
   uint64_t to = 0;
-  std::variant<raft::Message, wire::Forward, wire::ForwardRefused, wire::Question, wire::Answer>
+  std::variant<raft::Message, wire::Forward, wire::ForwardRefused, wire::Question, wire::Answer,
+               wire::StateReport, wire::VersionPoll>
       content;
 
   // The Raft message's body, if it is of that kind.

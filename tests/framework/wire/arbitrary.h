@@ -154,6 +154,19 @@ class Arbitrary final {
                         NodeId(Number())};
       case 13:
         return Answer{GroupId(Number()), Number(), raft::Term(Number()), Number()};
+      case 14:
+        return StateReport{GroupId(Number()),
+                           {raft::Index(Number()), raft::Index(Number())},
+                           Some<StateHashes>([&] {
+                             return StateHashes{raft::Index(Number()), Number(), Number()};
+                           }),
+                           raft::Index(Number()),
+                           raft::Index(Number()),
+                           Flag(),
+                           raft::Index(Number()),
+                           Bytes()};
+      case 15:
+        return VersionPoll{GroupId(Number()), Number(), static_cast<uint32_t>(Number())};
       default:
         return Echo{static_cast<int64_t>(Number()), Flag()};
     }

@@ -30,6 +30,12 @@ class FrameText final {
     Line("question", f.group, f.id, f.term, f.count, f.replica);
   }
   void operator()(const Answer& f) { Line("answer", f.group, f.id, f.term, f.value); }
+  void operator()(const StateReport& f) {
+    Line("state", f.group, f.origins.writes, f.origins.results, f.oldest, f.verified, f.wants_reply,
+         f.keys_index, f.keys);
+    for (const StateHashes& one : f.hashes) Line("hashes", one.index, one.writes, one.results);
+  }
+  void operator()(const VersionPoll& f) { Line("poll", f.group, f.id, f.highest); }
   void operator()(const Echo& f) { Line("echo", f.sent_ns, f.is_answer); }
   void operator()(const RaftMessages& f) {
     for (const GroupMessage& m : f.messages) Put(m);

@@ -1,0 +1,171 @@
+#include "framework/replica/crash_report.h"
+
+#include <signal.h>
+#include <ucontext.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_format.h"
+#include "framework/base/check.h"
+#include "framework/replica/apply_failure.h"
+
+namespace lockstep::replica {
+namespace {
+
+struct FatalSignal final {
+  int number = 0;
+  const char* name = nullptr;
+  bool is_handled = false;
+  struct sigaction previous {};
+};
+
+struct ReportingThread final {
+  fiber::ListLink reports;
+  std::array<char, 256 * 1024> signal_stack;
+};
+
+std::mutex fatal_signals_mutex;
+std::array<FatalSignal, 5> fatal_signals = {{{SIGSEGV, "SIGSEGV"},
+                                             {SIGBUS, "SIGBUS"},
+                                             {SIGFPE, "SIGFPE"},
+                                             {SIGILL, "SIGILL"},
+                                             {SIGABRT, "SIGABRT"}}};
+int reporting_threads = 0;
+// A plain pointer, because a signal handler must not run a constructor.
+thread_local ReportingThread* reporting_thread = nullptr;
+
+// The memory between the stack pointer and an outer frame is mapped unless the stack has run out.
+bool IsStackOverflow(const siginfo_t& info, [[maybe_unused]] const ucontext_t& context,
+                     const void* outer_frame) {
+#if defined(__x86_64__)
+  const auto stack_pointer = static_cast<uintptr_t>(context.uc_mcontext.gregs[REG_RSP]);
+#elif defined(__aarch64__)
+  const auto stack_pointer = static_cast<uintptr_t>(context.uc_mcontext.sp);
+#else
+  const uintptr_t stack_pointer = UINTPTR_MAX;
+#endif
+  // A push faults before it moves the stack pointer.
+  constexpr uintptr_t kPushBytesMax = 4096;
+  const auto address = reinterpret_cast<uintptr_t>(info.si_addr);
+  return info.si_signo == SIGSEGV && address + kPushBytesMax >= stack_pointer &&
+         address < reinterpret_cast<uintptr_t>(outer_frame);
+}
+
+const CrashReport* RunningReport() {
+  if (reporting_thread == nullptr) return nullptr;
+  const fiber::ListLink& reports = reporting_thread->reports;
+  for (const fiber::ListLink* link = reports.next; link != &reports; link = link->next) {
+    const auto* const report = static_cast<const CrashReport*>(link);
+    if (report->is_applying()) return report;
+  }
+  return nullptr;
+}
+
+void OnFatalSignal(int number, siginfo_t* info, void* context) {
+  const FatalSignal* fatal = fatal_signals.data();
+  while (fatal->number != number) ++fatal;
+  // The entry is not to blame for a signal from another process, such as a watchdog's.
+  const bool is_own = info->si_code > 0 || info->si_pid == getpid();
+  if (const CrashReport* const report = is_own ? RunningReport() : nullptr) {
+    report->Print(IsStackOverflow(*info, *static_cast<ucontext_t*>(context), report)
+                      ? "stack overflow (--fiber-stack-bytes sets the size)"
+                      : fatal->name);
+  }
+  const struct sigaction& previous = fatal->previous;
+  if (previous.sa_handler == SIG_DFL || previous.sa_handler == SIG_IGN ||
+      (previous.sa_flags & static_cast<int>(SA_RESETHAND)) != 0) {
+    sigaction(number, &previous, nullptr);
+    // A fault repeats by itself on return, with its address.
+    if (info->si_code <= 0) raise(number);
+  } else if ((previous.sa_flags & SA_SIGINFO) != 0) {
+    previous.sa_sigaction(number, info, context);
+  } else {
+    previous.sa_handler(number);
+  }
+}
+
+void StartReportingOnThisThread() {
+  reporting_thread = std::make_unique_for_overwrite<ReportingThread>().release();
+  stack_t stack{};
+  CHECK_EQ(sigaltstack(nullptr, &stack), 0);
+  if ((stack.ss_flags & SS_DISABLE) != 0) {
+    stack.ss_sp = reporting_thread->signal_stack.data();
+    stack.ss_size = reporting_thread->signal_stack.size();
+    stack.ss_flags = 0;
+    CHECK_EQ(sigaltstack(&stack, nullptr), 0);
+  }
+  struct sigaction action {};
+  action.sa_sigaction = OnFatalSignal;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
+  const std::lock_guard lock(fatal_signals_mutex);
+  ++reporting_threads;
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (FatalSignal& fatal : fatal_signals) {
+    sigaddset(&signals, fatal.number);
+    if (std::exchange(fatal.is_handled, true)) continue;
+    CHECK_EQ(sigaction(fatal.number, &action, &fatal.previous), 0);
+  }
+  // Linux runs no handler for a fault whose signal is blocked.
+  CHECK_EQ(pthread_sigmask(SIG_UNBLOCK, &signals, nullptr), 0);
+}
+
+void StopReportingOnThisThread() {
+  const std::unique_ptr<ReportingThread> ended(std::exchange(reporting_thread, nullptr));
+  stack_t stack{};
+  CHECK_EQ(sigaltstack(nullptr, &stack), 0);
+  if (stack.ss_sp == ended->signal_stack.data()) {
+    stack.ss_flags = SS_DISABLE;
+    CHECK_EQ(sigaltstack(&stack, nullptr), 0);
+  }
+  const std::lock_guard lock(fatal_signals_mutex);
+  if (--reporting_threads > 0) return;
+  for (FatalSignal& fatal : fatal_signals) {
+    struct sigaction current {};
+    CHECK_EQ(sigaction(fatal.number, nullptr, &current), 0);
+    // A later handler may call ours. Installing ours above it again would make a cycle.
+    if (current.sa_sigaction != OnFatalSignal) continue;
+    CHECK_EQ(sigaction(fatal.number, &fatal.previous, nullptr), 0);
+    fatal.is_handled = false;
+  }
+}
+
+void WriteToStderr(std::string_view text) {
+  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, text.data(), text.size());
+}
+
+}  // namespace
+
+CrashReport::CrashReport(Fiber& fiber, GroupId group, const machine::StateMachine& machine,
+                         const raft::Entry* const& entry)
+    : fiber_(fiber), group_(group), machine_(machine), entry_(entry) {
+  if (reporting_thread == nullptr) StartReportingOnThisThread();
+  InsertBefore(reporting_thread->reports);
+}
+
+CrashReport::~CrashReport() {
+  Unlink();
+  if (!reporting_thread->reports.linked()) StopReportingOnThisThread();
+}
+
+void CrashReport::Print(const char* cause) const {
+  std::array<char, 512> line{};
+  absl::SNPrintF(line.data(), line.size(), "Apply crashed at index %d of group %d: %s; %s%s ",
+                 entry_->index.value(), group_.value(), cause, kSkipAdvice,
+                 SkipToken(group_, *entry_).data());
+  WriteToStderr(line.data());
+  // The command comes last because describing it allocates memory. That deadlocks if the crash was
+  // inside malloc, and then SIGALRM ends the process.
+  constexpr unsigned kDescribeSeconds = 5;
+  const unsigned earlier_alarm = alarm(kDescribeSeconds);
+  WriteToStderr("(" + DescribeEntry(machine_, *entry_) + ")\n");
+  alarm(earlier_alarm);
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,76 @@
+// DivergenceCheck: exchanges hashes with a group's other replicas and decides who has diverged.
+//
+// Each replica decides for itself (docs/operations/divergence.md). Reports may be lost, late or
+// repeated. A group whose replicas are known to be equal sends none.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_DIVERGENCE_CHECK_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_DIVERGENCE_CHECK_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "framework/replica/hash_comparison.h"
+#include "framework/replica/hash_history.h"
+#include "framework/replica/replica.h"
+
+namespace lockstep::replica {
+
+// Owned by the Replica. Nothing suspends.
+class DivergenceCheck final {
+ public:
+  DivergenceCheck(Replica& replica, HashHistory& history, PeerLink& link, size_t history_bytes)
+      : replica_(replica), history_(history), link_(link), history_bytes_(history_bytes) {}
+
+  // Sends the reports that are due.
+  void RunRound();
+  void Receive(NodeId from, const wire::StateReport& report);
+
+  std::optional<Divergence> Verdict() const;
+  // See ReplicaStatus.
+  raft::Index Verified() const;
+  // A connected voter of a majority that differs from this replica; 0 if there is none.
+  NodeId MajorityVoter() const;
+  // The command that would give a peer's hashes and ours the same origins, or nothing.
+  std::string_view TakeWantedRestart();
+
+ private:
+  struct Peer {
+    explicit Peer(const HashHistory& history) : comparison(history) {}
+    bool Outvotes() const { return comparison.differs() && verified >= comparison.differs_at(); }
+
+    HashComparison comparison;
+    raft::Index verified;         // as it reported
+    raft::Index incomparable_at;  // our index when it last reported nothing that we can compare
+    bool awaits_reply = false;
+    uint64_t rounds_differing = 0;
+    std::string command;  // at the first difference; the log may drop it soon
+  };
+
+  void FollowGroup();
+  bool CanReach(NodeId node) const;
+  bool HasOpenQuestion(const Peer& peer) const;
+  void Send(NodeId to, Peer& peer);
+  void NoteOrigins(Peer& peer, const wire::StateReport& report);
+  bool Differs(ReplicaId replica) const;
+  // Whether this replica has no majority, whatever the peers that are not compared yet may have.
+  bool IsInMinority() const;
+  std::string Describe(NodeId node, const Peer& peer) const;
+
+  Replica& replica_;
+  HashHistory& history_;
+  PeerLink& link_;
+  const size_t history_bytes_;
+  std::map<NodeId, Peer> peers_;
+  uint64_t generation_ = 0;  // of history_, for which peers_ holds
+  uint64_t round_ = 0;
+  raft::Index idle_at_;        // our index in the last round, if that had nothing to send
+  raft::Index last_sweep_at_;  // our index in the last sweep
+  std::string_view wanted_restart_;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_DIVERGENCE_CHECK_H_
