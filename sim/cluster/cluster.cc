@@ -254,6 +254,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   options.log_bytes_max = shape_.log_bytes_max;
   options.proposals = shape_.proposals;
   options.scrub = shape_.scrub;
+  options.divergence_check_interval = Duration(0);  // a workload may turn it on
   options.snapshots = shape_.snapshots;
   const uint64_t boot = KeyOf(node.id().value(), node.incarnation());
   bool& is_older = members_[node.id().value() - 1]->is_older;

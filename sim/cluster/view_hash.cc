@@ -12,6 +12,7 @@ absl::StatusOr<uint64_t> HashView(Fiber& fiber, const machine::StoreView& view,
     auto it = view.NewIterator(static_cast<machine::Column>(column));
     for (it->Seek(fiber, ""); it->Valid(); it->Next(fiber)) {
       if (column == 0 && it->key() == replica::kSegmentsKey) continue;  // not replicated
+      if (column == 0 && it->key() == replica::kHashesKey) continue;    // older programs keep none
       hash = base::Checksum64(it->key(), hash + column);
       hash = base::Checksum64(it->value(), hash);
     }
