@@ -35,6 +35,16 @@ install(FILES ${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep/docs.h DESTINATION in
 configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT_BINARY_DIR}/lockstep-docs.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
+# Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
+foreach(name calls client gateway service)
+  set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  install(TARGETS lockstep_${name} EXPORT lockstep-service-targets
+    ARCHIVE DESTINATION lib
+    FILE_SET HEADERS DESTINATION include/lockstep)
+endforeach()
+install(EXPORT lockstep-service-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake DESTINATION lib/cmake/lockstep)
+
 # The client of the partitions, likewise: only who links lockstep::ranges needs protobuf.
 foreach(name ranges_proto ranges_client)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})

@@ -15,6 +15,11 @@ if(NOT TARGET lockstep::node)
     lockstep::recovery lockstep::node_folder lockstep::store lockstep::edge lockstep::net lockstep::disk ${LOCKSTEP_NO_MUTANTS})
 endif()
 
+if(TARGET lockstep::service)
+  set_property(TARGET lockstep::node APPEND PROPERTY INTERFACE_LINK_LIBRARIES lockstep::service lockstep::client)
+endif()
+include(${CMAKE_CURRENT_LIST_DIR}/lockstep-schema.cmake)
+
 if(TARGET lockstep::docs_blocking AND NOT TARGET lockstep::docs)
   add_library(lockstep::docs INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
   target_link_libraries(lockstep::docs INTERFACE lockstep::docs_blocking ${LOCKSTEP_NO_MUTANTS})

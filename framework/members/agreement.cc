@@ -11,6 +11,7 @@
 namespace lockstep::replica {
 
 uint32_t VersionNeeded(EnvelopeKind kind) {
+  if (kind == EnvelopeKind::kKeyed) return wire::kKeyedCommandsVersion;
   return kind == EnvelopeKind::kAgree ? wire::kAgreeingVersion : wire::kProtocolVersionMin;
 }
 

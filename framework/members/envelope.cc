@@ -39,6 +39,7 @@ std::optional<Envelope> DecodeEnvelope(std::string_view payload) {
   if (kind != static_cast<uint8_t>(EnvelopeKind::kRegister) &&
       kind != static_cast<uint8_t>(EnvelopeKind::kCommand) &&
       kind != static_cast<uint8_t>(EnvelopeKind::kMembers) &&
+      kind != static_cast<uint8_t>(EnvelopeKind::kKeyed) &&
       kind != static_cast<uint8_t>(EnvelopeKind::kAgree)) {
     return std::nullopt;
   }

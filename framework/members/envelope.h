@@ -19,6 +19,7 @@ enum class EnvelopeKind : uint8_t {
   kCommand = 2,   // request `number` of `session`
   kMembers = 3,   // the same; the command is a MemberChange, for the framework itself
   kAgree = 4,     // the same; the command is a protocol version in digits (agreement.h)
+  kKeyed = 5,     // the same; the command has an idempotency key (replica/keyed_results.h)
 };
 
 struct Envelope final {

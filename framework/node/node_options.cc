@@ -90,6 +90,7 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
   replica.log_bytes_retained = options.log_bytes_retained;
   replica.proposals = options.proposals;
   replica.protocol_version_max = options.protocol_version_max;
+  replica.assumed_protocol_version = options.assumed_protocol_version;
   replica.slow_apply = options.slow_apply;
   replica.hashes_state = options.divergence_check_interval > Duration(0) &&
                          options.protocol_version_max >= wire::kStateReportsVersion;

@@ -178,6 +178,7 @@ struct NodeOptions final {
   // The stack size of fibers, and so of Apply and Query. RunNode cannot change it: the code that
   // creates the shards' schedulers passes it on.
   size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
+  uint32_t assumed_protocol_version = 0;  // ReplicaOptions
 };
 
 // A group with that id, and otherwise the options of the node's first group.

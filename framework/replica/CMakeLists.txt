@@ -1,10 +1,10 @@
 lockstep_library(replica
-  SOURCES applier.cc client_sessions.cc effect_runner.cc late_registration.cc leader_calls.cc log_backlog.cc log_feed.cc proposals.cc reads.cc reconfiguration.cc replica.cc
+  SOURCES applier.cc client_sessions.cc effect_runner.cc keyed_results.cc late_registration.cc leader_calls.cc log_backlog.cc log_feed.cc proposals.cc reads.cc reconfiguration.cc replica.cc
           replica_agreement.cc replica_ids.cc replica_leadership.cc replica_stamps.cc row_segments.cc snapshot_store.cc stamping.cc
           store_space.cc
           apply_failure.cc crash_report.cc digesting_transaction.cc divergence_check.cc entry_digest.cc hash_comparison.cc hash_history.cc
           replica_divergence.cc replica_machine_version.cc
-  HEADERS appended_requests.h applier.h client_sessions.h effect_runner.h entry_digest.h late_registration.h leader_calls.h leader_office.h log_backlog.h log_feed.h marks.h mutants.h observer.h
+  HEADERS appended_requests.h applier.h client_sessions.h effect_runner.h entry_digest.h keyed_results.h late_registration.h leader_calls.h leader_office.h log_backlog.h log_feed.h marks.h mutants.h observer.h
           proposals.h reads.h reconfiguration.h replica.h replica_ids.h row_segments.h snapshot_store.h stamping.h store_space.h
           apply_failure.h crash_report.h digesting_transaction.h divergence_check.h hash_comparison.h hash_history.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log

@@ -15,6 +15,7 @@
 #include "framework/replica/crash_report.h"
 #include "framework/replica/digesting_transaction.h"
 #include "framework/replica/hash_history.h"
+#include "framework/replica/keyed_results.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -362,9 +363,17 @@ absl::StatusOr<std::string> Applier::Execute(Fiber& fiber, const Envelope& envel
       return RaiseMachineVersion(fiber, DecodeMachineVersion(envelope.command).value_or(0),
                                  context);
     }
-    context.is_refused = parts_.machine.MachineVersionNeeded(envelope.command) > machine_version_;
+    const auto command = MachineCommand(envelope.kind, envelope.command);
+    context.is_refused =
+        command && parts_.machine.MachineVersionNeeded(*command) > machine_version_;
     if (context.is_refused) {
       result = NotAppliedResult(NotApplied::kNeedsVersion, envelope.session);
+    } else if (envelope.kind == EnvelopeKind::kKeyed) {
+      ASSIGN_OR_RETURN(
+          result, ApplyKeyed(fiber, context.unhashed_store(), *DecodeKeyedCommand(envelope.command),
+                             [&] { return ApplyMeasured(fiber, *command, context); }));
+      if (auto answer = context.TakeAnswer())
+        context.Answer(ExecutedKeyedResult(*std::move(answer)));
     } else {
       ASSIGN_OR_RETURN(result, ApplyMeasured(fiber, envelope.command, context));
     }

@@ -14,6 +14,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/checksum.h"
 #include "framework/members/envelope.h"
+#include "framework/replica/keyed_results.h"
 
 namespace lockstep::replica {
 namespace {
@@ -58,8 +59,10 @@ std::string DescribeEntry(const machine::StateMachine& machine, const raft::Entr
   const auto envelope = entry.payload ? DecodeEnvelope(*entry.payload) : std::nullopt;
   if (!envelope) return "no command";
   if (envelope->kind == EnvelopeKind::kMembers) return "a change of members";
-  if (envelope->kind != EnvelopeKind::kCommand) return "a migration to a new version";
-  const std::string_view command = envelope->command;
+  const auto inner = MachineCommand(envelope->kind, envelope->command);
+  if (!inner && envelope->kind == EnvelopeKind::kKeyed) return "a new client session";
+  if (!inner) return "a migration to a new version";
+  const std::string_view command = *inner;
   std::string text;
   // What made Apply throw may make this throw, too.
   ExceptionOf([&] { text = machine.DescribeCommand(command); });

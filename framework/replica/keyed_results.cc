@@ -143,6 +143,14 @@ std::optional<KeyedCommand> DecodeKeyedCommand(std::string_view bytes) {
   return keyed;
 }
 
+std::optional<std::string_view> MachineCommand(EnvelopeKind kind, std::string_view command) {
+  if (kind == EnvelopeKind::kCommand) return command;
+  if (kind != EnvelopeKind::kKeyed) return std::nullopt;
+  const std::optional<KeyedCommand> keyed = DecodeKeyedCommand(command);
+  CHECK(keyed.has_value()) << "a malformed command with an idempotency key";
+  return keyed->opens_session() ? std::nullopt : std::optional(keyed->command);
+}
+
 absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& store,
                                        const KeyedCommand& keyed,
                                        absl::FunctionRef<absl::StatusOr<std::string>()> apply,
@@ -150,7 +158,7 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
   KeyedRows rows(fiber, store, bytes_max);
   const std::string key = (keyed.sequence ? "ks" : "kk") + std::string(keyed.key);
   ASSIGN_OR_RETURN(std::optional<KeyedRecord> record, rows.Read(key));
-  if (keyed.sequence == 0u) {
+  if (keyed.opens_session()) {
     if (!record) RETURN_IF_ERROR(rows.Write(key, {}));
     return WithOutcome("", KeyedOutcome::kKnown);
   }

@@ -14,6 +14,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
+#include "framework/members/envelope.h"
 
 namespace lockstep::replica {
 
@@ -30,10 +31,14 @@ struct KeyedCommand final {
   // again. Empty: every result is stored.
   std::string_view retry_prefix{};
   std::string_view command{};
+
+  bool opens_session() const { return sequence == 0u; }
 };
 
 std::string EncodeKeyedCommand(const KeyedCommand& keyed);
 std::optional<KeyedCommand> DecodeKeyedCommand(std::string_view bytes);
+// What the state machine gets of an envelope's command. Nothing: it is for the framework.
+std::optional<std::string_view> MachineCommand(EnvelopeKind kind, std::string_view command);
 
 // Calls `apply` unless the key is known. Returns a result for DecodeKeyedResult; an error is the
 // store's or that of `apply`.

@@ -15,6 +15,7 @@
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/divergence_check.h"
+#include "framework/replica/keyed_results.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -291,17 +292,38 @@ void Replica::StartReadRound() {
 
 absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                              machine::Purpose purpose) {
+  return ProposeAs(fiber, EnvelopeKind::kCommand, std::move(command), deadline, purpose);
+}
+
+absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keyed,
+                                                  MonoTime deadline) {
+  const absl::Status agreed = EnsureAgreed(fiber, wire::kKeyedCommandsVersion, deadline);
+  if (absl::IsFailedPrecondition(agreed)) {
+    return absl::UnavailableError(absl::StrCat("idempotency keys need protocol version ",
+                                               wire::kKeyedCommandsVersion,
+                                               " on all members: ", agreed.message()));
+  }
+  RETURN_IF_ERROR(agreed);
+  ASSIGN_OR_RETURN(std::string result, ProposeAs(fiber, EnvelopeKind::kKeyed, std::move(keyed),
+                                                 deadline, machine::Purpose::kRequest));
+  return DecodeKeyedResult(std::move(result));
+}
+
+absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, std::string command,
+                                               MonoTime deadline, machine::Purpose purpose) {
   const bool is_upkeep = purpose == machine::Purpose::kUpkeep;
   if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
     return absl::ResourceExhaustedError("too many requests are pending");
   }
   RETURN_IF_ERROR(CheckServing());
-  RETURN_IF_ERROR(CheckVersionOf(fiber, command, deadline));
+  if (const auto inner = MachineCommand(kind, command)) {
+    RETURN_IF_ERROR(CheckVersionOf(fiber, *inner, deadline));
+  }
   RETURN_IF_ERROR(AgreeOnSize(fiber, command.size(), deadline));
   WakeUp();
   absl::StatusOr<std::string> result =
-      proposals_.Propose(fiber, std::move(command), deadline, purpose);
+      proposals_.Propose(fiber, std::move(command), deadline, purpose, kind);
   // (What is refused has not failed: it never began.)
   const bool has_failed = !result.ok() && !absl::IsResourceExhausted(result.status());
   counts_.failed_proposals += has_failed ? 1 : 0;

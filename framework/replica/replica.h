@@ -115,6 +115,9 @@ struct ReplicaOptions final {
   // The state machine version at which the group begins if this replica proposes its first entry.
   // The machine's highest version limits it.
   uint32_t initial_machine_version = machine::kFirstMachineVersion;
+  // Every program of the service speaks this protocol version, so the members can agree on it while
+  // some of them are down.
+  uint32_t assumed_protocol_version = 0;
 };
 
 // What a replica holds for others, and its bounds.
@@ -215,6 +218,9 @@ class Replica final : private ApplySink, private EffectListener {
   // diverged.
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                       machine::Purpose purpose = machine::Purpose::kRequest);
+  // The same for an encoded KeyedCommand, which is applied once per key (keyed_results.h). The
+  // first one has the members agree on the protocol version that it needs.
+  absl::StatusOr<std::string> ProposeKeyed(Fiber& fiber, std::string keyed, MonoTime deadline);
   // OK: what this replica answers from now on is not older than this call, or than that long before
   // it by this node's own clock. DEADLINE_EXCEEDED: no leader confirmed that in time.
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness = Duration(0));
@@ -355,6 +361,8 @@ class Replica final : private ApplySink, private EffectListener {
   raft::Raft& Core();
   void Dispatch();
   void StartReadRound();
+  absl::StatusOr<std::string> ProposeAs(Fiber& fiber, EnvelopeKind kind, std::string command,
+                                        MonoTime deadline, machine::Purpose purpose);
   // Appends the requests of a node, this one included, or tells it that they are refused. `stamp`:
   // of the first request; a group with stamps refuses without it.
   void TakeForward(NodeId from, wire::Forward forward, std::optional<int64_t> stamp);

@@ -18,7 +18,8 @@ absl::Status Replica::AllSpeak(uint32_t version) const {
   const auto check = [&](NodeId member) -> absl::Status {
     if (member == environment_.node) return absl::OkStatus();
     const uint32_t speaks = peers_.VersionOf(member);
-    if (speaks >= version) return absl::OkStatus();
+    if ((speaks == 0 ? options_.assumed_protocol_version : speaks) >= version)
+      return absl::OkStatus();
     const std::string who = absl::StrCat("member ", absl::Hex(member.value()));
     return absl::FailedPreconditionError(
         speaks == 0

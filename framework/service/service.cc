@@ -75,6 +75,8 @@ void Service::Register(Kind kind, std::string_view name, Since since, Handler ha
 }
 
 void Service::Configure(replica::NodeOptions& options) const {
+  // A new cluster must serve its clients before its last member has started.
+  options.assumed_protocol_version = wire::kKeyedCommandsVersion;
   if (make_machine_) {
     options.make_machine = make_machine_;
     options.add_services = [this](edge::GrpcRegistry& registry, replica::GroupClient&,

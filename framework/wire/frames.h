@@ -36,6 +36,7 @@ inline constexpr uint32_t kLeasesAndUsersVersion = 5;
 inline constexpr uint32_t kEchoVersion = 5;
 inline constexpr uint32_t kHostedGroupsVersion = 6;
 inline constexpr uint32_t kSmallResultsVersion = 7;
+inline constexpr uint32_t kKeyedCommandsVersion = 7;
 inline constexpr uint32_t kStateReportsVersion = 7;
 
 // What a connection is for. Bulk never delays consensus: a snapshot has a connection of its own.

@@ -10,6 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "framework/members/envelope.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/keyed_results.h"
 
 namespace lockstep::sim {
 
@@ -306,6 +307,10 @@ void Oracle::TellCommand(GroupId group, const raft::Entry& entry, std::string_vi
   const auto envelope = replica::DecodeEnvelope(*entry.payload);
   if (envelope && envelope->kind == replica::EnvelopeKind::kCommand) {
     on_command_(group, envelope->command, result);
+  } else if (envelope && envelope->kind == replica::EnvelopeKind::kKeyed) {
+    const auto command = replica::MachineCommand(envelope->kind, envelope->command);
+    const auto executed = replica::ResultIfExecuted(result);
+    if (command && executed) on_command_(group, *command, *executed);
   }
 }
 
