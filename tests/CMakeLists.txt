@@ -15,5 +15,7 @@ foreach(folder
   endif()
 endforeach()
 
+add_subdirectory(framework/service)
+
 # The packages for Python and Node are tested after an install, not in this tree.
 add_subdirectory(bindings)

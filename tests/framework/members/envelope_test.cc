@@ -56,7 +56,7 @@ TEST(Envelope, AnUnknownKindIsNone) {
   std::string bytes = CommandOf(77, 12, "command");
   for (int kind = 0; kind < 256; ++kind) {
     bytes[0] = static_cast<char>(kind);
-    EXPECT_EQ(DecodeEnvelope(bytes).has_value(), kind >= 1 && kind <= 4) << "kind " << kind;
+    EXPECT_EQ(DecodeEnvelope(bytes).has_value(), kind >= 1 && kind <= 5) << "kind " << kind;
   }
 }
 

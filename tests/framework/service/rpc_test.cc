@@ -1,0 +1,110 @@
+// A protobuf service as clients in other languages see it.
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/unknown_field_set.h>
+
+#include "framework/edge/http/http_client.h"
+#include "notes.pb.h"
+#include "tests/framework/service/test_cluster.h"
+
+namespace lockstep::service {
+namespace {
+
+using notes::Note;
+
+class Rpcs : public TestCluster {
+ protected:
+  struct Notebook : Adder {
+    Notebook() {
+      Handle(Command<Note, Note>{"notes.Notes/Save"},
+             [](Transaction& tx, Note note) -> absl::StatusOr<Note> {
+               if (note.id() != 0) return absl::NotFoundError("no such note");
+               note.set_id(static_cast<uint64_t>(Increment(tx, 1)));
+               return note;
+             });
+    }
+    absl::Status Authorize(const Caller& caller) const override {
+      return caller.token == "banned" ? absl::PermissionDeniedError("banned") : absl::OkStatus();
+    }
+  };
+
+  Rpcs() { served = &notebook_; }
+
+  edge::HttpResponse Json(std::string body, const char* name = "Accept",
+                          const char* value = "*/*") {
+    edge::HttpRequest request{"POST", "/notes.Notes/Save", {}, std::move(body)};
+    request.headers.Add(name, value);
+    edge::HttpClient http(environment->network, Address(Leader()));
+    return http.Send(*self, request, kNoDeadline).value();
+  }
+
+  // Sends one text field, and returns the number and the bytes of the answer's last field.
+  std::pair<int, std::string> Reflect(int number, const std::string& text) {
+    google::protobuf::UnknownFieldSet fields;
+    fields.AddLengthDelimited(number, text);
+    std::string request;
+    fields.SerializeToString(&request);
+    const char* method = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+    CHECK(fields.ParseFromString(Grpc(Leader(), method, request).response));
+    const auto& last = fields.field(fields.field_count() - 1);
+    return {last.number(), last.length_delimited()};
+  }
+
+ private:
+  Notebook notebook_;
+};
+
+TEST_F(Rpcs, AKeyNamesOneRequestInJsonAndGrpcWhateverTheOrderOfFields) {
+  Play([&] {
+    const std::string saved = R"({"id":"1","text":"t","tags":{"a":"1","b":"2"}})";
+    EXPECT_EQ(Json(R"({"text":"t","tags":{"a":"1","b":"2"}})", "Idempotency-Key", "k").body, saved);
+    EXPECT_EQ(Json(R"({"tags":{"b":"2","a":"1"},"text":"t"})", "Idempotency-Key", "k").body, saved);
+    Note note;
+    note.set_text("t");
+    note.mutable_tags()->insert({{"a", "1"}, {"b", "2"}});
+    note.ParseFromString(Grpc(1, "/notes.Notes/Save", note.SerializeAsString(), "k").response);
+    EXPECT_EQ(note.id(), 1u);
+    EXPECT_EQ(Json("{}", "Idempotency-Key", "k").status, 400);
+    EXPECT_EQ(Json("").body, R"({"id":"2"})");
+  });
+}
+
+TEST_F(Rpcs, BadRequestsGetTheirStatus) {
+  Play([&] {
+    EXPECT_EQ(Json(R"({"id":7})").status, 404);
+    EXPECT_EQ(Json("{}", "Authorization", "bearer banned").status, 403);
+    EXPECT_PRED2(absl::StartsWith, Json(R"({"txet":"t"})").body, R"({"error":"txet: Cannot find)");
+    EXPECT_EQ(Json(std::string(10'000, '[')).status, 400);
+    std::string many = R"({"extra":{"a":[)";
+    for (int i = 0; i < 40'000; ++i) many += "0,";
+    EXPECT_EQ(Json(many + "0]}}").status, 429);
+    EXPECT_EQ(Grpc(0, "/notes.Notes/Save", "\xff", "k").code, edge::GrpcCode::kInvalidArgument);
+    EXPECT_EQ(Call(kTotal()).value(), 0);
+  });
+}
+
+TEST_F(Rpcs, LargeAndDeepAnswersKeepTheirJsonForm) {
+  Play([&] {
+    const std::string large(270'000, 'x');
+    std::string deep = R"("text":"root"})";
+    for (int i = 0; i < 80; ++i) deep = absl::StrCat(R"("parent":{)", deep, "}");
+    const std::string fields = absl::StrCat(R"("tags":{"a":")", large, R"("},"parent":{)", deep,
+                                            R"(,"extra":{"b":[")", large, R"("]}})");
+    const std::string answer = Json("{" + fields).body;
+    EXPECT_TRUE(answer == R"({"id":"1",)" + fields) << answer.substr(0, 200);
+  });
+}
+
+TEST_F(Rpcs, ReflectionShowsTheServicesFilesOnly) {
+  Play([&] {
+    EXPECT_EQ(Reflect(7, ""), std::pair(6, std::string("\n\r\n\vnotes.Notes")));
+    google::protobuf::FileDescriptorSet files;
+    ASSERT_TRUE(files.ParseFromString(Reflect(4, "notes.Notes.Save").second));
+    ASSERT_EQ(files.file_size(), 2);
+    EXPECT_EQ(files.file(0).name(), "notes.proto");
+    EXPECT_EQ(Reflect(3, "google/protobuf/struct.proto").first, 4);
+    EXPECT_EQ(Reflect(3, "google/protobuf/descriptor.proto").first, 7);
+  });
+}
+
+}  // namespace
+}  // namespace lockstep::service
