@@ -60,7 +60,7 @@ THIRD_PARTIES = [
     (r"openssl/", ("framework/edge", "docs-memory/crypto"), False),
     (r"crypt\.h", ("kv/api",), False),
     (r"rocksdb/", ("framework/store", "sim/rocks_env.cc", "sim/rocks_files.cc"), False),
-    (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire",), False),
+    (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),
     (r"boost/context/", ("framework/fiber",), True),
     (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "cli"), False),
     (r"boost/json", ("framework/edge", "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),

@@ -1,4 +1,4 @@
-# A service of its own, outside of Lockstep's tree: see docs/your-own-service.md there.
+# A service of its own, outside of Lockstep's tree: see docs/state-machines.md there.
 cmake_minimum_required(VERSION 3.25)
 project(tally LANGUAGES C CXX)
 

@@ -69,8 +69,17 @@ class TypedPort final {
                          replica::QuorumDeadline(fiber, request));
   }
 
+  // A new group gets its version, and so its migrations, with its first proposal.
+  absl::Status SetFirstVersion(Fiber& fiber, const edge::GrpcRequest& request) {
+    const MonoTime deadline = replica::QuorumDeadline(fiber, request);
+    ASSIGN_OR_RETURN(const replica::ReplicaStatus status, client_.Status(fiber, deadline));
+    if (handlers_.version() == 1 || status.machine_version > 1) return absl::OkStatus();
+    return client_.ChangeMembers(fiber, {}, deadline).status();
+  }
+
   Result Read(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
     RETURN_IF_ERROR(replica::CatchUpForCall(fiber, request, client_));
+    if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, request).ok();
     const auto read = [&] { return ReadHere(fiber, request, bytes); };
     {
       Result result = WaitOut(fiber, request, read(), read);
@@ -114,6 +123,7 @@ class TypedPort final {
   const Handlers handlers_;
   replica::GroupClient& client_;
   runtime::Clock& clock_;
+  bool is_version_set_ = false;
   EventWaits waits_;
 };
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/your-own-service.md, every command of it: install, build elsewhere, simulate, run for real."""
+"""docs/state-machines.md, every command of it: install, build elsewhere, simulate, run for real."""
 
 import os
 import re
@@ -13,7 +13,7 @@ SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file_
 
 def steps():
     """Commands and what they print, as the document has them."""
-    with open(os.path.join(SOURCE, "docs", "your-own-service.md")) as document:
+    with open(os.path.join(SOURCE, "docs", "state-machines.md")) as document:
         lines = [line[4:].rstrip("\n") for line in document if line.startswith("    ")]
     found = []
     for line in lines:
