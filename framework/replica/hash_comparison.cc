@@ -16,6 +16,7 @@ bool HashComparison::Take(const wire::StateReport& report) {
     return std::tuple(equal_at_, differs_at_, finding_.has_value());
   };
   const auto before = knowledge();
+  peer_oldest_ = report.oldest;
   CatchUp();
   for (const wire::StateHashes& theirs : report.hashes) Compare(report.origins, theirs);
   // The oldest stays, or a replica that always lags would never compare anything.
@@ -66,7 +67,7 @@ wire::StateReport HashComparison::MakeReport() const {
     if (const auto hashes = own_.At(index)) report.hashes.push_back(*hashes);
   };
   if (differs()) {
-    const raft::Index from = std::max(equal_at_, own_.oldest());
+    const raft::Index from = std::max({equal_at_, own_.oldest(), peer_oldest_});
     const raft::Index to = std::max(differs_at_, from);
     const uint64_t step = (to - from + kSamplesPerReport - 1) / kSamplesPerReport;
     for (raft::Index index = from; index < to; index = index + step) add(index);

@@ -46,6 +46,7 @@ class HashComparison final {
   const HashHistory& own_;
   raft::Index equal_at_;
   raft::Index differs_at_;
+  raft::Index peer_oldest_;
   bool writes_differ_ = false;  // at differs_at_
   std::optional<std::string> finding_;
   std::optional<Early> early_;

@@ -14,6 +14,7 @@
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
+#include "framework/replica/hash_comparison.h"
 #include "framework/wire/codec.h"
 #include "framework/wire/frame_format.h"
 #include "tests/framework/wire/arbitrary.h"
@@ -60,6 +61,18 @@ std::string BytesOf(const std::string& text) {
   return text;
 }
 
+// A replica also parses the keys of a report, and looks up its indexes.
+void Compare(const wire::StateReport& report) {
+  replica::DifferingKey(report.keys, std::string_view(report.keys).substr(report.keys.size() / 2));
+  if (report.hashes.empty()) return;
+  replica::HashHistory history;
+  for (int i = 0; i < 8; ++i) history.Add({});
+  replica::HashComparison comparison(history);
+  comparison.Take(report);
+  CHECK(!comparison.differs() || comparison.equal_at() < comparison.differs_at());
+  CHECK(!comparison.MakeReport().hashes.empty());
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -76,6 +89,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
           << frame.status().ToString();
       if (!frame.ok()) return 0;
       if (!*frame) break;
+      if (const auto* report = std::get_if<wire::StateReport>(&**frame)) Compare(*report);
       std::string again;
       wire::EncodeFrame(**frame, &again);
       wire::FrameDecoder second;
