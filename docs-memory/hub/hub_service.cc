@@ -346,6 +346,8 @@ HubReply HubService::Ready(Fiber& fiber) {
     reason = "the disk is full";
   } else if (status->awaits_state) {
     reason = "the state is being fetched from the leader";
+  } else if (status->divergence && !status->divergence->is_serving) {
+    reason = "the state has diverged from the other nodes";
   }
   if (reason.empty()) return {200, Document{{"status", Value("ready")}}};
   return {503, Document{{"status", Value("not_ready")}, {"reason", Value(reason)}}};

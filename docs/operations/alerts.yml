@@ -123,3 +123,9 @@ groups:
         annotations:
           summary: "Member {{ $labels.server_id }} has raised {{ $labels.alarm_type }}"
           description: "NOSPACE: nothing is put. CORRUPT: nothing is read or written."
+      - alert: ReplicasDiverged
+        expr: lockstep_diverged_groups > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of {{ $labels.instance }} differs from another member's"
+          description: "replica.diverged in its log names the entry. See docs/operations/divergence.md."
