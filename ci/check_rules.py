@@ -20,7 +20,7 @@ Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
 REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "bindings", "cli",
-              "docs-memory/mcp", "bench", "tests")
+              "docs-memory/mcp", "bench", "tests", "arguments")
 
 REAL_WORLD_BANS = [
     ("thread", r"\bstd::(jthread|thread|async|this_thread)\b|\bpthread_\w+|#include <(thread|future|pthread\.h)>"),
@@ -67,7 +67,7 @@ THIRD_PARTIES = [
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
-    (r"CLI/", ("cli", "bench", "sim/cluster"), False),
+    (r"CLI/", ("arguments", "server", "cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),
     (r"prometheus/", ("framework/edge", "kv", "cli"), False),
     (r"(gtest|gmock|rapidcheck)", ("tests",), True),

@@ -2,13 +2,6 @@ find_package(CLI11 REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 find_package(yaml-cpp REQUIRED)
 
-# Command lines, for the simulator as well.
-lockstep_library(arguments
-  SOURCES arguments.cc go_values.cc similar_words.cc
-  HEADERS arguments.h go_values.h similar_words.h
-  DEPS lockstep_base
-  LIBS absl::status absl::statusor absl::strings CLI11::CLI11)
-
 # The command as a library, so that tests can call its parts.
 lockstep_library(cli
   SOURCES

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "cli/audit_command.h"
 #include "cli/client_settings.h"
 #include "cli/completion.h"

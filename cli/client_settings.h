@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 
 namespace CLI {
 class App;

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "cli/go_values.h"
+#include "arguments/go_values.h"
 
 namespace lockstep::cli {
 namespace {

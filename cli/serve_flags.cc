@@ -10,11 +10,11 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "arguments/go_values.h"
+#include "arguments/similar_words.h"
 #include "cli/command.h"
 #include "cli/config_file.h"
 #include "cli/etcd_flags.h"
-#include "cli/go_values.h"
-#include "cli/similar_words.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "cli/docs/docs_memory.h"
 
 int main(int argc, char** argv) {

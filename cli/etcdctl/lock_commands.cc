@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "cli/child_process.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/contest.h"

@@ -15,7 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "cli/go_values.h"
+#include "arguments/go_values.h"
 #include "cli/kv/kv_requests.h"
 #include "cli/plain_text.h"
 #include "framework/base/status_macros.h"

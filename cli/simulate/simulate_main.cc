@@ -9,7 +9,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "cli/simulate/flags.h"
 #include "cli/simulate/guidance.h"
 #include "cli/simulate/hunt.h"

@@ -14,7 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "cli/serve_plan.h"
 
 namespace lockstep::cli {

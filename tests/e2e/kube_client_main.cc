@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "framework/base/random.h"
 #include "kv/testing/kube_api_server.h"
 #include "net/loop.h"

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "framework/base/random.h"
 #include "kv/testing/kv_workload.h"
 #include "net/loop.h"

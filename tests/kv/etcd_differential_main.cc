@@ -8,7 +8,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "kv/testing/kv_model.h"
 #include "kv/testing/kv_workload.h"

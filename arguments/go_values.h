@@ -1,6 +1,6 @@
 // Values as Go's `strconv` and YAML 1.1 read them, which is how etcd reads its flags and files.
-#ifndef LOCKSTEP_CLI_GO_VALUES_H_
-#define LOCKSTEP_CLI_GO_VALUES_H_
+#ifndef LOCKSTEP_ARGUMENTS_GO_VALUES_H_
+#define LOCKSTEP_ARGUMENTS_GO_VALUES_H_
 
 #include <cstdint>
 #include <optional>
@@ -17,4 +17,4 @@ std::optional<int64_t> ParseGoInteger(std::string_view text);
 
 }  // namespace lockstep::cli
 
-#endif  // LOCKSTEP_CLI_GO_VALUES_H_
+#endif  // LOCKSTEP_ARGUMENTS_GO_VALUES_H_

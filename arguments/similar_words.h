@@ -1,6 +1,6 @@
 // What somebody may have meant by a mistyped word.
-#ifndef LOCKSTEP_CLI_SIMILAR_WORDS_H_
-#define LOCKSTEP_CLI_SIMILAR_WORDS_H_
+#ifndef LOCKSTEP_ARGUMENTS_SIMILAR_WORDS_H_
+#define LOCKSTEP_ARGUMENTS_SIMILAR_WORDS_H_
 
 #include <cstddef>
 #include <string>
@@ -18,4 +18,4 @@ std::string SimilarWord(std::string_view typed, const std::vector<std::string>& 
 
 }  // namespace lockstep::cli
 
-#endif  // LOCKSTEP_CLI_SIMILAR_WORDS_H_
+#endif  // LOCKSTEP_ARGUMENTS_SIMILAR_WORDS_H_

@@ -1,4 +1,4 @@
-#include "cli/arguments.h"
+#include "arguments/arguments.h"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -12,8 +12,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "cli/go_values.h"
-#include "cli/similar_words.h"
+#include "arguments/go_values.h"
+#include "arguments/similar_words.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

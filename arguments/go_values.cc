@@ -1,4 +1,4 @@
-#include "cli/go_values.h"
+#include "arguments/go_values.h"
 
 #include <charconv>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "cli/similar_words.h"
+#include "arguments/similar_words.h"
 
 #include <algorithm>
 

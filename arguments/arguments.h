@@ -12,8 +12,8 @@
 // CLI11 by itself takes the next word as the value of `--name=`, goes on taking words for an option
 // that is a list, and splits `[a,b]` at its commas: all in silence. So every word is checked and
 // marked here before CLI11 sees it, and CLI11 declares, converts, requires and helps.
-#ifndef LOCKSTEP_CLI_ARGUMENTS_H_
-#define LOCKSTEP_CLI_ARGUMENTS_H_
+#ifndef LOCKSTEP_ARGUMENTS_ARGUMENTS_H_
+#define LOCKSTEP_ARGUMENTS_ARGUMENTS_H_
 
 #include <functional>
 #include <iosfwd>
@@ -55,4 +55,4 @@ std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>&
 
 }  // namespace lockstep::cli
 
-#endif  // LOCKSTEP_CLI_ARGUMENTS_H_
+#endif  // LOCKSTEP_ARGUMENTS_ARGUMENTS_H_
