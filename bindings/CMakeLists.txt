@@ -29,9 +29,10 @@ endif()
 
 # The MCP server of both packages. Linking lockstep_cli would make an install from source compile the whole key-value store.
 # So the few files are compiled again, and the linker drops their functions that refer to other commands.
-set(mcp_sources command.cc command_loop.cc printed_text.cc tls_files.cc
+set(mcp_sources command.cc printed_text.cc
   docs/docs_command.cc docs/docs_expiry.cc docs/docs_mcp.cc docs/docs_mcp_main.cc docs/docs_memory.cc docs/text_source.cc)
 list(TRANSFORM mcp_sources PREPEND ${PROJECT_SOURCE_DIR}/cli/)
+list(APPEND mcp_sources ${PROJECT_SOURCE_DIR}/server/admin/command_loop.cc ${PROJECT_SOURCE_DIR}/server/tls_files.cc)
 add_executable(lockstep_docs_mcp_program ${mcp_sources})
 target_compile_options(lockstep_docs_mcp_program PRIVATE -ffunction-sections -fdata-sections)
 target_link_libraries(lockstep_docs_mcp_program PRIVATE lockstep_flags lockstep_arguments lockstep_docs_mcp lockstep_docs_command

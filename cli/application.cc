@@ -24,6 +24,7 @@ Examples:
   lockstep watch greeting
   lockstep status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
   lockstep admin partitions create --split-at g,n,t && lockstep ranges batch add a -1 add z 1
+  lockstep new jobs
   lockstep sim --seeds 200
   lockstep check history.jsonl
   lockstep docs find data/memory facts '{"$text": {"$search": "green tea"}}'
@@ -84,7 +85,7 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddCert(*app_));
   Add(AddSnapshot(*app_));
   Add(AddBackup(*app_));
-  Add({AddImport(*app_), AddAuditLog(*app_)});
+  Add({AddImport(*app_), AddAuditLog(*app_), AddNew(*app_)});
   if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));
   Add(AddTxnSteps(*app_->get_subcommand("txn"), manner_->environment));

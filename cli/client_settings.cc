@@ -16,9 +16,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "arguments/similar_words.h"
-#include "cli/config_file.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
+#include "server/config/config_file.h"
 
 namespace lockstep::cli {
 namespace {
@@ -65,8 +65,9 @@ class Source final {
       if (found != variables_.end()) return Setting{found->second, found->first};
     }
     RETURN_IF_ERROR(ReadFile(typed));
-    const auto found = std::find_if(lines_.begin(), lines_.end(),
-                                    [&](const FlagValue& line) { return line.name == name; });
+    const auto found =
+        std::find_if(lines_.begin(), lines_.end(),
+                     [&](const server::FlagValue& line) { return line.name == name; });
     if (found == lines_.end()) return std::nullopt;
     return Setting{found->value, found->source};
   }
@@ -96,14 +97,14 @@ class Source final {
     const std::string file = FileName(typed);
     if (file.empty()) return absl::OkStatus();
     ASSIGN_OR_RETURN(const std::string text, disk::ReadTextFileBlocking(file));
-    ASSIGN_OR_RETURN(lines_, ParseConfig(text, file));
+    ASSIGN_OR_RETURN(lines_, server::ParseConfig(text, file));
     return CheckLines(file);
   }
 
   absl::Status CheckLines(const std::string& file) const {
     std::set<std::string> known;
     CollectConnectionNames(root_, known);
-    for (const FlagValue& line : lines_) {
+    for (const server::FlagValue& line : lines_) {
       if (known.count(line.name) != 0) continue;
       const std::string similar = SimilarWord(line.name, {known.begin(), known.end()});
       return absl::InvalidArgumentError(absl::StrCat(
@@ -111,9 +112,11 @@ class Source final {
           similar.empty() ? "; these are the options under 'Connection' of lockstep get --help"
                           : absl::StrCat("; did you mean '", similar, "'?")));
     }
-    const bool has_password = std::any_of(lines_.begin(), lines_.end(), [](const FlagValue& line) {
-      return line.name == "password" || (line.name == "user" && absl::StrContains(line.value, ":"));
-    });
+    const bool has_password =
+        std::any_of(lines_.begin(), lines_.end(), [](const server::FlagValue& line) {
+          return line.name == "password" ||
+                 (line.name == "user" && absl::StrContains(line.value, ":"));
+        });
     if (has_password && OthersMayRead(file)) {
       std::cerr << "lockstep: " << file << " has a password and others may read it: chmod 600 "
                 << file << std::endl;
@@ -123,7 +126,7 @@ class Source final {
 
   const CLI::App& root_;
   std::map<std::string, std::string> variables_;
-  std::vector<FlagValue> lines_;
+  std::vector<server::FlagValue> lines_;
   bool has_read_ = false;
 };
 

@@ -29,6 +29,7 @@ struct Command final {
 // `environment`: "NAME=value", the process's.
 Command AddServe(CLI::App& root, const std::vector<std::string>& environment);
 std::vector<Command> AddKv(CLI::App& root);
+Command AddNew(CLI::App& root);
 Command AddStatus(CLI::App& root);
 Command AddInspect(CLI::App& root);
 std::vector<Command> AddMember(CLI::App& root);

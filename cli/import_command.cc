@@ -5,9 +5,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
-#include "cli/live_copy.h"
+#include "kv/migration/live_copy.h"
 
 namespace lockstep::cli {
 namespace {
@@ -43,9 +43,9 @@ int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {
     Fail(source.status());
     return kExitUsage;
   }
-  SteadyClient from(**source, absl::StrCat("the source ", flags.source.endpoints.front()));
-  SteadyClient to(target, absl::StrCat("the target ", flags.target.endpoints.front()));
-  LiveCopy copy(from, to, [](const std::string& line) {
+  kv::SteadyClient from(**source, absl::StrCat("the source ", flags.source.endpoints.front()));
+  kv::SteadyClient to(target, absl::StrCat("the target ", flags.target.endpoints.front()));
+  kv::LiveCopy copy(from, to, [](const std::string& line) {
     std::printf("%s\n", line.c_str());
     std::fflush(stdout);
   });
@@ -67,7 +67,7 @@ int RunImport(ImportLiveFlags& flags) {
     return kExitUsage;
   }
   const absl::StatusOr<int> exit_code =
-      WithClient(flags.target, Interrupts::kTell,
+      WithClient(flags.target, server::Interrupts::kTell,
                  [&](Fiber& fiber, Client& client) { return Copy(fiber, client, flags); });
   if (exit_code.ok()) return *exit_code;
   Fail(exit_code.status());

@@ -11,7 +11,6 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cli/command.h"
-#include "cli/log_place.h"
 #include "cli/table.h"
 #include "disk/data_directory.h"
 #include "disk/posix_disk.h"
@@ -22,6 +21,7 @@
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "kv/state/kv_machine.h"
+#include "server/directory/log_place.h"
 
 namespace lockstep::cli {
 namespace {
@@ -186,7 +186,7 @@ absl::StatusOr<std::vector<Shard>> InspectAll(const std::string& directory) {
   ASSIGN_OR_RETURN(const std::vector<uint32_t> numbers, ShardsIn(directory));
   // Held so that no node starts meanwhile.
   ASSIGN_OR_RETURN(const auto held, disk::DataDirectory::LockForReadingBlocking(directory));
-  RETURN_IF_ERROR(CheckLogsBlocking(directory, numbers.back() + 1));
+  RETURN_IF_ERROR(server::CheckLogsBlocking(directory, numbers.back() + 1));
   InPlace offload;
   ASSIGN_OR_RETURN(const auto disk, disk::PosixDisk::OpenBlocking(offload, directory, "none"));
   std::vector<Shard> shards;

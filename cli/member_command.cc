@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/table.h"
 #include "framework/members/member_change.h"
@@ -116,8 +116,8 @@ int List(Fiber& fiber, Client& client, const MemberOptions& options) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   etcdserverpb::MemberListResponse response;
-  const int code = client.Call(fiber, "member list", "/etcdserverpb.Cluster/MemberList", request,
-                               Client::Retry::kUntilAnswer, response);
+  const int code = CallOrReport(fiber, client, "member list", "/etcdserverpb.Cluster/MemberList",
+                                request, Client::Retry::kUntilAnswer, response);
   if (code != kExitOk) return code;
   return Print({response.members().begin(), response.members().end()}, options.format);
 }
@@ -128,8 +128,8 @@ int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOp
     client.AddMetadata("peer-scheme", std::string(replica::SchemeIn(options.peer_urls.front())));
   std::string answer;
   const int code =
-      client.CallBytes(fiber, what, "/lockstep.Group/ChangeMembers",
-                       replica::EncodeMemberChange(change), Client::Retry::kIfUnseen, &answer);
+      CallOrReport(fiber, client, what, "/lockstep.Group/ChangeMembers",
+                   replica::EncodeMemberChange(change), Client::Retry::kIfUnseen, &answer);
   if (code != kExitOk) return code;
   const auto refusal = replica::DecodeRefusal(std::string_view(answer).substr(0, 1));
   if (!refusal) {
@@ -158,7 +158,8 @@ template <typename Request, typename Response>
 bool Ask(const std::string& what, const ClientOptions& options, const char* method,
          const Request& request, Response& response) {
   return RunClient(what, options, [&](Fiber& fiber, Client& client) {
-           return client.Call(fiber, what, method, request, Client::Retry::kUntilAnswer, response);
+           return CallOrReport(fiber, client, what, method, request, Client::Retry::kUntilAnswer,
+                               response);
          }) == kExitOk;
 }
 
@@ -326,7 +327,8 @@ int Transfer(Fiber& fiber, Client& client, NodeId target) {
     failure = absl::StrCat(client.endpoints()[i], ": ", result.message);
     if (result.outcome == edge::GrpcOutcome::kNeverSent) continue;
     is_seen = true;
-    if (result.message != "etcdserver: not leader") break;
+    if (result.message != "etcdserver: not leader" && result.message != "this node does not lead")
+      break;
   }
   PrintError("leader transfer", absl::StrCat(failure,
                                              " (name the endpoints of all members; the "

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/table.h"
 #include "framework/fiber/sync.h"
-#include "kv/proto/rpc.pb.h"
+#include "server/admin/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {
@@ -33,12 +33,12 @@ struct StatusOptions final {
 struct EndpointStatus final {
   std::string endpoint;
   std::string failure;  // "": it answered
-  etcdserverpb::StatusResponse status;
+  adminpb::StatusResponse status;
 };
 
 void Ask(Fiber& fiber, Client& client, size_t endpoint, EndpointStatus& one) {
-  const edge::GrpcResult result = client.CallOne(
-      fiber, endpoint, "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest());
+  const edge::GrpcResult result =
+      client.AskOne(fiber, endpoint, "/etcdserverpb.Maintenance/Status", "");
   if (!result.ok()) {
     one.failure = result.message.empty() ? "no answer" : result.message;
   } else if (!one.status.ParseFromString(result.response)) {
@@ -63,14 +63,24 @@ std::vector<EndpointStatus> AskAll(Fiber& fiber, Client& client) {
   return all;
 }
 
+// "counter 1", or "counter 1 (supports 2)" during an upgrade.
+std::string VersionCell(const adminpb::StatusResponse& status) {
+  if (status.header().service().empty()) return status.version();
+  std::string text = absl::StrCat(status.header().service(), " ", status.machine_version());
+  if (status.highest_machine_version() > status.machine_version()) {
+    absl::StrAppend(&text, " (supports ", status.highest_machine_version(), ")");
+  }
+  return text;
+}
+
 std::string AsTable(const std::vector<EndpointStatus>& all) {
   std::vector<std::vector<std::string>> rows;
   for (const EndpointStatus& one : all) {
     if (!one.failure.empty()) continue;
-    const etcdserverpb::StatusResponse& status = one.status;
+    const adminpb::StatusResponse& status = one.status;
     const bool is_leader = status.leader() == status.header().member_id();
     rows.push_back({one.endpoint, absl::StrCat(absl::Hex(status.header().member_id())),
-                    status.version(), FormatBytes(status.dbsize()), is_leader ? "true" : "false",
+                    VersionCell(status), FormatBytes(status.dbsize()), is_leader ? "true" : "false",
                     absl::StrCat(absl::Hex(status.leader())), absl::StrCat(status.raftterm()),
                     absl::StrCat(status.raftindex()), absl::StrCat(status.raftappliedindex())});
   }
@@ -97,7 +107,7 @@ std::string AsJson(const std::vector<EndpointStatus>& all) {
     if (!one.failure.empty()) {
       line["error"] = one.failure;
     } else {
-      const etcdserverpb::StatusResponse& status = one.status;
+      const adminpb::StatusResponse& status = one.status;
       line["cluster_id"] = status.header().cluster_id();
       line["member_id"] = status.header().member_id();
       line["version"] = status.version();
@@ -106,7 +116,15 @@ std::string AsJson(const std::vector<EndpointStatus>& all) {
       line["raft_term"] = status.raftterm();
       line["raft_index"] = status.raftindex();
       line["raft_applied_index"] = status.raftappliedindex();
-      line["revision"] = status.header().revision();
+      if (status.header().service().empty()) {
+        line["revision"] = status.header().revision();
+      } else {
+        line["service"] = status.header().service();
+        line["protocol_version"] = status.protocol_version();
+        line["machine_version"] = status.machine_version();
+        line["highest_machine_version"] = status.highest_machine_version();
+        line["diverged_index"] = status.diverged_index();
+      }
       boost::json::array errors;
       for (const std::string& error : status.errors()) errors.emplace_back(error);
       line["errors"] = std::move(errors);

@@ -4,9 +4,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "framework/members/agreement.h"
+#include "server/admin/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {
@@ -24,6 +25,15 @@ struct UpgradeOptions final {
   uint32_t version = wire::kProtocolVersion;
 };
 
+// etcd's API does not report one.
+void PrintMachineVersion(Fiber& fiber, Client& client, size_t leader) {
+  const edge::GrpcResult result =
+      client.AskOne(fiber, leader, "/etcdserverpb.Maintenance/Status", "");
+  adminpb::StatusResponse status;
+  if (!status.ParseFromString(result.response) || status.machine_version() == 0) return;
+  std::printf("the state machine is at version %u\n", status.machine_version());
+}
+
 // Only the leader knows what the others speak, so each endpoint is asked until one is it.
 int Finish(Fiber& fiber, Client& client, uint32_t version) {
   std::string failure;
@@ -33,6 +43,7 @@ int Finish(Fiber& fiber, Client& client, uint32_t version) {
         client.AskOne(fiber, i, "/lockstep.Group/Agree", replica::EncodeVersion(version));
     if (result.ok()) {
       std::printf("the members have agreed on protocol version %u\n", version);
+      PrintMachineVersion(fiber, client, i);
       return kExitOk;
     }
     const bool is_unseen = result.outcome == edge::GrpcOutcome::kNeverSent;

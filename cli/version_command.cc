@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "kv/api/kv_service.h"
 

@@ -42,8 +42,13 @@ void Signals::ReadAll() {
 void IgnoreBrokenPipes() {
   struct sigaction ignore {};
   ignore.sa_handler = SIG_IGN;
-  CHECK_EQ(sigaction(SIGPIPE, &ignore, nullptr), 0);
-  CHECK_EQ(sigaction(SIGXFSZ, &ignore, nullptr), 0);
+  for (const int number : {SIGPIPE, SIGXFSZ}) {
+    struct sigaction current {};
+    CHECK_EQ(sigaction(number, nullptr, &current), 0);
+    // A program that embeds a node keeps its own handler.
+    if (current.sa_handler != SIG_DFL) continue;
+    CHECK_EQ(sigaction(number, &ignore, nullptr), 0);
+  }
 }
 
 }  // namespace lockstep::net

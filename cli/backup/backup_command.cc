@@ -12,6 +12,7 @@
 #include "cli/printed_text.h"
 #include "cli/table.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/admin_service.h"
 #include "framework/recovery/restore.h"
 #include "system/backup.h"
 
@@ -41,7 +42,7 @@ struct BackupReadFlags final {
 };
 
 std::string ServiceOf(const replica::BackupManifest& manifest) {
-  return manifest.service.empty() ? kUnnamedService : manifest.service;
+  return manifest.service.empty() ? replica::kUnnamedService : manifest.service;
 }
 
 std::string KindOfGroup(const replica::BackupManifest& manifest,

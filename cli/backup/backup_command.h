@@ -10,9 +10,6 @@
 
 namespace lockstep::cli {
 
-// What operators call a service whose BackupOptions::service is empty.
-inline constexpr char kUnnamedService[] = "other";
-
 Command AddBackupCreate(CLI::App& backup);
 Command AddBackupRestore(CLI::App& backup);
 

@@ -7,15 +7,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/backup/backup_command.h"
-#include "cli/backup/backup_download.h"
 #include "cli/backup/snapshot_file.h"
-#include "cli/docs/docs_hub.h"
-#include "cli/log_place.h"
-#include "cli/node_directory.h"
+#include "cli/client_command.h"
 #include "cli/printed_text.h"
 #include "disk/data_directory.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/admin_service.h"
 #include "framework/recovery/offline_backup.h"
+#include "server/admin/backup_download.h"
+#include "server/directory/log_place.h"
+#include "server/directory/node_directory.h"
 
 namespace lockstep::cli {
 namespace {
@@ -26,7 +27,6 @@ struct BackupCreateFlags final {
   std::string file;
   std::string key_file;
   ClientOptions client;
-  std::string token_file;
   std::string data_dir;
   std::string service;
 };
@@ -40,8 +40,8 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
     return absl::NotFoundError("it is not the data directory of a Lockstep node");
   }
   RETURN_IF_ERROR(identity.status());
-  RETURN_IF_ERROR(CheckLogsBlocking(flags.data_dir, identity->shard_count));
-  const std::string recorded = ReadServiceBlocking(flags.data_dir);
+  RETURN_IF_ERROR(server::CheckLogsBlocking(flags.data_dir, identity->shard_count));
+  const std::string recorded = server::ReadServiceBlocking(flags.data_dir);
   const std::string service = flags.service.empty() ? recorded : flags.service;
   if (service.empty()) {
     return absl::InvalidArgumentError(
@@ -51,8 +51,8 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
     return absl::InvalidArgumentError("its service is '" + recorded + "': leave out --service");
   }
   replica::NodeOptions options;
-  if (service != kUnnamedService) options.backup.service = service;
-  UseRocksStores([&] { return flags.data_dir; }, options);
+  if (service != replica::kUnnamedService) options.backup.service = service;
+  server::UseRocksStores([&] { return flags.data_dir; }, options);
   ASSIGN_OR_RETURN(const auto member, replica::StoppedMember::Open(fiber, environment, options));
   ASSIGN_OR_RETURN(auto file, disk::OutputFile::CreateBlocking(flags.file));
   SnapshotOutput output(std::move(file), key);
@@ -65,10 +65,11 @@ absl::Status CreateOffline(const BackupCreateFlags& flags,
                            const std::optional<docs::SecretKey>& key) {
   ASSIGN_OR_RETURN(const auto lock, disk::DataDirectory::LockForReadingBlocking(flags.data_dir));
   RETURN_IF_ERROR(NamingFile(
-      flags.data_dir, RunOnDirectoryBlocking(flags.data_dir, NodeId(),
-                                             [&](Fiber& fiber, runtime::Environment& environment) {
-                                               return WriteOffline(fiber, environment, flags, key);
-                                             })));
+      flags.data_dir,
+      server::RunOnDirectoryBlocking(flags.data_dir, NodeId(),
+                                     [&](Fiber& fiber, runtime::Environment& environment) {
+                                       return WriteOffline(fiber, environment, flags, key);
+                                     })));
   ASSIGN_OR_RETURN(const auto backup, VerifyBackupFileBlocking(flags.file, flags.key_file));
   WriteOutput("saved " + flags.file + ": " + DescribeBackup(backup));
   PrintError(kBackupCreate,
@@ -95,15 +96,13 @@ int CreateBackup(const BackupCreateFlags& flags) {
   const auto key = ReadSnapshotKey(flags.key_file);
   if (!key.ok()) return EndBackupCommand(kBackupCreate, key.status());
   if (!flags.data_dir.empty()) return EndBackupCommand(kBackupCreate, CreateOffline(flags, *key));
-  const auto token = flags.token_file.empty() ? std::string() : ReadToken(flags.token_file);
-  if (!token.ok()) return EndBackupCommand(kBackupCreate, token.status());
   return RunClient(kBackupCreate, flags.client, [&](Fiber& fiber, Client& client) -> int {
     bool is_reached = false;
     for (size_t endpoint = 0; endpoint < client.endpoints().size(); ++endpoint) {
       auto file = disk::OutputFile::CreateBlocking(flags.file);
       if (!file.ok()) return EndBackupCommand(kBackupCreate, file.status());
       SnapshotOutput output(*std::move(file), *key);
-      const auto download = RequestBackup(fiber, client, endpoint, *token, is_reached);
+      const auto download = server::RequestBackup(fiber, client, endpoint, is_reached);
       const absl::Status saved =
           download.ok() ? SaveDownload(fiber, *download, flags.file, output) : download.status();
       if (saved.ok()) return kExitOk;
@@ -123,8 +122,6 @@ Command AddBackupCreate(CLI::App& backup) {
       ->required();
   AddClientFlags(*app, flags->client);
   AddKeyFlag(*app, flags->key_file);
-  app->add_option("--token-file", flags->token_file,
-                  "For a hub: file with the administrator's token");
   app->add_option("--data-dir", flags->data_dir,
                   "Directory of a stopped member to read instead of --endpoints; needs no quorum");
   app->add_option("--service", flags->service,

@@ -5,16 +5,17 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cli/backup/backup_command.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/printed_text.h"
-#include "cli/restore_target.h"
 #include "docs-memory/hub/hub_node.h"
 #include "framework/base/status_macros.h"
 #include "framework/recovery/restore.h"
+#include "server/directory/restore_target.h"
 #include "system/backup.h"
 
 namespace lockstep::cli {
@@ -25,10 +26,11 @@ constexpr char kBackupRestore[] = "backup restore";
 struct BackupRestoreFlags final {
   std::string file;
   std::string key_file;
-  RestoreTarget target;
+  server::RestoreTarget target;
   std::optional<int64_t> revision_bump;
   int64_t partitions_at = 0;
   bool has_numbered_members = false;
+  std::vector<std::string> skip_entries;
 };
 
 // For programs that set the ids in NodeOptions themselves.
@@ -55,6 +57,7 @@ absl::Status ConfigureService(const BackupRestoreFlags& flags,
       return absl::InvalidArgumentError(
           "--bump-revision and --partitions-at apply only to backups of `lockstep serve`");
     }
+    node.backup.service = manifest.service;
     if (manifest.service == docs::kHubServiceName) docs::ConfigureHub(node, {});
     return absl::OkStatus();
   }
@@ -73,11 +76,12 @@ absl::Status ConfigureService(const BackupRestoreFlags& flags,
 }
 
 absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
-  RestoreTarget target = flags.target;
+  server::RestoreTarget target = flags.target;
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
   ASSIGN_OR_RETURN(const auto verified, VerifyBackupFileBlocking(flags.file, flags.key_file));
   const replica::BackupManifest& manifest = verified.manifest();
   if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
+  config.node.skip_entries = flags.skip_entries;
   RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
   if (target.data_dir.empty()) {
     target.data_dir =
@@ -86,7 +90,7 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
   const auto report = [](const std::string& text) {
     PrintError(kBackupRestore, "warning: " + text);
   };
-  RETURN_IF_ERROR(RestoreIntoBlocking(
+  RETURN_IF_ERROR(server::RestoreIntoBlocking(
       target, config, [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
         ASSIGN_OR_RETURN(auto backup, OpenBackupFile(fiber, flags.file, flags.key_file));
         return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
@@ -103,7 +107,7 @@ Command AddBackupRestore(CLI::App& backup) {
   CLI::App* const app =
       backup.add_subcommand("restore", "Create the data directory of one member of a new cluster");
   app->add_option("FILE", flags->file, "The backup, the same for all members")->required();
-  AddRestoreTargetFlags(*app, flags->target);
+  server::AddRestoreTargetFlags(*app, flags->target);
   AddKeyFlag(*app, flags->key_file);
   app->add_option("--bump-revision", flags->revision_bump,
                   "Added to each keyspace's revision, so that resumed watches get 'compacted'; 0 "
@@ -111,6 +115,9 @@ Command AddBackupRestore(CLI::App& backup) {
                   "from the clock)");
   app->add_option("--partitions-at", flags->partitions_at,
                   "Stamp after which the partitions' transactions are dropped (default: none)");
+  app->add_option("--skip-entry", flags->skip_entries,
+                  "GROUP:INDEX:CHECKSUM of a log entry to refuse instead of applying it")
+      ->delimiter(',');
   app->add_flag("--numbered-members", flags->has_numbered_members,
                 "Member names are node ids, for a service that sets its ids itself");
   return {app, [flags] { return EndBackupCommand(kBackupRestore, RunBackupRestore(*flags)); }};

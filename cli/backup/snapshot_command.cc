@@ -11,7 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/backup/snapshot_restore.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/table.h"
 #include "disk/plain_file.h"
@@ -279,7 +279,7 @@ Command AddRestore(CLI::App& parent) {
   CLI::App* const app =
       parent.add_subcommand("restore", "Make the data directory of a member of a new cluster");
   app->add_option("FILE", settings.file, "The snapshot, the same for all members")->required();
-  AddRestoreTargetFlags(*app, settings.target);
+  server::AddRestoreTargetFlags(*app, settings.target);
   app->add_flag("--skip-hash-check", settings.skips_hash,
                 "Restore a copy of a member's database, which has no checksum");
   auto* const bump = app->add_option("--bump-revision", settings.bump,

@@ -7,11 +7,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "cli/plain_text.h"
 #include "disk/text_file.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "net/system_devices.h"
+#include "server/config/plain_text.h"
 
 namespace lockstep::cli {
 namespace {
@@ -21,7 +21,7 @@ absl::StatusOr<docs::SecretKey> ReadKey(const std::string& file) {
   absl::StatusOr<docs::SecretKey> key = kv::ParseSnapshotKey(content);
   if (key.ok()) return key;
   // (PowerShell writes in UTF-16 what `openssl rand -hex` prints.)
-  const absl::StatusOr<std::string> text = PlainText(content, file);
+  const absl::StatusOr<std::string> text = server::PlainText(content, file);
   return text.ok() ? kv::ParseSnapshotKey(*text) : key;
 }
 

@@ -54,7 +54,7 @@ absl::StatusOr<kv::Imported> Import(Fiber& fiber, const RestoreSettings& setting
 }  // namespace
 
 absl::Status Restore(const RestoreSettings& settings) {
-  RestoreTarget target = settings.target;
+  server::RestoreTarget target = settings.target;
   if (target.data_dir.empty()) target.data_dir = target.node.name + ".lockstep";
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
   config.node.backup.service = system::kServiceName;
@@ -82,8 +82,8 @@ absl::Status Restore(const RestoreSettings& settings) {
                      replica::SeedState(fiber, identity, kKeys, stores.Of(kKeys)));
     return std::vector{seed};
   };
-  RETURN_IF_ERROR(
-      RestoreIntoBlocking(target, config, [&](Fiber& fiber, runtime::Environment& environment) {
+  RETURN_IF_ERROR(server::RestoreIntoBlocking(
+      target, config, [&](Fiber& fiber, runtime::Environment& environment) {
         return replica::BuildDirectory(fiber, environment, config.node, identity, fill);
       }));
   std::printf("restored %s to %s: member %s of %zu, revision %lld, %llu versions of keys\n",

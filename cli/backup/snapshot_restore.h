@@ -6,14 +6,14 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "cli/restore_target.h"
+#include "server/directory/restore_target.h"
 
 namespace lockstep::cli {
 
 struct RestoreSettings final {
   std::string file;
   std::string key_file;
-  RestoreTarget target;
+  server::RestoreTarget target;
   bool skips_hash = false;
   int64_t bump = 0;
   bool skips_to_clock = false;  // kv/state/mvcc/revision_gap.h

@@ -5,9 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_command.h"
-#include "cli/plain_text.h"
-#include "cli/tls_files.h"
-#include "framework/base/status_macros.h"
+#include "server/tls_files.h"
 
 namespace lockstep::cli {
 
@@ -41,17 +39,10 @@ edge::TlsOptions HubTls(const HubFlags& flags) {
   tls.policy.verifies_server = true;
   tls.policy.protocols = {"http/1.1"};
   tls.load = [file = flags.trusted_file](Fiber&) {
-    return ReadCredentialsBlocking("", "", file.empty() ? std::string(kSystemTrust) : file);
+    return server::ReadCredentialsBlocking("", "",
+                                           file.empty() ? std::string(server::kSystemTrust) : file);
   };
   return tls;
-}
-
-absl::StatusOr<std::string> ReadToken(const std::string& file) {
-  ASSIGN_OR_RETURN(const std::string first, ReadFirstLine(file));
-  ASSIGN_OR_RETURN(std::string line, PlainLine(first, file));
-  while (!line.empty() && line.back() == ' ') line.pop_back();
-  if (line.empty()) return absl::InvalidArgumentError(file + ": its first line is empty");
-  return line;
 }
 
 int FailDocs(const std::string& what, const absl::Status& status) {

@@ -35,8 +35,6 @@ void AddHubFlags(CLI::App& app, HubFlags& flags);
 absl::StatusOr<std::vector<runtime::Address>> HubAddresses(const HubFlags& flags, bool* is_tls);
 // TLS to the hub, as the flags say.
 edge::TlsOptions HubTls(const HubFlags& flags);
-// The first line of a file; "-": of standard input. INVALID_ARGUMENT.
-absl::StatusOr<std::string> ReadToken(const std::string& file);
 // Prints what went wrong and says with what to exit.
 int FailDocs(const std::string& what, const absl::Status& status);
 

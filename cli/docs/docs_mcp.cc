@@ -9,12 +9,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "cli/command_loop.h"
 #include "cli/docs/docs_expiry.h"
 #include "cli/docs/docs_memory.h"
 #include "cli/docs/text_source.h"
 #include "cli/printed_text.h"
-#include "cli/tls_files.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/mcp/embedder.h"
 #include "docs-memory/mcp/graph_import.h"
@@ -23,6 +21,8 @@
 #include "docs-memory/mcp/server.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_server.h"
+#include "server/admin/command_loop.h"
+#include "server/tls_files.h"
 
 namespace lockstep::cli {
 namespace {
@@ -44,7 +44,7 @@ struct McpFlags final {
   std::string import_file;
   mcp::EmbeddingOptions embedding;
   std::string embedding_key_file;
-  std::string embedding_ca_file = kSystemTrust;
+  std::string embedding_ca_file = server::kSystemTrust;
 };
 
 int64_t WallClockMs() {
@@ -112,7 +112,8 @@ absl::StatusOr<mcp::EmbedTexts> OpenMcpEmbedding(const McpFlags& flags) {
     options.key = key;
   }
   if (options.url.starts_with("https://")) {
-    ASSIGN_OR_RETURN(const auto files, ReadCredentialsBlocking("", "", flags.embedding_ca_file));
+    ASSIGN_OR_RETURN(const auto files,
+                     server::ReadCredentialsBlocking("", "", flags.embedding_ca_file));
     options.trusted = files.trusted;
   }
   return mcp::OpenEmbeddingEndpoint(options);
@@ -192,14 +193,14 @@ absl::StatusOr<mcp::HttpAccess> McpAccessOf(const McpFlags& flags, const std::st
 }
 
 // Returns after SIGINT or SIGTERM.
-absl::Status ListenForMcp(Fiber& fiber, CommandLoop& loop, const McpFlags& flags,
+absl::Status ListenForMcp(Fiber& fiber, server::CommandLoop& loop, const McpFlags& flags,
                           const std::string& address, mcp::HttpEndpoint& endpoint) {
   const edge::TlsDevices devices = loop.devices();
   std::unique_ptr<edge::TlsNetwork> tls;
   if (!flags.cert_file.empty()) {
     edge::TlsOptions options;
     options.load = [&](Fiber&) {
-      return ReadCredentialsBlocking(flags.cert_file, flags.key_file, "");
+      return server::ReadCredentialsBlocking(flags.cert_file, flags.key_file, "");
     };
     ASSIGN_OR_RETURN(tls, edge::TlsNetwork::Open(fiber, devices, std::move(options)));
   }
@@ -220,7 +221,7 @@ absl::Status ServeMcpHttp(const McpFlags& flags) {
   const std::string address = is_port ? "127.0.0.1:" + flags.http : flags.http;
   ASSIGN_OR_RETURN(mcp::HttpAccess access, McpAccessOf(flags, address));
   // The loop takes over the signals before the store starts its threads.
-  CommandLoop loop(runtime::TraceLevel::kError, NodeId(), Interrupts::kTell);
+  server::CommandLoop loop(runtime::TraceLevel::kError, NodeId(), server::Interrupts::kTell);
   ASSIGN_OR_RETURN(const auto tools, OpenMcpTools(flags));
   mcp::HttpEndpoint endpoint(*tools, loop.offload(), std::move(access));
   absl::Status status;

@@ -1,19 +1,18 @@
 // lockstep docs serve: a node of the hub that stores of documents are synced with.
 #include <CLI/CLI.hpp>
-#include <cstdio>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_hub.h"
-#include "cli/serve.h"
-#include "cli/serve_flags.h"
-#include "cli/serve_plan.h"
+#include "cli/serve/etcd_serve_flags.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
 #include "kv/gateway/http_access.h"
+#include "server/admin/token_file.h"
+#include "server/process/serve_process.h"
 
 namespace lockstep::cli {
 namespace {
@@ -41,7 +40,7 @@ Examples:
 Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
 
 struct HubServeFlags final {
-  ServeFlags node;
+  EtcdServeFlags node;
   std::string admin_token_file;
   bool is_insecure = false;
   CLI::Option* cors = nullptr;
@@ -52,10 +51,17 @@ bool IsLoopback(const runtime::Address& address) {
          absl::StartsWith(address, "[::1]:");
 }
 
-absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
+struct HubNodeService final : NodeService {
+  std::string name() const override { return docs::kHubServiceName; }
+  void Configure(replica::NodeOptions& node) const override { docs::ConfigureHub(node, options); }
+
+  docs::HubServiceOptions options;
+};
+
+absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
+                                            docs::HubServiceOptions& service) {
   // (The variables are etcd's, and this is not.)
-  if (absl::Status read = flags.node.Resolve({}); !read.ok()) return read;
-  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(flags.node.settings(), ".hub"));
+  ASSIGN_OR_RETURN(server::ServePlan plan, flags.node.Plan({}, ".hub"));
   std::vector<runtime::Address> in_the_clear = plan.config.node.client_listen_plain;
   if (!plan.config.client_tls) in_the_clear = plan.config.node.client_listen;
   for (const runtime::Address& address : in_the_clear) {
@@ -64,41 +70,25 @@ absl::StatusOr<ServePlan> HubPlanOf(HubServeFlags& flags) {
                                                    "': tokens would cross the network in the ",
                                                    "clear: use https, or say --insecure"));
   }
-  docs::HubServiceOptions service;
   if (!flags.admin_token_file.empty()) {
-    const auto token = ReadToken(flags.admin_token_file);
+    const auto token = server::ReadToken(flags.admin_token_file);
     if (!token.ok()) return token.status();
     service.admin_token_hash = docs::TokenHash(*token);
+    if (plan.join) plan.join->token = *token;
   }
   // The default of `lockstep serve` is "*". A hub allows only what its operator has named.
-  const std::string& cors = flags.node.settings().kv.cors;
+  const std::string& cors = flags.node.kv().cors;
   if (cors != "*" || flags.cors->count() > 0) {
     ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
     service.cors_origins = std::move(access.origins);
   }
-  plan.service = docs::kHubServiceName;
-  plan.configure = [service](replica::NodeOptions& options) {
-    docs::ConfigureHub(options, service);
-    if (options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
-  };
   return plan;
 }
 
 int RunServe(HubServeFlags& flags) {
-  const auto plan = HubPlanOf(flags);
-  if (!plan.ok()) {
-    PrintError("docs serve", std::string(plan.status().message()));
-    return kExitUsage;
-  }
-  if (flags.node.settings().check_config) {
-    PrintOpenPorts(plan->open_ports);
-    std::printf("%s", Describe(*plan).c_str());
-    return kExitOk;
-  }
-  const absl::Status served = Serve(*plan);
-  if (served.ok()) return kExitOk;
-  PrintError("docs serve", std::string(served.message()));
-  return kExitFailed;
+  HubNodeService hub;
+  return server::ServeProcess(HubPlanOf(flags, hub.options), hub,
+                              [](const std::string& text) { PrintError("docs serve", text); });
 }
 
 }  // namespace

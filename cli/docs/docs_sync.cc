@@ -8,10 +8,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "cli/command_loop.h"
 #include "cli/docs/docs_command.h"
 #include "cli/docs/docs_hub.h"
-#include "cli/tls_files.h"
 #include "disk/text_file.h"
 #include "docs-memory/blocking/blocking_store.h"
 #include "docs-memory/bson/error.h"
@@ -21,6 +19,9 @@
 #include "framework/edge/http/http_registry.h"
 #include "framework/edge/http/http_server.h"
 #include "framework/node/config/urls.h"
+#include "server/admin/command_loop.h"
+#include "server/admin/token_file.h"
+#include "server/tls_files.h"
 
 namespace lockstep::cli {
 namespace {
@@ -89,7 +90,7 @@ absl::StatusOr<docs::SyncTarget> TargetOf(const DocsSyncFlags& flags) {
   docs::SyncTarget target;
   bool is_tls = false;
   ASSIGN_OR_RETURN(target.addresses, HubAddresses(flags.hub, &is_tls));
-  ASSIGN_OR_RETURN(target.token, ReadToken(flags.hub.token_file));
+  ASSIGN_OR_RETURN(target.token, server::ReadToken(flags.hub.token_file));
   target.speaks_json = flags.speaks_json;
   if (flags.missing == "upload") target.missing = docs::MissingAtHub::kUpload;
   if (flags.missing == "drop") target.missing = docs::MissingAtHub::kDrop;
@@ -100,7 +101,7 @@ absl::StatusOr<docs::SyncTarget> TargetOf(const DocsSyncFlags& flags) {
   if (is_tls) {
     const std::string& file = flags.hub.trusted_file;
     ASSIGN_OR_RETURN(target.trusted,
-                     disk::ReadTextFileBlocking(file.empty() ? kSystemTrust : file));
+                     disk::ReadTextFileBlocking(file.empty() ? server::kSystemTrust : file));
   }
   return target;
 }
@@ -181,7 +182,7 @@ void LogFailuresAsGuest(Fiber& fiber, const docs::BlockingStore& store, runtime:
 // Until the process ends, with its figures at these addresses.
 absl::Status SyncLive(docs::BlockingStore& store, const docs::SyncTarget& target,
                       const std::vector<runtime::Address>& figures) {
-  CommandLoop loop;
+  server::CommandLoop loop;
   const edge::TlsDevices devices = loop.devices();
   LiveSyncPages pages(store);
   edge::HttpServer server(devices.scheduler, devices.trace, pages);

@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cli/command_loop.h"
 #include "cli/docs/docs_hub.h"
 #include "docs-memory/hub/token.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "server/admin/command_loop.h"
+#include "server/admin/token_file.h"
 
 namespace lockstep::cli {
 namespace {
@@ -69,9 +70,9 @@ absl::StatusOr<std::string> Ask(Fiber& fiber, runtime::Network& network,
 int Run(const DocsTokenFlags& flags) {
   bool is_tls = false;
   const auto hub = HubAddresses(flags.hub, &is_tls);
-  const auto admin = ReadToken(flags.hub.token_file);
+  const auto admin = server::ReadToken(flags.hub.token_file);
   auto revoked = absl::StatusOr<std::string>(std::string());
-  if (!flags.revoked_file.empty()) revoked = ReadToken(flags.revoked_file);
+  if (!flags.revoked_file.empty()) revoked = server::ReadToken(flags.revoked_file);
   for (const absl::Status& status : {hub.status(), admin.status(), revoked.status()}) {
     if (!status.ok()) return FailDocs("token", status);
   }
@@ -82,7 +83,7 @@ int Run(const DocsTokenFlags& flags) {
   request.headers.Add("Authorization", absl::StrCat("Bearer ", *admin));
   request.headers.Add("Content-Type", docs::kBsonType);
   request.body = RequestOf(flags, *revoked).bytes();
-  CommandLoop loop;
+  server::CommandLoop loop;
   std::unique_ptr<edge::TlsNetwork> tls;
   absl::StatusOr<std::string> token;
   loop.Run("token", [&](Fiber& fiber) {

@@ -10,8 +10,8 @@
 #include "cli/etcdctl/definition.h"
 #include "cli/kv/kv_requests.h"
 #include "cli/password.h"
-#include "cli/plain_text.h"
 #include "framework/base/status_macros.h"
+#include "server/config/plain_text.h"
 
 namespace lockstep::cli {
 namespace {
@@ -100,7 +100,7 @@ int RunAuthDisable(const Console& console, const AuthFlags&) {
 absl::StatusOr<std::string> ReadPassword() {
   std::string line;
   std::getline(std::cin, line);
-  ASSIGN_OR_RETURN(std::string password, PlainLine(line, "standard input"));
+  ASSIGN_OR_RETURN(std::string password, server::PlainLine(line, "standard input"));
   if (!password.empty()) return password;
   return absl::InvalidArgumentError(
       "standard input has no password in its first line; --no-password makes a user without one");

@@ -161,7 +161,7 @@ int RunPerf(const Console& console, const CheckFlags& flags) {
       return console.exit_code(Judge(console, report, size->puts) ? kExitOk : kExitFailed);
     });
   };
-  return console.Run(work, Interrupts::kTell);
+  return console.Run(work, server::Interrupts::kTell);
 }
 
 // What the first endpoint says of its own memory.
@@ -206,7 +206,7 @@ int RunDatascale(const Console& console, const CheckFlags& flags) {
       return console.exit_code(kExitOk);
     });
   };
-  return console.Run(work, Interrupts::kTell);
+  return console.Run(work, server::Interrupts::kTell);
 }
 
 void AddChecks(CLI::App& app, CheckFlags& flags) {

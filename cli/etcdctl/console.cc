@@ -33,7 +33,8 @@ std::string Console::Shown(std::string_view bytes) const {
   return text;
 }
 
-int Console::Run(const std::function<int(Fiber&, Client&)>& work, Interrupts interrupts) const {
+int Console::Run(const std::function<int(Fiber&, Client&)>& work,
+                 server::Interrupts interrupts) const {
   ClientOptions options = flags_.client;
   options.names_endpoints = !manner_.is_etcdctl;
   const absl::StatusOr<int> code = WithClient(options, interrupts, work);

@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/etcdctl/answer_fields.h"
 #include "cli/etcdctl/answer_json.h"
@@ -47,7 +47,7 @@ class Console final {
 
   // Runs `work` with a client, and returns its exit code.
   int Run(const std::function<int(Fiber&, Client&)>& work,
-          Interrupts interrupts = Interrupts::kEnd) const;
+          server::Interrupts interrupts = server::Interrupts::kEnd) const;
 
   // Prints an answer in the form that was asked for; `simple` makes the text for people of it.
   template <typename Response, typename Simple>

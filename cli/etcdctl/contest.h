@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "framework/fiber/scheduler.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "framework/base/time.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"

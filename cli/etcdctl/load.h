@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "framework/base/time.h"
 #include "framework/fiber/scheduler.h"
 

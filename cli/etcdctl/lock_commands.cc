@@ -192,7 +192,7 @@ int Compete(const Console& console, const LockFlags& flags, const std::string& v
     if (holding.Enter(fiber, value)) hold(fiber, holding);
     return holding.Leave(fiber);
   };
-  return console.Run(work, Interrupts::kTell);
+  return console.Run(work, server::Interrupts::kTell);
 }
 
 int RunLock(const Console& console, const LockFlags& flags) {

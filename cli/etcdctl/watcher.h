@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary
 

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/kv/kv_flags.h"
 #include "cli/kv/kv_print.h"
@@ -54,7 +54,7 @@ int Run(const KvCommand& command, const std::string& what, const char* method, C
   return RunClient(what, command.client, [&](Fiber& fiber, Client& client) {
     AllowStaleness(*staleness, client);
     Response response;
-    const int exit_code = client.Call(fiber, what, method, request, retry, response);
+    const int exit_code = CallOrReport(fiber, client, what, method, request, retry, response);
     if (exit_code == kExitOk) {
       WriteOutput(Format(response, command.print));
     }

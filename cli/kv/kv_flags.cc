@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
@@ -54,7 +54,8 @@ void AddDeleteFlags(CLI::App& app, KvFlags& flags) {
 
 absl::StatusOr<Duration> StalenessOf(const KvFlags& flags) {
   if (flags.max_staleness.empty()) return Duration(0);
-  ASSIGN_OR_RETURN(const Duration staleness, ParseTimeout("--max-staleness", flags.max_staleness));
+  ASSIGN_OR_RETURN(const Duration staleness,
+                   server::ParseTimeout("--max-staleness", flags.max_staleness));
   // (Not 0, which would mean: not at all.)
   return std::max(staleness, Duration(Milliseconds(1)));
 }

@@ -17,9 +17,9 @@
 #include "absl/strings/strip.h"
 #include "arguments/go_values.h"
 #include "cli/kv/kv_requests.h"
-#include "cli/plain_text.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
+#include "server/config/plain_text.h"
 
 namespace lockstep::cli {
 namespace {
@@ -251,7 +251,7 @@ absl::StatusOr<std::vector<std::string>> SplitWords(const std::string& line, Quo
 }
 
 absl::Status ParseTxn(const std::string& text, etcdserverpb::TxnRequest& request, Quotes quotes) {
-  ASSIGN_OR_RETURN(const std::string narrow, NarrowText(text, "the transaction"));
+  ASSIGN_OR_RETURN(const std::string narrow, server::NarrowText(text, "the transaction"));
   enum { kCompares, kSuccess, kFailure, kEnd } part = kCompares;
   int number = 0;
   for (const auto raw : absl::StrSplit(narrow, '\n')) {

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "cli/partitions/commands.h"
 #include "cli/partitions/status_text.h"
 #include "cli/printed_text.h"
@@ -50,8 +50,9 @@ int CallAdmin(const AdminCommand& command, const char* method,
               const google::protobuf::MessageLite& request, google::protobuf::MessageLite& response,
               Client::Retry retry) {
   return RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
-    return client.Call(fiber, command.what, absl::StrCat("/lockstep.admin.v1.Admin/", method),
-                       request, retry, response);
+    return CallOrReport(fiber, client, command.what,
+                        absl::StrCat("/lockstep.admin.v1.Admin/", method), request, retry,
+                        response);
   });
 }
 
@@ -67,8 +68,8 @@ void WarnIfMainHasAuth(const AdminCommand& command, const std::string& text) {
   RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
     etcdserverpb::AuthStatusResponse status;
     const int code =
-        client.Call(fiber, command.what, "/etcdserverpb.Auth/AuthStatus",
-                    etcdserverpb::AuthStatusRequest(), Client::Retry::kUntilAnswer, status);
+        CallOrReport(fiber, client, command.what, "/etcdserverpb.Auth/AuthStatus",
+                     etcdserverpb::AuthStatusRequest(), Client::Retry::kUntilAnswer, status);
     if (status.enabled())
       PrintError(command.what, "WARNING: main requires authentication, but " + text);
     return code;

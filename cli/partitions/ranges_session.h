@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cli/client.h"
+#include "cli/client_command.h"
 #include "ranges/client/client.h"
 
 namespace lockstep::cli {

@@ -48,6 +48,7 @@ bool IsVersion(absl::string_view text) {
 std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, NodeId self) {
   if (!node.ok()) return {std::string(node.status().message())};
   std::vector<std::string> errors;
+  if (node->divergence) errors.push_back(node->divergence->message);
   if (node->awaits_state) {
     errors.emplace_back("the state of this member is being fetched from the leader");
   }

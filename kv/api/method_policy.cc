@@ -80,6 +80,9 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Backup", {kRootNow, kAudited}},
+    {"/lockstep.Group/Status", {kUser, kRawBytes}},
+    {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
+    {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
 
     // The state machine wants root, or write permission on all keys.
     {"/lockstep.kv.Revisions/Advance", {kUser, kWrites}},

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <map>
 
-#include "cli/client.h"
+#include "cli/client_command.h"
 
 namespace lockstep::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "cli/lease_copy.h"
+#include "kv/migration/lease_copy.h"
 
 #include <string>
 #include <vector>
@@ -67,11 +67,11 @@ class LeaseCopyTest : public ServerFixture {
   void Note(const char* what, int64_t id) { asked_.push_back(what + (" " + std::to_string(id))); }
   std::vector<std::string> TakeAsked() { return std::exchange(asked_, {}); }
 
-  void Copy(const std::function<void(Fiber&, LeaseCopy&)>& body) {
+  void Copy(const std::function<void(Fiber&, kv::LeaseCopy&)>& body) {
     Run([&](Fiber& fiber, Client& client) {
-      SteadyClient source(client, "source");
-      SteadyClient target(client, "target");
-      LeaseCopy copy(source, target, [](const std::string&) {});
+      kv::SteadyClient source(client, "source");
+      kv::SteadyClient target(client, "target");
+      kv::LeaseCopy copy(source, target, [](const std::string&) {});
       body(fiber, copy);
     });
   }
@@ -85,7 +85,7 @@ class LeaseCopyTest : public ServerFixture {
 using Asked = std::vector<std::string>;
 
 TEST_F(LeaseCopyTest, RenewsInTimeAndRevokesWhatTheSourceHasNoMore) {
-  Copy([&](Fiber& fiber, LeaseCopy& copy) {
+  Copy([&](Fiber& fiber, kv::LeaseCopy& copy) {
     for (const int64_t id : {5, 6, 5}) EXPECT_EQ(copy.Ensure(fiber, id).value(), id);
     EXPECT_EQ(TakeAsked(), (Asked{"grant 5", "grant 6"}));
     EXPECT_TRUE(copy.Renew(fiber).ok());
@@ -100,7 +100,7 @@ TEST_F(LeaseCopyTest, RenewsInTimeAndRevokesWhatTheSourceHasNoMore) {
 }
 
 TEST_F(LeaseCopyTest, GrantsAgainWhatHasEndedInTheTarget) {
-  Copy([&](Fiber& fiber, LeaseCopy& copy) {
+  Copy([&](Fiber& fiber, kv::LeaseCopy& copy) {
     // Nobody knows how long it has been there.
     exists_ = has_ended_ = true;
     EXPECT_EQ(copy.Ensure(fiber, 5).value(), 5);

@@ -1,6 +1,4 @@
 // What etcd 3.4 to 3.6 starts with starts here: on the command line, as a variable and in a file.
-#include "cli/serve_flags.h"
-
 #include <gtest/gtest.h>
 
 #include <CLI/CLI.hpp>
@@ -15,25 +13,30 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "arguments/arguments.h"
-#include "cli/serve_plan.h"
+#include "cli/serve/etcd_serve_flags.h"
+#include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
 namespace {
 
 using Words = std::vector<std::string>;
 
-absl::StatusOr<ServePlan> Read(const Words& words, const Words& environment = {}) {
+struct KvPlan final : server::ServePlan {
+  kv::KvSettings kv;
+};
+
+absl::StatusOr<KvPlan> Read(const Words& words, const Words& environment = {}) {
   CLI::App app("", "serve");
-  ServeFlags flags;
+  EtcdServeFlags flags;
   flags.AddTo(app);
   std::ostringstream output;
   std::ostringstream errors;
   if (ParseArguments(app, words, output, errors)) return absl::InvalidArgumentError(errors.str());
-  if (absl::Status read = flags.Resolve(environment); !read.ok()) return read;
-  return PlanOf(flags.settings(), ".lockstep");
+  ASSIGN_OR_RETURN(const server::ServePlan plan, flags.Plan(environment, ".lockstep"));
+  return KvPlan{plan, flags.kv()};
 }
 
-absl::StatusOr<ServePlan> ReadFile(const std::string& yaml, Words words = {}) {
+absl::StatusOr<KvPlan> ReadFile(const std::string& yaml, Words words = {}) {
   const std::string path = testing::TempDir() + "/node.yml";
   std::ofstream(path, std::ios::binary) << yaml;
   words.push_back("--config-file=" + path);
@@ -44,7 +47,7 @@ std::string VariableOf(const std::string& flag) {
   return "ETCD_" + absl::AsciiStrToUpper(absl::StrReplaceAll(flag, {{"-", "_"}}));
 }
 
-std::string Ignored(const ServePlan& plan) { return absl::StrJoin(plan.ignored, ", "); }
+std::string Ignored(const KvPlan& plan) { return absl::StrJoin(plan.ignored, ", "); }
 
 // All flags of etcd 3.4, 3.5 and 3.6, by their types in Go.
 constexpr char kSwitches[] =

@@ -96,6 +96,9 @@ SERVICES = {
         "Agree": Row(PERMITTED, WRITES, b"5"),
         "ChangeMembers": Row(PERMITTED, WRITES, b"x"),
         "Backup": Row(PERMITTED, EXPORTS, b""),
+        "Status": Row(USER, READS, b""),
+        "MemberList": Row(USER, READS, b""),
+        "MoveLeader": Row(PERMITTED, WRITES, b"\x08\x01"),
     },
     "lockstep.kv.Revisions": {"Advance": Row(PERMITTED, WRITES, b"\x08\x01")},
     "lockstep.admin.v1.Admin": {

@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/config_file.h"
 #include "framework/base/check.h"
+#include "server/config/config_file.h"
 
 namespace {
 
@@ -25,7 +25,7 @@ std::string Quoted(const std::string& text) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  using lockstep::cli::ParseConfig;
+  using lockstep::server::ParseConfig;
   const auto values = ParseConfig({reinterpret_cast<const char*>(data), size}, "f");
   if (!values.ok()) {
     CHECK(values.status().message().find("line ") == 0) << values.status().ToString();

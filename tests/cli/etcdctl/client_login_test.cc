@@ -79,7 +79,7 @@ TEST_F(ClientLoginTest, AWrongPasswordIsAFailureAndNothingIsDone) {
   options_.password = "other";
   Run([&](Fiber& fiber, Client& client) {
     const Client::Answer answer = Put(fiber, client);
-    EXPECT_EQ(answer.exit_code(), 1);
+    EXPECT_EQ(ExitCodeOf(answer), 1);
     EXPECT_EQ(answer.last.message, "wrong");
   });
   EXPECT_EQ(puts_, 0);

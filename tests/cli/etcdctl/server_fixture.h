@@ -7,9 +7,9 @@
 #include <functional>
 #include <memory>
 
-#include "cli/client.h"
-#include "cli/command_loop.h"
+#include "cli/client_command.h"
 #include "framework/edge/grpc/grpc_server.h"
+#include "server/admin/command_loop.h"
 
 namespace lockstep::cli {
 
@@ -34,7 +34,7 @@ class ServerFixture : public testing::Test {
     });
   }
 
-  CommandLoop loop_;
+  server::CommandLoop loop_;
   edge::GrpcRegistry registry_;
   ClientOptions options_;
 };

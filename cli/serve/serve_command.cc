@@ -1,0 +1,73 @@
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "cli/command.h"
+#include "cli/serve/etcd_serve_flags.h"
+#include "cli/serve/token_keys.h"
+#include "framework/base/status_macros.h"
+#include "kv/kv_node.h"
+#include "server/process/serve_process.h"
+#include "system/backup.h"
+#include "system/system_node.h"
+
+namespace lockstep::cli {
+namespace {
+
+constexpr char kServeFooter[] = R"(
+Every flag of etcd 3.4 to 3.6 is accepted, also as the variable ETCD_UPPER_SNAKE; those that have no
+effect here are named in one line of the log. Its lines are JSON, on standard error.
+
+Examples:
+  lockstep serve
+  lockstep serve --name n1 --data-dir /var/lib/lockstep \
+      --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.0.0.1:2379 \
+      --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://10.0.0.1:2380 \
+      --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
+  lockstep serve --config-file /etc/lockstep.yml --check-config
+  lockstep serve --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://10.0.0.1:2379 \
+      --cert-file n1.pem --key-file n1-key.pem --trusted-ca-file ca.pem --client-cert-auth
+
+Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
+
+class KvNodeService final : public NodeService {
+ public:
+  // `plan` must not outlive this object.
+  void Adopt(const kv::KvSettings& settings, server::ServePlan& plan) {
+    settings_ = settings;
+    config_ = plan.config;
+    plan.prepare = [this]() -> absl::Status {
+      ASSIGN_OR_RETURN(settings_.json_tokens, ReadJsonTokensBlocking(settings_));
+      return absl::OkStatus();
+    };
+  }
+
+  std::string name() const override { return system::kServiceName; }
+  void Configure(replica::NodeOptions& options) const override {
+    system::Configure(options, kv::Prepare(options, settings_, config_));
+  }
+
+ private:
+  kv::KvSettings settings_;
+  replica::NodeConfig config_;
+};
+
+int RunServe(EtcdServeFlags& flags, const std::vector<std::string>& environment) {
+  KvNodeService service;
+  auto plan = flags.Plan(environment, ".lockstep");
+  if (plan.ok()) service.Adopt(flags.kv(), *plan);
+  return server::ServeProcess(plan, service,
+                              [](const std::string& text) { PrintError("serve", text); });
+}
+
+}  // namespace
+
+Command AddServe(CLI::App& root, const std::vector<std::string>& environment) {
+  CLI::App* const app = root.add_subcommand("serve", "Run a node until it is told to stop");
+  app->footer(kServeFooter);
+  auto flags = std::make_shared<EtcdServeFlags>();
+  flags->AddTo(*app);
+  return {app, [flags, environment] { return RunServe(*flags, environment); }};
+}
+
+}  // namespace lockstep::cli

@@ -1,0 +1,247 @@
+#include "framework/node/admin_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/varint.h"
+#include "framework/edge/grpc/grpc_method.h"
+#include "framework/node/config/urls.h"
+#include "framework/node/group_service.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr Duration kAdminTimeout = Seconds(7);
+
+// Writes protobuf's wire format, so that a node does not need the protobuf library.
+class AdminMessage final {
+ public:
+  void Number(uint64_t field, uint64_t value) {
+    base::AppendVarint(field << 3, bytes_);
+    base::AppendVarint(value, bytes_);
+  }
+  // Parsers reject the whole message if one string is not UTF-8.
+  void Text(uint64_t field, const std::string& text) {
+    Nested(field, edge::IsValidUtf8(text) ? text : absl::CHexEscape(text));
+  }
+  void Nested(uint64_t field, const std::string& message) {
+    base::AppendVarint(field << 3 | 2, bytes_);
+    base::AppendVarint(message.size(), bytes_);
+    bytes_ += message;
+  }
+  const std::string& bytes() const { return bytes_; }
+
+ private:
+  std::string bytes_;
+};
+
+// Each request is empty or has a number in field 1.
+absl::StatusOr<uint64_t> AdminArgument(std::string_view request) {
+  if (request.empty()) return 0;
+  if (base::TakeVarint(request) == uint64_t{1} << 3) {
+    const std::optional<uint64_t> number = base::TakeVarint(request);
+    if (number && request.empty()) return *number;
+  }
+  return absl::InvalidArgumentError("the request is malformed");
+}
+
+class AdminMethods final {
+ public:
+  AdminMethods(const NodeOptions& options, ClusterId cluster, GroupClient& client,
+               runtime::Environment& environment)
+      : options_(options), cluster_(cluster), client_(client), environment_(environment) {}
+
+  // The handlers own copies of this object.
+  void AddTo(edge::GrpcRegistry& registry) const {
+    Add(registry, kStatusMethod, &AdminMethods::Status);
+    Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
+    Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
+  }
+
+ private:
+  using Method = absl::Status (AdminMethods::*)(Fiber&, uint64_t argument, MonoTime deadline,
+                                                AdminMessage& response) const;
+
+  void Add(edge::GrpcRegistry& registry, const char* name, Method method) const {
+    registry.AddUnary(name, [self = *this, method](Fiber& fiber, const edge::GrpcRequest& request,
+                                                   std::string* bytes) {
+      return edge::GrpcStatus::Of(self.Run(fiber, method, request, *bytes));
+    });
+  }
+
+  absl::Status Run(Fiber& fiber, Method method, const edge::GrpcRequest& request,
+                   std::string& bytes) const {
+    ASSIGN_OR_RETURN(const uint64_t argument,
+                     AdminArgument({request.message.data(), request.message.size()}));
+    const MonoTime deadline = edge::AnswerDeadline(fiber.now(), request, kAdminTimeout);
+    AdminMessage response;
+    RETURN_IF_ERROR((this->*method)(fiber, argument, deadline, response));
+    AdminMessage header;
+    header.Number(1, cluster_.value());
+    header.Number(2, environment_.node.value());
+    header.Number(4, client_.Term(fiber, deadline).value_or(raft::Term()).value());
+    header.Text(100, options_.backup.service.empty() ? kUnnamedService : options_.backup.service);
+    response.Nested(1, header.bytes());
+    bytes = response.bytes();
+    return absl::OkStatus();
+  }
+
+  // Needs no leader.
+  absl::Status Status(Fiber& fiber, uint64_t, MonoTime deadline, AdminMessage& response) const {
+    ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, deadline));
+    response.Text(2, absl::StrCat(status.highest_machine_version));
+    response.Number(3, client_.StoreBytes(fiber, deadline).value_or(0));
+    response.Number(4, status.leader.value());
+    response.Number(5, status.last_index.value());
+    response.Number(6, status.term.value());
+    response.Number(7, status.applied.value());
+    for (const std::string& error : Errors(fiber, status)) response.Text(8, error);
+    response.Number(9, client_.StoreLiveBytes(fiber, deadline).value_or(0));
+    response.Number(10, std::ranges::count(status.configuration.learners, environment_.node));
+    response.Number(100, status.agreed_version);
+    response.Number(101, status.machine_version);
+    response.Number(102, status.highest_machine_version);
+    if (status.divergence) response.Number(103, status.divergence->index.value());
+    return absl::OkStatus();
+  }
+
+  std::vector<std::string> Errors(Fiber& fiber, const ReplicaStatus& status) const {
+    StorageCounts storage;
+    if (const auto shards = client_.Storage(fiber, fiber.now() + kLocalTimeout); shards.ok()) {
+      for (const StorageCounts& shard : *shards) storage.Add(shard);
+    }
+    std::vector<std::string> errors = DescribeTrouble(storage);
+    if (status.divergence) errors.push_back(status.divergence->message);
+    if (status.awaits_state) errors.emplace_back("this member is fetching the leader's state");
+    if (status.abstains) errors.emplace_back("this member lost log entries and cannot vote yet");
+    if (status.no_space) errors.emplace_back("this member's disk is full");
+    if (!options_.alarms) return errors;
+    for (const std::string& alarm : options_.alarms(fiber, client_, environment_)) {
+      errors.push_back("alarm:" + alarm);
+    }
+    return errors;
+  }
+
+  absl::Status ListMembers(Fiber& fiber, uint64_t is_linearizable, MonoTime deadline,
+                           AdminMessage& response) const {
+    if (is_linearizable != 0) RETURN_IF_ERROR(client_.CatchUp(fiber, deadline));
+    ASSIGN_OR_RETURN(const auto list, client_.Members(fiber, deadline));
+    for (const Member& member : list->members) {
+      AdminMessage one;
+      one.Number(1, member.id.value());
+      one.Text(2, member.name);
+      for (const runtime::Address& address : member.peers) {
+        one.Text(3, UrlOf(options_.peer_tls ? kHttps : kHttp, address));
+      }
+      for (const std::string& url : member.client_urls) one.Text(4, url);
+      one.Number(5, member.is_learner);
+      response.Nested(2, one.bytes());
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status MoveLeader(Fiber& fiber, uint64_t target, MonoTime deadline, AdminMessage&) const {
+    return client_.TransferLeadership(fiber, NodeId(target), deadline);
+  }
+
+  const NodeOptions& options_;
+  const ClusterId cluster_;
+  GroupClient& client_;
+  runtime::Environment& environment_;
+};
+
+// Serves the admin methods over HTTP/1.1, and passes every other request to the service.
+class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseRoom {
+ public:
+  AdminHttpHandler(const BackupOptions& options, edge::GrpcRegistry methods,
+                   std::unique_ptr<edge::HttpHandler> service)
+      : options_(options), methods_(std::move(methods)), service_(std::move(service)) {}
+
+  edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
+    if (request.method != "POST" || !IsUnaryAdminMethod(request.target)) {
+      return service_->Handle(fiber, request);
+    }
+    edge::HttpResponse response;
+    edge::GrpcStatus status(edge::GrpcCode::kUnauthenticated,
+                            "the admin token is missing or wrong: pass --token-file");
+    if (auto refusal = options_.authorize_http(fiber, request)) {
+      response = *std::move(refusal);
+    } else {
+      status = Call(fiber, request, response.body);
+      response.headers.Add("Content-Type", "application/octet-stream");
+    }
+    if (!status.ok()) response.body = status.message;
+    response.headers.Add("grpc-status", std::string(edge::GrpcCodeDigits(status.code)));
+    return response;
+  }
+
+  edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
+    return service_->Refuse(refusal);
+  }
+
+ private:
+  edge::GrpcStatus Call(Fiber& fiber, const edge::HttpRequest& request, std::string& response) {
+    edge::Metadata metadata;
+    for (const auto& [name, value] : request.headers.all()) metadata.Add(name, value);
+    const edge::GrpcRequest call{request.target, request.body, metadata,
+                                 kNoDeadline,    request.peer, *this};
+    return methods_.Find(request.target)->unary(fiber, call, &response);
+  }
+
+  // All responses are small.
+  bool Reserve(Fiber&, size_t) override { return true; }
+  edge::GrpcStatus Busy() const override { return {}; }
+
+  const BackupOptions& options_;
+  const edge::GrpcRegistry methods_;
+  const std::unique_ptr<edge::HttpHandler> service_;
+};
+
+// A client that may change the members can already list them and unseat the leader. But a service
+// that guards methods one by one may not know these.
+void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
+  if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
+  for (const char* const method : {kStatusMethod, kMemberListMethod, kMoveLeaderMethod}) {
+    if (registry.Find(method)->is_guarded) continue;
+    registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
+      return edge::GrpcStatus(
+          edge::GrpcCode::kPermissionDenied,
+          absl::StrCat(method, " is off until the service adds a guard for it"));
+    });
+  }
+}
+
+}  // namespace
+
+bool IsUnaryAdminMethod(std::string_view method) {
+  return std::ranges::any_of(kUnaryAdminMethods, [&](const char* one) { return method == one; });
+}
+
+void AddAdminService(const NodeOptions& options, ClusterId cluster, GroupOptions& first) {
+  first.add_services = [&options, cluster, add = std::move(first.add_services)](
+                           edge::GrpcRegistry& registry, GroupClient& client,
+                           runtime::Environment& environment) {
+    AdminMethods(options, cluster, client, environment).AddTo(registry);
+    if (add) add(registry, client, environment);
+    RefuseUnguardedAdminMethods(registry);
+  };
+  if (!first.make_http || !options.backup.authorize_http) return;
+  first.make_http = [&options, cluster, make = std::move(first.make_http)](
+                        GroupClient& client, runtime::Environment& environment) {
+    edge::GrpcRegistry methods;
+    AddGroupService(methods, client, environment.random);
+    AdminMethods(options, cluster, client, environment).AddTo(methods);
+    return std::make_unique<AdminHttpHandler>(options.backup, std::move(methods),
+                                              make(client, environment));
+  };
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,35 @@
+// The methods of "lockstep.Group" that let operators inspect and steer any service.
+// server/admin/admin.proto declares their messages.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_ADMIN_SERVICE_H_
+#define LOCKSTEP_FRAMEWORK_NODE_ADMIN_SERVICE_H_
+
+#include <string_view>
+
+#include "framework/node/node_options.h"
+
+namespace lockstep::replica {
+
+inline constexpr char kStatusMethod[] = "/lockstep.Group/Status";
+inline constexpr char kMemberListMethod[] = "/lockstep.Group/MemberList";
+inline constexpr char kMoveLeaderMethod[] = "/lockstep.Group/MoveLeader";
+inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
+// All unary methods for operators. The only other one is kBackupMethod.
+inline constexpr const char* kUnaryAdminMethods[] = {kStatusMethod, kMemberListMethod,
+                                                     kMoveLeaderMethod, kChangeMembersMethod,
+                                                     "/lockstep.Group/Agree"};
+bool IsUnaryAdminMethod(std::string_view method);
+
+// Stands for an empty BackupOptions::service.
+inline constexpr char kUnnamedService[] = "other";
+
+// Adds Status, MemberList and MoveLeader to `first`. If the service guards ChangeMembers and not
+// these, they are refused. `options` must outlive the client port.
+//
+// A service with `make_http` and BackupOptions::authorize_http gets kUnaryAdminMethods as POST
+// requests to the same paths. The bodies are the messages. The response has the header grpc-status;
+// if that is not 0, its body is the error message.
+void AddAdminService(const NodeOptions& options, ClusterId cluster, GroupOptions& first);
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_ADMIN_SERVICE_H_

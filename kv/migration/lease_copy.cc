@@ -1,0 +1,120 @@
+#include "kv/migration/lease_copy.h"
+
+#include <set>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "kv/proto/rpc.pb.h"
+
+namespace lockstep::kv {
+namespace {
+
+constexpr Duration kPause = Seconds(1);
+constexpr Duration kRenewalTimeout = Seconds(5);
+// Renewals that are on their way at a time.
+constexpr size_t kTogether = 64;
+
+}  // namespace
+
+bool LeaseCopy::IsDue(MonoTime now) const { return !granted_.empty() && now - looked_ >= kPause; }
+
+bool LeaseCopy::IsLost(const absl::Status& status) {
+  return absl::IsNotFound(status) && absl::StrContains(status.message(), "lease not found");
+}
+
+absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
+  if (id == 0 || is_unsupported_) return 0;
+  if (granted_.contains(id)) return id;
+  etcdserverpb::LeaseTimeToLiveRequest ask;
+  ask.set_id(id);
+  etcdserverpb::LeaseTimeToLiveResponse lease;
+  RETURN_IF_ERROR(source_.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", ask, lease));
+  if (lease.ttl() <= 0) return 0;  // its keys are deleted by the next changes
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(id);
+  grant.set_ttl(lease.grantedttl());
+  etcdserverpb::LeaseGrantResponse answer;
+  const MonoTime asked = fiber.now();
+  absl::Status granted = target_.Call(fiber, "/etcdserverpb.Lease/LeaseGrant", grant, answer);
+  if (absl::IsUnimplemented(granted)) {
+    is_unsupported_ = true;
+    say_(absl::StrCat(target_.name(), " has no leases: keys that have one, such as those of lease ",
+                      absl::Hex(static_cast<uint64_t>(id)), ", stay there until you delete them"));
+    return 0;
+  }
+  if (granted.ok()) {
+    granted_[id] = {Seconds(lease.grantedttl()), asked};
+    return id;
+  }
+  if (!absl::StrContains(granted.message(), "lease already exists")) return granted;
+  // From an earlier run: nobody knows how much time it has left, so it is renewed first.
+  const Duration ttl = Seconds(lease.grantedttl());
+  granted_[id] = {ttl, asked + -ttl};
+  return id;
+}
+
+std::vector<int64_t> LeaseCopy::Stale(MonoTime now) const {
+  std::vector<int64_t> ids;
+  for (const auto& [id, lease] : granted_) {
+    if (now - lease.renewed >= lease.ttl / 3) ids.push_back(id);
+  }
+  return ids;
+}
+
+absl::Status LeaseCopy::Renew(Fiber& fiber) {
+  looked_ = fiber.now();
+  if (granted_.empty()) return absl::OkStatus();
+  etcdserverpb::LeaseLeasesResponse living;
+  RETURN_IF_ERROR(source_.Call(fiber, "/etcdserverpb.Lease/LeaseLeases",
+                               etcdserverpb::LeaseLeasesRequest(), living));
+  std::set<int64_t> ids;
+  for (const etcdserverpb::LeaseStatus& lease : living.leases()) ids.insert(lease.id());
+  for (auto lease = granted_.begin(); lease != granted_.end();) {
+    if (ids.contains(lease->first)) {
+      ++lease;
+      continue;
+    }
+    RETURN_IF_ERROR(Revoke(fiber, lease->first));
+    lease = granted_.erase(lease);
+  }
+  const std::vector<int64_t> stale = Stale(fiber.now());
+  if (stale.empty()) return absl::OkStatus();
+  const auto stream = target_.OpenStream(fiber, "/etcdserverpb.Lease/LeaseKeepAlive");
+  // Whatever fails here is tried again by the next call: a lease outlives several of them.
+  if (!stream.ok()) return absl::OkStatus();
+  for (size_t sent = 0, answered = 0; answered < stale.size(); ++answered) {
+    for (; sent < stale.size() && sent < answered + kTogether; ++sent) {
+      etcdserverpb::LeaseKeepAliveRequest renewal;
+      renewal.set_id(stale[sent]);
+      (*stream)->Write(fiber, renewal.SerializeAsString());
+    }
+    const MonoTime asked = looked_;
+    std::string message;
+    etcdserverpb::LeaseKeepAliveResponse answer;
+    if (!(*stream)->Read(fiber, &message, fiber.now() + kRenewalTimeout) ||
+        !answer.ParseFromString(message)) {
+      if ((*stream)->is_done()) target_.EndOf(**stream).IgnoreError();
+      return absl::OkStatus();
+    }
+    if (answer.ttl() > 0) {
+      granted_[answer.id()].renewed = asked;
+    } else {
+      // It ended in the target, and its keys with it. The last comparison brings them back.
+      granted_.erase(answer.id());
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LeaseCopy::Revoke(Fiber& fiber, int64_t id) {
+  etcdserverpb::LeaseRevokeRequest request;
+  request.set_id(id);
+  etcdserverpb::LeaseRevokeResponse answer;
+  const absl::Status revoked =
+      target_.Call(fiber, "/etcdserverpb.Lease/LeaseRevoke", request, answer);
+  return absl::IsNotFound(revoked) ? absl::OkStatus() : revoked;
+}
+
+}  // namespace lockstep::kv

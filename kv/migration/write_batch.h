@@ -1,0 +1,41 @@
+// WriteBatch: puts and deletions of single keys, some at a time in one transaction.
+#ifndef LOCKSTEP_KV_MIGRATION_WRITE_BATCH_H_
+#define LOCKSTEP_KV_MIGRATION_WRITE_BATCH_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "kv/migration/steady_client.h"
+
+namespace lockstep::kv {
+
+// Of several writes of a key the last one counts. Borrows the client. What has a Fiber suspends.
+class WriteBatch final {
+ public:
+  explicit WriteBatch(SteadyClient& target) : target_(target) {}
+
+  void Put(std::string key, std::string value, int64_t lease);
+  void Delete(std::string key);
+  // Whether it is as much as a request should have.
+  bool is_full() const { return writes_.size() >= 100 || bytes_ >= size_t{512} * 1024; }
+  // Writes all of it, in several transactions if it must be.
+  absl::Status Flush(Fiber& fiber);
+
+ private:
+  struct Value final {
+    std::string bytes;
+    int64_t lease = 0;
+  };
+
+  SteadyClient& target_;
+  std::map<std::string, std::optional<Value>> writes_;  // nothing: a deletion
+  size_t bytes_ = 0;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_MIGRATION_WRITE_BATCH_H_

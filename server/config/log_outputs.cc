@@ -1,0 +1,63 @@
+#include "server/config/log_outputs.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "disk/errno_status.h"
+
+namespace lockstep::server {
+namespace {
+
+// As etcd's: whoever collects logs may read them.
+constexpr mode_t kFileMode = 0644;
+
+absl::StatusOr<std::string> NameOf(absl::string_view word) {
+  if (word == "default" || word == "systemd/journal") return kStandardError;
+  absl::ConsumePrefix(&word, "file://");
+  if (word.empty() || absl::EndsWith(word, "/") || absl::StrContains(word, "://")) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--log-outputs '", word, "' is no file: use stderr, stdout or the path of a file"));
+  }
+  return std::string(word);
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> ParseLogOutputs(absl::string_view text) {
+  std::vector<std::string> names;
+  for (const absl::string_view part : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+    absl::StatusOr<std::string> name = NameOf(absl::StripAsciiWhitespace(part));
+    if (!name.ok()) return name.status();
+    if (std::find(names.begin(), names.end(), *name) == names.end()) {
+      names.push_back(*std::move(name));
+    }
+  }
+  if (names.empty()) names.emplace_back(kStandardError);
+  return names;
+}
+
+absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::string>& names) {
+  LogOutputs outputs;
+  for (const std::string& name : names) {
+    if (name == kStandardError || name == kStandardOutput) {
+      outputs.descriptors_.push_back(name == kStandardError ? STDERR_FILENO : STDOUT_FILENO);
+      continue;
+    }
+    net::UniqueFd file(open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
+    if (!file.valid()) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
+    outputs.descriptors_.push_back(file.get());
+    outputs.files_.push_back(std::move(file));
+  }
+  return outputs;
+}
+
+}  // namespace lockstep::server

@@ -1,0 +1,133 @@
+#include "server/config/serve_plan.h"
+
+#include <map>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "framework/base/status_macros.h"
+#include "server/config/log_outputs.h"
+#include "server/serve_identity.h"
+
+namespace lockstep::server {
+namespace {
+
+absl::StatusOr<runtime::TraceLevel> ParseLogLevel(const std::string& text) {
+  static const std::map<std::string, runtime::TraceLevel> levels = {
+      {"", runtime::TraceLevel::kInfo},           {"debug", runtime::TraceLevel::kDebug},
+      {"info", runtime::TraceLevel::kInfo},       {"warn", runtime::TraceLevel::kWarning},
+      {"warning", runtime::TraceLevel::kWarning}, {"error", runtime::TraceLevel::kError},
+      {"dpanic", runtime::TraceLevel::kError},    {"panic", runtime::TraceLevel::kError},
+      {"fatal", runtime::TraceLevel::kError},
+  };
+  const auto found = levels.find(absl::AsciiStrToLower(text));
+  if (found != levels.end()) return found->second;
+  return absl::InvalidArgumentError(
+      absl::StrCat("--log-level '", text, "' is unknown: use debug, info, warn or error"));
+}
+
+// etcd has had two forms of lines; this is neither, and nearer to zap's.
+absl::Status CheckLogger(const std::string& logger, std::vector<std::string>& ignored) {
+  if (logger == "capnslog") ignored.emplace_back("--logger=capnslog (lines are JSON)");
+  if (logger.empty() || logger == "zap" || logger == "capnslog") return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("--logger '", logger, "' is unknown: use zap, or leave it out"));
+}
+
+void NoteUnusedAutoTls(const char* prefix, const replica::TlsSettings& tls,
+                       std::vector<std::string>& ignored) {
+  if (!tls.auto_tls || tls.makes_certificate()) return;
+  ignored.push_back(absl::StrCat("--", prefix, "auto-tls (there is a --", prefix, "cert-file)"));
+}
+
+// Towards that cluster's client port, the node trusts and shows what it does at its own.
+absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& settings) {
+  if (settings.join.empty()) return std::optional<ClientOptions>();
+  if (!settings.node.initial_cluster.empty()) {
+    return absl::InvalidArgumentError(
+        "--join and --initial-cluster both say who the members are: leave one out");
+  }
+  if (!settings.join_user.empty() && settings.join_user.find(':') == std::string::npos) {
+    return absl::InvalidArgumentError("--join-user has no password: write root:PASSWORD");
+  }
+  ClientOptions cluster;
+  cluster.endpoints = replica::SplitUrls(settings.join, "");
+  RETURN_IF_ERROR(replica::AddressesOf("--join", cluster.endpoints).status());
+  cluster.user = settings.join_user;
+  cluster.trusted_file = settings.node.client_tls.trusted_ca_file;
+  cluster.certificate_file = settings.node.client_tls.cert_file;
+  cluster.key_file = settings.node.client_tls.key_file;
+  return std::optional(std::move(cluster));
+}
+
+absl::StatusOr<replica::NodeConfig> NodeConfigOf(const ServeSettings& settings,
+                                                 const std::string& data_dir,
+                                                 std::vector<std::string>& ignored) {
+  // Serve reads the identity again under the directory's lock, and reports an unreadable one.
+  const auto identity = ReadIdentityBlocking(data_dir).value_or(std::nullopt);
+  if (!identity) {
+    RETURN_IF_ERROR(settings.bootstrap_error);
+    return replica::ParseNodeConfig(settings.node);
+  }
+  ASSIGN_OR_RETURN(replica::NodeConfig config,
+                   replica::ParseRestartConfig(settings.node, *identity));
+  if (config.is_new_cluster && !settings.node.initial_cluster.empty()) {
+    const auto typed = replica::ParseMembership(settings.node);
+    if (!typed.ok() || typed->node.members != config.node.members)
+      ignored.emplace_back("--initial-cluster (the members come from the data directory)");
+  }
+  return config;
+}
+
+absl::Status PlanMachine(const ServeSettings& settings, ServePlan& plan) {
+  constexpr int64_t kStackBytesMin = int64_t{256} << 10;
+  constexpr int64_t kStackBytesMax = int64_t{256} << 20;
+  const int64_t stack = settings.fiber_stack_bytes;
+  if (stack != 0 && (stack < kStackBytesMin || stack > kStackBytesMax)) {
+    return absl::InvalidArgumentError(absl::StrCat("--fiber-stack-bytes ", stack,
+                                                   " is not between ", kStackBytesMin, " and ",
+                                                   kStackBytesMax));
+  }
+  if (settings.divergence_check_interval.value_or(Duration(0)) < Duration(0)) {
+    return absl::InvalidArgumentError(
+        "--divergence-check-interval is negative: use a time such as 250ms, or 0 for never");
+  }
+  plan.fiber_stack_bytes = static_cast<size_t>(stack);
+  plan.divergence_check_interval = settings.divergence_check_interval;
+  plan.config.node.skip_entries = settings.skip_entries;
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
+  ServePlan plan;
+  ASSIGN_OR_RETURN(plan.log_level, ParseLogLevel(settings.log_level));
+  ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
+  plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
+  plan.ignored = settings.ignored;
+  ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, plan.data_dir, plan.ignored));
+  RETURN_IF_ERROR(PlanMachine(settings, plan));
+  ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
+  plan.wal_dir = settings.wal_dir;
+  RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
+  NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);
+  NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);
+  plan.only_checks = settings.check_config;
+  plan.forces_new_cluster = settings.force_new_cluster;
+  plan.open_ports = FindOpenPorts(settings.node, plan.config);
+  return plan;
+}
+
+std::string Describe(const ServePlan& plan) {
+  std::string text =
+      absl::StrCat("the configuration is good: member ", plan.config.node.name, " of ",
+                   plan.config.node.members.size(), ", data in ", plan.data_dir, "\n");
+  if (!plan.ignored.empty()) {
+    absl::StrAppend(&text, "without effect: ", absl::StrJoin(plan.ignored, ", "), "\n");
+  }
+  return text;
+}
+
+}  // namespace lockstep::server

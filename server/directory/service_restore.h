@@ -1,0 +1,21 @@
+// Restores a backup with the service's own state machine and restore hooks.
+#ifndef LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_
+#define LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "framework/recovery/restore.h"
+#include "server/serve.h"
+
+namespace lockstep::server {
+
+// Creates the plan's data directory from an unencrypted backup. Errors: see RestoreIntoBlocking and
+// RestoreBackup. Blocks.
+absl::Status RestoreServiceBlocking(const std::string& path, const ServePlan& plan,
+                                    const NodeService& service,
+                                    const replica::RecoveryReport& report);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_

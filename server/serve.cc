@@ -1,0 +1,263 @@
+#include "server/serve.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "disk/data_directory.h"
+#include "disk/posix_disk.h"
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/sync.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/node.h"
+#include "framework/node/peers/node_members.h"
+#include "framework/recovery/force_new_cluster.h"
+#include "net/environment.h"
+#include "net/system_devices.h"
+#include "server/config/log_outputs.h"
+#include "server/directory/etcd_fence.h"
+#include "server/directory/log_place.h"
+#include "server/directory/node_directory.h"
+#include "server/directory/restore_target.h"
+#include "server/directory/self_signed.h"
+#include "server/process/process_figures.h"
+#include "server/serve_identity.h"
+#include "server/tls_files.h"
+
+namespace lockstep::server {
+namespace {
+
+// The shards of a node and how they end together. All but Stopper::stop belongs to shard 0's
+// thread.
+class NodeRun final {
+ public:
+  NodeRun(net::NodeRuntime& runtime, const replica::NodeOptions& options)
+      : runtime_(runtime),
+        options_(options),
+        shared_(runtime.shard_count()),
+        stops_(runtime.shard_count()),
+        running_(runtime.shard_count()) {}
+
+  absl::Status Run(NodeOwner& owner) {
+    owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
+    runtime_.Run([this](net::ShardRuntime& shard) { RunShard(shard); });
+    owner.Detach();
+    return result_;
+  }
+
+ private:
+  void RunShard(net::ShardRuntime& shard) {
+    runtime::Environment& environment = shard.environment();
+    fiber::Scope scope(environment.scheduler);
+    scope.Spawn("node", [&](Fiber& fiber) {
+      absl::Status ended = replica::RunNode(fiber, environment, options_, shared_,
+                                            stops_[environment.shard.value()]);
+      environment.mailbox.Post(ShardId(0), [this, ended = std::move(ended)] { OnEnded(ended); });
+    });
+    shard.Run();
+    scope.Cancel();
+  }
+
+  void OnStop() {
+    if (is_stopping_) runtime_.Stop();
+    StopAll();
+  }
+
+  void StopAll() {
+    is_stopping_ = true;
+    runtime::Mailbox& mailbox = runtime_.shard(ShardId(0)).environment().mailbox;
+    for (uint32_t i = 0; i < runtime_.shard_count(); ++i) {
+      mailbox.Post(ShardId(i), [this, i] { stops_[i].Set(); });
+    }
+  }
+
+  // The first failure is the node's; one shard does not work without the others.
+  void OnEnded(const absl::Status& ended) {
+    if (result_.ok()) result_ = ended;
+    CHECK_GT(running_, 0u);
+    if (--running_ == 0) return runtime_.Stop();
+    if (!is_stopping_) StopAll();
+  }
+
+  net::NodeRuntime& runtime_;
+  const replica::NodeOptions& options_;
+  replica::NodeShared shared_;
+  std::vector<fiber::Event> stops_;  // by ShardId, each its shard's
+  uint32_t running_;
+  bool is_stopping_ = false;
+  absl::Status result_;
+};
+
+net::NodeOptions RuntimeOptions(const ServePlan& plan, const net::JsonTrace::Options& trace,
+                                size_t stack_bytes) {
+  net::NodeOptions options;
+  options.node = plan.config.self;
+  options.shard_count = plan.config.shards;
+  options.trace = trace;
+  options.scheduler.stack_bytes = stack_bytes;
+  return options;
+}
+
+replica::NodeOptions ReplicaOptions(const ServePlan& plan, const NodeService& service,
+                                    const disk::DataDirectory& held) {
+  replica::NodeOptions options = NodeOptionsOf(plan, service);
+  UseRocksStores([&held] { return held.CurrentPath(); }, options);
+  return options;
+}
+
+void WarnOfClearToken(const ServePlan& plan, runtime::Trace& trace) {
+  const replica::NodeOptions& node = plan.config.node;
+  const auto& plain = plan.config.client_tls ? node.client_listen_plain : node.client_listen;
+  if (!plan.admin || plan.admin->token.empty() || std::ranges::all_of(plain, IsOnThisHost)) return;
+  trace.Emit(runtime::TraceLevel::kWarning, "serve.admin_token_unencrypted",
+             {{"advice", "use https:// in --listen-client-urls"}});
+}
+
+void LogConfiguration(const ServePlan& plan, runtime::Trace& trace) {
+  if (!plan.ignored.empty()) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.flags_ignored",
+               {{"flags", absl::StrJoin(plan.ignored, " ")}});
+  }
+  LogOpenPorts(plan.open_ports, trace);
+  WarnOfClearToken(plan, trace);
+  trace.Emit(
+      runtime::TraceLevel::kInfo, "serve.start",
+      {{"name", plan.config.node.name},
+       {"cluster", absl::StrCat(absl::Hex(plan.config.node.cluster.value()))},
+       {"member", absl::StrCat(absl::Hex(plan.config.self.value()))},
+       {"data_dir", plan.data_dir},
+       {"peers_at", absl::StrJoin(plan.config.node.peer_listen, ",")},
+       {"clients_at", absl::StrJoin(plan.config.node.client_listen, ",")},
+       {"clients_in_the_clear_at", absl::StrJoin(plan.config.node.client_listen_plain, ",")}});
+}
+
+absl::Status LogEnd(const ServePlan& plan, runtime::Trace& trace, absl::Status ended) {
+  const bool was_removed = replica::WasRemoved(ended);
+  // Whoever called says on standard error why a node has failed; the log may be elsewhere.
+  const std::vector<std::string>& outputs = plan.log_outputs;
+  const bool is_told = std::find(outputs.begin(), outputs.end(), kStandardError) != outputs.end();
+  if (was_removed || (!ended.ok() && !is_told)) {
+    trace.Emit(runtime::TraceLevel::kError, was_removed ? "serve.removed" : "serve.failed",
+               {{"reason", std::string(ended.message())}});
+  }
+  return was_removed ? absl::OkStatus() : ended;
+}
+
+// A node that began with an empty store beside etcd's data would look as if all keys were lost.
+absl::Status CheckIsNotEtcds(const std::string& data_dir) {
+  std::error_code error;
+  const std::filesystem::path path(data_dir);
+  const bool is_etcds = std::filesystem::exists(path / "member" / "wal", error);
+  if (!is_etcds || std::filesystem::exists(path / replica::ShardPath(ShardId(0)), error)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      "--data-dir ", data_dir,
+      " has the data of an etcd member, which this program does not read: name a new "
+      "directory, and bring the data there with `lockstep snapshot restore`, from a snapshot "
+      "or from this directory's member/snap/db"));
+}
+
+absl::Status ForceNewClusterBlocking(const ServePlan& plan, const replica::NodeOptions& options,
+                                     runtime::Trace& trace) {
+  const auto report = [&](const std::string& sentence) {
+    trace.Emit(runtime::TraceLevel::kWarning, "recovery.report", {{"finding", sentence}});
+  };
+  return RunOnDirectoryBlocking(
+      plan.data_dir, plan.config.self,
+      [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+        ASSIGN_OR_RETURN(const bool is_forced,
+                         replica::ForceNewCluster(fiber, environment, options, report));
+        trace.Emit(runtime::TraceLevel::kWarning,
+                   is_forced ? "recovery.done" : "recovery.not_needed",
+                   {{"advice",
+                     "remove --force-new-cluster before you add members: every start with it "
+                     "removes all other members"}});
+        return absl::OkStatus();
+      },
+      {options.fiber_stack_bytes});
+}
+
+// Settles in `plan` who the node is.
+absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
+                       const NodeService& service, NodeOwner& owner) {
+  RETURN_IF_ERROR(CheckIsNotEtcds(plan.data_dir));
+  RETURN_IF_ERROR(CheckIsRestored(plan.data_dir));
+  ASSIGN_OR_RETURN(const auto directory, disk::DataDirectory::LockBlocking(plan.data_dir));
+  ASSIGN_OR_RETURN(const PlacedLogs logs,
+                   PlaceLogsBlocking(directory->path(), plan.wal_dir, plan.config.shards));
+  RETURN_IF_ERROR(
+      NameSelfSignedBlocking(directory->path(), net::SystemClock().Wall(), plan.config));
+  RETURN_IF_ERROR(ClaimForServiceBlocking(directory->path(), service.name()));
+  if (plan.forces_new_cluster) {
+    net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+    RETURN_IF_ERROR(
+        ForceNewClusterBlocking(plan, ReplicaOptions(plan, service, *directory), trace));
+  }
+  RETURN_IF_ERROR(SettleIdentity(directory->path(), plan.config, plan.join));
+  if (plan.prepare) RETURN_IF_ERROR(plan.prepare());
+  // Declared first, because the service's callbacks may own objects that use it.
+  std::unique_ptr<net::NodeRuntime> runtime;
+  replica::NodeOptions options = ReplicaOptions(plan, service, *directory);
+  if (!options.make_machine) {
+    return absl::InvalidArgumentError("the service's Configure did not set make_machine");
+  }
+  owner.Adjust(options);
+  const auto open_disk =
+      [&](ShardId shard,
+          runtime::Offload& offload) -> absl::StatusOr<std::unique_ptr<runtime::Disk>> {
+    return disk::PosixDisk::OpenBlocking(offload, directory->path(),
+                                         absl::StrCat(replica::ShardPath(shard), "/log"));
+  };
+  ASSIGN_OR_RETURN(runtime, net::NodeRuntime::Create(
+                                RuntimeOptions(plan, lines, options.fiber_stack_bytes), open_disk));
+  net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+  LogConfiguration(plan, trace);
+  if (!logs.advice.empty()) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.log_stays", {{"advice", logs.advice}});
+  }
+  // A full disk must not keep the node from starting.
+  const absl::Status fenced =
+      plan.fences_out_etcd ? FenceOutEtcdBlocking(directory->path()) : absl::OkStatus();
+  if (!fenced.ok()) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
+               {{"reason", fenced.message()}});
+  }
+  return NodeRun(*runtime, options).Run(owner);
+}
+
+}  // namespace
+
+replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& service) {
+  replica::NodeOptions options = replica::ToNodeOptions(plan.config);
+  if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
+  if (plan.config.peer_dial_tls) options.peer_dial_tls = ToNodeTls(*plan.config.peer_dial_tls);
+  if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
+  options.process = &ReadProcessFigures;
+  service.Configure(options);
+  options.backup.service = service.name();
+  if (options.make_http && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
+  if (plan.fiber_stack_bytes != 0) options.fiber_stack_bytes = plan.fiber_stack_bytes;
+  if (plan.divergence_check_interval)
+    options.divergence_check_interval = *plan.divergence_check_interval;
+  if (plan.admin) GuardAdminMethods(*plan.admin, options);
+  return options;
+}
+
+absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& owner) {
+  ASSIGN_OR_RETURN(const LogOutputs outputs, LogOutputs::OpenBlocking(plan.log_outputs));
+  const std::vector<int>& fds = outputs.descriptors();
+  const net::JsonTrace::Options lines{
+      .fd = fds.at(0), .level_min = plan.log_level, .more_fds = {fds.begin() + 1, fds.end()}};
+  plan.config.node.backup.service = service.name();
+  const absl::Status ended = ServeWith(lines, plan, service, owner);
+  net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+  return LogEnd(plan, trace, ended);
+}
+
+}  // namespace lockstep::server

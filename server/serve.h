@@ -1,0 +1,62 @@
+// Serve: one node, from its configuration to its end.
+#ifndef LOCKSTEP_SERVER_SERVE_H_
+#define LOCKSTEP_SERVER_SERVE_H_
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "framework/node/config/node_config.h"
+#include "framework/runtime/trace.h"
+#include "lockstep/node_service.h"
+#include "net/loop.h"
+#include "server/admin/admin_guard.h"
+#include "server/admin/client.h"
+#include "server/config/open_ports.h"
+
+namespace lockstep::server {
+
+struct ServePlan {
+  replica::NodeConfig config;
+  std::string data_dir;
+  std::string wal_dir;  // "": where the data directory has its log (log_place.h)
+  runtime::TraceLevel log_level = runtime::TraceLevel::kInfo;
+  std::vector<std::string> log_outputs{"stderr"};  // of ParseLogOutputs
+  std::vector<std::string> ignored;                // flags that were given and have no effect
+  std::vector<OpenPort> open_ports;
+  std::optional<ClientOptions> join;  // how to reach the cluster of --join
+  std::optional<AdminAccess> admin;   // none: the service guards the admin methods itself
+  std::optional<Duration> divergence_check_interval;  // see ServeSettings
+  size_t fiber_stack_bytes = 0;                       // see ServeSettings
+  // Runs right before the node starts, to read the service's own files. An error ends the start.
+  std::function<absl::Status()> prepare;
+  bool forces_new_cluster = false;
+  bool fences_out_etcd = false;
+  bool only_checks = false;  // --check-config
+};
+
+// What differs between a node that owns its process and an embedded one.
+class NodeOwner {
+ public:
+  virtual ~NodeOwner() = default;
+  // Makes the last changes to the options.
+  virtual void Adjust(replica::NodeOptions& options) = 0;
+  // Shard 0's loop is about to run. Call `stop` on it: once to drain, again to end at once.
+  virtual void Attach(net::Loop& loop, std::function<void()> stop) = 0;
+  // The loop has ended and is about to be destroyed.
+  virtual void Detach() {}
+};
+
+// The options of the plan and the service, without the stores.
+replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& service);
+
+// Blocks until the owner stops the node (OK: leadership handed over, calls drained), until this
+// member is removed from its cluster (OK as well: who restarts what fails has nothing to restart)
+// or until the node cannot go on.
+absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& owner);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_SERVE_H_

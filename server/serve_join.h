@@ -1,0 +1,24 @@
+// `lockstep serve --join`: a node has itself added to a running cluster.
+#ifndef LOCKSTEP_SERVER_SERVE_JOIN_H_
+#define LOCKSTEP_SERVER_SERVE_JOIN_H_
+
+#include <optional>
+
+#include "absl/status/status.h"
+#include "framework/base/ids.h"
+#include "framework/node/config/node_config.h"
+#include "server/admin/client.h"
+
+namespace lockstep::server {
+
+// For a node without data: adds it as a member, unless an earlier try did, and makes `config` that
+// of a node that joins these members. Blocks.
+absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config);
+
+// For a node with data of the cluster `own`. FAILED_PRECONDITION: the endpoints belong to another.
+// If they do not answer, all is taken to be well: all members may be starting. Blocks.
+absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_SERVE_JOIN_H_

@@ -1,0 +1,172 @@
+// lockstep::Serve: the command line of a service.
+#include <google/protobuf/stubs/logging.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdio>
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/substitute.h"
+#include "arguments/arguments.h"
+#include "framework/base/status_macros.h"
+#include "lockstep/serve.h"
+#include "server/admin/token_file.h"
+#include "server/config/service_plan.h"
+#include "server/directory/service_restore.h"
+#include "server/process/serve_process.h"
+
+namespace lockstep {
+namespace {
+
+// $0 is the program, $1 the prefix of its variables.
+constexpr char kServiceFooter[] = R"(
+A flag overrides its variable ($1DATA_DIR for --data-dir), which overrides --config-file.
+Without --admin-token-file and --admin-cert-cn, admin calls work only over loopback.
+
+Examples:
+  $0 --name n1
+  $0 --name n2 --listen-client-urls http://127.0.0.1:2479 \
+      --listen-peer-urls http://127.0.0.1:2480 --join http://127.0.0.1:2379
+  lockstep status --endpoints 127.0.0.1:2379,127.0.0.1:2479
+
+Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node failed; 2 bad flags.)";
+
+std::string VariablePrefixOf(std::string service) {
+  std::ranges::replace_if(
+      service, [](char c) { return !absl::ascii_isalnum(c); }, '_');
+  return absl::AsciiStrToUpper(service) + "_";
+}
+
+bool IsFlagName(const std::string& name) {
+  return name.size() > 1 && absl::ascii_islower(name.front()) &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string::npos;
+}
+
+class ServiceCommand final {
+ public:
+  ServiceCommand(const std::string& program, const NodeService& service,
+                 const ServeOptions& options)
+      : service_(service),
+        options_(options),
+        flags_(VariablePrefixOf(service.name()), server::ServeFlags::FileRule::kUnderlies),
+        app_(options.description.empty() ? "Runs one member of the service " + service.name()
+                                         : options.description,
+             program) {
+    app_.footer(absl::Substitute(kServiceFooter, program, VariablePrefixOf(service.name())));
+    app_.set_version_flag(
+        "--version",
+        absl::StrCat(service.name(), " ", options.version, options.version.empty() ? "" : " ",
+                     "(lockstep " LOCKSTEP_VERSION ")"),
+        "Print versions");
+    app_.add_option("--restore-from", backup_, "Create --data-dir from this backup, and exit");
+    AdaptNodeFlags();
+  }
+
+  int Run(const std::vector<std::string>& words) {
+    if (const absl::Status added = AddServiceFlags(); !added.ok()) {
+      Report(std::string(added.message()));
+      return server::kExitBadFlags;
+    }
+    flags_.AddTo(app_);
+    if (const std::optional<int> done = cli::ParseArguments(app_, words)) return *done;
+    const absl::StatusOr<server::ServePlan> plan = Plan();
+    if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
+    return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
+  }
+
+ private:
+  bool is_restore() const { return app_.count("--restore-from") > 0; }
+
+  void AdaptNodeFlags() {
+    flags_.settings().node.initial_cluster_token.clear();
+    flags_.Add({{"admin-token-file", &token_file_, false,
+                 "Its first line is the token for admin calls and --join"},
+                {"admin-cert-cn", &admin_.common_names, false,
+                 "Common names of client certificates that may make admin calls"}},
+               "initial-cluster-token");
+    flags_.Find("advertise-client-urls")->help = "How clients reach it (--listen-client-urls)";
+    flags_.Find("initial-advertise-peer-urls")->help = "How members reach it (--listen-peer-urls)";
+    flags_.Find("initial-cluster-token")->help =
+        "Tells clusters with equal URLs apart (" + service_.name() + ")";
+    flags_.Find("disk-reserve-bytes")->help = "/health fails with less free disk space (67108864)";
+    flags_.Find("config-file")->help = "YAML with these flags as keys";
+  }
+
+  absl::Status AddServiceFlags() {
+    for (const ServeOptions::Flag& flag : options_.flags) {
+      const auto bad = [&](const char* why) {
+        return absl::InvalidArgumentError(
+            absl::StrCat("ServeOptions: the flag '", flag.name, "' ", why));
+      };
+      if (!IsFlagName(flag.name)) return bad("needs a name such as webhook-url");
+      if (flags_.Find(flag.name) != nullptr ||
+          app_.get_option_no_throw("--" + flag.name) != nullptr) {
+        return bad("exists already: choose another name");
+      }
+      if (std::visit([](auto* value) { return value == nullptr; }, flag.value))
+        return bad("has no variable");
+      flags_.Add({{flag.name, flag.value, std::holds_alternative<bool*>(flag.value), flag.help,
+                   "Service"}},
+                 "name");
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<server::ServePlan> Plan() {
+    std::vector<std::string> environment;
+    for (char** variable = environ; *variable != nullptr; ++variable)
+      environment.emplace_back(*variable);
+    RETURN_IF_ERROR(flags_.Resolve(environment));
+    if (flags_.Find("admin-token-file")->value) {
+      // An unset shell variable must not turn authentication off.
+      if (token_file_.empty()) return absl::InvalidArgumentError("--admin-token-file is empty");
+      ASSIGN_OR_RETURN(admin_.token, server::ReadToken(token_file_));
+    }
+    if (is_restore() && !flags_.settings().join.empty()) {
+      return absl::InvalidArgumentError("--restore-from starts a new cluster: leave out --join");
+    }
+    if (options_.check) RETURN_IF_ERROR(options_.check());
+    return server::ServicePlanOf(service_.name(), flags_.settings(), admin_);
+  }
+
+  int Restore(const server::ServePlan& plan) const {
+    const absl::Status restored = server::RestoreServiceBlocking(
+        backup_, plan, service_, [this](const std::string& text) { Report("warning: " + text); });
+    if (!restored.ok()) {
+      Report(absl::StrCat("cannot restore ", backup_, ": ", restored.message()));
+      return server::kExitNodeFailed;
+    }
+    std::printf("restored to %s; start the member without --restore-from\n", plan.data_dir.c_str());
+    return 0;
+  }
+
+  // The text may quote another server, which must not control the terminal.
+  void Report(std::string text) const {
+    std::ranges::replace_if(text, absl::ascii_iscntrl, ' ');
+    std::fprintf(stderr, "%s: %s\n", app_.get_name().c_str(), text.c_str());
+  }
+
+  const NodeService& service_;
+  const ServeOptions& options_;
+  server::ServeFlags flags_;
+  CLI::App app_;
+  server::AdminAccess admin_;
+  std::string token_file_;
+  std::string backup_;
+};
+
+}  // namespace
+
+int Serve(int argc, const char* const* argv, const NodeService& service,
+          const ServeOptions& options) {
+  // protobuf would print a line for each malformed request into the JSON log.
+  const google::protobuf::LogSilencer silencer;
+  const std::string path = argc > 0 ? argv[0] : service.name();
+  return ServiceCommand(path.substr(path.rfind('/') + 1), service, options)
+      .Run({argv + std::min(argc, 1), argv + argc});
+}
+
+}  // namespace lockstep

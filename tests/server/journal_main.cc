@@ -1,0 +1,39 @@
+// The server of tests/e2e/any_service.py. GET /text reads the journal, and /text?add=X appends.
+#include "framework/recovery/restored_groups.h"
+#include "lockstep/serve.h"
+#include "tests/server/journal.h"
+
+namespace lockstep::server {
+namespace {
+
+void AddTextPage(edge::HttpRegistry& pages, replica::GroupClient& client, runtime::Environment&) {
+  pages.AddGet("/text", [&client](Fiber& fiber, const edge::HttpRequest& request) {
+    const MonoTime deadline = fiber.now() + Seconds(20);
+    const auto added = request.Parameter("add").value();
+    const auto text = added
+                          ? client.Propose(fiber, *added, deadline)
+                          : client.Query(fiber, "", replica::Consistency::kLinearizable, deadline);
+    return edge::PlainText(text.ok() ? 200 : 503, text.value_or(text.status().ToString()));
+  });
+}
+
+absl::Status OverwriteText(Fiber& fiber, replica::RestoredGroups& groups) {
+  auto transaction = groups.Rows(GroupId(1)).Begin();
+  transaction->Put(machine::Column::kPrimary, "text", "hooked");
+  return replica::CommitWaiting(fiber, groups.Rows(GroupId(1)), std::move(transaction));
+}
+
+}  // namespace
+}  // namespace lockstep::server
+
+int main(int argc, char** argv) {
+  lockstep::server::Journal journal;
+  bool has_hook = false;
+  journal.adjust = [&](lockstep::replica::NodeOptions& options) {
+    options.add_pages = lockstep::server::AddTextPage;
+    if (has_hook) options.backup.finish_restore = lockstep::server::OverwriteText;
+  };
+  return lockstep::Serve(argc, argv, journal,
+                         {.flags = {{"machine-version", &journal.version, "The highest one"},
+                                    {"restore-hook", &has_hook, "A restore overwrites the text"}}});
+}
