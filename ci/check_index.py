@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-FOLDERS = r"(?:framework|sim|kv|ranges|system|docs-memory|net|disk|checkers|cli|bench|examples|tests|ci|docs|cmake)"
+FOLDERS = r"(?:framework|sim|kv|ranges|system|docs-memory|net|disk|checkers|cli|server|arguments|bench|examples|tests|ci|docs|cmake)"
 NAMED = re.compile(r"`(" + FOLDERS + r"/[\w./-]*[\w/-])(?::(~?\w+(?:::~?\w+)*))?`")
 INDEX_ROWS_MIN = 25
 LINK = re.compile(r"\]\((?![a-z]+:)([^)\s#]*)#?([^)\s]*)\)")

@@ -22,6 +22,9 @@ Finding = namedtuple("Finding", "path line rule message")
 REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "bindings", "cli",
               "docs-memory/mcp", "bench", "tests", "arguments")
 
+# It composes the real world, as a main does.
+REAL_WORLD += ("server",)
+
 REAL_WORLD_BANS = [
     ("thread", r"\bstd::(jthread|thread|async|this_thread)\b|\bpthread_\w+|#include <(thread|future|pthread\.h)>"),
     ("mutex", r"\bstd::\w*mutex\b|\babsl::Mutex|\bcondition_variable|\bstd::(lock_guard|unique_lock|scoped_lock|call_once)\b"

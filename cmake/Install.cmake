@@ -47,6 +47,15 @@ install(TARGETS lockstep_ranges_messages EXPORT lockstep-ranges-targets ARCHIVE 
 install(EXPORT lockstep-ranges-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 install(FILES ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto DESTINATION include/lockstep/ranges/proto)
 
+# Serve and Node, likewise: a program that calls RunNode itself needs no yaml-cpp.
+foreach(name server server_proto)
+  set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  install(TARGETS lockstep_${name} EXPORT lockstep-server-targets
+    ARCHIVE DESTINATION lib
+    FILE_SET HEADERS DESTINATION include/lockstep)
+endforeach()
+install(EXPORT lockstep-server-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
+
 file(STRINGS ${PROJECT_SOURCE_DIR}/cmake/moved_headers.txt LOCKSTEP_MOVED REGEX "^[^#]")
 foreach(line ${LOCKSTEP_MOVED})
   string(REPLACE " " ";" names ${line})

@@ -29,5 +29,11 @@ if(NOT TARGET lockstep::docs_c)
     IMPORTED_SONAME liblockstep-docs.so.1
     INTERFACE_INCLUDE_DIRECTORIES ${LOCKSTEP_PREFIX}/include)
 endif()
+find_package(yaml-cpp QUIET)
+if(Protobuf_FOUND AND yaml-cpp_FOUND)
+  include(${CMAKE_CURRENT_LIST_DIR}/lockstep-server-targets.cmake)
+elseif(NOT lockstep_FIND_QUIETLY)
+  message(STATUS "lockstep::Serve and lockstep::Node will not link: install libprotobuf-dev and libyaml-cpp-dev")
+endif()
 
 include(${CMAKE_CURRENT_LIST_DIR}/lockstep-products.cmake)

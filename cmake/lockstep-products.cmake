@@ -20,6 +20,10 @@ if(TARGET lockstep::docs_blocking AND NOT TARGET lockstep::docs)
   target_link_libraries(lockstep::docs INTERFACE lockstep::docs_blocking ${LOCKSTEP_NO_MUTANTS})
 endif()
 
+if(TARGET lockstep::server)
+  set_property(TARGET lockstep::node APPEND PROPERTY INTERFACE_LINK_LIBRARIES lockstep::server)
+endif()
+
 if(TARGET lockstep::ranges_client AND NOT TARGET lockstep::ranges)
   add_library(lockstep::ranges INTERFACE IMPORTED ${LOCKSTEP_TARGET_SCOPE})
   target_link_libraries(lockstep::ranges INTERFACE lockstep::ranges_client lockstep::net ${LOCKSTEP_NO_MUTANTS})

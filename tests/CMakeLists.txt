@@ -14,6 +14,7 @@ foreach(folder
     add_subdirectory(${folder})
   endif()
 endforeach()
+add_subdirectory(server)
 
 # The packages for Python and Node are tested after an install, not in this tree.
 add_subdirectory(bindings)

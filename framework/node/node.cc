@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_change.h"
+#include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_service.h"
 #include "framework/node/client_port.h"
 #include "framework/node/config/initial_cluster.h"
@@ -54,6 +55,7 @@ class NodeShard final {
     AddBackupService(options_, directory_, groups_.front());
     const std::string directory = ShardPath(environment_.shard);
     ASSIGN_OR_RETURN(identity_, Claim(fiber, directory));
+    AddAdminService(options_, identity_.cluster, groups_.front());
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
         options_.open_store(fiber, environment_, directory);
     if (!store.ok()) {
