@@ -14,6 +14,7 @@ foreach(folder
     add_subdirectory(${folder})
   endif()
 endforeach()
+add_subdirectory(server)
 
 add_subdirectory(framework/service)
 
