@@ -65,8 +65,10 @@ THIRD_PARTIES = [
     (r"rocksdb/", ("framework/store", "sim/rocks_env.cc", "sim/rocks_files.cc"), False),
     (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),
     (r"boost/context/", ("framework/fiber",), True),
-    (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "cli"), False),
-    (r"boost/json", ("framework/edge", "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
+    (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "framework/calls", "framework/gateway", "framework/service",
+                                     "cli"), False),
+    (r"boost/json", ("framework/edge", "framework/gateway",
+                     "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
@@ -298,10 +300,11 @@ def check_third_parties(tree):
             for pattern, homes, in_headers in THIRD_PARTIES:
                 if not re.match(pattern, name) or tree.folder(name):
                     continue
-                at_home = in_folders(path, homes + ("tests",)) or tree.excepts("home", path)
+                is_example = in_folders(path, ("examples",)) and name.endswith(".pb.h")  # its own messages
+                at_home = is_example or in_folders(path, homes + ("tests",)) or tree.excepts("home", path)
                 if not at_home and "home" not in allowed.get(number, ()):
                     findings.append(Finding(path, number, "home", "%s belongs to %s" % (name, " or ".join(homes))))
-                elif path.endswith(".h") and not in_headers and "heavy" not in allowed.get(number, ()):
+                elif path.endswith(".h") and not in_headers and "heavy" not in allowed.get(number, ()) and not is_example:
                     findings.append(Finding(path, number, "heavy", name + " in a header; include it in .cc files only"))
     return findings
 
@@ -309,7 +312,7 @@ def check_third_parties(tree):
 def check_guards(tree):
     findings = []
     for path in tree.sources():
-        if not path.endswith(".h"):
+        if not path.endswith(".h") or ("guard", path) in tree.exceptions:
             continue
         guard = "LOCKSTEP_" + re.sub(r"[^A-Z0-9]", "_", path.upper()) + "_"
         text = tree.read(path)

@@ -1,2 +1,10 @@
 lockstep_test(bank_test SOURCES bank_test.cc
   DEPS lockstep_bank_example lockstep_sim_cluster lockstep_store lockstep_edge MUTANTS)
+
+# The simulations of the typed examples. e2e_typed_services also builds them as a user does.
+include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
+set(examples ${PROJECT_SOURCE_DIR}/examples)
+lockstep_schema(counter_example_schema counter.proto ROOT ${examples}/counter)
+lockstep_schema(jobs_example_schema jobs.proto ROOT ${examples}/job-queue)
+lockstep_test(typed_examples_test SOURCES ${examples}/counter/counter_test.cc ${examples}/job-queue/job_queue_test.cc
+  DEPS lockstep_service lockstep_sim_scenario lockstep_sim_interpose counter_example_schema jobs_example_schema MUTANTS)
