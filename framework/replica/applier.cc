@@ -7,6 +7,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
@@ -48,6 +49,23 @@ absl::StatusOr<bool> HasServiceRows(Fiber& fiber, const machine::StoreView& view
     RETURN_IF_ERROR(row->status());
   }
   return false;
+}
+
+// A key also keeps the outcome of a command that was not applied. Otherwise a retry would repeat a
+// skipped crash, or would run here while an older program's replica answers from its stored
+// refusal.
+template <typename Run>
+absl::StatusOr<std::string> RunOncePerKey(Fiber& fiber, machine::StoreTransaction& store,
+                                          const Envelope& envelope, const Run& run) {
+  const std::optional<KeyedCommand> keyed = DecodeKeyedCommand(envelope.command);
+  CHECK(keyed.has_value()) << "a malformed command with an idempotency key";
+  // A retry comes through another session.
+  const SessionId owner(base::Checksum64(keyed->key));
+  ASSIGN_OR_RETURN(std::string result,
+                   ApplyKeyed(fiber, store, *keyed, [&] { return run(keyed->command, owner); }));
+  if (const auto why = WhyNotApplied(result, owner))
+    return NotAppliedResult(*why, envelope.session);
+  return result;
 }
 
 }  // namespace
@@ -355,31 +373,31 @@ bool Applier::Skips(const raft::Entry& entry) {
 
 absl::StatusOr<std::string> Applier::Execute(Fiber& fiber, const Envelope& envelope,
                                              Context& context) {
-  if (Skips(context.entry())) return NotAppliedResult(NotApplied::kSkipped, envelope.session);
   context.SetRequest(envelope.session, envelope.number);
   std::string result;
-  const auto execute = [&]() -> absl::Status {
+  const auto run = [&](std::string_view command, SessionId owner) -> absl::StatusOr<std::string> {
+    if (Skips(context.entry())) return NotAppliedResult(NotApplied::kSkipped, owner);
     if (envelope.kind == EnvelopeKind::kAgree) {
-      return RaiseMachineVersion(fiber, DecodeMachineVersion(envelope.command).value_or(0),
-                                 context);
+      RETURN_IF_ERROR(
+          RaiseMachineVersion(fiber, DecodeMachineVersion(command).value_or(0), context));
+      return std::string();
     }
-    const auto command = MachineCommand(envelope.kind, envelope.command);
-    context.is_refused =
-        command && parts_.machine.MachineVersionNeeded(*command) > machine_version_;
-    if (context.is_refused) {
-      result = NotAppliedResult(NotApplied::kNeedsVersion, envelope.session);
-    } else if (envelope.kind == EnvelopeKind::kKeyed) {
-      ASSIGN_OR_RETURN(
-          result, ApplyKeyed(fiber, context.unhashed_store(), *DecodeKeyedCommand(envelope.command),
-                             [&] { return ApplyMeasured(fiber, *command, context); }));
-      if (auto answer = context.TakeAnswer())
-        context.Answer(ExecutedKeyedResult(*std::move(answer)));
-    } else {
-      ASSIGN_OR_RETURN(result, ApplyMeasured(fiber, envelope.command, context));
+    if (parts_.machine.MachineVersionNeeded(command) > machine_version_) {
+      return NotAppliedResult(NotApplied::kNeedsVersion, owner);
     }
+    return ApplyMeasured(fiber, command, context);
+  };
+  const auto execute = [&]() -> absl::Status {
+    if (envelope.kind != EnvelopeKind::kKeyed) {
+      ASSIGN_OR_RETURN(result, run(envelope.command, envelope.session));
+      return absl::OkStatus();
+    }
+    ASSIGN_OR_RETURN(result, RunOncePerKey(fiber, context.unhashed_store(), envelope, run));
+    if (auto answer = context.TakeAnswer()) context.Answer(ExecutedKeyedResult(*std::move(answer)));
     return absl::OkStatus();
   };
   RETURN_IF_ERROR(Guarded(context.entry(), execute));
+  context.is_refused = WhyNotApplied(result, envelope.session) == NotApplied::kNeedsVersion;
   return result;
 }
 

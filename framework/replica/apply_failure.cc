@@ -103,15 +103,23 @@ std::string NotAppliedResult(NotApplied why, SessionId session) {
          base::BigEndian64(session.value());
 }
 
+std::optional<NotApplied> WhyNotApplied(std::string_view result, SessionId session) {
+  if (!result.starts_with(kNotAppliedPrefix)) return std::nullopt;
+  for (const NotApplied why : {NotApplied::kNeedsVersion, NotApplied::kSkipped}) {
+    if (result.starts_with(NotAppliedResult(why, session))) return why;
+  }
+  return std::nullopt;
+}
+
 absl::Status CheckWasApplied(std::string_view result, SessionId session) {
-  if (!result.starts_with(kNotAppliedPrefix)) return absl::OkStatus();
-  if (result == NotAppliedResult(NotApplied::kSkipped, session)) {
+  const std::optional<NotApplied> why = WhyNotApplied(result, session);
+  if (why == NotApplied::kSkipped) {
     return absl::FailedPreconditionError("the command was not applied: --skip-entry names it");
   }
-  if (result == NotAppliedResult(NotApplied::kNeedsVersion, session)) {
+  if (why == NotApplied::kNeedsVersion) {
     return absl::FailedPreconditionError(
-        "the command needs a newer state machine version; upgrade all members and run `lockstep "
-        "upgrade finish`");
+        "the command came before its state machine version was agreed; after `lockstep upgrade "
+        "finish`, send it as a new request");
   }
   return absl::OkStatus();
 }

@@ -52,6 +52,8 @@ enum class NotApplied : char { kNeedsVersion = 'v', kSkipped = 's' };
 // Returns what the session stores in place of a result. It contains the session's random id, which
 // a state machine does not know and so cannot return.
 std::string NotAppliedResult(NotApplied why, SessionId session);
+// The reverse. Bytes that follow such a result are ignored.
+std::optional<NotApplied> WhyNotApplied(std::string_view result, SessionId session);
 // FAILED_PRECONDITION if `result` is one of those.
 absl::Status CheckWasApplied(std::string_view result, SessionId session);
 

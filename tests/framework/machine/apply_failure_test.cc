@@ -33,6 +33,15 @@ TEST_F(ApplyFailures, TheMessageNamesTheEntryAndSkippingItKeepsAllElse) {
   ExpectAllVerified();
 }
 
+TEST_F(ApplyFailures, ARetryOfASkippedCommandIsRefused) {
+  Start(Throwing());
+  ProposeOnce(1, "custom");
+  RestartAll(Throwing({TokenOf(1)}));
+  EXPECT_EQ(ProposeOnce(2, "custom"),
+            "FAILED_PRECONDITION: the command was not applied: --skip-entry names it");
+  ExpectAllVerified();
+}
+
 TEST_F(ApplyFailures, ARecoverySkipsTheEntryToo) {
   compacts_ = true;
   Start(Throwing());

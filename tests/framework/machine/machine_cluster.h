@@ -16,6 +16,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/recovery/force_new_cluster.h"
+#include "framework/replica/keyed_results.h"
 #include "sim/cluster/simulated_store.h"
 #include "tests/sim/cluster/small_cluster.h"
 
@@ -130,6 +131,13 @@ class MachineCluster : public testing::Test {
   std::string Propose(uint64_t id, const std::string& command, uint64_t group = 1) {
     return Call(id, [&](Fiber& fiber, GroupClient& client) {
       return client.Of(GroupId(group)).Propose(fiber, command, Deadline(fiber));
+    });
+  }
+  // All calls use one idempotency key.
+  std::string ProposeOnce(uint64_t id, const std::string& command) {
+    return Call(id, [&](Fiber& fiber, GroupClient&) {
+      const std::string keyed = EncodeKeyedCommand({.key = "key", .command = command});
+      return cluster_->replica(id)->ProposeKeyed(fiber, keyed, Deadline(fiber));
     });
   }
   std::string Read(uint64_t id, const std::string& key) {

@@ -50,6 +50,21 @@ TEST_F(MachineVersions, ANewCommandIsRefusedUntilTheUpgradeIsFinishedAndInEveryR
   EXPECT_EQ(alarms_, 0);
 }
 
+TEST_F(MachineVersions, ARetryOfARefusedCommandRunsNowhere) {
+  compacts_ = true;
+  Start({});
+  Restart(3, {.version = 2});
+  EXPECT_EQ(ProposeOnce(1, "new"), "unknown command");
+  Settle();
+  RestartAll({.version = 2});
+  ASSERT_EQ(FinishUpgrade(), "OK");
+  EXPECT_EQ(ProposeOnce(1, "new"), "unknown command");
+  EXPECT_THAT(ProposeOnce(3, "new"), HasSubstr("send it as a new request"));
+  EXPECT_EQ(Propose(3, "new"), "2");
+  ExpectAllVerified();
+  EXPECT_EQ(alarms_, 0);
+}
+
 TEST_F(MachineVersions, ResultsAreComparedAgainAfterARefusedCommand) {
   Start({.custom = [](auto&) { return "right"; }});
   ASSERT_EQ(FinishUpgrade(), "OK");
