@@ -73,11 +73,13 @@ include(cmake/InstalledHeaders.cmake)
 include(cmake/Lockstep.cmake)
 
 foreach(folder
+    arguments
     lockstep framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     ranges/proto ranges/state ranges/client ranges system/proto system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
+    server kv/migration
     docs-memory/memory docs-memory/mcp
     framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command

@@ -20,7 +20,10 @@ Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
 REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "bindings", "cli",
-              "docs-memory/mcp", "bench", "tests")
+              "docs-memory/mcp", "bench", "tests", "arguments")
+
+# It composes the real world, as a main does.
+REAL_WORLD += ("server",)
 
 REAL_WORLD_BANS = [
     ("thread", r"\bstd::(jthread|thread|async|this_thread)\b|\bpthread_\w+|#include <(thread|future|pthread\.h)>"),
@@ -60,14 +63,14 @@ THIRD_PARTIES = [
     (r"openssl/", ("framework/edge", "docs-memory/crypto"), False),
     (r"crypt\.h", ("kv/api",), False),
     (r"rocksdb/", ("framework/store", "sim/rocks_env.cc", "sim/rocks_files.cc"), False),
-    (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire",), False),
+    (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),
     (r"boost/context/", ("framework/fiber",), True),
     (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "cli"), False),
     (r"boost/json", ("framework/edge", "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
-    (r"CLI/", ("cli", "bench", "sim/cluster"), False),
+    (r"CLI/", ("arguments", "server", "cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),
     (r"prometheus/", ("framework/edge", "kv", "cli"), False),
     (r"(gtest|gmock|rapidcheck)", ("tests",), True),
