@@ -11,6 +11,7 @@
 namespace lockstep::replica {
 
 uint32_t VersionNeeded(EnvelopeKind kind) {
+  if (kind == EnvelopeKind::kKeyed) return wire::kKeyedCommandsVersion;
   return kind == EnvelopeKind::kAgree ? wire::kAgreeingVersion : wire::kProtocolVersionMin;
 }
 
@@ -36,6 +37,12 @@ std::optional<uint32_t> DecodeVersion(std::string_view text) {
   uint32_t version = 0;
   if (!absl::SimpleAtoi(absl::string_view(text.data(), text.size()), &version)) return std::nullopt;
   return version > 0 ? std::optional(version) : std::nullopt;
+}
+
+std::string EncodeMachineVersion(uint32_t version) { return absl::StrCat("m", version); }
+
+std::optional<uint32_t> DecodeMachineVersion(std::string_view text) {
+  return text.starts_with('m') ? DecodeVersion(text.substr(1)) : std::nullopt;
 }
 
 absl::Status Agreement::Load(Fiber& fiber, const machine::StoreView& view) {

@@ -76,6 +76,7 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
   shard.snapshots = options.snapshots;
   shard.protocol_version_max = options.protocol_version_max;
   shard.echo_interval = options.echo_interval;
+  shard.divergence_check_interval = options.divergence_check_interval;
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
   // A lost connection starts an election, which must not come sooner than the operator wants.
   shard.delivery_timeout =
@@ -89,7 +90,11 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
   replica.log_bytes_retained = options.log_bytes_retained;
   replica.proposals = options.proposals;
   replica.protocol_version_max = options.protocol_version_max;
+  replica.assumed_protocol_version = options.assumed_protocol_version;
   replica.slow_apply = options.slow_apply;
+  replica.hashes_state = options.divergence_check_interval > Duration(0) &&
+                         options.protocol_version_max >= wire::kStateReportsVersion;
+  replica.skip_entries = options.skip_entries;
   return replica;
 }
 

@@ -13,6 +13,9 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/divergence_check.h"
+#include "framework/replica/keyed_results.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/store_space.h"
@@ -42,16 +45,30 @@ raft::ReadId Masked(raft::ReadId id, const raft::Options& options) {
 
 }  // namespace
 
-class Replica::DutyProposer final : public machine::Proposer {
+class Replica::DutyContext final : public machine::LeaderContext {
  public:
-  explicit DutyProposer(Replica& replica) : replica_(replica) {}
+  DutyContext(Replica& replica, raft::Term term) : replica_(replica), term_(term) {}
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                       MonoTime deadline) override {
     return replica_.Propose(fiber, std::move(command), deadline, machine::Purpose::kUpkeep);
   }
+  runtime::Environment& environment() override { return replica_.environment_; }
+  uint64_t term() const override { return term_.value(); }
+  absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
+    return replica_.CatchUp(fiber, deadline);
+  }
+  absl::StatusOr<std::unique_ptr<machine::StoreView>> View() override {
+    RETURN_IF_ERROR(replica_.CheckReadable());
+    return replica_.Snapshot();
+  }
+  uint64_t applied_index() const override { return replica_.applier_->applied().index.value(); }
+  bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
+    return replica_.AwaitApplied(fiber, raft::Index(index), deadline);
+  }
 
  private:
   Replica& replica_;
+  const raft::Term term_;
 };
 
 Replica::Replica(Parts parts, const ReplicaOptions& options)
@@ -73,6 +90,10 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
   options_.raft.self = ids().ReplicaAt(environment_.node);
   options_.raft.precedence_seed = base::Mix64(options_.group.value());
   options_.raft.random_seed = environment_.random.Draw("raft.election");
+  const uint32_t version =
+      std::min(options.initial_machine_version, machine_->HighestMachineVersion());
+  if (version > machine::kFirstMachineVersion)
+    proposals_.set_registration(EncodeMachineVersion(version));
 }
 
 Replica::~Replica() { log_.Unregister(options_.group); }
@@ -93,7 +114,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                      *replica, replica->environment_.fault_points, replica->observer_,
                      replica->options_.protocol_version_max, &replica->store_,
                      &replica->environment_.clock, replica->options_.slow_apply,
-                     options.has_segments ? &replica->store_ : nullptr},
+                     options.has_segments ? &replica->store_ : nullptr, options.hashes_state,
+                     options.skip_entries},
       options.bootstrap, options.members);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
@@ -107,6 +129,10 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                         replica->snapshots_},
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
   replica->OpenLeaderCalls();
+  if (options.hashes_state) {
+    replica->check_ = std::make_unique<DivergenceCheck>(
+        *replica, *replica->applier_->hashes(), replica->peers_, options.hash_history_bytes);
+  }
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
   if (replica->observer_ != nullptr) {
@@ -191,6 +217,13 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
 
 bool Replica::AwaitsState() const { return applier_->applied().index < raft_->snapshot().index; }
 
+absl::Status Replica::CheckReadable() const {
+  if (AwaitsState()) {
+    return absl::UnavailableError("the state of this node is being fetched from the leader");
+  }
+  return CheckServing();
+}
+
 absl::Status Replica::Run(Fiber& fiber) {
   fiber::Scope scope(environment_.scheduler);
   absl::Status failure;
@@ -259,18 +292,42 @@ void Replica::StartReadRound() {
 
 absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                              machine::Purpose purpose) {
+  return ProposeAs(fiber, EnvelopeKind::kCommand, std::move(command), deadline, purpose);
+}
+
+absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keyed,
+                                                  MonoTime deadline) {
+  const absl::Status agreed = EnsureAgreed(fiber, wire::kKeyedCommandsVersion, deadline);
+  if (absl::IsFailedPrecondition(agreed)) {
+    return absl::UnavailableError(absl::StrCat("idempotency keys need protocol version ",
+                                               wire::kKeyedCommandsVersion,
+                                               " on all members: ", agreed.message()));
+  }
+  RETURN_IF_ERROR(agreed);
+  ASSIGN_OR_RETURN(std::string result, ProposeAs(fiber, EnvelopeKind::kKeyed, std::move(keyed),
+                                                 deadline, machine::Purpose::kRequest));
+  return DecodeKeyedResult(std::move(result));
+}
+
+absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, std::string command,
+                                               MonoTime deadline, machine::Purpose purpose) {
   const bool is_upkeep = purpose == machine::Purpose::kUpkeep;
   if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
     return absl::ResourceExhaustedError("too many requests are pending");
   }
+  RETURN_IF_ERROR(CheckServing());
+  if (const auto inner = MachineCommand(kind, command)) {
+    RETURN_IF_ERROR(CheckVersionOf(fiber, *inner, deadline));
+  }
   RETURN_IF_ERROR(AgreeOnSize(fiber, command.size(), deadline));
   WakeUp();
   absl::StatusOr<std::string> result =
-      proposals_.Propose(fiber, std::move(command), deadline, purpose);
+      proposals_.Propose(fiber, std::move(command), deadline, purpose, kind);
   // (What is refused has not failed: it never began.)
   const bool has_failed = !result.ok() && !absl::IsResourceExhausted(result.status());
   counts_.failed_proposals += has_failed ? 1 : 0;
+  if (result.ok()) RETURN_IF_ERROR(CheckWasApplied(*result, proposals_.session()));
   return result;
 }
 
@@ -289,9 +346,7 @@ absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stal
 absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view request,
                                            Consistency consistency, MonoTime deadline) {
   if (consistency == Consistency::kLinearizable) RETURN_IF_ERROR(CatchUp(fiber, deadline));
-  if (AwaitsState()) {
-    return absl::UnavailableError("the state of this node is being fetched from the leader");
-  }
+  RETURN_IF_ERROR(CheckReadable());
   const auto view = group_store_->Snapshot();
   // Also when this fiber is unwound.
   struct Open {
@@ -299,8 +354,13 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
     ~Open() { --count; }
   } const open{++counts_.open_queries};
   const MonoTime begun = environment_.clock.Monotonic();
-  ASSIGN_OR_RETURN(std::string answer, machine_->Query(fiber, request, *view));
-  machine_->NoteTime(request, answer, environment_.clock.Monotonic() - begun);
+  absl::StatusOr<std::string> answer;
+  if (const auto thrown = ExceptionOf([&] { answer = machine_->Query(fiber, request, *view); })) {
+    environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.query_threw",
+                            {{"group", options_.group.value()}, {"error", *thrown}});
+    return absl::InternalError("Query threw " + *thrown);
+  }
+  if (answer.ok()) machine_->NoteTime(request, *answer, environment_.clock.Monotonic() - begun);
   return answer;
 }
 
@@ -494,18 +554,18 @@ bool Replica::FallAsleep() {
 }
 
 void Replica::ManageDuty(Fiber& fiber) {
-  DutyProposer proposer(*this);
   for (;;) {
-    while (raft_->role() != raft::Role::kLeader) waiters_.role.Wait(fiber);
+    while (raft_->role() != raft::Role::kLeader || !IsServing()) waiters_.role.Wait(fiber);
     const raft::Term term = raft_->term();
+    DutyContext context(*this, term);
     fiber::Scope duty(environment_.scheduler);
     duty.Spawn("replica.leader_duty",
-               [&](Fiber& leading) { machine_->LeaderDuty(leading, proposer); });
+               [&](Fiber& leading) { machine_->RunLeaderDuty(leading, context); });
     if (options_.office != nullptr) {
       duty.Spawn("replica.office",
                  [this](Fiber& holding) { options_.office->Hold(holding, *this); });
     }
-    while (raft_->role() == raft::Role::kLeader && raft_->term() == term) {
+    while (raft_->role() == raft::Role::kLeader && raft_->term() == term && IsServing()) {
       waiters_.role.Wait(fiber);
     }
   }
@@ -615,7 +675,11 @@ ReplicaStatus Replica::status() const {
           .has_lease = raft_->has_lease(),
           .disk_stalls = disk_stalls_,
           .agreed_version = agreed_version(),
-          .store_no_space = store_lacks_space};
+          .store_no_space = store_lacks_space,
+          .machine_version = applier_->machine_version(),
+          .highest_machine_version = machine_->HighestMachineVersion(),
+          .divergence = divergence_,
+          .verified = check_ != nullptr ? check_->Verified() : raft::Index(0)};
 }
 
 uint64_t Replica::store_bytes() const {
@@ -686,7 +750,26 @@ void Replica::OnSlowApply(raft::Index index, std::string_view command, Duration 
                            {"command", machine_->DescribeCommand(command)}});
 }
 
+// The machine does not describe the command: that may crash as Apply did.
+void Replica::OnSkipped(const raft::Entry& entry) {
+  environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.entry_skipped",
+                          {{"group", options_.group.value()},
+                           {"index", entry.index.value()},
+                           {"advice", "keep --skip-entry on all members, new ones too"}});
+}
+
+void Replica::OnMachineVersionRaised(raft::Index index, uint32_t version) {
+  environment_.trace.Emit(
+      runtime::TraceLevel::kInfo, "replica.machine_version",
+      {{"group", options_.group.value()}, {"index", index.value()}, {"version", version}});
+}
+
 void Replica::OnSnapshotWanted(NodeId follower) {
+  // A copy of a diverged state could give that state the majority.
+  if (!IsServing()) {
+    withheld_snapshots_.insert(follower);
+    return;
+  }
   peers_.StartSnapshot(options_.group, ids().NodeOf(follower));
 }
 
@@ -697,6 +780,7 @@ void Replica::OnEvent(const raft::Event& event) {
                              {"role", static_cast<int>(role->role)},
                              {"term", role->term.value()}});
     appended_.Clear();
+    withheld_snapshots_.clear();
     waiters_.role.WakeAll();
   } else if (const auto* leader = std::get_if<raft::LeaderChanged>(&event)) {
     environment_.trace.Emit(runtime::TraceLevel::kInfo, "raft.leader",
