@@ -1,8 +1,8 @@
 // Marks: "sometimes" this happens. States that simulated runs have to reach now and then, or they
 // test less than they seem to.
 //
-// As with planted bugs, the objects are the same everywhere and what is linked differs: with
-// `lockstep_mutants_on` somebody may listen, with `lockstep_mutants_off` nobody ever does.
+// A simulation counts them, and a test can demand one (lockstep::Simulation::Expect). Outside a
+// simulation, reaching a mark costs one call and one comparison.
 #ifndef LOCKSTEP_FRAMEWORK_BASE_MARKS_H_
 #define LOCKSTEP_FRAMEWORK_BASE_MARKS_H_
 

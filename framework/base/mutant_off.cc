@@ -2,6 +2,7 @@
 
 namespace lockstep::mutant {
 
-bool Enabled(Id) { return false; }
+// Weak, because several libraries may each bring this object, and simulators bring mutant_on.cc.
+[[gnu::weak]] bool Enabled(Id) { return false; }
 
 }  // namespace lockstep::mutant

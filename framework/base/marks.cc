@@ -1,10 +1,10 @@
-#include <utility>
-
 #include "framework/base/marks.h"
+
+#include <utility>
 
 namespace lockstep::marks {
 namespace {
-Counts* listener = nullptr;  // as with the planted bug: only simulators link this
+Counts* listener = nullptr;  // only a running simulation sets it
 }  // namespace
 
 void Reach(const Mark& mark) {

@@ -1,8 +1,0 @@
-#include "framework/base/marks.h"
-
-namespace lockstep::marks {
-
-void Reach(const Mark&) {}
-Counts* Listen(Counts*) { return nullptr; }
-
-}  // namespace lockstep::marks
