@@ -20,8 +20,8 @@ SimNode::SimNode(World& world, SimNetwork& network, const Options& options)
       fault_points_(world, options.id),
       trace_(options.trace_lines) {
   CHECK_GT(options.shards, 0u);
-  const NodeDevices devices{process_,      clock_, host_network_, disk_,
-                            fault_points_, trace_, options.shards};
+  const NodeDevices devices{process_,      clock_, host_network_,  disk_,
+                            fault_points_, trace_, options.shards, options.stack_bytes};
   for (uint32_t shard = 0; shard < options.shards; ++shard) {
     shards_.push_back(std::make_unique<SimShard>(devices, ShardId(shard)));
   }

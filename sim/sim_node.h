@@ -40,6 +40,7 @@ class SimNode final {
     std::string host;  // how others dial it
     uint32_t shards = 1;
     size_t trace_lines = 200;  // kept for failure output
+    size_t stack_bytes = fiber::Scheduler::Options().stack_bytes;
   };
   enum class State {
     kOff,  // never booted, exited, killed or without power

@@ -18,7 +18,7 @@ SimShard::SimShard(const NodeDevices& devices, ShardId shard)
       clock_(devices.clock),
       shard_(shard),
       key_(KeyOf(devices.process.node().value(), shard.value())),
-      scheduler_(fiber::Scheduler::Options{}, this),
+      scheduler_(fiber::Scheduler::Options{devices.stack_bytes}, this),
       random_(devices.process.world(), devices.process.node(), shard),
       offload_(devices.process, shard),
       mailbox_(devices.process, shard, devices.shard_count),

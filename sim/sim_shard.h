@@ -24,6 +24,7 @@ struct NodeDevices final {
   runtime::FaultPoints& fault_points;
   TraceRing& trace;
   uint32_t shard_count = 1;
+  size_t stack_bytes = fiber::Scheduler::Options().stack_bytes;
 };
 
 // Fault model: each world event runs one fiber, any of the first eight that are ready; now and then

@@ -71,7 +71,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
       }),
       oracle_(log_image_, shape.image_period),
       network_(world) {
-  CHECK_EQ(workloads_.size(), size_t{1} + shape_.busy_groups);
+  CHECK_GE(workloads_.size(), size_t{1} + shape_.busy_groups);
   CHECK_LE(shape_.busy_groups, shape_.more_groups);
   for (uint32_t i = 0; i <= shape_.more_groups; ++i) {
     (i <= shape_.busy_groups ? served_ : idle_).push_back(kGroup + i);
@@ -80,8 +80,12 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   if (shape_.peer_tls) certificates_ = std::make_unique<PeerCertificates>(world);
   std::vector<SimNode*> targets;
   for (uint32_t i = 0; i < shape_.nodes + shape_.spares; ++i) {
-    nodes_.push_back(std::make_unique<SimNode>(
-        world_, network_, SimNode::Options{NodeId(i + 1), HostOf(i), shape_.shards}));
+    nodes_.push_back(
+        std::make_unique<SimNode>(world_, network_,
+                                  SimNode::Options{.id = NodeId(i + 1),
+                                                   .host = HostOf(i),
+                                                   .shards = shape_.shards,
+                                                   .stack_bytes = shape_.fiber_stack_bytes}));
     members_.push_back(std::make_unique<Member>());
     members_.back()->may_boot = i < shape_.nodes;
     targets.push_back(nodes_.back().get());
@@ -279,9 +283,28 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   for (size_t i = 1; i < served_.size(); ++i) {
     options.more_client_listen[served_[i]] = {ClientAddressOf(node.id(), served_[i])};
   }
-  workloads_.front()->Configure(options);
+  options.fiber_stack_bytes = shape_.fiber_stack_bytes;
+  ConfigureGroups(options);
+  CHECK_LE(options.fiber_stack_bytes, shape_.fiber_stack_bytes)
+      << "set RunOptions::fiber_stack_bytes to the stack size that the workload configures";
   keeps_whole_logs_ = options.compaction_interval > Seconds(1000);
   return options;
+}
+
+void Cluster::ConfigureGroups(replica::NodeOptions& options) {
+  const replica::NodeOptions blank = options;
+  workloads_.front()->Configure(options);
+  std::vector<replica::GroupOptions> groups;
+  for (uint32_t i = 1; i < workloads_.size(); ++i) {
+    const GroupId group = kGroup + i;
+    if (std::erase(options.more_groups, group) == 0) continue;
+    replica::NodeOptions own = blank;
+    workloads_[i]->Configure(own);
+    own.client_listen = options.more_client_listen[group];
+    own.client_listen_plain.clear();
+    groups.push_back(replica::GroupLikeFirst(own, group));
+  }
+  options.groups.insert(options.groups.begin(), groups.begin(), groups.end());
 }
 
 // Usually ticks of 20 ms: etcd's default timeouts at a fifth of its resolution.

@@ -68,6 +68,7 @@ struct ClusterShape final {
   replica::ProposalLimits proposals{};
   // Promises of a replica between two full readings of its durable image.
   uint64_t image_period = 64;
+  size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
 };
 
 // How a node opens its stores; called at every boot.
@@ -77,7 +78,8 @@ using StoreOpenerFactory = std::function<replica::StoreOpener(SimNode&)>;
 // Everything is destroyed before the World. Nothing here suspends.
 class Cluster final : private OperatedCluster, private UpgradedCluster {
  public:
-  // `workloads`: of the first group and of the busy ones.
+  // `workloads`: of the first group and of the busy ones, optionally followed by those of the idle
+  // ones. A group without one is configured like the first.
   Cluster(World& world, const ClusterShape& shape, std::vector<Workload*> workloads,
           const StoreOpenerFactory& open_stores);
   Cluster(const Cluster&) = delete;
@@ -136,6 +138,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // What nodes hold is within their bounds.
   void CheckBounds();
 
+  UpgradedCluster& for_upgrade() { return *this; }
   Oracle& oracle() { return oracle_; }
   // For machines of others, which talk to the nodes.
   SimNetwork& network() { return network_; }
@@ -166,6 +169,8 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::pair<Duration, Duration> ElectionTimeouts() const;
 
   replica::NodeOptions OptionsFor(SimNode& node);
+  // Has each workload configure its own group.
+  void ConfigureGroups(replica::NodeOptions& options);
   void SetTimers(const SimNode& node, replica::NodeOptions& options);
   // Peers refuse a program that is older than what they have agreed on, and say so: whoever runs
   // it starts the newer one.

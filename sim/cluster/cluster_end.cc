@@ -11,6 +11,7 @@
 #include "framework/log/log_recovery.h"
 #include "framework/node/directory/identity.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/command_journal.h"
 #include "sim/cluster/view_hash.h"
 
 namespace lockstep::sim {
@@ -52,6 +53,9 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     raft::Index applied;
   };
   const std::vector<size_t> core = Core();
+  // Sessions store results, and two versions of a machine word a refusal differently.
+  const machine::Column first =
+      oracle_.journal().has_refusals() ? machine::Column::kPrimary : machine::Column::kSystem;
   std::vector<Digest> digests(core.size());
   std::vector<std::unique_ptr<fiber::Scope>> scopes;
   for (size_t i = 0; i < core.size(); ++i) {
@@ -64,10 +68,10 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     }
     CHECK(replica != nullptr);
     scopes.push_back(std::make_unique<fiber::Scope>(ShardOf(node, group)->environment().scheduler));
-    scopes.back()->Spawn("oracle.digest", [replica, &digest = digests[i]](Fiber& fiber) {
+    scopes.back()->Spawn("oracle.digest", [replica, first, &digest = digests[i]](Fiber& fiber) {
       const auto view = replica->Snapshot();
       digest.applied = replica->status().applied;
-      digest.hash = HashView(fiber, *view);
+      digest.hash = HashView(fiber, *view, first);
       digest.invariants = replica->machine().CheckInvariants(fiber, *view);
       digest.done = true;
     });

@@ -187,6 +187,11 @@ std::string ReplayTapeFile(const RunOptions& options, const std::string& path,
   if (of != tape->with.end() && !test.empty() && of->second != test) {
     return absl::StrCat(path, " is a tape of another test: ", TestCommand(of->second));
   }
+  for (const char* fact : {"nodes", "shards", "clients", "rate", "length", "mutant"}) {
+    if (!tape->with.contains(fact)) continue;
+    return absl::StrCat(path, " sets '", fact, "', which LOCKSTEP_TAPE cannot change; run ",
+                        program_invocation_name, " --tape ", path);
+  }
   const RunResult run =
       std::move(RunUniverses({{tape->seed, &*tape, {}, {}}}, 1, options, kReplayCpuMax)[0].run);
   if (!run.violation) return "";

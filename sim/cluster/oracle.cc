@@ -11,6 +11,7 @@
 #include "framework/members/envelope.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/keyed_results.h"
+#include "sim/cluster/command_journal.h"
 
 namespace lockstep::sim {
 
@@ -110,6 +111,21 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     oracle_.CheckAnswer(node_, group, entry, result);
   }
 
+  void OnEntryDigest(GroupId group, raft::Index index, const replica::EntryDigest& digest,
+                     absl::FunctionRef<std::string()> describe) override {
+    auto violation = oracle_.journal_->Add(node_, group, index.value(), digest, describe);
+    if (oracle_.expects_equal_writes_) oracle_.Report(violation);
+    if (!oracle_.differing_write_) oracle_.differing_write_ = std::move(violation);
+  }
+
+  void OnDivergenceAlarm(GroupId group, std::string_view message) override {
+    oracle_.Report(checkers::Violation{"divergence alarm", std::string(message), Where(group)});
+  }
+
+  void OnApplyThrew(GroupId group, std::string_view message) override {
+    oracle_.Report(checkers::Violation{"exception", std::string(message), Where(group)});
+  }
+
   void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) override {
     oracle_.Report(oracle_.safety_[group].Installed(Self(group), meta));
   }
@@ -128,6 +144,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     raft::Configuration configuration;
     std::map<NodeId, std::pair<raft::Term, raft::Index>> acknowledged;  // the most, by follower
   };
+
+  std::string Where(GroupId group) const {
+    return absl::StrCat("group ", group.value(), ", node ", node_.value());
+  }
 
   replica::ReplicaId Self(GroupId group) const { return oracle_.ids_[group].ReplicaAt(node_); }
 
@@ -248,7 +268,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
 };
 
 Oracle::Oracle(checkers::DurableImage& image, uint64_t image_period)
-    : image_(image), ledger_(*this, image_period) {}
+    : image_(image), ledger_(*this, image_period), journal_(std::make_unique<CommandJournal>()) {}
 
 Oracle::~Oracle() = default;
 
@@ -321,6 +341,8 @@ void Oracle::CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry,
       answers_.try_emplace({group, index}, Answer{std::string(result), node});
   if (is_first) TellCommand(group, entry, result);
   if (is_first || it->second.result == result) return;
+  if (journal_->MayDifferInResult(group, index.value())) return;
+  const std::string command = journal_->CommandAt(group, index.value());
   const auto show = [](std::string_view bytes) {
     return absl::StrCat("'", absl::CHexEscape(absl::string_view(bytes.data(), bytes.size())), "'");
   };
@@ -328,7 +350,7 @@ void Oracle::CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry,
       "deterministic apply",
       absl::StrCat("node ", it->second.first.value(), " and node ", node.value(),
                    " applied the same entry with different results: ", show(it->second.result),
-                   " and ", show(result)),
+                   " and ", show(result), command.empty() ? "" : "; ", command),
       absl::StrCat("group ", group.value(), ", index ", index.value())});
 }
 

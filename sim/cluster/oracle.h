@@ -23,6 +23,8 @@
 
 namespace lockstep::sim {
 
+class CommandJournal;
+
 // Puts together: Raft's own invariants after every step, Raft's promises seen by somebody who sees
 // all replicas (checkers::RaftSafety), that leaders were voted for, the durability ledger, and
 // deterministic apply: the same entry has the same result everywhere.
@@ -58,6 +60,12 @@ class Oracle final : private checkers::DurableImage {
   void ExpectStepDown(uint64_t rounds) { rounds_unheard_max_ = rounds; }
   // Who is made a voter lacks no more entries than that.
   void ExpectCaughtUp(uint64_t missing_max) { missing_max_ = missing_max; }
+
+  // The first entry at which replicas write different rows is a violation. Without this it only
+  // explains a later one, because some workloads damage a replica on purpose.
+  void ExpectEqualWrites() { expects_equal_writes_ = true; }
+  const std::optional<checkers::Violation>& differing_write() const { return differing_write_; }
+  const CommandJournal& journal() const { return *journal_; }
 
   void Report(std::optional<checkers::Violation> violation);
   const std::optional<checkers::Violation>& violation() const { return violation_; }
@@ -106,6 +114,9 @@ class Oracle final : private checkers::DurableImage {
   std::optional<checkers::Violation> violation_;
   uint64_t applied_count_ = 0;
   EventPairs pairs_;
+  std::unique_ptr<CommandJournal> journal_;
+  std::optional<checkers::Violation> differing_write_;
+  bool expects_equal_writes_ = false;
 };
 
 }  // namespace lockstep::sim

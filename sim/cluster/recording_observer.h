@@ -26,6 +26,16 @@ class RecordingObserver final : public replica::ReplicaObserver {
   void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) override {
     next_.OnInstalled(group, meta);
   }
+  void OnEntryDigest(GroupId group, raft::Index index, const replica::EntryDigest& digest,
+                     absl::FunctionRef<std::string()> describe) override {
+    next_.OnEntryDigest(group, index, digest, describe);
+  }
+  void OnDivergenceAlarm(GroupId group, std::string_view message) override {
+    next_.OnDivergenceAlarm(group, message);
+  }
+  void OnApplyThrew(GroupId group, std::string_view message) override {
+    next_.OnApplyThrew(group, message);
+  }
 
  private:
   void TellState(const raft::Raft& raft);

@@ -65,7 +65,11 @@ RecoveryDrill::RecoveryDrill(SimNode& survivor, replica::NodeOptions options)
       world_(survivor.process().world()),
       options_(std::move(options)),
       network_(world_),
-      node_(world_, network_, {survivor.id(), survivor.name(), survivor.shard_count()}) {
+      node_(world_, network_,
+            {.id = survivor.id(),
+             .host = survivor.name(),
+             .shards = survivor.shard_count(),
+             .stack_bytes = options_.fiber_stack_bytes}) {
   options_.observer = nullptr;
   options_.open_store = OpenSimulatedRocks(node_);
   options_.store_reader = ReadSimulatedRocks(node_);

@@ -6,6 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
+#include "framework/base/utf8.h"
+#include "sim/cluster/command_journal.h"
+#include "sim/cluster/run_hooks.h"
 
 namespace lockstep::sim {
 namespace {
@@ -164,23 +167,6 @@ ClusterShape ShapeOf(World& world, const RunOptions& options) {
   return shape;
 }
 
-// The profile's intervals are for the default horizon; a shorter run gets as many disasters.
-void FitDisasters(FaultRates& rates, Duration horizon) {
-  const auto part = static_cast<uint64_t>(horizon / Milliseconds(1));
-  const auto whole = static_cast<uint64_t>(kDefaultHorizon / Milliseconds(1));
-  for (uint64_t FaultRates::*interval :
-       {&FaultRates::partition_every_ns, &FaultRates::clog_every_ns,
-        &FaultRates::slow_disk_every_ns, &FaultRates::hung_disk_every_ns,
-        &FaultRates::clock_step_every_ns, &FaultRates::kill_every_ns,
-        &FaultRates::cluster_power_loss_every_ns, &FaultRates::pause_every_ns,
-        &FaultRates::disk_full_every_ns, &FaultRates::damage_every_ns,
-        &FaultRates::lost_node_every_ns, &FaultRates::disk_swap_every_ns,
-        &FaultRates::clock_freeze_every_ns, &FaultRates::member_change_every_ns,
-        &FaultRates::siege_every_ns, &FaultRates::states_given_up_every_ns}) {
-    rates.*interval = rates.*interval * part / whole;
-  }
-}
-
 // Every block of a store may be damaged, and is mended after the comparison that finds it.
 constexpr int kComparisons = 8;
 
@@ -201,8 +187,10 @@ class Run final : public RunControl {
     const auto never = [] { return false; };
     // Two thirds disasters, then recovery under load, then silence.
     cluster_.Start();
+    if (hooks_ != nullptr) hooks_->Start(cluster_, options_);
     While([&] { return start_ + horizon_ * 2 / 3; }, never);
     cluster_.Heal();
+    if (hooks_ != nullptr) hooks_->Heal();
     While([&] { return start_ + horizon_ * 5 / 6; }, never);
     if (HasFailed()) return FirstViolation();
     cluster_.StopClients();
@@ -215,6 +203,7 @@ class Run final : public RunControl {
       const bool whole = BecomesWhole(comparison == 0 ? horizon_ : world_.now() - start_);
       if (HasFailed()) return FirstViolation();
       if (!whole) {
+        if (auto pending = Pending(); pending && has_converged_) return pending;
         return checkers::Violation{
             "liveness",
             absl::StrCat("not whole again after healing: ", cluster_.DescribeProgress()),
@@ -246,6 +235,7 @@ class Run final : public RunControl {
     FitDisasters(world_.rates(), options_.horizon);
     horizon_ = options_.horizon;
     cluster_.GoFresh();
+    if (hooks_ != nullptr) hooks_->GoFresh();
   }
 
  private:
@@ -270,7 +260,17 @@ class Run final : public RunControl {
   bool BecomesWhole(Duration after_start) {
     const bool must = cluster_.must_converge();
     return While([&] { return start_ + after_start + options_.recovery_limit; },
-                 [&] { return cluster_.clients_done() && (!must || cluster_.Converged()); });
+                 [&] { return cluster_.clients_done() && (!must || IsSettled()); });
+  }
+
+  bool IsSettled() {
+    if (!cluster_.Converged()) return false;
+    has_converged_ = true;
+    return !Pending();
+  }
+
+  std::optional<checkers::Violation> Pending() {
+    return hooks_ != nullptr ? hooks_->Pending() : std::nullopt;
   }
 
   // Runs until `done`, the limit, or a violation.
@@ -279,7 +279,8 @@ class Run final : public RunControl {
     while (!HasFailed() && world_.now() < limit()) {
       if (done()) return true;
       if (options_.on_look) options_.on_look(*this);
-      cluster_.CheckBounds();
+      // The bounds assume the small requests of Lockstep's own workloads.
+      hooks_ != nullptr ? hooks_->Look() : cluster_.CheckBounds();
       const VirtualTime stop = std::min(limit(), world_.now() + options_.look_interval);
       world_.RunUntil(stop);
     }
@@ -291,11 +292,98 @@ class Run final : public RunControl {
   std::vector<Workload*> workloads_;  // by group
   const RunOptions& options_;
   const VirtualTime start_ = world_.now();
+  RunHooks* const hooks_ = workloads_.front()->hooks();
+  bool has_converged_ = false;  // at some time after the clients had returned
   Duration horizon_{0};
   Duration recovery_limit_{0};
 };
 
+// Copies what the world knows. Destroying the cluster afterwards adds events that do not count.
+void NoteWorld(World& world, const RunOptions& options, RunResult& result) {
+  world.set_recorder(nullptr);
+  result.hash = world.log().hash();
+  result.events = world.log().count();
+  result.checkpoints = world.log().checkpoints();
+  result.virtual_time = world.now() - VirtualTime{};
+  result.faults = world.faults();
+  for (const std::string& mark : options.marks) result.marks[mark] = 0;
+  for (const auto& [mark, count] : world.marks()) result.marks[std::string(mark)] += count;
+  result.tape = world.draws().tape();
+  result.unused_entries = world.draws().unused_replay_entries();
+}
+
+void NoteCluster(Cluster& cluster, const RunOptions& options, RunResult& result) {
+  const Oracle& oracle = cluster.oracle();
+  result.applied = oracle.applied_count();
+  result.pairs = oracle.pairs();
+  result.process_failures = cluster.process_failures();
+  result.commands_hash = oracle.journal().hash();
+  if (options.lists_commands) result.commands = oracle.journal().Lines();
+  if (!result.violation) return;
+  const auto& write = oracle.differing_write();
+  const std::string& name = result.violation->oracle;
+  if (write && write->verdict != result.violation->verdict &&
+      (name == "convergence" || name == write->oracle)) {
+    absl::StrAppend(&result.violation->verdict, "; ", write->verdict);
+  }
+  for (const auto& node : cluster.nodes()) {
+    absl::StrAppend(&result.last_events, "--- node ", node->id().value(), "\n");
+    for (const std::string& line : node->trace().Lines()) {
+      absl::StrAppend(&result.last_events, line, "\n");
+    }
+  }
+}
+
+// `workloads` holds that of the first group, and gets those of the others.
+void RunCluster(World& world, const RunOptions& options,
+                std::vector<std::unique_ptr<Workload>>& workloads, RunResult& result) {
+  RunHooks* const hooks = workloads.front()->hooks();
+  ClusterShape shape = ShapeOf(world, options);
+  shape.shown = options.shown;
+  shape.fiber_stack_bytes = options.fiber_stack_bytes;
+  if (hooks != nullptr || workloads.front()->HostsGroups()) {
+    shape.more_groups = shape.busy_groups = 0;
+  }
+  if (hooks != nullptr) shape.mixes_versions = false;
+  std::vector<Workload*> borrowed = {workloads.front().get()};
+  while (workloads.size() <= shape.more_groups) {
+    borrowed.push_back(workloads.emplace_back(options.make_workload(world)).get());
+  }
+  Cluster cluster(world, shape, borrowed, options.open_stores);
+  borrowed.resize(1 + shape.busy_groups);
+  result.violation = Run(world, cluster, borrowed, options).RunPhases();
+  result.shards = shape.shards;
+  NoteWorld(world, options, result);
+  NoteCluster(cluster, options, result);
+  if (hooks != nullptr) hooks->Stop();
+}
+
+// Results travel as JSON and XML, and a user's message may hold any bytes.
+void ReplaceInvalidUtf8(std::string& text) {
+  for (size_t at = 0; at < text.size();) {
+    const size_t length = base::Utf8Length(std::string_view(text).substr(at));
+    if (length == 0) text[at] = '?';
+    at += length;
+  }
+}
+
 }  // namespace
+
+void FitDisasters(FaultRates& rates, Duration horizon) {
+  const auto part = static_cast<uint64_t>(horizon / Milliseconds(1));
+  const auto whole = static_cast<uint64_t>(kDefaultHorizon / Milliseconds(1));
+  for (uint64_t FaultRates::*interval :
+       {&FaultRates::partition_every_ns, &FaultRates::clog_every_ns,
+        &FaultRates::slow_disk_every_ns, &FaultRates::hung_disk_every_ns,
+        &FaultRates::clock_step_every_ns, &FaultRates::kill_every_ns,
+        &FaultRates::cluster_power_loss_every_ns, &FaultRates::pause_every_ns,
+        &FaultRates::disk_full_every_ns, &FaultRates::damage_every_ns,
+        &FaultRates::lost_node_every_ns, &FaultRates::disk_swap_every_ns,
+        &FaultRates::clock_freeze_every_ns, &FaultRates::member_change_every_ns,
+        &FaultRates::siege_every_ns, &FaultRates::states_given_up_every_ns}) {
+    rates.*interval = rates.*interval * part / whole;
+  }
+}
 
 GroupId GroupOf(const checkers::Violation& violation) {
   constexpr std::string_view kWord = "group ";
@@ -316,39 +404,20 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) 
   FitDisasters(world.rates(), options.horizon);
   std::vector<std::unique_ptr<Workload>> workloads;
   workloads.push_back(options.make_workload(world));
-  ClusterShape shape = ShapeOf(world, options);
-  shape.shown = options.shown;
-  if (workloads.front()->HostsGroups()) shape.more_groups = shape.busy_groups = 0;
-  while (workloads.size() <= shape.busy_groups) workloads.push_back(options.make_workload(world));
-  std::vector<Workload*> borrowed;
-  for (const auto& workload : workloads) borrowed.push_back(workload.get());
-  Cluster cluster(world, shape, borrowed, options.open_stores);
-  result.violation = Run(world, cluster, borrowed, options).RunPhases();
-  world.set_recorder(nullptr);  // the end of the universe is no news
-  result.hash = world.log().hash();
-  result.events = world.log().count();
-  result.checkpoints = world.log().checkpoints();
-  result.virtual_time = world.now() - VirtualTime{};
+  if (RunHooks* const hooks = workloads.front()->hooks(); hooks != nullptr && options.nodes == 0) {
+    result.violation = hooks->RunWithoutCluster(options);
+    NoteWorld(world, options, result);
+  } else {
+    RunCluster(world, options, workloads, result);
+  }
   for (const auto& workload : workloads) {
     result.invoked += workload->invoked();
     result.completed += workload->completed();
   }
-  result.applied = cluster.oracle().applied_count();
-  result.pairs = cluster.oracle().pairs();
-  result.process_failures = cluster.process_failures();
-  result.shards = shape.shards;
-  result.faults = world.faults();
-  for (const std::string& mark : options.marks) result.marks[mark] = 0;
-  for (const auto& [mark, count] : world.marks()) result.marks[std::string(mark)] += count;
-  result.tape = world.draws().tape();
-  if (replay != nullptr) result.unused_entries = world.draws().unused_replay_entries();
   if (result.violation) {
-    for (const auto& node : cluster.nodes()) {
-      absl::StrAppend(&result.last_events, "--- node ", node->id().value(), "\n");
-      for (const std::string& line : node->trace().Lines()) {
-        absl::StrAppend(&result.last_events, line, "\n");
-      }
-    }
+    ReplaceInvalidUtf8(result.violation->verdict);
+    ReplaceInvalidUtf8(result.violation->where);
+    ReplaceInvalidUtf8(result.last_events);
   }
   return result;
 }

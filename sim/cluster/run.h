@@ -50,11 +50,17 @@ struct RunOptions final {
   // Null, or is told everything; see sim/recorder.h.
   Recorder* recorder = nullptr;
   GroupId shown{1};  // of which group, if there are several
-  // Called for each group that has clients: up to three of them.
+  // Called for each group. Up to three have clients; the others only configure an idle group.
   std::function<std::unique_ptr<Workload>(World&)> make_workload;
   StoreOpenerFactory open_stores;
   // Names of the marks that universes like this one have to reach now and then.
   std::vector<std::string> marks;
+  // The stack size on the nodes, at least NodeOptions::fiber_stack_bytes.
+  size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
+  // Whether SIM_TEST repeats one seed in a second process and compares the runs.
+  bool repeats_in_second_process = true;
+  // Whether to fill RunResult::commands.
+  bool lists_commands = false;
 };
 
 struct RunResult final {
@@ -81,6 +87,9 @@ struct RunResult final {
   // With a violation: the last events of each node, as text.
   std::string last_events;
   EventPairs pairs;
+  // What commands wrote and returned: a hash, and on request a line for each.
+  uint64_t commands_hash = 0;
+  std::vector<std::string> commands{};
 };
 
 // The group that a verdict is about; the first one if it names none.

@@ -75,12 +75,7 @@ void OnDeath(int signal) {
 }
 
 void CatchDeath() {
-  // (A fiber that overflows its stack cannot be handled on it.)
-  static char stack[64 * 1024];
-  stack_t alternate{};
-  alternate.ss_sp = stack;
-  alternate.ss_size = sizeof(stack);
-  CHECK_EQ(sigaltstack(&alternate, nullptr), 0);
+  UseSignalStack();
   struct sigaction action {};
   action.sa_handler = OnDeath;
   action.sa_flags = SA_ONSTACK | static_cast<int>(SA_RESETHAND);

@@ -13,21 +13,30 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "sim/cluster/self_command.h"
 
 namespace lockstep::sim {
 namespace {
+
+// Empty if no line has it.
+std::string LineWith(const std::string& text, const char* part) {
+  const size_t at = text.find(part);
+  if (at == std::string::npos) return "";
+  const size_t begin = text.rfind('\n', at) + 1;
+  return text.substr(begin, text.find('\n', at) - begin);
+}
 
 std::string LastLine(int errors) {
   std::string text(1 << 16, '\0');
   const ssize_t n = pread(errors, text.data(), text.size(), 0);
   text.resize(n > 0 ? static_cast<size_t>(n) : 0);
+  std::string entry = LineWith(text, "Apply crashed");
   // The second is a sanitizer's, whose last line names only the process.
-  for (const char* cause : {"CHECK failed", "SUMMARY: "}) {
-    const size_t at = text.find(cause);
-    if (at == std::string::npos) continue;
-    const size_t begin = text.rfind('\n', at) + 1;
-    return text.substr(begin, text.find('\n', at) - begin);
+  for (const char* cause : {"CHECK failed", "SUMMARY: ", "TRIPWIRE: "}) {
+    std::string line = LineWith(text, cause);
+    if (!line.empty()) return entry.empty() ? line : line.append("; ").append(entry);
   }
+  if (!entry.empty()) return entry;
   while (!text.empty() && text.back() == '\n') text.pop_back();
   return text.substr(text.rfind('\n') + 1);
 }
@@ -37,6 +46,7 @@ constexpr std::array<int, 4> kDeaths = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE};
 std::array<struct sigaction, kDeaths.size()> handlers_before;
 std::array<char, 512> last_words;
 size_t last_words_size = 0;
+const SelfCommand* last_command = nullptr;
 
 void RestoreHandlers() {
   for (size_t i = 0; i < kDeaths.size(); ++i) sigaction(kDeaths[i], &handlers_before[i], nullptr);
@@ -45,6 +55,7 @@ void RestoreHandlers() {
 void SayLastWords(int signal) {
   const ssize_t ignored = write(STDERR_FILENO, last_words.data(), last_words_size);
   static_cast<void>(ignored);  // the process ends either way
+  if (last_command != nullptr) last_command->Run();
   RestoreHandlers();
   raise(signal);
 }
@@ -75,11 +86,22 @@ void LimitProcessorTime(Duration cpu_max) {
   CHECK_EQ(setitimer(ITIMER_PROF, &timer, nullptr), 0);
 }
 
-LastWords::LastWords(const std::string& text) {
+void UseSignalStack() {
+  static char stack[64 * 1024];
+  stack_t alternate{};
+  alternate.ss_sp = stack;
+  alternate.ss_size = sizeof(stack);
+  CHECK_EQ(sigaltstack(&alternate, nullptr), 0);
+}
+
+LastWords::LastWords(const std::string& text, const SelfCommand* then) {
+  UseSignalStack();
+  last_command = then;
   last_words_size = std::min(text.size(), last_words.size());
   std::copy_n(text.data(), last_words_size, last_words.data());
   struct sigaction action {};
   action.sa_handler = SayLastWords;
+  action.sa_flags = SA_ONSTACK;
   for (size_t i = 0; i < kDeaths.size(); ++i) {
     CHECK_EQ(sigaction(kDeaths[i], &action, &handlers_before[i]), 0);
   }

@@ -21,11 +21,17 @@ RunResult CrashOf(uint64_t seed, int errors, int status);
 // time, then SIGPROF. (Processor time, so that a busy machine does not matter.)
 void LimitProcessorTime(Duration cpu_max);
 
+// Lets handlers with SA_ONSTACK run when a fiber has overflowed its stack.
+void UseSignalStack();
+
+class SelfCommand;
+
 // As long as it lives, a failed CHECK (or another signal that ends the process) also writes this
 // text to stderr. One at a time.
 class LastWords final {
  public:
-  explicit LastWords(const std::string& text);
+  // `then` is borrowed. If it is not null, it runs after the text is written.
+  explicit LastWords(const std::string& text, const SelfCommand* then = nullptr);
   LastWords(const LastWords&) = delete;
   LastWords& operator=(const LastWords&) = delete;
   ~LastWords();

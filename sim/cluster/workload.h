@@ -1,5 +1,5 @@
 // Workload: what a simulated cluster serves, what its clients do, and whether they were told the
-// truth. One for each group that has clients; written by the author of the service.
+// truth. One for each group; written by the author of the service.
 #ifndef LOCKSTEP_SIM_CLUSTER_WORKLOAD_H_
 #define LOCKSTEP_SIM_CLUSTER_WORKLOAD_H_
 
@@ -52,11 +52,14 @@ struct ClientPlan final {
   Recorder* recorder = nullptr;
 };
 
+class RunHooks;
+
 class Workload {
  public:
   virtual ~Workload() = default;
 
   // Fills in what the service is: make_machine and, if it has its own API, add_services.
+  // Each group has its own workload. Settings of the whole node come from the first one.
   virtual void Configure(replica::NodeOptions& options) = 0;
   // One client's life; returns when plan.go_on() says no. May suspend.
   virtual void RunClient(Fiber& fiber, runtime::Environment& environment,
@@ -96,6 +99,9 @@ class Workload {
   // Operations that were invoked, and those with a known outcome.
   virtual uint64_t invoked() const = 0;
   virtual uint64_t completed() const = 0;
+
+  // For lockstep::Simulation. A workload that wraps another one forwards it.
+  virtual RunHooks* hooks() { return nullptr; }
 };
 
 }  // namespace lockstep::sim

@@ -13,6 +13,11 @@
 namespace lockstep::sim {
 namespace {
 
+// Clients are c1, c2, ...; a scenario's host may be called "coordinator".
+bool IsClientHost(std::string_view host) {
+  return host.size() > 1 && host[0] == 'c' && host[1] >= '0' && host[1] <= '9';
+}
+
 constexpr size_t kOperationsShownMax = 12;
 constexpr size_t kColumn = 20;
 constexpr size_t kWordsMax = 110;
@@ -40,9 +45,9 @@ void AddEvents(const Timeline& timeline, std::vector<Note>& notes) {
     if (event.what == "node.kill" || event.what == "node.power_loss") note.column = "down";
     if (event.what == "node.exit") note.column = "down";
     if (event.what == "node.pause") note.column = "paused";
-    if (event.what == "node.boot") note.column = "starting";
+    if (event.what == "node.boot") note.column = timeline.states().empty() ? "up" : "starting";
     // Clients start and stop with the run.
-    note.is_row = !event.where.starts_with("c") && !(event.what == "node.boot" && event.at == 0);
+    note.is_row = !IsClientHost(event.where) && !(event.what == "node.boot" && event.at == 0);
     notes.push_back(std::move(note));
   }
 }
@@ -57,8 +62,9 @@ void AddDiskFaults(const Timeline& timeline, std::vector<Note>& notes) {
     if (std::exchange(last[fault.node], fault.name) == fault.name) continue;
     std::string what(fault.name.substr(fault.name.find('.') + 1));
     std::replace(what.begin(), what.end(), '_', ' ');
-    notes.push_back({fault.at, absl::StrCat("disk of ", ShowNode(fault.node), ": ", what), true,
-                     SIZE_MAX, "", ""});
+    // The effects of a power loss are drawn while no node runs.
+    const std::string disk = fault.node == 0 ? "a disk" : "disk of " + ShowNode(fault.node);
+    notes.push_back({fault.at, absl::StrCat(disk, ": ", what), true, SIZE_MAX, "", ""});
   }
 }
 
@@ -93,7 +99,8 @@ void AddOperations(const Timeline& timeline, std::vector<Note>& notes) {
 std::vector<std::string> NodesOf(const Timeline& timeline) {
   std::vector<std::string> nodes;
   for (const Timeline::Event& event : timeline.events()) {
-    const bool is_node = event.what == "node.boot" && event.where.starts_with("n");
+    const bool is_node =
+        event.what == "node.boot" && !IsClientHost(event.where) && event.where != "operator";
     if (is_node && std::find(nodes.begin(), nodes.end(), event.where) == nodes.end()) {
       nodes.push_back(event.where);
     }
@@ -128,7 +135,7 @@ std::vector<Note> NotesOf(const Timeline& timeline) {
 std::string DisasterList(const Timeline& timeline) {
   std::vector<Note> notes;
   for (const Timeline::Event& event : timeline.events()) {
-    if (event.what == "node.resume" || event.where.starts_with("c")) continue;
+    if (event.what == "node.resume" || IsClientHost(event.where)) continue;
     if (event.what == "node.boot" && event.at == 0) continue;
     notes.push_back({event.at, ShowEvent(event), true, SIZE_MAX, "", ""});
   }

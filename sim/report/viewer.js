@@ -15,7 +15,8 @@ const faults = run.faults.map(([at, node, name]) => ({ at, node, name }));
 const lines = run.lines.map(([at, node, text]) => ({ at, node, text }));
 const end = Math.max(1, run.end);
 const byName = (a, b) => a.length - b.length || (a < b ? -1 : 1);
-const nodes = [...new Set([...states.map((s) => s.node), ...events.filter((e) => /^n\d/.test(e.where)).map((e) => e.where)])].sort(byName);
+const isNode = (host) => !/^(c\d|operator$|$)/.test(host);
+const nodes = [...new Set([...states.map((s) => s.node), ...events.filter((e) => isNode(e.where)).map((e) => e.where)])].sort(byName);
 const clients = [...new Set(operations.map((o) => o.client))].sort(byName);
 
 // What holds from here to there, per node.
@@ -245,7 +246,7 @@ function go(t, zoom) {
 function story() {
   const steps = [];
   for (const e of events) {
-    if (e.what === "node.resume" || e.where.startsWith("c") || (e.what === "node.boot" && e.at === 0)) continue;
+    if (e.what === "node.resume" || /^c\d/.test(e.where) || (e.what === "node.boot" && e.at === 0)) continue;
     steps.push({ at: e.at, kind: "disaster", text: e.words });
   }
   const known = {};

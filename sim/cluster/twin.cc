@@ -1,8 +1,10 @@
-#include "cli/simulate/twin.h"
+#include "sim/cluster/twin.h"
 
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/personality.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,27 +19,29 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "framework/base/check.h"
+#include "sim/cluster/command_journal.h"
+#include "sim/cluster/self_command.h"
 #include "sim/cluster/worker_death.h"
-#include "sim/interpose.h"
 #include "sim/recorder.h"
 #include "sim/world.h"
 
-namespace lockstep::cli {
+namespace lockstep::sim {
 namespace {
 
 constexpr Duration kTwinProcessorTimeMax = Seconds(60);  // of one universe
+constexpr char kTwinVariable[] = "LOCKSTEP_TWIN";
 constexpr size_t kPaddingBytes = 40'000;
 constexpr uint64_t kContext = 3;  // events shown before the first difference
 
 // What one side did between two sequence numbers, as text.
-class Window final : public sim::Recorder {
+class Window final : public Recorder {
  public:
   Window(uint64_t first, uint64_t end) : first_(first), end_(end) {}
 
-  void Saw(const sim::World& world, const sim::EventRecord& event) {
+  void Saw(const World& world, const EventRecord& event) {
     inside_ = event.sequence >= first_ && event.sequence < end_;
     if (!inside_) return;
-    const std::string_view kind = sim::NameOf(event.kind);
+    const std::string_view kind = NameOf(event.kind);
     lines_.push_back(absl::StrFormat(
         "event %d at %d.%09ds node %d %s key %016x payload %016x", event.sequence,
         event.at.ns / 1'000'000'000, event.at.ns % 1'000'000'000, event.node.value(),
@@ -46,20 +50,20 @@ class Window final : public sim::Recorder {
     if (!cause.empty()) absl::StrAppend(&lines_.back(), "  by ", cause);
   }
   // Comes right after the event that it is.
-  void OnTrace(sim::VirtualTime, const sim::TraceEvent& event) override {
+  void OnTrace(VirtualTime, const TraceEvent& event) override {
     if (inside_) absl::StrAppend(&lines_.back(), "  ", std::string(event.name));
   }
-  void OnFault(sim::VirtualTime, sim::FaultClass, NodeId) override {}
-  void OnHappening(sim::VirtualTime, const sim::Happening& happening) override {
+  void OnFault(VirtualTime, FaultClass, NodeId) override {}
+  void OnHappening(VirtualTime, const Happening& happening) override {
     if (inside_) absl::StrAppend(&lines_.back(), "  ", std::string(happening.what));
   }
-  void OnReplica(sim::VirtualTime, const sim::ReplicaFacts&) override {}
-  void OnMessage(sim::VirtualTime, const sim::MessageFacts&) override {}
-  void OnApplied(sim::VirtualTime, NodeId, uint64_t, std::string_view) override {}
-  void OnInvoked(sim::VirtualTime, const sim::OperationFacts& facts) override {
+  void OnReplica(VirtualTime, const ReplicaFacts&) override {}
+  void OnMessage(VirtualTime, const MessageFacts&) override {}
+  void OnApplied(VirtualTime, NodeId, uint64_t, std::string_view) override {}
+  void OnInvoked(VirtualTime, const OperationFacts& facts) override {
     if (inside_) absl::StrAppend(&lines_.back(), "  c", facts.client + 1, " ", facts.words);
   }
-  void OnReturned(sim::VirtualTime, uint64_t, std::string_view) override {}
+  void OnReturned(VirtualTime, uint64_t, std::string_view) override {}
 
   const std::vector<std::string>& lines() const { return lines_; }
 
@@ -70,43 +74,63 @@ class Window final : public sim::Recorder {
   std::vector<std::string> lines_;
 };
 
-void AnswerRun(uint64_t seed, const sim::RunOptions& options) {
-  const sim::RunResult result = sim::RunSeed(seed, options);
-  std::string line = absl::StrCat(result.hash, " ", result.events);
-  for (const uint64_t checkpoint : result.checkpoints) absl::StrAppend(&line, " ", checkpoint);
-  std::printf("%s\n", line.c_str());
-  std::fflush(stdout);
+// False: the other process is gone.
+bool SendLine(int socket, std::string line) {
+  line += '\n';
+  return send(socket, line.data(), line.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(line.size());
 }
 
-void AnswerEvents(uint64_t seed, uint64_t first, uint64_t end, const sim::RunOptions& options) {
+void AnswerLines(const std::vector<std::string>& lines) {
+  for (const std::string& line : lines) SendLine(STDIN_FILENO, line);
+  SendLine(STDIN_FILENO, ".");
+}
+
+void AnswerRun(uint64_t seed, const RunOptions& options) {
+  const RunResult result = RunSeed(seed, options);
+  std::string line = absl::StrCat(result.hash, " ", result.commands_hash, " ", result.events);
+  for (const uint64_t checkpoint : result.checkpoints) absl::StrAppend(&line, " ", checkpoint);
+  SendLine(STDIN_FILENO, line);
+}
+
+void AnswerEvents(uint64_t seed, uint64_t first, uint64_t end, const RunOptions& options) {
   Window window(first, end);
-  sim::RunOptions watched = options;
+  RunOptions watched = options;
   watched.recorder = &window;
-  watched.make_workload = [&](sim::World& world) {
+  watched.make_workload = [&](World& world) {
     world.KeepCauses();
-    world.log().set_observer([&](const sim::EventRecord& event) { window.Saw(world, event); });
+    world.log().set_observer([&](const EventRecord& event) { window.Saw(world, event); });
     return options.make_workload(world);
   };
-  (void)sim::RunSeed(seed, watched);
-  for (const std::string& line : window.lines()) std::printf("%s\n", line.c_str());
-  std::printf(".\n");
-  std::fflush(stdout);
+  (void)RunSeed(seed, watched);
+  AnswerLines(window.lines());
+}
+
+void AnswerCommands(uint64_t seed, RunOptions options) {
+  options.lists_commands = true;
+  AnswerLines(RunSeed(seed, options).commands);
+}
+
+// absl::Hash is seeded with an address in a shared library. Linux maps libraries below the room for
+// the stack, so another limit moves them even on a system that does not randomize addresses.
+void MoveLibraries() {
+  constexpr rlim_t kOddStackBytes = rlim_t{777} << 20;
+  rlimit stack{};
+  CHECK_EQ(getrlimit(RLIMIT_STACK, &stack), 0);
+  stack.rlim_cur = std::min(kOddStackBytes, stack.rlim_max);
+  (void)setrlimit(RLIMIT_STACK, &stack);
 }
 
 [[noreturn]] void Exec(const std::vector<std::string>& arguments, Twin::Surroundings surroundings) {
-  std::vector<std::string> words = {"lockstep-sim", "--twin"};
-  words.insert(words.end(), arguments.begin(), arguments.end());
+  CHECK_EQ(setenv(kTwinVariable, "1", 1), 0);
   if (surroundings == Twin::Surroundings::kOdd) {
     // (Where this is not permitted, addresses are random, and differ too.)
     (void)personality(ADDR_NO_RANDOMIZE);
+    MoveLibraries();
     CHECK_EQ(setenv("LOCKSTEP_PADDING", std::string(kPaddingBytes, 'x').c_str(), 1), 0);
     CHECK_EQ(setenv("MALLOC_CONF", "junk:true", 1), 0);
     CHECK_EQ(setenv("MALLOC_PERTURB_", "165", 1), 0);
   }
-  std::vector<char*> argv;
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
-  execv("/proc/self/exe", argv.data());
+  SelfCommand(arguments).Exec();
   std::fprintf(stderr, "cannot start a twin: %s\n", std::strerror(errno));
   _exit(127);
 }
@@ -133,40 +157,32 @@ bool IsDoubled(uint64_t seed, unsigned percent) {
 }
 
 Twin::Twin(const std::vector<std::string>& arguments, Surroundings surroundings) {
-  int requests[2];
-  int answers[2];
-  CHECK_EQ(pipe2(requests, O_CLOEXEC), 0) << errno;
-  CHECK_EQ(pipe2(answers, O_CLOEXEC), 0) << errno;
+  // Not stdout, to which the code under test may print.
+  int ends[2];
+  CHECK_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0) << errno;
   std::fflush(stdout);
   pid_ = fork();
   CHECK_GE(pid_, 0) << "fork: " << errno;
   if (pid_ == 0) {
-    dup2(requests[0], STDIN_FILENO);
-    dup2(answers[1], STDOUT_FILENO);
+    dup2(ends[1], STDIN_FILENO);
+    dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
     Exec(arguments, surroundings);
   }
-  close(requests[0]);
-  close(answers[1]);
-  requests_ = requests[1];
-  answers_ = answers[0];
+  close(ends[1]);
+  socket_ = ends[0];
 }
 
 Twin::~Twin() {
-  close(requests_);
-  close(answers_);
+  close(socket_);
   kill(pid_, SIGKILL);
   waitpid(pid_, nullptr, 0);
-}
-
-bool Twin::Ask(const std::string& request) {
-  return write(requests_, request.data(), request.size()) == static_cast<ssize_t>(request.size());
 }
 
 std::optional<std::string> Twin::ReadLine() {
   size_t end = 0;
   while ((end = partial_.find('\n')) == std::string::npos) {
     char buffer[1 << 14];
-    const ssize_t n = read(answers_, buffer, sizeof(buffer));
+    const ssize_t n = read(socket_, buffer, sizeof(buffer));
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) return std::nullopt;
     partial_.append(buffer, static_cast<size_t>(n));
@@ -177,29 +193,39 @@ std::optional<std::string> Twin::ReadLine() {
 }
 
 std::optional<Twin::Answer> Twin::Run(uint64_t seed) {
-  if (!Ask(absl::StrCat("run ", seed, "\n"))) return std::nullopt;
+  if (!SendLine(socket_, absl::StrCat("run ", seed))) return std::nullopt;
   const auto line = ReadLine();
   if (!line) return std::nullopt;
   Answer answer;
   std::istringstream words(*line);
-  words >> answer.hash >> answer.events;
+  words >> answer.hash >> answer.commands_hash >> answer.events;
   uint64_t checkpoint = 0;
   while (words >> checkpoint) answer.checkpoints.push_back(checkpoint);
   return answer;
 }
 
 std::vector<std::string> Twin::Events(uint64_t seed, uint64_t first, uint64_t end) {
+  return AskForLines(absl::StrCat("events ", seed, " ", first, " ", end));
+}
+
+std::vector<std::string> Twin::Commands(uint64_t seed) {
+  return AskForLines(absl::StrCat("commands ", seed));
+}
+
+std::vector<std::string> Twin::AskForLines(const std::string& request) {
   std::vector<std::string> lines;
-  if (!Ask(absl::StrCat("events ", seed, " ", first, " ", end, "\n"))) return lines;
+  if (!SendLine(socket_, request)) return lines;
   for (auto line = ReadLine(); line && *line != "."; line = ReadLine()) lines.push_back(*line);
   return lines;
 }
 
-int ServeTwin(const sim::RunOptions& options) {
+bool IsTwin() { return std::getenv(kTwinVariable) != nullptr; }
+
+int ServeTwin(const RunOptions& options) {
   signal(SIGINT, SIG_IGN);  // the one who asks decides when to stop
   std::string request;
   while (std::getline(std::cin, request)) {
-    sim::LimitProcessorTime(kTwinProcessorTimeMax);
+    LimitProcessorTime(kTwinProcessorTimeMax);
     std::istringstream words(request);
     std::string verb;
     uint64_t seed = 0;
@@ -208,6 +234,8 @@ int ServeTwin(const sim::RunOptions& options) {
     words >> verb >> seed >> first >> end;
     if (verb == "run") {
       AnswerRun(seed, options);
+    } else if (verb == "commands") {
+      AnswerCommands(seed, options);
     } else {
       AnswerEvents(seed, first, end, options);
     }
@@ -221,13 +249,15 @@ std::string FindDivergence(uint64_t seed, const std::vector<std::string>& argume
   const auto a = usual.Run(seed);
   const auto b = odd.Run(seed);
   if (!a || !b) return "one of the two processes died; there is nothing to compare\n";
-  if (a->hash == b->hash) return "the two runs were equal this time\n";
-  const uint64_t period = sim::EventLog::kCheckpointEvents;
+  std::string text = CommandJournal::FirstDifference(usual.Commands(seed), odd.Commands(seed));
+  if (!text.empty()) text += '\n';
+  if (a->hash == b->hash) return text.empty() ? "the two runs were equal this time\n" : text;
+  const uint64_t period = EventLog::kCheckpointEvents;
   const uint64_t window = FirstDifference(a->checkpoints, b->checkpoints);
   const uint64_t first = window * period - std::min(window * period, kContext);
   const uint64_t end = (window + 1) * period;
-  std::string text =
-      absl::StrCat("checkpoints agree up to event ", window * period, " and differ at ", end, "\n");
+  absl::StrAppend(&text, "checkpoints agree up to event ", window * period, " and differ at ", end,
+                  "\n");
   const std::vector<std::string> left = usual.Events(seed, first, end);
   const std::vector<std::string> right = odd.Events(seed, first, end);
   const auto [l, r] = std::mismatch(left.begin(), left.end(), right.begin(), right.end());
@@ -241,4 +271,4 @@ std::string FindDivergence(uint64_t seed, const std::vector<std::string>& argume
   return text;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::sim

@@ -1,6 +1,6 @@
 // Twin: the same simulator in a process where everything differs that must not matter.
-#ifndef LOCKSTEP_CLI_SIMULATE_TWIN_H_
-#define LOCKSTEP_CLI_SIMULATE_TWIN_H_
+#ifndef LOCKSTEP_SIM_CLUSTER_TWIN_H_
+#define LOCKSTEP_SIM_CLUSTER_TWIN_H_
 
 #include <sys/types.h>
 
@@ -10,15 +10,14 @@
 #include <string>
 #include <vector>
 
-#include "cli/simulate/universe.h"
 #include "sim/cluster/run.h"
 
-namespace lockstep::cli {
+namespace lockstep::sim {
 
 // How a run is done twice.
 struct DoubleOptions final {
   unsigned percent = 0;                // of all seeds
-  std::vector<std::string> arguments;  // of lockstep-sim, for the same universes
+  std::vector<std::string> arguments;  // of this program, for the same universes
 };
 
 // Whether this seed is one of those.
@@ -34,7 +33,12 @@ class Twin final {
     kOdd,
   };
   struct Answer final {
+    bool Matches(const RunResult& result) const {
+      return hash == result.hash && commands_hash == result.commands_hash;
+    }
+
     uint64_t hash = 0;
+    uint64_t commands_hash = 0;
     uint64_t events = 0;
     std::vector<uint64_t> checkpoints;
   };
@@ -48,24 +52,29 @@ class Twin final {
   std::optional<Answer> Run(uint64_t seed);
   // The events with these sequence numbers, one per line, as text.
   std::vector<std::string> Events(uint64_t seed, uint64_t first, uint64_t end);
+  // CommandJournal::Lines of that seed.
+  std::vector<std::string> Commands(uint64_t seed);
 
  private:
-  bool Ask(const std::string& request);
+  std::vector<std::string> AskForLines(const std::string& request);
   std::optional<std::string> ReadLine();
 
   pid_t pid_ = -1;
-  int requests_ = -1;
-  int answers_ = -1;
+  int socket_ = -1;
   std::string partial_;
 };
 
-// The life of a twin: answers what comes on stdin. Returns the exit code.
-int ServeTwin(const sim::RunOptions& options);
+// Whether this process was started as a Twin, and should call ServeTwin.
+bool IsTwin();
+
+// The life of a twin: answers requests on stdin, which is a socket. Returns the exit code.
+int ServeTwin(const RunOptions& options);
 
 // Runs the seed in both surroundings, finds the first event that differs (by halving the list of
-// checkpoints, then event by event) and says so, with both sides.
+// checkpoints, then event by event) and says so, with both sides. Also names the first command
+// whose writes or result differ.
 std::string FindDivergence(uint64_t seed, const std::vector<std::string>& arguments);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::sim
 
-#endif  // LOCKSTEP_CLI_SIMULATE_TWIN_H_
+#endif  // LOCKSTEP_SIM_CLUSTER_TWIN_H_
