@@ -30,14 +30,23 @@ if(TARGET lockstep::ranges_client AND NOT TARGET lockstep::ranges)
   target_link_libraries(lockstep::ranges INTERFACE lockstep::ranges_client lockstep::net ${LOCKSTEP_NO_MUTANTS})
 endif()
 
-# lockstep_sim_test(NAME SOURCES ...): an executable with simulated tests (sim/cluster/sim_test.h),
-# known to ctest. Needs GoogleTest.
+# lockstep_sim_test(NAME SOURCES ... [LIBS ...]): an executable with simulated tests (lockstep/simulation.h) and the commands of
+# `lockstep sim`, known to ctest. Needs GoogleTest.
 function(lockstep_sim_test name)
   cmake_parse_arguments(ARG "" "" "SOURCES;LIBS" ${ARGN})
   find_package(GTest REQUIRED)
+  if(NOT TARGET lockstep_sim_test_main)
+    set(main ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/test_main.cc)
+    if(NOT EXISTS ${main})
+      set(main ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../sim/campaign/test_main.cc)  # with FetchContent
+    endif()
+    # An archive, so that a test's own main takes precedence.
+    add_library(lockstep_sim_test_main STATIC ${main})
+    target_link_libraries(lockstep_sim_test_main PUBLIC lockstep::sim_campaign GTest::gtest)
+  endif()
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE
-    ${ARG_LIBS} lockstep::sim_cluster lockstep::sim_interpose lockstep::edge ${LOCKSTEP_NO_MUTANTS}
-    GTest::gtest GTest::gtest_main)
+    ${ARG_LIBS} lockstep_sim_test_main lockstep::sim_campaign $<TARGET_NAME_IF_EXISTS:lockstep::sim_scenario>
+    lockstep::sim_interpose lockstep::node lockstep::mutants_on GTest::gtest)
   add_test(NAME ${name} COMMAND ${name})
 endfunction()

@@ -17,8 +17,8 @@
 
 namespace lockstep::cli {
 
-const std::vector<MutantInfo>& AllMutants() {
-  static const std::vector<MutantInfo> all = {
+const std::vector<campaign::MutantInfo>& AllMutants() {
+  static const std::vector<campaign::MutantInfo> all = {
       {mutant::kM01CommitOldTermByCount, "M01", "a leader commits an old term's entry by counting"},
       {mutant::kM02ReadBeforeOwnTermCommit, "M02", "reads before the own term's first commit"},
       {mutant::kM04ReadWithoutQuorum, "M04", "ReadIndex answered without asking a quorum"},
@@ -274,21 +274,6 @@ const std::vector<MutantInfo>& AllMutants() {
        "overload", false, "leases"},
   };
   return all;
-}
-
-UniverseOptions UniverseFor(const MutantInfo& info, const UniverseOptions& asked) {
-  const UniverseOptions usual;
-  UniverseOptions universe = asked;
-  if (asked.profile == usual.profile) universe.profile = info.profile;
-  if (asked.workload == usual.workload) universe.workload = info.workload;
-  return universe;
-}
-
-const MutantInfo* FindMutant(const std::string& name) {
-  for (const MutantInfo& info : AllMutants()) {
-    if (name == info.name) return &info;
-  }
-  return nullptr;
 }
 
 }  // namespace lockstep::cli

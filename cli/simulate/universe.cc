@@ -1,11 +1,9 @@
 #include "cli/simulate/universe.h"
 
 #include <algorithm>
-#include <fstream>
 #include <iterator>
 #include <memory>
 #include <span>
-#include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -24,7 +22,6 @@
 #include "kv/testing/watch_sim_workload.h"
 #include "ranges/state/marks.h"
 #include "sim/cluster/simulated_store.h"
-#include "sim/profile_text.h"
 #include "system/testing/keyspaces_sim_workload.h"
 #include "system/testing/ranges_sim_workload.h"
 
@@ -154,20 +151,6 @@ std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
   return names;
 }
 
-// A profile by name, or a file with one.
-absl::StatusOr<sim::FaultProfile> LoadProfile(const std::string& name) {
-  absl::StatusOr<sim::FaultProfile> named = sim::ProfileNamed(name);
-  if (named.ok()) return named;
-  std::ifstream file(name);
-  if (!file) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--profile: ", named.status().message(), ", and no such file"));
-  }
-  std::stringstream text;
-  text << file.rdbuf();
-  return sim::ParseProfile(name, text.str());
-}
-
 }  // namespace
 
 bool IsRareMark(std::string_view mark) {
@@ -187,9 +170,9 @@ bool IsRareMark(std::string_view mark) {
   return std::find(std::begin(kRare), std::end(kRare), mark) != std::end(kRare);
 }
 
-absl::StatusOr<sim::RunOptions> MakeRunOptions(const UniverseOptions& options) {
+absl::StatusOr<sim::RunOptions> MakeRunOptions(const campaign::UniverseOptions& options) {
   sim::RunOptions run;
-  ASSIGN_OR_RETURN(run.profile, LoadProfile(options.profile));
+  ASSIGN_OR_RETURN(run.profile, campaign::LoadProfile(options.profile));
   if (options.store == "rocks") {
     run.open_stores = sim::OpenSimulatedRocks;
   } else if (options.store == "memory") {

@@ -1,20 +1,21 @@
 // Investigation: what is done about a failing universe. It is shrunk, shown and kept.
-#ifndef LOCKSTEP_CLI_SIMULATE_INVESTIGATION_H_
-#define LOCKSTEP_CLI_SIMULATE_INVESTIGATION_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_INVESTIGATION_H_
+#define LOCKSTEP_SIM_CAMPAIGN_INVESTIGATION_H_
 
 #include <cstdint>
 #include <optional>
 #include <string>
 
-#include "cli/simulate/universe.h"
 #include "framework/base/time.h"
+#include "sim/campaign/simulator.h"
 #include "sim/cluster/run.h"
 #include "sim/report/page.h"
 #include "sim/tape.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 struct InvestigationOptions final {
+  const Simulator* simulator = nullptr;
   UniverseOptions universe;
   std::string mutant;  // "" for none
   size_t jobs = 1;
@@ -44,6 +45,6 @@ struct Finding final {
 std::optional<Finding> Investigate(uint64_t seed, const sim::Tape* tape,
                                    const InvestigationOptions& options, const sim::RunOptions& run);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_INVESTIGATION_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_INVESTIGATION_H_

@@ -1,4 +1,5 @@
-// lockstep-sim: universes by seed, every history checked. `lockstep sim` runs it.
+#include "sim/campaign/command_line.h"
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <optional>
@@ -10,15 +11,15 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "arguments/arguments.h"
-#include "cli/simulate/flags.h"
-#include "cli/simulate/guidance.h"
-#include "cli/simulate/hunt.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/seed_run.h"
-#include "cli/simulate/tape_run.h"
 #include "framework/base/mutant_on.h"
+#include "sim/campaign/flags.h"
+#include "sim/campaign/guidance.h"
+#include "sim/campaign/hunt.h"
+#include "sim/campaign/mutant_campaign.h"
+#include "sim/campaign/seed_run.h"
+#include "sim/campaign/tape_run.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 constexpr int kWrongUsage = 2;
@@ -29,7 +30,6 @@ struct Command final {
   bool has_seed = false;
   bool mutants = false;
   bool guidance = false;
-  bool twin = false;
   bool shrinks = false;  // --shrink-for was given
   MutantTableOptions table;
   unsigned cpu_each = 120;
@@ -56,31 +56,27 @@ bool ParseShard(const std::string& text, HuntOptions& hunt) {
          absl::SimpleAtoi(parts[1], &hunt.shards) && hunt.shard < hunt.shards;
 }
 
-bool HasPlantedBugs() {
-#ifdef LOCKSTEP_WITHOUT_PLANTED_BUGS
-  std::fputs("this program has no planted bugs; build one from source with ./dev build\n", stderr);
-  return false;
-#else
-  return true;
-#endif
+bool HasPlantedBugs(const Simulator& simulator) {
+  if (simulator.mutants.empty()) std::fprintf(stderr, "%s\n", kNoPlantedBugs);
+  return !simulator.mutants.empty();
 }
 
-bool KnowsMutant(const std::string& name) {
-  if (!name.empty() && !HasPlantedBugs()) return false;
-  if (name.empty() || FindMutant(name) != nullptr) return true;
+bool KnowsMutant(const Simulator& simulator, const std::string& name) {
+  if (!name.empty() && !HasPlantedBugs(simulator)) return false;
+  if (name.empty() || simulator.FindMutant(name) != nullptr) return true;
   std::fprintf(stderr, "--mutant %s: there is no such bug; known are", name.c_str());
-  for (const MutantInfo& info : AllMutants()) std::fprintf(stderr, " %s", info.name);
+  for (const MutantInfo& info : simulator.mutants) std::fprintf(stderr, " %s", info.name);
   std::fprintf(stderr, "\n");
   return false;
 }
 
 // Those that are named, separated by commas; all, if none is. Empty: one is not known.
-std::vector<MutantInfo> ChosenMutants(const std::string& names) {
+std::vector<MutantInfo> ChosenMutants(const Simulator& simulator, const std::string& names) {
   std::vector<MutantInfo> chosen;
-  if (names.empty() && HasPlantedBugs()) chosen = AllMutants();
+  if (names.empty() && HasPlantedBugs(simulator)) chosen = simulator.mutants;
   for (const absl::string_view name : absl::StrSplit(names, ',', absl::SkipEmpty())) {
-    if (!KnowsMutant(std::string(name))) return {};
-    chosen.push_back(*FindMutant(std::string(name)));
+    if (!KnowsMutant(simulator, std::string(name))) return {};
+    chosen.push_back(*simulator.FindMutant(std::string(name)));
   }
   std::erase_if(chosen, [](const MutantInfo& info) { return info.is_of_simulator; });
   return chosen;
@@ -88,7 +84,7 @@ std::vector<MutantInfo> ChosenMutants(const std::string& names) {
 
 int RunTable(const Command& command) {
   const Flags& flags = command.flags;
-  const std::vector<MutantInfo> chosen = ChosenMutants(flags.mutant);
+  const std::vector<MutantInfo> chosen = ChosenMutants(*flags.simulator, flags.mutant);
   if (chosen.empty()) return kWrongUsage;
   MutantTableOptions table = command.table;
   if (command.seeds.count > 1) table.seeds_max = command.seeds.count;
@@ -96,6 +92,7 @@ int RunTable(const Command& command) {
   table.cpu_max = Seconds(command.cpu_each);
   table.shrink_cpu = Seconds(flags.shrink_seconds);
   table.jobs = flags.jobs;
+  table.simulator = flags.simulator;
   table.universe = flags.universe;
   const absl::StatusOr<size_t> missed =
       command.mutants ? PrintMutantTable(chosen, table) : CompareGuidance(chosen, table);
@@ -112,15 +109,15 @@ int RunCommand(Command& command) {
   }
   const Flags& flags = command.flags;
   if (command.mutants || command.guidance) return RunTable(command);
-  if (!KnowsMutant(flags.mutant)) return kWrongUsage;
-  const auto run = MakeRunOptions(flags.universe);
+  if (!KnowsMutant(*flags.simulator, flags.mutant)) return kWrongUsage;
+  const auto run = flags.simulator->make_run(flags.universe);
   if (!run.ok()) {
     std::fprintf(stderr, "%s\n", std::string(run.status().message()).c_str());
     return kWrongUsage;
   }
-  if (command.twin) {
-    mutant::Plant(flags.mutant.empty() ? mutant::Id::kNone : FindMutant(flags.mutant)->id);
-    return ServeTwin(*run);
+  if (sim::IsTwin()) {
+    mutant::Plant(flags.simulator->MutantId(flags.mutant));
+    return sim::ServeTwin(*run);
   }
   if (!command.has_seed) command.seeds.first = std::random_device{}() % 1'000'000'000;
   return RunSeeds(command.seeds, flags, *run);
@@ -137,8 +134,8 @@ int RunHunt(const Flags& flags, HuntOptions& hunt, const std::string& time,
     std::fprintf(stderr, "--shard %s: expected I/N with I below N, such as 0/4\n", shard.c_str());
     return kWrongUsage;
   }
-  if (!KnowsMutant(flags.mutant)) return kWrongUsage;
-  const auto run = MakeRunOptions(flags.universe);
+  if (!KnowsMutant(*flags.simulator, flags.mutant)) return kWrongUsage;
+  const auto run = flags.simulator->make_run(flags.universe);
   if (!run.ok()) {
     std::fprintf(stderr, "%s\n", std::string(run.status().message()).c_str());
     return kWrongUsage;
@@ -148,10 +145,7 @@ int RunHunt(const Flags& flags, HuntOptions& hunt, const std::string& time,
   return Hunt(hunt, *run);
 }
 
-void AddCommand(CLI::App& app, Command& command, CLI::Option*& seed) {
-  AddFlags(app, command.flags);
-  app.add_option("--seeds", command.seeds.count, "How many seeds")->check(CLI::PositiveNumber);
-  seed = app.add_option("--seed", command.seeds.first, "The first seed (default: random)");
+void AddMutantFlags(CLI::App& app, Command& command) {
   app.add_flag("--mutants", command.mutants,
                "Plant each bug in turn; print after how many seeds it is found, and by whom");
   app.add_flag("--guidance", command.guidance,
@@ -165,28 +159,33 @@ void AddCommand(CLI::App& app, Command& command, CLI::Option*& seed) {
                  "With --mutants: what is in this file is not done again; each attempt is added")
       ->capture_default_str();
   app.add_option("--markdown", command.table.markdown, "With --mutants: write the table there");
+}
+
+void AddCommand(CLI::App& app, const Simulator& simulator, Command& command, CLI::Option*& seed) {
+  AddFlags(app, simulator, command.flags);
+  app.add_option("--seeds", command.seeds.count, "How many seeds")->check(CLI::PositiveNumber);
+  seed = app.add_option("--seed", command.seeds.first, "The first seed (default: random)");
+  if (!simulator.runs_tests) AddMutantFlags(app, command);
   app.add_flag("--require-faults", command.seeds.require_faults,
                "Fail if some class of faults never took effect");
   app.add_flag(
       "--require-marks", command.seeds.require_marks,
       "Fail if some mark (a state that must sometimes be reached) never was; rare ones may");
   app.add_flag("--json", command.seeds.json, "One line of JSON per seed");
+  app.add_option("--junit", command.seeds.junit, "Write the results to this file as JUnit XML");
   app.add_option("--tape", command.tape, "Replay this tape; with --shrink-for, shrink it again");
   app.add_option("--failures", command.flags.failures, "Where shrunk failures go")
       ->capture_default_str();
-  app.add_flag("--twin", command.twin)->group("");  // for --double
 }
 
-int Main(int argc, char** argv) {
+}  // namespace
+
+int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
   Command command;
   command.flags.jobs = std::thread::hardware_concurrency();
-  CLI::App app{
-      "Runs the KV service in simulated universes, one per seed, and checks every history.\n"
-      "The same seed gives the same universe, event by event. Exit code: 0 all passed, 1 a\n"
-      "violation (or, with --mutants, a bug that was not found), 2 wrong usage.",
-      "lockstep sim"};
+  CLI::App app{simulator.description, simulator.command};
   CLI::Option* seed = nullptr;
-  AddCommand(app, command, seed);
+  AddCommand(app, simulator, command, seed);
   app.require_subcommand(0, 1);
 
   Flags hunt_flags;
@@ -196,9 +195,11 @@ int Main(int argc, char** argv) {
   std::string time = "10m";
   std::string shard = "0/1";
   CLI::App* hunt_app = app.add_subcommand("hunt", "Seed after seed; keeps and shrinks what fails");
-  hunt_app->footer(
-      "Without an option for the universe, a new hunt runs --short --profile membership.");
-  AddFlags(*hunt_app, hunt_flags);
+  if (!simulator.runs_tests) {
+    hunt_app->footer(
+        "Without an option for the universe, a new hunt runs --short --profile membership.");
+  }
+  AddFlags(*hunt_app, simulator, hunt_flags);
   hunt_app->add_option("--for", time, "How long: 90s, 10m, 8h")->capture_default_str();
   hunt_app->add_option("--corpus", hunt.corpus, "Directory; a hunt that is there goes on")
       ->capture_default_str();
@@ -213,9 +214,9 @@ int Main(int argc, char** argv) {
   merge->add_option("corpus", directories, "Their directories")->required();
   merge->add_option("--out", out, "Where the sum goes; else it is only printed");
 
-  if (const std::optional<int> done = ParseArguments(app, {argv + 1, argv + argc})) return *done;
+  if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   if (hunt_app->parsed()) {
-    if (!NamesUniverse(*hunt_app)) {
+    if (!simulator.runs_tests && !NamesUniverse(*hunt_app)) {
       hunt_flags.universe = DefaultHuntUniverse(hunt_flags, hunt.corpus);
     }
     return RunHunt(hunt_flags, hunt, time, shard);
@@ -226,7 +227,4 @@ int Main(int argc, char** argv) {
   return RunCommand(command);
 }
 
-}  // namespace
-}  // namespace lockstep::cli
-
-int main(int argc, char** argv) { return lockstep::cli::Main(argc, argv); }
+}  // namespace lockstep::campaign

@@ -1,16 +1,16 @@
 // lockstep sim hunt: seed after seed, until the time is over; everything found is kept.
-#ifndef LOCKSTEP_CLI_SIMULATE_HUNT_H_
-#define LOCKSTEP_CLI_SIMULATE_HUNT_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_HUNT_H_
+#define LOCKSTEP_SIM_CAMPAIGN_HUNT_H_
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "cli/simulate/flags.h"
-#include "cli/simulate/investigation.h"
-#include "cli/simulate/twin.h"
+#include "sim/campaign/flags.h"
+#include "sim/campaign/investigation.h"
+#include "sim/cluster/twin.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 struct HuntOptions final {
   std::string corpus = "corpus";  // a directory; a hunt that is there goes on
@@ -20,7 +20,7 @@ struct HuntOptions final {
   uint64_t shards = 1;
   bool json = false;  // print the state as JSON, too
   InvestigationOptions investigation;
-  DoubleOptions doubling;
+  sim::DoubleOptions doubling;
 };
 
 // For a hunt whose `flags` name no universe: the one that found most generated bugs
@@ -34,6 +34,6 @@ int Hunt(const HuntOptions& options, const sim::RunOptions& run);
 // lockstep sim merge: the sum of the hunts in these directories, into `out` ("" to print only).
 int MergeHunts(const std::vector<std::string>& directories, const std::string& out);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_HUNT_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_HUNT_H_

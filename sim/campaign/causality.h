@@ -1,6 +1,6 @@
 // When a failure was decided: the chance to fail, given everything up to an instant.
-#ifndef LOCKSTEP_CLI_SIMULATE_CAUSALITY_H_
-#define LOCKSTEP_CLI_SIMULATE_CAUSALITY_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_CAUSALITY_H_
+#define LOCKSTEP_SIM_CAMPAIGN_CAUSALITY_H_
 
 #include <cstddef>
 #include <string>
@@ -11,7 +11,7 @@
 #include "sim/report/page.h"
 #include "sim/tape.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 struct CausalityOptions final {
   size_t moments = 10;
@@ -26,6 +26,6 @@ struct CausalityOptions final {
 sim::Curve MeasureCurve(const sim::RunResult& run, mutant::Id mutant, const std::string& signature,
                         const sim::RunOptions& options, const CausalityOptions& how);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_CAUSALITY_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_CAUSALITY_H_

@@ -1,4 +1,6 @@
 // PrintMutantTable: the campaign behind the table of planted bugs.
+#include "sim/campaign/mutant_campaign.h"
+
 #include <boost/json.hpp>
 #include <cmath>
 #include <cstdio>
@@ -9,12 +11,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/simulate/investigation.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/seed_pool.h"
 #include "framework/base/status_macros.h"
+#include "sim/campaign/investigation.h"
+#include "sim/campaign/seed_pool.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 namespace json = boost::json;
@@ -147,6 +148,7 @@ class Campaign final {
   void Shrink(const MutantInfo& info, uint64_t seed, Attempt& attempt) const {
     if (options_.shrink_cpu == Duration(0)) return;
     InvestigationOptions how;
+    how.simulator = options_.simulator;
     how.universe = options_.universe;
     how.mutant = info.name;
     how.jobs = options_.jobs;
@@ -233,6 +235,14 @@ std::string Markdown(const std::vector<MutantInfo>& mutants, const MutantTableOp
 
 }  // namespace
 
+UniverseOptions UniverseFor(const MutantInfo& info, const UniverseOptions& asked) {
+  const UniverseOptions usual;
+  UniverseOptions universe = asked;
+  if (asked.profile == usual.profile) universe.profile = info.profile;
+  if (asked.workload == usual.workload) universe.workload = info.workload;
+  return universe;
+}
+
 absl::StatusOr<size_t> PrintMutantTable(const std::vector<MutantInfo>& mutants,
                                         const MutantTableOptions& options) {
   Attempts attempts;
@@ -245,7 +255,7 @@ absl::StatusOr<size_t> PrintMutantTable(const std::vector<MutantInfo>& mutants,
   for (const auto& [name, bugs] : by_universe) {
     MutantTableOptions mine = options;
     mine.universe = UniverseFor(bugs.front(), options.universe);
-    ASSIGN_OR_RETURN(const sim::RunOptions run, MakeRunOptions(mine.universe));
+    ASSIGN_OR_RETURN(const sim::RunOptions run, options.simulator->make_run(mine.universe));
     Campaign(bugs, mine, run, attempts).Run();
   }
   const std::string text = Markdown(mutants, options, attempts);
@@ -260,4 +270,4 @@ absl::StatusOr<size_t> PrintMutantTable(const std::vector<MutantInfo>& mutants,
   return missed;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

@@ -1,4 +1,4 @@
-#include "cli/simulate/hunt.h"
+#include "sim/campaign/hunt.h"
 
 #include <signal.h>
 #include <unistd.h>
@@ -12,12 +12,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cli/simulate/corpus.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/seed_pool.h"
+#include "sim/campaign/corpus.h"
+#include "sim/campaign/seed_pool.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 using Wall = std::chrono::steady_clock;
@@ -58,9 +57,8 @@ class Hunter final {
     const StopOnInterrupt stop;
     before_ms_ = corpus_.totals.wall_ms;
     const size_t jobs = std::max<size_t>(1, options_.investigation.jobs);
-    const mutant::Id bug = options_.investigation.mutant.empty()
-                               ? mutant::Id::kNone
-                               : FindMutant(options_.investigation.mutant)->id;
+    const mutant::Id bug =
+        options_.investigation.simulator->MutantId(options_.investigation.mutant);
     std::vector<SeedRange> ranges;
     for (size_t i = 0; i < jobs; ++i) {
       ranges.push_back({corpus_.SeedAt(corpus_.next + i), jobs * corpus_.shards,
@@ -100,11 +98,12 @@ class Hunter final {
   void Follow(const sim::RunResult& result) {
     const std::string signature = sim::SignatureOf(*result.violation);
     HuntFailure& failure = corpus_.failures[signature];
-    failure.command = absl::StrCat("lockstep sim ", absl::StrJoin(options_.doubling.arguments, " "),
-                                   " --seed ", result.seed);
+    failure.command =
+        absl::StrCat(options_.investigation.simulator->command, " ",
+                     absl::StrJoin(options_.doubling.arguments, " "), " --seed ", result.seed);
     Save();
     if (result.violation->oracle == "determinism") {
-      failure.text = FindDivergence(result.seed, options_.doubling.arguments);
+      failure.text = sim::FindDivergence(result.seed, options_.doubling.arguments);
     } else if (const auto finding =
                    Investigate(result.seed, nullptr, options_.investigation, run_)) {
       failure.text = finding->text;
@@ -228,4 +227,4 @@ int MergeHunts(const std::vector<std::string>& directories, const std::string& o
   return sum.failures.empty() ? 0 : 1;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

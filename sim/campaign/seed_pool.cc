@@ -1,4 +1,4 @@
-#include "cli/simulate/seed_pool.h"
+#include "sim/campaign/seed_pool.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -18,9 +18,8 @@
 #include "framework/base/mutant_on.h"
 #include "sim/cluster/result_json.h"
 #include "sim/cluster/worker_death.h"
-#include "sim/interpose.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 constexpr Duration kProcessorTimeMax = Seconds(60);  // of one universe
@@ -54,13 +53,13 @@ Duration CpuOfThis() {
 }
 
 // A twin that died of the seed is not a mismatch: this process would have died, too.
-void Compare(sim::RunResult& result, std::unique_ptr<Twin>& twin,
+void Compare(sim::RunResult& result, std::unique_ptr<sim::Twin>& twin,
              const std::vector<std::string>& arguments) {
-  if (!twin) twin = std::make_unique<Twin>(arguments, Twin::Surroundings::kOdd);
+  if (!twin) twin = std::make_unique<sim::Twin>(arguments, sim::Twin::Surroundings::kOdd);
   const auto answer = twin->Run(result.seed);
   if (!answer) twin.reset();
   result.is_double = answer.has_value();
-  if (!answer || answer->hash == result.hash || result.violation) return;
+  if (!answer || answer->Matches(result) || result.violation) return;
   result.violation =
       checkers::Violation{"determinism",
                           "another process has hash " + std::to_string(answer->hash) + " after " +
@@ -70,15 +69,15 @@ void Compare(sim::RunResult& result, std::unique_ptr<Twin>& twin,
 
 // A worker's whole life. "S seed" says what is tried, "R {...}" how it went.
 [[noreturn]] void Work(const SeedRange& range, int results, const sim::RunOptions& options,
-                       const DoubleOptions& doubling) {
+                       const sim::DoubleOptions& doubling) {
   mutant::Plant(range.mutant);
-  std::unique_ptr<Twin> twin;
+  std::unique_ptr<sim::Twin> twin;
   for (uint64_t seed = range.first; seed < range.end; seed += range.step) {
     WriteAll(results, "S " + std::to_string(seed) + "\n");
     sim::LimitProcessorTime(kProcessorTimeMax);
     const Duration before = CpuOfThis();
     sim::RunResult result = sim::RunSeed(seed, options);
-    if (IsDoubled(seed, doubling.percent)) Compare(result, twin, doubling.arguments);
+    if (sim::IsDoubled(seed, doubling.percent)) Compare(result, twin, doubling.arguments);
     // (Not in the JSON, which is the same wherever the universe runs.)
     WriteAll(results, "C " + std::to_string((CpuOfThis() - before).count()) + "\n");
     WriteAll(results, "R " + ToJson(result) + "\n");
@@ -87,7 +86,7 @@ void Compare(sim::RunResult& result, std::unique_ptr<Twin>& twin,
 }
 
 Worker StartWorker(const SeedRange& range, const sim::RunOptions& options,
-                   const DoubleOptions& doubling) {
+                   const sim::DoubleOptions& doubling) {
   Worker worker;
   worker.range = range;
   worker.current = range.first;
@@ -119,7 +118,7 @@ class Pool final {
   using OnResult = std::function<bool(const SeedRange&, const sim::RunResult&)>;
 
   Pool(const std::vector<SeedRange>& ranges, size_t workers, const sim::RunOptions& options,
-       const OnResult& on_result, const DoubleOptions& doubling)
+       const OnResult& on_result, const sim::DoubleOptions& doubling)
       : ranges_(ranges.begin(), ranges.end()),
         workers_max_(workers),
         options_(options),
@@ -211,7 +210,7 @@ class Pool final {
   size_t workers_max_;
   const sim::RunOptions& options_;
   const OnResult& on_result_;
-  const DoubleOptions& doubling_;
+  const sim::DoubleOptions& doubling_;
   std::vector<Worker> running_;
 };
 
@@ -219,8 +218,8 @@ class Pool final {
 
 void RunRanges(const std::vector<SeedRange>& ranges, size_t workers, const sim::RunOptions& options,
                const std::function<bool(const SeedRange&, const sim::RunResult&)>& on_result,
-               const DoubleOptions& doubling) {
+               const sim::DoubleOptions& doubling) {
   Pool(ranges, std::max<size_t>(1, workers), options, on_result, doubling).Run();
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

@@ -1,4 +1,4 @@
-#include "cli/simulate/causality.h"
+#include "sim/campaign/causality.h"
 
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -17,7 +17,7 @@
 #include "sim/interpose.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 constexpr int kFailed = 1;
@@ -186,4 +186,4 @@ sim::Curve MeasureCurve(const sim::RunResult& run, mutant::Id mutant, const std:
   return curve;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

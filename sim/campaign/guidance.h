@@ -1,15 +1,15 @@
 // Guidance: whether universes that were seen to go somewhere new are worth going on from.
-#ifndef LOCKSTEP_CLI_SIMULATE_GUIDANCE_H_
-#define LOCKSTEP_CLI_SIMULATE_GUIDANCE_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_GUIDANCE_H_
+#define LOCKSTEP_SIM_CAMPAIGN_GUIDANCE_H_
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cli/simulate/mutant_table.h"
+#include "sim/campaign/mutant_campaign.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Hunts each bug twice as often as `repeats` says: by one seed after the other, and guided. Guided
 // means that the tape of a run that reached a new abstract state (sim::RunControl) or a mark more
@@ -20,6 +20,6 @@ namespace lockstep::cli {
 absl::StatusOr<size_t> CompareGuidance(const std::vector<MutantInfo>& mutants,
                                        const MutantTableOptions& options);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_GUIDANCE_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_GUIDANCE_H_

@@ -1,8 +1,8 @@
-#include "cli/simulate/trial.h"
+#include "sim/campaign/trial.h"
 
 #include "framework/base/mutant_on.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 std::vector<TrialResult> RunTrials(const std::vector<TrialJob>& jobs, size_t workers,
                                    const sim::RunOptions& options, Duration cpu_max) {
@@ -17,4 +17,4 @@ std::vector<TrialResult> RunTrials(const std::vector<TrialJob>& jobs, size_t wor
   return sim::RunUniverses(universes, workers, options, cpu_max);
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

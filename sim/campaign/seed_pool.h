@@ -1,7 +1,7 @@
 // SeedPool: runs many seeds in worker processes, so that a universe that aborts is a result like
 // any other.
-#ifndef LOCKSTEP_CLI_SIMULATE_SEED_POOL_H_
-#define LOCKSTEP_CLI_SIMULATE_SEED_POOL_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_SEED_POOL_H_
+#define LOCKSTEP_SIM_CAMPAIGN_SEED_POOL_H_
 
 #include <cstdint>
 #include <functional>
@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "cli/simulate/twin.h"
 #include "framework/base/mutant.h"
 #include "sim/cluster/run.h"
+#include "sim/cluster/twin.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // What one worker is to do: seeds first, first + step, ... below end.
 struct SeedRange final {
@@ -32,8 +32,8 @@ struct SeedRange final {
 // "determinism".
 void RunRanges(const std::vector<SeedRange>& ranges, size_t workers, const sim::RunOptions& options,
                const std::function<bool(const SeedRange&, const sim::RunResult&)>& on_result,
-               const DoubleOptions& doubling = {});
+               const sim::DoubleOptions& doubling = {});
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_SEED_POOL_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_SEED_POOL_H_

@@ -1,20 +1,22 @@
-#include "cli/simulate/flags.h"
+#include "sim/campaign/flags.h"
 
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
-void AddFlags(CLI::App& app, Flags& flags) {
+void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags) {
+  flags.simulator = &simulator;
   UniverseOptions& universe = flags.universe;
-  app.add_flag("--short", universe.is_short, "15 simulated seconds instead of 60");
+  universe = simulator.defaults;
+  if (universe.workload.empty()) universe.workload = simulator.only_workload;
+  app.add_flag(
+      "--short", universe.is_short,
+      simulator.runs_tests ? "15 simulated seconds" : "15 simulated seconds instead of 60");
   app.add_option("--profile", universe.profile,
                  "Faults: a name (default, calm, storm, disk, clock, ...) or a file");
-  app.add_option(
-      "--workload", universe.workload,
-      "What clients do: kv, keyspaces, kubernetes, leases, partitions, users or watches");
-  app.add_option("--store", universe.store, "State in rocks (RocksDB) or memory");
+  app.add_option("--" + simulator.workload_key(), universe.workload, simulator.workload_help);
   app.add_option("--nodes", universe.nodes, "Nodes of the cluster")->check(CLI::Range(1, 9));
   app.add_option("--shards", universe.shards, "Shards per node (default: drawn, 1 or 2)")
       ->check(CLI::Range(0, 4));
@@ -22,11 +24,7 @@ void AddFlags(CLI::App& app, Flags& flags) {
   app.add_option("--rate", universe.operations_per_second,
                  "Operations per simulated second, all clients together")
       ->check(CLI::Range(1, 100'000));
-  app.add_flag("--plant-nondeterminism", universe.is_astray,
-               "Let the universe depend on addresses; --double must find it");
   app.add_option("--jobs", flags.jobs, "Processes")->check(CLI::Range(1, 1024));
-  app.add_option("--mutant", flags.mutant,
-                 "Plant this bug (M01, ...); with --mutants or --guidance: several, with commas");
   app.add_option("--shrink-for", flags.shrink_seconds,
                  "Shrink a failure for so many seconds of processor time; 0: do not")
       ->check(CLI::Range(0, 86'400))
@@ -35,6 +33,12 @@ void AddFlags(CLI::App& app, Flags& flags) {
                  "Run so many percent of the seeds twice, in two processes, and compare")
       ->check(CLI::Range(0, 100))
       ->capture_default_str();
+  if (simulator.runs_tests) return;
+  app.add_option("--store", universe.store, "State in rocks (RocksDB) or memory");
+  app.add_flag("--plant-nondeterminism", universe.is_astray,
+               "Let the universe depend on addresses; --double must find it");
+  app.add_option("--mutant", flags.mutant,
+                 "Plant this bug (M01, ...); with --mutants or --guidance: several, with commas");
 }
 
 bool NamesUniverse(const CLI::App& app) {
@@ -46,10 +50,10 @@ bool NamesUniverse(const CLI::App& app) {
 }
 
 std::vector<std::string> UniverseArguments(const Flags& flags) {
-  const UniverseOptions usual;
+  const UniverseOptions& usual = flags.simulator->defaults;
   const UniverseOptions& universe = flags.universe;
   std::vector<std::string> words;
-  const auto add = [&](const char* name, const std::string& value) {
+  const auto add = [&](const std::string& name, const std::string& value) {
     words.push_back(name);
     words.push_back(value);
   };
@@ -57,7 +61,9 @@ std::vector<std::string> UniverseArguments(const Flags& flags) {
   if (universe.is_astray) words.push_back("--plant-nondeterminism");
   if (universe.profile != usual.profile) add("--profile", universe.profile);
   if (universe.store != usual.store) add("--store", universe.store);
-  if (universe.workload != usual.workload) add("--workload", universe.workload);
+  if (universe.workload != usual.workload) {
+    add("--" + flags.simulator->workload_key(), universe.workload);
+  }
   if (universe.shards != usual.shards) add("--shards", std::to_string(universe.shards));
   if (universe.nodes != usual.nodes) add("--nodes", std::to_string(universe.nodes));
   if (universe.clients != usual.clients) add("--clients", std::to_string(universe.clients));
@@ -70,6 +76,7 @@ std::vector<std::string> UniverseArguments(const Flags& flags) {
 
 InvestigationOptions InvestigationOf(const Flags& flags) {
   InvestigationOptions options;
+  options.simulator = flags.simulator;
   options.universe = flags.universe;
   options.mutant = flags.mutant;
   options.jobs = flags.jobs;
@@ -79,8 +86,8 @@ InvestigationOptions InvestigationOf(const Flags& flags) {
   return options;
 }
 
-DoubleOptions DoublingOf(const Flags& flags) {
+sim::DoubleOptions DoublingOf(const Flags& flags) {
   return {flags.double_percent, UniverseArguments(flags)};
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

@@ -1,17 +1,16 @@
-#include "cli/simulate/tape_run.h"
+#include "sim/campaign/tape_run.h"
 
 #include <cinttypes>
 #include <cstdio>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/simulate/investigation.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/tape_facts.h"
-#include "cli/simulate/trial.h"
+#include "sim/campaign/investigation.h"
+#include "sim/campaign/tape_facts.h"
+#include "sim/campaign/trial.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 int Refuse(const absl::Status& status) {
@@ -43,20 +42,21 @@ int RunTapeFile(const std::string& path, const InvestigationOptions& how) {
     std::printf("%s is of version %" PRIu64 ", this is version %" PRIu64 ": trying anyway\n",
                 path.c_str(), tape->version, sim::Tape::kVersion);
   }
-  auto facts = FactsOf(*tape);
+  const Simulator& simulator = *how.simulator;
+  auto facts = FactsOf(simulator, *tape);
   if (!facts.ok()) {
     return Refuse(absl::InvalidArgumentError(absl::StrCat(path, ": ", facts.status().message())));
   }
-  auto options = MakeRunOptions(facts->universe);
-  if (!options.ok() && facts->universe.profile != UniverseOptions().profile) {
+  auto options = simulator.make_run(facts->universe);
+  if (!options.ok() && facts->universe.profile != simulator.defaults.profile) {
     // Its rates are on the tape; only what is drawn afresh needs the profile.
     std::printf("%s: the default profile instead\n",
                 std::string(options.status().message()).c_str());
-    facts->universe.profile = UniverseOptions().profile;
-    options = MakeRunOptions(facts->universe);
+    facts->universe.profile = simulator.defaults.profile;
+    options = simulator.make_run(facts->universe);
   }
   if (!options.ok()) return Refuse(options.status());
-  const mutant::Id bug = facts->mutant.empty() ? mutant::Id::kNone : FindMutant(facts->mutant)->id;
+  const mutant::Id bug = simulator.MutantId(facts->mutant);
   const sim::RunResult run =
       RunTrials({{tape->seed, bug, &*tape, {}, {}}}, 1, *options, Seconds(60))[0].run;
   std::printf("tape %s  seed %" PRIu64 "  hash %016" PRIx64 "  events %" PRIu64 "  vtime %.3fs\n%s",
@@ -83,4 +83,4 @@ int RunTapeFile(const std::string& path, const InvestigationOptions& how) {
   return 1;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

@@ -1,6 +1,6 @@
 // Corpus: what a hunt has done and found, as a directory.
-#ifndef LOCKSTEP_CLI_SIMULATE_CORPUS_H_
-#define LOCKSTEP_CLI_SIMULATE_CORPUS_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_CORPUS_H_
+#define LOCKSTEP_SIM_CAMPAIGN_CORPUS_H_
 
 #include <cstdint>
 #include <map>
@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "sim/cluster/run.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Of many seeds. Sums: those of two corpora add up.
 struct HuntTotals final {
@@ -66,6 +66,6 @@ std::string JunitXml(const Corpus& corpus);
 // Seeds, rates, coverage, failures: a few lines.
 std::string Summary(const Corpus& corpus);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_CORPUS_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_CORPUS_H_

@@ -1,12 +1,12 @@
 // lockstep sim --tape FILE: replays what was kept.
-#ifndef LOCKSTEP_CLI_SIMULATE_TAPE_RUN_H_
-#define LOCKSTEP_CLI_SIMULATE_TAPE_RUN_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_TAPE_RUN_H_
+#define LOCKSTEP_SIM_CAMPAIGN_TAPE_RUN_H_
 
 #include <string>
 
-#include "cli/simulate/investigation.h"
+#include "sim/campaign/investigation.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Replays the tape in another process and prints what happened, and whether it is what the tape was
 // kept for. If `how` has time to shrink, the tape is shrunk (again) and kept where it says;
@@ -14,6 +14,6 @@ namespace lockstep::cli {
 // such tape.
 int RunTapeFile(const std::string& path, const InvestigationOptions& how);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_TAPE_RUN_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_TAPE_RUN_H_

@@ -1,4 +1,4 @@
-#include "cli/simulate/corpus.h"
+#include "sim/campaign/corpus.h"
 
 #include <boost/json.hpp>
 #include <filesystem>
@@ -10,7 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 namespace json = boost::json;
@@ -258,4 +258,4 @@ std::string Summary(const Corpus& corpus) {
   return text;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

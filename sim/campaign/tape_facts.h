@@ -1,17 +1,18 @@
 // What a tape must say besides its decisions, so that the file alone replays.
-#ifndef LOCKSTEP_CLI_SIMULATE_TAPE_FACTS_H_
-#define LOCKSTEP_CLI_SIMULATE_TAPE_FACTS_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_TAPE_FACTS_H_
+#define LOCKSTEP_SIM_CAMPAIGN_TAPE_FACTS_H_
 
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cli/simulate/universe.h"
+#include "sim/campaign/simulator.h"
 #include "sim/tape.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Into `tape.with`: the options that differ from the default, and the planted bug ("" for none).
-void AddFacts(const UniverseOptions& universe, const std::string& mutant, sim::Tape& tape);
+void AddFacts(const Simulator& simulator, const UniverseOptions& universe,
+              const std::string& mutant, sim::Tape& tape);
 
 struct TapeFacts final {
   UniverseOptions universe;
@@ -20,11 +21,11 @@ struct TapeFacts final {
   std::string hash;       // of the events, in hex
 };
 // INVALID_ARGUMENT names the fact and what was expected. Facts that are not known are left alone.
-absl::StatusOr<TapeFacts> FactsOf(const sim::Tape& tape);
+absl::StatusOr<TapeFacts> FactsOf(const Simulator& simulator, const sim::Tape& tape);
 
 // Reads and parses. The errors name the file.
 absl::StatusOr<sim::Tape> ReadTapeFile(const std::string& path);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_TAPE_FACTS_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_TAPE_FACTS_H_

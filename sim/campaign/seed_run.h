@@ -1,12 +1,13 @@
 // lockstep sim: one seed after the other, each with its verdict.
-#ifndef LOCKSTEP_CLI_SIMULATE_SEED_RUN_H_
-#define LOCKSTEP_CLI_SIMULATE_SEED_RUN_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_SEED_RUN_H_
+#define LOCKSTEP_SIM_CAMPAIGN_SEED_RUN_H_
 
 #include <cstdint>
+#include <string>
 
-#include "cli/simulate/flags.h"
+#include "sim/campaign/flags.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 struct SeedRunOptions final {
   uint64_t first = 0;
@@ -14,12 +15,13 @@ struct SeedRunOptions final {
   bool require_faults = false;
   bool require_marks = false;
   bool json = false;
+  std::string junit;  // a file for the results; empty: none
 };
 
 // Prints failures as they come, then totals; the first failure of each kind is followed up. Returns
 // the exit code. Blocks.
 int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOptions& run);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_SEED_RUN_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_SEED_RUN_H_

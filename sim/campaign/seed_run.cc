@@ -1,10 +1,11 @@
-#include "cli/simulate/seed_run.h"
+#include "sim/campaign/seed_run.h"
 
 #include <unistd.h>
 
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
+#include <fstream>
 #include <map>
 #include <set>
 #include <string>
@@ -12,14 +13,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/seed_pool.h"
 #include "framework/base/random.h"
+#include "sim/campaign/corpus.h"
+#include "sim/campaign/seed_pool.h"
 #include "sim/cluster/result_json.h"
 #include "sim/report/timeline.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 // Totals of a run of many seeds.
@@ -58,8 +59,18 @@ struct RunSummary final {
 
 std::string ReplayCommand(const Flags& flags, uint64_t seed) {
   std::vector<std::string> words = UniverseArguments(flags);
-  words.insert(words.begin(), {"lockstep", "sim", "--seed", std::to_string(seed)});
+  words.insert(words.begin(), {flags.simulator->command, "--seed", std::to_string(seed)});
   return absl::StrJoin(words, " ");
+}
+
+bool WriteJunit(const std::string& path, const Flags& flags, Corpus& corpus) {
+  corpus.universe = absl::StrJoin(UniverseArguments(flags), " ");
+  for (auto& [signature, failure] : corpus.failures) {
+    failure.command = ReplayCommand(flags, failure.seed);
+  }
+  if (std::ofstream(path) << JunitXml(corpus) << std::flush) return true;
+  std::fprintf(stderr, "--junit %s: the file cannot be written\n", path.c_str());
+  return false;
 }
 
 void PrintFailure(const Flags& flags, const sim::RunResult& result) {
@@ -89,11 +100,11 @@ size_t PrintFaults(const RunSummary& summary, const sim::FaultProfile& profile) 
   return silent;
 }
 
-size_t PrintMarks(const RunSummary& summary) {
+size_t PrintMarks(const RunSummary& summary, const Simulator& simulator) {
   size_t silent = 0;
   std::printf("marks that were reached:\n");
   for (const auto& [mark, count] : summary.marks) {
-    const bool is_rare = IsRareMark(mark);
+    const bool is_rare = simulator.is_rare_mark(mark);
     silent += count == 0 && !is_rare ? 1 : 0;
     std::printf("  %-36s %12" PRIu64 "%s%s\n", mark.c_str(), count, count == 0 ? "  NEVER" : "",
                 is_rare ? "  (rare)" : "");
@@ -123,7 +134,7 @@ class Follower final {
   void Follow(const sim::RunOptions& run) const {
     for (const uint64_t seed : astray_) {
       std::printf("\nseed %" PRIu64 " is not the same universe in two processes\n%s", seed,
-                  FindDivergence(seed, UniverseArguments(flags_)).c_str());
+                  sim::FindDivergence(seed, UniverseArguments(flags_)).c_str());
     }
     if (flags_.shrink_seconds == 0) return;
     for (const uint64_t seed : failed_) {
@@ -144,16 +155,19 @@ class Follower final {
 int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOptions& run) {
   std::vector<SeedRange> ranges;
   const size_t jobs = std::max<size_t>(1, flags.jobs);
-  const mutant::Id bug = flags.mutant.empty() ? mutant::Id::kNone : FindMutant(flags.mutant)->id;
+  const mutant::Id bug = flags.simulator->MutantId(flags.mutant);
   for (size_t i = 0; i < jobs; ++i) {
     ranges.push_back({options.first + i, jobs, options.first + options.count, bug});
   }
   RunSummary summary;
+  Corpus corpus;
+  corpus.first_seed = options.first;
   Follower follower(flags);
   uint64_t last_hash = 0;
   const auto start = std::chrono::steady_clock::now();
   const auto on_result = [&](const SeedRange&, const sim::RunResult& result) {
     summary.Add(result);
+    corpus.Add(result);
     last_hash = result.hash;
     if (options.json) std::printf("%s\n", ToJson(result).c_str());
     if (result.violation && !options.json) PrintFailure(flags, result);
@@ -167,6 +181,8 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
   RunRanges(ranges, jobs, run, on_result, DoublingOf(flags));
   const double wall =
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+  corpus.totals.wall_ms = static_cast<uint64_t>(wall * 1'000);
+  if (!options.junit.empty() && !WriteJunit(options.junit, flags, corpus)) return 2;
   if (options.json) return summary.failed > 0 ? 1 : 0;
   if (options.count == 1) {
     std::printf("seed %" PRIu64 " hash %016" PRIx64 " events %" PRIu64 "\n", options.first,
@@ -180,8 +196,11 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
     std::printf("%zu fault class(es) never took effect\n", silent);
     return 1;
   }
-  std::printf("messages that arrived, by the receiver's role:\n%s", summary.pairs.Table().c_str());
-  const size_t unreached = PrintMarks(summary);
+  if (run.nodes > 0) {
+    std::printf("messages that arrived, by the receiver's role:\n%s",
+                summary.pairs.Table().c_str());
+  }
+  const size_t unreached = PrintMarks(summary, *flags.simulator);
   if (options.require_marks && unreached > 0) {
     std::printf("%zu mark(s) were never reached\n", unreached);
     return 1;
@@ -189,4 +208,4 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
   return summary.failed > 0 ? 1 : 0;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

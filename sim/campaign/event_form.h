@@ -1,7 +1,7 @@
 // Event form: disasters of a tape that follow an event of their node, instead of striking at an
 // instant.
-#ifndef LOCKSTEP_CLI_SIMULATE_EVENT_FORM_H_
-#define LOCKSTEP_CLI_SIMULATE_EVENT_FORM_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_EVENT_FORM_H_
+#define LOCKSTEP_SIM_CAMPAIGN_EVENT_FORM_H_
 
 #include <cstddef>
 
@@ -10,7 +10,7 @@
 #include "sim/shrink/shrinker.h"
 #include "sim/tape.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Restates kills, power losses and pauses as provoked by the last trace event of the node before
 // them ("a millisecond after n2's fourth log.durable"), one after the other, where the tape still
@@ -19,6 +19,6 @@ namespace lockstep::cli {
 size_t RestateByEvents(sim::Tape& tape, mutant::Id mutant, const sim::RunOptions& run,
                        sim::Trials& trials);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_EVENT_FORM_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_EVENT_FORM_H_

@@ -1,24 +1,25 @@
-// The flags of lockstep-sim.
-#ifndef LOCKSTEP_CLI_SIMULATE_FLAGS_H_
-#define LOCKSTEP_CLI_SIMULATE_FLAGS_H_
+// The flags that seeds and hunts share.
+#ifndef LOCKSTEP_SIM_CAMPAIGN_FLAGS_H_
+#define LOCKSTEP_SIM_CAMPAIGN_FLAGS_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "cli/simulate/investigation.h"
-#include "cli/simulate/twin.h"
-#include "cli/simulate/universe.h"
+#include "sim/campaign/investigation.h"
+#include "sim/campaign/simulator.h"
+#include "sim/cluster/twin.h"
 
 namespace CLI {
 class App;
 }
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // Those of every command: which universes, and what to do about failures.
 struct Flags final {
+  const Simulator* simulator = nullptr;
   UniverseOptions universe;
   size_t jobs = 1;
   std::string mutant;
@@ -27,15 +28,17 @@ struct Flags final {
   std::string failures = "failures";
 };
 
-void AddFlags(CLI::App& app, Flags& flags);
+// Also sets the defaults. `simulator` must outlive `flags`.
+void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags);
 // Whether the parsed command line sets any of Flags::universe, if only to its usual value.
+// REQUIRES: not Simulator::runs_tests.
 bool NamesUniverse(const CLI::App& app);
 
 // "--short --mutant M02": what differs from the default.
 std::vector<std::string> UniverseArguments(const Flags& flags);
 InvestigationOptions InvestigationOf(const Flags& flags);
-DoubleOptions DoublingOf(const Flags& flags);
+sim::DoubleOptions DoublingOf(const Flags& flags);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_FLAGS_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_FLAGS_H_

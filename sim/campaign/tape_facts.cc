@@ -1,4 +1,4 @@
-#include "cli/simulate/tape_facts.h"
+#include "sim/campaign/tape_facts.h"
 
 #include <cerrno>
 #include <cstring>
@@ -7,9 +7,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "cli/simulate/mutant_table.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 // A number of the options, under its name on a tape.
@@ -26,22 +25,30 @@ constexpr NumberFact kNumbers[] = {
 
 }  // namespace
 
-void AddFacts(const UniverseOptions& universe, const std::string& mutant, sim::Tape& tape) {
-  const UniverseOptions usual;
+void AddFacts(const Simulator& simulator, const UniverseOptions& universe,
+              const std::string& mutant, sim::Tape& tape) {
+  const UniverseOptions& usual = simulator.defaults;
   for (const NumberFact& fact : kNumbers) {
     const uint32_t value = universe.*fact.field;
     if (value != usual.*fact.field) tape.with[fact.name] = absl::StrCat(value);
   }
   if (universe.profile != usual.profile) tape.with["profile"] = universe.profile;
   if (universe.store != usual.store) tape.with["store"] = universe.store;
-  if (universe.workload != usual.workload) tape.with["workload"] = universe.workload;
+  if (universe.workload != usual.workload) tape.with[simulator.workload_key()] = universe.workload;
   if (universe.is_short) tape.with["length"] = "short";
   if (!mutant.empty()) tape.with["mutant"] = mutant;
 }
 
-absl::StatusOr<TapeFacts> FactsOf(const sim::Tape& tape) {
+absl::StatusOr<TapeFacts> FactsOf(const Simulator& simulator, const sim::Tape& tape) {
+  if (tape.with.contains("test") != simulator.runs_tests) {
+    return absl::InvalidArgumentError(
+        simulator.runs_tests ? "the tape names no SIM_TEST; replay it with `lockstep sim --tape`"
+                             : absl::StrCat("the tape belongs to the test ", tape.with.at("test"),
+                                            "; pass --tape to that test's program"));
+  }
   TapeFacts facts;
-  const auto text = [&](const char* name, std::string& out) {
+  facts.universe = simulator.defaults;
+  const auto text = [&](const std::string& name, std::string& out) {
     const auto fact = tape.with.find(name);
     if (fact != tape.with.end()) out = fact->second;
   };
@@ -58,11 +65,15 @@ absl::StatusOr<TapeFacts> FactsOf(const sim::Tape& tape) {
   facts.universe.is_short = length == "short";
   text("profile", facts.universe.profile);
   text("store", facts.universe.store);
-  text("workload", facts.universe.workload);
+  text(simulator.workload_key(), facts.universe.workload);
   text("mutant", facts.mutant);
   text("signature", facts.signature);
   text("hash", facts.hash);
-  if (!facts.mutant.empty() && FindMutant(facts.mutant) == nullptr) {
+  if (!facts.mutant.empty() && simulator.mutants.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the tape needs the planted bug ", facts.mutant, ", but ", kNoPlantedBugs));
+  }
+  if (!facts.mutant.empty() && simulator.FindMutant(facts.mutant) == nullptr) {
     return absl::InvalidArgumentError(
         absl::StrCat("expected 'with mutant BUG', a planted bug, found '", facts.mutant, "'"));
   }
@@ -76,4 +87,4 @@ absl::StatusOr<sim::Tape> ReadTapeFile(const std::string& path) {
   return sim::Tape::Parse(text, path);
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

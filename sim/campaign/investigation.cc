@@ -1,4 +1,4 @@
-#include "cli/simulate/investigation.h"
+#include "sim/campaign/investigation.h"
 
 #include <unistd.h>
 
@@ -11,12 +11,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/simulate/causality.h"
-#include "cli/simulate/event_form.h"
-#include "cli/simulate/mutant_table.h"
-#include "cli/simulate/tape_facts.h"
-#include "cli/simulate/trial.h"
 #include "framework/base/mutant_on.h"
+#include "sim/campaign/causality.h"
+#include "sim/campaign/event_form.h"
+#include "sim/campaign/tape_facts.h"
+#include "sim/campaign/trial.h"
 #include "sim/cluster/universe_process.h"
 #include "sim/report/ascii.h"
 #include "sim/report/page.h"
@@ -24,7 +23,7 @@
 #include "sim/shrink/shrinker.h"
 #include "sim/shrink/signature.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 // A universe that its tape leaves alone ends soon; one that does not end must not eat the budget.
@@ -41,9 +40,7 @@ std::string Hex(uint64_t hash) { return absl::StrFormat("%016x", hash); }
 class Investigator final {
  public:
   Investigator(const InvestigationOptions& options, const sim::RunOptions& run)
-      : options_(options),
-        run_(run),
-        mutant_(options.mutant.empty() ? mutant::Id::kNone : FindMutant(options.mutant)->id) {}
+      : options_(options), run_(run), mutant_(simulator_.MutantId(options.mutant)) {}
 
   std::optional<Finding> Run(uint64_t seed, const sim::Tape* tape) {
     TrialResult first = RunTrials({{seed, mutant_, tape, {}, {}}}, 1, run_, kTrialCpuMax)[0];
@@ -86,6 +83,13 @@ class Investigator final {
         RunTrials({{shrunk->seed, mutant_, &*shrunk, {}, {}}}, 1, run_, cpu_each_)[0].run;
   }
 
+  std::string ReplayCommand() const {
+    return absl::StrCat(simulator_.command, " --tape ", found_.tape_file);
+  }
+  std::string KeepCommand() const {
+    return absl::StrCat("cp ", found_.tape_file, " ", simulator_.kept_tapes);
+  }
+
   // What a person reads first.
   void Describe() {
     const sim::RunResult& run = found_.shrunk;
@@ -94,12 +98,13 @@ class Investigator final {
         found_.first.seed, Hex(run.hash), run.events, InSeconds(run.virtual_time),
         sim::ShowVerdict(run.violation->verdict), run.violation->where);
     if (!found_.tape_file.empty()) {
-      absl::StrAppendFormat(
-          &text,
-          "shrunk: lockstep sim --tape %s   (%d of %d entries, %d replays, %.1f s CPU)\n"
-          "keep  : cp %s tests/sim/tapes/   (every tape there is replayed by ctest)\n",
-          found_.tape_file, run.tape.entries.size(), found_.entries_first, found_.replays,
-          InSeconds(found_.cpu), found_.tape_file);
+      absl::StrAppendFormat(&text, "shrunk: %s   (%d of %d entries, %d replays, %.1f s CPU)\n",
+                            ReplayCommand(), run.tape.entries.size(), found_.entries_first,
+                            found_.replays, InSeconds(found_.cpu));
+      if (!simulator_.kept_tapes.empty()) {
+        absl::StrAppend(&text, "keep  : ", KeepCommand(),
+                        "   (every tape there is replayed by ctest)\n");
+      }
       absl::StrAppend(&text, "page  : ", found_.page_file, "\n");
     }
     found_.text = text + found_.text;
@@ -108,14 +113,16 @@ class Investigator final {
   // The tape as a file that replays by itself.
   void Keep() {
     sim::Tape& tape = found_.shrunk.tape;
-    AddFacts(options_.universe, options_.mutant, tape);
+    AddFacts(simulator_, options_.universe, options_.mutant, tape);
     tape.with["signature"] = found_.signature;
     tape.with["hash"] = Hex(found_.shrunk.hash);
     if (options_.directory.empty()) return;
     std::error_code error;
     std::filesystem::create_directories(options_.directory, error);
+    const std::string& prefix =
+        simulator_.runs_tests ? options_.universe.workload : options_.mutant;
     const std::string stem =
-        absl::StrCat(options_.directory, "/", options_.mutant, options_.mutant.empty() ? "" : "-",
+        absl::StrCat(options_.directory, "/", prefix, prefix.empty() ? "" : "-",
                      sim::FileNameOf(found_.signature));
     found_.tape_file = stem + ".tape";
     found_.page_file = stem + ".html";
@@ -182,15 +189,17 @@ class Investigator final {
         {"tape", absl::StrCat(run.tape.entries.size(), " of ", found_.entries_first, " entries")}};
     if (!options_.mutant.empty()) {
       head.facts.emplace_back(
-          "planted bug", absl::StrCat(options_.mutant, ", ", FindMutant(options_.mutant)->breaks));
+          "planted bug",
+          absl::StrCat(options_.mutant, ", ", simulator_.FindMutant(options_.mutant)->breaks));
     }
-    head.commands = {{"replay", "lockstep sim --tape " + found_.tape_file},
-                     {"keep", absl::StrCat("cp ", found_.tape_file, " tests/sim/tapes/")}};
+    head.commands = {{"replay", ReplayCommand()}};
+    if (!simulator_.kept_tapes.empty()) head.commands.emplace_back("keep", KeepCommand());
     head.curve = found_.curve;
     return head;
   }
 
   const InvestigationOptions& options_;
+  const Simulator& simulator_ = *options_.simulator;
   const sim::RunOptions& run_;
   mutant::Id mutant_;
   Duration cpu_each_{0};
@@ -205,4 +214,4 @@ std::optional<Finding> Investigate(uint64_t seed, const sim::Tape* tape,
   return Investigator(options, run).Run(seed, tape);
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

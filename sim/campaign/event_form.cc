@@ -1,4 +1,4 @@
-#include "cli/simulate/event_form.h"
+#include "sim/campaign/event_form.h"
 
 #include <algorithm>
 #include <map>
@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cli/simulate/trial.h"
+#include "sim/campaign/trial.h"
 #include "sim/draws.h"
 #include "sim/report/timeline.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 // See sim/cluster/nemesis.cc:Nemesis::Provoke: what the dice of a provoked disaster mean.
@@ -153,4 +153,4 @@ size_t RestateByEvents(sim::Tape& tape, mutant::Id mutant, const sim::RunOptions
   return restated;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

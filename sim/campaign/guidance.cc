@@ -1,4 +1,4 @@
-#include "cli/simulate/guidance.h"
+#include "sim/campaign/guidance.h"
 
 #include <algorithm>
 #include <bit>
@@ -11,12 +11,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "cli/simulate/trial.h"
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "sim/campaign/trial.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 namespace {
 
 constexpr Duration kRunCpuMax = Seconds(20);
@@ -149,7 +149,7 @@ absl::StatusOr<size_t> CompareGuidance(const std::vector<MutantInfo>& mutants,
   for (const MutantInfo& info : mutants) {
     MutantTableOptions with_profile = options;
     with_profile.universe = UniverseFor(info, options.universe);
-    ASSIGN_OR_RETURN(const sim::RunOptions run, MakeRunOptions(with_profile.universe));
+    ASSIGN_OR_RETURN(const sim::RunOptions run, options.simulator->make_run(with_profile.universe));
     Mean random;
     Mean guided;
     for (uint64_t repeat = 0; repeat < options.repeats; ++repeat) {
@@ -175,4 +175,4 @@ absl::StatusOr<size_t> CompareGuidance(const std::vector<MutantInfo>& mutants,
   return missed;
 }
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign

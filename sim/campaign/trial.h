@@ -1,6 +1,6 @@
 // Trial: one universe with a planted bug, in a process of its own.
-#ifndef LOCKSTEP_CLI_SIMULATE_TRIAL_H_
-#define LOCKSTEP_CLI_SIMULATE_TRIAL_H_
+#ifndef LOCKSTEP_SIM_CAMPAIGN_TRIAL_H_
+#define LOCKSTEP_SIM_CAMPAIGN_TRIAL_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -12,7 +12,7 @@
 #include "framework/base/time.h"
 #include "sim/cluster/universe_process.h"
 
-namespace lockstep::cli {
+namespace lockstep::campaign {
 
 // As sim::UniverseJob, with the bug that is planted in the child.
 struct TrialJob final {
@@ -29,6 +29,6 @@ using TrialResult = sim::UniverseOutcome;
 std::vector<TrialResult> RunTrials(const std::vector<TrialJob>& jobs, size_t workers,
                                    const sim::RunOptions& options, Duration cpu_max);
 
-}  // namespace lockstep::cli
+}  // namespace lockstep::campaign
 
-#endif  // LOCKSTEP_CLI_SIMULATE_TRIAL_H_
+#endif  // LOCKSTEP_SIM_CAMPAIGN_TRIAL_H_

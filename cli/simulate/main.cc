@@ -1,0 +1,22 @@
+// lockstep-sim: sim/campaign with Lockstep's workloads and planted bugs. `lockstep sim` runs it.
+#include "cli/simulate/mutant_table.h"
+#include "cli/simulate/universe.h"
+#include "sim/campaign/command_line.h"
+
+int main(int argc, char** argv) {
+  lockstep::campaign::Simulator simulator;
+  simulator.command = "lockstep sim";
+  simulator.description =
+      "Runs the KV service in simulated universes, one per seed, and checks every history.\n"
+      "The same seed gives the same universe, event by event. Exit code: 0 all passed, 1 a\n"
+      "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
+  simulator.workload_help =
+      "What clients do: kv, keyspaces, kubernetes, leases, partitions, users or watches";
+  simulator.make_run = lockstep::cli::MakeRunOptions;
+  simulator.is_rare_mark = lockstep::cli::IsRareMark;
+  simulator.kept_tapes = "tests/sim/tapes/";
+#ifndef LOCKSTEP_WITHOUT_PLANTED_BUGS
+  simulator.mutants = lockstep::cli::AllMutants();
+#endif
+  return lockstep::campaign::RunCommandLine(simulator, argc, argv);
+}
