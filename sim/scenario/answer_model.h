@@ -1,0 +1,89 @@
+// AnswerModel: the default model. It replays the log and checks what clients are told.
+//
+// An operation takes effect at the instant at which the first replica applies it. The log gives the
+// order, so no search is needed: an answer must come from an instant between call and return.
+#ifndef LOCKSTEP_SIM_SCENARIO_ANSWER_MODEL_H_
+#define LOCKSTEP_SIM_SCENARIO_ANSWER_MODEL_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sim/scenario/replayed_machine.h"
+#include "sim/scenario/script.h"
+
+namespace lockstep::sim {
+
+// Reports to the script. Nothing here suspends.
+class AnswerModel final {
+ public:
+  // `script` is borrowed.
+  explicit AnswerModel(Script& script) : script_(script) {}
+
+  // Call it for the service, and then for its old version if there is one.
+  void AddMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes);
+
+  // A client sends the operation. `id` is new. `caller` names client and time for reports.
+  void OnCall(uint64_t id, const Operation& operation, std::string caller);
+  void OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer);
+  // A leader's duty proposes the command, which clients may send, too.
+  void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
+  // Each replica calls these two, also when it replays its log.
+  void OnApplied(std::string_view command, std::string_view result,
+                 const machine::ApplyContext& entry);
+  void OnMigrated(uint32_t version, const machine::ApplyContext& entry);
+
+  // For runs whose clocks drift more than read leases allow.
+  void AllowStaleReads() { allows_stale_reads_ = true; }
+  // Ignores all later entries: a recovery drill starts another log.
+  void Close() { is_closed_ = true; }
+  std::string Describe(std::string_view request) const;
+
+ private:
+  // Of all commands with the same bytes.
+  struct Tally final {
+    uint64_t sent = 0;
+    uint64_t executed = 0;
+    std::map<uint64_t, ReplayedMachine::Outcome> unanswered;  // by index
+  };
+  struct OpenCall final {
+    Operation operation;
+    std::string caller;
+    uint64_t after_index = 0;         // the last command that was applied before the call
+    bool may_be_refused = false;      // its version was not agreed then
+    std::set<std::string> answers{};  // of a query, in the states since the call
+    std::string exception{};          // of a query, in one of those states
+  };
+
+  bool is_running() const { return !is_closed_ && !script_.violation(); }
+  bool IsTooNew(std::string_view command) const;
+  void Count(std::string_view command, ReplayedMachine::Outcome outcome);
+  void OnNewState(const std::string& cause);
+  void Evaluate(OpenCall& query);
+  void CheckCommandAnswer(const OpenCall& call, const std::string& answer);
+  void CheckQueryAnswer(const OpenCall& call, const std::string& answer);
+  void Report(const char* oracle, std::string verdict);
+  // Reports an error, with the command or query that led to it.
+  void Expect(const absl::Status& status, const char* oracle, const std::string& cause);
+
+  Script& script_;
+  std::deque<ReplayedMachine> machines_;  // the newest first
+  std::map<std::string, Tally, std::less<>> commands_;
+  std::map<uint64_t, OpenCall> calls_;
+  uint64_t index_ = 0;
+  uint32_t version_ = machine::kFirstMachineVersion;
+  bool allows_stale_reads_ = false;
+  bool is_closed_ = false;
+};
+
+// Quoted, escaped and shortened.
+std::string ShowBytes(std::string_view bytes);
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_SCENARIO_ANSWER_MODEL_H_

@@ -1,0 +1,48 @@
+// ReplayedMachine: a state machine on a store in memory, without faults, batches or restarts.
+#ifndef LOCKSTEP_SIM_SCENARIO_REPLAYED_MACHINE_H_
+#define LOCKSTEP_SIM_SCENARIO_REPLAYED_MACHINE_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+#include "framework/machine/state_machine.h"
+#include "framework/store/memory_store.h"
+
+namespace lockstep::sim {
+
+// The machine runs on a scheduler of its own, so no call suspends or adds an event to the run. An
+// exception of the machine becomes the status UNKNOWN.
+class ReplayedMachine final {
+ public:
+  struct Outcome final {
+    std::string result;
+    std::optional<std::string> answer;  // of ApplyContext::Answer
+  };
+
+  ReplayedMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes);
+
+  // Call it first.
+  absl::Status Load();
+  // `entry` is a replica's context, which supplies index, term, time and version.
+  absl::StatusOr<Outcome> Apply(std::string_view command, const machine::ApplyContext& entry);
+  absl::Status Migrate(uint32_t version, const machine::ApplyContext& entry);
+  absl::StatusOr<std::string> Query(std::string_view request);
+  absl::Status CheckInvariants();
+
+  const machine::StateMachine& machine() const { return *machine_; }
+
+ private:
+  absl::Status RunToEnd(absl::FunctionRef<absl::Status(Fiber&)> work);
+
+  fiber::Scheduler scheduler_;
+  store::MemoryStore store_;
+  std::unique_ptr<machine::GroupStore> rows_ = store_.Group(GroupId(1));
+  std::unique_ptr<machine::StateMachine> machine_;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_SCENARIO_REPLAYED_MACHINE_H_

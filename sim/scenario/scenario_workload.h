@@ -1,0 +1,28 @@
+// The workload of a lockstep::Simulation: joins script, model, hosts and upgrade to one run.
+#ifndef LOCKSTEP_SIM_SCENARIO_SCENARIO_WORKLOAD_H_
+#define LOCKSTEP_SIM_SCENARIO_SCENARIO_WORKLOAD_H_
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "lockstep/node_service.h"
+#include "lockstep/scenario.h"
+#include "sim/cluster/workload.h"
+
+namespace lockstep::sim {
+
+struct ScenarioPlan final {
+  std::shared_ptr<const NodeService> service;      // null: the run has no cluster
+  std::shared_ptr<const NodeService> old_service;  // null: it has no upgrade
+  std::vector<std::function<void(Scenario&)>> setups;
+};
+
+std::unique_ptr<Workload> MakeScenarioWorkload(World& world, const ScenarioPlan& plan);
+
+// What the service sets in default options. REQUIRES: it sets make_machine.
+replica::NodeOptions OptionsOf(const NodeService& service);
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_SCENARIO_SCENARIO_WORKLOAD_H_

@@ -1,0 +1,81 @@
+// Script: holds what a test's Setup functions declare for one run, and the first failure.
+#ifndef LOCKSTEP_SIM_SCENARIO_SCRIPT_H_
+#define LOCKSTEP_SIM_SCENARIO_SCRIPT_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "checkers/violation.h"
+#include "lockstep/scenario.h"
+
+namespace lockstep::sim {
+
+class Script final : public Scenario {
+ public:
+  static constexpr size_t kHostsMax = 50;
+  // After the program of a host has returned.
+  static constexpr Duration kRestartPause = Milliseconds(100);
+
+  struct Host final {
+    std::string name;
+    Program program;
+  };
+  struct Parts final {
+    std::vector<Host> hosts;
+    std::vector<std::function<void(Turn&)>> actions;
+    std::vector<CommandCheck> on_command;
+    std::vector<QueryCheck> on_query;
+    std::vector<Check> always;
+    std::vector<Check> eventually;
+  };
+
+  Script(const std::vector<std::function<void(Scenario&)>>& setups, bool has_service);
+  Script(const Script&) = delete;
+  Script& operator=(const Script&) = delete;
+  ~Script() override;
+
+  void AddHost(const std::string& name, Program program) override;
+  void AddHttpHost(const std::string& address, HttpProgram handler) override;
+  void AddHttpHost(const std::string& address, HttpMock handler) override;
+  void AddAction(std::function<void(Turn&)> action) override {
+    Edit().actions.push_back(std::move(action));
+  }
+  Client::Options& client_options() override { return client_options_; }
+  void OnCommand(CommandCheck check) override { Edit().on_command.push_back(std::move(check)); }
+  void OnQuery(QueryCheck check) override { Edit().on_query.push_back(std::move(check)); }
+  void Always(Check check) override { Edit().always.push_back(std::move(check)); }
+  void Eventually(Check check) override { Edit().eventually.push_back(std::move(check)); }
+  void Fail(std::string message) override { Report({"scenario", std::move(message), "test"}); }
+  bool is_healed() const override { return is_healed_; }
+
+  const Parts& parts() const { return parts_; }
+  void Heal() { is_healed_ = true; }
+  // Runs the checks of Always.
+  void CheckAlways();
+  // The first check of Eventually that does not hold yet.
+  std::optional<checkers::Violation> Pending() const;
+  // Keeps the first one.
+  void Report(checkers::Violation violation);
+  const std::optional<checkers::Violation>& violation() const { return violation_; }
+
+ private:
+  void Keep(std::shared_ptr<void> state) override { states_.push_back(std::move(state)); }
+  Parts& Edit();
+  void Refuse(std::string message) { Report({"setup", std::move(message), "test"}); }
+  bool IsTaken(const std::string& host) const;
+
+  const bool has_service_;
+  std::vector<std::shared_ptr<void>> states_;
+  Parts parts_;
+  Client::Options client_options_{.timeout = Seconds(3)};
+  std::optional<checkers::Violation> violation_;
+  bool is_set_up_ = false;
+  bool is_healed_ = false;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_SCENARIO_SCRIPT_H_

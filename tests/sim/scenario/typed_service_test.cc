@@ -1,0 +1,74 @@
+// A typed service with a timer, a waiting call and an outbox, beside a mock webhook.
+#include <set>
+#include <string>
+
+#include "lockstep/service.h"
+#include "lockstep/simulation.h"
+
+namespace lockstep::reminders {
+namespace {
+
+constexpr Command<uint64_t, uint64_t> kRemind{"remind"};
+constexpr Command<uint64_t, uint64_t> kAwait{"await"};
+constexpr Table<uint64_t, uint64_t> kRung{"rung"};
+constexpr Timer<uint64_t> kDue{"due"};
+constexpr Outbox<uint64_t> kHook{"hook"};
+constexpr marks::Mark kMarkRepeated{"reminders.delivered_again"};
+constexpr marks::Mark kMarkHostRestarted{"reminders.host_restarted"};
+
+Service Reminders(bool retries) {
+  Service service("reminders");
+  service.Handle(kRemind, [](Transaction& transaction, uint64_t id) {
+    kDue.Set(transaction, id, Milliseconds(200));
+    return id;
+  });
+  service.Handle(kAwait, [](Transaction& transaction, uint64_t id) {
+    const std::optional<uint64_t> index = kRung.Get(transaction, id);
+    if (!index) transaction.WaitFor("rung", Milliseconds(500));
+    return index.value_or(0);
+  });
+  service.Handle(kDue, [](Transaction& transaction, uint64_t id) {
+    kRung.Put(transaction, id, transaction.index());
+    kHook.Send(transaction, id);
+    transaction.Notify("rung");
+  });
+  service.Handle(kHook, [retries](Delivery& delivery, uint64_t id) {
+    const absl::Status status = delivery.Post("http://hooks:80/", std::to_string(id));
+    return retries ? status : absl::OkStatus();
+  });
+  return service;
+}
+
+void AddWebhook(Scenario& scenario) {
+  auto& wanted = scenario.Make<std::set<std::string>>();
+  auto& delivered = scenario.Make<std::set<std::string>>();
+  scenario.AddAction([](Turn& turn) {
+    if (const auto id = turn.Send(kRemind(turn.id())); id.ok())
+      turn.Send(kAwait(*id)).IgnoreError();
+  });
+  scenario.OnCommand([&](auto command, auto, auto&) {
+    if (const auto id = kRemind.Parse(command)) wanted.insert(std::to_string(*id));
+    return absl::OkStatus();
+  });
+  scenario.AddHttpHost("hooks:80", [&](const edge::HttpRequest& request) {
+    if (!wanted.contains(request.body)) scenario.Fail("an unknown reminder: " + request.body);
+    marks::Sometimes(!delivered.insert(request.body).second, kMarkRepeated);
+    return 200;
+  });
+  scenario.AddHost("bystander", [&boots = scenario.Make<int>()](Fiber& fiber, auto&) {
+    marks::Sometimes(++boots > 1, kMarkHostRestarted);
+    fiber.SleepFor(Seconds(1'000'000));
+  });
+  scenario.Eventually([&] {
+    return delivered == wanted ? absl::OkStatus() : absl::InternalError("a reminder was lost");
+  });
+}
+
+SIM_TEST(
+    Reminders, AreDelivered, 20,
+    Simulation(Reminders(true)).Setup(AddWebhook).Expect(kMarkRepeated).Expect(kMarkHostRestarted))
+SIM_TEST_FINDS(Reminders, NeedRetries, 50, "eventually",
+               Simulation(Reminders(false)).Setup(AddWebhook))
+
+}  // namespace
+}  // namespace lockstep::reminders
