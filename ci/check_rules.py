@@ -45,6 +45,9 @@ REAL_WORLD_BANS = [
     ("simulated", r"\b(if|\?)\b.*\b(is_?)?[sS]imulated\b"),
 ]
 
+# Campaigns start processes and write reports; the runs inside those processes are simulated.
+REAL_WORLD += ("sim/campaign",)
+
 # Everywhere but in the folders that are named.
 OTHER_BANS = [
     ("catch_all", r"\bcatch\s*\(\s*\.\.\.\s*\)", ("tests",)),

@@ -9,7 +9,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 set(LOCKSTEP_INSTALLED
   arguments
   base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery net disk
-  checkers sim sim_report sim_shrink sim_cluster sim_interpose flags)
+  checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags)
 
 foreach(name ${LOCKSTEP_INSTALLED})
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
@@ -37,7 +37,7 @@ configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
 # Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
-foreach(name calls client gateway service)
+foreach(name calls client gateway service sim_scenario)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-service-targets
     ARCHIVE DESTINATION lib

@@ -5,6 +5,8 @@ if(LOCKSTEP_SANITIZE)
   add_compile_options(-O0)  # with sanitizers, optimising the tests costs more than it saves
 endif()
 
+add_subdirectory(sim/scenario)
+
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder
     faults framework/base framework/fiber framework/raft framework/machine framework/wire framework/store
