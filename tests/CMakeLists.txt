@@ -16,6 +16,9 @@ foreach(folder
     add_subdirectory(${folder})
   endif()
 endforeach()
+add_subdirectory(server)
+
+add_subdirectory(framework/service)
 
 # The packages for Python and Node are tested after an install, not in this tree.
 add_subdirectory(bindings)
