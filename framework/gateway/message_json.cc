@@ -31,6 +31,8 @@ namespace pb = google::protobuf;
 
 // Of what a user is told: protobuf's texts have the value in them, whatever its size.
 constexpr size_t kReasonBytesMax = 200;
+// protobuf recognizes Timestamp and the other well-known types only under this name.
+constexpr char kTypeHost[] = "type.googleapis.com";
 constexpr char kUnknownField[] = "Cannot find field";
 // What is written in one go: some milliseconds.
 constexpr size_t kSliceBytes = size_t{256} * 1024;
@@ -63,7 +65,7 @@ std::string ReasonOf(const pb::util::Status& status) {
   if (text.substr(0, 2) == ": ") text.remove_prefix(2);  // (behind the name of a field)
   std::string reason(text.substr(0, std::min(text.find('\n'), kReasonBytesMax)));
   if (reason.size() == kReasonBytesMax) reason += "...";
-  return absl::StrReplaceAll(reason, {{" for type /", " for type "}});
+  return absl::StrReplaceAll(reason, {{absl::StrCat(" for type ", kTypeHost, "/"), " for type "}});
 }
 
 template <typename Options>
@@ -79,7 +81,7 @@ class MessageJson::Types final {
     pb::FileDescriptorSet set;
     CHECK(set.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
     for (const pb::FileDescriptorProto& file : set.file()) CHECK(files_.Add(file));
-    resolver_.reset(pb::util::NewTypeResolverForDescriptorPool("", &pool_));
+    resolver_.reset(pb::util::NewTypeResolverForDescriptorPool(kTypeHost, &pool_));
   }
 
   const pb::DescriptorPool& pool() const { return pool_; }
@@ -90,7 +92,7 @@ class MessageJson::Types final {
                        const Options& options, std::string* to) {
     pb::io::ArrayInputStream in(from.data(), static_cast<int>(from.size()));
     pb::io::StringOutputStream out(to);
-    return convert(resolver_.get(), absl::StrCat("/", type), &in, &out, options);
+    return convert(resolver_.get(), absl::StrCat(kTypeHost, "/", type), &in, &out, options);
   }
 
   // Whether all names of enums are known, in a text that JsonValues has passed.

@@ -17,6 +17,9 @@ constexpr Query<int, int> kReach{"reach"};
 // Takes 1 from the total, and waits so many seconds for it.
 constexpr Command<int, int> kTake{"take"};
 constexpr Command<std::string, uint64_t> kMail{"mail"};
+// How often an alarm has fired. Waits for the first time.
+constexpr Query<int, int> kAwaitAlarm{"await-alarm"};
+constexpr Table<int, int> kFired{"fired"};
 constexpr Timer<int> kAlarm{"alarm"};
 constexpr Outbox<std::string> kLetters{"letters"};
 
@@ -29,8 +32,13 @@ struct Alarms : Adder {
       return Empty();
     });
     Handle(kAlarm, [](Transaction& tx, int key) {
+      kFired.Put(tx, key, kFired.Get(tx, key).value_or(0) + 1);
       if (key == -2) kAlarm.Cancel(tx, -1);
       if (Increment(tx, 1) == 1 && key == -1) throw std::runtime_error("too soon");
+    });
+    Handle(kAwaitAlarm, [](View& view, int key) {
+      if (!kFired.Get(view, key)) view.WaitFor("total", Seconds(1));
+      return kFired.Get(view, key).value_or(0);
     });
     Handle(kReach, [](View& view, int wanted) {
       if (Total(view) < wanted) view.WaitFor("total", Seconds(100));
@@ -199,16 +207,26 @@ TEST_F(Effects, PostChecksItsUrlItsHeadersAndTheServersCertificate) {
   Play(script, 0);
 }
 
+constexpr marks::Mark kMarkAlarmSeen{"test.alarm_seen"};
+
 void ArmAndTake(Scenario& run) {
-  run.AddAction([](Turn& turn) {
-    const auto key = static_cast<int>(turn.Below(8));
-    turn.Send(kArm({key, 1, static_cast<int>(turn.Below(500))})).IgnoreError();
+  run.AddAction([&run, &keys = run.Make<int>()](Turn& turn) {
+    const int key = ++keys;
+    const auto delay = static_cast<int>(turn.Below(800));
+    const MonoTime start = turn.fiber().now();
+    turn.Send(kArm({key, 1, delay})).IgnoreError();
+    const int fired = turn.Send(kAwaitAlarm(key)).value_or(0);
+    if (fired == 0) return;
+    marks::Reach(kMarkAlarmSeen);
+    // Clocks drift.
+    if (turn.fiber().now() - start < Milliseconds(delay) / 2) run.Fail("a timer fired early");
+    if (fired > 1) run.Fail("a timer fired twice");
   });
   run.AddAction([](Turn& turn) { turn.Send(kTake(1)).IgnoreError(); });
-  run.AddAction([](Turn& turn) { turn.Send(kReach(0)).IgnoreError(); });
 }
 
-SIM_TEST(EffectsUnderFaults, AgreeWithTheReplay, 10, Simulation(Alarms()).Setup(ArmAndTake))
+SIM_TEST(EffectsUnderFaults, TimersFireOnceAndNotEarly, 10,
+         Simulation(Alarms()).Setup(ArmAndTake).Expect(kMarkAlarmSeen))
 
 }  // namespace
 }  // namespace lockstep::service

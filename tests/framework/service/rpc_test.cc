@@ -2,6 +2,7 @@
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/unknown_field_set.h>
 
+#include "absl/strings/substitute.h"
 #include "framework/edge/http/http_client.h"
 #include "notes.pb.h"
 #include "tests/framework/service/test_cluster.h"
@@ -33,7 +34,8 @@ class Rpcs : public TestCluster {
                           const char* value = "*/*") {
     edge::HttpRequest request{"POST", "/notes.Notes/Save", {}, std::move(body)};
     request.headers.Add(name, value);
-    edge::HttpClient http(environment->network, Address(Leader()));
+    edge::HttpClient http(environment->network, Address(0));
+    if (newest.term == raft::Term(0)) Leader();
     return http.Send(*self, request, kNoDeadline).value();
   }
 
@@ -94,12 +96,31 @@ TEST_F(Rpcs, LargeAndDeepAnswersKeepTheirJsonForm) {
   });
 }
 
+TEST_F(Rpcs, WellKnownTypesHaveTheirFormAndSurviveAnyOther) {
+  Play([&] {
+    const std::string due = R"("due":"2030-01-02T03:04:05Z"})";
+    EXPECT_EQ(Json("{" + due).body, R"({"id":"1",)" + due);
+    const std::string any = R"("attachment":{"@type":"type.googleapis.com/google.protobuf.)";
+    for (const std::string& field : std::vector<std::string>{
+             R"("tags":$0)", R"("extra":$0)", R"("due":$0)", R"("attachment":$0)", R"("":$0)",
+             R"("attachment":{"@type":$0})", any + R"(Any","value":$0})",
+             any + R"(Value","value":$0})", any + R"(Timestamp","value":$0})",
+             any + R"(Struct","other":$0})"}) {
+      for (const char* value : {"null", "1e999", "-1", R"("x")", "[]", "[[null]]", "[{}]", "{}",
+                                R"({"":{"":[1]}})", R"({"a":1,"a":null})"}) {
+        const std::string body = absl::Substitute("{" + field + "}", value);
+        EXPECT_LT(Json(body).status, 500) << body;
+      }
+    }
+  });
+}
+
 TEST_F(Rpcs, ReflectionShowsTheServicesFilesOnly) {
   Play([&] {
     EXPECT_EQ(Reflect(7, ""), std::pair(6, std::string("\n\r\n\vnotes.Notes")));
     google::protobuf::FileDescriptorSet files;
     ASSERT_TRUE(files.ParseFromString(Reflect(4, "notes.Notes.Save").second));
-    ASSERT_EQ(files.file_size(), 2);
+    ASSERT_EQ(files.file_size(), 4);
     EXPECT_EQ(files.file(0).name(), "notes.proto");
     EXPECT_EQ(Reflect(3, "google/protobuf/struct.proto").first, 4);
     EXPECT_EQ(Reflect(3, "google/protobuf/descriptor.proto").first, 7);
