@@ -43,6 +43,29 @@ raft::ReadId Masked(raft::ReadId id, const raft::Options& options) {
   return raft::ReadId(id.value() ^ options.random_seed);
 }
 
+// A replica's network is that between peers, which may use TLS with this member's certificate.
+// A scheme in the address overrides that (framework/members/peer_address.h).
+class UnencryptedDialer final : public runtime::Network {
+ public:
+  explicit UnencryptedDialer(runtime::Network& peers) : peers_(peers) {}
+  absl::StatusOr<std::unique_ptr<runtime::Stream>> Dial(Fiber& fiber,
+                                                        const runtime::Address& address,
+                                                        MonoTime deadline) override {
+    return peers_.Dial(fiber, "http://" + address, deadline);
+  }
+  absl::StatusOr<std::unique_ptr<runtime::Listener>> Listen(const runtime::Address&) override {
+    return absl::UnimplementedError("a leader's duty can dial, but cannot listen");
+  }
+
+ private:
+  runtime::Network& peers_;
+};
+
+runtime::Environment WithNetwork(const runtime::Environment& given, runtime::Network& network) {
+  return {given.node, given.shard,   given.scheduler, given.clock,        given.random, network,
+          given.disk, given.offload, given.mailbox,   given.fault_points, given.trace};
+}
+
 }  // namespace
 
 class Replica::DutyContext final : public machine::LeaderContext {
@@ -52,7 +75,7 @@ class Replica::DutyContext final : public machine::LeaderContext {
                                       MonoTime deadline) override {
     return replica_.Propose(fiber, std::move(command), deadline, machine::Purpose::kUpkeep);
   }
-  runtime::Environment& environment() override { return replica_.environment_; }
+  runtime::Environment& environment() override { return environment_; }
   uint64_t term() const override { return term_.value(); }
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
     return replica_.CatchUp(fiber, deadline);
@@ -69,6 +92,8 @@ class Replica::DutyContext final : public machine::LeaderContext {
  private:
   Replica& replica_;
   const raft::Term term_;
+  UnencryptedDialer network_{replica_.environment_.network};
+  runtime::Environment environment_ = WithNetwork(replica_.environment_, network_);
 };
 
 Replica::Replica(Parts parts, const ReplicaOptions& options)
