@@ -164,6 +164,7 @@ TEST_F(EmbeddedNodeTest, AnHttpServiceNeedsTheTokenToo) {
     EXPECT_EQ(Call(method, kToken, "?").code, edge::GrpcCode::kInvalidArgument) << method;
   }
   EXPECT_TRUE(Call(replica::kStatusMethod, kToken).ok());
+  EXPECT_TRUE(absl::StrContains(Call("/lockstep.Group/Query", kToken).message, "not gRPC"));
 }
 
 // Runs a node without Serve's guard, as a program that calls RunNode does, while `body` runs.

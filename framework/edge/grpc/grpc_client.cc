@@ -32,6 +32,7 @@ class GrpcChannel::Connection final {
   const GrpcChannelOptions& options() const { return options_; }
   bool takes_calls() const { return !broken_ && !session_.is_going_away(); }
   bool was_answered() const { return was_answered_; }
+  bool is_http1() const { return is_http1_; }
   void WakeWriter() { to_write_.Set(); }
 
   void Release(ClientCall& call) {
@@ -58,6 +59,7 @@ class GrpcChannel::Connection final {
   MonoTime last_heard_;
   std::string failure_ = "connection closed";
   bool was_answered_ = false;  // the server has said something
+  bool is_http1_ = false;
   bool pinged_ = false;
   bool broken_ = false;
   fiber::Scope writer_;
@@ -73,6 +75,10 @@ void GrpcChannel::Connection::Serve(Fiber& fiber) {
     const absl::StatusOr<size_t> count =
         stream_->Read(fiber, absl::MakeSpan(buffer.get(), options_.read_buffer_bytes));
     if (count.ok() && *count > 0) {
+      // No SETTINGS frame starts like "HTTP/1.1". Taken as a greeting, it would cause a redial
+      // loop.
+      is_http1_ = !was_answered_ && buffer[0] == 'H';
+      if (is_http1_) break;
       last_heard_ = fiber.now();
       pinged_ = false;
       const absl::Status fed = session_.Feed(absl::string_view(buffer.get(), *count));
@@ -154,7 +160,10 @@ void GrpcChannel::Run(Fiber& fiber) {
   connection.Serve(fiber);
   if (current_ == &connection) current_ = nullptr;
   // Accepted only to be dropped: as good as refused, and no reason to dial in a loop.
-  if (!connection.was_answered()) FailDial(absl::UnavailableError("connection closed"));
+  if (!connection.was_answered()) {
+    FailDial(absl::UnavailableError(connection.is_http1() ? "the server speaks HTTP/1.1, not gRPC"
+                                                          : "connection closed"));
+  }
   connection.Retire(fiber);
 }
 
