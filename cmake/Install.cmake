@@ -7,8 +7,9 @@ include(CMakePackageConfigHelpers)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 
 set(LOCKSTEP_INSTALLED
+  arguments
   base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery net disk
-  checkers sim sim_report sim_shrink sim_cluster sim_interpose flags)
+  checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags)
 
 foreach(name ${LOCKSTEP_INSTALLED})
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
@@ -35,6 +36,16 @@ install(FILES ${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep/docs.h DESTINATION in
 configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT_BINARY_DIR}/lockstep-docs.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
+# Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
+foreach(name calls client gateway service sim_scenario)
+  set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  install(TARGETS lockstep_${name} EXPORT lockstep-service-targets
+    ARCHIVE DESTINATION lib
+    FILE_SET HEADERS DESTINATION include/lockstep)
+endforeach()
+install(EXPORT lockstep-service-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake DESTINATION lib/cmake/lockstep)
+
 # The client of the partitions, likewise: only who links lockstep::ranges needs protobuf.
 foreach(name ranges_proto ranges_client)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
@@ -45,6 +56,15 @@ endforeach()
 install(TARGETS lockstep_ranges_messages EXPORT lockstep-ranges-targets ARCHIVE DESTINATION lib)
 install(EXPORT lockstep-ranges-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 install(FILES ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto DESTINATION include/lockstep/ranges/proto)
+
+# Serve and Node, likewise: a program that calls RunNode itself needs no yaml-cpp.
+foreach(name server server_proto)
+  set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  install(TARGETS lockstep_${name} EXPORT lockstep-server-targets
+    ARCHIVE DESTINATION lib
+    FILE_SET HEADERS DESTINATION include/lockstep)
+endforeach()
+install(EXPORT lockstep-server-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 
 file(STRINGS ${PROJECT_SOURCE_DIR}/cmake/moved_headers.txt LOCKSTEP_MOVED REGEX "^[^#]")
 foreach(line ${LOCKSTEP_MOVED})

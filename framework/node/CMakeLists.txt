@@ -3,17 +3,20 @@ lockstep_library(node
     client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc node.cc node_networks.cc node_options.cc
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/seed.cc
+    admin_service.cc
     config/initial_cluster.cc config/node_config.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
     monitoring/node_health.cc monitoring/node_metrics.cc
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
+    group_calls.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
   HEADERS
     client_port.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
     node_options.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_service.h backup/online_backup.h backup/seed.h
+    admin_service.h
     config/initial_cluster.h config/node_config.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
     directory/start_records.h directory/twin_file.h
@@ -21,6 +24,7 @@ lockstep_library(node
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
     peers/pulse.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
+    group_calls.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
           lockstep_metrics lockstep_log lockstep_members lockstep_replica

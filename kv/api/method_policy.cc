@@ -76,10 +76,14 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
 
     // A command as bytes names its own user, so only root may send one.
     {"/lockstep.Group/Propose", {kRootNow, kGrows | kRawBytes}},
+    {"/lockstep.Group/ProposeOnce", {kRootNow, kGrows | kRawBytes}},
     {"/lockstep.Group/Query", {kRootNow, kRawBytes}},
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Backup", {kRootNow, kAudited}},
+    {"/lockstep.Group/Status", {kUser, kRawBytes}},
+    {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
+    {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
 
     // The state machine wants root, or write permission on all keys.
     {"/lockstep.kv.Revisions/Advance", {kUser, kWrites}},

@@ -92,10 +92,14 @@ SERVICES = {
     },
     "lockstep.Group": {
         "Propose": Row(PERMITTED, GROWS, b"\x0d\x01\x01\x0a\x01k"),  # a member's put
+        "ProposeOnce": Row(PERMITTED, GROWS, b"\x0d\x01\x01\x0a\x01k"),
         "Query": Row(PERMITTED, READS, b"\x12"),
         "Agree": Row(PERMITTED, WRITES, b"5"),
         "ChangeMembers": Row(PERMITTED, WRITES, b"x"),
         "Backup": Row(PERMITTED, EXPORTS, b""),
+        "Status": Row(USER, READS, b""),
+        "MemberList": Row(USER, READS, b""),
+        "MoveLeader": Row(PERMITTED, WRITES, b"\x08\x01"),
     },
     "lockstep.kv.Revisions": {"Advance": Row(PERMITTED, WRITES, b"\x08\x01")},
     "lockstep.admin.v1.Admin": {
