@@ -31,7 +31,7 @@ Examples:
 Exit status: 0 done; 1 the directory is not empty or cannot be written; 2 bad name.)";
 
 // The name becomes a C++ namespace and a CMake target. These are keywords, likely names of the C
-// library, namespaces of our dependencies, and CMake's own targets.
+// library, namespaces of our dependencies, CMake's own targets, and the example's messages.
 constexpr char kTakenProjectNames[] =
     " alignas alignof and asm auto bool break case catch char class concept const constexpr "
     "continue default delete do double else enum explicit export extern false float for friend "
@@ -40,7 +40,7 @@ constexpr char kTakenProjectNames[] =
     "try typedef typename union unsigned using virtual void volatile while xor "
     "abort access alarm clock close exit free index kill link linux log main open pause pipe rand "
     "random read remove rename round select signal sleep stat sync system time unix wait write "
-    "absl boost google lockstep std testing all clean help install package test ";
+    "absl boost google lockstep std testing all clean help install package test amount name ";
 
 struct ProjectFile final {
   const char* name;
@@ -64,8 +64,8 @@ absl::Status CheckProjectName(const std::string& name) {
   }
   if (!absl::StrContains(kTakenProjectNames, " " + name + " "))
     return server::CheckServiceName(name);
-  return absl::InvalidArgumentError(
-      absl::StrCat("'", name, "' is taken by C++, a library or CMake: try ", name, "_service"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "'", name, "' is taken by C++, CMake, a library or the example: try ", name, "_service"));
 }
 
 std::string WithProjectName(const char* text, const std::string& name) {
@@ -73,10 +73,8 @@ std::string WithProjectName(const char* text, const std::string& name) {
   for (const absl::string_view word : absl::StrSplit(name, '_', absl::SkipEmpty())) {
     absl::StrAppend(&camel, absl::AsciiStrToUpper(word.substr(0, 1)), word.substr(1));
   }
-  return absl::StrReplaceAll(text, {{"counter", name},
-                                    {"Counter", camel},
-                                    {"EXAMPLES_COUNTER_", ""},
-                                    {"COUNTER", absl::AsciiStrToUpper(name)}});
+  return absl::StrReplaceAll(
+      text, {{"counter", name}, {"Counter", camel}, {"COUNTER", absl::AsciiStrToUpper(name)}});
 }
 
 absl::Status WriteProject(std::filesystem::path directory) {

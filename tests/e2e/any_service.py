@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
 import socket
 import ssl
@@ -202,6 +203,20 @@ def help_has_no_flags_of_the_key_value_store(tools, directory):
     check(not re.search(r"etcd|txn|quota|watch|bcrypt|compaction|\bputs", text, re.I), text)
 
 
+def new_writes_the_counter_under_another_name(tools, directory):
+    project = pathlib.Path(directory, "job-queue")
+    expect([tools.lockstep, "new", "%s/" % project])
+    written = {file.name: file.read_text() for file in project.iterdir()}
+    check(not re.search("counter", str(written), re.I), "the old name is left")
+    for file in pathlib.Path(__file__).resolve().parents[2].glob("examples/counter/*.*"):
+        text = written[file.name.replace("counter", "job_queue")]
+        check(text.replace("job_queue", "counter").replace("JobQueue", "Counter") == file.read_text(), file.name)
+    expect([tools.lockstep, "new", str(project)], 1, "not empty")
+    for name, error in (("9lives", "not a valid name"), ("a b", "not a valid name"), ("test", "try test_service"), ("kv", "reserved")):
+        expect([tools.lockstep, "new", directory + "/" + name], 2, error)
+    check(os.listdir(directory) == ["job-queue"], "a refused name left a directory")
+
+
 main([a_service_is_administered, a_hub_is_administered, a_cluster_is_upgraded_and_recovered_from_one_member, backups_are_restored,
       flags_get_a_member_past_a_failing_command, status_shows_divergence, certificates_name_the_administrators,
-      help_has_no_flags_of_the_key_value_store])
+      help_has_no_flags_of_the_key_value_store, new_writes_the_counter_under_another_name])
