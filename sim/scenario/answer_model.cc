@@ -18,9 +18,9 @@ void AnswerModel::AddMachine(std::unique_ptr<machine::StateMachine> machine, siz
   Expect(machines_.emplace_back(std::move(machine), stack_bytes).Load(), "replay", "Load");
 }
 
-std::string AnswerModel::Describe(std::string_view request) const {
-  const std::string words = machines_.front().machine().DescribeCommand(request);
-  return words.empty() ? ShowBytes(request) : words;
+std::string AnswerModel::Describe(std::string_view command) const {
+  const std::string words = machines_.front().machine().DescribeCommand(command);
+  return absl::StrCat(words, words.empty() ? "" : " ", ShowBytes(command));
 }
 
 bool AnswerModel::IsTooNew(std::string_view command) const {
@@ -41,7 +41,7 @@ void AnswerModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answe
     call.operation.is_query ? CheckQueryAnswer(call, *answer) : CheckCommandAnswer(call, *answer);
   } else if (absl::IsInternal(answer.status()) && !call.exception.empty()) {
     Report("exception", absl::StrCat("Query threw an exception: ", call.exception, "; at ",
-                                     Describe(call.operation.bytes)));
+                                     ShowBytes(call.operation.bytes)));
   }
 }
 
@@ -116,7 +116,7 @@ void AnswerModel::Evaluate(OpenCall& query) {
     // Before the first command, a new cluster may not have run its migrations.
     if (&replayed != &machines_.front() || index_ == 0 || IsWaitingResult(*answer)) continue;
     for (const auto& check : script_.parts().on_query) {
-      Expect(check(request, *answer), "model", "the query " + Describe(request));
+      Expect(check(request, *answer), "model", "the query " + ShowBytes(request));
     }
   }
 }
@@ -145,7 +145,7 @@ void AnswerModel::CheckQueryAnswer(const OpenCall& call, const std::string& answ
   Report(
       "linearizability",
       absl::StrCat(
-          "the query ", Describe(call.operation.bytes), " of ", call.caller, " was answered with ",
+          "the query ", ShowBytes(call.operation.bytes), " of ", call.caller, " was answered with ",
           ShowBytes(answer), ", which no state from index ", call.after_index, " to ", index_,
           " gives",
           call.answers.empty() ? "" : "; one of them gives " + ShowBytes(*call.answers.begin())));

@@ -33,6 +33,8 @@ class AnswerModel final {
   void OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer);
   // A leader's duty proposes the command, which clients may send, too.
   void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
+  // A typed service retries such a timer for ever, and only logs the error.
+  void OnTimerFailed(std::string_view error) { Report("exception", std::string(error)); }
   // Each replica calls these two, also when it replays its log.
   void OnApplied(std::string_view command, std::string_view result,
                  const machine::ApplyContext& entry);
@@ -42,7 +44,7 @@ class AnswerModel final {
   void AllowStaleReads() { allows_stale_reads_ = true; }
   // Ignores all later entries: a recovery drill starts another log.
   void Close() { is_closed_ = true; }
-  std::string Describe(std::string_view request) const;
+  std::string Describe(std::string_view command) const;
 
  private:
   // Of all commands with the same bytes.

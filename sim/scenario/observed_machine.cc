@@ -5,7 +5,7 @@
 namespace lockstep::sim {
 namespace {
 
-class ObservedLeader final : public machine::LeaderContext {
+class ObservedLeader final : public machine::LeaderContext, private runtime::Trace {
  public:
   ObservedLeader(machine::LeaderContext& leader, AnswerModel& model)
       : leader_(leader), model_(model) {}
@@ -16,7 +16,7 @@ class ObservedLeader final : public machine::LeaderContext {
     return leader_.Propose(fiber, std::move(command), deadline);
   }
 
-  runtime::Environment& environment() override { return leader_.environment(); }
+  runtime::Environment& environment() override { return environment_; }
   uint64_t term() const override { return leader_.term(); }
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
     return leader_.CatchUp(fiber, deadline);
@@ -28,8 +28,22 @@ class ObservedLeader final : public machine::LeaderContext {
   }
 
  private:
+  bool enabled(runtime::TraceLevel level) const override { return own_.trace.enabled(level); }
+  void Emit(runtime::TraceLevel level, std::string_view name,
+            absl::Span<const runtime::TraceField> fields) override {
+    own_.trace.Emit(level, name, fields);
+    if (name != "timer.failed" || fields.empty()) return;
+    if (const auto* error = std::get_if<std::string_view>(&fields[0].value)) {
+      model_.OnTimerFailed(*error);
+    }
+  }
+
   machine::LeaderContext& leader_;
   AnswerModel& model_;
+  runtime::Environment& own_ = leader_.environment();
+  runtime::Environment environment_{own_.node,    own_.shard,        own_.scheduler, own_.clock,
+                                    own_.random,  own_.network,      own_.disk,      own_.offload,
+                                    own_.mailbox, own_.fault_points, *this};
 };
 
 class ObservedMachine final : public machine::StateMachine {

@@ -140,8 +140,9 @@ class ScenarioWorkload::ClientTurn final : public Turn {
     run_.model_.OnCall(call, operation,
                        absl::StrCat("c", plan_.index + 1, " called at ", world.now().ns));
     if (plan_.recorder != nullptr) {
-      plan_.recorder->OnInvoked(
-          world.now(), {call, plan_.index, "", run_.model_.Describe(operation.bytes), {}, ""});
+      const std::string words =
+          operation.is_query ? ShowBytes(operation.bytes) : run_.model_.Describe(operation.bytes);
+      plan_.recorder->OnInvoked(world.now(), {call, plan_.index, "", words, {}, ""});
     }
     absl::StatusOr<std::string> answer = operation.is_query
                                              ? client_->Query(fiber_, operation.bytes)

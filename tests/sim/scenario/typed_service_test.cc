@@ -1,5 +1,8 @@
 // A typed service with a timer, a waiting call and an outbox, beside a mock webhook.
+#include <gmock/gmock.h>
+
 #include <set>
+#include <stdexcept>
 #include <string>
 
 #include "lockstep/service.h"
@@ -16,12 +19,14 @@ constexpr Outbox<uint64_t> kHook{"hook"};
 constexpr marks::Mark kMarkRepeated{"reminders.delivered_again"};
 constexpr marks::Mark kMarkHostRestarted{"reminders.host_restarted"};
 
+uint64_t Remind(Transaction& transaction, uint64_t id) {
+  kDue.Set(transaction, id, Milliseconds(200));
+  return id;
+}
+
 Service Reminders(bool retries) {
   Service service("reminders");
-  service.Handle(kRemind, [](Transaction& transaction, uint64_t id) {
-    kDue.Set(transaction, id, Milliseconds(200));
-    return id;
-  });
+  service.Handle(kRemind, Remind);
   service.Handle(kAwait, [](Transaction& transaction, uint64_t id) {
     const std::optional<uint64_t> index = kRung.Get(transaction, id);
     if (!index) transaction.WaitFor("rung", Milliseconds(500));
@@ -62,6 +67,29 @@ void AddWebhook(Scenario& scenario) {
   scenario.Eventually([&] {
     return delivered == wanted ? absl::OkStatus() : absl::InternalError("a reminder was lost");
   });
+}
+
+// Returns the verdict on a run without faults, in which one client takes one turn.
+std::string VerdictOfOneTurn(const Simulation& simulation, const std::string& more_decisions) {
+  const sim::Tape tape = *sim::Tape::Parse("tape 2\nseed 1\nclient.turn 0 0 1\n" + more_decisions);
+  const sim::RunResult result = sim::RunSeed(1, simulation, &tape);
+  EXPECT_GT(result.completed, 0u);
+  EXPECT_EQ(result.unused_entries, 0u);
+  return result.violation ? result.violation->verdict : "passed";
+}
+
+TEST(Reminders, ReachAPlainWebhookWhilePeersUseTls) {
+  EXPECT_EQ(
+      VerdictOfOneTurn(Simulation(Reminders(true)).Setup(AddWebhook), "shape.peer_tls 0 0 1\n"),
+      "passed");
+}
+
+TEST(Reminders, ATimerThatThrowsFailsTheRun) {
+  Service service("reminders");
+  service.Handle(kRemind, Remind);
+  service.Handle(kDue, [](Transaction&, uint64_t) { throw std::runtime_error("no bell"); });
+  EXPECT_THAT(VerdictOfOneTurn(Simulation(service, [](Turn&) { return kRemind(1); }), ""),
+              testing::ContainsRegex("the timer 'due' failed .*no bell"));
 }
 
 SIM_TEST(
