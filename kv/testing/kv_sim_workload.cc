@@ -108,6 +108,7 @@ void KvSimWorkload::Configure(replica::NodeOptions& options) {
   compares_keys_ = options_.compares_keys && options.more_groups.empty();
   if (compares_keys_) {
     kv.corruption_check = KeysComparison::Policy();
+    options.divergence_check_interval = Duration(0);  // one member stores a wrong value
     options.protocol_version_max = wire::kProtocolVersion;
   }
   kv::Configure(options, std::move(kv));

@@ -258,7 +258,9 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   options.log_bytes_max = shape_.log_bytes_max;
   options.proposals = shape_.proposals;
   options.scrub = shape_.scrub;
-  options.divergence_check_interval = Duration(0);  // a workload may turn it on
+  // Nodes send no hashes, and the oracle compares their digests instead. A workload may set an
+  // interval, or 0 if it damages a replica on purpose.
+  options.divergence_check_interval = Duration(-1);
   options.snapshots = shape_.snapshots;
   const uint64_t boot = KeyOf(node.id().value(), node.incarnation());
   bool& is_older = members_[node.id().value() - 1]->is_older;
@@ -287,6 +289,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   ConfigureGroups(options);
   CHECK_LE(options.fiber_stack_bytes, shape_.fiber_stack_bytes)
       << "set RunOptions::fiber_stack_bytes to the stack size that the workload configures";
+  compares_digests_ = options.divergence_check_interval != Duration(0);
   keeps_whole_logs_ = options.compaction_interval > Seconds(1000);
   return options;
 }

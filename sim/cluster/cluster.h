@@ -245,6 +245,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::unique_ptr<RollingUpgrade> upgrade_;  // if there is one
   std::unique_ptr<RecoveryDrill> recovery_;  // kept because pending events refer to its node
   bool keeps_whole_logs_ = false;            // for stores that forget with their process
+  bool compares_digests_ = true;
   bool clients_go_on_ = true;
   uint32_t clients_running_ = 0;
   uint64_t process_failures_ = 0;  // nodes that stopped themselves

@@ -42,7 +42,8 @@ std::optional<checkers::Violation> Cluster::CompareStates(bool& met_damage) {
     auto violation = CompareStatesOf(group, met_damage);
     if (violation || met_damage) return violation;
   }
-  return std::nullopt;
+  // The states are equal in the end, but production would have raised the divergence alarm.
+  return compares_digests_ ? oracle_.differing_write() : std::nullopt;
 }
 
 std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool& met_damage) {
