@@ -87,7 +87,7 @@ TEST(KvDecoding, APageOfChangesEndsBehindAWholeChange) {
   const std::string page =
       kv.machine.Query(EncodeChangeQuery({.from = 0, .bytes_max = 99})).substr(1);
   EXPECT_EQ(AcceptedSizes(page, [](auto bytes) { return DecodeChangePage(bytes).ok(); }),
-            (std::vector<size_t>{6, page.size()}));
+            (std::vector<size_t>{8, page.size()}));
 }
 
 TEST(KvDecoding, TheKeyOfAnEtcdRowIsAPossibleRevision) {
