@@ -6,7 +6,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/timeouts.h"
-#include "ranges/mutants.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/request_checks.h"
 #include "ranges/upkeep.h"
@@ -120,8 +119,7 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
     v1::ReadResponse found;
     RETURN_IF_ERROR(reader_.Read(fiber, read, page_bytes, DeadlineOf(fiber, call), found));
     if (page.read_stamp() == 0) page.set_read_stamp(found.read_stamp());
-    if (!mutant::Enabled(mutant::kM455PagesOfDifferentStamps))
-      read.set_read_stamp(page.read_stamp());
+    read.set_read_stamp(page.read_stamp());
     page.mutable_rows()->Swap(found.mutable_ranges(0)->mutable_rows());
     stream.Write(fiber, page.SerializeAsString());
     if (!found.ranges(0).has_rest()) return absl::OkStatus();

@@ -5,7 +5,6 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/raft/configuration.h"
-#include "system/mutants.h"
 
 namespace lockstep::system {
 namespace {
@@ -62,10 +61,8 @@ absl::Status KeepAbsentFromCatalog(Fiber& fiber, CatalogFollower& follower,
 
 absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, replica::GroupClient& group) {
   ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, group));
-  if (!mutant::Enabled(mutant::kM462RemovedMemberLeavesEarly)) {
-    if (group.group() != kSystemGroup) RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
-    RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, nodes));
-  }
+  if (group.group() != kSystemGroup) RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
+  RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, nodes));
   for (const NodeId node : nodes) {
     const auto release = [node](Fiber&, replica::Replica& replica) {
       replica.Release(node);

@@ -6,7 +6,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/replica/replica.h"
 #include "system/clock_poll.h"
-#include "system/mutants.h"
 #include "system/system_rows.h"
 
 namespace lockstep::system {
@@ -68,7 +67,7 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
   if (!rows.empty() && !absl::SimpleAtoi(rows.front().value, &first)) {
     return absl::DataLossError("the clock's bound is malformed");
   }
-  if (next_ == 0 || !mutant::Enabled(mutant::kM444ClockResumesFromMemory)) next_ = first;
+  next_ = first;
   next_at_ = clock_.Monotonic();
   poll_after_ = next_at_;
   bound_ = 0;

@@ -8,7 +8,6 @@
 #include "docs-memory/hub/hub_commit.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_service.h"
-#include "docs-memory/hub/mutants.h"
 #include "docs-memory/sync/fields.h"
 
 namespace lockstep::docs {
@@ -65,8 +64,7 @@ HubReply HubService::CallApi(Fiber& fiber, const edge::HttpRequest& request,
     if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
   }
   if (!verb) return ExchangeCatalog(fiber, call);
-  // Planted bug M414: a node that lags answers from what it has.
-  if (*verb != ApiVerb::kPut && !mutant::Enabled(mutant::kM414StaleRead)) {
+  if (*verb != ApiVerb::kPut) {
     const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
     if (!caught_up.ok()) return Unavailable(caught_up);
   }
@@ -123,8 +121,7 @@ HubReply HubService::ExchangeCatalog(Fiber& fiber, const HubCall& call) {
 }
 
 std::optional<HubReply> HubService::RequireAgreement(Fiber& fiber, bool may_agree) {
-  // Planted bug M417: commits reach members that do not know them.
-  if (is_agreed_ || mutant::Enabled(mutant::kM417CommitBesideOlderMembers)) return std::nullopt;
+  if (is_agreed_) return std::nullopt;
   const MonoTime deadline = fiber.now() + options_.read_timeout;
   absl::Status agreed = client_.CatchUp(fiber, deadline);
   if (!agreed.ok()) return Unavailable(agreed);

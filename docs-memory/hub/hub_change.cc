@@ -42,9 +42,8 @@ Edit TombstoneOf(const Heads& heads, int64_t now_ms) {
 }
 
 // (Without what says that it was erased, a store that was away for long would bring it back.)
-// Planted bug M253: that goes like any other tombstone.
 bool IsGrave(const Heads& heads) {
-  const bool was_erased = !heads.erased.none() && !mutant::Enabled(mutant::kM253ErasureForgotten);
+  const bool was_erased = !heads.erased.none();
   return !was_erased && !heads.all.empty() &&
          std::all_of(heads.all.begin(), heads.all.end(),
                      [](const Head& head) { return head.deleted; });
@@ -133,9 +132,7 @@ absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::
   edit.erases = true;
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
-  // Planted bug M252: what was made of former versions is taken.
-  if (!mutant::Enabled(mutant::kM252ErasedDocumentRisesAgain))
-    document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
+  document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
   return Apply(fiber, scope, key, edit, sequence, document);
 }
 

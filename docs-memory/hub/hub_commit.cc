@@ -165,13 +165,10 @@ absl::StatusOr<Committer::Target> Committer::Prepare(Fiber& fiber, const CommitE
 }
 
 absl::Status Committer::CheckRevision(const CommitEdit& wanted, const Revision& current) const {
-  // Planted bug M410: an update overwrites what was written since its plan.
-  if (wanted.seen.value_or(current) != current && !mutant::Enabled(mutant::kM410LostUpdate))
+  if (wanted.seen.value_or(current) != current)
     return ApiError("E_CONTENDED", "other writers keep changing these documents: try again");
   const Revision expected = commit_.options.expect_rev.value_or(current);
-  // Planted bug M415: any revision will do.
-  if (expected == current || mutant::Enabled(mutant::kM415ExpectedRevisionIgnored))
-    return absl::OkStatus();
+  if (expected == current) return absl::OkStatus();
   return Error(ErrorCode::kRevMismatch, "_id", ToText(wanted.id),
                absl::StrCat("expected ", DescribeRev(expected), ", found ", DescribeRev(current),
                             ": read the document again"));

@@ -84,8 +84,7 @@ std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
 edge::HttpResponse RefuseListener(const HubReply& reply) {
   edge::HttpResponse response;
   const bool passes = reply.status == 429 || reply.status == 503;
-  // Planted bug M300: an election sends all listeners away.
-  if (passes && !mutant::Enabled(mutant::kM300ListenersSentAway)) {
+  if (passes) {
     response.headers.Add("Content-Type", "text/event-stream");
     response.headers.Add("Cache-Control", "no-store");
     response.body = absl::StrCat(": ", RenderJson(reply.body), "\n", kComeBack);

@@ -21,7 +21,6 @@
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
-#include "docs-memory/hub/mutants.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/sync/fields.h"
@@ -396,8 +395,6 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
   for (const absl::Status& name : {CheckName("tenant", tenant), CheckName("ns", space)}) {
     if (!name.ok()) return Malformed(name);
   }
-  // Planted bug M106: whoever has a token is welcome everywhere.
-  if (mutant::Enabled(mutant::kM106TenantIgnored)) return std::nullopt;
   if (claims.tenant != tenant) return Refuse(403, "E_TENANT", "the token is not of this tenant");
   if (!claims.Reaches(space))
     return Refuse(403, "E_FORBIDDEN", "the token is not good for this namespace");

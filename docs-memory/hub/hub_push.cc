@@ -249,9 +249,8 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   const Revision& rev = change.edit.head.rev;
   const bool is_new = document.heads.all.empty();
   const bool is_first = change.edit.base.none();
-  // Planted bug M191: then the document is alive again. M200: only what is not there is watched.
+  // Planted bug M200: only what is not there is watched.
   const bool may_be_deleted = rev <= document.grave && (is_first || is_base_unknown) &&
-                              !mutant::Enabled(mutant::kM191PurgedDocumentRisesAgain) &&
                               (is_new || !mutant::Enabled(mutant::kM200NewLifeTakesOldChanges));
   if (may_be_deleted && !is_first) return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)

@@ -48,20 +48,14 @@ size_t BytesOf(const Heads& heads) {
 absl::StatusOr<std::optional<Filter>> Check(const PullRequest& request, uint64_t epoch,
                                             const HubScope& scope, WireError* refusal) {
   std::optional<Filter> filter;
-  // Planted bug M194: sequences are sequences, whatever the hub has lost since.
-  if (request.epoch != 0 && request.epoch != epoch &&
-      !mutant::Enabled(mutant::kM194OldEpochAccepted)) {
+  if (request.epoch != 0 && request.epoch != epoch) {
     *refusal = Refusal(409, "E_EPOCH", absl::StrCat("the hub's epoch is ", HexOf(epoch)));
-  } else if (request.since > scope.last || (request.floor > scope.floor &&
-                                            !mutant::Enabled(mutant::kM203FloorOfAnotherReplica))) {
+  } else if (request.since > scope.last || request.floor > scope.floor) {
     // This replica is behind the one that was asked before.
-    // Planted bug M203: it tells of documents that were deleted, and nobody will tell that.
     *refusal = Refusal(503, "E_BEHIND", absl::StrCat("this node has applied up to ", scope.last));
     refusal->retryable = true;
-  } else if (request.epoch != 0 && request.since < scope.floor && request.floor < scope.floor &&
-             !mutant::Enabled(mutant::kM190PullFromBelowTheFloor)) {
+  } else if (request.epoch != 0 && request.since < scope.floor && request.floor < scope.floor) {
     // (Who knows the epoch has pulled before, if only that there was nothing.)
-    // Planted bug M190: what was deleted and purged since then is never told.
     *refusal = Refusal(410, "E_CHECKPOINT_TOO_OLD",
                        absl::StrCat("tombstones up to ", scope.floor, " are gone"));
   } else if (!request.filter.empty()) {

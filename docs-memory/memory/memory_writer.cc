@@ -189,8 +189,7 @@ absl::StatusOr<bool> MemoryWriter::Forget(Fiber& fiber, ValueRef id) {
   if (!memory) return false;
   std::vector<Operation> batch{
       DeleteOp(collection_, Overlay(IdFilter(id), scope_.ToDocument()), /*many=*/false)};
-  if (!mutant::Enabled(mutant::kM393ForgetLeavesLinks))
-    batch.push_back(DeleteMetaOp(MetaFilter(id)));
+  batch.push_back(DeleteMetaOp(MetaFilter(id)));
   ASSIGN_OR_RETURN(const WriteResult result, Commit(fiber, std::move(batch)));
   return result.deleted > 0;
 }

@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/share/mutants.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::share {
@@ -73,8 +72,7 @@ absl::StatusOr<FindOptions> ResumingCursor::OptionsOn(Fiber& fiber, const ReadSt
   if (reads_past || state.state.sequence == progress_->as_of) return options;
   Sequence after = progress_->as_of;
   ASSIGN_OR_RETURN(const auto change, NextChange(fiber, state, {query.collection}, &after));
-  // Planted bug M384: documents that have changed come a second time.
-  if (!change || mutant::Enabled(mutant::kM384CursorResumesOnNewest)) return options;
+  if (!change) return options;
   // The history has no indexes, so it would skip and rank other documents.
   if (options.skip != 0 || !options.near.empty() || query.filter.Find("$text"))
     return absl::FailedPreconditionError("it skips or ranks, and the collection has changed");

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
-#include "docs-memory/share/mutants.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::share {
@@ -56,11 +55,7 @@ absl::StatusOr<std::string> Session::Write(Fiber& fiber, ForwardedWrite write) {
 
 // Guests outlive the host, so they must not see what its death could undo.
 absl::StatusOr<Reply> Session::Run(Fiber& fiber, const Pin& pin) {
-  ReadStateRef state = store_.state();
-  // Planted bug M383: they see what the host's own readers see.
-  if (!mutant::Enabled(mutant::kM383GuestsSeeUndurable)) {
-    ASSIGN_OR_RETURN(state, store_.DurableState(fiber));
-  }
+  ASSIGN_OR_RETURN(ReadStateRef state, store_.DurableState(fiber));
   if (pin.known == state->state.sequence) return Reply(Pinned());
   if (views_.size() >= kViewsMax)
     return Error(ErrorCode::kCursor, "", "", "this handle has 100000 open cursors: close some");

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
-#include "docs-memory/store/mutants.h"
 #include "framework/base/check.h"
 
 namespace lockstep::docs {
@@ -47,8 +46,6 @@ const CollectionInfo* Catalog::Find(uint32_t id) const {
 
 Sequence Catalog::KeptFrom() const {
   Sequence first = std::numeric_limits<Sequence>::max();
-  // Planted bug M240: the past goes whoever needs it.
-  if (mutant::Enabled(mutant::kM240SnapshotsForgotten)) return first;
   for (const auto& [name, sequence] : snapshots) first = std::min(first, sequence + 1);
   return first;
 }

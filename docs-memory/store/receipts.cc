@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
-#include "docs-memory/store/mutants.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -51,8 +50,7 @@ absl::StatusOr<std::optional<std::string>> Receipts::Find(Fiber& fiber,
     if (number == write.id.number) return std::optional(row->substr(kReceiptHeaderBytes));
     if (number > write.id.number) return ReceiptGone();
   }
-  // Planted bug M381: a missing receipt always means that the write was not applied.
-  if (!write.is_retry || mutant::Enabled(mutant::kM381ExpiredReceiptIgnored)) return std::nullopt;
+  if (!write.is_retry) return std::nullopt;
   ASSIGN_OR_RETURN(const int64_t expired_ms, ExpiredUpToMs(fiber));
   if (write.id.sent_ms <= expired_ms) return ReceiptGone();
   return std::nullopt;
@@ -120,8 +118,6 @@ void Receipts::Set(const std::string& key, std::string row) {
 }
 
 void Receipts::MoveTo(std::vector<Mutation>& entry) {
-  // Planted bug M380: receipts are in the rows, but not in the log.
-  if (mutant::Enabled(mutant::kM380ReceiptNotLogged)) return;
   for (Mutation& mutation : std::exchange(mutations_, {})) entry.push_back(std::move(mutation));
 }
 

@@ -263,9 +263,7 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
     change.sync->seen = std::max(change.sync->seen, head.rev);
   RETURN_IF_ERROR(
       Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped, change));
-  // Planted bug M251: histories are nobody's business.
-  if (pulled.heads.erased.none() || mutant::Enabled(mutant::kM251ErasedStaysInHistory))
-    return absl::OkStatus();
+  if (pulled.heads.erased.none()) return absl::OkStatus();
   return CarryOutErasure(fiber, view, info->id, KeyOf(change.mutation.id), pulled.heads.erased,
                          change);
 }

@@ -139,10 +139,7 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   if (mutant::Enabled(mutant::kM254BrokenNotPulled) && info->schema != nullptr &&
       winner != nullptr && !winner->deleted && !info->schema->Check(winner->document).ok())
     return absl::OkStatus();
-  // Planted bug M109: what others have seen of the time does not count.
-  if (!mutant::Enabled(mutant::kM109ClockIgnoresOthers)) {
-    for (const Head& head : pulled.heads.all) work_.clock().Receive(head.rev, work_.hub_now_ms());
-  }
+  for (const Head& head : pulled.heads.all) work_.clock().Receive(head.rev, work_.hub_now_ms());
   if (!pulled.lost.empty()) RETURN_IF_ERROR(Requeue(fiber, info->id, pulled));
   Mutation pull;
   pull.op = MutationOp::kPull;

@@ -8,7 +8,6 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/collection.h"
-#include "docs-memory/sync/mutants.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -106,8 +105,7 @@ absl::Status CatalogMerge::LoadBase(Fiber& fiber) {
   const ReadStateRef read = store_.state();
   ASSIGN_OR_RETURN(const auto row,
                    read->view->Get(fiber, machine::Column::kHistory, kSharedCatalogKey));
-  // Planted bug M418: without a base, a dropped index looks like a new one of another store.
-  if (!row || mutant::Enabled(mutant::kM418DroppedIndexComesBack)) return absl::OkStatus();
+  if (!row) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Document saved, ParseDocument(*row));
   Fields fields(saved.view());
   // What a restored hub lacks was lost, not dropped.

@@ -40,9 +40,7 @@ PushChange ChangeOf(const ReadState& state, QueuedChange queued) {
   change.id = queued.mutation.id;
   change.edit = EditOf(std::move(queued.mutation));
   std::string& document = change.edit.head.document;
-  // Planted bug M280: names are sent as they are, and the hub refuses them.
-  if (!change.edit.head.deleted && !mutant::Enabled(mutant::kM280NamesSentAsTheyAre))
-    document = ToPortable(std::move(document));
+  if (!change.edit.head.deleted) document = ToPortable(std::move(document));
   // (The hub refuses it, and would not take a request with it in.)
   change.is_oversized = document.size() > kPortableBytesMax;
   if (change.is_oversized) document = Document().bytes();
@@ -262,8 +260,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   }
   queued.erase(ahead, queued.end());
   // Some of it may have been acknowledged before it was durable.
-  // Planted bug M107: it is pushed all the same.
-  if (!mutant::Enabled(mutant::kM107PushedBeforeDurable)) RETURN_IF_ERROR(store_.Sync(fiber));
+  RETURN_IF_ERROR(store_.Sync(fiber));
   PushRequest request = EmptyPush(read->state.node);
   request.confirmed = first - 1;
   request.epoch = KnownEpoch();
@@ -401,7 +398,6 @@ absl::Status Syncer::Rejoin(Fiber& fiber, uint64_t life) {
   return joined;
 }
 
-// Planted bug M219: a number is enough.
 absl::StatusOr<bool> Syncer::AreOwn(Fiber& fiber, uint64_t from,
                                     const std::vector<ChangeVerdict>& verdicts) {
   const ReadStateRef read = store_.state();
@@ -412,7 +408,7 @@ absl::StatusOr<bool> Syncer::AreOwn(Fiber& fiber, uint64_t from,
     if (forgotten) return false;
   }
   for (const ChangeVerdict& verdict : verdicts) {
-    if (mutant::Enabled(mutant::kM219VerdictOfACopy) || verdict.rev.none()) continue;
+    if (verdict.rev.none()) continue;
     if (verdict.number >= read->state.sync.next_number) return false;
     ASSIGN_OR_RETURN(const auto queued, ReadQueuedChange(fiber, *read, verdict.number));
     if (queued && queued->rev != verdict.rev) return false;
@@ -464,8 +460,7 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
     if (!sync.reconciling && verdict.sequence > sync.checkpoint && !at_once) continue;
     ASSIGN_OR_RETURN(const auto queued, ReadQueuedChange(fiber, *read, verdict.number));
     const bool is_queued = queued.has_value();
-    const bool forgets = mutant::Enabled(mutant::kM108RejectionForgotten);
-    if (is_queued && verdict.verdict == Verdict::kRejected && !forgets)
+    if (is_queued && verdict.verdict == Verdict::kRejected)
       input.rejections.push_back({verdict.number, verdict.code, verdict.detail});
     if (!is_queued || (verdict.verdict == Verdict::kRejected && !forgets)) {
       settled.push_back(verdict.number);

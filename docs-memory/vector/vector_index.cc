@@ -169,8 +169,6 @@ std::optional<VectorCandidates> VectorIndex::SearchGraph(const VectorQuery& quer
   const Sequence lag = read - std::min(read, followed);
   if (query.breadth + lag > graph->second.documents() / kExactShare) return std::nullopt;
   VectorCandidates candidates{graph->second.Search(query.vector, query.count, query.breadth), {}};
-  // Planted bug M403: a reader is assumed to be at least as new as the graph.
-  if (mutant::Enabled(mutant::kM403GraphAheadOfReader)) return candidates;
   for (auto change = recent_.rbegin(); change != recent_.rend() && change->as_of > read; ++change)
     candidates.changed.push_back(change->id);
   return candidates;
@@ -180,8 +178,7 @@ absl::StatusOr<std::optional<VectorCandidates>> VectorIndex::Search(Fiber& fiber
                                                                     const VectorQuery& query) {
   Sequence followed = 0;
   std::optional<VectorCandidates> candidates = SearchGraph(query, followed);
-  // Planted bug M402: the graph is assumed to have every acknowledged write.
-  if (!candidates || mutant::Enabled(mutant::kM402GraphBehindReader)) return candidates;
+  if (!candidates) return candidates;
   while (followed < query.state.state.sequence) {
     ASSIGN_OR_RETURN(auto id, ChangedId(fiber, query.state, collection_, ++followed));
     if (id) candidates->changed.push_back(*std::move(id));

@@ -347,8 +347,6 @@ std::vector<wire::GroupRecord> Log::Core::Head() const {
     wire::GroupRecord& record = head.emplace_back();
     record.group = id;
     record.compacted = group.base;
-    // Planted bug M27: the term is forgotten together with the segment that held it.
-    if (mutant::Enabled(mutant::kM27TermBackwardAfterSnapshot)) continue;
     record.hard_state = group.hard_state;
   }
   return head;
@@ -360,8 +358,7 @@ absl::Status Log::Core::WriteAndSync(Fiber& fiber, size_t zeros) {
   buffer_.append(zeros, '\0');
   absl::Status written = file_.file->WriteAndSync(fiber, offset_, buffer_);
   written_ = written.ok() ? std::max(written_, offset_ + buffer_.size()) : offset_;
-  // Planted bug M422: the zeros count as a part of the batch, so the next one lies behind a gap.
-  if (!mutant::Enabled(mutant::kM422ZerosTakenForBatch)) buffer_.resize(buffer_.size() - zeros);
+  buffer_.resize(buffer_.size() - zeros);
   if (written.ok()) NoteSyncTime(fiber.now(), fiber.now() - begun);
   // Planted bug M23: the kernel dropped what it could not write, so the second sync has nothing to
   // fail for.

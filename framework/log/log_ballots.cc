@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "framework/log/mutants.h"
-
 namespace lockstep::replica {
 namespace {
 
@@ -40,8 +38,7 @@ uint64_t RecentBallots::Repeat(const std::map<GroupId, GroupSummary>& known,
     told_from_ = std::max(told_from_, place.batch + 1);
     return true;
   });
-  // Planted bug M242: every ballot is told once, and what follows claims to know them all.
-  if (places_.empty() || mutant::Enabled(mutant::kM242BallotToldOnce)) return told_from_;
+  if (places_.empty()) return told_from_;
   std::set<GroupId> told;
   for (const wire::GroupRecord& record : records) {
     if (record.hard_state) told.insert(record.group);

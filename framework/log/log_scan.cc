@@ -63,7 +63,7 @@ std::optional<ScannedBatch> ReadBatch(const LogIdentity& identity, uint64_t sequ
   if (!header || bytes.size() - offset - sizeof(*header) < header->body_bytes) return std::nullopt;
   const std::string_view body = bytes.substr(offset + sizeof(*header), header->body_bytes);
   const uint64_t checksum = base::Checksum64(body, PlaceSeed(identity, sequence, offset));
-  if (checksum != header->body_checksum && !mutant::Enabled(mutant::kM26BodyChecksumIgnored)) {
+  if (checksum != header->body_checksum) {
     return std::nullopt;
   }
   return ScannedBatch{offset, header->batch, body, header->magic == kSealedBatchMagic};

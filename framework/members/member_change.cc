@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "framework/members/member_codec.h"
-#include "framework/members/mutants.h"
 #include "framework/members/peer_address.h"
 #include "framework/raft/configuration.h"
 
@@ -326,9 +325,8 @@ bool HasCaughtUp(const raft::PeerStatus& peer, const LogGap& gap, raft::Index la
 raft::Configuration Wanted(const MemberList& list, const raft::Configuration& current,
                            const std::function<bool(const Member&)>& is_ready) {
   raft::Configuration wanted;
-  const bool at_once = mutant::Enabled(mutant::kM93PromotedWithoutCatchingUp);
   for (const Member& member : list.members) {
-    const bool votes = !member.is_learner && (at_once || Contains(current.voters, member.id) ||
+    const bool votes = !member.is_learner && (Contains(current.voters, member.id) ||
                                               (member.has_started() && is_ready(member)));
     (votes ? wanted.voters : wanted.learners).push_back(member.id);
   }
@@ -338,7 +336,7 @@ raft::Configuration Wanted(const MemberList& list, const raft::Configuration& cu
       const Member* heir = list.Find(id);
       return heir != nullptr && !heir->is_learner && !Contains(wanted.voters, id);
     });
-    if (waits || mutant::Enabled(mutant::kM92RemovedStillCounted)) {
+    if (waits) {
       wanted.voters.push_back(removed.member.id);
     }
   }

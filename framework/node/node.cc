@@ -14,7 +14,6 @@
 #include "framework/node/directory/identity.h"
 #include "framework/node/hosted_groups.h"
 #include "framework/node/monitoring/node_metrics.h"
-#include "framework/node/mutants.h"
 #include "framework/node/node_networks.h"
 #include "framework/node/shard.h"
 #include "framework/node/storage/storage_watch.h"
@@ -349,7 +348,6 @@ class NodeShard final {
   // First the leaderships, while everybody is served as ever; then the clients. The other shards
   // are there as long as shard 0 has clients.
   void Drain(Fiber& fiber) {
-    if (mutant::Enabled(mutant::kM185StopsWithoutHandingOver)) return;
     const MonoTime until = fiber.now() + options_.drain_timeout;
     shard_->HandOver(fiber, fiber.now() + std::min(kHandOverTimeout, options_.drain_timeout / 2));
     if (environment_.shard == ShardId(0)) {

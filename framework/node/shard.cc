@@ -209,8 +209,7 @@ bool Shard::AreLogsDue() const {
 // it is pressed to let go.
 absl::Status Shard::TrimLog(Fiber& fiber, LogPressure of_entries) {
   const LogPressure pressure = std::max(of_entries, PressureOfSegments(fiber.now()));
-  // Planted bug M241: each looks after its own entries.
-  if (pressure == of_entries || mutant::Enabled(mutant::kM241QuietGroupKeepsLog)) {
+  if (pressure == of_entries) {
     return absl::OkStatus();
   }
   for (const GroupId id : log_->OldestNeededBy()) {
@@ -237,8 +236,6 @@ absl::Status Shard::AwaitUnreadable(Fiber& fiber) {
   for (;;) {
     fiber.SleepFor(kReadAgainPause);
     if (!absl::IsUnavailable(store_.health())) continue;
-    // Planted bug M187: until somebody else comes by, what cannot be read stays so.
-    if (mutant::Enabled(mutant::kM187UnreadableStaysUnread)) continue;
     const absl::Status status = store_.ReadAgain(fiber);
     if (status.ok()) continue;
     environment_.trace.Emit(runtime::TraceLevel::kError, "store.unreadable",

@@ -9,7 +9,6 @@
 #include "framework/raft/configuration.h"
 #include "framework/raft/core.h"
 #include "framework/raft/marks.h"
-#include "framework/raft/mutants.h"
 #include "framework/raft/quorum.h"
 
 namespace lockstep::raft {
@@ -30,8 +29,8 @@ void Raft::Core::TransferLeadership(NodeId target) {
   Wake();
   leader->transfer_target = target;
   // For the rest of the term: the request to campaign may come late, and the votes that it asks for
-  // are given whatever was promised. Planted bug M141: forgotten.
-  leader->lease_given_up = !mutant::Enabled(mutant::kM141LeaseKeptInTransfer);
+  // are given whatever was promised.
+  leader->lease_given_up = true;
   leader->transfer_elapsed = 0;
   const auto peer = leader->peers.find(target);
   CHECK(peer != leader->peers.end());
@@ -139,7 +138,7 @@ bool Raft::Core::CanTakeCare() const {
 bool Raft::Core::TakesCare(Leader& leader) {
   leader.yield_elapsed += options_.heartbeat_ticks;
   if (leader.yield_elapsed < options_.election_ticks) return true;
-  if (leader.transfer_target != NodeId(0) || mutant::Enabled(mutant::kM262CaretakerStays)) {
+  if (leader.transfer_target != NodeId(0)) {
     return true;
   }
   bool has_heir = false;

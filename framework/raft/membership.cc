@@ -44,9 +44,7 @@ void Raft::Core::AppendConfiguration(Leader& leader, Configuration configuration
   entries[0].timestamp_ns = timestamp_ns;
   entries[0].configuration = std::make_shared<const Configuration>(std::move(configuration));
   AppendAsLeader(leader, std::move(entries));
-  if (!mutant::Enabled(mutant::kM33PendingChangeIgnored)) {
-    leader.pending_configuration = log_.last_index();
-  }
+  leader.pending_configuration = log_.last_index();
   if (mutant::Enabled(mutant::kM90ConfigurationAtOnce)) {
     const Configuration early = *log_.At(log_.last_index()).configuration;
     if (IsVoter(early, options_.self)) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "framework/base/check.h"
-#include "framework/raft/mutants.h"
 
 namespace lockstep::raft {
 
@@ -130,7 +129,6 @@ void Progress::SnapshotDone(Index index) {
 
 void Progress::ClearInflight() {
   inflight_.clear();
-  if (mutant::Enabled(mutant::kM44InflightBytesKept)) return;
   inflight_bytes_ = 0;
 }
 

@@ -56,9 +56,8 @@ Raft::Core::Core(const Options& options, InitialState initial)
   if (mutant::Enabled(mutant::kM32OutgoingHalfLost)) configuration_.outgoing.clear();
   vitals_.now_ns = initial.now_ns;
   vitals_.priority = options_.priority;
-  // Whatever the process before this one promised. Planted bug M145: forgotten.
-  const bool forgets = mutant::Enabled(mutant::kM145PromiseForgotten);
-  if (options_.lease_ns > 0 && hard_.term > Term(0) && !forgets) {
+  // Whatever the process before this one promised.
+  if (options_.lease_ns > 0 && hard_.term > Term(0)) {
     vitals_.promised_until_ns = initial.now_ns + options_.lease_ns;
   }
   ResetElectionTimer();
@@ -94,8 +93,7 @@ bool Raft::Core::ApplyTermRule(const Message& message) {
     // [Raft 6, thesis 4.2.3] A server that hears a leader does not let others depose it. It does
     // not even answer, so that a candidate that was cut off cannot spread its term.
     const bool keeps = HasLiveLeader() || Promised();
-    const bool is_heir =
-        vote != nullptr && vote->leader_transfer && !mutant::Enabled(mutant::kM425HeirIgnored);
+    const bool is_heir = vote != nullptr && vote->leader_transfer;
     if (vote != nullptr && !is_heir && keeps && !mutant::Enabled(mutant::kM46NoPreVote)) {
       marks::Reach(kMarkVoteIgnored);
       return false;

@@ -146,7 +146,7 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
         std::make_unique<RowSegments>(parts_.group, *parts_.store_with_segments, parts_.store,
                                       std::bind_front(&Applier::CommitTo, this));
     RETURN_IF_ERROR(segments_->Open(fiber));
-  } else if (!mutant::Enabled(mutant::kM474PartOfSnapshotKept)) {
+  } else {
     RETURN_IF_ERROR(ClearIncompleteState(fiber, parts_.store));
   }
   RETURN_IF_ERROR(LoadState(fiber));
@@ -222,9 +222,6 @@ absl::Status Applier::Run(Fiber& fiber) {
 }
 
 absl::Status Applier::ApplyBatch(Fiber& fiber) {
-  if (mutant::Enabled(mutant::kM19AppliedIndexNotAtomic)) {
-    RETURN_IF_ERROR(WriteIndexEarly(fiber));
-  }
   auto store = parts_.store.Begin();
   Context context(*this, *store);
   context.since = Now();
@@ -290,18 +287,6 @@ void Applier::HashEntry(const Context& context, std::string_view result) {
   if (parts_.observer == nullptr || entry.kind != raft::EntryKind::kCommand) return;
   parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
                                  [&] { return DescribeEntry(parts_.machine, entry); });
-}
-
-// Planted bug M19: what a flush or a snapshot sees in between has the index and not the entry.
-absl::Status Applier::WriteIndexEarly(Fiber& fiber) {
-  raft::SnapshotMeta early = applied_;
-  early.index = queue_.front().index;
-  early.term = queue_.front().term;
-  auto store = parts_.store.Begin();
-  store->Put(Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(early));
-  RETURN_IF_ERROR(Commit(fiber, std::move(store)));
-  fiber.SleepFor(Milliseconds(5));
-  return absl::OkStatus();
 }
 
 bool Applier::BatchEnds(size_t entries, size_t bytes) {

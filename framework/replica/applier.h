@@ -134,7 +134,6 @@ class Applier final {
   MonoTime Now() const { return parts_.clock == nullptr ? MonoTime() : parts_.clock->Monotonic(); }
   absl::StatusOr<std::string> ApplyMeasured(Fiber& fiber, std::string_view command,
                                             Context& context);
-  absl::Status WriteIndexEarly(Fiber& fiber);
   absl::StatusOr<AppliedRequest> ApplyCommand(Fiber& fiber, const raft::Entry& entry,
                                               const raft::Configuration& configuration,
                                               Context& context);

@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "framework/members/envelope.h"
-#include "framework/replica/mutants.h"
 
 namespace lockstep::replica {
 namespace {
@@ -29,10 +28,10 @@ bool ReopensClosedSession(const raft::Payload& payload, raft::Term session_term,
                           const ClientSessions& sessions, raft::Term loaded_term,
                           const raft::Raft& raft) {
   const std::optional<Envelope> wanted = RegistrationIn(payload);
-  if (!wanted || mutant::Enabled(mutant::kM428ClosedSessionReopened)) return false;
+  if (!wanted) return false;
   bool is_open = sessions.Knows(wanted->session);
   bool was_open = is_open || sessions.WasClosed(wanted->session);
-  if (session_term != raft::Term(0) && !mutant::Enabled(mutant::kM429UnseenSessionReopened)) {
+  if (session_term != raft::Term(0)) {
     // Only another session of the same owner closes one.
     was_open |= session_term <= loaded_term && sessions.HasSessionOf(wanted->owner);
     if (session_term <= raft.snapshot().term && raft.applied() < raft.snapshot().index) {

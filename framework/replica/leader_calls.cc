@@ -91,7 +91,7 @@ std::optional<LeaderAnswer> LeaderCalls::AnswerHere(Fiber& fiber, uint64_t count
   const MonoTime deadline = fiber.now() + kQuestionTimeout;
   const bool is_confirmed = IsQuorumWith(witness);
   marks::Sometimes(is_confirmed, kMarkConfirmedByQuestion);
-  if (!is_confirmed && !mutant::Enabled(mutant::kM443LeaderAnswersUnconfirmed)) {
+  if (!is_confirmed) {
     if (!parts_.reads.Await(fiber, deadline) || !leads()) return std::nullopt;
   }
   const absl::StatusOr<uint64_t> value = parts_.answer(fiber, count, deadline);

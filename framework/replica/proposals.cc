@@ -231,7 +231,7 @@ Unsent Proposals::TakeUnsent(MonoTime now, size_t bytes_max) {
   size_t bytes = 0;
   while (!unsent_.empty() && bytes < bytes_max) {
     const RequestNumber number = unsent_.front();
-    const auto it = pending_.find(Translate(number));
+    const auto it = pending_.find(number);
     const bool is_wanted = it != pending_.end() && !it->second->done.is_set();
     if (is_wanted && bytes == 0) taken.is_upkeep = it->second->is_upkeep;
     if (is_wanted && it->second->is_upkeep != taken.is_upkeep) break;
@@ -248,12 +248,8 @@ Unsent Proposals::TakeUnsent(MonoTime now, size_t bytes_max) {
 
 void Proposals::ResendAll() {
   unsent_.clear();
-  if (mutant::Enabled(mutant::kM70RetryWithFreshNumber)) {
-    RenumberAll();
-  } else {
-    for (const auto& [number, pending] : pending_) {
-      if (!pending->done.is_set()) Queue(number, *pending);
-    }
+  for (const auto& [number, pending] : pending_) {
+    if (!pending->done.is_set()) Queue(number, *pending);
   }
   marks::Sometimes(!unsent_.empty(), kMarkSentAgain);
   if (!unsent_.empty()) work_.WakeOne();
@@ -274,14 +270,12 @@ void Proposals::ResendOverdue(MonoTime now, Duration patience) {
 void Proposals::OnRefused(const std::vector<RequestNumber>& numbers, bool is_overloaded,
                           MonoTime now) {
   for (const RequestNumber number : numbers) {
-    const auto it = pending_.find(Translate(number));
+    const auto it = pending_.find(number);
     if (it == pending_.end() || it->second->done.is_set()) continue;
     if (it->second->copies_out > 0) --it->second->copies_out;
     // (Upkeep is sent again, until somebody takes it.)
     if (!is_overloaded || it->second->is_upkeep) continue;
-    // Planted bug M183: it is forgotten that an earlier leader may have taken it.
-    const bool is_known =
-        it->second->copies_out == 0 || mutant::Enabled(mutant::kM183RefusedAfterRetry);
+    const bool is_known = it->second->copies_out == 0;
     marks::Sometimes(is_known, kMarkRefusedByLeader);
     const bool may_ask_again = now < it->second->patient_until && !IsSlow(now);
     if (!is_known || may_ask_again) continue;
@@ -300,7 +294,7 @@ void Proposals::OnApplied(std::vector<AppliedRequest>& requests) {
     // The registration comes before the requests, so the session was closed. A leader does not
     // open it again (late_registration.h).
     if (request.admission == Admission::kUnknownSession) return AbortAll();
-    const auto it = pending_.find(Translate(request.number));
+    const auto it = pending_.find(request.number);
     if (it == pending_.end()) continue;
     Finish(*it->second, request.admission, std::move(request.result));
   }
@@ -334,28 +328,6 @@ void Proposals::AbortAll() {
   unsent_.clear();
   session_ = SessionId(base::Mix64(session_.value() + 1));
   registered_ = false;
-}
-
-void Proposals::RenumberAll() {
-  for (const auto& [number, pending] : pending_) {
-    if (pending->done.is_set()) continue;
-    std::optional<Envelope> envelope = DecodeEnvelope(*pending->payload);
-    CHECK(envelope.has_value());
-    const raft::Payload old = pending->payload;
-    envelope->number = next_;
-    pending->payload = std::make_shared<const std::string>(EncodeEnvelope(*envelope));
-    if (!pending->is_upkeep) request_bytes_ += pending->payload->size() - old->size();
-    unsent_.push_back(next_);
-    ++next_;
-  }
-}
-
-RequestNumber Proposals::Translate(RequestNumber number) const {
-  if (!mutant::Enabled(mutant::kM70RetryWithFreshNumber)) return number;
-  for (const auto& [key, pending] : pending_) {
-    if (DecodeEnvelope(*pending->payload)->number == number) return key;
-  }
-  return number;
 }
 
 }  // namespace lockstep::replica

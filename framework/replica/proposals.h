@@ -155,10 +155,6 @@ class Proposals final {
   void Finish(Pending& pending, Admission admission, std::string result);
   // The session was superseded: whatever is pending may have been applied under it.
   void AbortAll();
-  // Planted bug M70: the request goes out again as if it were a new one.
-  void RenumberAll();
-  // The key in pending_ of the request that was sent with this number: the same, except under M70.
-  RequestNumber Translate(RequestNumber number) const;
 
   SessionId session_;
   NodeId owner_;

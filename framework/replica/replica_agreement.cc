@@ -7,14 +7,11 @@
 #include "framework/members/agreement.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
-#include "framework/replica/mutants.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
 
 absl::Status Replica::AllSpeak(uint32_t version) const {
-  // Planted bug M186: nobody is asked.
-  if (mutant::Enabled(mutant::kM186AgreedWithoutAll)) return absl::OkStatus();
   const auto check = [&](NodeId member) -> absl::Status {
     if (member == environment_.node) return absl::OkStatus();
     const uint32_t speaks = peers_.VersionOf(member);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "framework/store/mutants.h"
-
 namespace lockstep::store {
 namespace {
 
@@ -25,8 +23,7 @@ Filling Fill(const std::vector<machine::Row>& rows, size_t bytes_max) {
 }  // namespace
 
 void DeferredRows::Put(std::string_view key, std::string_view value) {
-  const bool is_pinned =
-      rows_.use_count() > 1 && !mutant::Enabled(mutant::kM478DeferredRowsNotPinned);
+  const bool is_pinned = rows_.use_count() > 1;
   if (rows_ == nullptr || is_pinned) {
     rows_ = std::make_shared<std::vector<machine::Row>>(rows().begin(), rows().end());
   }

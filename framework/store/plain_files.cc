@@ -116,8 +116,7 @@ class ManifestFile final : public PlainWritableFile {
     return CutIfFailed(std::move(done));
   }
   IOStatus CutIfFailed(IOStatus done) {
-    // Planted bug M272: what the system has made of it stays.
-    if (done.ok() || mutant::Enabled(mutant::kM272TornManifestStays)) return done;
+    if (done.ok()) return done;
     // (If that fails as well, the manifest may turn out damaged.)
     (void)PlainWritableFile::Truncate(synced_, {}, nullptr);
     return done;

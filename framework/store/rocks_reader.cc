@@ -274,7 +274,7 @@ void RocksCursor::Go(Fiber&, Move move, std::string_view key) {
   if (at_ == nullptr) at_ = NewIterator();
   // RocksDB's seek clears an error. A caller that checks the status after several walks would then
   // take a walk that failed for a complete one.
-  if (!at_->status().ok() && !mutant::Enabled(mutant::kM473SeekClearsError)) return;
+  if (!at_->status().ok()) return;
   Counted(reader_.scans(column_), [&] { Position(*at_, move, target.bytes()); });
   NoteKey();
 }

@@ -450,7 +450,7 @@ absl::Status OpenStore::StartFlush() {
   RETURN_IF_ERROR(RefusalToWrite());
   if (IsFlushing()) return absl::OkStatus();
   // If compactions are behind, RocksDB refuses the rows, and the caller asks again later.
-  if (!mutant::Enabled(mutant::kM477FlushOmitsDeferredRows) && !WriteAllDeferred().ok()) {
+  if (!WriteAllDeferred().ok()) {
     return RefusalToWrite();
   }
   const rocksdb::SequenceNumber latest = database_->db->GetLatestSequenceNumber();

@@ -5,7 +5,6 @@
 
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
-#include "framework/store/mutants.h"
 
 namespace lockstep::store {
 namespace {
@@ -109,7 +108,7 @@ std::optional<WriteOverlay::Change> WriteOverlay::Find(std::string_view key) con
 }
 
 std::optional<WriteOverlay::Change> WriteOverlay::FirstAtOrAfter(std::string_view key) const {
-  if (!mutant::Enabled(mutant::kM471WalkSkipsLatestChanges)) SortLatest();
+  SortLatest();
   return At(changes_.lower_bound(key));
 }
 

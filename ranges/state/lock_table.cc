@@ -56,7 +56,7 @@ absl::Status LockTable::LoadRow(const RowPlace& place, std::string_view row) {
   held.stamp = lock.stamp();
   if (place.suffix.starts_with(kWriteLockTag)) {
     NoteWrite(lock.id(), held, place.key);
-  } else if (!mutant::Enabled(mutant::kM453ReadLocksNotLoaded)) {
+  } else {
     NoteRead(lock.id(), held, {place.key, lock.value()});
   }
   return absl::OkStatus();

@@ -97,7 +97,7 @@ class PartRun final {
       Describe(*vote, result_);
       return false;
     }
-    if (!part_.sent_once() && !mutant::Enabled(mutant::kM450ResentPartRunsAgain)) {
+    if (!part_.sent_once()) {
       ASSIGN_OR_RETURN(const std::optional<Stamp> commit,
                        is_alone() ? versions_.WrittenBy(fiber_, part_.writes(0).key(), id)
                                   : ReadRecord(fiber_, store_, part_.anchor(), id));
@@ -107,7 +107,7 @@ class PartRun final {
         return Refuse(Result::COMMITTED);
       }
     }
-    if (StampOfId(id) > state_.head.refused || mutant::Enabled(mutant::kM446PartTakenAfterSettle)) {
+    if (StampOfId(id) > state_.head.refused) {
       return true;
     }
     // Clients ask for the outcome at any key that they write, others at the anchor.
@@ -123,8 +123,7 @@ class PartRun final {
   bool IsYoung() {
     const Head& head = state_.head;
     const bool has_expired = head.time - StampOfId(part_.id()) > state_.descriptor.lifetime.count();
-    const bool is_swept = has_reads() && part_.read_stamp() < head.horizon &&
-                          !mutant::Enabled(mutant::kM461ValidatedBehindHorizon);
+    const bool is_swept = has_reads() && part_.read_stamp() < head.horizon;
     result_.set_stamp(head.time);
     return (!has_expired && !is_swept) || Refuse(Result::TOO_OLD);
   }
@@ -219,7 +218,7 @@ class PartRun final {
       if (const auto lock = state_.locks.FindWriter(key, kNewest)) return Refuse(*lock);
       const auto lock = state_.locks.FindReader(key);
       marks::Sometimes(lock.has_value(), kMarkMetReadLock);
-      if (lock && !mutant::Enabled(mutant::kM452ReadLocksIgnored)) return Refuse(*lock);
+      if (lock) return Refuse(*lock);
     }
     const size_t wanted = changes_.size() + spans_.size() + part_.read_keys().size();
     return is_alone() || state_.locks.size() + wanted <= kOpenLocksMax ||

@@ -3,7 +3,6 @@
 #include "framework/base/status_macros.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/marks.h"
-#include "ranges/state/mutants.h"
 #include "ranges/state/versions.h"
 
 namespace lockstep::ranges {
@@ -93,7 +92,7 @@ absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::
     result.set_stamp(head.horizon);
     return absl::OkStatus();
   }
-  if (lock && !mutant::Enabled(mutant::kM456ReaderIgnoresLocks)) {
+  if (lock) {
     marks::Reach(kMarkReadMetLock);
     result.set_code(internal::Result::LOCKED);
     result.set_key(lock->key);

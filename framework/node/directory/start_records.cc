@@ -73,8 +73,7 @@ absl::Status StartRecords::Begin(Fiber& fiber, uint64_t id, uint64_t batch) {
 }
 
 bool StartRecords::IsOutdated(const wire::Hello& hello) const {
-  // Planted bug M230: nobody compares. M42, too: a wiped node has forgotten its starts as well.
-  if (mutant::Enabled(mutant::kM230OlderCopyLetIn)) return false;
+  // Planted bug M42: a wiped node has forgotten its starts as well.
   if (mutant::Enabled(mutant::kM42WipedNodeLetIn)) return false;
   const auto known = peers_.find(hello.node);
   // (An older program does not say.)

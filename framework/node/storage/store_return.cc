@@ -9,7 +9,6 @@
 #include "framework/members/keys.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/marks.h"
-#include "framework/node/mutants.h"
 #include "framework/node/snapshots/snapshot_rows.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/wire/codec.h"
@@ -49,8 +48,6 @@ void StoreReturn::Await(Fiber& fiber, Shard& shard) {
 }
 
 bool StoreReturn::IsWanted(Fiber& fiber, Shard& shard, const std::vector<GroupId>& groups) {
-  // Planted bug M294: what was set aside is gone for good.
-  if (mutant::Enabled(mutant::kM294NeverTakenBack)) return false;
   if (is_of_no_use_ || !reader_.examine || !reader_.open) return false;
   const absl::StatusOr<bool> exists = environment_.disk.Exists(fiber, aside_);
   if (!exists.ok() || !*exists) return false;

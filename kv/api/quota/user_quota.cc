@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "kv/api/errors.h"
-#include "kv/api/mutants.h"
 #include "kv/state/auth/user_space.h"
 
 namespace lockstep::kv {
@@ -37,10 +36,8 @@ GrpcStatus UserQuota::AdmitUser(const Call& call, CommandKind kind, std::string_
   if (!Recognize(call, &identity)) return {};
   if (Take(identity.user, put_cost, fiber.now())) return {};
   // What was put and deleted through other members may be news to this one.
-  if (!mutant::Enabled(mutant::kM371SpaceNotMeasuredAnew)) {
-    GrpcStatus caught_up = caller_.CatchUp(fiber, caller_.Deadline(call));
-    if (!caught_up.ok()) return caught_up;
-  }
+  GrpcStatus caught_up = caller_.CatchUp(fiber, caller_.Deadline(call));
+  if (!caught_up.ok()) return caught_up;
   // (The first look at a user's keys may take a while.)
   const Reply reply = caller_.Query(call, CommandKind::kUserSpace, EncodeCommand(kind, request),
                                     caller_.Deadline(call));

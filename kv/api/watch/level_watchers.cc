@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "framework/base/check.h"
-#include "kv/api/mutants.h"
 
 namespace lockstep::kv {
 namespace {
@@ -78,7 +77,7 @@ void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& du
     const bool is_full = source_.environment().fault_points.Fire("watch.full");
     if (is_full) watcher.Forget();
     if (is_full || !watcher.stream.SendEvents(watcher, batch, header)) {
-      if (!mutant::Enabled(mutant::kM311FullWatchDropsEvents)) FallBehind(watcher, first);
+      FallBehind(watcher, first);
     }
     // Who leaves meanwhile is not due any more.
     if (sent % kResponsesAtOnce == 0) fiber.Yield();
@@ -93,7 +92,7 @@ void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
     next_sub_ = 0;
     if (position_ < head_) work_.NoteNews();
   }
-  if (watcher.next <= position_ && !mutant::Enabled(mutant::kM310WatchJoinsTooEarly)) return;
+  if (watcher.next <= position_) return;
   if (next_sub_ > 0 && watcher.next == position_ + 1) return;
   watcher.stream.TakeFromBehind(watcher);
   watcher.is_level = true;

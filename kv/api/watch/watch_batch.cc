@@ -5,7 +5,6 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "kv/api/mutants.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/command.h"
 #include "kv/state/mvcc/range.h"
@@ -33,8 +32,7 @@ absl::StatusOr<WatchBatch> WatchBatch::Decode(std::string outcome) {
     ASSIGN_OR_RETURN(event.change, DecodeChange(found.row, found.revision));
     if (found.previous.empty()) continue;
     const Revision previous = *event.change.previous;
-    if (previous.main == found.revision.main &&
-        !mutant::Enabled(mutant::kM315PreviousOfSameRevision)) {
+    if (previous.main == found.revision.main) {
       event.previous = batch.PreviousAt(previous);
     } else {
       ASSIGN_OR_RETURN(event.previous, DecodeChange(found.previous, previous));

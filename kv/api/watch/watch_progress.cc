@@ -1,6 +1,5 @@
 #include "kv/api/watch/watch_progress.h"
 
-#include "kv/api/mutants.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -32,7 +31,7 @@ void WatchProgress::Answer() {
 
 bool WatchProgress::TryAnswer(WatchStream& stream) const {
   const int64_t reached = level_.reached();
-  if (stream.behind() != nullptr && !mutant::Enabled(mutant::kM312WatchPromisesTooMuch)) {
+  if (stream.behind() != nullptr) {
     return false;
   }
   if (reached < stream.noted.progress_at) return false;

@@ -6,7 +6,6 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
-#include "kv/api/mutants.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -101,9 +100,7 @@ Watcher* WatchStream::Find(int64_t id) const {
 
 void WatchStream::Destroy(Watcher& watcher) {
   TakeFromBehind(watcher);
-  if (!mutant::Enabled(mutant::kM362EndedWatchCounts)) {
-    allowance_.Return(options_.client, WatchAllowance::BytesOf(watcher.wish));
-  }
+  allowance_.Return(options_.client, WatchAllowance::BytesOf(watcher.wish));
   watchers_.erase(watcher.id);
 }
 

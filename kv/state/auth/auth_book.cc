@@ -25,8 +25,7 @@ Verdict CheckProof(const Actor& actor, const AuthHead& head, const User* user) {
   const bool by_certificate = actor.revision == kProvenByCertificate;
   // Who had a token may come again with another one; a certificate stays what it is.
   if (user == nullptr) return by_certificate ? &kPermissionDenied : &kInvalidAuthToken;
-  const bool any_password = mutant::Enabled(mutant::kM322TokenOutlivesPassword);
-  const uint64_t since = any_password ? head.era : std::max(user->since, head.era);
+  const uint64_t since = std::max(user->since, head.era);
   return actor.revision < since ? &kInvalidAuthToken : nullptr;
 }
 

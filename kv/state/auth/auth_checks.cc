@@ -8,7 +8,6 @@
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
-#include "kv/state/mutants.h"
 
 namespace lockstep::kv {
 namespace {
@@ -27,7 +26,7 @@ Verdict CheckBranch(const Rights& rights, const RequestOps& branch) {
       verdict = CheckRights(rights, op.request_put());
     } else if (op.has_request_delete_range()) {
       verdict = CheckRights(rights, op.request_delete_range());
-    } else if (op.has_request_txn() && !mutant::Enabled(mutant::kM321NestedTxnUnchecked)) {
+    } else if (op.has_request_txn()) {
       verdict = CheckRights(rights, op.request_txn());
     }
     if (verdict != nullptr) return verdict;

@@ -3,7 +3,6 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "kv/state/lease/lease_rows.h"
-#include "kv/state/mutants.h"
 
 namespace lockstep::kv {
 namespace {
@@ -92,7 +91,6 @@ int64_t Leases::Renew(int64_t id, machine::StoreTransaction& store) {
   Unlink(id, lease, store);
   lease.since = time();
   fresh_.emplace(lease.ttl, id);
-  if (mutant::Enabled(mutant::kM304RenewalForgottenByRestart)) return lease.ttl;
   PutLeaseRow(id, {lease.ttl, time()}, store);
   return lease.ttl;
 }

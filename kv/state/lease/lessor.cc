@@ -136,13 +136,11 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
   }
   const int64_t late = leases_.time() - tick->from();
   marks::Sometimes(late != 0, kMarkTickRefused);
-  if (late != 0 && !mutant::Enabled(mutant::kM307StaleTickApplied)) {
+  if (late != 0) {
     return EncodeResponse(std::string_view());
   }
   leases_.Advance(tick->to() + late, tick->until() + late, store);
-  if (!mutant::Enabled(mutant::kM305SlowTickShortens)) {
-    clock_.OnTick(tick->to(), tick->until(), fiber.now());
-  }
+  clock_.OnTick(tick->to(), tick->until(), fiber.now());
   for (int64_t work = 0; work < kEndedKeysMax;) {
     const std::optional<int64_t> ended = leases_.FirstEnded();
     if (!ended.has_value()) break;
@@ -230,14 +228,6 @@ absl::StatusOr<std::string> Lessor::QueryLeases(Fiber& fiber,
 
 // ---- The leader's duty
 
-// For a planted bug.
-void Lessor::RenewAll(Fiber& fiber, machine::Proposer& proposer) const {
-  internal::LeaseRenewRequest all;
-  for (const int64_t id : leases_.InOrder()) all.add_ids(id);
-  static_cast<void>(proposer.Propose(fiber, EncodeCommand(CommandKind::kLeaseRenew, all),
-                                     fiber.now() + Seconds(5)));
-}
-
 MonoTime Lessor::NextTick() const {
   int64_t next = leases_.time() + kRecordPause;
   if (leases_.has_fresh()) next = std::min(next, fresh_since_ + kFreshPause);
@@ -249,7 +239,6 @@ void Lessor::RunTicks(Fiber& fiber, machine::Proposer& proposer) {
   if (mutant::Enabled(mutant::kM301LeaderCountsTwice)) {
     clock_.Set(2 * clock_.Read(fiber.now()) - leases_.time(), fiber.now());
   }
-  if (mutant::Enabled(mutant::kM306LeaderRenewsAll)) RenewAll(fiber, proposer);
   TickPace pace;
   MonoTime earliest = fiber.now() + kFirstTickPause;
   bool is_first = true;

@@ -75,7 +75,6 @@ class Lessor final {
   int64_t SecondsLeft(int64_t id, MonoTime now) const;
   // False if it was refused. Suspends.
   bool ProposeTick(Fiber& fiber, machine::Proposer& proposer, TickPace& pace) const;
-  void RenewAll(Fiber& fiber, machine::Proposer& proposer) const;
   // When the leader has to propose the next tick. REQUIRES: there are leases.
   MonoTime NextTick() const;
   // When the clock shows more than that.

@@ -10,7 +10,6 @@
 #include "framework/base/status_macros.h"
 #include "kv/state/lease/lease_rows.h"
 #include "kv/state/marks.h"
-#include "kv/state/mutants.h"
 #include "kv/state/mvcc/keyspace.h"
 
 namespace lockstep::kv {
@@ -26,22 +25,6 @@ struct FoundKey final {
   std::string key;
   std::string newest;  // encoded
 };
-
-// The version that a key that does not exist had last; for a planted bug.
-absl::StatusOr<int64_t> DeletedVersion(Fiber& fiber, const machine::StoreView& view,
-                                       std::string_view key) {
-  auto rows = view.NewIterator(Column::kHistory);
-  rows->Seek(fiber, HistoryPrefix(key));
-  if (!rows->Valid()) return 0;
-  ASSIGN_OR_RETURN(const HistoryPlace place, DecodeHistoryKey(rows->key()));
-  if (place.key != key) return 0;
-  ASSIGN_OR_RETURN(const Revisions block, DecodeBlock(rows->value()));
-  // The newest is the tombstone.
-  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kIndex, RevisionKey(block.at(1))));
-  if (!row.has_value()) return 0;
-  ASSIGN_OR_RETURN(const Change change, DecodeChange(*row, block.at(1)));
-  return change.record.version;
-}
 
 }  // namespace
 
@@ -89,10 +72,7 @@ absl::Status Changes::Put(Fiber& fiber, std::string_view key, const NewValue& va
   if (previous.has_value() && value.tell_previous) {
     RETURN_IF_ERROR(on_previous(key, previous->record));
   }
-  int64_t version = previous.has_value() ? previous->record.version : 0;
-  if (!previous.has_value() && mutant::Enabled(mutant::kM73DeleteKeepsVersion)) {
-    ASSIGN_OR_RETURN(version, DeletedVersion(fiber, store_, key));
-  }
+  const int64_t version = previous.has_value() ? previous->record.version : 0;
 
   Record record;
   record.mod = NextRevision();
@@ -118,7 +98,7 @@ absl::Status Changes::Store(std::string_view key, const Record& record,
       older = PrependOlder(record.mod, replaced.mod, previous->older);
       newest.older = older;
       newest.older_count = previous->older_count + 1;
-    } else if (!mutant::Enabled(mutant::kM76OlderVersionsForgotten)) {
+    } else {
       marks::Reach(kMarkOlderMoved);
       ASSIGN_OR_RETURN(change.block, StoreBlock(key, replaced.mod, previous->older));
     }
@@ -130,7 +110,7 @@ absl::Status Changes::Store(std::string_view key, const Record& record,
   store_.Put(Column::kIndex, RevisionKey(record.mod), EncodeChange(change, record.mod));
   recent_.Put(key, std::string_view(row).substr(0, row.size() - record.value.size()),
               previous.has_value() ? RecentKeys::Write::kOverwrite : RecentKeys::Write::kCreation);
-  const bool had_lease = previous.has_value() && !mutant::Enabled(mutant::kM302KeyKeepsOldLease);
+  const bool had_lease = previous.has_value();
   MoveKey(key, had_lease ? previous->record.lease : 0, record.lease);
   return absl::OkStatus();
 }

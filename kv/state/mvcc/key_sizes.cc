@@ -8,7 +8,6 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/base/time.h"
-#include "kv/state/mutants.h"
 #include "kv/state/mvcc/key_codec.h"
 
 namespace lockstep::kv {
@@ -42,9 +41,7 @@ absl::StatusOr<Difference> DifferenceOf(Fiber& fiber, const machine::StoreView& 
   if (!row.has_value()) return absl::DataLossError("the version before a change is missing");
   ASSIGN_OR_RETURN(const Change replaced, DecodeChange(*row, *change.previous));
   --difference.keys;
-  if (!mutant::Enabled(mutant::kM370ReplacedVersionsCount)) {
-    difference.bytes -= SizeOf(replaced.key, replaced.record);
-  }
+  difference.bytes -= SizeOf(replaced.key, replaced.record);
   return difference;
 }
 

@@ -7,7 +7,6 @@
 
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
-#include "kv/state/mutants.h"
 #include "kv/state/mvcc/key_sizes.h"
 #include "kv/state/mvcc/keyspace.h"
 
@@ -73,7 +72,7 @@ class TxnGrowth final {
         ASSIGN_OR_RETURN(more, OfPut(op.request_put(), gone));
       } else if (op.has_request_delete_range()) {
         ASSIGN_OR_RETURN(more, OfDelete(op.request_delete_range(), gone));
-      } else if (op.has_request_txn() && !mutant::Enabled(mutant::kM372NestedPutsWeighNothing)) {
+      } else if (op.has_request_txn()) {
         ASSIGN_OR_RETURN(more, Of(op.request_txn(), gone));
       }
       growth += more;

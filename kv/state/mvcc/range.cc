@@ -13,7 +13,6 @@
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/command.h"
 #include "kv/state/marks.h"
-#include "kv/state/mutants.h"
 #include "kv/state/mvcc/key_counts.h"
 #include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/proto_fields.h"
@@ -138,8 +137,7 @@ absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, cons
   marks::Sometimes(revision < head.compacted, kMarkCompactedRefused);
   if (head.IsCompacted(revision)) return &kCompacted;
   const KeyRange range(request.key(), request.range_end());
-  const bool newest =
-      revision == head.revision || mutant::Enabled(mutant::kM72RangeIgnoresRevision);
+  const bool newest = revision == head.revision;
   marks::Sometimes(!newest, kMarkReadOfThePast);
   RETURN_IF_ERROR(newest ? VisitNewest(fiber, view, range, visitor)
                          : VisitAt(fiber, view, range, revision, visitor));

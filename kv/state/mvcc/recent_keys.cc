@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "framework/base/checksum.h"
-#include "kv/state/mutants.h"
 
 namespace lockstep::kv {
 namespace {
@@ -105,7 +104,7 @@ void RecentKeys::Put(std::string_view key, std::string_view row, Write write) {
   const uint64_t hash = base::Checksum64(key);
   Page* page = &PageOf(hash);
   const std::optional<size_t> known = page->Find(key, hash);
-  if (known && !mutant::Enabled(mutant::kM481ReplacedVersionRemembered)) page->Remove(*known);
+  if (known) page->Remove(*known);
   if (key.size() > kKeyBytesMax || row.size() > kRowBytesMax) return;
   const uint8_t depth_max = write == Write::kOverwrite ? kOverwriteDepthMax : kCreationDepthMax;
   for (; !page->HasRoom(key, row) && page->depth() < depth_max; page = &PageOf(hash)) Split(hash);
@@ -130,7 +129,6 @@ void RecentKeys::Split(uint64_t hash) {
 }
 
 void RecentKeys::Erase(std::string_view key) {
-  if (mutant::Enabled(mutant::kM77DeletedKeyRemembered)) return;
   const uint64_t hash = base::Checksum64(key);
   Page& page = PageOf(hash);
   if (const std::optional<size_t> known = page.Find(key, hash)) page.Remove(*known);

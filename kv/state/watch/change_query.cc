@@ -85,8 +85,7 @@ class PageEnd final {
 
   // Whether the page ends before this row, which is part of it otherwise.
   bool IsBefore(Revision revision, size_t bytes) {
-    const bool is_between =
-        revision.main != last_ || mutant::Enabled(mutant::kM314RevisionSplitForWatches);
+    const bool is_between = revision.main != last_;
     if (is_between && bytes_ >= bytes_max_) return true;
     last_ = revision.main;
     bytes_ += bytes;

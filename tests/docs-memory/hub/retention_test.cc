@@ -198,9 +198,6 @@ TEST_F(HubRetentionTest, AReplicaThatKnowsLessOfPurgesThanTheOneBeforeSaysSo) {
     request.since = 1;
     request.floor = 2;
     EXPECT_EQ(CodeOf(Pull(fiber, request)), "E_BEHIND");
-    mutant::Plant(mutant::kM203FloorOfAnotherReplica);
-    EXPECT_EQ(CodeOf(Pull(fiber, request)), "none");
-    mutant::Plant(mutant::Id::kNone);
   });
 }
 

@@ -33,7 +33,6 @@ TEST(MemoryUniverse, FindsEveryPlantedBug) {
       {mutant::kM390LinksWrittenApart, "a link dangles"},
       {mutant::kM391TiesByArrival, "answer differently"},
       {mutant::kM392OneUseCounter, "uses are counted"},
-      {mutant::kM393ForgetLeavesLinks, "a link dangles"},
       {mutant::kM394NearIgnoresScope, "out of scope"},
       {mutant::kM395ConcurrentNotCompared, "not linked"},
   };

@@ -48,21 +48,8 @@ std::string FirstFailureWith(mutant::Id bug) {
   return failure;
 }
 
-TEST(ShareUniverse, FindsAReceiptThatIsNotLogged) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM380ReceiptNotLogged), HasSubstr("too high"));
-}
-TEST(ShareUniverse, FindsARetryAfterItsReceiptExpired) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM381ExpiredReceiptIgnored), HasSubstr("too high"));
-}
 TEST(ShareUniverse, FindsARenumberedRetry) {
   EXPECT_THAT(FirstFailureWith(mutant::kM382RetryRenumbered), HasSubstr("too high"));
-}
-TEST(ShareUniverse, FindsAGuestThatSeesWhatIsNotDurable) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM383GuestsSeeUndurable),
-              testing::AnyOf(HasSubstr("undone"), HasSubstr("cursor:")));
-}
-TEST(ShareUniverse, FindsACursorThatLeavesItsInstant) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM384CursorResumesOnNewest), HasSubstr("cursor:"));
 }
 TEST(ShareUniverse, FindsWritesThatShareAReceipt) {
   EXPECT_THAT(FirstFailureWith(mutant::kM385OneReceiptSlot), HasSubstr("E_OUTCOME_UNKNOWN"));

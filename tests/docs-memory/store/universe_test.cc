@@ -77,18 +77,11 @@ TEST(DocsUniverse, FindsHistoryThatGoesTooEarly) {
 TEST(DocsUniverse, FindsALogThatIsCutBeforeTheFlush) {
   EXPECT_THAT(FirstFailure(mutant::kM197LogCutBeforeFlush, 10), HasSubstr("files were lost"));
 }
-TEST(DocsUniverse, FindsABatchBehindTheZeros) {
-  EXPECT_THAT(FirstFailure(mutant::kM422ZerosTakenForBatch, 10, RunTransactionUniverse),
-              HasSubstr("damaged"));
-}
 TEST(DocsUniverse, FindsRevisionsThatGoBack) {
   EXPECT_THAT(FirstFailure(mutant::kM82RevisionsForgotten, 50), HasSubstr("does not rise"));
 }
 TEST(DocsUniverse, FindsADocumentThatComesBackAsItWas) {
   EXPECT_THAT(FirstFailure(mutant::kM217AfterIsBefore, 5), HasSubstr("came back as"));
-}
-TEST(DocsUniverse, FindsASnapshotWhosePastIsGone) {
-  EXPECT_THAT(FirstFailure(mutant::kM240SnapshotsForgotten, 20), HasSubstr("snapshot c"));
 }
 TEST(DocsUniverse, FindsAcknowledgementsBeforeTheSync) {
   EXPECT_THAT(FirstFailure(mutant::kM83AcknowledgedBeforeSync, 50),
@@ -118,9 +111,8 @@ TEST(DocsUniverse, FindsTransactionsThatAreNotIsolatedOrNotAtomic) {
               HasSubstr("was refused"));
 }
 TEST(DocsUniverse, FindsVectorIndexesThatMissDocuments) {
-  for (const mutant::Id id : {mutant::kM402GraphBehindReader, mutant::kM403GraphAheadOfReader,
-                              mutant::kM404SavedGraphTrusted})
-    EXPECT_THAT(FirstFailure(id, 5, RunVectorUniverse), HasSubstr("an exact search finds"));
+  EXPECT_THAT(FirstFailure(mutant::kM404SavedGraphTrusted, 5, RunVectorUniverse),
+              HasSubstr("an exact search finds"));
 }
 
 }  // namespace

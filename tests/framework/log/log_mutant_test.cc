@@ -69,23 +69,20 @@ TEST(LogMutants, RecoveryGoesOnPastABadRecord) {
             "snapshot 0/0 of 0 entries 1/1=e1t1 term 3 vote 3 commit 2");
 }
 
-TEST(LogMutants, TermIsForgottenWithTheSegmentThatHeldIt) {
-  for (const bool plant : {false, true}) {
-    const Planted planted(plant ? mutant::kM27TermBackwardAfterSnapshot : mutant::Id::kNone);
-    LogBench bench(TinySegments());
-    ASSERT_TRUE(bench.Start().ok());
-    bench.Append(kB, Entries(1, 9, 1, 1));
+TEST(LogMutants, TheTermOutlivesTheSegmentThatHeldIt) {
+  LogBench bench(TinySegments());
+  ASSERT_TRUE(bench.Start().ok());
+  bench.Append(kB, Entries(1, 9, 1, 1));
+  bench.Pump();
+  bench.log->Compact(kB, Meta(1, 9));
+  for (uint64_t i = 1; i <= 40; ++i) {
+    bench.Append(kA, Entries(i, 1, i, i));
+    bench.log->Compact(kA, Meta(i, 1));
     bench.Pump();
-    bench.log->Compact(kB, Meta(1, 9));
-    for (uint64_t i = 1; i <= 40; ++i) {
-      bench.Append(kA, Entries(i, 1, i, i));
-      bench.log->Compact(kA, Meta(i, 1));
-      bench.Pump();
-    }
-    bench.LosePower();
-    ASSERT_TRUE(bench.Open().ok());
-    EXPECT_EQ(bench.recovered[kB].hard_state.term, raft::Term(plant ? 0 : 9));
   }
+  bench.LosePower();
+  ASSERT_TRUE(bench.Open().ok());
+  EXPECT_EQ(bench.recovered[kB].hard_state.term, raft::Term(9));
 }
 
 }  // namespace

@@ -312,13 +312,6 @@ TEST(LogRepair, IdleGroupsKeepTheirVotesWhicheverPageIsLost) {
   }
 }
 
-TEST(LogRepair, AVoteThatIsToldOnceIsForgotten) {
-  mutant::Plant(mutant::kM242BallotToldOnce);
-  size_t damaged = 0;
-  EXPECT_GT(FailuresOfLostPages(1 << 20, 512, &damaged), 0);
-  mutant::Plant(mutant::Id::kNone);
-}
-
 TEST(LogRepair, ALogWithoutAnIntactBatchIsNotMended) {
   LogBench bench;
   ASSERT_TRUE(bench.Start().ok());

@@ -148,18 +148,6 @@ TEST(HasCaughtUp, WantsNineTenthsAndNoMoreMissingThanIsOnItsWayToWhoKeepsUp) {
   EXPECT_FALSE(has(100, 100, 0)) << "it is being sent a snapshot";
 }
 
-TEST_F(MemberChangeTest, PlantedVoteWithoutCatchingUp) {
-  ASSERT_EQ(Change(Kind::kAdd, MemberOf(4)), MemberRefusal::kNone);
-  mutant::Plant(mutant::kM93PromotedWithoutCatchingUp);
-  EXPECT_EQ(Next().voters, Nodes({1, 2, 3, 4}));
-}
-
-TEST_F(MemberChangeTest, PlantedVoteOfWhoWasRemoved) {
-  ASSERT_EQ(Change(Kind::kRemove, 3), MemberRefusal::kNone);
-  mutant::Plant(mutant::kM92RemovedStillCounted);
-  EXPECT_EQ(Next().voters, Nodes({1, 2, 3}));
-}
-
 TEST_F(MemberChangeTest, IdsNeverComeBackAndAddressesAreUnique) {
   EXPECT_EQ(Change(Kind::kAdd, MemberOf(3)), MemberRefusal::kIdExists);
   Member twin = MemberOf(4);

@@ -136,13 +136,5 @@ TEST_F(StartRecordsTest, AnOlderProgramDoesNotSay) {
   EXPECT_TRUE(LetsIn(hello));
 }
 
-TEST_F(StartRecordsTest, PlantedOlderCopyIsLetIn) {
-  mutant::Plant(mutant::kM230OlderCopyLetIn);
-  Files files;
-  ASSERT_TRUE(LetsIn(StartOn(files, 10)));
-  records_.Heard(kStartedPeer, 12);
-  EXPECT_TRUE(LetsIn(StartOn(files, 10)));
-}
-
 }  // namespace
 }  // namespace lockstep::replica

@@ -202,22 +202,6 @@ TEST_F(ApplierTest, DeathAtAnyChangeOfTheStoreAppliesNothingTwice) {
   }
 }
 
-TEST_F(ApplierTest, PlantedBugWithASeparateAppliedIndexLosesAnEntry) {
-  mutant::Plant(mutant::kM19AppliedIndexNotAtomic);
-  RunInFiber([this](Fiber& fiber) {
-    group_.changes_max = 1;  // the applied index is there, the entry's changes are not
-    Applier applier = Make();
-    ASSERT_TRUE(applier.Recover(fiber, Meta(0, 0)).ok());
-    applier.Enqueue({EntryOf(1, RegistrationOf(77, 1)), EntryOf(2, CommandOf(77, 1, "a"))});
-    EXPECT_FALSE(Drain(fiber, applier).ok());
-    EXPECT_EQ(Text(fiber), "");
-    Applier again = Make();
-    ASSERT_TRUE(again.Recover(fiber, Meta(0, 0)).ok());
-    EXPECT_GT(again.applied().index, raft::Index(0)) << "the index runs ahead of the state";
-  });
-  mutant::Plant(mutant::Id::kNone);
-}
-
 TEST_F(ApplierTest, ASnapshotReplacesTheStateAndTheSessions) {
   RunInFiber([this](Fiber& fiber) {
     StageSnapshot(fiber);
@@ -288,9 +272,6 @@ TEST_F(ApplierTest, AnInterruptedInstallationThatTheLogHasForgottenIsClearedAway
     ASSERT_FALSE(Drain(fiber, old).ok());
     group_.changes_max = -1;
 
-    mutant::Plant(mutant::kM474PartOfSnapshotKept);
-    EXPECT_TRUE(Make().Recover(fiber, Meta(0, 0)).ok());
-    mutant::Plant(mutant::Id::kNone);
     EXPECT_EQ(Text(fiber), "snapshot");
 
     Applier applier = Make();

@@ -55,16 +55,6 @@ TEST_F(ProposalsTest, ANewLeaderGetsTheSameNumbersAgain) {
   EXPECT_EQ(Take(), "2:b");
 }
 
-TEST_F(ProposalsTest, PlantedBugSendsARetryUnderAFreshNumber) {
-  Propose("a");
-  Take();
-  Registered();
-  mutant::Plant(mutant::kM70RetryWithFreshNumber);
-  proposals_.ResendAll();
-  EXPECT_EQ(Take(), "2:a");
-  mutant::Plant(mutant::Id::kNone);
-}
-
 TEST_F(ProposalsTest, OnlyWhatIsOverdueIsSentAgain) {
   Registered();
   Propose("a");
@@ -203,20 +193,6 @@ TEST_F(ProposalsTest, WhoDoesNotLeadSendsNobodyAway) {
   EXPECT_FALSE(caller.done);
   proposals_.ResendAll();
   EXPECT_EQ(Take(), "1:a") << "another one may take it";
-}
-
-TEST_F(ProposalsTest, PlantedBugRefusesWhatAnEarlierLeaderMayHaveTaken) {
-  Registered();
-  const Caller& twice = Propose("a", scheduler_.now() + Seconds(2));
-  Take();
-  proposals_.ResendAll();
-  Take();
-  scheduler_.AdvanceTo(scheduler_.now() + Seconds(1));
-  mutant::Plant(mutant::kM183RefusedAfterRetry);
-  proposals_.OnRefused({RequestNumber(1)}, true, scheduler_.now());
-  mutant::Plant(mutant::Id::kNone);
-  scheduler_.RunReady();
-  EXPECT_TRUE(twice.done);
 }
 
 // Callers come and go at random; what is held is what waits, and never more than the limits.

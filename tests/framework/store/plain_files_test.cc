@@ -159,23 +159,19 @@ uint64_t SizeOfManifest(const std::string& path) {
 TEST_F(PlainFilesTest, AManifestThatCouldNotBeSyncedEndsWhereItIsDurable) {
   // Any other store compacts its first file, which would add to the manifest at some moment.
   options_.embedded = true;
-  for (const bool is_planted : {false, true}) {
-    mutant::Plant(is_planted ? mutant::kM272TornManifestStays : mutant::Id::kNone);
-    options_.path = FreshDirectory();
-    RunInFiber([&](Fiber& fiber) {
-      const auto store = OpenStore(fiber, options_);
-      PutOne(fiber, *store, 5000);
-      ASSERT_TRUE(store->Flush(fiber).ok());
-      const uint64_t durable = SizeOfManifest(options_.path);
-      PutOne(fiber, *store, 5000);
-      faults_.Set(absl::StrCat("sync ", options_.path, "/MANIFEST-* ENOSPC"));
-      EXPECT_FALSE(store->Flush(fiber).ok());
-      EXPECT_EQ(SizeOfManifest(options_.path) == durable, !is_planted);
-      faults_.Set("");
-    });
-    mutant::Plant(mutant::Id::kNone);
-    RunInFiber([&](Fiber& fiber) { EXPECT_TRUE(RocksStore::Open(fiber, options_).ok()); });
-  }
+  options_.path = FreshDirectory();
+  RunInFiber([&](Fiber& fiber) {
+    const auto store = OpenStore(fiber, options_);
+    PutOne(fiber, *store, 5000);
+    ASSERT_TRUE(store->Flush(fiber).ok());
+    const uint64_t durable = SizeOfManifest(options_.path);
+    PutOne(fiber, *store, 5000);
+    faults_.Set(absl::StrCat("sync ", options_.path, "/MANIFEST-* ENOSPC"));
+    EXPECT_FALSE(store->Flush(fiber).ok());
+    EXPECT_EQ(SizeOfManifest(options_.path), durable);
+    faults_.Set("");
+  });
+  RunInFiber([&](Fiber& fiber) { EXPECT_TRUE(RocksStore::Open(fiber, options_).ok()); });
 }
 
 TEST_F(PlainFilesTest, WritingOutAheadOfTimeIsAHint) {

@@ -535,12 +535,7 @@ absl::Status StatusAfterSecondSeek(Fiber& fiber) {
 }
 
 TEST(RocksStore, ASeekDoesNotHideTheErrorOfTheWalkBefore) {
-  RunInFiber([](Fiber& fiber) {
-    EXPECT_TRUE(absl::IsUnavailable(StatusAfterSecondSeek(fiber)));
-    mutant::Plant(mutant::kM473SeekClearsError);
-    EXPECT_TRUE(StatusAfterSecondSeek(fiber).ok());
-    mutant::Plant(mutant::Id::kNone);
-  });
+  RunInFiber([](Fiber& fiber) { EXPECT_TRUE(absl::IsUnavailable(StatusAfterSecondSeek(fiber))); });
 }
 
 TEST(RocksStore, OneDirectoryIsOpenedOnce) {

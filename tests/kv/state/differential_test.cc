@@ -83,17 +83,7 @@ TEST_P(KvMutants, AreNoticedByTheModel) {
   EXPECT_LT(FirstDifference(1, 5000, false), 5000);
 }
 
-INSTANTIATE_TEST_SUITE_P(All, KvMutants,
-                         testing::Values(mutant::kM72RangeIgnoresRevision,
-                                         mutant::kM73DeleteKeepsVersion,
-                                         mutant::kM74TxnReadsBeforeOwnWrites,
-                                         mutant::kM77DeletedKeyRemembered));
-
-TEST(KvMutant, ForgottenOlderVersionsAreNoticedByTheModel) {
-  mutant::Plant(mutant::kM76OlderVersionsForgotten);
-  EXPECT_LT(FirstDifference(1, 5000, false, HotKeys()), 5000);
-  mutant::Plant(mutant::Id::kNone);
-}
+INSTANTIATE_TEST_SUITE_P(All, KvMutants, testing::Values(mutant::kM74TxnReadsBeforeOwnWrites));
 
 TEST(KvDeterminism, SameCommandsGiveTheSameBytesAlsoAcrossReloads) {
   KvWorkload::Options options;

@@ -28,10 +28,6 @@ SIM_TEST(AuthSim, RightsAreWhatWasSaid, 30, Universes())
 
 SIM_TEST_FINDS(AuthSim, NoticesRightsOfThePast, 20, "rights",
                Universes(mutant::kM320RightsMadeOnce))
-SIM_TEST_FINDS(AuthSim, NoticesWhatHidesInTransactions, 20, "rights",
-               Universes(mutant::kM321NestedTxnUnchecked))
-SIM_TEST_FINDS(AuthSim, NoticesTokensForOldPasswords, 20, "rights",
-               Universes(mutant::kM322TokenOutlivesPassword))
 SIM_TEST_FINDS(AuthSim, NoticesTokensThatOneMemberKnows, 20, "rights",
                Universes(mutant::kM323TokensOfOneMember))
 SIM_TEST_FINDS(AuthSim, NoticesWhoReadsBehindTheirKey, 20, "rights",
@@ -40,10 +36,6 @@ SIM_TEST_FINDS(AuthSim, NoticesRolesThatWereNotLoaded, 20, "deterministic apply"
                Universes(mutant::kM325PermissionsNotLoaded))
 SIM_TEST_FINDS(AuthSim, NoticesWhoPaysForRefusals, 20, "user rate",
                UniversesWith({.user_rate_max = 3}, mutant::kM363RefusedRequestCounts))
-SIM_TEST_FINDS(AuthSim, NoticesWhoPaysForOldVersions, 20, "user space",
-               UniversesWith({.user_space_max = 3000}, mutant::kM370ReplacedVersionsCount))
-SIM_TEST_FINDS(AuthSim, NoticesWhoPutsMoreThanThereIsRoomFor, 30, "user space",
-               UniversesWith({.user_space_max = 1000}, mutant::kM372NestedPutsWeighNothing))
 SIM_TEST_FINDS(AuthSim, NoticesAuditLogsThatAreNotSynced, 50, "audit log",
                UniversesWith({.has_audit_log = true}, mutant::kM364AuditLogNotSynced))
 

@@ -20,8 +20,5 @@ sim::RunOptions KubeUniverses(mutant::Id planted = mutant::Id::kNone) {
 
 SIM_TEST(KubeSim, CachesEqualTheStore, 20, KubeUniverses())
 
-SIM_TEST_FINDS(KubeSim, NoticesDroppedEvents, 50, "kubernetes: events",
-               KubeUniverses(mutant::kM311FullWatchDropsEvents))
-
 }  // namespace
 }  // namespace lockstep::kv

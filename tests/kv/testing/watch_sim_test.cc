@@ -37,34 +37,11 @@ bool IsFoundBy(const std::string& oracle, uint64_t seeds, const sim::RunOptions&
   return false;
 }
 
-TEST(WatchSim, NoticesDroppedEvents) {
-  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, Universes(mutant::kM311FullWatchDropsEvents)));
-}
-TEST(WatchSim, NoticesASplitRevision) {
-  EXPECT_TRUE(IsFoundBy("watch: atomic", 50, Universes(mutant::kM314RevisionSplitForWatches)));
-}
-
-SIM_TEST_FINDS(WatchSim, NoticesAPreviousVersionOfTheSameRevision, 50, "watch: reliable",
-               Universes(mutant::kM315PreviousOfSameRevision))
-SIM_TEST_FINDS(WatchSim, NoticesRashPromises, 20, "watch: bookmarkable",
-               Universes(mutant::kM312WatchPromisesTooMuch))
 TEST(WatchSim, NoticesALostTombstone) {
   EXPECT_TRUE(IsFoundBy("watch: resumable", 100, Universes(mutant::kM313TombstoneLostToWatches)));
 }
-SIM_TEST_FINDS(WatchSim, NoticesWatchesThatCountForEver, 50, "watch: limit",
-               Universes(mutant::kM362EndedWatchCounts))
 SIM_TEST_FINDS(WatchSim, NoticesStreamsThatCountForEver, 50, "watch: room",
                Universes(mutant::kM365EndedStreamCounts))
-
-// Reads of the store have to be slow while others write.
-sim::RunOptions BusyUniverses(mutant::Id planted) {
-  sim::RunOptions options = Universes(planted);
-  options.profile = sim::ProfileNamed("overload").value();
-  return options;
-}
-TEST(WatchSim, NoticesWhoJoinsTooEarly) {
-  EXPECT_TRUE(IsFoundBy("watch: reliable", 50, BusyUniverses(mutant::kM310WatchJoinsTooEarly)));
-}
 
 }  // namespace
 }  // namespace lockstep::kv

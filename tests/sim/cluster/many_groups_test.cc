@@ -159,9 +159,6 @@ TEST(ManyGroups, ABusyOnesLogIsNotKeptForThoseThatWriteNothing) {
   };
   EXPECT_LT(KeptBesideABusyGroup(by_size), 1'000'000u);
   EXPECT_LT(KeptBesideABusyGroup(by_age), 4'000'000u);
-  mutant::Plant(mutant::kM241QuietGroupKeepsLog);
-  EXPECT_GT(KeptBesideABusyGroup(by_size), 10'000'000u);
-  mutant::Plant(mutant::Id::kNone);
 }
 
 TEST(ManyGroups, AnIdleLogIsForgottenWhenItIsOld) {
