@@ -462,7 +462,7 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
     const bool is_queued = queued.has_value();
     if (is_queued && verdict.verdict == Verdict::kRejected)
       input.rejections.push_back({verdict.number, verdict.code, verdict.detail});
-    if (!is_queued || (verdict.verdict == Verdict::kRejected && !forgets)) {
+    if (!is_queued || verdict.verdict == Verdict::kRejected) {
       settled.push_back(verdict.number);
       continue;
     }
