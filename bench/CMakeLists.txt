@@ -70,3 +70,10 @@ target_link_libraries(watch_bench PRIVATE
 # Writes to ZooKeeper and Redis, for vs_peers.py.
 add_executable(peer_bench peer_bench.cc peer_writers.cc)
 target_link_libraries(peer_bench PRIVATE lockstep_flags lockstep_bench lockstep_mutants_off zookeeper_st hiredis)
+
+# The counter example beside the same counter on libraft, for counter/vs_libraft.py.
+add_executable(lockstep_counter counter/lockstep_counter_main.cc)
+target_link_libraries(lockstep_counter PRIVATE
+  lockstep_flags lockstep_bench lockstep_server lockstep_service counter_example_schema lockstep_mutants_off)
+add_executable(libraft_counter counter/libraft_counter_main.cc)
+target_link_libraries(libraft_counter PRIVATE lockstep_flags lockstep_bench counter_example_schema lockstep_mutants_off raft uv)
