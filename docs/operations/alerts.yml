@@ -30,14 +30,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader"
-          description: "It takes no writes, and reads only what may be old."
+          description: "It accepts no writes and serves only stale reads."
       - alert: ManyElections
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has seen {{ $value }} elections in 15 minutes"
-          description: "Look at the disks and the network: a leader that is late is replaced."
+          description: "Check the disks and the network: late heartbeats cause elections."
       - alert: RequestsFail
         expr: >-
           100 * sum by (instance, job, grpc_service, grpc_method)
@@ -63,32 +63,32 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "One of a hundred {{ $labels.grpc_method }} takes {{ $value }} s at {{ $labels.instance }}"
+          summary: "p99 latency of {{ $labels.grpc_method }} is {{ $value }} s at {{ $labels.instance }}"
       - alert: PeersSlow
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "From {{ $labels.instance }} to member {{ $labels.To }} and back takes {{ $value }} s"
+          summary: "p99 round-trip time from {{ $labels.instance }} to member {{ $labels.To }} is {{ $value }} s"
       - alert: ProposalsFail
         expr: rate(etcd_server_proposals_failed_total[15m]) > 5
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not learn what became of {{ $value }} writes per second"
+          summary: "{{ $value }} writes per second end with an unknown outcome at {{ $labels.instance }}"
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One of a hundred data syncs takes {{ $value }} s at {{ $labels.instance }}"
-          description: "Every write waits for them. Find out what else uses the disk, or give the log a faster one."
+          summary: "p99 fsync latency is {{ $value }} s at {{ $labels.instance }}"
+          description: "Every write waits for fsync. Find out what else uses the disk, or give the log a faster one."
       - alert: DiskVerySlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 1
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "One of a hundred data syncs takes {{ $value }} s at {{ $labels.instance }}"
+          summary: "p99 fsync latency is {{ $value }} s at {{ $labels.instance }}"
       - alert: StoreSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 0.25
         for: 10m
@@ -101,13 +101,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value }} % of its quota"
-          description: "At 100 % nothing is put any more: compact and defragment now, or raise --quota-backend-bytes."
+          description: "At 100 % puts are refused: compact and defragment now, or raise --quota-backend-bytes."
       - alert: QuotaReachedSoon
         expr: predict_linear(etcd_mvcc_db_total_size_in_bytes[4h], 4 * 3600) > etcd_server_quota_backend_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reaches its quota within four hours, if it goes on like this"
+          summary: "{{ $labels.instance }} reaches its quota within four hours at the current rate"
       - alert: StoreHalfEmpty
         expr: >-
           etcd_mvcc_db_total_size_in_use_in_bytes / etcd_mvcc_db_total_size_in_bytes < 0.5
@@ -116,13 +116,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "More than half of the store of {{ $labels.instance }} is deleted data"
-          description: "etcdctl defrag has it cleared away, while the member goes on serving."
+          description: "etcdctl defrag reclaims the space while the member keeps serving."
       - alert: AlarmRaised
         expr: etcd_debugging_server_alarms == 1
         labels: {severity: critical}
         annotations:
           summary: "Member {{ $labels.server_id }} has raised {{ $labels.alarm_type }}"
-          description: "NOSPACE: nothing is put. CORRUPT: nothing is read or written."
+          description: "NOSPACE: puts are refused. CORRUPT: reads and writes are refused."
       - alert: ReplicasDiverged
         expr: lockstep_diverged_groups > 0
         labels: {severity: critical}
