@@ -47,7 +47,7 @@ add_node_files() {
   $tree/usr/bin/lockstep completion bash >$share/bash-completion/completions/lockstep
   $tree/usr/bin/lockstep completion zsh >$share/zsh/vendor-completions/_lockstep
   $tree/usr/bin/lockstep completion fish >$share/fish/vendor_completions.d/lockstep.fish
-  cp -r --no-preserve=mode "$root"/docs/*.md "$root/docs/operations" "$root/CHANGELOG.md" $share/doc/lockstep
+  cp -r --no-preserve=mode "$root"/docs/*.{md,svg} "$root/docs/operations" "$root/CHANGELOG.md" $share/doc/lockstep
 }
 
 make_deb() {
