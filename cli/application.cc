@@ -17,6 +17,11 @@
 namespace lockstep::cli {
 namespace {
 
+constexpr char kProductSummary[] =
+    "Lockstep: a framework for replicated state machines with a deterministic simulator,\n"
+    "an etcd-compatible key-value store, and a document memory for agents.";
+constexpr char kEtcdctlSummary[] = "An etcdctl-compatible client for Lockstep and etcd.";
+
 constexpr char kFooter[] = R"(
 Examples:
   lockstep serve --name n1 --data-dir /var/lib/lockstep/n1
@@ -29,11 +34,33 @@ Examples:
   lockstep check history.jsonl
   lockstep docs find data/memory facts '{"$text": {"$search": "green tea"}}'
 
-Exit status: 0 done; 1 tried without success (standard error says why); 2 the command line makes no
-sense; 3 no endpoint can be reached; 4 a check reached its limits, or the outcome of a transaction is unknown.)";
+Exit status: 0 success; 1 failure (details on standard error); 2 usage error; 3 no endpoint is
+reachable; 4 a check reached its limits, or the outcome of a transaction is unknown.)";
 
 constexpr std::string_view kFrequentClients[] = {"kv",  "status", "member", "get",
                                                  "put", "del",    "txn"};
+
+// Call this last: a subcommand that is added later would inherit its parent's heading.
+void GroupCommandsInHelp(CLI::App& root) {
+  const std::pair<const char*, std::vector<std::string_view>> groups[] = {
+      {"Key-value commands",
+       {"kv", "get", "put", "del", "txn", "compaction", "watch", "lease", "lock", "elect", "ranges",
+        "etcdctl"}},
+      {"Cluster commands",
+       {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
+        "move-leader", "alarm", "downgrade", "admin"}},
+      {"Development and testing commands", {"sim", "check", "new"}},
+      {"Security commands", {"cert", "audit", "auth", "user", "role"}},
+      {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
+      {"Document memory commands", {"docs"}},
+  };
+  for (CLI::App* const command : root.get_subcommands([](CLI::App*) { return true; })) {
+    command->group("Other commands");
+    for (const auto& [heading, names] : groups) {
+      if (std::ranges::count(names, command->get_name()) != 0) command->group(heading);
+    }
+  }
+}
 
 bool IsEtcdctl(const std::string& program) {
   return program.substr(program.rfind('/') + 1) == "etcdctl";
@@ -42,7 +69,7 @@ bool IsEtcdctl(const std::string& program) {
 // `lockstep etcdctl ...`, where a link of that name is too much.
 Command AddEtcdctlItself(CLI::App& root, const Manner& manner) {
   CLI::App* const app = root.add_subcommand(
-      "etcdctl", "Do what etcdctl does with the arguments that follow, and answer as it does");
+      "etcdctl", "Run an etcdctl command, with etcdctl's output and exit codes");
   auto arguments = std::make_shared<std::vector<std::string>>();
   app->add_option("ARGUMENTS", *arguments, "See lockstep etcdctl --help");
   app->prefix_command();
@@ -57,10 +84,10 @@ Command AddEtcdctlItself(CLI::App& root, const Manner& manner) {
 Application::Application(const std::vector<std::string>& environment, const std::string& program,
                          std::string_view first_word)
     : manner_(new Manner{.is_etcdctl = IsEtcdctl(program), .environment = environment}),
-      app_(std::make_unique<CLI::App>("A replicated key-value store that speaks etcd's v3 API.",
+      app_(std::make_unique<CLI::App>(manner_->is_etcdctl ? kEtcdctlSummary : kProductSummary,
                                       manner_->is_etcdctl ? "etcdctl" : "lockstep")) {
   app_->require_subcommand(1);
-  app_->set_version_flag("-v,--version", VersionText(), "Print versions");
+  app_->set_version_flag("-v,--version", VersionText(), "Print version information");
   manner_->is_etcdctl ? AddAllOfEtcdctl() : AddAll(first_word);
 }
 
@@ -92,6 +119,7 @@ void Application::AddAll(std::string_view first_word) {
   if (!is_client) Add(AddRanges(*app_));
   if (!is_client) Add(AddAdmin(*app_));
   Add({AddEtcdctlItself(*app_, *manner_), AddCompletion(*app_), AddVersion(*app_)});
+  GroupCommandsInHelp(*app_);
 }
 
 void Application::AddAllOfEtcdctl() {
@@ -99,7 +127,7 @@ void Application::AddAllOfEtcdctl() {
   Add(AddMemberCommands(*app_, *manner_));
   Add(AddSnapshot(*app_));
   CLI::App* const check =
-      app_->add_subcommand("check", "Judge how fast a cluster is, and how small");
+      app_->add_subcommand("check", "Check a cluster's performance and memory use");
   check->require_subcommand(1);
   Add(AddCheckCommands(*check, *manner_));
   Add({AddCompletion(*app_), AddEtcdctlVersion(*app_)});

@@ -15,16 +15,16 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kAuditFooter[] = R"(
-A node that runs with --audit-log notes who changes what in the audit.log of its data directory. Each
-line ends with a hash over itself and the one before. Keep the last hash elsewhere now and then: with
---known it shows that the log was not written anew, and not cut short before that line.
+A node started with --audit-log records who changed what in audit.log in its data directory. The
+lines form a hash chain. Save the latest hash elsewhere from time to time: --known then proves
+that the log was not rewritten or truncated before that line.
 
 Examples:
   lockstep audit verify /var/lib/lockstep/n1/audit.log
   lockstep audit verify audit.log --known 5f2b...
 
-Exit status: 0 every line is as it was written; 1 one is not, or the file cannot be read (standard
-error says which and why); 2 the command line makes no sense.)";
+Exit status: 0 the log is intact; 1 it was modified or cannot be read (details on standard
+error); 2 usage error.)";
 
 struct AuditFlags final {
   std::string file;
@@ -72,12 +72,12 @@ int Verify(const AuditFlags& flags) {
 }  // namespace
 
 Command AddAuditLog(CLI::App& root) {
-  CLI::App* const group = root.add_subcommand("audit", "Look at the log of who changed what");
+  CLI::App* const group = root.add_subcommand("audit", "Verify a node's audit log");
   group->require_subcommand(1);
-  CLI::App* const app = group->add_subcommand("verify", "Say whether it was changed");
+  CLI::App* const app = group->add_subcommand("verify", "Check the log's hash chain for tampering");
   auto flags = std::make_shared<AuditFlags>();
   app->add_option("FILE", flags->file, "A node's audit.log, or a copy")->required();
-  app->add_option("--known", flags->known, "A hash that the log had once");
+  app->add_option("--known", flags->known, "An earlier hash that the log must contain");
   app->footer(kAuditFooter);
   return {app, [flags] { return Verify(*flags); }};
 }

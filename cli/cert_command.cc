@@ -33,7 +33,7 @@ Examples:
   lockstep serve --peer-cert-file certs/n1.pem --peer-key-file certs/n1-key.pem \
       --peer-trusted-ca-file certs/ca.pem --peer-client-cert-auth ...
 
-The key of the authority (ca-key.pem) signs anything: nodes do not need it, keep it away from them.)";
+The CA key (ca-key.pem) can sign any certificate. Nodes do not need it, so keep it off them.)";
 
 struct CertOptions final {
   std::string name;
@@ -121,32 +121,33 @@ int Finish(const char* what, const absl::Status& status) {
 }  // namespace
 
 std::vector<Command> AddCert(CLI::App& root) {
-  CLI::App* const app =
-      root.add_subcommand("cert", "Make certificates for TLS, where there is no authority yet");
+  CLI::App* const app = root.add_subcommand("cert", "Create a CA and issue TLS certificates");
   app->require_subcommand(1);
   app->footer(kCertFooter);
   auto options = std::make_shared<CertOptions>();
   constexpr int64_t kAuthorityDays = 3650;
   constexpr int64_t kMemberDays = 365;
 
-  CLI::App* const ca = app->add_subcommand("ca", "Make an authority: ca.pem and ca-key.pem");
-  ca->add_option("--out", options->out, "The directory; made if it is not there")
+  CLI::App* const ca = app->add_subcommand("ca", "Create a CA: ca.pem and ca-key.pem");
+  ca->add_option("--out", options->out, "Output directory; created if missing")
       ->capture_default_str();
-  ca->add_option("--name", options->authority_name, "Its common name")->capture_default_str();
+  ca->add_option("--name", options->authority_name, "Common name of the CA")->capture_default_str();
   ca->add_option("--days", options->days,
-                 absl::StrCat("How long it is valid (", kAuthorityDays, ")"));
+                 absl::StrCat("Validity in days (default: ", kAuthorityDays, ")"));
 
   CLI::App* const issue =
-      app->add_subcommand("issue", "Make a certificate: NAME.pem and NAME-key.pem");
-  issue->add_option("name", options->name, "The common name: of a node, or of a client")
-      ->required();
-  issue->add_option("--hosts", options->hosts, "Names and addresses that it is dialed by")
+      app->add_subcommand("issue", "Issue a certificate: NAME.pem and NAME-key.pem");
+  issue->add_option("name", options->name, "Common name of the node or client")->required();
+  issue
+      ->add_option("--hosts", options->hosts,
+                   "Subject alternative names: DNS names and IP addresses")
       ->delimiter(',');
-  issue->add_option("--ca", options->authority_dir, "Where ca.pem and ca-key.pem are (as --out)");
-  issue->add_option("--out", options->out, "The directory; made if it is not there")
+  issue->add_option("--ca", options->authority_dir,
+                    "Directory with ca.pem and ca-key.pem (default: --out)");
+  issue->add_option("--out", options->out, "Output directory; created if missing")
       ->capture_default_str();
   issue->add_option("--days", options->days,
-                    absl::StrCat("How long it is valid (", kMemberDays, ")"));
+                    absl::StrCat("Validity in days (default: ", kMemberDays, ")"));
 
   const auto or_default = [](CertOptions given, int64_t days) {
     if (given.days == 0) given.days = days;

@@ -24,10 +24,10 @@ using checkers::EscapeInvalidUtf8;
 using checkers::Verdict;
 
 constexpr char kCheckFooter[] = R"(
-Formats: Jepsen's history.edn, history.txt and jepsen.log; the same operations as JSON, one a line or
-in an array; the key-value text of Porcupine's tests; and JSON Lines as the simulator's clients or a
-document store write them. Without --model, the operations in the file choose it. Objects under keys of
-their own (jepsen.independent) are judged one by one.
+Formats: Jepsen's history.edn, history.txt and jepsen.log; the same operations as JSON Lines or a
+JSON array; the key-value text of Porcupine's tests; and the JSON Lines written by the
+simulator's clients or a document store. Without --model, the model is inferred from the
+operations. Independent keys (jepsen.independent) are checked separately.
 
 Examples:
   lockstep check history.edn
@@ -35,9 +35,9 @@ Examples:
   lockstep check history.txt --initial 0
   lockstep check append.edn --isolation snapshot-isolation --html append.html
 
-Exit status: 0 the history keeps the promise; 1 it breaks it; 2 the command line or the file makes
-no sense; 4 neither proven nor refuted: the limits were reached first, or the file does not tell
-enough. What is missing stands in the output.)";
+Exit status: 0 the history is valid; 1 it violates the model; 2 usage error or malformed file;
+4 inconclusive, because a limit was reached or the file lacks information (the output says
+which).)";
 
 struct CheckFlags final {
   std::string file;
@@ -160,23 +160,24 @@ std::string ModelTable() {
 }  // namespace
 
 Command AddCheck(CLI::App& root) {
-  CLI::App* const app = root.add_subcommand("check", "Judge a recorded history of clients");
+  CLI::App* const app = root.add_subcommand(
+      "check", "Check a client history for consistency, or a cluster's performance");
   auto flags = std::make_shared<CheckFlags>();
   // (Not required(): commands may stand below this one, and they need none.)
-  app->add_option("FILE", flags->file, "The history");
-  app->add_option("--model", flags->options.model, "What the clients talked to");
-  app->add_option("--isolation", flags->isolation, "What transactions were promised")
+  app->add_option("FILE", flags->file, "History file");
+  app->add_option("--model", flags->options.model, "Model to check against (see below)");
+  app->add_option("--isolation", flags->isolation, "Isolation level to check transactions against")
       ->check(CLI::IsMember(checkers::IsolationNames()))
       ->capture_default_str();
   app->add_option("--initial", flags->options.initial,
-                  "With what registers and counters begin; of a bank, the total");
-  app->add_flag("--negative-balances", flags->options.may_owe, "Accounts may be below zero");
-  app->add_option("-w,--write-out", flags->format, "table or json")
+                  "Initial value of registers and counters, or the total of a bank");
+  app->add_flag("--negative-balances", flags->options.may_owe, "Allow negative account balances");
+  app->add_option("-w,--write-out", flags->format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   app->add_option("--html", flags->page,
-                  "Write what cannot be explained as a page to look at (an empty one if all can)");
-  app->footer(absl::StrCat("\nModels, with the functions by which they are known:\n", ModelTable(),
+                  "Write the anomalies to this HTML file (an empty page if there are none)");
+  app->footer(absl::StrCat("\nModels, and the operations that identify them:\n", ModelTable(),
                            kCheckFooter));
   return {app, [flags] { return RunCheck(*flags); }};
 }

@@ -20,44 +20,45 @@ void AddClientFlags(CLI::App& app, ClientOptions& options) {
   const std::string other_group = app.option_defaults()->get_group();
   app.option_defaults()->group(kConnectionOptions);
   app.add_option("--endpoints", options.endpoints,
-                 "host:port of the nodes to ask, in turn, separated by commas")
+                 "Comma-separated host:port of the nodes, tried in turn")
       ->delimiter(',')
       ->capture_default_str();
   app.add_option("-d,--discovery-srv", options.discovery_domain,
-                 "A domain whose SRV records name the endpoints");
+                 "Domain whose DNS SRV records list the endpoints");
   app.add_option("--discovery-srv-name", options.discovery_service,
-                 "Of several clusters of that domain, the one of this name");
+                 "Cluster name, if that domain has SRV records for several");
   app.add_flag("--insecure-discovery", options.trusts_plain_records,
-               "With =false: only records of endpoints with TLS");
-  app.add_option("--dial-timeout", options.dial_timeout, "For a connection to one endpoint")
+               "Accept SRV records of endpoints without TLS; =false ignores them");
+  app.add_option("--dial-timeout", options.dial_timeout, "Timeout for connecting to one endpoint")
       ->capture_default_str();
-  app.add_option("--command-timeout", options.command_timeout, "For the whole command")
+  app.add_option("--command-timeout", options.command_timeout, "Timeout for the whole command")
       ->capture_default_str();
   app.add_option("--keepalive-time", options.keepalive_time,
-                 "A server that is silent so long during a call is asked whether it lives (10s or "
-                 "more)")
+                 "Idle time during a call before a keepalive ping (at least 10s)")
       ->capture_default_str();
-  app.add_option("--keepalive-timeout", options.keepalive_timeout, "How long it has to answer that")
+  app.add_option("--keepalive-timeout", options.keepalive_timeout,
+                 "Timeout for the reply to a keepalive ping")
       ->capture_default_str();
   app.add_option("--max-request-bytes", options.request_bytes_max,
-                 "Send no larger request (0: as much as the servers take)");
+                 "Maximum request size (0: the server's limit)");
   app.add_option("--max-recv-bytes", options.answer_bytes_max,
-                 "Take no larger answer (0: no limit)");
-  app.add_option("--user", options.user, "Who asks: NAME, or NAME:PASSWORD");
-  app.add_option("--password", options.password, "Of --user; without one it is asked for");
+                 "Maximum response size (0: no limit)");
+  app.add_option("--user", options.user, "User to authenticate as: NAME or NAME:PASSWORD");
+  app.add_option("--password", options.password, "Password for --user; prompted for if omitted");
   app.add_option("--token-file", options.token_file,
                  "File with the admin token of a hub or of your own service");
   app.add_option("--cacert", options.trusted_file,
-                 "PEM: who signs the servers' certificates (the system's list)");
-  app.add_option("--cert", options.certificate_file, "PEM: this client's certificate");
-  app.add_option("--key", options.key_file, "PEM: its private key");
+                 "CA certificates for verifying servers, PEM (default: the system's)");
+  app.add_option("--cert", options.certificate_file, "Client certificate, PEM");
+  app.add_option("--key", options.key_file, "Private key for --cert, PEM");
   app.add_flag("--insecure-skip-tls-verify", options.skips_verification,
-               "Believe any server: for tests only");
+               "Skip server certificate verification (for tests only)");
   app.add_flag("--insecure-transport", options.is_plain,
-               "With =false: TLS also where neither an endpoint nor a flag asks for it");
-  app.add_option("--config", options.config_file,
-                 "YAML with these options (LOCKSTEP_CONFIG, ~/.config/lockstep/config.yaml)");
-  app.add_flag("--debug", options.is_debug, "Say every call on standard error");
+               "Allow connections without TLS; =false always uses TLS");
+  app.add_option(
+      "--config", options.config_file,
+      "YAML file with these options (default: $LOCKSTEP_CONFIG or ~/.config/lockstep/config.yaml)");
+  app.add_flag("--debug", options.is_debug, "Log every call to standard error");
   app.option_defaults()->group(other_group);
 }
 

@@ -184,13 +184,12 @@ std::vector<Candidate> Complete(CLI::App& root, std::vector<std::string> words) 
 }
 
 Command AddCompletion(CLI::App& root) {
-  CLI::App* const app =
-      root.add_subcommand("completion", "Print the script by which a shell completes commands");
+  CLI::App* const app = root.add_subcommand("completion", "Print a shell completion script");
   auto shell = std::make_shared<std::string>();
   app->add_option("SHELL", *shell, "bash, zsh or fish")
       ->check(CLI::IsMember({"bash", "zsh", "fish"}))
       ->required();
-  app->footer("\nFor this shell: source <(lockstep completion bash)");
+  app->footer("\nTo enable it in the current shell: source <(lockstep completion bash)");
   return {app, [shell, program = root.get_name()] {
             const char* const script = *shell == "bash" ? kBash : *shell == "zsh" ? kZsh : kFish;
             std::fputs(absl::StrReplaceAll(script, {{"PROGRAM", program}}).c_str(), stdout);

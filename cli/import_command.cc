@@ -13,18 +13,18 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kImportFooter[] = R"(
-Copies all keys of the cluster at URL, and then every change, until it is told that the writers have
-stopped: by Ctrl-C or SIGTERM. Then it compares all keys once more, and ends. What was copied by an
-earlier run is not written again. Revisions continue far above the source's, so a watch that resumes
-here gets "compacted"; `lockstep snapshot restore` keeps them instead.
+Copies all keys from the cluster at URL, then follows its changes. Once the writers have stopped,
+press Ctrl-C or send SIGTERM: the command compares all keys again and exits. Keys copied by an
+earlier run are not rewritten. Revisions continue far above the source's, so a watch that resumes
+here gets "compacted". To keep revisions, use `lockstep snapshot restore` instead.
 
 Examples:
   lockstep import etcd-live http://10.0.0.1:2379 --endpoints 10.0.1.1:2379,10.0.1.2:2379
   lockstep import etcd-live https://10.0.0.1:2379 --source-cacert ca.pem --endpoints 10.0.1.1:2379
   lockstep import etcd-live http://10.0.0.1:2379 --source-user root --endpoints 10.0.1.1:2379 --user root
 
-Exit status: 0 all keys were equal in the end; 1 it gave up (standard error says why; run it again to go
-on); 2 the command line makes no sense.)";
+Exit status: 0 all keys matched at the end; 1 failure (details on standard error; run it again to
+resume); 2 usage error.)";
 
 struct ImportLiveFlags final {
   ClientOptions source;
@@ -77,7 +77,7 @@ int RunImport(ImportLiveFlags& flags) {
 }  // namespace
 
 Command AddImport(CLI::App& root) {
-  CLI::App* const group = root.add_subcommand("import", "Bring data here from another store");
+  CLI::App* const group = root.add_subcommand("import", "Import data from a running etcd cluster");
   group->require_subcommand(1);
   CLI::App* const app =
       group->add_subcommand("etcd-live", "Copy a running etcd cluster and follow it");
@@ -88,18 +88,18 @@ Command AddImport(CLI::App& root) {
       ->required();
   AddClientFlags(*app, flags->target);
   app->add_option("--source-cacert", flags->source.trusted_file,
-                  "PEM: who signs the certificates of the etcd cluster");
+                  "CA certificates for verifying the source, PEM");
   app->add_option("--source-cert", flags->source.certificate_file,
-                  "PEM: this client's certificate there");
-  app->add_option("--source-key", flags->source.key_file, "PEM: its private key");
+                  "Client certificate for the source, PEM");
+  app->add_option("--source-key", flags->source.key_file, "Private key for --source-cert, PEM");
   app->add_flag("--source-insecure-skip-tls-verify", flags->source.skips_verification,
-                "Believe any server there: for tests only");
+                "Skip verification of the source's certificates (for tests only)");
   app->add_option("--source-user", flags->source.user,
-                  "Who asks there: NAME, or NAME:PASSWORD. Needs to read all keys");
+                  "User at the source: NAME or NAME:PASSWORD; needs read access to all keys");
   app->add_option("--source-password", flags->source.password,
-                  "Of --source-user; without one it is asked for");
+                  "Password for --source-user; prompted for if omitted");
   app->add_flag("--replace", flags->replaces,
-                "Go on although there are keys at --endpoints: they become the source's");
+                "Allow a non-empty destination, and replace all its keys with the source's");
   app->footer(kImportFooter);
   return {app, [flags] { return RunImport(*flags); }};
 }

@@ -27,15 +27,15 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kInspectFooter[] = R"(
-Reads the data of a node that is not running and changes nothing: who it belongs to, every batch of
-the log, term and vote, every block of the store, staged snapshots, and whether they fit together.
+Checks the data directory of a stopped node without changing it: its identity, every log batch,
+term and vote, every store block, staged snapshots, and their consistency with each other.
 
 Examples:
   lockstep inspect /var/lib/lockstep/n1
   lockstep inspect /var/lib/lockstep/n1 -w json | jq .shards[].findings
 
-Exit status: 0 nothing is damaged; 1 something is, or the directory cannot be read (standard error
-and the findings say what); 2 the command line makes no sense.)";
+Exit status: 0 no corruption; 1 corruption found, or the directory cannot be read (see the
+findings and standard error); 2 usage error.)";
 
 struct InspectFlags final {
   std::string directory;
@@ -227,7 +227,7 @@ Command AddInspect(CLI::App& root) {
   CLI::App* const app = root.add_subcommand("inspect", "Verify the data of a stopped node");
   auto flags = std::make_shared<InspectFlags>();
   app->add_option("DIR", flags->directory, "The node's --data-dir")->required();
-  app->add_option("-w,--write-out", flags->format, "text or json")
+  app->add_option("-w,--write-out", flags->format, "Output format: text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
   app->footer(kInspectFooter);

@@ -35,7 +35,8 @@ Examples:
   lockstep member add --peer-urls=http://10.0.0.4:2380 --remove b0c8771e75221d9a
   lockstep member promote 9c0748168409a7a5
 
-IDs are hexadecimal, as `list` prints them. What is refused and why: docs/operations/membership.md.)";
+IDs are hexadecimal, as `list` prints them. docs/operations/membership.md explains which changes
+are rejected and why.)";
 
 struct MemberOptions final {
   ClientOptions client;
@@ -234,7 +235,7 @@ bool AddMembers(const std::string& what, Kind kind, const MemberOptions& options
 std::shared_ptr<MemberOptions> AddCommon(CLI::App& app) {
   auto options = std::make_shared<MemberOptions>();
   AddClientFlags(app, options->client);
-  app.add_option("-w,--write-out", options->format, "simple, table or json")
+  app.add_option("-w,--write-out", options->format, "Output format: simple, json or table")
       ->check(CLI::IsMember({"simple", "table", "json"}))
       ->capture_default_str();
   return options;
@@ -261,7 +262,7 @@ Command MakeChange(
 Command AddOfOneId(CLI::App& group, const std::string& name, const std::string& help, Kind kind) {
   CLI::App* const app = group.add_subcommand(name, help);
   auto options = AddCommon(*app);
-  app->add_option("ID", options->id, "The member, in hexadecimal")->required();
+  app->add_option("ID", options->id, "Member ID in hexadecimal")->required();
   return MakeChange(
       app, options, "member " + name,
       [kind](const std::string& what, const MemberOptions& typed, replica::MemberChange& change) {
@@ -272,13 +273,14 @@ Command AddOfOneId(CLI::App& group, const std::string& name, const std::string& 
 Command AddAdd(CLI::App& group) {
   CLI::App* const app = group.add_subcommand("add", "Add members, or replace some in one step");
   auto options = AddCommon(*app);
-  app->add_option("NAME", options->name, "Ignored: a member says its name when it starts");
-  app->add_option("--peer-urls", options->peer_urls, "Of a new member; again for another one")
+  app->add_option("NAME", options->name, "Ignored: a member publishes its name when it starts");
+  app->add_option("--peer-urls", options->peer_urls,
+                  "Peer URLs of a new member; repeat the flag to add several members")
       ->required()
       ->allow_extra_args(false);
-  app->add_flag("--learner", options->is_learner, "They do not vote until they are promoted");
+  app->add_flag("--learner", options->is_learner, "Add as a non-voting learner");
   app->add_option("--remove", options->removed,
-                  "Whom they replace: keeps its vote until they have caught up")
+                  "Member to replace; it keeps voting until the new members have caught up")
       ->allow_extra_args(false);
   return MakeChange(
       app, options, "member add",
@@ -289,10 +291,10 @@ Command AddAdd(CLI::App& group) {
 }
 
 Command AddUpdate(CLI::App& group) {
-  CLI::App* const app = group.add_subcommand("update", "Say where a member is reached from now on");
+  CLI::App* const app = group.add_subcommand("update", "Update a member's peer URLs");
   auto options = AddCommon(*app);
-  app->add_option("ID", options->id, "The member, in hexadecimal")->required();
-  app->add_option("--peer-urls", options->peer_urls, "Its new ones, one per shard")
+  app->add_option("ID", options->id, "Member ID in hexadecimal")->required();
+  app->add_option("--peer-urls", options->peer_urls, "New peer URLs, one per shard")
       ->required()
       ->expected(1);
   return MakeChange(
@@ -342,22 +344,21 @@ std::vector<Command> AddMember(CLI::App& root) {
   CLI::App* const group = root.add_subcommand("member", "Add, remove and list members");
   group->require_subcommand(1);
   group->footer(kMemberFooter);
-  return {
-      AddList(*group),
-      AddAdd(*group),
-      AddUpdate(*group),
-      AddOfOneId(*group, "remove", "Remove a member, for good", Kind::kRemove),
-      AddOfOneId(*group, "promote", "Make a learner that has caught up a voter", Kind::kPromote),
-      AddOfOneId(*group, "demote", "Make a voter a learner", Kind::kDemote)};
+  return {AddList(*group),
+          AddAdd(*group),
+          AddUpdate(*group),
+          AddOfOneId(*group, "remove", "Remove a member permanently", Kind::kRemove),
+          AddOfOneId(*group, "promote", "Promote a caught-up learner to a voter", Kind::kPromote),
+          AddOfOneId(*group, "demote", "Demote a voter to a learner", Kind::kDemote)};
 }
 
 Command AddLeader(CLI::App& root) {
-  CLI::App* const group = root.add_subcommand("leader", "Hand leadership over");
+  CLI::App* const group = root.add_subcommand("leader", "Transfer leadership");
   group->require_subcommand(1);
-  CLI::App* const app = group->add_subcommand("transfer", "Have another voter lead");
+  CLI::App* const app = group->add_subcommand("transfer", "Transfer leadership to another voter");
   auto options = std::make_shared<MemberOptions>();
   AddClientFlags(*app, options->client);
-  app->add_option("ID", options->id, "The member that shall lead, in hexadecimal")->required();
+  app->add_option("ID", options->id, "Member ID of the new leader, in hexadecimal")->required();
   return {app, [options] {
             const std::optional<NodeId> target = ParseId(options->id);
             if (!target) {

@@ -36,7 +36,7 @@ int RunSim(std::vector<std::string> arguments) {
 
 Command AddSim(CLI::App& root) {
   CLI::App* const app = root.add_subcommand(
-      "sim", "Run simulated clusters (lockstep-sim with the arguments that follow)");
+      "sim", "Run deterministic simulations (passes its arguments to lockstep-sim)");
   auto arguments = std::make_shared<std::vector<std::string>>();
   app->add_option("ARGUMENTS", *arguments, "See lockstep sim --help");
   app->prefix_command();

@@ -21,8 +21,8 @@ Examples:
   lockstep status --endpoints 10.0.0.1:2379,10.0.0.2:2379 -w json
   until lockstep status --quiet; do sleep 1; done
 
-Exit status: 0 every endpoint answered and knows a leader; 1 one did not, or knows none; 2 the
-command line makes no sense; 3 no endpoint answered.)";
+Exit status: 0 every endpoint responded and has a leader; 1 some endpoint did not respond or has
+no leader; 2 usage error; 3 no endpoint responded.)";
 
 struct StatusOptions final {
   ClientOptions client;
@@ -160,10 +160,10 @@ int Report(const StatusOptions& options, const std::vector<EndpointStatus>& all)
 }  // namespace
 
 Command AddStatus(CLI::App& root) {
-  CLI::App* const app = root.add_subcommand("status", "Say how the nodes are, one line each");
+  CLI::App* const app = root.add_subcommand("status", "Show the status of each node");
   auto options = std::make_shared<StatusOptions>();
   AddClientFlags(*app, options->client);
-  app->add_option("-w,--write-out", options->format, "table or json")
+  app->add_option("-w,--write-out", options->format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   app->add_flag("-q,--quiet", options->is_quiet, "No output, only the exit status");

@@ -16,9 +16,9 @@ constexpr char kUpgradeFooter[] = R"(
 Examples:
   lockstep upgrade finish --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
 
-When all members run the newer program and nobody is to be taken back: they agree on what it
-speaks, for good. Programs that speak less are refused from then on. Every member has to be up;
-name the endpoints of all.)";
+Run this once all members run the new release and you will not downgrade. The cluster permanently
+adopts the new protocol version, and rejects programs that do not support it. Every member must
+be up and listed in --endpoints.)";
 
 struct UpgradeOptions final {
   ClientOptions client;
@@ -61,12 +61,13 @@ int Finish(Fiber& fiber, Client& client, uint32_t version) {
 }  // namespace
 
 Command AddUpgrade(CLI::App& root) {
-  CLI::App* const group = root.add_subcommand("upgrade", "Finish an upgrade of all members");
+  CLI::App* const group = root.add_subcommand("upgrade", "Finish a rolling upgrade");
   group->require_subcommand(1);
-  CLI::App* const app = group->add_subcommand("finish", "Agree on the newer version, for good");
+  CLI::App* const app =
+      group->add_subcommand("finish", "Adopt the new protocol version permanently");
   auto options = std::make_shared<UpgradeOptions>();
   AddClientFlags(*app, options->client);
-  app->add_option("--protocol-version", options->version, "What to agree on")
+  app->add_option("--protocol-version", options->version, "Protocol version to adopt")
       ->capture_default_str();
   app->footer(kUpgradeFooter);
   return {app, [options] {

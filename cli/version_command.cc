@@ -15,7 +15,7 @@ std::string VersionText() {
 }
 
 Command AddVersion(CLI::App& root) {
-  CLI::App* const app = root.add_subcommand("version", "Print versions");
+  CLI::App* const app = root.add_subcommand("version", "Print version information");
   return {app, [] {
             std::printf("%s\n", VersionText().c_str());
             return kExitOk;
@@ -23,7 +23,7 @@ Command AddVersion(CLI::App& root) {
 }
 
 Command AddEtcdctlVersion(CLI::App& root) {
-  CLI::App* const app = root.add_subcommand("version", "Print versions");
+  CLI::App* const app = root.add_subcommand("version", "Print version information");
   const auto unused = std::make_shared<ClientOptions>();
   AcceptClientFlags(*app, *unused);
   return {app, [unused] {

@@ -60,7 +60,7 @@ class ServiceCommand final {
         "--version",
         absl::StrCat(service.name(), " ", options.version, options.version.empty() ? "" : " ",
                      "(lockstep " LOCKSTEP_VERSION ")"),
-        "Print versions");
+        "Print version information");
     app_.add_option("--restore-from", backup_, "Create --data-dir from this backup, and exit");
     AdaptNodeFlags();
   }
@@ -83,16 +83,19 @@ class ServiceCommand final {
   void AdaptNodeFlags() {
     flags_.settings().node.initial_cluster_token.clear();
     flags_.Add({{"admin-token-file", &token_file_, false,
-                 "Its first line is the token for admin calls and --join"},
+                 "File whose first line is the token for admin calls and --join"},
                 {"admin-cert-cn", &admin_.common_names, false,
                  "Common names of client certificates that may make admin calls"}},
                "initial-cluster-token");
-    flags_.Find("advertise-client-urls")->help = "How clients reach it (--listen-client-urls)";
-    flags_.Find("initial-advertise-peer-urls")->help = "How members reach it (--listen-peer-urls)";
+    flags_.Find("advertise-client-urls")->help =
+        "Client URLs to advertise (default: --listen-client-urls)";
+    flags_.Find("initial-advertise-peer-urls")->help =
+        "Peer URLs to advertise (default: --listen-peer-urls)";
     flags_.Find("initial-cluster-token")->help =
-        "Tells clusters with equal URLs apart (" + service_.name() + ")";
-    flags_.Find("disk-reserve-bytes")->help = "/health fails with less free disk space (67108864)";
-    flags_.Find("config-file")->help = "YAML with these flags as keys";
+        "Token that distinguishes clusters with the same URLs (default: " + service_.name() + ")";
+    flags_.Find("disk-reserve-bytes")->help =
+        "Free disk space below which /health fails (default: 67108864)";
+    flags_.Find("config-file")->help = "YAML file with these flags as keys";
   }
 
   absl::Status AddServiceFlags() {

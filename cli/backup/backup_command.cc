@@ -114,7 +114,7 @@ Command AddBackupList(CLI::App& backup) {
   const auto flags = std::make_shared<BackupReadFlags>();
   CLI::App* const app = backup.add_subcommand("list", "List backups, without verifying them");
   app->add_option("PATH", flags->path, "A directory or one backup")->capture_default_str();
-  app->add_option("-w,--write-out", flags->format, "table or json")
+  app->add_option("-w,--write-out", flags->format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   AddKeyFlag(*app, flags->key_file);

@@ -114,7 +114,7 @@ Command AddBackupRestore(CLI::App& backup) {
                   "keeps revision and history (default: 1000000000, and then revisions continue "
                   "from the clock)");
   app->add_option("--partitions-at", flags->partitions_at,
-                  "Stamp after which the partitions' transactions are dropped (default: none)");
+                  "Drop partition transactions after this timestamp (default: the backup's)");
   app->add_option("--skip-entry", flags->skip_entries,
                   "GROUP:INDEX:CHECKSUM of a log entry to refuse instead of applying it")
       ->delimiter(',');

@@ -28,8 +28,8 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kSnapshotFooter[] = R"(
-Snapshots are etcd's: etcdctl and etcdutl read what this saves, and this reads what etcd 3.4 to 3.6
-saved. A snapshot has one keyspace; `lockstep backup` covers a whole cluster.
+Snapshots use etcd's format: etcdctl and etcdutl can read them, and Lockstep reads snapshots from
+etcd 3.4 to 3.6. A snapshot holds one keyspace; `lockstep backup` covers a whole cluster.
 
 Examples:
   lockstep snapshot save backup.db --endpoints 10.0.0.1:2379
@@ -39,11 +39,10 @@ Examples:
       --initial-advertise-peer-urls http://10.0.0.1:2380
   openssl rand -hex 32 > key; lockstep snapshot save backup.sealed --encrypt-key-file key
 
-Every member is restored from the same file, with its own --name and directory. Then start them as
-ever.
+Restore every member from the same file, each with its own --name and directory. Then start them
+as usual.
 
-Exit status: 0 done; 1 it was tried without success: the file is damaged, say; 2 the command line makes
-no sense; 3 the endpoint cannot be reached.)";
+Exit status: 0 success; 1 failure, such as a corrupt file; 2 usage error; 3 endpoint unreachable.)";
 
 int ExitCodeOf(const std::string& what, const absl::Status& status) {
   if (status.ok()) return kExitOk;
@@ -277,18 +276,19 @@ Command AddRestore(CLI::App& parent) {
   RestoreSettings& settings = flags->settings;
   settings.bump = kv::kDefaultRevisionBump;
   CLI::App* const app =
-      parent.add_subcommand("restore", "Make the data directory of a member of a new cluster");
+      parent.add_subcommand("restore", "Create the data directory of one member of a new cluster");
   app->add_option("FILE", settings.file, "The snapshot, the same for all members")->required();
   server::AddRestoreTargetFlags(*app, settings.target);
   app->add_flag("--skip-hash-check", settings.skips_hash,
                 "Restore a copy of a member's database, which has no checksum");
-  auto* const bump = app->add_option("--bump-revision", settings.bump,
-                                     "Raise the revision by so much, so that clients of the old "
-                                     "cluster notice; 0: keep it")
-                         ->capture_default_str();
-  auto* const mark = app->add_flag("--mark-compacted", flags->marks_compacted,
-                                   "What is before the new revision is compacted (with "
-                                   "--bump-revision)");
+  auto* const bump =
+      app->add_option(
+             "--bump-revision", settings.bump,
+             "Amount to add to the revision, so that clients notice the restore; 0 keeps it")
+          ->capture_default_str();
+  auto* const mark =
+      app->add_flag("--mark-compacted", flags->marks_compacted,
+                    "Mark all earlier revisions as compacted (with --bump-revision)");
   AddKeyFlag(*app, settings.key_file);
   AcceptClientFlags(*app, flags->unused);
   app->footer(kSnapshotFooter);
@@ -300,13 +300,13 @@ Command AddRestore(CLI::App& parent) {
 
 std::vector<Command> AddSnapshot(CLI::App& root) {
   CLI::App* const group =
-      root.add_subcommand("snapshot", "Save, examine and restore snapshots of etcd and Lockstep");
+      root.add_subcommand("snapshot", "Save, verify and restore snapshots in etcd's format");
   group->require_subcommand(1);
   group->footer(kSnapshotFooter);
 
   auto save = std::make_shared<SaveFlags>();
-  CLI::App* const saving = group->add_subcommand("save", "Save the state of one member in a file");
-  saving->add_option("FILE", save->file, "Where to; replaced if it exists")->required();
+  CLI::App* const saving = group->add_subcommand("save", "Save a snapshot of one member to a file");
+  saving->add_option("FILE", save->file, "Output file; replaced if it exists")->required();
   AddClientFlags(*saving, save->client);
   AddKeyFlag(*saving, save->key_file);
   saving->footer(kSnapshotFooter);
@@ -314,13 +314,14 @@ std::vector<Command> AddSnapshot(CLI::App& root) {
   auto status = std::make_shared<FileFlags>();
   CLI::App* const stating = AddFileCommand(
       *group, "status", "Print hash, revision, rows and size of a snapshot", *status);
-  stating->add_option("-w,--write-out", status->format, "simple, json, fields or table")
+  stating
+      ->add_option("-w,--write-out", status->format, "Output format: simple, json, fields or table")
       ->check(CLI::IsMember({"simple", "json", "fields", "table"}))
       ->capture_default_str();
 
   auto verify = std::make_shared<FileFlags>();
-  CLI::App* const verifying = AddFileCommand(
-      *group, "verify", "Read all of a snapshot and say whether it is whole", *verify);
+  CLI::App* const verifying =
+      AddFileCommand(*group, "verify", "Read a whole snapshot and check its integrity", *verify);
 
   return {{saving, [save] { return Save(*save); }},
           {stating, [status] { return ExitCodeOf("snapshot status", PrintStatus(*status)); }},

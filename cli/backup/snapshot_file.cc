@@ -93,8 +93,7 @@ absl::Status SnapshotOutput::CommitBlocking() {
 }
 
 void AddKeyFlag(CLI::App& app, std::string& key_file) {
-  app.add_option("--encrypt-key-file", key_file,
-                 "The file is encrypted with the key of 256 bits in this one");
+  app.add_option("--encrypt-key-file", key_file, "File with the snapshot's 256-bit encryption key");
 }
 
 absl::Status NamingFile(const std::string& path, const absl::Status& status) {

@@ -33,11 +33,11 @@ Examples:
   lockstep docs export data/memory facts -o facts.jsonl
   lockstep docs doctor data/memory
 
-A sealed store needs its passphrase: --passphrase-file FILE (its first line; - is standard input) or
-the variable LOCKSTEP_DOCS_PASSPHRASE. It is never an argument, which others could see.
+An encrypted store needs its passphrase: the first line of --passphrase-file (- for standard
+input), or the variable LOCKSTEP_DOCS_PASSPHRASE. It cannot be an argument, which other users
+could see.
 
-Exit status: 0 done; 1 tried without success, or doctor found damage; 2 the command line or the data
-given make no sense.)";
+Exit status: 0 success; 1 failure, or doctor found corruption; 2 usage error or invalid input.)";
 
 constexpr int64_t kProgressPauseMs = 200;
 
@@ -52,12 +52,12 @@ int64_t NowMs() {
 void AddDocsDirectory(CLI::App& app, DocsFlags& flags) {
   app.add_option("DIR", flags.directory, "The store's directory")->required();
   app.add_option("--passphrase-file", flags.passphrase_file,
-                 "Where the passphrase of a sealed store is (-: standard input)");
+                 "File with the passphrase of an encrypted store (-: standard input)");
 }
 
 void AddDocsFormat(CLI::App& app, DocsFlags& flags, std::vector<std::string> formats) {
   flags.format = formats[0];
-  app.add_option("-w,--write-out", flags.format, "How to print")
+  app.add_option("-w,--write-out", flags.format, "Output format")
       ->check(CLI::IsMember(std::move(formats)))
       ->capture_default_str();
 }
@@ -178,7 +178,8 @@ void DocsProgress::Show(uint64_t done, int share) {
 }
 
 std::vector<Command> AddDocs(CLI::App& root) {
-  CLI::App* const app = root.add_subcommand("docs", "A store of documents: fill, ask, verify");
+  CLI::App* const app =
+      root.add_subcommand("docs", "Document stores, agent memory, the MCP server and the sync hub");
   app->require_subcommand(1);
   app->footer(kDocsFooter);
   std::vector<Command> commands = AddDocsReaders(*app);

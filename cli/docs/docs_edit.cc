@@ -112,8 +112,8 @@ CLI::App* Add(CLI::App& docs, const char* name, const char* about, const Run& ru
               std::vector<Command>& commands, const std::shared_ptr<EditFlags>& flags) {
   CLI::App* const app = docs.add_subcommand(name, about);
   AddDocsDirectory(*app, flags->docs);
-  app->add_flag("--audit", flags->audit, "Leave a record in the audit trail");
-  app->add_option("--actor", flags->actor, "Who it says it was");
+  app->add_flag("--audit", flags->audit, "Record the write in the audit trail");
+  app->add_option("--actor", flags->actor, "Actor name for the audit trail");
   commands.push_back({app, [=] { return FinishDocs(name, run(*flags)); }});
   return app;
 }
@@ -123,44 +123,50 @@ CLI::App* Add(CLI::App& docs, const char* name, const char* about, const Run& ru
 std::vector<Command> AddDocsEditors(CLI::App& docs) {
   std::vector<Command> commands;
   const auto put_flags = std::make_shared<EditFlags>();
-  CLI::App* const put = Add(docs, "put", "Write a document, in place of the one with its _id", Put,
-                            commands, put_flags);
-  put->add_option("COLLECTION", put_flags->collection, "Where")->required();
-  put->add_option("DOCUMENT", put_flags->document, "Extended JSON")->required();
+  CLI::App* const put = Add(docs, "put", "Insert a document, or replace the one with the same _id",
+                            Put, commands, put_flags);
+  put->add_option("COLLECTION", put_flags->collection, "Collection name")->required();
+  put->add_option("DOCUMENT", put_flags->document, "Document in Extended JSON")->required();
   AddExpiryFlags(*put, put_flags->expiry);
 
   const auto update_flags = std::make_shared<EditFlags>();
   CLI::App* const update =
-      Add(docs, "update", "Change documents that a filter matches", Update, commands, update_flags);
-  update->add_option("COLLECTION", update_flags->collection, "Where they are")->required();
-  update->add_option("FILTER", update_flags->filter, "Extended JSON")->required();
-  update->add_option("UPDATE", update_flags->update, "{\"$set\": {...}, ...}")->required();
-  update->add_option("--array-filter", update_flags->array_filters,
-                     "Which elements $[name] is: {\"name.field\": condition}");
-  update->add_flag("--many", update_flags->many, "All of them, not the first");
-  update->add_flag("--upsert", update_flags->upsert, "If there is none, make one");
+      Add(docs, "update", "Update documents that match a filter", Update, commands, update_flags);
+  update->add_option("COLLECTION", update_flags->collection, "Collection name")->required();
+  update->add_option("FILTER", update_flags->filter, "Filter in Extended JSON")->required();
+  update->add_option("UPDATE", update_flags->update, "Update operators: {\"$set\": {...}, ...}")
+      ->required();
+  update->add_option(
+      "--array-filter", update_flags->array_filters,
+      "Condition that selects the elements for $[name]: {\"name.field\": condition}");
+  update->add_flag("--many", update_flags->many, "Update all matches instead of the first");
+  update->add_flag("--upsert", update_flags->upsert, "Insert a document if none matches");
   AddExpiryFlags(*update, update_flags->expiry);
 
   const auto delete_flags = std::make_shared<EditFlags>();
   CLI::App* const remove =
-      Add(docs, "delete", "Delete documents that a filter matches", Delete, commands, delete_flags);
-  remove->add_option("COLLECTION", delete_flags->collection, "Where they are")->required();
-  remove->add_option("FILTER", delete_flags->filter, "Extended JSON")->required();
-  remove->add_flag("--many", delete_flags->many, "All of them, not the first");
+      Add(docs, "delete", "Delete documents that match a filter", Delete, commands, delete_flags);
+  remove->add_option("COLLECTION", delete_flags->collection, "Collection name")->required();
+  remove->add_option("FILTER", delete_flags->filter, "Filter in Extended JSON")->required();
+  remove->add_flag("--many", delete_flags->many, "Delete all matches instead of the first");
 
   const auto restore_flags = std::make_shared<EditFlags>();
-  CLI::App* const restore = Add(docs, "restore", "Write an old version of a document once more",
+  CLI::App* const restore = Add(docs, "restore", "Restore an old version of a document",
                                 RestoreVersion, commands, restore_flags);
-  restore->add_option("COLLECTION", restore_flags->collection, "Where it is")->required();
-  restore->add_option("ID", restore_flags->id, "Its _id: JSON, or else a string")->required();
-  restore->add_option("REV", restore_flags->rev, "The version: see docs history")->required();
+  restore->add_option("COLLECTION", restore_flags->collection, "Collection name")->required();
+  restore->add_option("ID", restore_flags->id, "Document _id, as JSON or a plain string")
+      ->required();
+  restore->add_option("REV", restore_flags->rev, "Revision to restore; see docs history")
+      ->required();
 
   const auto snapshot_flags = std::make_shared<EditFlags>();
   CLI::App* const snapshot =
-      Add(docs, "snapshot", "Keep all documents as they are now, under a name", Snapshot, commands,
+      Add(docs, "snapshot", "Create or drop a named snapshot of all documents", Snapshot, commands,
           snapshot_flags);
-  snapshot->add_option("NAME", snapshot_flags->name, "For find and export --snapshot")->required();
-  snapshot->add_flag("--drop", snapshot_flags->drop, "Let go of it");
+  snapshot
+      ->add_option("NAME", snapshot_flags->name, "Snapshot name, for --snapshot in find and export")
+      ->required();
+  snapshot->add_flag("--drop", snapshot_flags->drop, "Drop the snapshot");
   return commands;
 }
 

@@ -86,22 +86,25 @@ std::vector<Command> AddDocsHistory(CLI::App& docs) {
   std::vector<Command> commands;
   const auto history_flags = std::make_shared<HistoryFlags>();
   CLI::App* const history =
-      docs.add_subcommand("history", "The versions of a document that are kept, oldest first");
+      docs.add_subcommand("history", "List the retained versions of a document, oldest first");
   AddDocsDirectory(*history, history_flags->docs);
   AddDocsFormat(*history, history_flags->docs, {"table", "json"});
-  history->add_option("COLLECTION", history_flags->collection, "Where it is")->required();
-  history->add_option("ID", history_flags->id, "Its _id: JSON, or else a string")->required();
-  history->add_option("--diff", history_flags->diff, "The update from one revision to another")
+  history->add_option("COLLECTION", history_flags->collection, "Collection name")->required();
+  history->add_option("ID", history_flags->id, "Document _id, as JSON or a plain string")
+      ->required();
+  history
+      ->add_option("--diff", history_flags->diff,
+                   "Print the difference between two revisions as an update")
       ->expected(2);
   commands.push_back({history, [=] { return FinishDocs("history", History(*history_flags)); }});
 
   const auto flags = std::make_shared<HistoryFlags>();
   CLI::App* const violations = docs.add_subcommand(
-      "violations", "Documents that break a schema, or an index's rules, though others wrote them");
+      "violations", "List documents that violate a schema or an index constraint");
   AddDocsDirectory(*violations, flags->docs);
   AddDocsFormat(*violations, flags->docs, {"table", "json"});
-  violations->add_option("COLLECTION", flags->collection, "Only of this collection");
-  violations->add_option("--limit", flags->limit, "How many at most of each collection")
+  violations->add_option("COLLECTION", flags->collection, "Check only this collection");
+  violations->add_option("--limit", flags->limit, "Maximum number of results per collection")
       ->capture_default_str();
   commands.push_back({violations, [=] { return FinishDocs("violations", Violations(*flags)); }});
   return commands;

@@ -21,11 +21,11 @@ void AddHubFlags(CLI::App& app, HubFlags& flags) {
       ->delimiter(',')
       ->capture_default_str();
   app.add_option("--cacert", flags.trusted_file,
-                 "PEM: who signs the hub's certificates (the system's list)");
+                 "CA certificates for verifying the hub, PEM (default: the system's)");
   app.add_option("--token-file", flags.token_file,
-                 "Its first line is the token (-: standard input)")
+                 "File whose first line is the token (-: standard input)")
       ->required();
-  app.add_option("-w,--write-out", flags.format, "table or json")
+  app.add_option("-w,--write-out", flags.format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
 }

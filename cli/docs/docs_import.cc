@@ -255,25 +255,23 @@ absl::Status RunImport(const ImportFlags& flags) {
 Command AddDocsImport(CLI::App& docs) {
   const auto flags = std::make_shared<ImportFlags>();
   CLI::App* const app =
-      docs.add_subcommand("import", "Extended JSON becomes documents: lines of it, or an array");
+      docs.add_subcommand("import", "Import documents from Extended JSON: lines or an array");
   AddDocsDirectory(*app, flags->docs);
-  app->add_option("COLLECTION", flags->collection, "Where they go")->required();
-  app->add_option("FILE", flags->input, "JSON, in any layout (-: standard input)")->required();
-  app->add_option(
-      "--encoding", flags->encoding,
-      "What the file was saved in, if not UTF-8 or UTF-16: windows-1252, shift_jis, ...");
-  app->add_option("--batch", flags->batch, "How many are written at a time")->capture_default_str();
-  app->add_flag("--audit", flags->audit, "Leave records in the audit trail");
-  app->add_option("--actor", flags->actor, "Who they say it was");
+  app->add_option("COLLECTION", flags->collection, "Collection name")->required();
+  app->add_option("FILE", flags->input, "JSON file in any layout (-: standard input)")->required();
+  app->add_option("--encoding", flags->encoding,
+                  "File encoding, if not UTF-8 or UTF-16: windows-1252, shift_jis, ...");
+  app->add_option("--batch", flags->batch, "Documents per write batch")->capture_default_str();
+  app->add_flag("--audit", flags->audit, "Record the writes in the audit trail");
+  app->add_option("--actor", flags->actor, "Actor name for the audit trail");
   CLI::Option* const upsert =
       app->add_flag("--upsert", flags->upsert, "Replace documents that have the same _id");
-  app->add_flag(
-         "--resume", flags->resume,
-         "Go on after an import that stopped: documents that are there and equal are left out")
+  app->add_flag("--resume", flags->resume,
+                "Resume an interrupted import: skip documents that are already stored unchanged")
       ->excludes(upsert);
-  app->add_option("--skip", flags->skip, "The same by number: leave out the first documents");
+  app->add_option("--skip", flags->skip, "Number of documents to skip at the start of the file");
   app->add_flag("--skip-bad", flags->skip_bad,
-                "Go on behind a document that is refused, or a line that is no JSON");
+                "Continue after a rejected document or a line of invalid JSON");
   return {app, [=] { return FinishDocs("import", RunImport(*flags)); }};
 }
 

@@ -233,12 +233,13 @@ absl::Status ServeMcpHttp(const McpFlags& flags) {
 void AddMcpLimits(CLI::App& app, mcp::ToolOptions& tools) {
   const auto up_to = [](int64_t max) { return CLI::Range(int64_t{1}, max); };
   app.add_flag("--read-only", tools.is_read_only, "Offer only the tools that read");
-  app.add_option("--max-text-bytes", tools.text_bytes_max, "The longest text of a memory")
+  app.add_option("--max-text-bytes", tools.text_bytes_max, "Maximum size of a memory's text")
       ->check(up_to(tools.text_bytes_max))
       ->capture_default_str();
-  app.add_option("--max-memories", tools.memories_max, "The most memories in the scope")
+  app.add_option("--max-memories", tools.memories_max, "Maximum number of memories in the scope")
       ->check(up_to(INT32_MAX));
-  app.add_option("--max-calls-per-second", tools.calls_per_second_max, "Of all clients together")
+  app.add_option("--max-calls-per-second", tools.calls_per_second_max,
+                 "Rate limit for the tool calls of all clients together")
       ->check(up_to(INT32_MAX))
       ->capture_default_str();
 }
@@ -255,7 +256,7 @@ void AddMcpMatching(CLI::App& app, McpFlags& flags) {
                             "Embedding model; a new name re-embeds the memories")
                  ->needs(url));
   app.add_option("--embedding-key-file", flags.embedding_key_file,
-                 "Its first line is the API key (default: $LOCKSTEP_EMBEDDING_KEY)")
+                 "File whose first line is the API key (default: $LOCKSTEP_EMBEDDING_KEY)")
       ->needs(url);
   app.add_option("--embedding-ca-file", flags.embedding_ca_file,
                  "CA certificates of an https URL (default: the system's)")
@@ -272,17 +273,17 @@ void AddMcpMatching(CLI::App& app, McpFlags& flags) {
 Command AddDocsMcp(CLI::App& docs) {
   const auto flags = std::make_shared<McpFlags>();
   CLI::App& app = *docs.add_subcommand(
-      "mcp", "Serve agent memory by the Model Context Protocol; creates a missing store");
+      "mcp", "Serve agent memory over the Model Context Protocol; creates a missing store");
   AddMemoryFlags(app, flags->memory);
   AddMcpLimits(app, flags->tools);
   app.add_option_function<std::string>(
       "--expire-after", [flags](const std::string& time) { flags->expire_after = time; },
-      "When new memories are deleted: 30d, 12h, 5m or 10s");
+      "TTL of new memories: 30d, 12h, 5m or 10s");
   CLI::Option* const http = app.add_option(
       "--http", flags->http, "Serve HTTP instead of stdio: PORT on 127.0.0.1, or HOST:PORT");
   app.add_option_function<std::string>(
          "--token-file", [flags](const std::string& file) { flags->token_file = file; },
-         "Its first line is the bearer token that clients must send")
+         "File whose first line is the bearer token that clients must send")
       ->needs(http);
   app.add_option("--allow-origin", flags->origins, "Accept this Origin header; may be repeated")
       ->needs(http);

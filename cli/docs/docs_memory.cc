@@ -121,12 +121,12 @@ Command AddDocsRecall(CLI::App& docs) {
       *docs.add_subcommand("recall", "Show the memories that best fit a question, and why");
   AddMemoryFlags(app, call->memory);
   AddStringField(app, *call, "QUERY", "query",
-                 "Plain text; without it, what is important and recent");
-  AddJsonField(app, *call, "--limit", "limit", "The most results to show; default 10");
-  AddJsonField(app, *call, "--max-chars", "maxChars", "The total length of their texts");
+                 "Question in plain text; if omitted, shows important and recent memories");
+  AddJsonField(app, *call, "--limit", "limit", "Maximum number of results; default 10");
+  AddJsonField(app, *call, "--max-chars", "maxChars", "Maximum total length of the results' texts");
   AddJsonField(app, *call, "--vector", "vector", "The embedding of the query");
   AddJsonField(app, *call, "--filter", "filter", "Only memories that match this filter");
-  AddJsonField(app, *call, "--weights", "weights", "Such as {\"recency\": 1}");
+  AddJsonField(app, *call, "--weights", "weights", "Ranking weights, such as {\"recency\": 1}");
   app.add_option("--tag", call->tags, "Only memories with this label; may be repeated");
   app.add_option("--tier", call->tiers, "Only this tier; may be repeated");
   app.add_flag("--touch", call->touch, "Count a use of each result");

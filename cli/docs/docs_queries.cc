@@ -124,19 +124,19 @@ std::vector<Command> AddDocsQueries(CLI::App& docs) {
       ->required();
   aggregate
       ->add_option("--memory-bytes-max", flags->limits.memory_bytes,
-                   "The memory that the stages may hold")
+                   "Memory limit for all stages, in bytes")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   aggregate
       ->add_option("--work-steps-max", flags->limits.work_steps,
-                   "The work that the pipeline may do")
+                   "Work limit for the pipeline, in steps")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
-  CLI::App* const count = add("count", "Count the documents that a filter matches", PrintCount);
-  CLI::App* const distinct = add("distinct", "List the different values of a field", PrintDistinct);
+  CLI::App* const count = add("count", "Count documents that match a filter", PrintCount);
+  CLI::App* const distinct = add("distinct", "List the distinct values of a field", PrintDistinct);
   distinct->add_option("FIELD", flags->field, "A path such as pets.kind")->required();
   for (CLI::App* const app : {count, distinct})
-    AddJson(*app, "FILTER", flags->filter, "Extended JSON; all documents by default");
+    AddJson(*app, "FILTER", flags->filter, "Filter in Extended JSON (default: all documents)");
   for (CLI::App* const app : {aggregate, distinct})
     AddDocsFormat(*app, flags->docs, {"json", "canonical"});
   return commands;

@@ -356,31 +356,31 @@ absl::Status Audit(const AuditFlags& flags) {
 
 Command AddAudit(CLI::App& docs) {
   const auto flags = std::make_shared<AuditFlags>();
-  CLI::App* const app = docs.add_subcommand("audit", "Who wrote what, and what was refused");
+  CLI::App* const app = docs.add_subcommand("audit", "Print or verify the audit trail");
   AddDocsDirectory(*app, flags->docs);
   AddDocsFormat(*app, flags->docs, {"json", "table"});
-  app->add_option("--collection", flags->query.collection, "Only of this collection");
-  app->add_option("--actor", flags->query.actor, "Only of this actor");
-  app->add_option("--after", flags->query.after, "Only records with a greater number");
-  app->add_option("--limit", flags->query.limit, "How many at most (0: all)")
+  app->add_option("--collection", flags->query.collection, "Only records for this collection");
+  app->add_option("--actor", flags->query.actor, "Only records by this actor");
+  app->add_option("--after", flags->query.after, "Only records after this record number");
+  app->add_option("--limit", flags->query.limit, "Maximum number of results (0: no limit)")
       ->capture_default_str();
-  app->add_flag("--verify", flags->verify, "Compute the chain of hashes anew, instead");
+  app->add_flag("--verify", flags->verify, "Verify the hash chain instead of printing records");
   return {app, [=] { return FinishDocs("audit", Audit(*flags)); }};
 }
 
 void AddFindOptions(CLI::App& app, FindFlags& flags) {
   app.add_flag("--ignore-log", flags.docs.ignores_log,
-               "What the last flush has left, if the log is damaged");
-  app.add_option("COLLECTION", flags.collection, "Whose documents")->required();
+               "Read the state of the last flush, ignoring a corrupt write-ahead log");
+  app.add_option("COLLECTION", flags.collection, "Collection name")->required();
   CLI::Option* const sequence =
-      app.add_option("--as-of", flags.as_of, "The past, as of this sequence");
-  app.add_option("--as-of-time", flags.as_of_ms, "... as of this time, in ms since 1970")
+      app.add_option("--as-of", flags.as_of, "Read as of this sequence number");
+  app.add_option("--as-of-time", flags.as_of_ms, "Read as of this time, in ms since 1970")
       ->excludes(sequence);
-  app.add_option("--snapshot", flags.snapshot, "... or as of the snapshot of this name")
-      ->excludes(sequence);
+  app.add_option("--snapshot", flags.snapshot, "Read from this named snapshot")->excludes(sequence);
   app.add_flag("--expired", flags.expired,
-               "Also documents whose time is over, while they are there");
-  app.add_flag("--meta", flags.meta, "Also _rev, _updated_at, _source_node, _conflicts and _score");
+               "Include expired documents that have not been removed yet");
+  app.add_flag("--meta", flags.meta,
+               "Include _rev, _updated_at, _source_node, _conflicts and _score");
 }
 
 }  // namespace
@@ -388,49 +388,53 @@ void AddFindOptions(CLI::App& app, FindFlags& flags) {
 std::vector<Command> AddDocsReaders(CLI::App& docs) {
   std::vector<Command> commands;
   const auto flags = std::make_shared<FindFlags>();
-  CLI::App* const inspect = docs.add_subcommand("inspect", "What a store holds");
+  CLI::App* const inspect =
+      docs.add_subcommand("inspect", "Show a store's collections, indexes and size");
   AddDocsDirectory(*inspect, flags->docs);
   AddDocsFormat(*inspect, flags->docs, {"table", "json"});
   commands.push_back({inspect, [=] { return FinishDocs("inspect", Inspect(flags->docs)); }});
 
   const auto find_flags = std::make_shared<FindFlags>();
-  CLI::App* const find = docs.add_subcommand("find", "Documents that a filter matches");
+  CLI::App* const find = docs.add_subcommand("find", "Find documents that match a filter");
   AddDocsDirectory(*find, find_flags->docs);
   AddFindOptions(*find, *find_flags);
   AddDocsFormat(*find, find_flags->docs, {"json", "canonical", "table"});
-  AddJson(*find, "FILTER", find_flags->filter, "Extended JSON; nothing: all");
-  AddJson(*find, "--sort", find_flags->sort, "{\"field\": 1 or -1, ...}");
-  AddJson(*find, "--projection", find_flags->projection, "{\"field\": 1, ...}");
+  AddJson(*find, "FILTER", find_flags->filter, "Filter in Extended JSON (default: all documents)");
+  AddJson(*find, "--sort", find_flags->sort, "Sort order: {\"field\": 1 or -1, ...}");
+  AddJson(*find, "--projection", find_flags->projection, "Fields to return: {\"field\": 1, ...}");
   AddJson(*find, "--near", find_flags->near,
-          "{\"field\": [1.5, ...]}: whose vector is nearest comes first");
-  find->add_option("--metric", find_flags->metric, "What near means")
+          "Vector search, nearest first: {\"field\": [1.5, ...]}");
+  find->add_option("--metric", find_flags->metric, "Distance metric for --near")
       ->check(CLI::IsMember({"cosine", "dot", "euclidean"}))
       ->capture_default_str();
   find->add_flag("--exact", find_flags->exact, "Do not use a vector index")->needs("--near");
   find->add_option("--candidates", find_flags->candidates,
-                   "The breadth of a search in a vector index (256)")
+                   "Candidate list size for a vector index search (default: 256)")
       ->check(CLI::PositiveNumber)
       ->needs("--near");
   find->add_flag("--highlight", find_flags->highlight,
                  "Add _highlights: the passages that $text matched");
-  find->add_option("--skip", find_flags->skip, "How many to leave out");
-  find->add_option("--limit", find_flags->limit, "How many at most (0: all)");
-  find->add_option("--hint", find_flags->hint, "An index's name, _id_ or $natural");
-  find->add_flag("--explain", find_flags->explain, "The plan and what it took, instead");
+  find->add_option("--skip", find_flags->skip, "Number of results to skip");
+  find->add_option("--limit", find_flags->limit, "Maximum number of results (0: no limit)");
+  find->add_option("--hint", find_flags->hint, "Index to use: its name, _id_ or $natural");
+  find->add_flag("--explain", find_flags->explain,
+                 "Print the query plan and its cost instead of the results");
   commands.push_back({find, [=] { return FinishDocs("find", Find(*find_flags)); }});
 
   const auto out_flags = std::make_shared<FindFlags>();
-  CLI::App* const out = docs.add_subcommand("export", "Documents as lines of Extended JSON");
+  CLI::App* const out =
+      docs.add_subcommand("export", "Export documents as Extended JSON, one per line");
   AddDocsDirectory(*out, out_flags->docs);
   AddFindOptions(*out, *out_flags);
-  out->add_option("-o,--output", out_flags->out, "A file (standard output)");
-  AddJson(*out, "--filter", out_flags->filter, "Extended JSON; nothing: all");
+  out->add_option("-o,--output", out_flags->out, "Output file (default: standard output)");
+  AddJson(*out, "--filter", out_flags->filter, "Filter in Extended JSON (default: all documents)");
   out->add_flag("--relaxed", out_flags->relaxed,
-                "Easier to read; some types of numbers and dates look alike");
+                "Write relaxed Extended JSON: easier to read, but loses some type information");
   commands.push_back({out, [=] { return FinishDocs("export", Export(*out_flags)); }});
 
   const auto doctor_flags = std::make_shared<FindFlags>();
-  CLI::App* const doctor = docs.add_subcommand("doctor", "Verify everything, change nothing");
+  CLI::App* const doctor =
+      docs.add_subcommand("doctor", "Check a store for corruption without changing it");
   AddDocsDirectory(*doctor, doctor_flags->docs);
   AddDocsFormat(*doctor, doctor_flags->docs, {"table", "json"});
   commands.push_back({doctor, [=] { return Doctor(*doctor_flags); }});

@@ -18,12 +18,12 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kHubFooter[] = R"(
-A hub of one node, or of several that replicate everything. The flags of members, URLs and TLS are
-those of `lockstep serve`. Stores reach any node by HTTP/1.1; with https:// in
---listen-client-urls, and --cert-file and --key-file, encrypted.
+A hub is one node or a replicated cluster. It takes the member, URL and TLS flags of `lockstep
+serve`. Stores connect to any node over HTTP/1.1. For TLS, use https:// in --listen-client-urls
+with --cert-file and --key-file.
 
-Nobody reaches anything without a token. The administrator's token, the first line of
---admin-token-file and the same on every node, makes the others: `lockstep docs token`.
+All access to data requires a token. The admin token is the first line of --admin-token-file and
+must be the same on every node. Use it to create other tokens with `lockstep docs token`.
 
 Programs without a store use POST /v1/find, /put, /update, /delete and /aggregate with plain JSON.
 GET /v1/openapi.json describes them.
@@ -37,7 +37,8 @@ Examples:
       --listen-peer-urls http://10.0.0.1:7701 --initial-advertise-peer-urls http://10.0.0.1:7701 \
       --initial-cluster h1=http://10.0.0.1:7701,h2=http://10.0.0.2:7701,h3=http://10.0.0.3:7701
 
-Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
+Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node failed or
+could not start; 2 usage error.)";
 
 struct HubServeFlags final {
   EtcdServeFlags node;
@@ -94,17 +95,17 @@ int RunServe(HubServeFlags& flags) {
 }  // namespace
 
 Command AddDocsServe(CLI::App& docs) {
-  CLI::App* const app =
-      docs.add_subcommand("serve", "Run a node of the hub that stores are synced with");
+  CLI::App* const app = docs.add_subcommand("serve", "Run a node of the sync hub");
   app->footer(kHubFooter);
   auto flags = std::make_shared<HubServeFlags>();
   flags->node.AddTo(*app);
   flags->cors = app->get_option("--cors")->description(
-      "Origins whose web pages may call the hub, separated by commas, or * (none)");
-  app->add_option("--admin-token-file", flags->admin_token_file,
-                  "Its first line is the token that makes and revokes others");
+      "Comma-separated origins allowed by CORS, or * (default: none)");
+  app->add_option(
+      "--admin-token-file", flags->admin_token_file,
+      "File whose first line is the admin token, which creates and revokes other tokens");
   app->add_flag("--insecure", flags->is_insecure,
-                "Listen in the clear where other machines can hear it");
+                "Allow listening without TLS on addresses that other machines can reach");
   return {app, [flags] { return RunServe(*flags); }};
 }
 

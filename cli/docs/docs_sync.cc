@@ -352,10 +352,10 @@ int RunRejected(const DocsSyncFlags& flags) {
 }
 
 constexpr char kSyncFooter[] = R"(
-The first sync makes the store a synced one: what is in it goes to the hub, too. From then on it
-stays in this tenant and namespace. It works as well without the hub; what is written waits in a
-queue. Where two stores have changed the same document, the later change is shown by both, and the
-other is kept: see `lockstep docs conflicts` and `resolve`.
+The first sync pushes the store's existing documents and binds it permanently to this tenant and
+namespace. The store keeps working offline and queues its changes. If two stores change the same
+document, the later change wins in both and the other is kept: see `lockstep docs conflicts` and
+`resolve`.
 
 Examples:
   lockstep docs sync memory --hub http://10.0.0.1:2379,http://10.0.0.2:2379 --token-file laptop.token \
@@ -363,8 +363,8 @@ Examples:
   lockstep docs sync memory --hub https://hub.example:7700 --token-file laptop.token --tenant acme \
       --ns notes --live --listen-metrics-urls http://127.0.0.1:2381
 
-Exit status: 0 nothing is left to push or to pull; 1 the hub or the store refused, or one of them is
-damaged; 2 the command line makes no sense; 3 no node of the hub answered.)";
+Exit status: 0 fully synced; 1 the hub or the store refused the sync or is corrupt; 2 usage
+error; 3 no hub node responded.)";
 
 CLI::App* AddCommand(CLI::App& docs, const char* name, const char* what, const FlagsRef& flags) {
   CLI::App* const app = docs.add_subcommand(name, what);
@@ -380,41 +380,42 @@ std::vector<Command> AddDocsSync(CLI::App& docs) {
   CLI::App* const sync = AddCommand(docs, "sync", "Sync a store with a hub", syncing);
   sync->footer(kSyncFooter);
   AddHubFlags(*sync, syncing->hub);
-  sync->add_option("--tenant", syncing->tenant, "Whose documents these are")->required();
-  sync->add_option("--ns", syncing->space, "The namespace")->capture_default_str();
-  sync->add_option("--collections", syncing->collections, "Only these, separated by commas")
+  sync->add_option("--tenant", syncing->tenant, "Tenant that owns the documents")->required();
+  sync->add_option("--ns", syncing->space, "Namespace within the tenant")->capture_default_str();
+  sync->add_option("--collections", syncing->collections,
+                   "Sync only these collections, separated by commas")
       ->delimiter(',');
-  AddJson(*sync, "--filter", syncing->filter, "Pull only documents that match, as JSON");
-  sync->add_flag("--live", syncing->is_live, "Go on until interrupted");
+  AddJson(*sync, "--filter", syncing->filter, "Pull only documents that match this JSON filter");
+  sync->add_flag("--live", syncing->is_live, "Keep syncing until interrupted");
   sync->add_option("--listen-metrics-urls", syncing->metrics_urls,
-                   "With --live: where GET /metrics and /health are answered (nowhere)");
+                   "With --live: URLs that serve /metrics and /health (default: none)");
   sync->add_option("--missing", syncing->missing,
                    "What to do with documents that a restored hub lacks and may have deleted "
                    "(default: keep them and fail)")
       ->check(CLI::IsMember({"upload", "drop"}))
       ->excludes("--live");
-  sync->add_flag("--json", syncing->speaks_json, "Speak JSON with the hub instead of BSON");
+  sync->add_flag("--json", syncing->speaks_json, "Use JSON instead of BSON on the wire");
   commands.push_back({sync, [syncing] { return RunSync(*syncing); }});
 
   auto listing = std::make_shared<DocsSyncFlags>();
-  CLI::App* const conflicts =
-      AddCommand(docs, "conflicts", "Documents with changes that lost, and those", listing);
-  conflicts->add_option("-w,--write-out", listing->hub.format, "table or json")
+  CLI::App* const conflicts = AddCommand(
+      docs, "conflicts", "List documents with conflicts, and their losing versions", listing);
+  conflicts->add_option("-w,--write-out", listing->hub.format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   commands.push_back({conflicts, [listing] { return RunConflicts(*listing); }});
 
   auto resolving = std::make_shared<DocsSyncFlags>();
   CLI::App* const resolve =
-      AddCommand(docs, "resolve", "Settle the conflicts of a document", resolving);
-  resolve->add_option("COLLECTION", resolving->collection, "Where it is")->required();
-  resolve->add_option("ID", resolving->id, "Its _id: JSON, or else a string")->required();
-  resolve->add_option("--take", resolving->rev, "The revision to go on with (the winner)");
+      AddCommand(docs, "resolve", "Resolve a document's conflicts", resolving);
+  resolve->add_option("COLLECTION", resolving->collection, "Collection name")->required();
+  resolve->add_option("ID", resolving->id, "Document _id, as JSON or a plain string")->required();
+  resolve->add_option("--take", resolving->rev, "Revision to keep (default: the current winner)");
   commands.push_back({resolve, [resolving] { return RunResolve(*resolving); }});
 
   auto refused = std::make_shared<DocsSyncFlags>();
   CLI::App* const rejected =
-      AddCommand(docs, "rejected", "Changes that the hub has refused", refused);
+      AddCommand(docs, "rejected", "List changes that the hub rejected", refused);
   commands.push_back({rejected, [refused] { return RunRejected(*refused); }});
   return commands;
 }

@@ -106,28 +106,30 @@ int Run(const DocsTokenFlags& flags) {
 }  // namespace
 
 Command AddDocsToken(CLI::App& docs) {
-  CLI::App* const app = docs.add_subcommand("token", "Make or revoke a token of a hub");
+  CLI::App* const app = docs.add_subcommand("token", "Create or revoke a hub token");
   app->footer(R"(
 Examples:
   lockstep docs token --hub http://127.0.0.1:2379 --token-file admin.token --tenant acme > laptop.token
   lockstep docs token --token-file admin.token --tenant acme --ns notes --perms pull
   lockstep docs token --token-file admin.token --revoke laptop.token
 
-The token is told once; the hub keeps its hash.)");
+The token is shown only once; the hub stores only its hash.)");
   auto flags = std::make_shared<DocsTokenFlags>();
   flags->claims.spaces = {"*"};
   AddHubFlags(*app, flags->hub);
-  app->add_option("--tenant", flags->claims.tenant, "Whose documents it reaches");
-  app->add_option("--ns", flags->claims.spaces, "Namespaces; *: all of the tenant's")
+  app->add_option("--tenant", flags->claims.tenant, "Tenant that the token can access");
+  app->add_option("--ns", flags->claims.spaces,
+                  "Namespaces that the token can access; * for all of the tenant's")
       ->delimiter(',')
       ->capture_default_str();
-  app->add_option("--perms", flags->permissions, "push, pull, read")
+  app->add_option("--perms", flags->permissions, "Permissions: push, pull, read, audit, admin")
       ->delimiter(',')
       ->capture_default_str();
-  app->add_option("--not-after", flags->claims.not_after_ms, "ms since 1970; 0: good for ever");
-  app->add_option("--rate", flags->claims.rate, "Requests a second; 0: no limit");
+  app->add_option("--not-after", flags->claims.not_after_ms,
+                  "Expiry time in ms since 1970 (0: never)");
+  app->add_option("--rate", flags->claims.rate, "Rate limit in requests per second (0: no limit)");
   app->add_option("--revoke", flags->revoked_file,
-                  "A file whose first line is the token that goes");
+                  "Revoke the token in the first line of this file");
   return {app, [flags] { return Run(*flags); }};
 }
 

@@ -262,41 +262,42 @@ Command AddIndex(CLI::App& docs) {
   const auto flags = std::make_shared<WriteFlags>();
   CLI::App* const app = docs.add_subcommand("index", "Create or drop an index");
   AddDocsDirectory(*app, flags->docs);
-  app->add_option("COLLECTION", flags->collection, "Of which collection")->required();
+  app->add_option("COLLECTION", flags->collection, "Collection name")->required();
   AddJson(*app, "FIELDS", flags->fields,
           "{\"field\": 1 or -1, ...}, {\"field\": \"text\"} or {\"field\": \"vector\"}");
-  app->add_option("--name", flags->name, "Its name (made of the fields)");
+  app->add_option("--name", flags->name, "Index name (default: derived from the fields)");
   app->add_option("--expire-after", flags->expire_after,
-                  "Documents vanish so many seconds after the date in the field");
-  app->add_flag("--unique", flags->unique, "No two documents have the same key");
-  app->add_flag("--sparse", flags->sparse, "Documents without the fields are not in it");
-  AddJson(*app, "--only", flags->only, "Only documents that match are in it: a filter");
-  app->add_flag("--drop", flags->drop, "Drop the index with --name");
-  app->add_flag("--rebuild", flags->rebuild, "Make the index with --name anew");
-  app->add_option("--language", flags->language, "Of words: which are the same by their stems")
+                  "TTL index: documents expire this many seconds after the date in the field");
+  app->add_flag("--unique", flags->unique, "Reject duplicate keys");
+  app->add_flag("--sparse", flags->sparse, "Omit documents that have none of the fields");
+  AddJson(*app, "--only", flags->only,
+          "Partial index: include only documents that match this filter");
+  app->add_flag("--drop", flags->drop, "Drop the index given by --name");
+  app->add_flag("--rebuild", flags->rebuild, "Rebuild the index given by --name");
+  app->add_option("--language", flags->language, "Stemming language of a text index")
       ->check(CLI::IsMember(std::vector<std::string>(absl::StrSplit(docs::kTextLanguages, '|'))))
       ->capture_default_str();
-  app->add_flag("--fold-accents", flags->fold_accents, "Of words: letters without their marks");
+  app->add_flag("--fold-accents", flags->fold_accents, "Ignore accents in a text index");
   return {app, [=] { return FinishDocs("index", Index(*flags)); }};
 }
 
 Command AddPolicy(CLI::App& docs) {
   const auto flags = std::make_shared<WriteFlags>();
   CLI::App* const app = docs.add_subcommand(
-      "policy", "What a collection takes and keeps, and for how long; without options, what it is");
+      "policy", "Set a collection's schema, retention and expiry; without options, print them");
   AddDocsDirectory(*app, flags->docs);
-  app->add_option("COLLECTION", flags->collection, "Of which collection")->required();
+  app->add_option("COLLECTION", flags->collection, "Collection name")->required();
   app->add_option("--history", flags->history,
                   "How long old versions are kept: 30d, 12h, 5m, 10s, 200ms or default");
   app->add_option("--versions", flags->versions,
-                  "How many old versions of a document are kept (0: all that are young enough)");
+                  "Maximum number of old versions per document (0: no limit)");
   app->add_option("--expire-after", flags->expire_after_write,
-                  "Documents vanish so long after their last write");
-  app->add_option("--append-only", flags->append_only, "Documents are never changed nor deleted")
+                  "Documents expire this long after their last write");
+  app->add_option("--append-only", flags->append_only, "Reject updates and deletes")
       ->check(CLI::IsMember({"on", "off"}));
-  AddJson(*app, "--schema", flags->schema,
-          "What documents must look like: JSON Schema ({}: anything)");
-  app->add_option("--schema-action", flags->schema_action, "If one does not")
+  AddJson(*app, "--schema", flags->schema, "JSON Schema that documents must match ({} removes it)");
+  app->add_option("--schema-action", flags->schema_action,
+                  "Action when a document violates the schema")
       ->check(CLI::IsMember({"reject", "warn"}));
   return {app, [=] { return FinishDocs("policy", Policy(*flags)); }};
 }
@@ -307,7 +308,7 @@ std::vector<Command> AddDocsWriters(CLI::App& docs) {
   std::vector<Command> commands;
   const auto init_flags = std::make_shared<WriteFlags>();
   CLI::App* const init =
-      docs.add_subcommand("init", "Make a store; with a passphrase, a sealed one");
+      docs.add_subcommand("init", "Create a store, encrypted if a passphrase is given");
   AddDocsDirectory(*init, init_flags->docs);
   commands.push_back({init, [=] { return FinishDocs("init", Init(*init_flags)); }});
   commands.push_back(AddDocsImport(docs));
@@ -316,18 +317,18 @@ std::vector<Command> AddDocsWriters(CLI::App& docs) {
 
   const auto rekey_flags = std::make_shared<WriteFlags>();
   CLI::App* const rekey =
-      docs.add_subcommand("rekey", "Seal everything with a new key, or change the passphrase");
+      docs.add_subcommand("rekey", "Re-encrypt a store with a new key, or change its passphrase");
   AddDocsDirectory(*rekey, rekey_flags->docs);
   rekey->add_option("--new-passphrase-file", rekey_flags->new_passphrase_file,
-                    "Change the passphrase to the first line of this file, and no key");
+                    "Change only the passphrase, to the first line of this file");
   commands.push_back({rekey, [=] { return FinishDocs("rekey", Rekey(*rekey_flags)); }});
 
   const auto bench_flags = std::make_shared<WriteFlags>();
   CLI::App* const bench =
-      docs.add_subcommand("bench", "How fast it is on this disk, in a store that is removed after");
+      docs.add_subcommand("bench", "Benchmark this disk with a temporary store");
   AddDocsDirectory(*bench, bench_flags->docs);
   AddDocsFormat(*bench, bench_flags->docs, {"table", "json"});
-  bench->add_option("-c,--count", bench_flags->count, "Documents")->capture_default_str();
+  bench->add_option("-c,--count", bench_flags->count, "Number of documents")->capture_default_str();
   commands.push_back({bench, [=] { return FinishDocs("bench", Bench(*bench_flags)); }});
   return commands;
 }

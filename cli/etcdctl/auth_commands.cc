@@ -367,7 +367,7 @@ void AddBothNames(CLI::App& app, AuthFlags& flags) {
 
 void AddInteractive(CLI::App& app, AuthFlags& flags) {
   app.add_flag("--interactive", flags.is_interactive,
-               "With =false: the password is the first line of standard input");
+               "Prompt for the password; =false reads it from the first line of standard input");
 }
 
 void AddNewUser(CLI::App& app, AuthFlags& flags) {
@@ -375,7 +375,7 @@ void AddNewUser(CLI::App& app, AuthFlags& flags) {
   AddInteractive(app, flags);
   app.add_option("--new-user-password", flags.new_password, "The new user's password");
   app.add_flag("--no-password", flags.has_no_password,
-               "The user comes by a certificate with this name, and by nothing else");
+               "Create a user who can authenticate only by a certificate's common name");
 }
 
 void AddPasswordFlags(CLI::App& app, AuthFlags& flags) {
@@ -385,7 +385,7 @@ void AddPasswordFlags(CLI::App& app, AuthFlags& flags) {
 
 void AddUserGet(CLI::App& app, AuthFlags& flags) {
   AddUserName(app, flags);
-  app.add_flag("--detail", flags.with_roles, "Also print what the user's roles may do");
+  app.add_flag("--detail", flags.with_roles, "Also print the permissions of the user's roles");
 }
 
 void AddKeys(CLI::App& app, AuthFlags& flags) {
@@ -394,12 +394,12 @@ void AddKeys(CLI::App& app, AuthFlags& flags) {
       ->required()
       ->expected(1, 2);
   app.add_flag("--prefix", flags.interval.prefix, "All keys that begin with KEY");
-  app.add_flag("--from-key", flags.interval.from_key, "All keys from KEY on");
+  app.add_flag("--from-key", flags.interval.from_key, "All keys greater than or equal to KEY");
 }
 
 void AddGrantPermission(CLI::App& app, AuthFlags& flags) {
   AddRoleName(app, flags);
-  app.add_option("TYPE", flags.type, "What the role may do")
+  app.add_option("TYPE", flags.type, "Permission type")
       ->option_text("read|write|readwrite")
       ->required();
   AddKeys(app, flags);
@@ -413,34 +413,34 @@ void AddRevokePermission(CLI::App& app, AuthFlags& flags) {
 }  // namespace
 
 std::vector<Command> AddAuthCommands(CLI::App& root, const Manner& manner) {
-  CLI::App& auth = DefineGroup(root, "auth", "Turn users and passwords on and off");
-  CLI::App& user = DefineGroup(root, "user", "Users");
-  CLI::App& role = DefineGroup(root, "role", "Roles: what their users may read and write");
+  CLI::App& auth = DefineGroup(root, "auth", "Enable or disable authentication");
+  CLI::App& user = DefineGroup(root, "user", "Manage users");
+  CLI::App& role = DefineGroup(root, "role", "Manage roles and their permissions");
   const auto define = [&manner](CLI::App& group, const char* name, const char* help,
                                 void (*add)(CLI::App&, AuthFlags&),
                                 int (*run)(const Console&, const AuthFlags&)) {
     return Define(group, manner, name, help, Forms::kAllButTable, add, run);
   };
   return {
-      define(auth, "enable", "From now on, ask for passwords; user root has to exist", AddNoFlags,
+      define(auth, "enable", "Enable authentication; the user root must exist", AddNoFlags,
              RunAuthEnable),
-      define(auth, "disable", "From now on, let everybody do everything", AddNoFlags,
+      define(auth, "disable", "Disable authentication, giving every client full access", AddNoFlags,
              RunAuthDisable),
-      define(auth, "status", "Say whether passwords are asked for", AddNoFlags, RunAuthStatus),
+      define(auth, "status", "Show whether authentication is enabled", AddNoFlags, RunAuthStatus),
       define(user, "add", "Add a user", AddNewUser, RunUserAdd),
       define(user, "delete", "Delete a user", AddUserName, RunUserDelete),
       define(user, "get", "Print a user's roles", AddUserGet, RunUserGet),
       define(user, "list", "List all users", AddNoFlags, RunUserList),
       define(user, "passwd", "Change a user's password", AddPasswordFlags, RunUserPassword),
-      define(user, "grant-role", "Give a role to a user", AddBothNames, RunGrantRole),
-      define(user, "revoke-role", "Take a role from a user", AddBothNames, RunRevokeRole),
+      define(user, "grant-role", "Grant a role to a user", AddBothNames, RunGrantRole),
+      define(user, "revoke-role", "Revoke a role from a user", AddBothNames, RunRevokeRole),
       define(role, "add", "Add a role", AddRoleName, RunRoleAdd),
       define(role, "delete", "Delete a role", AddRoleName, RunRoleDelete),
-      define(role, "get", "Print what a role may do", AddRoleName, RunRoleGet),
+      define(role, "get", "Print a role's permissions", AddRoleName, RunRoleGet),
       define(role, "list", "List all roles", AddNoFlags, RunRoleList),
-      define(role, "grant-permission", "Let a role read or write keys", AddGrantPermission,
-             RunGrantPermission),
-      define(role, "revoke-permission", "Take a permission from a role", AddRevokePermission,
+      define(role, "grant-permission", "Grant a role permission to read or write keys",
+             AddGrantPermission, RunGrantPermission),
+      define(role, "revoke-permission", "Revoke a permission from a role", AddRevokePermission,
              RunRevokePermission),
   };
 }

@@ -210,12 +210,12 @@ int RunDatascale(const Console& console, const CheckFlags& flags) {
 }
 
 void AddChecks(CLI::App& app, CheckFlags& flags) {
-  app.add_option("--load", flags.load, "How much: small, medium, large, xLarge")
+  app.add_option("--load", flags.load, "Workload size: small, medium, large, xLarge")
       ->option_text("s|m|l|xl (s)");
-  app.add_option("--prefix", flags.prefix, "Of the keys that are written, and deleted afterwards")
+  app.add_option("--prefix", flags.prefix, "Prefix of the test keys, which are deleted afterwards")
       ->capture_default_str();
-  app.add_flag("--auto-compact", flags.compacts, "Forget them for good afterwards");
-  app.add_flag("--auto-defrag", flags.defragments, "Give their space back afterwards");
+  app.add_flag("--auto-compact", flags.compacts, "Compact the history after the test");
+  app.add_flag("--auto-defrag", flags.defragments, "Defragment after the test");
 }
 
 void AddPerf(CLI::App& app, CheckFlags& flags) {
@@ -231,9 +231,9 @@ void AddDatascale(CLI::App& app, CheckFlags& flags) {
 }  // namespace
 
 std::vector<Command> AddCheckCommands(CLI::App& group, const Manner& manner) {
-  return {Define(group, manner, "perf", "Write for a minute, and judge how fast the cluster is",
+  return {Define(group, manner, "perf", "Check a cluster's write performance for one minute",
                  Forms::kAny, AddPerf, RunPerf),
-          Define(group, manner, "datascale", "Say how much memory a member needs for many keys",
+          Define(group, manner, "datascale", "Measure a member's memory use with many keys",
                  Forms::kAny, AddDatascale, RunDatascale)};
 }
 

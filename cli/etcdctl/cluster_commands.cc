@@ -187,22 +187,22 @@ int RunMemberUpdate(const Console& console, const ClusterFlags& flags) {
 void AddNone(CLI::App&, ClusterFlags&) {}
 
 void AddVersionWord(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("VERSION", flags.word, "To go back to: 3.5")->required();
+  app.add_option("VERSION", flags.word, "Target version, such as 3.5")->required();
 }
 
 void AddMemberId(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("ID", flags.word, "The member, in hexadecimal")->required();
+  app.add_option("ID", flags.word, "Member ID in hexadecimal")->required();
 }
 
 void AddPeerUrls(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("--peer-urls", flags.peer_urls, "Where the others reach it, separated by commas")
+  app.add_option("--peer-urls", flags.peer_urls, "The member's peer URLs, separated by commas")
       ->required();
 }
 
 void AddNewMember(CLI::App& app, ClusterFlags& flags) {
   app.add_option("NAME", flags.word, "The new member's --name")->required();
   AddPeerUrls(app, flags);
-  app.add_flag("--learner", flags.is_learner, "It does not vote until it is promoted");
+  app.add_flag("--learner", flags.is_learner, "Add as a non-voting learner");
 }
 
 void AddChangedMember(CLI::App& app, ClusterFlags& flags) {
@@ -212,23 +212,26 @@ void AddChangedMember(CLI::App& app, ClusterFlags& flags) {
 
 void AddListFlags(CLI::App& app, ClusterFlags& flags) {
   app.add_option("--consistency", flags.consistency,
-                 "l: as a majority knows them; s: as this member does")
+                 "l: linearizable; s: serializable (the member's local state)")
       ->option_text("l|s (l)");
 }
 
 }  // namespace
 
 std::vector<Command> AddClusterCommands(CLI::App& root, const Manner& manner) {
-  CLI::App& alarm = DefineGroup(root, "alarm", "Alarms: why writes are refused");
-  CLI::App& downgrade = DefineGroup(root, "downgrade", "Go back to an older version of etcd");
+  CLI::App& alarm = DefineGroup(root, "alarm", "List and disarm alarms");
+  CLI::App& downgrade =
+      DefineGroup(root, "downgrade", "Downgrade an etcd cluster (not supported by Lockstep nodes)");
   constexpr Forms kForms = Forms::kAllButTable;
   return {
       Define(alarm, manner, "list", "List all alarms", kForms, AddNone, RunAlarmList),
-      Define(alarm, manner, "disarm", "End all alarms", kForms, AddNone, RunAlarmDisarm),
-      Define(downgrade, manner, "validate", "Say whether that is possible", kForms, AddVersionWord,
-             RunDowngradeValidate),
-      Define(downgrade, manner, "enable", "Begin it", kForms, AddVersionWord, RunDowngradeEnable),
-      Define(downgrade, manner, "cancel", "Give it up", kForms, AddNone, RunDowngradeCancel),
+      Define(alarm, manner, "disarm", "Disarm all alarms", kForms, AddNone, RunAlarmDisarm),
+      Define(downgrade, manner, "validate", "Check whether the cluster can be downgraded", kForms,
+             AddVersionWord, RunDowngradeValidate),
+      Define(downgrade, manner, "enable", "Start a downgrade", kForms, AddVersionWord,
+             RunDowngradeEnable),
+      Define(downgrade, manner, "cancel", "Cancel a downgrade", kForms, AddNone,
+             RunDowngradeCancel),
   };
 }
 
@@ -239,9 +242,9 @@ std::vector<Command> AddMemberCommands(CLI::App& root, const Manner& manner) {
       Define(group, manner, "list", "List the members", Forms::kAll, AddListFlags, RunMemberList),
       Define(group, manner, "add", "Add a member", kForms, AddNewMember, RunMemberAdd),
       Define(group, manner, "remove", "Remove a member", kForms, AddMemberId, RunMemberRemove),
-      Define(group, manner, "update", "Say where a member is reached from now on", kForms,
-             AddChangedMember, RunMemberUpdate),
-      Define(group, manner, "promote", "Make a learner a voter", kForms, AddMemberId,
+      Define(group, manner, "update", "Update a member's peer URLs", kForms, AddChangedMember,
+             RunMemberUpdate),
+      Define(group, manner, "promote", "Promote a learner to a voter", kForms, AddMemberId,
              RunMemberPromote),
   };
 }

@@ -22,7 +22,7 @@ std::set<std::string> NamesOf(Forms forms) {
 void AddCommonFlags(CLI::App& app, Forms forms, CommonFlags& flags) {
   AddClientFlags(app, flags.client);
   const std::set<std::string> names = NamesOf(forms);
-  app.add_option("-w,--write-out", flags.form, "In which form to answer")
+  app.add_option("-w,--write-out", flags.form, "Output format")
       ->check(CLI::IsMember(names))
       ->option_text(absl::StrJoin(names, "|") + " (simple)")
       ->group(kConnectionOptions);

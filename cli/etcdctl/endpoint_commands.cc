@@ -319,34 +319,35 @@ int RunMoveLeader(const Console& console, const EndpointFlags& flags) {
 // ---- flags
 
 void AddClusterFlag(CLI::App& app, EndpointFlags& flags) {
-  app.add_flag("--cluster", flags.is_cluster, "Ask all members, wherever they are");
+  app.add_flag("--cluster", flags.is_cluster,
+               "Use the endpoints of all members in the member list");
 }
 
 void AddHashFlags(CLI::App& app, EndpointFlags& flags) {
   AddClusterFlag(app, flags);
-  app.add_option("--rev", flags.revision, "Up to this revision (the newest)");
+  app.add_option("--rev", flags.revision, "Hash up to this revision (default: the latest)");
 }
 
 void AddTarget(CLI::App& app, EndpointFlags& flags) {
-  app.add_option("ID", flags.target, "The member that shall lead, in hexadecimal")->required();
+  app.add_option("ID", flags.target, "Member ID of the new leader, in hexadecimal")->required();
 }
 
 }  // namespace
 
 std::vector<Command> AddEndpointCommands(CLI::App& root, const Manner& manner) {
-  CLI::App& group = DefineGroup(root, "endpoint", "How single members are");
+  CLI::App& group =
+      DefineGroup(root, "endpoint", "Show the health, status or hash of each endpoint");
   return {
-      Define(group, manner, "health", "Say whether endpoints answer and reach a majority",
+      Define(group, manner, "health", "Check that each endpoint responds and can reach a quorum",
              Forms::kAllButProtobuf, AddClusterFlag, RunHealth),
-      Define(group, manner, "status", "Print version, size, term and leader of endpoints",
+      Define(group, manner, "status", "Print each endpoint's version, size, term and leader",
              Forms::kAllButProtobuf, AddClusterFlag, RunStatus),
-      Define(group, manner, "hashkv",
-             "Print a hash of all keys of endpoints: equal ones, equal keys",
+      Define(group, manner, "hashkv", "Print a hash of each endpoint's keys, for comparing members",
              Forms::kAllButProtobuf, AddHashFlags, RunHashKv),
-      Define(root, manner, "defrag", "Give free space back to the disks of endpoints", Forms::kAny,
+      Define(root, manner, "defrag", "Reclaim unused disk space on the endpoints", Forms::kAny,
              AddClusterFlag, RunDefrag),
-      Define(root, manner, "move-leader", "Have another member lead", Forms::kAllButTable,
-             AddTarget, RunMoveLeader),
+      Define(root, manner, "move-leader", "Transfer leadership to another member (etcdctl's form)",
+             Forms::kAllButTable, AddTarget, RunMoveLeader),
   };
 }
 

@@ -186,7 +186,7 @@ void AddWords(CLI::App& app, KeyFlags& flags, const char* words) {
 void AddGet(CLI::App& app, KeyFlags& flags) {
   AddWords(app, flags, "KEY [END]");
   AddGetFlags(app, flags.kv);
-  app.add_flag("--print-value-only", flags.values_only, "No keys");
+  app.add_flag("--print-value-only", flags.values_only, "Print only values");
 }
 
 void AddPut(CLI::App& app, KeyFlags& flags) {
@@ -197,14 +197,14 @@ void AddPut(CLI::App& app, KeyFlags& flags) {
 void AddDelete(CLI::App& app, KeyFlags& flags) {
   AddWords(app, flags, "KEY [END]");
   AddDeleteFlags(app, flags.kv);
-  app.add_flag("--range", flags.is_range, "Accepted: END is meant as it is typed");
+  app.add_flag("--range", flags.is_range, "Accepted for compatibility; END always deletes a range");
 }
 
 void AddTxn(CLI::App& app, KeyFlags& flags) {
-  app.add_flag("-i,--interactive", flags.is_interactive, "Say what is read next");
+  app.add_flag("-i,--interactive", flags.is_interactive, "Prompt for each part of the transaction");
   app.footer(R"(
-Standard input has three lists, one item a line, an empty line behind each: what to compare, what to
-do if all of it holds, what to do otherwise.
+Standard input holds three lists: the comparisons, the requests to run if all succeed, and the
+requests to run otherwise. Write one item per line and an empty line after each list.
 
   value("stock") = "1"
 
@@ -213,12 +213,14 @@ do if all of it holds, what to do otherwise.
 
   get stock
 
-Compared are create, mod, version, value and lease; by =, !=, < and >.)");
+Comparison targets are create, mod, version, value and lease. Operators are =, !=, < and >.)");
 }
 
 void AddCompaction(CLI::App& app, KeyFlags& flags) {
-  app.add_option("REVISION", flags.revision, "Forget what was before it")->required();
-  app.add_flag("--physical", flags.is_physical, "Return when the space is free");
+  app.add_option("REVISION", flags.revision, "Discard the history before this revision")
+      ->required();
+  app.add_flag("--physical", flags.is_physical,
+               "Wait until the old revisions are physically removed");
 }
 
 }  // namespace
@@ -227,14 +229,14 @@ std::vector<Command> AddKeyCommands(CLI::App& root, const Manner& manner) {
   return {
       Define(root, manner, "get", "Print a key, or the keys from KEY up to END", Forms::kAll,
              AddGet, RunGet),
-      Define(root, manner, "put", "Set a key; a value that is missing is read from standard input",
+      Define(root, manner, "put", "Set a key; reads the value from standard input if it is omitted",
              Forms::kAll, AddPut, RunPut),
       Define(root, manner, "del", "Delete a key, or the keys from KEY up to END", Forms::kAll,
              AddDelete, RunDelete),
-      Define(root, manner, "txn", "Compare and change several keys at once", Forms::kAll, AddTxn,
-             RunTxn),
-      Define(root, manner, "compaction", "Forget old revisions", Forms::kAny, AddCompaction,
-             RunCompaction),
+      Define(root, manner, "txn", "Compare and change several keys in one transaction", Forms::kAll,
+             AddTxn, RunTxn),
+      Define(root, manner, "compaction", "Compact the history, discarding old revisions",
+             Forms::kAny, AddCompaction, RunCompaction),
   };
 }
 

@@ -124,35 +124,36 @@ int RunKeepAlive(const Console& console, const LeaseFlags& flags) {
 void AddNothing(CLI::App&, LeaseFlags&) {}
 
 void AddTtl(CLI::App& app, LeaseFlags& flags) {
-  app.add_option("TTL", flags.word, "How many seconds it lives without being renewed")->required();
+  app.add_option("TTL", flags.word, "Time to live in seconds")->required();
 }
 
 void AddId(CLI::App& app, LeaseFlags& flags) {
-  app.add_option("ID", flags.word, "The lease, in hexadecimal")->required();
+  app.add_option("ID", flags.word, "Lease ID in hexadecimal")->required();
 }
 
 void AddTimeToLive(CLI::App& app, LeaseFlags& flags) {
   AddId(app, flags);
-  app.add_flag("--keys", flags.with_keys, "Also print the keys that end with it");
+  app.add_flag("--keys", flags.with_keys, "Also print the keys attached to the lease");
 }
 
 void AddKeepAlive(CLI::App& app, LeaseFlags& flags) {
   AddId(app, flags);
-  app.add_flag("--once", flags.is_once, "Renew it once, and end");
+  app.add_flag("--once", flags.is_once, "Renew the lease once and exit");
 }
 
 }  // namespace
 
 std::vector<Command> AddLeaseCommands(CLI::App& root, const Manner& manner) {
-  CLI::App& group = DefineGroup(root, "lease", "Leases: keys that end unless they are renewed");
+  CLI::App& group = DefineGroup(root, "lease", "Manage leases, which expire keys unless renewed");
   constexpr Forms kForms = Forms::kAllButTable;
   return {
-      Define(group, manner, "grant", "Make a lease", kForms, AddTtl, RunGrant),
-      Define(group, manner, "revoke", "End a lease and delete its keys", kForms, AddId, RunRevoke),
-      Define(group, manner, "timetolive", "Say how long a lease has left", kForms, AddTimeToLive,
+      Define(group, manner, "grant", "Create a lease", kForms, AddTtl, RunGrant),
+      Define(group, manner, "revoke", "Revoke a lease and delete its keys", kForms, AddId,
+             RunRevoke),
+      Define(group, manner, "timetolive", "Print a lease's remaining TTL", kForms, AddTimeToLive,
              RunTimeToLive),
       Define(group, manner, "list", "List all leases", kForms, AddNothing, RunList),
-      Define(group, manner, "keep-alive", "Renew a lease for as long as this runs", kForms,
+      Define(group, manner, "keep-alive", "Keep renewing a lease until interrupted", kForms,
              AddKeepAlive, RunKeepAlive),
   };
 }

@@ -23,11 +23,12 @@ Examples:
   lockstep lock backup -- ./backup.sh
   lockstep lock backup --ttl 30
 
-Without COMMAND the key of the lock is printed when it is held, and it is held until SIGINT or SIGTERM.
-COMMAND has ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster cannot be reached, it is asked to end
-(SIGTERM) when a fifth of the TTL is left, and killed when the TTL is over, since others may have the lock
-then. A process that was frozen may still act too late: ETCD_LOCK_REV grows with each holder; send it
-along, and have the receiver refuse what is smaller than it has seen.
+Without COMMAND, prints the lock's key once it is acquired and holds it until SIGINT or SIGTERM.
+COMMAND gets the variables ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable,
+COMMAND receives SIGTERM when a fifth of the TTL is left and is killed when the TTL expires,
+because another client may then hold the lock. A paused process can still act too late, so use
+ETCD_LOCK_REV as a fencing token: it increases with each holder, and receivers should reject a
+lower one than they have seen.
 
 Exit status: that of COMMAND; 1 also if the lock was lost.)";
 
@@ -36,8 +37,8 @@ Examples:
   lockstep elect primary 10.0.0.1:5432
   lockstep elect primary --listen
 
-The first form waits until it leads, prints its key and PROPOSAL, and leads until SIGINT or SIGTERM. The
-second prints who leads, again and again as that changes.)";
+The first form campaigns until it is elected, prints its key and PROPOSAL, and stays leader until
+SIGINT or SIGTERM. The second prints the current leader and every change of leader.)";
 
 struct LockFlags final : CommonFlags {
   std::string name;
@@ -263,19 +264,20 @@ int RunElect(const Console& console, const LockFlags& flags) {
 }
 
 void AddLock(CLI::App& app, LockFlags& flags) {
-  app.add_option("NAME", flags.name, "What to lock")->required();
+  app.add_option("NAME", flags.name, "Lock name")->required();
   app.add_option("COMMAND", flags.words, "-- COMMAND ARGUMENTS...: run while the lock is held")
       ->expected(0, -1);
   app.add_option(kBehindDashes, flags.command)->group("");
-  app.add_option("--ttl", flags.ttl, "Seconds after which others get the lock if this one is gone")
+  app.add_option("--ttl", flags.ttl, "Seconds until the lock is released if this process dies")
       ->capture_default_str();
   app.footer(kLockFooter);
 }
 
 void AddElect(CLI::App& app, LockFlags& flags) {
-  app.add_option("NAME", flags.name, "The election")->required();
-  app.add_option("PROPOSAL", flags.words, "What to tell those who listen")->expected(0, 1);
-  app.add_flag("-l,--listen", flags.is_listening, "Only print who leads");
+  app.add_option("NAME", flags.name, "Election name")->required();
+  app.add_option("PROPOSAL", flags.words, "Value to publish to observers when elected")
+      ->expected(0, 1);
+  app.add_flag("-l,--listen", flags.is_listening, "Observe the election without campaigning");
   app.footer(kElectFooter);
 }
 
@@ -283,10 +285,11 @@ void AddElect(CLI::App& app, LockFlags& flags) {
 
 std::vector<Command> AddLockCommands(CLI::App& root, const Manner& manner) {
   constexpr Forms kForms = Forms::kAllButTable;
-  return {Define(root, manner, "lock", "Hold a lock, and run a command meanwhile", kForms, AddLock,
-                 RunLock),
-          Define(root, manner, "elect", "Take part in an election, or print who leads", kForms,
-                 AddElect, RunElect)};
+  return {
+      Define(root, manner, "lock", "Acquire a lock, and optionally run a command while holding it",
+             kForms, AddLock, RunLock),
+      Define(root, manner, "elect", "Campaign in a leader election, or observe it", kForms,
+             AddElect, RunElect)};
 }
 
 }  // namespace lockstep::cli

@@ -23,9 +23,9 @@ Examples:
   lockstep make-mirror 10.0.0.9:2379
   lockstep make-mirror 10.0.0.9:2379 --prefix config/ --dest-prefix copy/
 
-Keys and values are copied; leases are not, and revisions begin anew. What is at the destination already
-stays there. Every 30 seconds the number of keys written so far is printed. It runs until it is stopped;
---rev goes on from a revision without copying everything again.)";
+Copies keys and values, but not leases or revision numbers. The destination is not cleared first.
+Runs until interrupted, and prints the number of keys written every 30 seconds. --rev resumes
+from a revision without a full copy.)";
 
 struct MirrorFlags final : CommonFlags {
   ClientOptions destination;
@@ -206,27 +206,28 @@ void AddMirror(CLI::App& app, MirrorFlags& flags) {
       ->delimiter(',')
       ->required()
       ->expected(1);
-  app.add_option("--prefix", flags.prefix, "Only keys that begin with this");
-  app.add_option("--dest-prefix", flags.new_prefix, "Begin their names with this instead");
-  app.add_flag("--no-dest-prefix", flags.drops_prefix, "Leave the prefix out of their names");
-  app.add_option("--rev", flags.revision, "Copy only what has changed from this revision on");
+  app.add_option("--prefix", flags.prefix, "Mirror only keys with this prefix");
+  app.add_option("--dest-prefix", flags.new_prefix,
+                 "Replace --prefix with this at the destination");
+  app.add_flag("--no-dest-prefix", flags.drops_prefix, "Strip --prefix at the destination");
+  app.add_option("--rev", flags.revision, "Mirror only changes, starting at this revision");
   app.add_option("--max-txn-ops", flags.operations_max,
-                 "Changes of a transaction, as the destination allows them")
+                 "Maximum operations per transaction at the destination")
       ->capture_default_str();
-  app.add_option("--dest-user", to.user, "As --user, at the destination");
-  app.add_option("--dest-password", to.password, "As --password, at the destination");
-  app.add_option("--dest-cacert", to.trusted_file, "As --cacert, for the destination");
-  app.add_option("--dest-cert", to.certificate_file, "As --cert, for the destination");
-  app.add_option("--dest-key", to.key_file, "As --key, for the destination");
+  app.add_option("--dest-user", to.user, "Like --user, for the destination");
+  app.add_option("--dest-password", to.password, "Like --password, for the destination");
+  app.add_option("--dest-cacert", to.trusted_file, "Like --cacert, for the destination");
+  app.add_option("--dest-cert", to.certificate_file, "Like --cert, for the destination");
+  app.add_option("--dest-key", to.key_file, "Like --key, for the destination");
   app.add_flag("--dest-insecure-transport", to.is_plain,
-               "As --insecure-transport, for the destination");
+               "Like --insecure-transport, for the destination");
   app.footer(kMirrorFooter);
 }
 
 }  // namespace
 
 std::vector<Command> AddMirrorCommand(CLI::App& root, const Manner& manner) {
-  return {Define(root, manner, "make-mirror", "Copy keys into another cluster, and go on with it",
+  return {Define(root, manner, "make-mirror", "Continuously mirror keys to another cluster",
                  Forms::kAny, AddMirror, RunMirror)};
 }
 

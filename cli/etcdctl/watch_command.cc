@@ -25,12 +25,12 @@ Examples:
   lockstep watch stock --rev=100 -- ./on-change.sh
   lockstep watch -i
 
-COMMAND runs once for each event, one after the other. It has ETCD_WATCH_EVENT_TYPE, _KEY and _VALUE,
-in quotation marks, and ETCD_WATCH_REVISION. If it fails, the watch ends.
+COMMAND runs once per event, in order. It gets the variables ETCD_WATCH_EVENT_TYPE, _KEY and
+_VALUE, which are quoted, and ETCD_WATCH_REVISION. If it fails, the watch ends.
 
-A connection that is lost is replaced by one to the next endpoint, and the watch goes on where it was.
-With -i, lines of standard input begin watches: `watch KEY [END] [--prefix] ...`; `progress` asks how far
-the server is.)";
+If the connection is lost, the watch resumes on the next endpoint. With -i, each input line is a
+request: `watch KEY [END] [--prefix] ...` starts a watch, and `progress` requests a progress
+notification.)";
 
 struct WatchFlags final : CommonFlags {
   WatchWords words;
@@ -202,15 +202,15 @@ int RunWatch(const Console& console, const WatchFlags& flags) {
 
 void AddWatch(CLI::App& app, WatchFlags& flags) {
   AddWatchWords(app, flags.words);
-  app.add_flag("-i,--interactive", flags.is_interactive, "Read what to watch from standard input");
+  app.add_flag("-i,--interactive", flags.is_interactive, "Read watch requests from standard input");
   app.footer(kWatchFooter);
 }
 
 }  // namespace
 
 std::vector<Command> AddWatchCommand(CLI::App& root, const Manner& manner) {
-  return {Define(root, manner, "watch", "Print the changes of keys as they happen",
-                 Forms::kAllButTable, AddWatch, RunWatch)};
+  return {Define(root, manner, "watch", "Watch keys and print their changes", Forms::kAllButTable,
+                 AddWatch, RunWatch)};
 }
 
 }  // namespace lockstep::cli

@@ -17,11 +17,11 @@ void AddWatchWords(CLI::App& app, WatchWords& words) {
       ->option_text("KEY [END] [-- COMMAND ARGUMENTS...]")
       ->expected(0, 2);
   app.add_option(kBehindDashes, words.command)->group("");
-  app.add_option("--rev", words.revision, "Begin with the events of this revision");
+  app.add_option("--rev", words.revision, "Revision to start watching from");
   app.add_flag("--prefix", words.is_prefix, "All keys that begin with KEY");
-  app.add_flag("--prev-kv", words.wants_previous, "Also print what was there before");
+  app.add_flag("--prev-kv", words.wants_previous, "Also print the previous key-value pair");
   app.add_flag("--progress-notify", words.wants_progress,
-               "Also print now and then how far the server is");
+               "Also print periodic progress notifications");
 }
 
 absl::Status FillWatch(const WatchWords& words, const std::string& default_key,

@@ -26,9 +26,8 @@ Examples:
   lockstep kv del user/ --prefix --prev-kv
   printf 'ver("lock") = "0"\n\nput lock me\n\nget lock\n' | lockstep kv txn
 
-Exit status: 0 the server did it (no key found is no failure); 1 it refused, or its answer did not
-come in time (a write may have happened); 2 the command line makes no sense; 3 no endpoint can be
-reached (nothing happened).)";
+Exit status: 0 success, even if no key was found; 1 the request was rejected or timed out (a
+write may have been applied); 2 usage error; 3 no endpoint is reachable (nothing was applied).)";
 
 struct KvCommand final {
   ClientOptions client;
@@ -112,12 +111,13 @@ void AddPutsFlags(CLI::App& app, KvCommand& command) { AddPutFlags(app, command.
 
 void AddGetsFlags(CLI::App& app, KvCommand& command) {
   AddGetFlags(app, command.flags);
-  app.add_flag("--print-value-only", command.print.values_only, "No keys (with -w simple)");
+  app.add_flag("--print-value-only", command.print.values_only,
+               "Print only values (with -w simple)");
 }
 
 void AddDeletesFlags(CLI::App& app, KvCommand& command) {
   AddDeleteFlags(app, command.flags);
-  app.add_flag("--all", command.deletes_all, "Every key there is, instead of KEY");
+  app.add_flag("--all", command.deletes_all, "All keys, instead of KEY");
 }
 
 using AddFlags = void (*)(CLI::App&, KvCommand&);
@@ -133,7 +133,7 @@ Command Add(CLI::App& parent, const char* name, const char* help, const char* wo
   auto command = std::make_shared<KvCommand>();
   if (words != nullptr) app->add_option("words", command->words, words)->option_text(words);
   add_flags(*app, *command);
-  app->add_option("-w,--write-out", command->print.format, "simple, json or table")
+  app->add_option("-w,--write-out", command->print.format, "Output format: simple, json or table")
       ->transform(CLI::CheckedTransformer(formats))
       ->option_text("simple|json|table");
   AddClientFlags(*app, command->client);
@@ -148,14 +148,14 @@ std::vector<Command> AddKv(CLI::App& root) {
   app->require_subcommand(1);
   app->footer(kKvFooter);
   return {
-      Add(*app, "put", "Set a key; the value is read from standard input if it is missing",
+      Add(*app, "put", "Set a key; reads the value from standard input if it is omitted",
           "KEY [VALUE]", AddPutsFlags, RunPut),
       Add(*app, "get", "Print a key, or the keys from KEY up to END", "KEY [END]", AddGetsFlags,
           RunGet),
-      Add(*app, "range", "The same as get", "KEY [END]", AddGetsFlags, RunGet),
+      Add(*app, "range", "Alias for get", "KEY [END]", AddGetsFlags, RunGet),
       Add(*app, "del", "Delete a key, or the keys from KEY up to END", "KEY [END]", AddDeletesFlags,
           RunDelete),
-      Add(*app, "txn", "A transaction, read from standard input", nullptr, AddNoFlags, RunTxn),
+      Add(*app, "txn", "Run a transaction read from standard input", nullptr, AddNoFlags, RunTxn),
   };
 }
 

@@ -12,30 +12,31 @@ namespace {
 
 void AddIntervalFlags(CLI::App& app, KvFlags& flags) {
   app.add_flag("--prefix", flags.prefix, "All keys that begin with KEY");
-  app.add_flag("--from-key", flags.from_key, "All keys from KEY on");
+  app.add_flag("--from-key", flags.from_key, "All keys greater than or equal to KEY");
 }
 
 }  // namespace
 
 void AddPutFlags(CLI::App& app, KvFlags& flags) {
-  app.add_flag("--prev-kv", flags.prev_kv, "Also print what was there before");
-  app.add_flag("--ignore-value", flags.ignore_value, "Keep the value that is there");
-  app.add_flag("--ignore-lease", flags.ignore_lease, "Keep the lease that is there");
+  app.add_flag("--prev-kv", flags.prev_kv, "Also print the previous key-value pair");
+  app.add_flag("--ignore-value", flags.ignore_value, "Keep the key's current value");
+  app.add_flag("--ignore-lease", flags.ignore_lease, "Keep the key's current lease");
   app.add_option("--lease", flags.lease, "Attach to this lease (hexadecimal)");
 }
 
 void AddGetFlags(CLI::App& app, KvFlags& flags) {
   AddIntervalFlags(app, flags);
-  app.add_option("--rev", flags.revision, "Of that revision instead of now");
-  app.add_option("--limit", flags.limit, "At most so many keys");
-  app.add_option("--order", flags.order, "ASCEND or DESCEND")->option_text("ASCEND|DESCEND");
-  app.add_option("--sort-by", flags.sort_by, "CREATE, KEY, MODIFY, VALUE or VERSION")
+  app.add_option("--rev", flags.revision, "Read at this revision (default: the latest)");
+  app.add_option("--limit", flags.limit, "Maximum number of keys");
+  app.add_option("--order", flags.order, "Sort order: ASCEND or DESCEND")
+      ->option_text("ASCEND|DESCEND");
+  app.add_option("--sort-by", flags.sort_by, "Sort target: CREATE, KEY, MODIFY, VALUE or VERSION")
       ->option_text("CREATE|KEY|MODIFY|VALUE|VERSION");
   app.add_option("--consistency", flags.consistency,
-                 "l: linearizable, s: serializable (this node's state)")
+                 "l: linearizable; s: serializable (the member's local state)")
       ->option_text("l|s (l)");
   app.add_option("--max-staleness", flags.max_staleness,
-                 "The node answers by itself if what it has is at most so old (5s, 500ms)");
+                 "Allow a local read that is at most this stale, such as 5s or 500ms");
   app.add_option("--min-create-rev", flags.min_create_revision,
                  "Created at this revision or later");
   app.add_option("--max-create-rev", flags.max_create_revision,
@@ -43,13 +44,13 @@ void AddGetFlags(CLI::App& app, KvFlags& flags) {
   app.add_option("--min-mod-rev", flags.min_mod_revision, "Changed at this revision or later");
   app.add_option("--max-mod-rev", flags.max_mod_revision,
                  "Last changed at this revision or earlier");
-  app.add_flag("--keys-only", flags.keys_only, "No values");
-  app.add_flag("--count-only", flags.count_only, "Only how many there are");
+  app.add_flag("--keys-only", flags.keys_only, "Print only keys");
+  app.add_flag("--count-only", flags.count_only, "Print only the number of keys");
 }
 
 void AddDeleteFlags(CLI::App& app, KvFlags& flags) {
   AddIntervalFlags(app, flags);
-  app.add_flag("--prev-kv", flags.prev_kv, "Also print what was deleted");
+  app.add_flag("--prev-kv", flags.prev_kv, "Also print the deleted key-value pairs");
 }
 
 absl::StatusOr<Duration> StalenessOf(const KvFlags& flags) {

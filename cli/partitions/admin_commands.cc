@@ -23,8 +23,8 @@ Examples:
   lockstep admin config set partitions/history-seconds 3600
   lockstep admin meta list _/cluster/nodes/
 
-The first change starts the system group, for which all members must be up. With users, only root
-may run these commands.)";
+The first change starts the system group, which requires all members to be up. While
+authentication is enabled, only root may run these commands.)";
 
 constexpr char kConfigRows[] = "_/config/";
 // Two hexadecimal digits tell so many partitions apart.
@@ -180,18 +180,19 @@ int RunAdminStatus(const AdminCommand& command) {
 }
 
 void AddFormFlag(CLI::App& app, AdminCommand& command) {
-  app.add_option("-w,--write-out", command.form, "In which form to answer")
+  app.add_option("-w,--write-out", command.form, "Output format")
       ->check(CLI::IsMember({"table", "json"}))
       ->option_text("table|json (table)");
 }
 
 void AddKeyspaceFlags(CLI::App& app, AdminCommand& command) {
-  app.add_option("NAME", command.name, "Small letters, digits and dashes")->required();
+  app.add_option("NAME", command.name, "Keyspace name: lowercase letters, digits and dashes")
+      ->required();
   app.add_option("--port-offset", command.port_offset,
-                 "Each member serves it at its client port plus this")
+                 "Offset from each member's client port to this keyspace's port")
       ->required();
   app.add_option("--quota-bytes", command.quota_bytes,
-                 "Size at which its puts are refused; negative: none (0: 2 GiB)");
+                 "Storage quota, above which puts are rejected (0: 2 GiB; negative: no quota)");
   app.add_flag(
       "--closed", command.is_closed,
       "Enable authentication before its port opens; root gets the password of main's root");
@@ -199,14 +200,15 @@ void AddKeyspaceFlags(CLI::App& app, AdminCommand& command) {
 
 void AddPartitionFlags(CLI::App& app, AdminCommand& command) {
   app.add_option("--split-at", command.split_at,
-                 "The keys at which partitions meet, in order, separated by commas")
+                 "Split keys between partitions, in order, separated by commas")
       ->delimiter(',');
-  app.add_option("--count", command.count,
-                 "Instead: so many, for keys that begin with two hexadecimal digits")
+  app.add_option(
+         "--count", command.count,
+         "Instead of --split-at: number of partitions, for keys that begin with two hex digits")
       ->check(CLI::Range(1, kEvenPartitionsMax));
-  app.add_option("--prefix", command.prefix, "Goes in front of each key at which partitions meet");
-  app.add_option("--from", command.from, "Refuse keys before this one");
-  app.add_option("--to", command.to, "Refuse keys from this one on");
+  app.add_option("--prefix", command.prefix, "Prefix added to each split key");
+  app.add_option("--from", command.from, "Lower bound of the keyspace, inclusive");
+  app.add_option("--to", command.to, "Upper bound of the keyspace, exclusive");
 }
 
 void AddSettingWords(CLI::App& app, AdminCommand& command) {
@@ -214,14 +216,14 @@ void AddSettingWords(CLI::App& app, AdminCommand& command) {
                  "partitions/history-seconds, partitions/quota-bytes, keyspaces/NAME/quota-bytes "
                  "or keyspaces/NAME/port-offset")
       ->required();
-  app.add_option("VALUE", command.value, "A whole number")->required();
+  app.add_option("VALUE", command.value, "An integer")->required();
 }
 
 void AddOptionalName(CLI::App& app, AdminCommand& command) {
-  app.add_option("NAME", command.name, "Without it: all");
+  app.add_option("NAME", command.name, "Name to look up (default: all)");
 }
 void AddRowKey(CLI::App& app, AdminCommand& command) {
-  app.add_option("KEY", command.name, "Such as _/clock/bound")->required();
+  app.add_option("KEY", command.name, "Row key, such as _/clock/bound")->required();
 }
 
 }  // namespace
@@ -232,8 +234,7 @@ std::vector<Command> AddAdmin(CLI::App& root) {
     app->require_subcommand(1);
     return app;
   };
-  CLI::App* const admin =
-      group(root, "admin", "Create and show keyspaces, partitions and settings");
+  CLI::App* const admin = group(root, "admin", "Manage keyspaces, partitions and cluster settings");
   admin->footer(kAdminFooter);
   std::vector<Command> commands;
   const auto add = [&](CLI::App* parent, const char* name, const char* help,
@@ -248,24 +249,24 @@ std::vector<Command> AddAdmin(CLI::App& root) {
   };
   add(admin, "init", "Start the system group; every other change does so too", nullptr,
       RunAdminInit);
-  add(group(*admin, "cluster", "The cluster as a whole"), "status",
-      "Nodes and groups, as the node that is asked sees them", AddFormFlag,
+  add(group(*admin, "cluster", "Show the state of the cluster"), "status",
+      "Show nodes and Raft groups, as seen by the contacted node", AddFormFlag,
       RunAdminStatus<StatusPart::kAll>);
-  CLI::App* const keyspace = group(*admin, "keyspace", "Further keyspaces with etcd's API");
-  add(keyspace, "create", "Create one, on all members; it cannot be removed", AddKeyspaceFlags,
-      RunKeyspaceCreate);
-  add(keyspace, "list", "List them", AddFormFlag, RunAdminStatus<StatusPart::kKeyspaces>);
-  CLI::App* const partitions =
-      group(*admin, "partitions", "The partitions of the partitioned keyspace");
-  add(partitions, "create", "Create them, once; their bounds are fixed", AddPartitionFlags,
-      RunPartitionsCreate);
-  add(partitions, "list", "List them", AddFormFlag, RunAdminStatus<StatusPart::kPartitions>);
-  CLI::App* const config = group(*admin, "config", "Settings that change while the cluster runs");
-  add(config, "set", "Change one", AddSettingWords, RunConfigSet);
-  add(config, "get", "Print one, or all that are set", AddOptionalName, RunConfigGet);
-  CLI::App* const meta = group(*admin, "meta", "The rows of the system group");
-  add(meta, "list", "Print those that begin with NAME", AddOptionalName, RunMetaList);
-  add(meta, "get", "Print one", AddRowKey, RunMetaGet);
+  CLI::App* const keyspace = group(*admin, "keyspace", "Manage additional etcd keyspaces");
+  add(keyspace, "create", "Create a keyspace on all members; it cannot be removed",
+      AddKeyspaceFlags, RunKeyspaceCreate);
+  add(keyspace, "list", "List the keyspaces", AddFormFlag, RunAdminStatus<StatusPart::kKeyspaces>);
+  CLI::App* const partitions = group(*admin, "partitions", "Create and list partitions");
+  add(partitions, "create", "Create the partitions, once; their bounds cannot change",
+      AddPartitionFlags, RunPartitionsCreate);
+  add(partitions, "list", "List the partitions", AddFormFlag,
+      RunAdminStatus<StatusPart::kPartitions>);
+  CLI::App* const config = group(*admin, "config", "Manage runtime settings");
+  add(config, "set", "Change a setting", AddSettingWords, RunConfigSet);
+  add(config, "get", "Print one setting, or all that are set", AddOptionalName, RunConfigGet);
+  CLI::App* const meta = group(*admin, "meta", "Read the system group's metadata");
+  add(meta, "list", "Print the rows with the prefix NAME", AddOptionalName, RunMetaList);
+  add(meta, "get", "Print one row", AddRowKey, RunMetaGet);
   return commands;
 }
 

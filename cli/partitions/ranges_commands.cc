@@ -21,8 +21,8 @@ Examples:
   lockstep ranges range --prefix a --limit 10
   lockstep ranges scan --at 2026-01-31T12:00:00Z -w json
 
-Exit status: 0 done (no key found is no failure); 1 it failed, and nothing happened; 2 the command
-line makes no sense; 3 no endpoint can be reached; 4 no node could tell whether a write happened.)";
+Exit status: 0 success, even if no key was found; 1 failure (nothing was applied); 2 usage error;
+3 no endpoint is reachable; 4 the outcome of a write is unknown.)";
 
 // Any number of words; CLI11 wants a limit.
 constexpr int kManyWords = 30'000;
@@ -122,7 +122,7 @@ int RunRangesScan(const RangesCommand& command) {
 
 std::vector<Command> AddRanges(CLI::App& root) {
   CLI::App* const group =
-      root.add_subcommand("ranges", "Put, get and delete keys of the partitioned keyspace");
+      root.add_subcommand("ranges", "Put, get and delete keys in the partitioned keyspace");
   group->require_subcommand(1);
   group->footer(kRangesFooter);
   std::vector<Command> commands;
@@ -136,19 +136,21 @@ std::vector<Command> AddRanges(CLI::App& root) {
     return std::pair(app, command.get());
   };
   const auto add_at = [](CLI::App& app, RangesCommand& command) {
-    app.add_option("--at", command.at, "As of that stamp or time (RFC 3339) instead of now");
+    app.add_option("--at", command.at,
+                   "Read at this transaction timestamp or RFC 3339 time (default: now)");
   };
   auto [app, command] =
-      add("put", "Set a key; the value is read from standard input if it is missing", "KEY [VALUE]",
+      add("put", "Set a key; reads the value from standard input if it is omitted", "KEY [VALUE]",
           1, 2, RunRangesPut);
   app->add_flag("--if-absent", command->if_absent, "Fail if the key exists");
   std::tie(app, command) =
-      add("get", "Print keys, all as of one stamp", "KEY...", 1, kManyWords, RunRangesGet);
+      add("get", "Print keys, all read at one timestamp", "KEY...", 1, kManyWords, RunRangesGet);
   AddRowFlags(*app, command->flags);
   add_at(*app, *command);
   for (const char* name : {"range", "scan"}) {
-    std::tie(app, command) = add(name, "Print the keys from BEGIN up to END, all as of one stamp",
-                                 "[BEGIN [END]]", 0, 2, RunRangesScan);
+    std::tie(app, command) =
+        add(name, "Print the keys from BEGIN up to END, all read at one timestamp", "[BEGIN [END]]",
+            0, 2, RunRangesScan);
     AddSpanFlags(*app, command->flags);
     add_at(*app, *command);
   }

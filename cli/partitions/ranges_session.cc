@@ -38,22 +38,22 @@ void AddRangesFlags(CLI::App& app, RangesFlags& flags, const char* words, int le
         ->required(least > 0);
   }
   AddClientFlags(app, flags.client);
-  app.add_option("-w,--write-out", flags.form, "In which form to answer")
+  app.add_option("-w,--write-out", flags.form, "Output format")
       ->check(CLI::IsMember({"simple", "json"}))
       ->option_text("simple|json (simple)");
 }
 
 void AddRowFlags(CLI::App& app, RangesFlags& flags) {
-  app.add_flag("--print-value-only", flags.values_only, "No keys (with -w simple)");
-  app.add_flag("--keys-only", flags.keys_only, "No values");
+  app.add_flag("--print-value-only", flags.values_only, "Print only values (with -w simple)");
+  app.add_flag("--keys-only", flags.keys_only, "Print only keys");
 }
 
 void AddSpanFlags(CLI::App& app, RangesFlags& flags) {
   AddRowFlags(app, flags);
   app.add_flag("--prefix", flags.is_prefix, "All keys that begin with BEGIN");
-  app.add_option("--limit", flags.range.limit, "At most so many keys")
+  app.add_option("--limit", flags.range.limit, "Maximum number of keys")
       ->check(CLI::NonNegativeNumber);
-  app.add_flag("--reverse", flags.range.reverse, "From the last key to the first");
+  app.add_flag("--reverse", flags.range.reverse, "Scan in descending key order");
 }
 
 absl::StatusOr<ranges::Span> SpanOf(const RangesFlags& flags) {

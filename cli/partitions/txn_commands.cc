@@ -19,8 +19,9 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kTxnFooter[] = R"(
-Without a subcommand this is etcdctl's txn, on etcd's keyspace. The subcommands make one transaction
-on the partitioned keyspace. It waits in a file, and has to be committed within 60 s:
+Without a subcommand, this is etcdctl's txn on the etcd keyspace. The subcommands build a
+transaction on the partitioned keyspace. It is buffered in a file and must be committed within 60
+s:
 
   lockstep txn begin --endpoints 10.0.0.1:2379,10.0.0.2:2379
   lockstep txn get alice
@@ -28,8 +29,8 @@ on the partitioned keyspace. It waits in a file, and has to be committed within 
   lockstep txn add zoe 30
   lockstep txn commit
 
-Exit status of the subcommands: 0 done; 1 it failed, and nothing happened; 2 the command line makes
-no sense; 3 no endpoint can be reached; 4 the outcome is unknown: run commit or status again.)";
+Exit status of the subcommands: 0 success; 1 failure (nothing was applied); 2 usage error; 3 no
+endpoint is reachable; 4 the outcome is unknown: run commit or status again.)";
 
 // One run of one subcommand. `saved` is there for all but `begin`.
 struct TxnStep final {
@@ -247,7 +248,7 @@ std::vector<Command> AddTxnSteps(CLI::App& txn, const std::vector<std::string>& 
     *command = {app, step, {}, DefaultTxnPath(environment)};
     AddRangesFlags(*app, command->flags, words, least, most);
     app->add_option("--txn", command->path,
-                    "The transaction's file (LOCKSTEP_TXN, ~/.local/state/lockstep/txn)")
+                    "Transaction file (default: $LOCKSTEP_TXN or ~/.local/state/lockstep/txn)")
         ->group(kConnectionOptions);
     commands.push_back({app, [command] { return RunTxnStep(*command); }});
     return std::pair(app, command.get());
@@ -259,17 +260,17 @@ std::vector<Command> AddTxnSteps(CLI::App& txn, const std::vector<std::string>& 
   std::tie(app, command) =
       add("range", "Print the keys from BEGIN up to END", StepRange, "[BEGIN [END]]", 0, 2);
   AddSpanFlags(*app, command->flags);
-  add("put", "Set a key at the commit; the value is read from standard input if it is missing",
-      StepPut, "KEY [VALUE]", 1, 2);
-  add("add", "Add to a number at the commit, without reading it", StepAdd, "KEY NUMBER", 2, 2);
-  std::tie(app, command) =
-      add("delete", "Delete a key, or the keys from KEY up to END, at the commit", StepDelete,
-          "KEY [END]", 1, 2);
+  add("put", "Set a key on commit; reads the value from standard input if it is omitted", StepPut,
+      "KEY [VALUE]", 1, 2);
+  add("add", "Add to a number on commit, without reading it", StepAdd, "KEY NUMBER", 2, 2);
+  std::tie(app, command) = add("delete", "Delete a key, or the keys from KEY up to END, on commit",
+                               StepDelete, "KEY [END]", 1, 2);
   app->add_flag("--prefix", command->flags.is_prefix, "All keys that begin with KEY");
-  add("commit", "Commit it; after an unknown outcome it may be run again", StepCommit);
-  std::tie(app, command) = add("abort", "Give it up", StepAbort);
-  app->add_flag("--force", command->is_forced, "Forget it even if its outcome is unknown");
-  add("status", "Say whether it is open, or find out what became of it", StepStatus);
+  add("commit", "Commit the transaction; safe to retry after an unknown outcome", StepCommit);
+  std::tie(app, command) = add("abort", "Abort the transaction", StepAbort);
+  app->add_flag("--force", command->is_forced,
+                "Discard the transaction even if its outcome is unknown");
+  add("status", "Show whether the transaction is open, or resolve its outcome", StepStatus);
   return commands;
 }
 

@@ -20,85 +20,93 @@ namespace lockstep::cli {
 EtcdServeFlags::EtcdServeFlags() {
   server::ServeSettings& settings = flags_.settings();
   AddStoreFlags();
-  flags_.Add(
-      {{"join-user", &settings.join_user, false, "root:PASSWORD, if that cluster has users"}},
-      "initial-cluster-token");
+  flags_.Add({{"join-user", &settings.join_user, false,
+               "root:PASSWORD for --join, if authentication is enabled"}},
+             "initial-cluster-token");
   flags_.Add({{"max-concurrent-streams", &kv_.max_concurrent_streams, false,
-               "Calls of one client at a time (0: 4096)"}},
+               "Maximum concurrent calls per client (default or 0: 4096)"}},
              "max-client-connections");
   flags_.Add({{"grpc-keepalive-interval", &kv_.keepalive_interval, false,
-               "After which a silent client is asked whether it lives (0: 1m)"}},
+               "Idle time before a client is sent a keepalive ping (default or 0: 1m)"}},
              "warning-apply-duration");
   flags_.Add({{"grpc-keepalive-timeout", &kv_.keepalive_timeout, false,
-               "How long it has to answer (0: 20s)"}},
+               "Timeout for the reply to a keepalive ping (default or 0: 20s)"}},
              "warning-apply-duration");
   // (What it was called before etcd 3.6.)
   flags_.Add({{"experimental-warning-apply-duration", &settings.node.slow_apply}}, "log-level");
   flags_.Add({{"metrics", &kv_.metrics, false,
-               "basic, or extensive: /metrics also tells how long calls take (basic)"}},
+               "basic, or extensive to add call latencies to /metrics (default: basic)"}},
              "log-level");
   // (What it was called until etcd 3.4.)
   flags_.Add({{"log-output", &settings.log_outputs}}, "debug");
-  flags_.Add({{"logger", &settings.logger, false, "zap: lines of JSON (zap)"}}, "debug");
+  flags_.Add(
+      {{"logger", &settings.logger, false, "Log format; zap writes JSON lines (default: zap)"}},
+      "debug");
   for (const EtcdFlag& flag : EtcdOnlyFlags())
     flags_.Add({{flag.name, std::nullopt, flag.is_switch}});
 }
 
 void EtcdServeFlags::AddStoreFlags() {
   std::vector<server::ServeFlags::Flag> flags;
-  flags.push_back(
-      {"max-request-bytes", &kv_.max_request_bytes, false, "Of one client request (1572864)"});
+  flags.push_back({"max-request-bytes", &kv_.max_request_bytes, false,
+                   "Size limit of one client request (default: 1572864)"});
   flags.push_back({"max-response-bytes", &kv_.max_response_bytes, false,
                    "Size limit of one response (default: 1/12 of the memory, at most 2 GiB)"});
+  flags.push_back({"max-txn-ops", &kv_.max_txn_ops, false,
+                   "Maximum operations per transaction, up to 1024 (default: 128)"});
   flags.push_back(
-      {"max-txn-ops", &kv_.max_txn_ops, false, "Of one transaction, at most 1024 (128)"});
-  flags.push_back({"quota-backend-bytes", &kv_.quota_backend_bytes, false,
-                   "Size of the store at which puts are refused; negative: none (0: 2 GiB)"});
+      {"quota-backend-bytes", &kv_.quota_backend_bytes, false,
+       "Storage quota, above which puts are rejected; negative disables it (default or 0: 2 GiB)"});
   flags.push_back({"auth-token", &kv_.auth_token, false,
-                   "What users get for their passwords: simple, or jwt,OPTION=... (simple)"});
-  flags.push_back({"auth-token-ttl", &kv_.auth_token_ttl, false,
-                   "Seconds that a simple token is good; 0: as long as the password (0)"});
+                   "Auth token type: simple, or jwt,OPTION=... (default: simple)"});
   flags.push_back(
-      {"bcrypt-cost", &kv_.bcrypt_cost, false, "Of hashes of new passwords, from 4 to 31 (10)"});
+      {"auth-token-ttl", &kv_.auth_token_ttl, false,
+       "Lifetime of simple tokens in seconds (default: 0, until the password changes)"});
+  flags.push_back({"bcrypt-cost", &kv_.bcrypt_cost, false,
+                   "bcrypt cost for new passwords, 4 to 31 (default: 10)"});
   flags.push_back({"audit-log", &kv_.audit_log, true,
-                   "Note who changes what in the data directory's audit.log"});
+                   "Record who changes what in audit.log in the data directory"});
   flags.push_back({"user-rate-limit", &kv_.user_rate_limit, false,
-                   "Requests per second that each user may make at this member (0: no limit)"});
+                   "Per-user limit of requests per second on this member (default: 0, no limit)"});
   flags.push_back({"user-space-limit", &kv_.user_space_limit, false,
-                   "Bytes that the keys may take that a user may write (0: no limit)"});
-  flags.push_back(
-      {"auto-compaction-retention", &kv_.auto_compaction_retention, false,
-       "How long old revisions are kept: 1 (hours), 30m, ...; or how many (0: for ever)"});
+                   "Per-user storage quota in bytes, counted over all keys the user can write "
+                   "(default: 0, no limit)"});
+  flags.push_back({"auto-compaction-retention", &kv_.auto_compaction_retention, false,
+                   "History to keep: hours, a duration such as 30m, or a revision count (default: "
+                   "0, keep all)"});
   flags.push_back({"auto-compaction-mode", &kv_.auto_compaction_mode, false,
-                   "periodic, or revision: what is kept is a time or a number (periodic)"});
+                   "periodic retains by time, revision by count (default: periodic)"});
   // (Its name until 3.5, and since.)
   for (const char* const name :
        {"experimental-watch-progress-notify-interval", "watch-progress-notify-interval"}) {
-    flags.push_back({name, &kv_.watch_progress_notify_interval, false,
-                     "How often idle watches that want it hear how far they are (10m)"});
+    flags.push_back(
+        {name, &kv_.watch_progress_notify_interval, false,
+         "Interval of progress notifications to idle watches that request them (default: 10m)"});
   }
   for (const char* const prefix : {"", "experimental-"}) {
-    flags.push_back({absl::StrCat(prefix, "corrupt-check-time"), &kv_.corrupt_check_time, false,
-                     "How often all members' keys are compared: 4h, ... (0s: never)"});
+    flags.push_back(
+        {absl::StrCat(prefix, "corrupt-check-time"), &kv_.corrupt_check_time, false,
+         "Interval of corruption checks that compare all members' keys (default: 0s, never)"});
     flags.push_back({absl::StrCat(prefix, "initial-corrupt-check"), &kv_.initial_corrupt_check,
-                     true, "Compare them when this member has started"});
+                     true, "Run a corruption check after this member starts"});
     flags.push_back({absl::StrCat(prefix, "compact-hash-check-enabled"), &has_hash_check_, true});
     flags.push_back({absl::StrCat(prefix, "compact-hash-check-time"), &hash_check_time_});
   }
-  flags.push_back({"feature-gates", &feature_gates_, false,
-                   "etcd's feature gates: InitialCorruptCheck=true,CompactHashCheck=true (none)"});
-  flags.push_back({"enable-grpc-gateway", &kv_.enable_grpc_gateway, true,
-                   "Answer JSON over HTTP at /v3/ (true)"});
   flags.push_back(
-      {"cors", &kv_.cors, false, "Whose web pages may read what is answered over HTTP (*)"});
+      {"feature-gates", &feature_gates_, false,
+       "etcd's feature gates: InitialCorruptCheck=true,CompactHashCheck=true (default: none)"});
+  flags.push_back({"enable-grpc-gateway", &kv_.enable_grpc_gateway, true,
+                   "Serve the JSON gateway at /v3/ (default: true)"});
+  flags.push_back(
+      {"cors", &kv_.cors, false, "Comma-separated origins allowed by CORS (default: *)"});
   flags.push_back({"host-whitelist", &kv_.host_whitelist, false,
-                   "What HTTP requests without TLS may call this node (*)"});
+                   "Host header values accepted in HTTP requests without TLS (default: *)"});
   flags_.Add(flags, "shards");
 }
 
 void EtcdServeFlags::AddTo(CLI::App& app) {
   flags_.AddTo(app);
-  app.set_version_flag("--version", VersionText(), "Print versions");
+  app.set_version_flag("--version", VersionText(), "Print version information");
 }
 
 absl::Status EtcdServeFlags::ApplyFeatureGates() {

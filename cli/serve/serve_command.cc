@@ -15,8 +15,9 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kServeFooter[] = R"(
-Every flag of etcd 3.4 to 3.6 is accepted, also as the variable ETCD_UPPER_SNAKE; those that have no
-effect here are named in one line of the log. Its lines are JSON, on standard error.
+Every flag of etcd 3.4 to 3.6 is recognized, also as an environment variable (ETCD_DATA_DIR for
+--data-dir). One log line lists the flags that have no effect. Logs are JSON lines on standard
+error.
 
 Examples:
   lockstep serve
@@ -28,7 +29,8 @@ Examples:
   lockstep serve --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://10.0.0.1:2379 \
       --cert-file n1.pem --key-file n1-key.pem --trusted-ca-file ca.pem --client-cert-auth
 
-Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node cannot start or go on; 2 bad flags.)";
+Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node failed or
+could not start; 2 usage error.)";
 
 class KvNodeService final : public NodeService {
  public:
@@ -63,7 +65,7 @@ int RunServe(EtcdServeFlags& flags, const std::vector<std::string>& environment)
 }  // namespace
 
 Command AddServe(CLI::App& root, const std::vector<std::string>& environment) {
-  CLI::App* const app = root.add_subcommand("serve", "Run a node until it is told to stop");
+  CLI::App* const app = root.add_subcommand("serve", "Run a node of the key-value store");
   app->footer(kServeFooter);
   auto flags = std::make_shared<EtcdServeFlags>();
   flags->AddTo(*app);

@@ -39,73 +39,84 @@ void ServeFlags::Add(const std::vector<Flag>& flags, std::string_view before) {
 
 void ServeFlags::AddNodeFlags() {
   replica::NodeSettings& node = settings_.node;
-  flags_.push_back({"name", &node.name, false, "This member's name (default)"});
-  flags_.push_back({"data-dir", &settings_.data_dir, false, "Where its data is (NAME.lockstep)"});
+  flags_.push_back({"name", &node.name, false, "Name of this member (default: 'default')"});
   flags_.push_back(
-      {"wal-dir", &settings_.wal_dir, false, "Where its write-ahead log is (in --data-dir)"});
+      {"data-dir", &settings_.data_dir, false, "Data directory (default: NAME.lockstep)"});
+  flags_.push_back({"wal-dir", &settings_.wal_dir, false,
+                    "Directory for the write-ahead log (default: inside --data-dir)"});
   flags_.push_back({"listen-client-urls", &node.listen_client_urls, false,
-                    "Where clients connect (http://localhost:2379)"});
+                    "URLs to listen on for clients (default: http://localhost:2379)"});
   flags_.push_back({"listen-client-http-urls", &node.listen_client_http_urls, false,
-                    "Where else, for HTTP beside gRPC (nowhere)"});
+                    "Additional client URLs; they serve both HTTP and gRPC (default: none)"});
   flags_.push_back({"advertise-client-urls", &node.advertise_client_urls, false,
-                    "How clients reach it (http://localhost:2379)"});
+                    "Client URLs to advertise (default: http://localhost:2379)"});
   flags_.push_back({"listen-metrics-urls", &node.listen_metrics_urls, false,
-                    "Where GET /metrics and /health are answered (nowhere)"});
+                    "Additional URLs that serve /metrics and /health (default: none)"});
   flags_.push_back({"listen-peer-urls", &node.listen_peer_urls, false,
-                    "Where members connect, one per shard (http://localhost:2380)"});
+                    "URLs to listen on for peers, one per shard (default: http://localhost:2380)"});
   flags_.push_back({"initial-advertise-peer-urls", &node.initial_advertise_peer_urls, false,
-                    "How members reach it (http://localhost:2380)"});
+                    "Peer URLs to advertise (default: http://localhost:2380)"});
   flags_.push_back({"initial-cluster", &node.initial_cluster, false,
-                    "All members at the first start, NAME=PEER-URL,... (this one alone)"});
+                    "Initial members: NAME=PEER-URL,... (default: only this member)"});
   flags_.push_back({"initial-cluster-state", &node.initial_cluster_state, false,
-                    "new, or existing to join a running cluster (new)"});
+                    "On the first start: new bootstraps a cluster, existing joins a running one "
+                    "after `member add` (default: new)"});
   flags_.push_back({"join", &settings_.join, false,
-                    "Instead: client URLs of a running cluster, to which this node adds itself"});
-  flags_.push_back({"initial-cluster-token", &node.initial_cluster_token, false,
-                    "Tells clusters with equal URLs apart (etcd-cluster)"});
+                    "Client URLs of a running cluster to join; the node adds itself as a member"});
   flags_.push_back(
-      {"heartbeat-interval", &node.heartbeat_interval_ms, false, "Of a leader, in ms (100)"});
+      {"initial-cluster-token", &node.initial_cluster_token, false,
+       "Token that distinguishes clusters with the same URLs (default: etcd-cluster)"});
+  flags_.push_back({"heartbeat-interval", &node.heartbeat_interval_ms, false,
+                    "Leader heartbeat interval in ms (default: 100)"});
   flags_.push_back({"election-timeout", &node.election_timeout_ms, false,
-                    "Of a follower, in ms, at most 50000 (1000)"});
+                    "Election timeout in ms, up to 50000 (default: 1000)"});
   flags_.push_back({"shards", &node.shards, false,
-                    "Threads with a log and a store of their own; fixed for a data directory (1)"});
+                    "Number of shards, each with its own thread, log and store; fixed per data "
+                    "directory (default: 1)"});
   flags_.push_back({"disk-reserve-bytes", &node.disk_reserve_bytes, false,
-                    "With less left on its disk this node refuses puts; 0: none (67108864)"});
+                    "Free disk space below which this node rejects puts; 0 disables the check "
+                    "(default: 67108864)"});
   flags_.push_back({"scrub-rate", &node.scrub_rate, false,
-                    "Bytes per second that are read to find rot; 0: none (8388608)"});
-  flags_.push_back({"snapshot-rate", &node.snapshot_rate, false,
-                    "Bytes per second sent in snapshots; 0: no limit (67108864)"});
+                    "Bytes per second that the scrubber reads to detect bit rot; 0 disables it "
+                    "(default: 8388608)"});
   flags_.push_back(
-      {"max-protocol-version", &node.max_protocol_version, false,
-       absl::StrCat("Of what it says to members: as an earlier release did, if lower (",
-                    wire::kProtocolVersion, ")")});
+      {"snapshot-rate", &node.snapshot_rate, false,
+       "Rate limit for sending snapshots in bytes per second; 0 disables it (default: 67108864)"});
+  flags_.push_back({"max-protocol-version", &node.max_protocol_version, false,
+                    absl::StrCat("Highest peer protocol version to use (default: ",
+                                 wire::kProtocolVersion, ")")});
   flags_.push_back({"leader-priority", &node.leader_priority, false,
-                    "The member with the highest one leads, if it can (0)"});
+                    "Election priority; the highest eligible member becomes leader (default: 0)"});
   flags_.push_back({"read-lease", &node.read_lease, true,
-                    "Leaders read without asking; see docs/operations/reads.md first"});
-  flags_.push_back({"read-lease-max-drift-ppm", &node.read_lease_drift_ppm, false,
-                    "By how much two members' clocks differ in speed, at most (1000)"});
-  flags_.push_back({"max-client-connections", &node.max_client_connections, false,
-                    "Connections of all client ports (0: 16384, or what the system allows)"});
+                    "Serve reads under a leader lease, without a quorum round; read "
+                    "docs/operations/reads.md first"});
+  flags_.push_back(
+      {"read-lease-max-drift-ppm", &node.read_lease_drift_ppm, false,
+       "Maximum clock drift between two members, in parts per million (default: 1000)"});
+  flags_.push_back(
+      {"max-client-connections", &node.max_client_connections, false,
+       "Connection limit over all client ports (default or 0: 16384, or the system's limit)"});
   flags_.push_back({"warning-apply-duration", &node.slow_apply, false,
-                    "A request that takes longer to apply is a warning in the log (100ms)"});
-  flags_.push_back({"log-level", &settings_.log_level, false, "debug, info, warn or error (info)"});
+                    "Log a warning if a request takes longer than this to apply (default: 100ms)"});
+  flags_.push_back({"log-level", &settings_.log_level, false,
+                    "Log level: debug, info, warn or error (default: info)"});
   flags_.push_back({"log-outputs", &settings_.log_outputs, false,
-                    "Where its messages go: stderr, stdout, a file, or several (stderr)"});
+                    "Comma-separated log destinations: stderr, stdout or files (default: stderr)"});
   flags_.push_back({"debug", &is_debug_, true, "The same as --log-level=debug"});
-  flags_.push_back({"config-file", &settings_.config_file, false,
-                    "YAML with these flags as keys; flags and variables are not read then"});
+  flags_.push_back(
+      {"config-file", &settings_.config_file, false,
+       "YAML file with these flags as keys; other flags and variables are then ignored"});
   flags_.push_back({"force-new-cluster", &settings_.force_new_cluster, true,
                     "After a lost quorum: keep this member's data and remove all other members"});
   flags_.push_back(
       {"skip-entry", &settings_.skip_entries, false,
-       "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; give all members the same"});
+       "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; set it on all members"});
   flags_.push_back({"divergence-check-interval", &divergence_check_interval_, false,
-                    "How often replicas compare their hashes; 0: never (250ms)"});
+                    "How often replicas compare their hashes; 0: never (default: 250ms)"});
   flags_.push_back({"fiber-stack-bytes", &settings_.fiber_stack_bytes, false,
-                    "Stack size of Apply, Query and request handlers (262144)"});
-  flags_.push_back({"check-config", &settings_.check_config, true,
-                    "Say whether the configuration is good, and end"});
+                    "Stack size of Apply, Query and request handlers (default: 262144)"});
+  flags_.push_back(
+      {"check-config", &settings_.check_config, true, "Validate the configuration and exit"});
 }
 
 void ServeFlags::AddTlsFlags() {
@@ -114,37 +125,38 @@ void ServeFlags::AddTlsFlags() {
     const auto text = [&](const char* name, std::string& target, const std::string& help) {
       flags_.push_back({prefix + name, &target, false, help});
     };
-    text("cert-file", tls.cert_file, absl::StrCat("PEM: certificates for the ", whose, " port"));
-    text("key-file", tls.key_file, "PEM: their private key");
+    text("cert-file", tls.cert_file,
+         absl::StrCat("TLS certificate (PEM) for the ", whose, " port"));
+    text("key-file", tls.key_file, "Private key (PEM) for that certificate");
     text("trusted-ca-file", tls.trusted_ca_file,
-         absl::StrCat("PEM: who signs certificates of ", whose, "s"));
+         absl::StrCat("CA certificates (PEM) for verifying ", whose, "s"));
     flags_.push_back({prefix + "client-cert-auth", &tls.client_cert_auth, true,
-                      "Whoever connects has to show a certificate"});
+                      "Require a certificate on incoming connections"});
     flags_.push_back({prefix + "auto-tls", &tls.auto_tls, true,
-                      "Without a certificate, make one that nobody has signed"});
+                      "Generate a self-signed certificate if none is given"});
   };
   add("", node.client_tls, "client");
   add("peer-", node.peer_tls, "peer");
   flags_.push_back({"client-crl-file", &node.client_tls.crl_file, false,
-                    "PEM or DER: certificates of clients that were revoked"});
+                    "Revocation list for client certificates, PEM or DER"});
   flags_.push_back({"peer-crl-file", &node.peer_tls.crl_file, false,
-                    "PEM or DER: certificates of peers that were revoked"});
+                    "Revocation list for peer certificates, PEM or DER"});
   flags_.push_back({"client-cert-allowed-cn", &node.client_tls.allowed_cn, false,
-                    "Only certificates with one of these common names"});
+                    "Common names allowed in client certificates"});
   flags_.push_back({"client-cert-allowed-hostname", &node.client_tls.allowed_hostname, false,
-                    "Only certificates for one of these names"});
+                    "Host names allowed in client certificates"});
   flags_.push_back({"peer-cert-allowed-cn", &node.peer_tls.allowed_cn, false,
-                    "Only certificates with one of these common names"});
+                    "Common names allowed in peer certificates"});
   flags_.push_back({"peer-cert-allowed-hostname", &node.peer_tls.allowed_hostname, false,
-                    "Only certificates for one of these names"});
+                    "Host names allowed in peer certificates"});
   flags_.push_back({"self-signed-cert-validity", &node.tls_limits.self_signed_years, false,
-                    "How many years certificates of --auto-tls last (1)"});
-  flags_.push_back(
-      {"tls-min-version", &node.tls_limits.min_version, false, "TLS1.2 or TLS1.3 (TLS1.2)"});
-  flags_.push_back(
-      {"tls-max-version", &node.tls_limits.max_version, false, "TLS1.2 or TLS1.3 (TLS1.3)"});
-  flags_.push_back(
-      {"cipher-suites", &node.tls_limits.cipher_suites, false, "Names of IANA (OpenSSL's choice)"});
+                    "Validity of --auto-tls certificates in years (default: 1)"});
+  flags_.push_back({"tls-min-version", &node.tls_limits.min_version, false,
+                    "Minimum TLS version: TLS1.2 or TLS1.3 (default: TLS1.2)"});
+  flags_.push_back({"tls-max-version", &node.tls_limits.max_version, false,
+                    "Maximum TLS version: TLS1.2 or TLS1.3 (default: TLS1.3)"});
+  flags_.push_back({"cipher-suites", &node.tls_limits.cipher_suites, false,
+                    "Allowed cipher suites, by IANA name (default: OpenSSL's)"});
 }
 
 void ServeFlags::AddTo(CLI::App& app) {

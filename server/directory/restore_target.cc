@@ -52,18 +52,20 @@ absl::Status RestoreLocked(Fiber& fiber, runtime::Environment& environment,
 }  // namespace
 
 void AddRestoreTargetFlags(CLI::App& app, RestoreTarget& target) {
-  app.add_option("--data-dir", target.data_dir, "What to make (NAME.lockstep)");
+  app.add_option("--data-dir", target.data_dir,
+                 "Data directory to create (default: NAME.lockstep)");
   app.add_option("--name", target.node.name, "This member's name")->capture_default_str();
   app.add_option("--initial-cluster", target.node.initial_cluster,
-                 "The members: NAME=PEER-URL,... (this one alone)");
+                 "Initial members: NAME=PEER-URL,... (default: only this member)");
   app.add_option("--initial-advertise-peer-urls", target.node.initial_advertise_peer_urls,
-                 "How the others reach this member (http://localhost:2380)");
+                 "Peer URLs to advertise (default: http://localhost:2380)");
   app.add_option("--initial-cluster-token", target.node.initial_cluster_token,
-                 "Tells clusters with equal URLs apart")
+                 "Token that distinguishes clusters with the same URLs")
       ->capture_default_str();
-  app.add_option("--shards", target.node.shards, "As `serve` has it")->capture_default_str();
+  app.add_option("--shards", target.node.shards, "Number of shards, as for `serve`")
+      ->capture_default_str();
   app.add_option("--wal-dir", target.wal_dir,
-                 "Where its write-ahead log is, as `serve` has it (in --data-dir)");
+                 "Directory for the write-ahead log, as for `serve` (default: inside --data-dir)");
 }
 
 absl::Status RestoreIntoBlocking(const RestoreTarget& target, replica::NodeConfig& config,

@@ -50,9 +50,12 @@ def type_into(shell, text, expected, environment=None):
 
 
 def every_command_is_offered():
-    listed = re.findall(r"^  ([a-z][\w-]*) ", run("--help").split("Subcommands:")[1].split("\n\n")[0], re.M)
+    sections = {heading: re.findall(r"^  ([a-z][\w-]*) ", lines, re.M)
+                for heading, lines in re.findall(r"^(.+) commands:\n((?:  .*\n)+)", run("--help"), re.M)}
+    assert sections["Other"] == ["completion", "version"], "a command has no group in --help: %s" % sections["Other"]
+    listed = sorted(sum(sections.values(), []))
     assert len(listed) > 30, listed
-    assert candidates("") == listed, (candidates(""), listed)
+    assert sorted(candidates("")) == listed, (candidates(""), listed)
     for group in ("lease", "user", "role", "endpoint", "member", "docs"):
         below = re.findall(r"^  ([a-z][\w-]*) ", run(group, "--help").split("Subcommands:")[1].split("\n\n")[0], re.M)
         assert candidates(group, "") == below, (group, candidates(group, ""), below)
