@@ -2,7 +2,7 @@
 
 namespace lockstep::mutant {
 namespace {
-Id planted = Id::kNone;  // the one mutable static that design.md section 3 allows
+Id planted = Id::kNone;  // global, because a process runs one bug at a time
 }  // namespace
 
 void Plant(Id id) { planted = id; }
