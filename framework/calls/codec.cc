@@ -28,10 +28,12 @@ std::string SerializeDeterministically(const google::protobuf::MessageLite& mess
 }
 
 void AppendEscaped(std::string_view element, std::string& out) {
-  for (const char c : element) {
-    out.push_back(c);
-    if (c == '\0') out.push_back(kEscapedZero);
+  for (size_t zero = element.find('\0'); zero != std::string_view::npos;
+       zero = element.find('\0')) {
+    out.append(element.substr(0, zero + 1)).push_back(kEscapedZero);
+    element.remove_prefix(zero + 1);
   }
+  out.append(element);
   out.push_back('\0');
   out.push_back(kElementEnd);
 }

@@ -16,6 +16,7 @@ constexpr Duration kLongestWait = Seconds(3600);
 
 std::string TableKey(std::string_view table, std::string_view key) {
   std::string out;
+  out.reserve(table.size() + 2 + key.size());
   internal::AppendEscaped(table, out);
   out += key;
   return out;

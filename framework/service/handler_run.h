@@ -22,15 +22,17 @@ class HandlerRun final : public Transaction {
     WallTime time{};
   };
 
-  HandlerRun(Fiber& fiber, const machine::StoreView& view, Handlers handlers, Position position)
+  // A run that writes needs the machine's `cache`.
+  HandlerRun(Fiber& fiber, const machine::StoreView& view, Handlers handlers, Position position,
+             RowCache* cache = nullptr)
       : handlers_(handlers),
         position_(position),
-        tables_(fiber, view, machine::Column::kPrimary),
+        tables_(fiber, view, machine::Column::kPrimary, cache),
         own_(fiber, view),
         notified_(fiber, view) {}
-  HandlerRun(Fiber& fiber, machine::ApplyContext& context, Handlers handlers)
+  HandlerRun(Fiber& fiber, machine::ApplyContext& context, Handlers handlers, RowCache& cache)
       : HandlerRun(fiber, context.store(), handlers,
-                   {context.machine_version(), context.index(), context.time()}) {}
+                   {context.machine_version(), context.index(), context.time()}, &cache) {}
 
   // Returns what `body` returns, or INTERNAL if it misused a table, a timer or an outbox.
   template <typename Body>

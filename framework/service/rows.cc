@@ -48,6 +48,9 @@ std::vector<machine::Row> MergeRows(Fiber& fiber, machine::Iterator& stored, Cha
 
 std::optional<std::string> Rows::Get(std::string_view key) const {
   if (const auto changed = changes_.find(key); changed != changes_.end()) return changed->second;
+  if (cache_ != nullptr) {
+    if (const auto cached = cache_->Find(key)) return std::string(*cached);
+  }
   auto value = view_.Get(fiber_, column_, key);
   ThrowIfFailed(value.status());
   return *std::move(value);
@@ -82,6 +85,7 @@ void Rows::Set(std::string key, std::optional<std::string> value) {
 void Rows::WriteTo(machine::StoreTransaction& store) {
   for (const auto& [key, value] : changes_) {
     value ? store.Put(column_, key, *value) : store.Delete(column_, key);
+    if (cache_ != nullptr) cache_->Set(key, value);
   }
   changes_.clear();
 }

@@ -11,6 +11,7 @@
 
 #include "framework/base/check.h"
 #include "framework/machine/ordered_store.h"
+#include "framework/service/row_cache.h"
 #include "lockstep/table.h"
 
 namespace lockstep::service {
@@ -46,8 +47,8 @@ void Unpack(std::string_view bytes, Fields&... fields) {
 class Rows final {
  public:
   Rows(Fiber& fiber, const machine::StoreView& view,
-       machine::Column column = machine::Column::kIndex)
-      : fiber_(fiber), view_(view), column_(column) {}
+       machine::Column column = machine::Column::kIndex, RowCache* cache = nullptr)
+      : fiber_(fiber), view_(view), column_(column), cache_(cache) {}
 
   std::optional<std::string> Get(std::string_view key) const;
   // 0 if the row is absent.
@@ -62,6 +63,7 @@ class Rows final {
   Fiber& fiber_;
   const machine::StoreView& view_;
   const machine::Column column_;
+  RowCache* const cache_;  // may be null
   std::map<std::string, std::optional<std::string>, std::less<>> changes_;
 };
 

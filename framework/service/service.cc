@@ -38,6 +38,27 @@ gateway::Api JsonApiOf(const std::vector<std::string>& rpcs) {
   return {{.descriptors = service::SerializeFiles(service::FilesOf(rpcs))}, method_at};
 }
 
+// Any web page can make a browser post to a port on localhost. Browsers send Origin with every POST
+// and WebSocket handshake.
+class GatewayForPrograms final : public edge::HttpHandler {
+ public:
+  GatewayForPrograms(gateway::Api api, edge::GrpcServer& server, edge::HttpHandler& pages)
+      : gateway_(std::move(api), server, pages) {}
+
+  edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
+    if (!request.headers.Find("Origin")) return gateway_.Handle(fiber, request);
+    return edge::PlainText(403,
+                           "web pages cannot call this service directly: use a proxy that checks "
+                           "and removes the Origin header\n");
+  }
+  edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
+    return gateway_.Refuse(refusal);
+  }
+
+ private:
+  gateway::Gateway gateway_;
+};
+
 }  // namespace
 
 Service::Service(std::string name, uint32_t version)
@@ -87,7 +108,8 @@ void Service::Configure(replica::NodeOptions& options) const {
   options.make_machine = std::bind_front(service::MakeTypedMachine, handlers);
   options.add_services = std::bind_front(service::AddTypedMethods, handlers);
   options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {
-    return std::make_unique<gateway::Gateway>(JsonApiOf(service::RpcsOf(handlers)), server, pages);
+    return std::make_unique<GatewayForPrograms>(JsonApiOf(service::RpcsOf(handlers)), server,
+                                                pages);
   };
 }
 

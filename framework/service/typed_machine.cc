@@ -39,7 +39,7 @@ class TypedMachine final : public machine::StateMachine {
         rows.WriteTo(context.store());
         return std::string();
       }
-      HandlerRun run(fiber, context, handlers_);
+      HandlerRun run(fiber, context, handlers_, cache_);
       const absl::StatusOr<std::string> response = Call(run, call, /*is_query=*/false);
       if (response.ok() && !run.wait()) run.WriteTo(context.store());
       return ResultOf(run, response);
@@ -63,7 +63,10 @@ class TypedMachine final : public machine::StateMachine {
     });
   }
 
-  absl::Status Load(Fiber&, const machine::StoreView&) override { return absl::OkStatus(); }
+  absl::Status Load(Fiber&, const machine::StoreView&) override {
+    cache_ = RowCache();
+    return absl::OkStatus();
+  }
 
   void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
     const bool has_outbox = !handlers_.all(Handlers::Kind::kOutbox).empty();
@@ -104,7 +107,8 @@ class TypedMachine final : public machine::StateMachine {
 
   absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                        machine::ApplyContext& context) override {
-    HandlerRun run(fiber, context.store(), handlers_, {version, context.index(), context.time()});
+    HandlerRun run(fiber, context.store(), handlers_, {version, context.index(), context.time()},
+                   &cache_);
     const auto migrate = [&] {
       handlers_.service().Migrate(run, version);
       run.WriteTo(context.store());
@@ -149,8 +153,8 @@ class TypedMachine final : public machine::StateMachine {
   }
 
   // An exception must not stop the replica: if the tick were skipped, the next one would throw.
-  absl::Status CallTimer(Fiber& fiber, const TimerId& id, machine::ApplyContext& context) const {
-    HandlerRun run(fiber, context, handlers_);
+  absl::Status CallTimer(Fiber& fiber, const TimerId& id, machine::ApplyContext& context) {
+    HandlerRun run(fiber, context, handlers_, cache_);
     const auto* handler = handlers_.Find(Handlers::Kind::kTimer, id.name, run.version());
     if (handler == nullptr) return absl::UnimplementedError("this program has no handler for it");
     try {
@@ -167,6 +171,7 @@ class TypedMachine final : public machine::StateMachine {
   }
 
   const Handlers handlers_;
+  RowCache cache_;
   absl::Status timer_failure_;  // the latest; for the log and for simulations
   fiber::WaitQueue timer_failed_;
 };

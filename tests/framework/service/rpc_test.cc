@@ -74,6 +74,7 @@ TEST_F(Rpcs, BadRequestsGetTheirStatus) {
   Play([&] {
     EXPECT_EQ(Json(R"({"id":7})").status, 404);
     EXPECT_EQ(Json("{}", "Authorization", "bearer banned").status, 403);
+    EXPECT_EQ(Json("{}", "Origin", "https://other.example").status, 403);
     EXPECT_PRED2(absl::StartsWith, Json(R"({"txet":"t"})").body, R"({"error":"txet: Cannot find)");
     EXPECT_EQ(Json(std::string(10'000, '[')).status, 400);
     std::string many = R"({"extra":{"a":[)";
