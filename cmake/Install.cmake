@@ -3,6 +3,9 @@
 # archive. docs/your-own-service.md uses it.
 include(CMakePackageConfigHelpers)
 
+# All that is installed, without the tests.
+add_custom_target(lockstep_packaged)
+
 # Components are named after the Debian packages that hold them (packaging/).
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 
@@ -13,6 +16,7 @@ set(LOCKSTEP_INSTALLED
 
 foreach(name ${LOCKSTEP_INSTALLED})
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-targets
     ARCHIVE DESTINATION lib
     OBJECTS DESTINATION lib/lockstep
@@ -26,6 +30,7 @@ set_target_properties(lockstep_node PROPERTIES EXPORT_NAME node_folder)
 # Documents, in exports of their own: only who links lockstep::docs needs libbson, and who links lockstep::docs_c nothing.
 foreach(name docs_bson docs_query docs_update docs_aggregate docs_index docs_crypto docs_store docs_sync docs_share docs_vector docs_memory docs_blocking docs_command)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-docs-targets
     ARCHIVE DESTINATION lib
     FILE_SET HEADERS DESTINATION include/lockstep)
@@ -39,6 +44,7 @@ install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 # Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
 foreach(name calls client gateway service sim_scenario)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-service-targets
     ARCHIVE DESTINATION lib
     FILE_SET HEADERS DESTINATION include/lockstep)
@@ -49,6 +55,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake DESTINATION lib/
 # The client of the partitions, likewise: only who links lockstep::ranges needs protobuf.
 foreach(name ranges_proto ranges_client)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-ranges-targets
     ARCHIVE DESTINATION lib
     FILE_SET HEADERS DESTINATION include/lockstep)
@@ -60,6 +67,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto DESTINATION includ
 # Serve and Node, likewise: a program that calls RunNode itself needs no yaml-cpp.
 foreach(name server server_proto)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
+  add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-server-targets
     ARCHIVE DESTINATION lib
     FILE_SET HEADERS DESTINATION include/lockstep)
@@ -86,8 +94,6 @@ foreach(program lockstep lockstep-sim)
   install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${program})
 endforeach()
 
-# All that is installed, without the tests: the libraries are parts of these.
-add_custom_target(lockstep_packaged)
 add_dependencies(lockstep_packaged lockstep lockstep-sim lockstep_docs_c lockstep_docs_shared)
 foreach(binding lockstep_docs_python lockstep_docs_node lockstep_docs_mcp_program)
   if(TARGET ${binding})
