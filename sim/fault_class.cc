@@ -140,6 +140,16 @@ std::string_view NameOf(FaultClass fault) {
       return "ambush.restart_in_silence";
     case FaultClass::kStaleMessage:
       return "ambush.stale_message";
+    case FaultClass::kFlagsChanged:
+      return "operator.flags_changed";
+    case FaultClass::kFlagsWrong:
+      return "operator.flags_wrong";
+    case FaultClass::kDirectoryMoved:
+      return "operator.directory_moved";
+    case FaultClass::kDiskCloned:
+      return "operator.disk_cloned";
+    case FaultClass::kClockWrong:
+      return "operator.clock_wrong";
     case FaultClass::kCount:
       break;
   }

@@ -85,6 +85,12 @@ enum class FaultClass : uint8_t {
   kRestartInSilence,     // clients paused, a store was flushed, and its node started again
   // Late messages
   kStaleMessage,  // a Raft message arrived again in a later term
+  // Operator mistakes
+  kFlagsChanged,    // a node restarted with other valid settings
+  kFlagsWrong,      // a node was started with flags that contradict its data directory
+  kDirectoryMoved,  // a node was started while a part of its data was elsewhere
+  kDiskCloned,      // a second process ran on a copy of a member's disk
+  kClockWrong,      // a wall clock was set hours to years off
   kCount,
 };
 

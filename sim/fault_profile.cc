@@ -129,6 +129,11 @@ constexpr Line kLines[] = {
     LOCKSTEP_LINE(74, quiesce, 30, 1, 1, 0),
     LOCKSTEP_LINE(75, more_groups, 12, 1, 12, 0),
     LOCKSTEP_LINE(84, busy_groups, 12, 1, 2, 0),
+    LOCKSTEP_LINE(93, changed_flags_percent, 0, 30, 100, 0),
+    LOCKSTEP_LINE(94, wrong_flags_every_ns, 0, 10 * kS, 60 * kS, 0),
+    LOCKSTEP_LINE(95, moved_directory_every_ns, 0, 10 * kS, 60 * kS, 0),
+    LOCKSTEP_LINE(96, cloned_disk_every_ns, 0, 10 * kS, 60 * kS, 0),
+    LOCKSTEP_LINE(97, wrong_clock_every_ns, 0, 10 * kS, 60 * kS, 0),
 };
 // clang-format on
 #undef LOCKSTEP_LINE
@@ -158,6 +163,15 @@ FaultProfile DefaultProfile() {
 FaultProfile CalmProfile() {
   FaultProfile profile = DefaultProfile();
   for (const Line& line : kLines) (profile.*line.knob).on_ppm = 0;
+  return profile;
+}
+
+FaultProfile WithOperatorMistakes(FaultProfile profile) {
+  for (Knob* knob : {&profile.changed_flags_percent, &profile.wrong_flags_every_ns,
+                     &profile.moved_directory_every_ns, &profile.cloned_disk_every_ns,
+                     &profile.wrong_clock_every_ns}) {
+    knob->on_ppm = 20 * kPercent;
+  }
   return profile;
 }
 
@@ -304,6 +318,16 @@ bool MayTakeEffect(const FaultProfile& profile, FaultClass fault) {
       return on(profile.offload_tail_ppm);
     case FaultClass::kFaultPoint:
       return on(profile.fault_point_site_percent) && on(profile.fault_point_fire_percent);
+    case FaultClass::kFlagsChanged:
+      return on(profile.changed_flags_percent);
+    case FaultClass::kFlagsWrong:
+      return on(profile.wrong_flags_every_ns);
+    case FaultClass::kDirectoryMoved:
+      return on(profile.moved_directory_every_ns);
+    case FaultClass::kDiskCloned:
+      return on(profile.cloned_disk_every_ns);
+    case FaultClass::kClockWrong:
+      return on(profile.wrong_clock_every_ns);
     case FaultClass::kCount:
       break;
   }

@@ -142,6 +142,12 @@ struct FaultTable final {
   T drills;            // 1: in the end the leader hands over, is killed or is cut off
   // --- Late messages (sim/cluster/stale_messages.h) ---
   T stale_message_percent;  // of a term's first messages: those of earlier terms come back
+  // --- Operator mistakes (sim/cluster/operator_mistakes.h). Off in the default profile ---
+  T changed_flags_percent;     // of a node's restarts, those with other valid settings
+  T wrong_flags_every_ns;      // mean time between starts with another identity; 0: none
+  T moved_directory_every_ns;  // mean time between starts without a part of the data; 0: none
+  T cloned_disk_every_ns;      // mean time between second processes on a copied disk; 0: none
+  T wrong_clock_every_ns;      // mean time between wall clocks set hours to years off; 0: none
 };
 
 using FaultProfile = FaultTable<Knob>;
@@ -151,6 +157,8 @@ using FaultRates = FaultTable<uint64_t>;
 FaultProfile DefaultProfile();
 // No faults: short constant delays, first come first served. What a benign replay runs under.
 FaultProfile CalmProfile();
+// The same profile, with each operator mistake in a share of its runs.
+FaultProfile WithOperatorMistakes(FaultProfile profile);
 
 // The line of that name ("reset_ppm"); null if there is none.
 Knob* KnobNamed(FaultProfile& profile, std::string_view name);
