@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <bit>
+#include <string>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "sim/stream_class.h"
 
 namespace lockstep::sim {
@@ -158,6 +160,23 @@ VirtualTime Draws::Moment(Stream stream, uint64_t key, VirtualTime now, Duration
     at = static_cast<uint64_t>((now + ExponentialOf(Bits(stream, key, ordinal), mean)).ns);
   }
   return VirtualTime{static_cast<int64_t>(Decided(stream, key, ordinal, at, 0))};
+}
+
+uint64_t Draws::Limit(const limits::TunableRange& limit, uint64_t percent) {
+  const auto [known, is_new] = limits_.try_emplace(limit.name, limit.usual);
+  if (is_new) {
+    const std::string name = std::string(kLimitStreams).append(limit.name);
+    const Stream stream(name.c_str());
+    uint64_t value = limit.usual;
+    if (Scale(Bits(stream, 0, 0), 100) < percent) {
+      // Log-uniform in the distance from `low`, because most bugs need the smallest values.
+      const uint64_t span = Log2(limit.high - limit.low + 2);
+      value = std::min(limit.low + Exp2(Scale(Bits(stream, 1, 0), span)) - 1, limit.high);
+    }
+    known->second = Given(stream, 0, value, limit.usual);
+  }
+  // A tape may have been edited, or recorded when the range was another one.
+  return std::clamp(known->second, limit.low, limit.usual);
 }
 
 uint64_t Draws::Entropy(Stream stream, uint64_t key) {

@@ -15,6 +15,10 @@
 #include "sim/tape.h"
 #include "sim/virtual_time.h"
 
+namespace lockstep::limits {
+struct TunableRange;
+}
+
 namespace lockstep::sim {
 
 // FNV-1a of the name; how a stream is called on a tape.
@@ -77,6 +81,10 @@ class Draws final {
   uint64_t Given(Stream stream, uint64_t key, uint64_t value, uint64_t benign) {
     return Range(stream, key, value, value, benign);
   }
+  // The value of a limit: with a chance of `percent` a small one, otherwise the usual one, which is
+  // benign. The first call for a name decides, on the stream kLimitStreams + name.
+  uint64_t Limit(const limits::TunableRange& limit, uint64_t percent);
+  static constexpr std::string_view kLimitStreams = "limit.";
   // Bits that are no fault and have no benign value (what product code asks for, garbage bytes):
   // never on the tape, the same under replay.
   uint64_t Entropy(Stream stream, uint64_t key);
@@ -116,6 +124,8 @@ class Draws final {
   absl::flat_hash_map<uint64_t, uint64_t> replay_;       // lint: allow(hash_container) probed only
   absl::flat_hash_map<uint64_t, uint64_t> replay_ends_;  // lint: allow(hash_container) probed only
   size_t replay_used_ = 0;
+  // lint: allow(hash_container) probed only
+  absl::flat_hash_map<std::string_view, uint64_t> limits_;
 };
 
 }  // namespace lockstep::sim

@@ -134,6 +134,7 @@ constexpr Line kLines[] = {
     LOCKSTEP_LINE(95, moved_directory_every_ns, 0, 10 * kS, 60 * kS, 0),
     LOCKSTEP_LINE(96, cloned_disk_every_ns, 0, 10 * kS, 60 * kS, 0),
     LOCKSTEP_LINE(97, wrong_clock_every_ns, 0, 10 * kS, 60 * kS, 0),
+    LOCKSTEP_LINE(110, small_limits_percent, 0, 15, 100, 0),
 };
 // clang-format on
 #undef LOCKSTEP_LINE
@@ -172,6 +173,11 @@ FaultProfile WithOperatorMistakes(FaultProfile profile) {
                      &profile.wrong_clock_every_ns}) {
     knob->on_ppm = 20 * kPercent;
   }
+  return profile;
+}
+
+FaultProfile WithSmallLimits(FaultProfile profile) {
+  profile.small_limits_percent.on_ppm = 75 * kPercent;
   return profile;
 }
 

@@ -148,6 +148,8 @@ struct FaultTable final {
   T moved_directory_every_ns;  // mean time between starts without a part of the data; 0: none
   T cloned_disk_every_ns;      // mean time between second processes on a copied disk; 0: none
   T wrong_clock_every_ns;      // mean time between wall clocks set hours to years off; 0: none
+  // --- Small limits (framework/base/tunable.h). Off in the default profile ---
+  T small_limits_percent;  // share of the cache, chunk, page, batch and buffer sizes that shrink
 };
 
 using FaultProfile = FaultTable<Knob>;
@@ -159,6 +161,8 @@ FaultProfile DefaultProfile();
 FaultProfile CalmProfile();
 // The same profile, with each operator mistake in a share of its runs.
 FaultProfile WithOperatorMistakes(FaultProfile profile);
+// The same profile, with small limits in three of four runs.
+FaultProfile WithSmallLimits(FaultProfile profile);
 
 // The line of that name ("reset_ppm"); null if there is none.
 Knob* KnobNamed(FaultProfile& profile, std::string_view name);

@@ -16,7 +16,7 @@ bool StartsWithOneOf(std::string_view stream, std::initializer_list<std::string_
 StreamClass ClassOf(std::string_view stream) {
   if (stream == "client.turn") return StreamClass::kTurn;
   if (stream.starts_with("shape.")) return StreamClass::kShape;
-  if (stream.starts_with("profile.")) return StreamClass::kSetting;
+  if (StartsWithOneOf(stream, {"profile.", "limit."})) return StreamClass::kSetting;
   if (StartsWithOneOf(stream, {"nemesis.", "churn.", "ambush.", "atlas.", "core."})) {
     return StreamClass::kDisaster;
   }

@@ -5,26 +5,35 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/scheduler.h"
 #include "sim/recorder.h"
 
 namespace lockstep::sim {
 namespace {
 
-// Arms the tripwires, where they are linked in, and listens to marks.
-class RunningWorld final {
+// Arms the tripwires, where they are linked in, listens to marks and supplies limits.
+class RunningWorld final : public limits::Tuner {
  public:
-  explicit RunningWorld(World* world) : previous_marks_(marks::Listen(&world->marks())) {
+  explicit RunningWorld(World* world)
+      : world_(*world), previous_marks_(marks::Listen(&world->marks())) {
     if (LockstepSetRunningWorld != nullptr) previous_ = LockstepSetRunningWorld(world);
   }
   RunningWorld(const RunningWorld&) = delete;
   RunningWorld& operator=(const RunningWorld&) = delete;
-  ~RunningWorld() {
+  ~RunningWorld() override {
+    limits::current_tuner = previous_tuner_;
     marks::Listen(previous_marks_);
     if (LockstepSetRunningWorld != nullptr) LockstepSetRunningWorld(previous_);
   }
 
  private:
+  uint64_t ValueOf(const limits::TunableRange& limit) override {
+    return world_.draws().Limit(limit, world_.rates().small_limits_percent);
+  }
+
+  World& world_;
+  limits::Tuner* previous_tuner_ = std::exchange(limits::current_tuner, this);
   marks::Counts* previous_marks_;
   World* previous_ = nullptr;
 };
