@@ -23,7 +23,7 @@ lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
 # These use every core, so nothing runs beside them.
 set(sim $<TARGET_FILE:lockstep-sim>)
 lockstep_check(sim_fixed_seeds sim 1200
-  ${sim} --short --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
+  ${sim} --short --workload kv --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
 lockstep_check(sim_found_seeds sim 600 ci/found_seeds.sh ${sim})
 lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEEDS_FRESH})
 lockstep_check(sim_same_hash sim 600 ci/same_hash.sh ${sim})

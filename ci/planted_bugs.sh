@@ -10,7 +10,7 @@ for bug in "$@"; do
   "$sim" --mutants --mutant "$bug" --short --seed 1 --seeds 60 --repeats 1 --shrink-for 0 --state "" || missed=$((missed + 1))
 done
 # A simulator whose nemesis never strikes finds nothing, and has to be found out by the counts.
-if counts=$("$sim" --mutant M68 --short --seed 1 --seeds 20 --require-faults); then
+if counts=$("$sim" --workload kv --mutant M68 --short --seed 1 --seeds 20 --require-faults); then
   echo "M68, an idle nemesis, was not noticed"
   missed=$((missed + 1))
 elif ! grep -Eq '^ +net.clog .*NEVER' <<<"$counts"; then

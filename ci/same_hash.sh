@@ -10,7 +10,7 @@ trap 'rm -rf "$directory"' EXIT
 # One line per seed with its hash, event count and faults, in the order of seeds.
 # Seed 99 has TLS between its nodes.
 universes() {
-  { "$@" --json --short --seed 1 --seeds 4; "$@" --json --short --seed 99; } | sort >"$directory/now" || true
+  { "$@" --json --short --seed 1 --seeds 4; "$@" --json --short --workload kv --seed 99; } | sort >"$directory/now" || true
 }
 
 universes "$sim" --jobs 2

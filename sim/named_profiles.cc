@@ -221,6 +221,8 @@ busy_groups 20% 1 2 0
 const std::vector<NamedProfile>& NamedProfiles() {
   static const std::vector<NamedProfile> all = {
       {"calm", "no faults at all", "base calm"},
+      {"jitter", "no faults, but delays, short reads and reordered fibers",
+       "base upgrade\nupgrades off"},
       {"default", "everything in moderation, each class in a share of the universes", ""},
       {"storm", "crashes, restarts and cuts, faster than the cluster recovers", kStorm},
       {"disk", "slow, full, failing and rotting disks, power losses", kDisk},

@@ -7,11 +7,14 @@ int main(int argc, char** argv) {
   lockstep::campaign::Simulator simulator;
   simulator.command = "lockstep sim";
   simulator.description =
-      "Runs the KV service in simulated universes, one per seed, and checks every history.\n"
+      "Runs Lockstep in simulated universes, one per seed, and checks every history.\n"
       "The same seed gives the same universe, event by event. Exit code: 0 all passed, 1 a\n"
       "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
   simulator.workload_help =
-      "What clients do: kv, keyspaces, kubernetes, leases, partitions, users or watches";
+      "all, mixed, kv, keyspaces, kubernetes, leases, partitions, users, watches, documents, "
+      "sharing or sync (default: all; kv with --profile, --store, --nodes, --shards, --clients or "
+      "--rate)";
+  simulator.plain_workload = "all";
   simulator.make_run = lockstep::cli::MakeRunOptions;
   simulator.is_rare_mark = lockstep::cli::IsRareMark;
   simulator.kept_tapes = "tests/sim/tapes/";

@@ -1,12 +1,15 @@
 #include "cli/simulate/universe.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <memory>
 #include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cli/simulate/document_runs.h"
+#include "cli/simulate/seed_mix.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/marks.h"
@@ -23,6 +26,7 @@
 #include "ranges/state/marks.h"
 #include "sim/cluster/simulated_store.h"
 #include "system/testing/keyspaces_sim_workload.h"
+#include "system/testing/mixed/mixed_workload.h"
 #include "system/testing/ranges_sim_workload.h"
 
 namespace lockstep::cli {
@@ -97,6 +101,7 @@ struct WorkloadInfo final {
   const char* name;
   std::unique_ptr<sim::Workload> (*make)(sim::World& world);
   std::span<const marks::Mark> marks;
+  sim::RunResult (*run_alone)(uint64_t seed) = nullptr;  // instead of a cluster
 };
 
 template <typename Workload>
@@ -122,7 +127,17 @@ std::unique_ptr<sim::Workload> MakeRangesWorkload(sim::World& world) {
   return std::make_unique<system::RangesSimWorkload>(world.seed());
 }
 
+template <bool kIsCalm>
+std::unique_ptr<sim::Workload> MakeMixedWorkload(sim::World& world) {
+  return mixed::MakeWorkload(world, mixed::Features::Draw(world.seed()), kIsCalm);
+}
+
 constexpr WorkloadInfo kWorkloads[] = {
+    {"all", nullptr, kv::kMarks},
+    {"mixed", MakeMixedWorkload<false>, {}},
+    {"documents", nullptr, {}, RunDocuments},
+    {"sharing", nullptr, {}, RunSharing},
+    {"sync", nullptr, {}, RunSync},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kubernetes", Make<kv::KubeSimWorkload>, {}},
@@ -149,6 +164,35 @@ std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
   for (const marks::Mark& mark : replica::kNodeMarks) names.emplace_back(mark.name);
   for (const marks::Mark& mark : workload.marks) names.emplace_back(mark.name);
   return names;
+}
+
+// For `all`, `mixed` and the workloads without a cluster.
+sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed,
+                         sim::RunOptions run, const sim::Tape* replay) {
+  std::string name = options.workload;
+  std::string profile = options.profile;
+  if (name == "all") {
+    const SeedChoice choice = ChooseForSeed(seed);
+    name = choice.workload;
+    if (profile == campaign::UniverseOptions().profile) {
+      profile = choice.profile_name;
+      run.profile = choice.profile;
+    }
+  }
+  const WorkloadInfo& workload = *FindWorkload(name).value();
+  // Not wrapped in an AdaptedWorkload, which skips the checks of a recovered cluster.
+  run.make_workload = workload.make;
+  if (name == "mixed" && (profile == "calm" || profile == "jitter"))
+    run.make_workload = MakeMixedWorkload<true>;
+  sim::RunResult result =
+      workload.run_alone ? workload.run_alone(seed) : sim::RunSeed(seed, run, replay);
+  ++result.marks["workload." + name];
+  if (workload.run_alone) return result;
+  ++result.marks["profile." + profile];
+  if (name == "mixed") absl::StrAppend(&name, " with ", mixed::Features::Draw(seed).ToString());
+  if (result.violation)
+    absl::StrAppend(&result.violation->where, "; workload ", name, ", profile ", profile);
+  return result;
 }
 
 }  // namespace
@@ -188,6 +232,14 @@ absl::StatusOr<sim::RunOptions> MakeRunOptions(const campaign::UniverseOptions& 
   run.make_workload = [adaptation, make = workload->make](sim::World& world) {
     return std::make_unique<AdaptedWorkload>(make(world), adaptation);
   };
+  if (workload->make == nullptr || options.workload == "mixed") {
+    if (adaptation.whole_log || adaptation.astray) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--workload ", options.workload,
+          " supports neither --store memory nor --plant-nondeterminism; use --workload kv"));
+    }
+    run.for_seed = std::bind_front(RunChosen, options);
+  }
   run.marks = KnownMarks(*workload);
   run.horizon = options.is_short ? Seconds(15) : Seconds(60);
   run.nodes = options.nodes;

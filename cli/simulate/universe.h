@@ -1,5 +1,4 @@
-// What `lockstep-sim` runs for one seed: the KV service, on the store that was chosen, with clients
-// that do what was chosen.
+// What `lockstep-sim` runs for one seed: the chosen workload, on the chosen store.
 #ifndef LOCKSTEP_CLI_SIMULATE_UNIVERSE_H_
 #define LOCKSTEP_CLI_SIMULATE_UNIVERSE_H_
 

@@ -239,7 +239,8 @@ bool KvModel::HasDuplicates(const TxnRequest& request) {
 std::vector<const KeyValue*> KvModel::Find(const std::string& key, const std::string& range_end,
                                            int64_t revision) const {
   std::vector<const KeyValue*> found;
-  for (const auto& [name, versions] : keys_) {
+  for (const auto& [name, shared] : keys_) {
+    const std::vector<Version>& versions = *shared;
     if (!InRange(name, key, range_end)) continue;
     const auto later =
         std::upper_bound(versions.begin(), versions.end(), revision,
@@ -339,7 +340,7 @@ void KvModel::RunPut(const PutRequest& request, Session& session, PutResponse& r
     if (request.ignore_lease()) kv.set_lease(previous.lease());
     if (request.prev_kv()) *response.mutable_prev_kv() = previous;
   }
-  keys_[request.key()].push_back({session.base + 1, session.changes++, false, kv});
+  MutableVersions(request.key()).push_back({session.base + 1, session.changes++, false, kv});
   response.mutable_header()->set_revision(session.now());
 }
 
@@ -350,7 +351,7 @@ void KvModel::RunDelete(const DeleteRangeRequest& request, Session& session,
   for (const KeyValue* kv : found) gone.push_back(*kv);
   for (const KeyValue& kv : gone) {
     if (request.prev_kv()) *response.add_prev_kvs() = kv;
-    keys_[kv.key()].push_back({session.base + 1, session.changes++, true, {}});
+    MutableVersions(kv.key()).push_back({session.base + 1, session.changes++, true, {}});
   }
   response.set_deleted(static_cast<int64_t>(gone.size()));
   response.mutable_header()->set_revision(session.now());
@@ -427,12 +428,55 @@ ModelAnswer KvModel::Compact(const CompactionRequest& request) {
   if (request.revision() <= compacted_) return {kOutOfRange, kCompactedText};
   if (request.revision() > revision_) return {kOutOfRange, kFutureText};
   compacted_ = request.revision();
-  for (auto& [key, versions] : keys_) {
+  for (const auto& [key, shared] : keys_) {
+    std::vector<Version>& versions = MutableVersions(key);
     while (versions.size() > 1 && versions[1].main <= compacted_) versions.erase(versions.begin());
   }
   CompactionResponse response;
   response.mutable_header()->set_revision(revision_);
   return Answer(response);
+}
+
+ModelAnswer KvModel::Advance(const CompactionRequest& request) {
+  revision_ = std::max(revision_, request.revision());
+  if (request.revision() > compacted_) Compact(request);
+  CompactionResponse response;
+  response.mutable_header()->set_revision(revision_);
+  return Answer(response);
+}
+
+ModelAnswer KvModel::Validate(const RequestOp& request) {
+  TxnRequest txn = request.request_txn();
+  if (!request.has_request_txn()) *txn.add_success() = request;
+  if (const Refusal refusal = CheckTxn(txn, 128)) return {refusal->code, refusal->text};
+  if (!HasDuplicates(txn)) return {};
+  return {kInvalidArgument, "etcdserver: duplicate key given in txn request"};
+}
+
+std::vector<KvModel::Version>& KvModel::MutableVersions(const std::string& key) {
+  auto& versions = keys_[key];
+  if (versions == nullptr) versions = std::make_shared<std::vector<Version>>();
+  if (versions.use_count() > 1) versions = std::make_shared<std::vector<Version>>(*versions);
+  return *versions;
+}
+
+std::vector<mvccpb::Event> KvModel::EventsAfter(int64_t after) const {
+  std::map<std::pair<int64_t, int64_t>, mvccpb::Event> ordered;
+  for (const auto& [key, versions] : keys_) {
+    for (auto at = versions->rbegin(); at != versions->rend() && at->main > after; ++at) {
+      mvccpb::Event& event = ordered[{at->main, at->sub}];
+      if (at->is_deleted) event.set_type(mvccpb::Event::DELETE);
+      *event.mutable_kv() = at->kv;
+      event.mutable_kv()->set_key(key);
+      event.mutable_kv()->set_mod_revision(at->main);
+      if (at->kv.version() == 1) continue;
+      for (const KeyValue* previous : Find(key, "", at->main - 1))
+        *event.mutable_prev_kv() = *previous;
+    }
+  }
+  std::vector<mvccpb::Event> events;
+  for (auto& [place, event] : ordered) events.push_back(std::move(event));
+  return events;
 }
 
 ModelAnswer KvModel::HashKv(const HashKVRequest& request) const {
@@ -442,7 +486,8 @@ ModelAnswer KvModel::HashKv(const HashKVRequest& request) const {
   const std::string zero(1, '\0');
   const int64_t kept_at = Find(zero, zero, upto).empty() ? compacted_ : upto;
   std::map<std::pair<int64_t, int64_t>, std::string> rows;
-  for (const auto& [key, versions] : keys_) {
+  for (const auto& [key, shared] : keys_) {
+    const std::vector<Version>& versions = *shared;
     const auto kept = Find(key, "", kept_at);
     for (const Version& version : versions) {
       if (version.main > upto) continue;

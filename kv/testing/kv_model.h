@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,7 +27,7 @@ struct ModelAnswer final {
 // Invariants:
 //   1. Each key has all its versions that can still be read, oldest first.
 //   2. compacted_ <= revision_.
-// A value: copy it to try something out.
+// A value: copy it to try something out. Copies share the versions of unchanged keys.
 class KvModel final {
  public:
   int64_t revision() const { return revision_; }
@@ -47,6 +48,17 @@ class KvModel final {
   ModelAnswer LeaseTick(const internal::LeaseTick& tick, int64_t ended_keys_max);
   // Time left is what it was at the last tick.
   ModelAnswer LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& request) const;
+
+  // The granted TTL of each lease.
+  std::map<int64_t, int64_t> LeaseTtls() const;
+  std::vector<std::string> KeysOf(int64_t lease) const;
+
+  // lockstep.kv.Revisions/Advance.
+  ModelAnswer Advance(const etcdserverpb::CompactionRequest& request);
+  // What a watch of all keys gets, with previous values. REQUIRES: compacted() <= after.
+  std::vector<mvccpb::Event> EventsAfter(int64_t after) const;
+  // The refusal of a request that is wrong in every state, or code 0.
+  static ModelAnswer Validate(const etcdserverpb::RequestOp& request);
 
  private:
   struct Version final {
@@ -100,11 +112,11 @@ class KvModel final {
   void RunOp(const etcdserverpb::RequestOp& op, Session& session,
              etcdserverpb::ResponseOp& response);
 
-  std::vector<std::string> KeysOf(int64_t lease) const;
+  std::vector<Version>& MutableVersions(const std::string& key);
   // The number of keys that were deleted.
   int64_t EndLease(int64_t lease);
 
-  std::map<std::string, std::vector<Version>> keys_;
+  std::map<std::string, std::shared_ptr<std::vector<Version>>> keys_;
   std::map<int64_t, Lease> leases_;
   int64_t lease_time_ = 0;
   int64_t revision_ = 1;

@@ -25,6 +25,12 @@ std::vector<std::string> KvModel::KeysOf(int64_t lease) const {
   return keys;
 }
 
+std::map<int64_t, int64_t> KvModel::LeaseTtls() const {
+  std::map<int64_t, int64_t> ttls;
+  for (const auto& [id, lease] : leases_) ttls[id] = lease.ttl;
+  return ttls;
+}
+
 int64_t KvModel::EndLease(int64_t lease) {
   const std::vector<std::string> keys = KeysOf(lease);
   Session session{revision_};

@@ -197,7 +197,7 @@ int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
   CLI::App* hunt_app = app.add_subcommand("hunt", "Seed after seed; keeps and shrinks what fails");
   if (!simulator.runs_tests) {
     hunt_app->footer(
-        "Without an option for the universe, a new hunt runs --short --profile membership.");
+        "Without an option for the universe, a new hunt runs the default workload with --short.");
   }
   AddFlags(*hunt_app, simulator, hunt_flags);
   hunt_app->add_option("--for", time, "How long: 90s, 10m, 8h")->capture_default_str();
@@ -216,12 +216,17 @@ int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
 
   if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   if (hunt_app->parsed()) {
-    if (!simulator.runs_tests && !NamesUniverse(*hunt_app)) {
+    if (!simulator.runs_tests && !NamesCluster(*hunt_app)) {
       hunt_flags.universe = DefaultHuntUniverse(hunt_flags, hunt.corpus);
     }
     return RunHunt(hunt_flags, hunt, time, shard);
   }
   if (merge->parsed()) return MergeHunts(directories, out);
+  // The tables of planted bugs use each bug's own workload.
+  if (!simulator.plain_workload.empty() && !NamesCluster(app) && !command.mutants &&
+      !command.guidance) {
+    command.flags.universe.workload = simulator.plain_workload;
+  }
   command.has_seed = seed->count() > 0;
   command.shrinks = app.count("--shrink-for") > 0;
   return RunCommand(command);

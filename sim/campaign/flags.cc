@@ -41,9 +41,9 @@ void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags) {
                  "Plant this bug (M01, ...); with --mutants or --guidance: several, with commas");
 }
 
-bool NamesUniverse(const CLI::App& app) {
-  for (const char* name : {"--short", "--profile", "--workload", "--store", "--nodes", "--shards",
-                           "--clients", "--rate", "--plant-nondeterminism"}) {
+bool NamesCluster(const CLI::App& app) {
+  for (const char* name : {"--profile", "--workload", "--store", "--nodes", "--shards", "--clients",
+                           "--rate", "--plant-nondeterminism"}) {
     if (app.count(name) > 0) return true;
   }
   return false;
@@ -70,6 +70,8 @@ std::vector<std::string> UniverseArguments(const Flags& flags) {
   if (universe.operations_per_second != usual.operations_per_second) {
     add("--rate", std::to_string(universe.operations_per_second));
   }
+  const bool is_plain = words.size() == (universe.is_short ? 1U : 0U);
+  if (is_plain && !flags.simulator->plain_workload.empty()) add("--workload", universe.workload);
   if (!flags.mutant.empty()) add("--mutant", flags.mutant);
   return words;
 }

@@ -30,9 +30,9 @@ struct Flags final {
 
 // Also sets the defaults. `simulator` must outlive `flags`.
 void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags);
-// Whether the parsed command line sets any of Flags::universe, if only to its usual value.
-// REQUIRES: not Simulator::runs_tests.
-bool NamesUniverse(const CLI::App& app);
+// Whether the parsed command line sets any of Flags::universe but --short, if only to its usual
+// value. REQUIRES: not Simulator::runs_tests.
+bool NamesCluster(const CLI::App& app);
 
 // "--short --mutant M02": what differs from the default.
 std::vector<std::string> UniverseArguments(const Flags& flags);

@@ -154,6 +154,14 @@ class Hunter final {
   bool told_ = false;
 };
 
+// A corpus does not name Simulator::defaults.workload.
+std::string CorpusName(const Simulator& simulator, std::vector<std::string> arguments) {
+  const auto flag = std::ranges::find(arguments, "--workload");
+  if (flag != arguments.end() && flag[1] == simulator.defaults.workload)
+    arguments.erase(flag, flag + 2);
+  return absl::StrJoin(arguments, " ");
+}
+
 int Refuse(const std::string& why) {
   std::fprintf(stderr, "hunt: %s\n", why.c_str());
   return 2;
@@ -162,17 +170,24 @@ int Refuse(const std::string& why) {
 }  // namespace
 
 UniverseOptions DefaultHuntUniverse(const Flags& flags, const std::string& corpus) {
-  UniverseOptions universe = flags.universe;
+  const Simulator& simulator = *flags.simulator;
   const absl::StatusOr<Corpus> begun = Corpus::Load(corpus);
-  if (begun.ok() && begun->universe == absl::StrJoin(UniverseArguments(flags), " "))
-    return universe;
+  Flags membership = flags;
+  membership.universe.is_short = true;
+  membership.universe.profile = "membership";
+  for (const Flags& earlier : {flags, membership}) {
+    if (begun.ok() && begun->universe == CorpusName(simulator, UniverseArguments(earlier)))
+      return earlier.universe;
+  }
+  UniverseOptions universe = flags.universe;
   universe.is_short = true;
-  universe.profile = "membership";
+  if (!simulator.plain_workload.empty()) universe.workload = simulator.plain_workload;
   return universe;
 }
 
 int Hunt(const HuntOptions& options, const sim::RunOptions& run) {
-  const std::string universe = absl::StrJoin(options.doubling.arguments, " ");
+  const std::string universe =
+      CorpusName(*options.investigation.simulator, options.doubling.arguments);
   absl::StatusOr<Corpus> corpus = Corpus::Load(options.corpus);
   if (absl::IsNotFound(corpus.status())) {
     Corpus fresh;

@@ -23,8 +23,8 @@ struct HuntOptions final {
   sim::DoubleOptions doubling;
 };
 
-// For a hunt whose `flags` name no universe: the one that found most generated bugs
-// (docs/hunting/README.md). A corpus of the plain universes goes on with those.
+// For a hunt whose `flags` name no cluster: short runs of Simulator::plain_workload. A corpus that
+// was begun with the default of an earlier release continues with that.
 UniverseOptions DefaultHuntUniverse(const Flags& flags, const std::string& corpus);
 
 // Returns the exit code: 0 no failure is known, 1 some are, 2 the corpus cannot be used. SIGINT

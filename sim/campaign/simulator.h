@@ -60,6 +60,9 @@ struct Simulator final {
   std::function<bool(std::string_view)> is_rare_mark = [](std::string_view) { return false; };
   std::vector<MutantInfo> mutants;
   std::string kept_tapes;  // a directory whose tapes the program's tests replay; may be empty
+  // If not empty, the workload of a command line that names no workload, profile or cluster shape.
+  // All other command lines, tapes and corpora mean `defaults.workload`.
+  std::string plain_workload;
 };
 
 inline constexpr char kNoPlantedBugs[] =

@@ -397,6 +397,11 @@ GroupId GroupOf(const checkers::Violation& violation) {
 }
 
 RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) {
+  if (options.for_seed) {
+    RunOptions rest = options;
+    rest.for_seed = nullptr;
+    return options.for_seed(seed, std::move(rest), replay);
+  }
   RunResult result;
   result.seed = seed;
   World world(seed, options.profile, replay);

@@ -33,6 +33,8 @@ class RunControl {
   virtual uint64_t AbstractState() = 0;
 };
 
+struct RunResult;
+
 struct RunOptions final {
   FaultProfile profile = DefaultProfile();
   // Virtual time of a run, healing and final checks included: 60 s, or 15 s for a short one.
@@ -61,6 +63,9 @@ struct RunOptions final {
   bool repeats_in_second_process = true;
   // Whether to fill RunResult::commands.
   bool lists_commands = false;
+  // If set, RunSeed calls this with the other options, so that seeds can differ in workload and
+  // profile. It usually calls RunSeed again.
+  std::function<RunResult(uint64_t seed, RunOptions, const Tape* replay)> for_seed{};
 };
 
 struct RunResult final {

@@ -73,12 +73,13 @@ struct RangesSimClient::Strand final {
 };
 
 RangesSimClient::RangesSimClient(runtime::Environment& environment, const sim::ClientPlan& plan,
-                                 RangesHistory& history, Duration history_length)
+                                 RangesHistory& history, Duration history_length,
+                                 ranges::Endpoints endpoints)
     : environment_(environment),
       plan_(plan),
       history_(history),
       history_length_(history_length),
-      endpoints_(ranges::Connect(environment.scheduler, environment.network, plan.endpoints)) {}
+      endpoints_(std::move(endpoints)) {}
 
 void RangesSimClient::RunBurst(Fiber& fiber) {
   base::SequentialRandom random = plan_.turns->Random();

@@ -24,7 +24,7 @@ class RangesSimClient final {
  public:
   // `history_length`: for how long the cluster keeps old versions.
   RangesSimClient(runtime::Environment& environment, const sim::ClientPlan& plan,
-                  RangesHistory& history, Duration history_length);
+                  RangesHistory& history, Duration history_length, ranges::Endpoints endpoints);
 
   // One turn: several operations at the same time on few keys, so that they meet.
   void RunBurst(Fiber& fiber);

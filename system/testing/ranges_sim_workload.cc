@@ -38,13 +38,34 @@ void RangesSimWorkload::Configure(replica::NodeOptions& options) {
   ConfigureSimulatedNode(options, options_);
 }
 
-void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
-                                  const sim::ClientPlan& plan) {
+ranges::Endpoints RangesSimWorkload::EndpointsOf(
+    runtime::Environment& environment, const std::vector<runtime::Address>& addresses) const {
+  return connect_ ? connect_(environment, addresses)
+                  : ranges::Connect(environment.scheduler, environment.network, addresses);
+}
+
+bool RangesSimWorkload::CreatePartitions(Fiber& fiber, runtime::Environment& environment,
+                                         const sim::ClientPlan& plan) {
   admin::v1::CreatePartitionsRequest request;
   request.mutable_bounds()->Add(bounds_.begin(), bounds_.end());
-  if (!InsistOnAdmin(fiber, environment, plan, "CreatePartitions", request.SerializeAsString()))
-    return;
-  RangesSimClient client(environment, plan, history_, options_.history);
+  const std::string bytes = request.SerializeAsString();
+  if (!connect_) return InsistOnAdmin(fiber, environment, plan, "CreatePartitions", bytes);
+  const ranges::Endpoints nodes = connect_(environment, plan.endpoints);
+  for (size_t node = plan.index; plan.go_on(); ++node) {
+    const edge::GrpcResult result =
+        nodes.call(fiber, node % nodes.count, "/lockstep.admin.v1.Admin/CreatePartitions", bytes,
+                   fiber.now() + Seconds(2));
+    if (result.ok() || result.code == edge::GrpcCode::kAlreadyExists) return true;
+    fiber.SleepFor(Milliseconds(50));
+  }
+  return false;
+}
+
+void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
+                                  const sim::ClientPlan& plan) {
+  if (!CreatePartitions(fiber, environment, plan)) return;
+  RangesSimClient client(environment, plan, history_, options_.history,
+                         EndpointsOf(environment, plan.endpoints));
   base::SequentialRandom random(plan.seed);
   const auto longest = static_cast<uint64_t>(2 * kThinkTimesPerBurst * plan.think_time.count());
   ++clients_at_work_;
@@ -62,8 +83,7 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
 
 void RangesSimWorkload::AwaitRest(Fiber& fiber, runtime::Environment& environment,
                                   const sim::ClientPlan& plan) {
-  const ranges::Endpoints nodes =
-      ranges::Connect(environment.scheduler, environment.network, plan.endpoints);
+  const ranges::Endpoints nodes = EndpointsOf(environment, plan.endpoints);
   const auto is_at_rest = [](const admin::v1::StatusResponse::Group& group) {
     return group.leader() != 0 && group.locks() == 0 && group.unfinished_votes() == 0;
   };
@@ -96,8 +116,7 @@ std::optional<checkers::Violation> RangesSimWorkload::Check() {
 absl::Status RangesSimWorkload::CheckRecovered(Fiber& fiber, runtime::Environment& environment,
                                                const runtime::Address& endpoint) {
   if (!last_contents_) return absl::OkStatus();
-  ranges::Client client(ranges::Connect(environment.scheduler, environment.network, {endpoint}),
-                        environment.random);
+  ranges::Client client(EndpointsOf(environment, {endpoint}), environment.random);
   std::vector<ranges::Row> rows;
   const auto collect = [&](const ranges::Rows& page) {
     rows.insert(rows.end(), page.rows.begin(), page.rows.end());

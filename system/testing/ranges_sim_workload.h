@@ -6,11 +6,13 @@
 #define LOCKSTEP_SYSTEM_TESTING_RANGES_SIM_WORKLOAD_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "ranges/client/client.h"
 #include "sim/cluster/workload.h"
 #include "system/system_node.h"
 #include "system/testing/ranges_history.h"
@@ -34,13 +36,26 @@ class RangesSimWorkload final : public sim::Workload {
   uint64_t invoked() const override { return history_.invoked; }
   uint64_t completed() const override { return history_.completed; }
 
+  // For a workload that contains this one.
+  using Connect =
+      std::function<ranges::Endpoints(runtime::Environment&, const std::vector<runtime::Address>&)>;
+  void set_connect(const Connect& connect) { connect_ = connect; }
+  const SystemOptions& options() const { return options_; }
+  RangesHistory& history() { return history_; }
+
  private:
   using Contents = std::vector<checkers::StampedRow>;
 
   // Returns when some node has neither locks nor unfinished votes.
-  static void AwaitRest(Fiber& fiber, runtime::Environment& environment,
-                        const sim::ClientPlan& plan);
+  void AwaitRest(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan);
 
+  // False: the run has ended first.
+  bool CreatePartitions(Fiber& fiber, runtime::Environment& environment,
+                        const sim::ClientPlan& plan);
+  ranges::Endpoints EndpointsOf(runtime::Environment& environment,
+                                const std::vector<runtime::Address>& addresses) const;
+
+  Connect connect_;  // null: without credentials
   SystemOptions options_;
   std::vector<std::string> bounds_;
   RangesHistory history_;

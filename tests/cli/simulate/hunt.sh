@@ -15,7 +15,7 @@ expect "seeds failed in 0 ways"
 [ "$(state clean doubles)" -gt 0 ] || [ "$(state clean seeds)" -lt 60 ] || fail "no seed was run twice"
 
 echo "== what fails is kept once per kind, shrunk"
-"$sim" hunt --short --mutant M16 --for 3s --jobs 2 --shrink-for 2 --corpus found >out 2>&1 && fail "it passed"
+"$sim" hunt --short --workload kv --mutant M16 --for 3s --jobs 2 --shrink-for 2 --corpus found >out 2>&1 && fail "it passed"
 expect "shrunk  : M16-durability-ledger-"
 kinds=$(python3 -c "import json; print(len(json.load(open('found/hunt.json'))['failures']))")
 [ "$kinds" -lt "$(state found failed)" ] || fail "every failure is a kind of its own"
@@ -31,12 +31,12 @@ after=$(state found seeds)
 known=$(python3 -c "import json; s=json.load(open('found/hunt.json')); print(s['next']+len(s['ahead']))")
 [ "$known" -eq "$after" ] || fail "$known seeds are known, $after are counted"
 
-echo "== without options it takes the measured universe, and names it in a failure's command"
+echo "== without options it runs the whole product, and names it in a failure's command"
 # How many seeds fit into a second depends on the machine.
 for _ in $(seq 60); do
   "$sim" hunt --mutant M16 --for 1s --jobs 1 --shrink-for 0 --corpus usual >out 2>&1 || break
 done
-expect "first by: lockstep sim --short --profile membership --mutant M16 --seed"
+expect "first by: lockstep sim --short --workload all --mutant M16 --seed"
 read -ra words < <(sed -n 's/.*first by: lockstep sim //p' out)
 "$sim" "${words[@]}" --shrink-for 0 >out 2>&1 && fail "the command passes"
 expect "^FAIL "
@@ -49,6 +49,10 @@ before=$(state plain seeds)
 "$sim" hunt --for 1s --jobs 1 --corpus plain >out 2>&1 || fail "it failed"
 [ -z "$(state plain universe)" ] || fail "the universe has changed"
 [ "$(state plain seeds)" -gt "$before" ] || fail "it did not go on"
+
+echo "== a corpus with the default of an earlier release goes on"
+"$sim" hunt --short --profile membership --for 1s --jobs 1 --corpus earlier >out 2>&1 || fail "it failed"
+"$sim" hunt --for 1s --jobs 1 --corpus earlier >out 2>&1 || fail "it was refused"
 
 echo "== another hunt's corpus is refused"
 set +e

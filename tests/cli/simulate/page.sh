@@ -6,7 +6,7 @@ browser=$(command -v chromium) || { echo "skipped: no chromium"; exit 77; }
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 cd "$directory"
-"$sim" --mutant M10 --short --seed 1 --seeds 6 --jobs 1 --shrink-for 3 >out 2>&1 && { echo "it passed"; exit 1; }
+"$sim" --workload kv --mutant M10 --short --seed 1 --seeds 6 --jobs 1 --shrink-for 3 >out 2>&1 && { echo "it passed"; exit 1; }
 page=$(ls failures/*.html | head -n 1)
 [ "$(stat -c %s "$page")" -lt 300000 ] || { echo "the page is too large"; exit 1; }
 timeout 120 "$browser" --headless --no-sandbox --disable-gpu --disable-quic --no-first-run \

@@ -10,7 +10,7 @@ fail() { echo "FAILED: $1"; cat out; exit 1; }
 expect() { grep -q -- "$1" out || fail "no '$1' in the output"; }
 
 echo "== a planted bug's failure is shrunk"
-"$sim" --mutant M16 --short --seed 1 --jobs 1 --shrink-for 20 >out 2>&1 && fail "it passed"
+"$sim" --workload kv --mutant M16 --short --seed 1 --jobs 1 --shrink-for 20 >out 2>&1 && fail "it passed"
 expect "^FAIL durability ledger"
 expect "^shrunk: lockstep sim --tape failures/"
 entries=$(sed -n 's/^shrunk: .*(\([0-9]*\) of \([0-9]*\) entries.*/\1 \2/p' out)
@@ -40,7 +40,7 @@ grep -q "^nemesis.trigger " events/M02-*.tape || fail "no trigger on the tape"
 expect "the same universe as when it was kept"
 
 echo "== a crash is shrunk, too"
-"$sim" --mutant M17 --short --seed 1 --seeds 10 --jobs 1 --shrink-for 20 >out 2>&1 && fail "it passed"
+"$sim" --workload kv --mutant M17 --short --seed 1 --seeds 10 --jobs 1 --shrink-for 20 >out 2>&1 && fail "it passed"
 expect "^shrunk: "
 
 echo "== malformed tapes are refused, with file, line and what was expected"

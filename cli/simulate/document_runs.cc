@@ -1,0 +1,58 @@
+#include "cli/simulate/document_runs.h"
+
+#include <array>
+#include <string>
+
+#include "absl/strings/escaping.h"
+#include "docs-memory/testing/memory_universe.h"
+#include "docs-memory/testing/share_universe.h"
+#include "docs-memory/testing/sync_universe.h"
+#include "docs-memory/testing/transaction_universe.h"
+#include "docs-memory/testing/universe.h"
+#include "docs-memory/testing/vector_universe.h"
+#include "framework/base/checksum.h"
+#include "framework/base/random.h"
+
+namespace lockstep::cli {
+namespace {
+
+sim::RunResult ResultOf(uint64_t seed, const char* oracle, const std::string& failure,
+                        uint64_t hash, uint64_t operations) {
+  sim::RunResult result;
+  result.seed = result.tape.seed = seed;
+  result.hash = hash;
+  result.invoked = result.completed = operations;
+  // A failure may quote any bytes, and results travel as JSON.
+  if (!failure.empty()) result.violation = {oracle, absl::CHexEscape(failure), "document store"};
+  return result;
+}
+
+}  // namespace
+
+sim::RunResult RunDocuments(uint64_t seed) {
+  constexpr std::array kRuns = {docs::RunUniverse, docs::RunTransactionUniverse,
+                                docs::RunVectorUniverse};
+  const uint64_t kind = base::KeyedDraw(seed, "documents.kind", 0, 0) % (kRuns.size() + 1);
+  if (kind == kRuns.size()) {
+    const docs::MemoryUniverseReport report = docs::RunMemoryUniverse(seed);
+    return ResultOf(seed, "agent memory", report.failure, base::Checksum64(report.answers, 0),
+                    report.acknowledged);
+  }
+  const docs::UniverseReport report = kRuns[kind]({.seed = seed});
+  return ResultOf(seed, "documents", report.failure, report.hash, report.writes);
+}
+
+sim::RunResult RunSharing(uint64_t seed) {
+  const docs::ShareReport report = docs::RunShareUniverse(seed);
+  return ResultOf(seed, "sharing", report.failure, report.hash, 0);
+}
+
+sim::RunResult RunSync(uint64_t seed) {
+  const docs::SyncUniverseReport report =
+      docs::RunSyncUniverse({.seed = docs::kFirstSeedWithHubWriters + seed});
+  sim::RunResult result = ResultOf(seed, "sync", report.failure, report.hash, report.acknowledged);
+  result.virtual_time = Milliseconds(report.virtual_ms);
+  return result;
+}
+
+}  // namespace lockstep::cli
