@@ -16,6 +16,7 @@
 #include "framework/recovery/restored_groups.h"
 #include "framework/store/memory_store.h"
 #include "kv/backup/etcd_import.h"
+#include "kv/backup/etcd_snapshot.h"
 #include "kv/state/auth/auth_actor.h"
 #include "kv/state/kv_machine.h"
 #include "ranges/proto/partition.pb.h"
@@ -110,7 +111,7 @@ absl::Status CompareCopy(const Ledger& ledger, Window window, QueryCopy query, i
                                           auth.value().is_on ? "on" : "off"));
 }
 
-class BytesSource final : public kv::bbolt::Source {
+class BytesSource final : public bbolt::Source {
  public:
   explicit BytesSource(const std::string& bytes) : bytes_(bytes) {}
   absl::Status Read(Fiber&, uint64_t offset, absl::Span<char> into) override {

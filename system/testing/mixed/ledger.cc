@@ -8,7 +8,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
-#include "framework/node/config/urls.h"
+#include "framework/members/peer_address.h"
 #include "kv/api/auth/bcrypt.h"
 #include "kv/state/auth/auth_actor.h"
 
