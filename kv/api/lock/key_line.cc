@@ -142,13 +142,15 @@ GrpcStatus KeyLine::AwaitTurn(const Call& call, const std::string& name, const P
   Waiting waiting(*this, place);
   RangeRequest before = InLine(name, RangeRequest::DESCEND);
   before.set_max_create_revision(place.created - 1);
-  bool has_waited = false;
+  bool may_be_deleted = false;
   while (place.created > 1) {
     etcdserverpb::RangeResponse found;
     GrpcStatus read = Range(call, before, &found);
     if (!read.ok()) return read;
+    // Any later write may have deleted this key together with those before it.
+    may_be_deleted |= found.header().revision() != place.header.revision();
     if (found.kvs().empty()) break;
-    has_waited = true;
+    may_be_deleted = true;
     etcdserverpb::WatchCreateRequest watch;
     watch.set_key(found.kvs(0).key());
     watch.set_start_revision(found.header().revision() + 1);
@@ -158,7 +160,7 @@ GrpcStatus KeyLine::AwaitTurn(const Call& call, const std::string& name, const P
     GrpcStatus heard = NextEvents(call.fiber, deletion, call.request.deadline, &ignored);
     if (!heard.ok()) return heard;
   }
-  if (has_waited) {
+  if (may_be_deleted) {
     RangeRequest own;
     own.set_key(place.key);
     etcdserverpb::RangeResponse found;

@@ -126,6 +126,23 @@ TEST_F(LockTest, ASessionThatEndsWhileItWaitsGetsNoLock) {
   EXPECT_EQ(second->status.message, "mutex: session is expired");
 }
 
+TEST_F(LockTest, ASessionThatEndsBeforeItsFirstLookAtTheQueueGetsNoLock) {
+  for (const int64_t lease : {10, 11}) GrantLease(lease);
+  const auto first = Lock(10);
+  group_.answers_after = Milliseconds(1);
+  const auto second = Lock(11);
+  group_.answers_after = Duration(0);
+  ASSERT_EQ(Keys(), "l/a= l/b=");
+  Delete("l/b");
+  Unlock("l/a");
+  ASSERT_FALSE(second->is_done);
+  fiber::Scheduler& scheduler = kv_.machine.scheduler();
+  scheduler.AdvanceTo(scheduler.now() + Milliseconds(1));
+  scheduler.RunReady();
+  ASSERT_TRUE(second->is_done);
+  EXPECT_EQ(second->status.message, "mutex: session is expired");
+}
+
 TEST_F(LockTest, ALeaseIsMadeForWhoeverHasNone) {
   const auto call = Lock(0);
   ASSERT_TRUE(call->is_done);
