@@ -119,9 +119,11 @@ void Nemesis::PlanAfresh() {
 }
 
 void Nemesis::BootLater(SimNode& node, Duration pause) {
-  const Duration down =
+  Duration down =
       world_.draws().Exponential("nemesis.down", KeyOf(node.id().value(), node.incarnation()),
                                  Nanoseconds(static_cast<int64_t>(world_.rates().down_ns)));
+  // A healed cluster has a minute to converge, which the longest draws would exceed.
+  if (healed_) down = std::min<Duration>(down, Seconds(45));
   // What cannot start need not try all the time.
   const bool spoiled = atlas_.Spoiled(node.id().value() - 1);
   SimNode* target = &node;
