@@ -95,21 +95,24 @@ void TimeToLive(Turn& turn) {
   const Reply reply = turn.Call(kLease + "LeaseTimeToLive", request.SerializeAsString());
   if (!JudgeLeaseAccess(turn, reply, CommandKind::kLeaseTimeToLive)) return;
   const auto actual = Parse<pb::LeaseTimeToLiveResponse>(reply.answer.body);
-  turn.Judge(reply, reply.fresh, [&](const State& state) {
-    auto expected =
-        Parse<pb::LeaseTimeToLiveResponse>(state.model.keys().LeaseTimeToLive(request).body);
-    expected.clear_header();
+  const auto expected_at = [&](const State& state) {
+    return Parse<pb::LeaseTimeToLiveResponse>(state.model.keys().LeaseTimeToLive(request).body);
+  };
+  const auto has_time = [&](const State& state) {
     const int64_t left_ns = NanosecondsLeft(turn, state, request.id());
-    if (actual.ttl() == -1 && left_ns <= 0) {
-      expected.clear_keys();
-      expected.clear_grantedttl();
-      expected.set_ttl(-1);
-    }
+    if (actual.ttl() == -1) return left_ns <= 0 && actual.keys().empty();
     // The model knows the time of the last tick only.
-    if (actual.ttl() >= left_ns / 1'000'000'000)
-      expected.set_ttl(std::min(expected.ttl(), actual.ttl()));
-    return Ok(expected);
-  });
+    const auto expected = expected_at(state);
+    return actual.grantedttl() == expected.grantedttl() && actual.ttl() <= expected.ttl() &&
+           actual.ttl() >= std::max<int64_t>(0, left_ns / 1'000'000'000);
+  };
+  const auto has_keys = [&](const State& state) {
+    return actual.ttl() == -1 || std::ranges::equal(actual.keys(), expected_at(state).keys());
+  };
+  // A node reads the keys first and the time afterwards.
+  turn.Require(actual.id() == request.id() && turn.ledger.Any(reply.fresh, has_time), reply,
+               "reports a wrong TTL");
+  turn.Require(turn.ledger.Any(reply.fresh, has_keys), reply, "reports wrong keys");
 }
 
 void ListLeases(Turn& turn) {

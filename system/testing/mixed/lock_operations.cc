@@ -77,20 +77,41 @@ Reply Wait(Turn& turn, const std::string& method, const Message& request) {
   return reply;
 }
 
+// For a call whose key has been in the queue for a while, in a run without faults.
+void JudgeTimeout(Turn& turn, const Reply& reply, v3electionpb::LeaderKey place) {
+  const Ledger& ledger = turn.ledger;
+  const int64_t long_ago_ns = turn.stage.referee.now_ns() - kQueueDelayMax.count();
+  const auto created = [&](size_t at) {
+    return FirstRow(ledger.at(at), RangeOf(place.key())).create_revision();
+  };
+  size_t joined = reply.during.first;
+  while (joined < reply.during.last && created(joined) == 0) ++joined;
+  place.set_rev(created(joined));
+  if (joined == reply.during.first || place.rev() == 0 ||
+      ledger.at(joined).applied_ns > long_ago_ns || created(reply.during.last) != place.rev())
+    return;
+  turn.Require(!ledger.Any(reply.during,
+                           [&](const State& state) {
+                             return state.applied_ns < long_ago_ns && Owns(state, place);
+                           }),
+               reply, "kept waiting although its key was first in the queue");
+  if (Owns(ledger.at(reply.during.last), place)) return;
+  turn.fiber.SleepFor(kQueueDelayMax);
+  const auto may_stay = [&](const State& state) {
+    return Owns(state, place) || state.model.HasAlarm(pb::CORRUPT);
+  };
+  turn.Require(created(ledger.position()) != place.rev() || !turn.stage.referee.is_calm ||
+                   ledger.Any({joined, ledger.position()}, may_stay),
+               reply, "timed out and left its key in the queue");
+}
+
 void JudgeWait(Turn& turn, const Reply& reply, v3electionpb::LeaderKey place) {
   const Ledger& ledger = turn.ledger;
   const auto owns = [&](const State& state) { return Owns(state, place); };
   if (reply.ok())
     return turn.Require(ledger.Any(reply.during, owns), reply,
                         "succeeded although its key was never first in the queue");
-  if (!reply.is_definite && turn.stage.referee.is_calm) {
-    size_t since = reply.during.last + 1;
-    while (since > reply.during.first + 1 && owns(ledger.at(since - 1))) --since;
-    const bool is_late =
-        since <= reply.during.last &&
-        turn.stage.referee.now_ns() - ledger.at(since).applied_ns > kQueueDelayMax.count();
-    turn.Require(!is_late, reply, "kept waiting although its key was first in the queue");
-  }
+  if (!reply.is_definite && turn.stage.referee.is_calm) return JudgeTimeout(turn, reply, place);
   const bool is_gone = reply.answer == kSessionExpired || reply.answer == kNotLeader;
   const int64_t revision = ledger.at(reply.during.first).model.keys().revision();
   for (auto at = ledger.events().upper_bound(revision); is_gone && at != ledger.events().end();
@@ -131,10 +152,12 @@ void Lock(Turn& turn) {
   if (turn.Chance(85)) SendUnlock(turn, place.key());
 }
 
-// Of an owner or a waiter.
+// Deletes the key of an owner, of a waiter, or of all.
 void BreakLock(Turn& turn) {
   const auto rows = turn.ledger.model().Rows(PrefixRange(kQueues[0]));
-  if (!rows.empty()) SendUnlock(turn, turn.Pick(rows).key());
+  if (rows.empty()) return;
+  if (turn.Chance(70)) return SendUnlock(turn, turn.Pick(rows).key());
+  turn.Write("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange, PrefixRange(kQueues[0]));
 }
 
 void Proclaim(Turn& turn, const v3electionpb::LeaderKey& place) {

@@ -141,6 +141,8 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   reply.fresh = stage.referee.clocks.leases_hold ? reply.during : reply.local;
   if (recorder != nullptr)
     recorder->OnReturned({stage.referee.now_ns()}, id, reply.is_definite ? Show(reply.answer) : "");
+  // Some runs have tiny limits under every profile. A node's own proposals may be refused there.
+  if (reply.answer == Refuse(kv::kTooManyRequests)) stage.referee.is_calm = false;
   const Duration took = fiber.now() - began;
   if (reply.is_definite) {
     ++stage.completed;
