@@ -14,6 +14,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/directory/outdated.h"
 #include "framework/node/node.h"
 #include "framework/node/peers/node_members.h"
 #include "framework/recovery/force_new_cluster.h"
@@ -55,8 +56,12 @@ class NodeRun final {
     runtime::Environment& environment = shard.environment();
     fiber::Scope scope(environment.scheduler);
     scope.Spawn("node", [&](Fiber& fiber) {
-      absl::Status ended = replica::RunNode(fiber, environment, options_, shared_,
-                                            stops_[environment.shard.value()]);
+      absl::Status ended = replica::CheckLogIsPresent(fiber, environment.disk,
+                                                      replica::ShardPath(environment.shard));
+      if (ended.ok()) {
+        ended = replica::RunNode(fiber, environment, options_, shared_,
+                                 stops_[environment.shard.value()]);
+      }
       environment.mailbox.Post(ShardId(0), [this, ended = std::move(ended)] { OnEnded(ended); });
     });
     shard.Run();

@@ -118,6 +118,8 @@ def a_log_on_a_disk_of_its_own_is_found_or_missed(tools, directory):
         refused("which is not there: mount its disk")
         refused("which is not there: mount its disk", "--wal-dir", wal)
         check(not os.path.exists(wal), "a refused start left a directory")
+        os.makedirs(os.path.join(wal, "shard-0"))  # a mount point without its disk
+        refused("the write-ahead log is missing")
         starts("--wal-dir", moved)
         check(tools.get(node, "k") == "v", "the log that was moved is not read")
         check(run([tools.lockstep, "inspect", node.data_dir]).returncode == 1, "the node runs")

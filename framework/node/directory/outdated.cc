@@ -1,5 +1,13 @@
 #include "framework/node/directory/outdated.h"
 
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/directory/start_records.h"
+
 namespace lockstep::replica {
 namespace {
 
@@ -20,5 +28,23 @@ absl::Status Outdated() {
 absl::Status Condemn(Fiber& fiber, TwinFile& starts) { return starts.Write(fiber, kCondemned); }
 
 bool IsCondemned(std::string_view body) { return body == kCondemned; }
+
+absl::Status CheckLogIsPresent(Fiber& fiber, runtime::Disk& disk, const std::string& directory) {
+  // A shard writes this file only after the name of its first segment is durable.
+  ASSIGN_OR_RETURN(const bool has_run, disk.Exists(fiber, PathIn(directory, kStartsName)));
+  if (!has_run) return absl::OkStatus();
+  const std::string log = PathIn(directory, "log");
+  const absl::StatusOr<std::vector<std::string>> names = disk.List(fiber, log);
+  if (!names.ok() && !absl::IsNotFound(names.status())) return names.status();
+  for (const std::string& name : names.value_or(std::vector<std::string>())) {
+    if (SequenceOf(name)) return absl::OkStatus();
+  }
+  // An unfinished restore has its own advice.
+  RETURN_IF_ERROR(ReadIdentity(fiber, disk, directory).status());
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the write-ahead log is missing: ", log,
+      " in --data-dir has no segment, although this member has run before. Mount the log's disk or "
+      "put its files back; if they are lost, replace this member or restore a backup"));
+}
 
 }  // namespace lockstep::replica

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_DIRECTORY_OUTDATED_H_
 #define LOCKSTEP_FRAMEWORK_NODE_DIRECTORY_OUTDATED_H_
 
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -18,6 +19,12 @@ absl::Status Outdated();
 // Durable on return. Suspends.
 absl::Status Condemn(Fiber& fiber, TwinFile& starts);
 bool IsCondemned(std::string_view body);
+
+// FAILED_PRECONDITION if a process has run on the shard's `directory` and its log has no segment,
+// as when the log's disk is not mounted. Call it before RunNode: that would record a start with an
+// empty log, and the peers would then refuse the member even after its log is back. Changes
+// nothing. Suspends.
+absl::Status CheckLogIsPresent(Fiber& fiber, runtime::Disk& disk, const std::string& directory);
 
 }  // namespace lockstep::replica
 
