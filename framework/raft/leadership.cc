@@ -47,6 +47,8 @@ void Raft::Core::ContinueTransfer(Leader& leader, NodeId peer) {
 
 void Raft::Core::OnTimeoutNow(Follower& follower, const Envelope& envelope) {
   if (follower.leader != envelope.from) return;
+  // As a caretaker it would hand leadership back, and each transfer aborts the snapshot it needs.
+  if (log_.state_lost()) return;
   follower.campaign_when_applied =
       CanCampaign() || log_.HasConfigurationBetween(log_.applied(), log_.commit());
   CampaignIfAsked();

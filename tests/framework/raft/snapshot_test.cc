@@ -225,6 +225,22 @@ TEST(LostState, ACaretakerBringsItsLogToTheOneThatHasAState) {
   }
 }
 
+TEST(LostState, AFollowerWithoutAStateDeclinesALeadershipTransfer) {
+  for (const bool has_state : {true, false}) {
+    Options options;
+    options.self = N(1);
+    InitialState initial;
+    initial.hard_state = {Term(2), {}, Index(9)};
+    initial.snapshot = Snapshot(9, 2, Voters({1, 2})).meta;
+    initial.configuration = Voters({1, 2});
+    initial.applied = Index(has_state ? 9 : 0);
+    Raft raft(options, std::move(initial));
+    (void)raft.Step(MakeMessage(2, 1, 2, Heartbeat{}));
+    (void)raft.Step(MakeMessage(2, 1, 2, TimeoutNow{}));
+    EXPECT_EQ(raft.role(), has_state ? Role::kCandidate : Role::kFollower);
+  }
+}
+
 TEST(LostState, ACaretakerTakesNoProposals) {
   Cluster cluster(3);
   LoseTwoStates(cluster);
