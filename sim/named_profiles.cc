@@ -176,6 +176,24 @@ snapshot_break_percent 50% 30 100 0
 joint_split_percent 60% 50 100 0
 )";
 
+// Members change while any disk may be corrupted. Rates are such that many clusters can recover.
+constexpr std::string_view kAttrition = R"(
+base membership
+beyond_budget 100% 1 1 0
+damage_every_ns 100% 4s 60s 0
+lost_node_every_ns 30% 60s 300s 0
+)";
+
+constexpr std::string_view kOperator = R"(
+base default
+changed_flags_percent 70% 30 100 0
+wrong_flags_every_ns 60% 5s 30s 0
+moved_directory_every_ns 70% 3s 20s 0
+cloned_disk_every_ns 50% 5s 20s 0
+wrong_clock_every_ns 60% 5s 30s 0
+down_ns 100% 10ms 1s
+)";
+
 // For the workload of that name: gateways stall and die between the steps of a transaction, and
 // leaders go on while they are cut off.
 constexpr std::string_view kPartitions = R"(
@@ -230,6 +248,10 @@ const std::vector<NamedProfile>& NamedProfiles() {
       {"beyond", "any disk rots, nodes go for good: it may stop, and must not lie", kBeyond},
       {"membership", "members are added, removed, promoted, demoted, replaced and wiped",
        kMembership},
+      {"attrition", "members change and any disk rots: it must recover if enough copies remain",
+       kAttrition},
+      {"operator", "wrong and changed flags, moved directories, cloned disks, wrong clocks",
+       kOperator},
       {"lease",
        "reads by lease, clocks within the declared drift or not, leaders that lose their place",
        kLease},

@@ -125,6 +125,15 @@ bool Atlas::Damage(size_t target, uint64_t count) {
   return true;
 }
 
+void Atlas::Spoil(size_t target) {
+  CHECK(MaySpoil(target));
+  spoiled_[target] = true;
+}
+
+bool Atlas::HasDamage() const {
+  return std::ranges::count(hurt_, true) + std::ranges::count(spoiled_, true) > 0;
+}
+
 void Atlas::Lose(size_t target) {
   CHECK(MaySpoil(target));
   spoiled_[target] = lost_[target] = true;

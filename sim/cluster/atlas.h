@@ -50,6 +50,10 @@ class Atlas final {
   // Damages a sector of a drawn file. False if there is nothing to damage yet.
   bool Damage(size_t target, uint64_t count);
   void Lose(size_t target);
+  // The node may stop permanently for another reason. REQUIRES: MaySpoil(target).
+  void Spoil(size_t target);
+  // Whether any node is hurt or spoiled.
+  bool HasDamage() const;
 
  private:
   // Those that are here and never gave their state up are no quorum. Then the longest log may be

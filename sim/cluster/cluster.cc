@@ -6,7 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/directory/outdated.h"
 #include "framework/node/peers/join.h"
+#include "sim/cluster/operator_mistakes.h"
 #include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/simulated_store.h"
 
@@ -22,6 +24,7 @@ constexpr uint32_t kClientsOfBusyGroup = 2;
 constexpr uint32_t kClientNumbers = 1000;
 constexpr Duration kShortestElection = Milliseconds(100);
 constexpr int64_t kFailuresWithoutPause = 4;
+constexpr Duration kStableRun = Seconds(20);
 
 std::string HostOf(uint32_t index) { return absl::StrCat("n", index + 1); }
 
@@ -43,6 +46,7 @@ struct Cluster::Member final {
   uint64_t copied_start = 0;          // the newest that the copy knows
   bool is_older = false;              // the program that runs
   VirtualTime booted;
+  std::optional<VirtualTime> failed;  // when it last ended by itself
   int64_t failures_in_a_row = 0;
   std::unique_ptr<replica::NodeOptions> options;
   std::unique_ptr<replica::NodeShared> shared;
@@ -97,35 +101,44 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   nemesis_ = std::make_unique<Nemesis>(
       world_, network_, std::move(targets), [this](SimNode& node) { Boot(node); },
       [this](SimNode& node) { CheckImage(node); });
-  for (Client& client : clients_) client.turns->set_silence(nemesis_->store_ambush());
-  nemesis_->set_on_healthy_given_up([this](SimNode& node) {
-    oracle_.Report(checkers::Violation{
-        "healthy state", "its store was set aside, and nothing of its disk was broken",
-        absl::StrCat("node ", node.id().value())});
+  mistakes_ = std::make_unique<OperatorMistakes>(OperatorMistakes::Parts{
+      world_, *this, *nemesis_, shape_,
+      [this](SimNode& node, uint32_t shard) {
+    return ShardOf(node, GroupId(shard)); },
+      [this](SimNode& node) -> auto& { return *members_[node.id().value() - 1]->options;
+}
+}  // namespace lockstep::sim
+);
+for (Client& client : clients_) client.turns->set_silence(nemesis_->store_ambush());
+nemesis_->set_on_healthy_given_up([this](SimNode& node) {
+  oracle_.Report(checkers::Violation{"healthy state",
+                                     "its store was set aside, and nothing of its disk was broken",
+                                     absl::StrCat("node ", node.id().value())});
+});
+for (auto& node : nodes_) {
+  node->disk().set_on_names_synced([this, one = node.get()](std::string_view path) {
+    // Whole segments came or went, which is when most can go wrong.
+    if (path.ends_with("/log")) CheckImage(*one);
   });
-  for (auto& node : nodes_) {
-    node->disk().set_on_names_synced([this, one = node.get()](std::string_view path) {
-      // Whole segments came or went, which is when most can go wrong.
-      if (path.ends_with("/log")) CheckImage(*one);
-    });
+}
+oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
+  if (shape_.spares > 0) NoteConfiguration(*nodes_[message.from.value() - 1], group);
+  nemesis_->OnSent(group, message, group == kGroup);
+});
+oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
+  if (group <= served_.back()) {
+    WorkloadOf(group).OnApplied(command, result);
+  } else {
+    workloads_.front()->OnAppliedIn(group, command, result);
   }
-  oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
-    nemesis_->OnSent(group, message, group == kGroup);
-  });
-  oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
-    if (group <= served_.back()) {
-      WorkloadOf(group).OnApplied(command, result);
-    } else {
-      workloads_.front()->OnAppliedIn(group, command, result);
-    }
-  });
-  nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
-    replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
-    if (replica != nullptr) oracle_.Report(ReceiveStale(*replica, std::move(message)));
-  });
-  oracle_.ExpectCaughtUp(shape.unapplied_max);
-  oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });
-  if (shape_.read_lease && shape_.clocks.leases_hold) oracle_.ExpectLeases();
+});
+nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
+  replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
+  if (replica != nullptr) oracle_.Report(ReceiveStale(*replica, std::move(message)));
+});
+oracle_.ExpectCaughtUp(shape.unapplied_max);
+oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });
+if (shape_.read_lease && shape_.clocks.leases_hold) oracle_.ExpectLeases();
 }
 
 Cluster::~Cluster() {
@@ -189,14 +202,38 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
                              absl::StrCat("node ", survivor.id().value())};
 }
 
+std::optional<checkers::Violation> Cluster::CheckClone() { return mistakes_->CheckClone(); }
+
+bool Cluster::IsWiped(size_t target) const { return members_[target]->is_wiped; }
+
+// A node whose disk was never corrupted counts as intact whatever it says, even if it is down.
+ReplicaCopy Cluster::CopyAt(size_t target, GroupId group) {
+  using Health = ReplicaCopy::Health;
+  const Atlas& atlas = nemesis_->atlas();
+  if (atlas.Spoiled(target) || IsWiped(target)) return {};
+  // Between two of its failures, a node that corruption keeps ending looks healthy.
+  const std::optional<VirtualTime>& failed = members_[target]->failed;
+  if (atlas.Hurt(target) && failed && world_.now() - *failed < kStableRun) return {Health::kNoVote};
+  const replica::Replica* const replica = ReplicaOf(*nodes_[target], group);
+  if (replica == nullptr) return {atlas.Hurt(target) ? Health::kNoVote : Health::kIntact};
+  const replica::ReplicaStatus status = replica->status();
+  ReplicaCopy copy{Health::kIntact, {replica->raft().TermAt(status.last_index), status.last_index}};
+  if (atlas.Hurt(target) && status.awaits_state) copy.health = Health::kNoState;
+  if (atlas.Hurt(target) && status.abstains) copy.health = Health::kNoVote;
+  return copy;
+}
+
 void Cluster::CheckImage(SimNode& node) {
-  if (members_[node.id().value() - 1]->is_wiped) return;
+  if (IsWiped(node.id().value() - 1)) return;
   if (nemesis_->has_swapped_disk(node.id())) return;
   for (const GroupId group : GroupsInUse()) oracle_.CheckImage(node.id(), group);
 }
 
 void Cluster::Heal() {
+  // A quorum of the machines need not be a quorum of the members.
+  if (shape_.spares > 0) world_.rates().core_only = 0;
   nemesis_->Heal();
+  if (has_attrition()) RetireSpoiledNodes();
   if (certificates_ != nullptr) certificates_->Heal();
   if (operator_) operator_->Heal();
   if (upgrade_) upgrade_->Heal();
@@ -286,6 +323,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
     options.more_client_listen[served_[i]] = {ClientAddressOf(node.id(), served_[i])};
   }
   options.fiber_stack_bytes = shape_.fiber_stack_bytes;
+  mistakes_->ChangeFlags(node, options);
   ConfigureGroups(options);
   CHECK_LE(options.fiber_stack_bytes, shape_.fiber_stack_bytes)
       << "set RunOptions::fiber_stack_bytes to the stack size that the workload configures";
@@ -327,7 +365,8 @@ void Cluster::SetTimers(const SimNode& node, replica::NodeOptions& options) {
   const uint64_t heartbeat = std::clamp<uint64_t>(shortest / 3, 1, 5);
   options.raft.heartbeat_ticks = static_cast<raft::Ticks>(heartbeat);
   // (It looks once in an election timeout; those that serve a read count as well.)
-  oracle_.ExpectStepDown(4 * usual / heartbeat + 4);
+  const uint64_t longest = rates.changed_flags_percent > 0 ? 2 * usual : usual;
+  oracle_.ExpectStepDown(4 * longest / heartbeat + 4);
   options.raft.lost_leader_ticks = static_cast<raft::Ticks>(std::min<uint64_t>(10, own));
   if (shape_.has_priorities) {
     options.raft.priority = static_cast<uint32_t>(
@@ -365,12 +404,18 @@ void Cluster::Boot(SimNode& node) {
   SimNode* self = &node;
   node.Boot([this, borrowed, self](Fiber& fiber, runtime::Environment& environment) {
     absl::Status status = AwaitAdmission(fiber, environment);
+    // A server always checks. Here its reads would change the events of all recorded tapes.
+    if (status.ok() && world_.rates().moved_directory_every_ns > 0) {
+      status = replica::CheckLogIsPresent(fiber, environment.disk,
+                                          replica::ShardPath(environment.shard));
+    }
     if (status.ok()) {
       status = replica::RunNode(fiber, environment, *borrowed->options, *borrowed->shared,
                                 borrowed->stops->at(environment.shard.value()));
     }
     if (status.ok() && borrowed->is_stopping) return;
     ++process_failures_;
+    borrowed->failed = world_.now();
     if (shape_.upgrades) {
       oracle_.Report(
           checkers::Violation{"process failure",

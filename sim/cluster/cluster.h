@@ -17,6 +17,7 @@
 #include "framework/base/limits.h"
 #include "framework/node/node.h"
 #include "sim/cluster/durable_image.h"
+#include "sim/cluster/intact_copies.h"
 #include "sim/cluster/member_operator.h"
 #include "sim/cluster/nemesis.h"
 #include "sim/cluster/oracle.h"
@@ -30,6 +31,7 @@
 
 namespace lockstep::sim {
 
+class OperatorMistakes;
 class RecoveryDrill;
 
 struct ClusterShape final {
@@ -96,12 +98,12 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   void StopClients();
   bool clients_done() const { return clients_running_ == 0; }
 
-  // Whether anybody has to be whole in the end.
-  bool must_converge() const {
-    // The fault budget counts machines, so it says nothing of a quorum whose members change.
-    if (shape_.spares > 0) return world_.rates().beyond_budget == 0;
-    return !nemesis_->core().empty();
-  }
+  // Whether anybody has to be whole in the end, unless WorstShortage() excuses it.
+  bool must_converge() const { return shape_.spares > 0 || !nemesis_->core().empty(); }
+  // Whether members change and a node was corrupted or lost.
+  bool has_attrition() const { return shape_.spares > 0 && nemesis_->atlas().HasDamage(); }
+  // With attrition, what some group lacks to recover by itself. Otherwise kNone. REQUIRES: healed.
+  Shortage WorstShortage();
   // Those who have to be whole run, and their replicas have applied the same index.
   bool Converged();
   // See RunControl::AbstractState.
@@ -125,6 +127,9 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // Their logs do not keep on the disk what nobody needs.
   // REQUIRES and runs as CompareStates.
   std::optional<checkers::Violation> CheckLogs();
+
+  // See OperatorMistakes::CheckClone.
+  std::optional<checkers::Violation> CheckClone();
 
   // In universes with drills: a hand-over elects the heir in the next term, or another node soon
   // leads in place of a leader that is killed or cut off. Call it last: it leaves the cluster
@@ -202,6 +207,12 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::vector<size_t> Core();
   // Who was removed is in no configuration any more, who was wiped was removed.
   bool MembersSettled();
+  bool IsWiped(size_t target) const;
+  void NoteConfiguration(SimNode& node, GroupId group);
+  // Turns off the nodes that cannot repair themselves, and has the operator remove them.
+  void RetireSpoiledNodes();
+  ReplicaCopy CopyAt(size_t target, GroupId group);
+  Shortage ShortageIn(GroupId group);
 
   // OperatedCluster
   std::shared_ptr<const replica::MemberList> Members() override;
@@ -240,6 +251,9 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::vector<std::unique_ptr<SimNode>> nodes_;
   std::vector<Client> clients_;
   std::unique_ptr<Nemesis> nemesis_;
+  std::unique_ptr<OperatorMistakes> mistakes_;
+  // If members change: the highest applied index of each group, and the configuration there.
+  std::map<GroupId, std::pair<raft::Index, raft::Configuration>> newest_configurations_;
   std::unique_ptr<MemberOperator> operator_;  // if members change
   std::unique_ptr<SimNode> operator_node_;
   std::unique_ptr<RollingUpgrade> upgrade_;  // if there is one

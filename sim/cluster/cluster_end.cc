@@ -220,6 +220,10 @@ std::optional<checkers::Violation> Cluster::CheckScrubbed(SimNode& node, GroupId
     break;
   }
   if (found.ok()) return std::nullopt;
+  // What the scrubber found may have ended a node that no peer can repair.
+  if (absl::IsDeadlineExceeded(found) && WorstShortage() != Shortage::kNone) {
+    return checkers::Violation{"liveness", found.ToString(), "cluster"};
+  }
   return checkers::Violation{"scrubber", found.ToString(),
                              absl::StrCat("node ", node.id().value(), Named(group))};
 }

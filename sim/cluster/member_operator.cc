@@ -51,9 +51,15 @@ void MemberOperator::Run(Fiber& fiber, runtime::Environment& environment) {
 bool MemberOperator::RemoveWiped(Fiber& fiber, runtime::Environment& environment,
                                  const MemberList& list) {
   std::erase_if(wiped_, [&](NodeId node) { return list.FindRemoved(node) != nullptr; });
-  if (wiped_.empty()) return false;
   MemberChange change;
-  AddStep(Kind::kRemove, *wiped_.begin(), change);
+  for (const replica::Member& member : list.members) {
+    // In one change: with a dead voter left, the rest may be refused as unhealthy.
+    if (wiped_.contains(member.id) || retired_.contains(member.id))
+      AddStep(Kind::kRemove, member.id, change);
+  }
+  // A node that has restarted may show an older list.
+  if (change.steps.empty() && !wiped_.empty()) AddStep(Kind::kRemove, *wiped_.begin(), change);
+  if (change.steps.empty()) return false;
   (void)Ask(fiber, environment, list, change);
   return true;
 }

@@ -53,6 +53,8 @@ class MemberOperator final {
   void Run(Fiber& fiber, runtime::Environment& environment);
   // From now on it only removes who lost its disk.
   void Heal() { healed_ = true; }
+  // The node never runs again. It is removed if it is, or becomes, a member.
+  void Retire(NodeId node) { retired_.insert(node); }
 
   const std::set<NodeId>& wiped() const { return wiped_; }
 
@@ -80,6 +82,7 @@ class MemberOperator final {
   uint64_t next_spare_;
   uint64_t last_spare_;
   std::set<NodeId> wiped_;  // or set back; those that are members still
+  std::set<NodeId> retired_;
   uint64_t turn_ = 0;
   bool healed_ = false;
   // Until then something that was asked for without an answer may still be granted.

@@ -12,6 +12,9 @@ namespace lockstep::sim {
 namespace {
 
 constexpr uint32_t kShardsMax = 4;
+// Trace events that count as marks, so that a regression seed can demand them.
+constexpr marks::Mark kRepairEvents[] = {
+    {"log.repaired"}, {"replica.state_lost"}, {"store.set_aside"}};
 
 }  // namespace
 
@@ -97,6 +100,7 @@ void Nemesis::Start() {
       churn_.OnTrace(target, event);
       ambush_.OnTrace(target, event);
       if (event.name == "store.set_aside") OnGivenUp(target);
+      for (const marks::Mark& mark : kRepairEvents) marks::Sometimes(event.name == mark.name, mark);
       OnTrace(target, event.name);
     });
     nodes_[target]->disk().set_on_sync([this, target] { OnSync(target); });
@@ -111,6 +115,17 @@ void Nemesis::Start() {
     Plan("nemesis.states_given_up", rates.states_given_up_every_ns, &Nemesis::GiveUpStates, all, 0);
   }
   Plan("nemesis.siege", rates.siege_every_ns, &Nemesis::Besiege, all, 0);
+  for (uint64_t index = 0; index < added_.size(); ++index) PlanAdded(index, 0);
+}
+
+void Nemesis::PlanAdded(uint64_t index, uint64_t count) {
+  const Disaster& disaster = added_[index];
+  Plan(disaster.stream, world_.rates().*disaster.every_ns, &Nemesis::StrikeAdded, index, count);
+}
+
+void Nemesis::StrikeAdded(uint64_t index, uint64_t count) {
+  added_[index].strike(count);
+  PlanAdded(index, count + 1);
 }
 
 void Nemesis::PlanAfresh() {

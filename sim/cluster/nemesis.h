@@ -35,6 +35,14 @@ class Nemesis final {
   Nemesis(const Nemesis&) = delete;
   Nemesis& operator=(const Nemesis&) = delete;
 
+  // A further kind of disaster, which is planned, replayed and ended like the built-in ones.
+  struct Disaster final {
+    Stream stream;
+    uint64_t FaultRates::*every_ns;
+    std::function<void(uint64_t count)> strike;
+  };
+  // REQUIRES: before Start.
+  void AddDisaster(Disaster disaster) { added_.push_back(std::move(disaster)); }
   // Plans the first disaster of each kind.
   void Start();
   // No more disasters, and those under way are undone: links restored, pauses over, rates benign.
@@ -61,6 +69,7 @@ class Nemesis final {
   void set_on_healthy_given_up(std::function<void(SimNode&)> given_up) {
     healthy_given_up_ = std::move(given_up);
   }
+  Atlas& atlas() { return atlas_; }
   StoreAmbush& store_ambush() { return store_ambush_; }
   StaleMessages& stale_messages() { return stale_messages_; }
   // What was planned is off; plans again, from now.
@@ -101,6 +110,8 @@ class Nemesis final {
   void FreezeClock(uint64_t target, uint64_t count);
   void Besiege(uint64_t target, uint64_t count);
   void GiveUpStates(uint64_t target, uint64_t count);
+  void PlanAdded(uint64_t index, uint64_t count);
+  void StrikeAdded(uint64_t index, uint64_t count);
   void OnGivenUp(uint64_t target);
 
   // What just happened on a node may be followed by a disaster of that node.
@@ -130,6 +141,7 @@ class Nemesis final {
   StaleMessages stale_messages_;
   Atlas atlas_;
   BrokenRest rest_;
+  std::vector<Disaster> added_;
   std::vector<size_t> core_;
   std::optional<std::pair<uint64_t, uint64_t>> swapped_;  // by target
   bool healed_ = false;

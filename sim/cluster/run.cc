@@ -170,6 +170,11 @@ ClusterShape ShapeOf(World& world, const RunOptions& options) {
 // Every block of a store may be damaged, and is mended after the comparison that finds it.
 constexpr int kComparisons = 8;
 
+// How a run with attrition ended, by Shortage.
+constexpr std::string_view kShortageMarks[] = {"copies.enough", "copies.commit_lost",
+                                               "copies.too_few_states", "copies.too_few_votes",
+                                               "copies.too_few_nodes"};
+
 class Run final : public RunControl {
  public:
   Run(World& world, Cluster& cluster, std::vector<Workload*> workloads, const RunOptions& options)
@@ -199,31 +204,12 @@ class Run final : public RunControl {
       BecomesWhole(horizon_);
       return FirstViolation();
     }
-    for (int comparison = 0; comparison < kComparisons; ++comparison) {
-      const bool whole = BecomesWhole(comparison == 0 ? horizon_ : world_.now() - start_);
-      if (HasFailed()) return FirstViolation();
-      if (!whole) {
-        if (auto pending = Pending(); pending && has_converged_) return pending;
-        return checkers::Violation{
-            "liveness",
-            absl::StrCat("not whole again after healing: ", cluster_.DescribeProgress()),
-            "cluster"};
-      }
-      bool met_damage = false;
-      if (auto violation = cluster_.CompareStates(met_damage)) return violation;
-      if (!met_damage) {
-        if (auto violation = cluster_.CheckReads()) return violation;
-        if (auto violation = cluster_.CheckScrubbed()) return violation;
-        if (auto violation = cluster_.CheckLogs()) return violation;
-        if (auto violation = FirstViolation()) return violation;
-        if (auto violation = cluster_.CheckLeadership()) return violation;
-        if (auto violation = cluster_.CheckRecovery()) return violation;
-        return cluster_.oracle().violation();
-      }
-      // Rot that nobody had read before. Whoever has it needs a moment to notice that it does.
-      While([stop = world_.now() + Seconds(2)] { return stop; }, never);
-    }
-    return checkers::Violation{"liveness", "a store is as damaged as before", "cluster"};
+    std::optional<checkers::Violation> violation = CheckRecovers();
+    if (!cluster_.has_attrition()) return violation;
+    const Shortage shortage = violation ? cluster_.WorstShortage() : Shortage::kNone;
+    ++world_.marks()[kShortageMarks[static_cast<size_t>(shortage)]];
+    const bool is_excused = shortage != Shortage::kNone && violation->oracle == "liveness";
+    return is_excused ? FirstViolation() : violation;
   }
 
   VirtualTime now() const override { return world_.now(); }
@@ -239,6 +225,36 @@ class Run final : public RunControl {
   }
 
  private:
+  // The healed cluster converges and passes the final checks.
+  std::optional<checkers::Violation> CheckRecovers() {
+    for (int comparison = 0; comparison < kComparisons; ++comparison) {
+      const bool whole = BecomesWhole(comparison == 0 ? horizon_ : world_.now() - start_);
+      if (HasFailed()) return FirstViolation();
+      if (!whole) {
+        if (auto pending = Pending(); pending && has_converged_) return pending;
+        return checkers::Violation{
+            "liveness",
+            absl::StrCat("not whole again after healing: ", cluster_.DescribeProgress()),
+            "cluster"};
+      }
+      bool met_damage = false;
+      if (auto violation = cluster_.CompareStates(met_damage)) return violation;
+      if (!met_damage) {
+        if (auto violation = cluster_.CheckClone()) return violation;
+        if (auto violation = cluster_.CheckReads()) return violation;
+        if (auto violation = cluster_.CheckScrubbed()) return violation;
+        if (auto violation = cluster_.CheckLogs()) return violation;
+        if (auto violation = FirstViolation()) return violation;
+        if (auto violation = cluster_.CheckLeadership()) return violation;
+        if (auto violation = cluster_.CheckRecovery()) return violation;
+        return cluster_.oracle().violation();
+      }
+      // Rot that nobody had read before. Whoever has it needs a moment to notice that it does.
+      While([stop = world_.now() + Seconds(2)] { return stop; }, [] { return false; });
+    }
+    return checkers::Violation{"liveness", "a store is as damaged as before", "cluster"};
+  }
+
   bool HasFailed() const {
     return cluster_.oracle().violation().has_value() ||
            std::any_of(workloads_.begin(), workloads_.end(),
@@ -259,8 +275,14 @@ class Run final : public RunControl {
   // Waits for it, for so long after the start and the limit on recovery behind that.
   bool BecomesWhole(Duration after_start) {
     const bool must = cluster_.must_converge();
-    return While([&] { return start_ + after_start + options_.recovery_limit; },
-                 [&] { return cluster_.clients_done() && (!must || IsSettled()); });
+    bool is_whole = false;
+    While([&] { return start_ + after_start + options_.recovery_limit; },
+          [&] {
+            if (!cluster_.clients_done()) return false;
+            is_whole = !must || IsSettled();
+            return is_whole || cluster_.WorstShortage() == Shortage::kNodes;
+          });
+    return is_whole;
   }
 
   bool IsSettled() {
@@ -372,15 +394,26 @@ void ReplaceInvalidUtf8(std::string& text) {
 void FitDisasters(FaultRates& rates, Duration horizon) {
   const auto part = static_cast<uint64_t>(horizon / Milliseconds(1));
   const auto whole = static_cast<uint64_t>(kDefaultHorizon / Milliseconds(1));
-  for (uint64_t FaultRates::*interval :
-       {&FaultRates::partition_every_ns, &FaultRates::clog_every_ns,
-        &FaultRates::slow_disk_every_ns, &FaultRates::hung_disk_every_ns,
-        &FaultRates::clock_step_every_ns, &FaultRates::kill_every_ns,
-        &FaultRates::cluster_power_loss_every_ns, &FaultRates::pause_every_ns,
-        &FaultRates::disk_full_every_ns, &FaultRates::damage_every_ns,
-        &FaultRates::lost_node_every_ns, &FaultRates::disk_swap_every_ns,
-        &FaultRates::clock_freeze_every_ns, &FaultRates::member_change_every_ns,
-        &FaultRates::siege_every_ns, &FaultRates::states_given_up_every_ns}) {
+  for (uint64_t FaultRates::*interval : {&FaultRates::partition_every_ns,
+                                         &FaultRates::clog_every_ns,
+                                         &FaultRates::slow_disk_every_ns,
+                                         &FaultRates::hung_disk_every_ns,
+                                         &FaultRates::clock_step_every_ns,
+                                         &FaultRates::kill_every_ns,
+                                         &FaultRates::cluster_power_loss_every_ns,
+                                         &FaultRates::pause_every_ns,
+                                         &FaultRates::disk_full_every_ns,
+                                         &FaultRates::damage_every_ns,
+                                         &FaultRates::lost_node_every_ns,
+                                         &FaultRates::disk_swap_every_ns,
+                                         &FaultRates::clock_freeze_every_ns,
+                                         &FaultRates::member_change_every_ns,
+                                         &FaultRates::siege_every_ns,
+                                         &FaultRates::states_given_up_every_ns,
+                                         &FaultRates::wrong_flags_every_ns,
+                                         &FaultRates::moved_directory_every_ns,
+                                         &FaultRates::cloned_disk_every_ns,
+                                         &FaultRates::wrong_clock_every_ns}) {
     rates.*interval = rates.*interval * part / whole;
   }
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -187,6 +188,55 @@ TEST(Cluster, BeyondTheBudgetAnswersAreStillTrue) {
     lost += result.faults.of(FaultClass::kNodeLost);
   }
   EXPECT_GT(lost, 15u);
+}
+
+// Runs seeds, which must pass, until each of the marks has been reached.
+void ExpectReached(const RunOptions& options, std::set<std::string> marks) {
+  for (uint64_t seed = 1; seed <= 100 && !marks.empty(); ++seed) {
+    const RunResult result = RunSeed(seed, options);
+    ASSERT_FALSE(result.violation) << "seed " << seed << ": " << *result.violation;
+    for (const auto& [mark, count] : result.marks) marks.erase(mark);
+  }
+  EXPECT_EQ(marks, std::set<std::string>());
+}
+
+TEST(Cluster, RefusesAndSurvivesOperatorMistakes) {
+  RunOptions options = CounterOptions();
+  options.profile = *ParseProfile("test", "base operator\nfault_point_site_percent off");
+  ExpectReached(options, {"operator.wrong_flags_refused", "operator.empty_directory_refused",
+                          "operator.missing_log_refused", "operator.clone_refused"});
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    const RunResult first = RunSeed(seed, options);
+    EXPECT_EQ(RunSeed(seed, options, &first.tape).hash, first.hash) << "seed " << seed;
+  }
+}
+
+TEST(Cluster, RecoversFromAttritionWhileEnoughCopiesRemain) {
+  RunOptions options = CounterOptions();
+  options.profile = *ParseProfile("test", "base attrition\nfault_point_site_percent off");
+  ExpectReached(options, {"copies.enough", "copies.too_few_nodes"});
+}
+
+TEST(IntactCopies, SufficeIfAVoterWithAStateCanBeElected) {
+  using enum ReplicaCopy::Health;
+  raft::Configuration configuration;
+  configuration.voters = {NodeId(1), NodeId(2), NodeId(3)};
+  configuration.learners = {NodeId(4)};
+  const auto copy = [](ReplicaCopy::Health health, uint64_t last) {
+    return ReplicaCopy{health, {raft::Term(1), raft::Index(last)}};
+  };
+  const auto shortage = [&](const ReplicaCopy& second) {
+    return ShortageOf(
+        configuration,
+        {{NodeId(1), copy(kIntact, 5)}, {NodeId(2), second}, {NodeId(4), copy(kIntact, 9)}});
+  };
+  EXPECT_EQ(shortage(copy(kIntact, 6)), Shortage::kNone);
+  EXPECT_EQ(shortage(copy(kNoState, 5)), Shortage::kNone);
+  EXPECT_EQ(shortage(copy(kNoState, 6)), Shortage::kStates);
+  EXPECT_EQ(shortage(copy(kNoVote, 5)), Shortage::kVotes);
+  EXPECT_EQ(shortage(copy(kLost, 5)), Shortage::kNodes);
+  configuration.outgoing = {NodeId(1), NodeId(3)};
+  EXPECT_EQ(shortage(copy(kIntact, 5)), Shortage::kNodes);
 }
 
 // Knows after some answers that the rest need not be awaited.
