@@ -9,6 +9,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -278,6 +279,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   }
   if (!answer.ok()) ++status_.failures;
   RETURN_IF_ERROR(answer.status());
+  marks::Sometimes(IsPast(life), kMarkStaleAnswer);
   // (They are asked for once more, with those before them.)
   // Planted bug M201: they count, and those before them are never asked for.
   if (IsPast(life) && !mutant::Enabled(mutant::kM201VerdictsOfBefore)) return true;
@@ -366,6 +368,7 @@ absl::Status Syncer::AskHubTime(Fiber& fiber, const Revision& next) {
 absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.clock",
                           {{"error", "E_CLOCK_SKEW"}, {"ahead_ms", store_.now_ms() - server_ms}});
+  marks::Reach(kMarkClockRepaired);
   hub_ms_ = server_ms;
   const Held held(fiber, applying_);
   const SyncState& sync = state();
@@ -390,6 +393,7 @@ absl::Status Syncer::Rejoin(Fiber& fiber, uint64_t life) {
   if (IsPast(life)) return absl::OkStatus();
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.rejoin",
                           {{"node", store_.state()->state.node}});
+  marks::Reach(kMarkRejoined);
   // Planted bug M250: what is asked in the meantime counts for whatever has its numbers then.
   const bool ends_early = mutant::Enabled(mutant::kM250VerdictsOutliveNumbers);
   if (ends_early) EndLife();
@@ -459,6 +463,8 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
     const bool at_once = mutant::Enabled(mutant::kM100DroppedWhenProcessed);
     if (!sync.reconciling && verdict.sequence > sync.checkpoint && !at_once) continue;
     ASSIGN_OR_RETURN(const auto queued, ReadQueuedChange(fiber, *read, verdict.number));
+    marks::Sometimes(verdict.code == "E_DELETED" || verdict.code == "E_FORGOTTEN",
+                     kMarkChangeTooLate);
     const bool is_queued = queued.has_value();
     if (is_queued && verdict.verdict == Verdict::kRejected)
       input.rejections.push_back({verdict.number, verdict.code, verdict.detail});
@@ -496,6 +502,7 @@ absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life, HubHistory hi
   if (IsPast(life)) return absl::OkStatus();
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.reconcile",
                           {{"epoch", state().epoch}, {"checkpoint", state().checkpoint}});
+  marks::Sometimes(history == HubHistory::kBroken, kMarkHistoryBroken);
   ++status_.reconciled;
   status_.is_caught_up = false;
   SyncInput input;
@@ -546,8 +553,10 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
     status_.is_caught_up = false;
     return answer.status();
   }
+  marks::Sometimes(IsPast(life), kMarkStaleAnswer);
   if (IsPast(life) && !mutant::Enabled(mutant::kM202PageOfBefore)) return true;
   const WireError& refusal = answer->refusal;
+  marks::Sometimes(refusal.code == "E_CHECKPOINT_TOO_OLD", kMarkCheckpointTooOld);
   if (refusal.code == "E_EPOCH" || refusal.code == "E_CHECKPOINT_TOO_OLD") {
     RETURN_IF_ERROR(StartReconciling(
         fiber, life, refusal.code == "E_EPOCH" ? HubHistory::kBroken : HubHistory::kUnchanged));

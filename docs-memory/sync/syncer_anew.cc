@@ -4,6 +4,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/status_macros.h"
 
@@ -90,6 +91,7 @@ absl::Status Syncer::FindAbsent(Fiber& fiber, const ReadState& state, uint64_t c
     // (Of what only this store knows, the hub has said nothing before, either.)
     ASSIGN_OR_RETURN(const auto known, ReadQueuedDocument(fiber, state, key.first, document.id));
     const bool is_new = known.base && known.base->all.empty() && !known.numbers.empty();
+    marks::Sometimes(!is_new || !document.dropped.empty(), kMarkAbsentAtHub);
     if (!is_new || !document.dropped.empty()) input.documents.push_back(std::move(document));
   }
   return absl::OkStatus();

@@ -136,6 +136,7 @@ void EdgeDisks::Pinch(SyncEdge& edge) {
   disk.set_on_sync([this, &edge, &disk] {
     if (is_healed_ || disk.FreeSpace().total_bytes == 0 || !MayGetAHole(disk)) return;
     ++report_.full;
+    marks::Reach({"edge.full_at_manifest_sync"});
     disk.set_capacity(0);
     Later(edge, UpTo(random_, 1, 10), [this, &edge, &disk] {
       // The next process finds what the system has made of it.

@@ -1,5 +1,6 @@
 #include "docs-memory/testing/sync_edge.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -190,10 +191,45 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
   // (Without a token there is nobody to talk to.)
   while (token.empty()) fiber.SleepFor(Milliseconds(20));
   sync.hub.token = token;
+  if (plan_.makes_mistakes) {
+    ChangeFlags(sync);
+    if (random_.Below(2) == 0) SyncInWrongScope(fiber, **store, sync);
+  }
   Syncer syncer(**store, environment, environment.network, sync);
   fiber::Scope syncing(environment.scheduler);
   syncing.Spawn("edge.sync", [&](Fiber& running) { syncer.Run(running); });
   Watch(fiber, **store, syncer, beginnings);
+}
+
+void SyncEdge::ChangeFlags(SyncOptions& sync) {
+  sync.pull_count = static_cast<int64_t>(1 + random_.Below(6));
+  sync.push_count = 1 + random_.Below(6);
+  // JSON cannot carry the deepest documents.
+  if (!plan_.goes_deep) sync.hub = {plan_.hub, sync.hub.token, random_.Below(2) == 0};
+  if (random_.Below(2) == 0) std::ranges::reverse(sync.hub.addresses);
+}
+
+// The queue and the checkpoint belong to the first scope, so nothing may be sent in another one.
+void SyncEdge::SyncInWrongScope(Fiber& fiber, Store& store, SyncOptions sync) {
+  if (store.state()->state.sync.scope == nullptr) return;
+  const uint64_t flag = random_.Below(4);
+  if (flag == 0) sync.scope.tenant = "mistyped";
+  if (flag == 1) sync.scope.space = "mistyped";
+  if (flag == 2) sync.scope.collections = {"mistyped"};
+  if (flag == 3) sync.scope.filter = Document{{"mistyped", 1}};
+  Syncer syncer(store, store.environment(), store.environment().network, std::move(sync));
+  const absl::Status status = syncer.Once(fiber);
+  if (syncer.status().requests > 0) return Fail("it talked to the hub in the wrong scope");
+  if (Is(status, ErrorCode::kSynced)) return marks::Reach({"edge.wrong_scope_refused"});
+  FailUnlessInTrouble(absl::StrCat("a sync in the wrong scope: ", status.ToString()));
+}
+
+// The indexer drops the indexes, and the oracle needs a schema to stay.
+absl::Status SyncEdge::DropCollection(Fiber& fiber, Store& store) const {
+  Collection collection(store, kEdgeCollection);
+  RETURN_IF_ERROR(collection.DeleteMany(fiber, {}).status());
+  marks::Reach({"edge.collection_dropped"});
+  return plan_.n_max == 0 ? collection.SetPolicy(fiber, {.is_dropped = true}) : absl::OkStatus();
 }
 
 // What of a store can be read that does not open for writing is what was written.
@@ -241,6 +277,8 @@ void SyncEdge::Watch(Fiber& fiber, Store& store, const Syncer& syncer, Beginning
       wrong = SyncOracle::CheckViolations(fiber, *store.state(), plan_.n_max);
     if (!wrong.empty()) return Fail(wrong);
     if (store.state()->state.sync.clock_offset_ms != 0) ++restamped_;
+    marks::Sometimes(plan_.has_foreign && !truth_->documents.empty(),
+                     {"edge.foreign_names_compared"});
     is_compared_ = true;
   }
 }
@@ -286,6 +324,7 @@ void SyncEdge::WritePrivately(Fiber& fiber, Store& store) {
 Document SyncEdge::Draw(const std::string& id, bool deep) {
   Document inner{{"n", Value(static_cast<int64_t>(random_.Below(1000)))}};
   const bool is_taken = deep && plan_.outgrows_json && random_.Below(2) == 0;
+  marks::Sometimes(is_taken && plan_.speaks_json, {"edge.too_deep_for_json"});
   const int depth = is_taken ? kDeep : kDeeper;
   for (int i = 0; deep && i < depth; ++i) inner = Document{{"d", Value(inner)}};
   Document document{{"_id", Value(id)},
@@ -311,6 +350,7 @@ Document SyncEdge::Besides(const Document& document) const {
   }
   // Long ago or never, whatever the clocks say.
   constexpr int64_t kFarFutureMs = int64_t{1} << 52;
+  marks::Sometimes(plan_.ends && writes_ % 4 == 0, {"edge.wrote_expired_document"});
   if (plan_.ends) writer.Append("ends", Value::Date(writes_ % 4 == 0 ? 1 : kFarFutureMs));
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
@@ -343,6 +383,10 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
   absl::Status status;
   switch (random_.Below(8)) {
     case 0: {
+      if (plan_.makes_mistakes && random_.Below(6) == 0) {
+        status = DropCollection(fiber, store);
+        break;
+      }
       Operation remove = DeleteOp(kEdgeCollection, by_id, false);
       remove.options.durability = durability;
       status = store.Write(fiber, std::move(remove)).status();

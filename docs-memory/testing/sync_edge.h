@@ -37,6 +37,7 @@ struct EdgePlan final {
   Duration live_wait = Seconds(2);
   Document filter;                 // what it pulls
   SyncIndexer* indexer = nullptr;  // if set, indexes change and are synced
+  bool makes_mistakes = false;     // SyncUniverseOptions::operator_mistakes
 };
 
 // Lives through its process's deaths; what must survive them is in the oracle.
@@ -102,6 +103,9 @@ class SyncEdge final {
   absl::Status SetRules(Fiber& fiber, Store& store) const;
   // What of a failed write is no failure of the store's.
   bool Excuses(const absl::Status& status) const;
+  void ChangeFlags(SyncOptions& sync);
+  void SyncInWrongScope(Fiber& fiber, Store& store, SyncOptions sync);
+  absl::Status DropCollection(Fiber& fiber, Store& store) const;
   void Act(Fiber& fiber, Store& store);
   void WritePrivately(Fiber& fiber, Store& store);
   void TakeTurn(Fiber& fiber, Store& store);

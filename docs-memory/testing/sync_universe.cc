@@ -20,6 +20,7 @@
 #include "docs-memory/testing/hub_watch.h"
 #include "docs-memory/testing/hub_writer.h"
 #include "docs-memory/testing/sync_edge.h"
+#include "docs-memory/testing/workload_universe.h"
 #include "framework/base/check.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/simulated_store.h"
@@ -32,7 +33,7 @@ constexpr uint64_t kRoomyBytes = uint64_t{1} << 40;
 // Of all stores together, once all is healed. Who has nothing to say and hears nothing new waits.
 constexpr uint64_t kRequestsToRest = 20'000;
 
-sim::FaultProfile Profile() {
+sim::FaultProfile Profile(bool operator_mistakes) {
   sim::FaultProfile profile = sim::DefaultProfile();
   // Media that fail end a store for good; this is about what can be survived.
   for (const char* name :
@@ -42,7 +43,7 @@ sim::FaultProfile Profile() {
     CHECK(knob != nullptr) << name;
     knob->on_ppm = 0;
   }
-  return profile;
+  return operator_mistakes ? sim::WithOperatorMistakes(profile) : profile;
 }
 
 std::vector<runtime::Address> Hub() { return {"n1:2379", "n2:2379", "n3:2379"}; }
@@ -81,11 +82,11 @@ class Universe final {
  public:
   explicit Universe(const SyncUniverseOptions& options)
       : options_(options),
-        world_(options.seed, Profile()),
-        random_(options.seed ^ 0x73796e63),
+        world_(varied_seed(), Profile(options.operator_mistakes)),
+        random_(varied_seed() ^ 0x73796e63),
         traits_(options.seed ^ 0x74726169),
-        rare_(options.seed ^ 0x72617265),
-        governing_(options.seed ^ 0x676f7665),
+        rare_(varied_seed() ^ 0x72617265),
+        governing_(varied_seed() ^ 0x676f7665),
         watch_(HubOperator::kSpace),
         workload_(watch_, has_writers() && !mixes_versions()),
         admin_(Hub(), random_),
@@ -151,6 +152,8 @@ class Universe final {
   }
 
  private:
+  uint64_t varied_seed() const { return options_.seed ^ (options_.variant << 40); }
+
   // The hub again and again, from the same backup.
   bool restores_often() const { return options_.seed % 7 == 2; }
 
@@ -253,7 +256,9 @@ class Universe final {
          {&sim::FaultRates::partition_every_ns, &sim::FaultRates::clog_every_ns,
           &sim::FaultRates::slow_disk_every_ns, &sim::FaultRates::hung_disk_every_ns,
           &sim::FaultRates::clock_step_every_ns, &sim::FaultRates::kill_every_ns,
-          &sim::FaultRates::cluster_power_loss_every_ns, &sim::FaultRates::pause_every_ns}) {
+          &sim::FaultRates::cluster_power_loss_every_ns, &sim::FaultRates::pause_every_ns,
+          &sim::FaultRates::wrong_flags_every_ns, &sim::FaultRates::moved_directory_every_ns,
+          &sim::FaultRates::cloned_disk_every_ns, &sim::FaultRates::wrong_clock_every_ns}) {
       rates.*interval /= 5;
     }
   }
@@ -293,6 +298,7 @@ class Universe final {
     if (has_rules() && (i % 2 == 0 || copies())) plan.n_max = 800;
     plan.has_foreign = has_foreign();
     plan.ends = ends();
+    plan.makes_mistakes = options_.operator_mistakes;
     if (shares_indexes()) plan.indexer = &indexers_.emplace_back(options_.seed * 41 + i);
     if (wakes_late() && i == 0) {
       plan.only_reads = true;
@@ -300,7 +306,7 @@ class Universe final {
     }
     sim::SimNode* const node = AddMachine(101 + i, plan.name);
     edges_.push_back(
-        std::make_unique<SyncEdge>(plan, options_.seed * 31 + i, *node, oracle_, watch_));
+        std::make_unique<SyncEdge>(plan, varied_seed() * 31 + i, *node, oracle_, watch_));
     SyncEdge* const edge = edges_.back().get();
     node->set_on_exit([this, edge] { BootLater(*edge); });
   }
@@ -324,6 +330,10 @@ class Universe final {
     Later(edge, Milliseconds(static_cast<int64_t>(100 + random_.Below(2500))), [this, &edge] {
       if (is_healed_) return;
       if (traits_.Below(6) == 0) disks_.Fill(edge, traits_);
+      if (options_.operator_mistakes && rare_.Below(8) == 0) {
+        marks::Reach({"edge.clock_wrong"});
+        SetClockWrong(edge.node(), rare_);
+      }
       switch (random_.Below(4)) {
         case 0:
           edge.node().PowerLoss();
@@ -547,6 +557,7 @@ class Universe final {
       return Fail(absl::StrCat("the hub is not whole: ", cluster_.DescribeProgress()));
     bool met_damage = false;  // (there is none here)
     if (const auto differ = cluster_.CompareStates(met_damage)) Fail(differ->verdict);
+    if (const auto cloned = cluster_.CheckClone()) Fail(cloned->verdict);
   }
 
   // What ends by an index goes from the hub, too, if some store has both.
@@ -593,7 +604,22 @@ class Universe final {
     report_.requests = Requests();
     report_.virtual_ms = world_.now().ns / 1'000'000;
     report_.hash = world_.log().hash();
+    NoteReached();
     return report_;
+  }
+
+  void NoteReached() {
+    auto& reached = report_.reached;
+    reached = {{"hub.purged", report_.purged},    {"hub.restored", report_.restored},
+               {"hub.wiped", report_.wiped},      {"hub.rolled_back", report_.rolled_back},
+               {"edge.spoiled", report_.spoiled}, {"edge.replaced", report_.replaced},
+               {"edge.copied", report_.copied}};
+    for (const auto& [mark, count] : world_.marks()) reached[std::string(mark)] = count;
+    for (size_t i = 0; i < static_cast<size_t>(sim::FaultClass::kCount); ++i) {
+      const auto fault = static_cast<sim::FaultClass>(i);
+      reached[std::string(sim::NameOf(fault))] = world_.faults().of(fault);
+    }
+    std::erase_if(reached, [](const auto& one) { return one.second == 0; });
   }
 
   const SyncUniverseOptions options_;

@@ -4,6 +4,7 @@
 #define LOCKSTEP_DOCS_MEMORY_TESTING_SYNC_UNIVERSE_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "framework/base/time.h"
@@ -18,6 +19,12 @@ struct SyncUniverseOptions final {
   uint64_t seed = 1;
   Duration disasters = Seconds(12);  // of virtual time; then all must converge
   Duration limit = Seconds(300);     // within which
+  // The hub's nodes get those of sim/cluster/operator_mistakes.h. Stores restart with other flags,
+  // are synced with the wrong namespace, get clocks that are years off, and drop their collection.
+  bool operator_mistakes = false;
+  // The seed chooses the scenario: restores, copies, damage and so on. Another variant keeps that
+  // and draws the writes, the faults and their timing again.
+  uint64_t variant = 0;
 };
 
 struct SyncUniverseReport final {
@@ -45,6 +52,8 @@ struct SyncUniverseReport final {
   uint64_t hash = 0;
   uint64_t wiped = 0;        // of the restored hubs, those that were set up empty
   uint64_t rolled_back = 0;  // hubs that were restored without a new epoch
+  // The marks and fault classes that were reached, and how often.
+  std::map<std::string, uint64_t> reached{};
 };
 
 // Runs the universe of that seed to its end. The stores, the syncers, HTTP in JSON and BSON, and

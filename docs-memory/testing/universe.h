@@ -14,6 +14,9 @@ struct UniverseOptions final {
   int64_t life_ms = 400;  // about so long, in virtual time
   int clients = 3;
   int documents = 6;  // of each client
+  // For workload_universe.h: between two lives the options change, the clock is set wrong, or the
+  // store is opened while its rows are elsewhere.
+  bool operator_mistakes = false;
 };
 
 struct UniverseReport final {
@@ -22,7 +25,9 @@ struct UniverseReport final {
   uint64_t unknown = 0;  // under way when the power failed
   uint64_t checks = 0;   // documents compared after a restart
   uint64_t snapshots = 0;
-  uint64_t hash = 0;  // of everything that happened
+  uint64_t hash = 0;      // of everything that happened
+  uint64_t mistakes = 0;  // of the operator
+  uint64_t reused = 0;    // names, after their deletion
 };
 
 // Runs the universe of that seed to its end. After every restart: every acknowledged write is

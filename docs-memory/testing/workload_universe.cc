@@ -18,12 +18,17 @@ namespace {
 class WorkloadUniverse final {
  public:
   WorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload)
-      : options_(options), workload_(workload) {}
+      : options_(options), workload_(workload) {
+    store_options_.maintenance_interval = Milliseconds(50);
+    store_options_.eager_flush = options_.seed % 2 == 0;
+    store_options_.log_segment_bytes = uint64_t{256} << 10;
+  }
 
   UniverseReport Run() {
     for (int life = 1; life <= options_.lives && report_.failure.empty(); ++life) {
       is_last_life_ = life == options_.lives;
       if (is_last_life_) world_.rates().power_loss_in_operation_ppm = 0;
+      if (options_.operator_mistakes && life > 1) MakeMistake();
       node_.Boot([this](Fiber& fiber, runtime::Environment& environment) {
         Judge(Live(fiber, environment));
       });
@@ -51,13 +56,50 @@ class WorkloadUniverse final {
     report_.failure = absl::StrCat("seed ", options_.seed, ": ", status.ToString());
   }
 
+  void MakeMistake() {
+    ++report_.mistakes;
+    switch (random_.Below(3)) {
+      case 0:
+        store_options_.eager_flush = random_.Below(2) == 0;
+        store_options_.audit = random_.Below(2) == 0;
+        store_options_.versions_max = static_cast<uint32_t>(random_.Below(4));
+        store_options_.log_segment_bytes = uint64_t{16 << 10} << random_.Below(5);
+        return;
+      case 1:
+        return SetClockWrong(node_, random_);
+      default:
+        return OpenWithoutRows();
+    }
+  }
+
+  // The store must refuse, or rebuild everything from its log. The next life has the rows again.
+  void OpenWithoutRows() {
+    node_.Boot([this](Fiber& fiber, runtime::Environment& environment) {
+      // A write that was under way may be in the rows only. This settles it for the workload.
+      const absl::Status settled = OpenAndCheck(fiber, environment, "rows");
+      if (!settled.ok()) return Judge(settled);
+      Judge(OpenAndCheck(fiber, environment, absl::StrCat("empty", report_.mistakes)));
+    });
+    world_.RunFor(Seconds(10));
+    node_.PowerLoss();
+  }
+
+  absl::Status OpenAndCheck(Fiber& fiber, runtime::Environment& environment,
+                            const std::string& directory) {
+    ASSIGN_OR_RETURN(const auto rows, OpenSimulatedRows(fiber, environment, node_, directory));
+    // Maintenance would cut the log behind these rows, and so make them the store's.
+    StoreOptions options = store_options_;
+    options.maintenance_interval = Seconds(3600);
+    const auto store = Store::Open(fiber, environment, *rows, options);
+    if (absl::IsDataLoss(store.status()) && directory != "rows") return absl::OkStatus();
+    RETURN_IF_ERROR(store.status());
+    RETURN_IF_ERROR(workload_.Recover(fiber, **store));
+    return (*store)->Sync(fiber);
+  }
+
   absl::Status Live(Fiber& fiber, runtime::Environment& environment) {
     ASSIGN_OR_RETURN(const auto rows, OpenSimulatedRows(fiber, environment, node_, "rows"));
-    StoreOptions options;
-    options.maintenance_interval = Milliseconds(50);
-    options.eager_flush = options_.seed % 2 == 0;
-    options.log_segment_bytes = uint64_t{256} << 10;
-    ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows, options));
+    ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows, store_options_));
     RETURN_IF_ERROR(workload_.Recover(fiber, *store));
     int acting = options_.clients;
     fiber::Event all_done;
@@ -88,6 +130,7 @@ class WorkloadUniverse final {
   sim::World world_{options_.seed, PowerLossProfile()};
   sim::SimNetwork network_{world_};
   sim::SimNode node_{world_, network_, {NodeId(1), "device"}};
+  StoreOptions store_options_;
   UniverseReport report_;
   bool is_last_life_ = false;
   bool is_over_ = false;
@@ -104,6 +147,13 @@ sim::FaultProfile PowerLossProfile() {
     knob->on_ppm = 0;
   }
   return profile;
+}
+
+void SetClockWrong(sim::SimNode& node, base::SequentialRandom& random) {
+  const Duration error = Seconds(int64_t{3600} << random.Below(15));
+  const int64_t direction = static_cast<int64_t>(random.Below(3)) - 1;
+  node.clock().StepWall(sim::TrueWallTime(node.disk().world()) - node.clock().Wall() +
+                        direction * error);
 }
 
 UniverseReport RunWorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload) {

@@ -8,12 +8,16 @@
 
 #include "docs-memory/store/collection.h"
 #include "docs-memory/testing/universe.h"
+#include "sim/sim_node.h"
 #include "sim/world.h"
 
 namespace lockstep::docs {
 
 // The default faults without errors of the medium, which end a store.
 sim::FaultProfile PowerLossProfile();
+
+// Sets the wall clock between an hour and two years ahead or behind, or corrects it.
+void SetClockWrong(sim::SimNode& node, base::SequentialRandom& random);
 
 // Survives the power losses. A status that is not OK fails the universe. The calls may suspend, and
 // do not return if the power fails meanwhile.
@@ -28,7 +32,7 @@ class StoreWorkload {
   virtual uint64_t checks() const = 0;
 };
 
-// Fills `failure`, `checks` and `hash` of the report.
+// Fills `failure`, `checks`, `mistakes` and `hash` of the report.
 UniverseReport RunWorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload);
 
 // All results of a find in this state.

@@ -1,9 +1,10 @@
 // Universes of the document store, as many as one likes:
-// docs_universes FIRST_SEED COUNT [transactions|vectors]
+// docs_universes FIRST_SEED COUNT [transactions|vectors|names [mistakes]]
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
 
+#include "docs-memory/testing/names_universe.h"
 #include "docs-memory/testing/transaction_universe.h"
 #include "docs-memory/testing/universe.h"
 #include "docs-memory/testing/vector_universe.h"
@@ -15,11 +16,15 @@ int main(int argc, char** argv) {
   auto* run = workload.empty() ? lockstep::docs::RunUniverse : nullptr;
   if (workload == "transactions") run = lockstep::docs::RunTransactionUniverse;
   if (workload == "vectors") run = lockstep::docs::RunVectorUniverse;
-  if (run == nullptr) return std::fputs("the workloads are transactions and vectors\n", stderr), 2;
+  if (workload == "names") run = lockstep::docs::RunNamesUniverse;
+  const bool mistakes = argc > 4 && std::string_view(argv[4]) == "mistakes";
+  if (run == nullptr)
+    return std::fputs("the workloads are transactions, vectors and names\n", stderr), 2;
   lockstep::docs::UniverseReport all;
   int failures = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const lockstep::docs::UniverseReport report = run({.seed = seed});
+    const lockstep::docs::UniverseReport report =
+        run({.seed = seed, .operator_mistakes = mistakes});
     all.writes += report.writes;
     all.unknown += report.unknown;
     all.checks += report.checks;

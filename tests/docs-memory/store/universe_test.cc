@@ -6,6 +6,7 @@
 
 #include "docs-memory/crypto/mutants.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/testing/names_universe.h"
 #include "docs-memory/testing/transaction_universe.h"
 #include "docs-memory/testing/vector_universe.h"
 #include "docs-memory/vector/mutants.h"
@@ -99,6 +100,18 @@ TEST(DocsUniverse, TransactionsAreSerializableAndVectorIndexesFollowTheRows) {
     EXPECT_GT(checks, 500u);
     EXPECT_EQ(run({.seed = 5}).hash, run({.seed = 5}).hash);
   }
+}
+TEST(DocsUniverse, ReusedNamesAndOperatorMistakesLoseNothing) {
+  uint64_t reused = 0;
+  for (const auto run : {RunNamesUniverse, RunTransactionUniverse, RunVectorUniverse}) {
+    for (uint64_t seed = 1; seed <= 4; ++seed) {
+      const UniverseReport report = run({.seed = seed, .operator_mistakes = true});
+      ASSERT_EQ(report.failure, "");
+      EXPECT_GT(report.mistakes, 0u);
+      reused += report.reused;
+    }
+  }
+  EXPECT_GT(reused, 100u);
 }
 // In these, a restored graph has a node whose neighbours were deleted.
 TEST(DocsUniverse, VectorsStayReachableAfterALoad) {

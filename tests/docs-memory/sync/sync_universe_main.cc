@@ -1,7 +1,8 @@
 // Universes of synced stores, as many as one likes: docs_sync_universes FIRST_SEED COUNT [BUG].
-// With a planted bug (M62), until it is found.
+// With a planted bug (M62), until it is found. "mistakes" in its place adds those of operators.
 #include <cstdio>
 #include <cstdlib>
+#include <string_view>
 
 #include "docs-memory/testing/sync_universe.h"
 #include "framework/base/mutant_on.h"
@@ -12,7 +13,8 @@ int main(int argc, char** argv) {
   const uint64_t count = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 100;
   const char* name = argc > 3 ? argv[3] : "0";
   const int bug = std::atoi(*name == 'M' ? name + 1 : name);
-  if (argc > 3 && bug == 0) {
+  const bool mistakes = std::string_view(name) == "mistakes";
+  if (argc > 3 && !mistakes && bug == 0) {
     std::fprintf(stderr, "'%s' is no planted bug: give its number, such as M62\n", name);
     return 2;
   }
@@ -20,7 +22,9 @@ int main(int argc, char** argv) {
   SyncUniverseReport all;
   int failures = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const SyncUniverseReport report = lockstep::docs::RunSyncUniverse({.seed = seed});
+    const SyncUniverseReport report =
+        lockstep::docs::RunSyncUniverse({.seed = seed, .operator_mistakes = mistakes});
+    for (const auto& [mark, times] : report.reached) all.reached[mark] += times;
     all.acknowledged += report.acknowledged;
     all.versions += report.versions;
     all.conflicts += report.conflicts;
@@ -69,5 +73,9 @@ int main(int argc, char** argv) {
   std::printf("%llu writes by the JSON API, %llu of them replayed\n", number(all.hub_writes),
               number(all.hub_replays));
   std::printf("%llu hubs wiped, %llu rolled back\n", number(all.wiped), number(all.rolled_back));
+  std::printf("reached:");
+  for (const auto& [mark, times] : all.reached)
+    std::printf(" %s=%llu", mark.c_str(), number(times));
+  std::printf("\n");
   return failures == 0 ? 0 : 1;
 }

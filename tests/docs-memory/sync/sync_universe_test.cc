@@ -4,6 +4,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <initializer_list>
+#include <string>
+#include <vector>
+
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/sync/mutants.h"
@@ -32,79 +36,82 @@ TEST(SyncUniverse, ConvergesAndLosesNothing) {
   EXPECT_GT(all.power_losses, 5u);
 }
 
-// Universes that once found something: what was purged came back or was lost, or there was no rest.
+// Runs variants of the seed's scenario, which must pass, until one reaches the whole situation. So
+// a change of the timing costs more runs, but cannot leave a test that passes without its
+// situation.
+void ExpectSurvives(std::initializer_list<uint64_t> seeds,
+                    const std::vector<std::string>& situation, SyncUniverseOptions options = {}) {
+  constexpr uint64_t kVariantsMax = 40;
+  for (const uint64_t seed : seeds) {
+    options.seed = seed;
+    std::vector<std::string> missed = situation;
+    for (options.variant = 0; options.variant < kVariantsMax && !missed.empty();
+         ++options.variant) {
+      const SyncUniverseReport report = RunSyncUniverse(options);
+      ASSERT_EQ(report.failure, "") << "variant " << options.variant;
+      missed = situation;
+      std::erase_if(missed, [&](const std::string& mark) { return report.reached.contains(mark); });
+    }
+    EXPECT_THAT(missed, IsEmpty()) << "seed " << seed << " no longer reaches its situation";
+  }
+}
+
 TEST(SyncUniverse, ForgetsWithoutBringingAnythingBack) {
-  SyncUniverseReport all;
-  for (const uint64_t seed : {7, 29, 42, 47, 49, 62, 69, 91, 98, 120, 129, 171, 207, 277, 30071}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "");
-    all.purged += report.purged;
-  }
-  EXPECT_GT(all.purged, 20u);
+  ExpectSurvives({7, 29, 47, 62, 91, 30071}, {"hub.purged", "sync.change_too_late"});
+  ExpectSurvives({49, 98, 120}, {"hub.purged", "sync.checkpoint_too_old"});
+  ExpectSurvives({69, 129, 171, 207}, {"hub.purged", "hub.restored", "sync.absent_at_hub"});
 }
 
-// Disks of stores go bad in these: the hub is where everything comes back from.
+TEST(SyncUniverse, RemovesWhatWasPurgedWhileItWasAway) {
+  ExpectSurvives({42, 277}, {"hub.purged", "sync.absent_at_hub"});
+}
+
 TEST(SyncUniverse, ADamagedStoreSaysSoAndLosesNothingThatTheHubHas) {
-  SyncUniverseReport all;
-  for (const uint64_t seed : {5, 18, 31, 83, 291}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "");
-    all.spoiled += report.spoiled;
-    all.replaced += report.replaced;
-  }
-  EXPECT_GT(all.spoiled, 20u);
-  EXPECT_GT(all.replaced, 10u);
+  ExpectSurvives({5, 18, 31, 83, 291}, {"edge.spoiled", "edge.replaced"});
 }
 
-// In these, what was acknowledged was once lost or came back: what the hub said of a copy's
-// changes, or of old numbers, was taken for said of others, copies made revisions that were the
-// same, and the hub took what it had forgotten for new.
 TEST(SyncUniverse, CopiesAndStoresThatWentBackLoseNothing) {
-  uint64_t copied = 0;
-  for (const uint64_t seed : {34, 119, 221, 374, 527, 731, 1139, 2363}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "");
-    copied += report.copied;
-  }
-  EXPECT_GT(copied, 10u);
+  ExpectSurvives({34, 119, 221, 527}, {"edge.copied", "sync.rejoined"});
+  ExpectSurvives({731}, {"edge.copied", "sync.change_too_late"});
+  ExpectSurvives({1139}, {"edge.copied", "sync.change_too_late", "edge.too_deep_for_json"});
+}
+
+TEST(SyncUniverse, IgnoresAnswersFromBeforeItRejoined) {
+  ExpectSurvives({374, 2363}, {"edge.copied", "sync.rejoined", "sync.stale_answer"});
 }
 
 TEST(SyncUniverse, WhatIsReadOrWrittenElsewhereIsDamageThatIsTold) {
-  uint64_t replaced = 0;
-  for (const uint64_t seed : {84, 103, 20053}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "");
-    replaced += report.replaced;
-  }
-  EXPECT_GT(replaced, 5u);
+  ExpectSurvives({84, 103, 20053}, {"disk.misdirected_read", "edge.replaced"});
 }
 
 TEST(SyncUniverse, BeginsAnewWithAHubThatIsRestoredAgainAndAgain) {
-  uint64_t restored = 0;
-  for (const uint64_t seed : {2, 9, 16, 93, 275, 2326, 20190, 30060, 30340}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "");
-    restored += report.restored;
-  }
-  EXPECT_GT(restored, 8u);
+  ExpectSurvives({2, 9, 93, 275, 2326}, {"hub.restored", "sync.hub_history_broken"});
+  ExpectSurvives({20190}, {"hub.restored", "sync.clock_repaired"});
+}
+
+TEST(SyncUniverse, IgnoresAnswersFromBeforeARestore) {
+  ExpectSurvives({16, 30060, 30340}, {"hub.restored", "sync.stale_answer"});
 }
 
 TEST(SyncUniverse, RefillsAHubThatWasWipedOrKeptItsEpoch) {
-  const SyncUniverseReport wiped = RunSyncUniverse({.seed = 21});
-  EXPECT_EQ(wiped.failure, "");
-  EXPECT_GT(wiped.wiped, 0u);
-  const SyncUniverseReport rolled_back = RunSyncUniverse({.seed = 14});
-  EXPECT_EQ(rolled_back.failure, "");
-  EXPECT_GT(rolled_back.rolled_back, 0u);
+  ExpectSurvives({21}, {"hub.wiped", "sync.hub_history_broken"});
+  ExpectSurvives({14}, {"hub.rolled_back", "sync.hub_history_broken"});
 }
 
-// In every 8th universe documents have names that protocol 1 does not know, in every 12th some end
-// by an index.
 TEST(SyncUniverse, CarriesNamesOfOthersAndEndsWhatHasEnded) {
-  for (const uint64_t seed : {44, 45, 46, 50, 71, 99, 105})
-    EXPECT_EQ(RunSyncUniverse({.seed = seed}).failure, "");
+  ExpectSurvives({44, 45, 46}, {"edge.foreign_names_compared"});
+  ExpectSurvives({50, 71, 99, 105}, {"edge.wrote_expired_document"});
 }
 
+TEST(SyncUniverse, SurvivesAManifestWithAHole) {
+  ExpectSurvives({90}, {"edge.full_at_manifest_sync", "disk.no_space_at_sync"});
+}
+
+TEST(SyncUniverse, SurvivesOperatorMistakes) {
+  ExpectSurvives({1, 3},
+                 {"edge.wrong_scope_refused", "edge.clock_wrong", "edge.collection_dropped"},
+                 {.operator_mistakes = true});
+}
 TEST(SyncUniverse, IsTheSameForTheSameSeed) {
   EXPECT_EQ(RunSyncUniverse({.seed = 5}).hash, RunSyncUniverse({.seed = 5}).hash);
 }
@@ -146,11 +153,6 @@ TEST(SyncUniverse, FindsWhatHasEndedAndStays) {
 }
 TEST(SyncUniverse, FindsAMendedClockThatRepeats) {
   EXPECT_THAT(FirstFailure(mutant::kM255MendedClockRepeats, 90, 60), HasSubstr("made once more"));
-}
-
-// (In every 43rd universe the system drops what it finds no space for of a manifest.)
-TEST(SyncUniverse, SurvivesAManifestWithAHole) {
-  EXPECT_EQ(RunSyncUniverse({.seed = 90}).failure, "");
 }
 
 // (In every 13th universe disks hang before the power fails.)
