@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "framework/base/tunable.h"
 #include "framework/wire/frames.h"
 #include "kv/proto/hash_checks.pb.h"
 #include "kv/proto/rpc.pb.h"
@@ -23,7 +24,7 @@ using internal::PartHash;
 // Between two looks at what others have begun.
 constexpr Duration kLookPause = Seconds(1);
 // Keys that are read in one go, some milliseconds, and the pause after them.
-constexpr int32_t kKeysAtATime = 256;
+constexpr limits::Tunable<int32_t> kKeysAtATime{"kv.hashed_keys_chunk", 256, 1, 8};
 constexpr Duration kReadPause = Milliseconds(1);
 constexpr Duration kProposeTimeout = Seconds(10);
 // With a report of that many parts, each ending with a key of at most so many bytes, any cluster
@@ -91,7 +92,7 @@ class Checker final {
     request.set_revision(revision);
     request.set_begin(begin);
     request.set_end(end);
-    request.set_keys_max(kKeysAtATime);
+    request.set_keys_max(kKeysAtATime());
     fiber_.SleepFor(kReadPause);
     return Ask<HashPartResponse>(CommandKind::kHashPart, request.SerializeAsString());
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/timeouts.h"
 #include "ranges/proto/partition.pb.h"
@@ -11,6 +12,11 @@
 #include "ranges/upkeep.h"
 
 namespace lockstep::ranges {
+namespace {
+
+constexpr limits::Tunable<size_t> kReadPageBytes{"ranges.page_bytes", kPageBytesMax, 1, 512};
+
+}  // namespace
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
                  Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
@@ -35,7 +41,7 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
       registry, kReadMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
         RETURN_IF_ERROR(
-            reader_.Read(fiber, request, kPageBytesMax, DeadlineOf(fiber, call), response));
+            reader_.Read(fiber, request, kReadPageBytes(), DeadlineOf(fiber, call), response));
         if (call.room.Reserve(fiber, response.ByteSizeLong())) return absl::OkStatus();
         return absl::ResourceExhaustedError(
             "this node has too many answers waiting: try again later");
@@ -110,8 +116,9 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
   if (!stream.Read(fiber, &bytes) || !scan.ParseFromString(bytes)) {
     return absl::InvalidArgumentError("the request is malformed");
   }
-  const size_t page_bytes =
-      scan.page_bytes() == 0 ? kPageBytesMax : std::min<size_t>(scan.page_bytes(), kPageBytesMax);
+  const size_t page_bytes = scan.page_bytes() == 0
+                                ? kReadPageBytes()
+                                : std::min<size_t>(scan.page_bytes(), kReadPageBytes());
   v1::ReadRequest read;
   read.set_read_stamp(scan.read_stamp());
   *read.add_ranges()->mutable_range() = scan.range();

@@ -8,13 +8,15 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/node/backup/seed.h"
 #include "ranges/state/partition_machine.h"
 
 namespace lockstep::ranges {
 namespace {
 
-constexpr size_t kReconcileScanBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kReconcileScanBytes{"ranges.reconcile_page_bytes",
+                                                      size_t{1} << 20, 1, 1024};
 // The search for partial transactions keeps the newest ones in memory.
 constexpr size_t kRecordsComparedMax = 500'000;
 constexpr size_t kTransactionsNamedMax = 100;
@@ -25,7 +27,7 @@ absl::Status FilterColumn(
     const std::function<absl::StatusOr<bool>(const RowPlace&, const std::string& value)>& drops) {
   for (std::string from;;) {
     ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
-                     store.Snapshot()->ReadRows(fiber, column, from, kReconcileScanBytes));
+                     store.Snapshot()->ReadRows(fiber, column, from, kReconcileScanBytes()));
     if (rows.empty()) return absl::OkStatus();
     auto transaction = store.Begin();
     for (const machine::Row& row : rows) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/node/timeouts.h"
 #include "ranges/proto/partition.pb.h"
 
@@ -16,8 +17,8 @@ namespace {
 
 // A vote that two looks in a row have seen counts as forgotten.
 constexpr Duration kVoteLookPause = Seconds(2);
-constexpr uint32_t kVotesPerLook = 1000;
-constexpr size_t kSettledAtOnce = 16;
+constexpr limits::Tunable<uint32_t> kVotesPerLook{"ranges.recovery_page", 1000, 1, 4};
+constexpr limits::Tunable<size_t> kSettledAtOnce{"ranges.recoveries_at_once", 16, 1, 3};
 constexpr Duration kUpkeepTimeout = Seconds(3);
 // Between two searches for garbage, so that a pass takes little of the disk and of the thread.
 constexpr Duration kSweepPause = Milliseconds(5);
@@ -81,7 +82,7 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
     for (const Partition& partition : map.partitions()) {
       const std::set<std::string> before = std::exchange(seen[partition.group], {});
       if (!LeadsHere(fiber, partitions, partition)) continue;
-      const auto facts = FactsOf(fiber, partitions, partition, kVotesPerLook);
+      const auto facts = FactsOf(fiber, partitions, partition, kVotesPerLook());
       if (!facts.ok()) continue;
       seen[partition.group] = {facts->votes().begin(), facts->votes().end()};
       // One partition without a leader must not hold up the votes that do not concern it.
@@ -89,11 +90,13 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
       std::vector<std::string> forgotten;
       std::ranges::copy_if(facts->votes(), std::back_inserter(forgotten),
                            [&](const std::string& id) { return before.contains(id); });
-      InParallel(fiber, std::min(forgotten.size(), kSettledAtOnce), [&](Fiber& own, size_t first) {
-        for (size_t i = first; i < forgotten.size() && own.now() < deadline; i += kSettledAtOnce) {
-          settler.SettleVote(own, map, partition, forgotten[i], deadline).IgnoreError();
-        }
-      });
+      InParallel(fiber, std::min(forgotten.size(), kSettledAtOnce()),
+                 [&](Fiber& own, size_t first) {
+                   for (size_t i = first; i < forgotten.size() && own.now() < deadline;
+                        i += kSettledAtOnce()) {
+                     settler.SettleVote(own, map, partition, forgotten[i], deadline).IgnoreError();
+                   }
+                 });
     }
   }
 }

@@ -4,11 +4,13 @@ lockstep_library(sim
     profile_text.cc sector_damage.cc
     sim_disk.cc sim_disk_core.cc sim_network.cc sim_node.cc sim_offload.cc sim_random.cc sim_shard.cc
     sim_stream.cc sim_trace.cc stream_class.cc tape.cc world.cc
+    small_limits.cc
   HEADERS
     connection.h draws.h event_log.h fault_class.h fault_profile.h file_image.h interpose.h node_clock.h process.h
     profile_text.h recorder.h sector_damage.h
     sim_disk.h sim_disk_core.h sim_mailbox.h sim_network.h sim_node.h sim_offload.h sim_random.h
     sim_shard.h sim_stream.h sim_trace.h stream_class.h tape.h virtual_time.h world.h
+    small_limits.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime
   LIBS absl::btree absl::flat_hash_map absl::str_format)
 

@@ -222,6 +222,8 @@ const std::vector<NamedProfile>& NamedProfiles() {
   static const std::vector<NamedProfile> all = {
       {"calm", "no faults at all", "base calm"},
       {"default", "everything in moderation, each class in a share of the universes", ""},
+      {"small", "the default faults, with tiny caches, chunks, pages, batches and buffers",
+       "small_limits_percent 100% 15 100 0"},
       {"storm", "crashes, restarts and cuts, faster than the cluster recovers", kStorm},
       {"disk", "slow, full, failing and rotting disks, power losses", kDisk},
       {"full", "disks without room, and restarts with states that were given up", kFull},

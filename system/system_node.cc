@@ -5,6 +5,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/api/caller.h"
 #include "kv/api/quota/space.h"
 #include "kv/auto_compaction.h"
@@ -24,7 +25,7 @@ namespace lockstep::system {
 namespace {
 
 // The clock's bound alone makes forty revisions a minute.
-constexpr int64_t kSystemRevisionsKept = 1000;
+constexpr limits::Tunable<int64_t> kSystemRevisionsKept{"system.kept_revisions", 1000, 1, 8};
 // For --force-new-cluster. A later restore of an older backup must still end up above it.
 constexpr int64_t kForcedRevisionBump = kv::kDefaultRevisionBump / 10;
 
@@ -80,7 +81,7 @@ class SystemNode final {
     });
     work.Spawn("system.compact", [this](Fiber& own) {
       kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
-      kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept});
+      kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept()});
     });
     work.Spawn("system.gateway", [this](Fiber& own) {
       while (KnownMap() == nullptr) follower_.changed().Wait(own);

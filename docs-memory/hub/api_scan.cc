@@ -10,11 +10,12 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/store/portable.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr uint64_t kStepsPerPause = 16'384;
+constexpr limits::Tunable<uint64_t> kStepsPerPause{"hub.steps_per_pause", 16'384, 1, 128};
 constexpr uint64_t kStepsPerRow = 16;
 
 uint64_t CountConditions(const std::vector<FilterNode>& nodes) {
@@ -27,7 +28,8 @@ uint64_t CountConditions(const std::vector<FilterNode>& nodes) {
 }  // namespace
 
 void Pace(Fiber& fiber, WorkBudget& work) {
-  work.Every(kStepsPerPause, [&fiber, deadline = fiber.now() + kQueryTimeMax](uint64_t /*steps*/) {
+  work.Every(kStepsPerPause(), [&fiber,
+                                deadline = fiber.now() + kQueryTimeMax](uint64_t /*steps*/) {
     // Unlike Yield, a sleep lets the event loop poll its sockets and timers.
     fiber.SleepFor(Duration(1));
     if (fiber.now() < deadline) return absl::OkStatus();

@@ -5,6 +5,7 @@
 
 #include "docs-memory/hub/mutants.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 using machine::Column;
 
 // A few more versions than wanted are kept for a while, so that not every change has to count.
-constexpr uint64_t kVersionsSlack = 8;
+constexpr limits::Tunable<uint64_t> kVersionsSlack{"hub.spare_versions", 8, 0, 2};
 
 // The time at which the document goes by itself; 0: never.
 int64_t ExpiryOf(const Heads& heads) {
@@ -94,7 +95,7 @@ absl::Status HubChanges::Apply(Fiber& fiber, std::string_view scope, const std::
   }
   store_.Put(Column::kHistory, HubVersionKey(key, edit.head.rev),
              EncodeHubVersion({sequence, now_ms_, edit.base, edit.resolves, edit.head}));
-  if (++document.versions > policy_.versions_max + kVersionsSlack)
+  if (++document.versions > policy_.versions_max + kVersionsSlack())
     RETURN_IF_ERROR(TrimVersions(fiber, key, document));
   List(scope, key, document);
   store_.Put(Column::kPrimary, key, EncodeHubDocument(document));

@@ -15,7 +15,9 @@
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/sync/tunables.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -23,7 +25,7 @@ namespace {
 using machine::Column;
 
 // A page ends when it has looked at so many, however few of them were asked for.
-constexpr int64_t kLookedAtMax = 5000;
+constexpr limits::Tunable<int64_t> kLookedAtMax{"hub.pull_scanned_rows", 5000, 1, 8};
 constexpr Duration kExpressionPageTime = Seconds(2);
 
 bool HasPrefix(const machine::Iterator& iterator, std::string_view prefix) {
@@ -81,7 +83,7 @@ absl::Status ReadOwn(Fiber& fiber, const machine::StoreView& view, std::string_v
   const std::string prefix = VerdictPrefix(scope, request.node);
   const auto iterator = view.NewIterator(Column::kPrimary);
   for (iterator->Seek(fiber, VerdictKey(scope, request.node, from));
-       HasPrefix(*iterator, prefix) && answer.own.size() < kPullOwnMax; iterator->Next(fiber)) {
+       HasPrefix(*iterator, prefix) && answer.own.size() < kPullVerdicts(); iterator->Next(fiber)) {
     const uint64_t number = FromBigEndian(iterator->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(HubVerdict verdict, DecodeHubVerdict(iterator->value(), number));
     verdict.verdict.rev = verdict.rev;
@@ -140,7 +142,7 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
     const bool is_late = is_slow && fiber.now() - begun > kExpressionPageTime;
     const bool is_full = static_cast<int64_t>(answer.changes.size()) >= request.count_max ||
                          (!answer.changes.empty() && bytes >= request.bytes_max);
-    answer.more = is_full || looked_at++ == kLookedAtMax || is_late;
+    answer.more = is_full || looked_at++ == kLookedAtMax() || is_late;
     if (answer.more) break;
     answer.checkpoint = FromBigEndian(iterator->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(HubDocument document, DocumentAt(fiber, view, iterator->value()));

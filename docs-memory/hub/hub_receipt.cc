@@ -6,6 +6,7 @@
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -13,7 +14,7 @@ namespace {
 constexpr std::string_view kReceiptDuePrefix = "y";
 // Receipts fall due together, so that dropping them takes few entries of the log.
 constexpr int64_t kReceiptRoundingMs = 60'000;
-constexpr int kReceiptsPerStep = 4000;
+constexpr limits::Tunable<int> kReceiptsPerStep{"hub.dropped_receipts_step", 4000, 1, 4};
 
 }  // namespace
 
@@ -54,7 +55,7 @@ absl::StatusOr<int64_t> DropOldHubReceipts(Fiber& fiber, machine::StoreTransacti
        due->Valid() && due->key().starts_with(kReceiptDuePrefix); due->Next(fiber)) {
     const std::string entry(due->key());
     const auto due_ms = static_cast<int64_t>(FromBigEndian(entry.substr(1, 8)));
-    if (due_ms > now_ms || dropped++ == kReceiptsPerStep) return due_ms;
+    if (due_ms > now_ms || dropped++ == kReceiptsPerStep()) return due_ms;
     store.Delete(machine::Column::kPrimary, entry.substr(9));
     store.Delete(machine::Column::kIndex, entry);
   }

@@ -12,14 +12,15 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // What of a push goes into one entry of the log; the caller pushes the rest again.
-constexpr size_t kEntryBytesMax = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kEntryBytesMax{"hub.push_entry_bytes", size_t{1} << 20, 1, 1024};
 // A document of 1 MiB and what is around it.
-constexpr size_t kChangeBytesMax = kEntryBytesMax + 64 * 1024;
+constexpr size_t kChangeBytesMax = kEntryBytesMax.usual() + 64 * 1024;
 constexpr int64_t kRetryAfterMs = 200;
 constexpr std::string_view kBearer = "Bearer ";
 
@@ -135,7 +136,7 @@ Document FirstOf(const Document& envelope) {
     ElementReader changes(element.value);
     Element change;
     for (size_t i = 0; changes.Next(&change); ++i) {
-      if (i > 0 && bytes.size() - start + change.value.bytes.size() > kEntryBytesMax) break;
+      if (i > 0 && bytes.size() - start + change.value.bytes.size() > kEntryBytesMax()) break;
       if (change.value.is(Type::kDocument) && change.value.bytes.size() > kChangeBytesMax) {
         const size_t one = writer.Begin(std::to_string(i), Type::kDocument);
         ElementReader fields(change.value);

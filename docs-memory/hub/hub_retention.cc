@@ -8,6 +8,7 @@
 #include "docs-memory/hub/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -15,7 +16,7 @@ namespace {
 using machine::Column;
 
 // What one step does at most, of each kind.
-constexpr uint64_t kStepMax = 500;
+constexpr limits::Tunable<uint64_t> kStepMax{"hub.retention_step", 500, 1, 4};
 
 bool IsWithin(const machine::Iterator& iterator, std::string_view prefix) {
   return iterator.Valid() && iterator.key().substr(0, prefix.size()) == prefix;
@@ -53,7 +54,7 @@ absl::Status HubRetention::Expire(Fiber& fiber) {
       NoteDue(expiry);
       break;
     }
-    outcome_.more = outcome_.expired == kStepMax;
+    outcome_.more = outcome_.expired == kStepMax();
     if (outcome_.more) break;
     RETURN_IF_ERROR(ExpireOne(fiber, row.substr(9), expiry));
     store_.Delete(Column::kIndex, row);
@@ -89,8 +90,8 @@ absl::Status HubRetention::TrimVersions(Fiber& fiber) {
       NoteDue(due);
       break;
     }
-    outcome_.more = outcome_.more || outcome_.trimmed == kStepMax;
-    if (outcome_.trimmed == kStepMax) break;
+    outcome_.more = outcome_.more || outcome_.trimmed == kStepMax();
+    if (outcome_.trimmed == kStepMax()) break;
     // (It may have gone with its document, or because there were too many.)
     const std::string version = row.substr(9);
     store_.Delete(Column::kHistory, version);
@@ -143,8 +144,8 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
       NoteDue(now_ms_ + policy_.node_ttl_ms / 16);
       break;
     }
-    outcome_.more = outcome_.more || outcome_.purged == kStepMax;
-    if (outcome_.purged == kStepMax) break;
+    outcome_.more = outcome_.more || outcome_.purged == kStepMax();
+    if (outcome_.purged == kStepMax()) break;
     ASSIGN_OR_RETURN(const auto key, store_.Get(fiber, Column::kIndex, ChangeKey(scope, sequence)));
     if (!key) return absl::DataLossError("hub: a tombstone is not found under its sequence");
     ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, Column::kPrimary, *key));

@@ -13,13 +13,14 @@
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
 constexpr int64_t kVersionsShownMax = 100;
 constexpr size_t kNamesShownMax = 50;
-constexpr size_t kSummaryBatch = 256;
+constexpr limits::Tunable<size_t> kSummaryBatch{"memory.summary_batch", 256, 1, 4};
 
 Document DescribeVersion(const ChangeEvent& version) {
   DocumentBuilder fields;
@@ -214,7 +215,7 @@ absl::StatusOr<Document> Summarize(Fiber& fiber, const MemoryView& view) {
   };
   RETURN_IF_ERROR(view.ForEach(fiber, {}, "", {}, [&](Memory memory) {
     batch.push_back(std::move(memory));
-    return batch.size() == kSummaryBatch ? add_batch() : absl::OkStatus();
+    return batch.size() == kSummaryBatch() ? add_batch() : absl::OkStatus();
   }));
   RETURN_IF_ERROR(add_batch());
   return summary.ToDocument();

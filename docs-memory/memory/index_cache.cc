@@ -9,6 +9,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -17,9 +18,9 @@ namespace {
 using CacheMutex = std::shared_mutex;           // lint: allow(mutex) see above
 using CacheLock = std::lock_guard<CacheMutex>;  // lint: allow(mutex) see above
 
-constexpr Sequence kChangesPerStep = 64;
+constexpr limits::Tunable<Sequence> kChangesPerStep{"memory.changes_per_step", 64, 1, 4};
 // So many changes are always followed, and so many replaced versions tolerated.
-constexpr uint64_t kCheapChanges = 256;
+constexpr limits::Tunable<uint64_t> kCheapChanges{"memory.followed_changes", 256, 0, 8};
 
 struct ScopeKey final {
   uint32_t collection = 0;
@@ -115,7 +116,7 @@ class IndexCache final {
         from = followed_;
       }
       std::vector<FollowedChange> changes;
-      for (Sequence next = from + 1; next <= std::min(wanted, from + kChangesPerStep); ++next) {
+      for (Sequence next = from + 1; next <= std::min(wanted, from + kChangesPerStep()); ++next) {
         ASSIGN_OR_RETURN(changes.emplace_back(), ReadFollowedChange(fiber, state, next));
       }
       const CacheLock lock(mutex_);
@@ -143,7 +144,7 @@ class IndexCache final {
   // After a bulk load it is cheaper to read the scopes again.
   bool IsWorthFollowing(const ReadState& state) const {
     return CheckFloor(state, followed_).ok() &&
-           state.state.sequence - followed_ <= kCheapChanges + holders_.size();
+           state.state.sequence - followed_ <= kCheapChanges() + holders_.size();
   }
 
   CachedIndexRef Use(const ScopeKey& key, Sequence sequence) {
@@ -200,7 +201,7 @@ class IndexCache final {
       holders_.emplace(HashOfId(change.id), cached->number);
       grown_bytes_ += index.bytes() - bytes_before;
     }
-    if (index.slots() > 2 * index.memories() + kCheapChanges) Drop(cached);
+    if (index.slots() > 2 * index.memories() + kCheapChanges()) Drop(cached);
   }
 
   // Looks at all indexes, so it waits until they have grown by a part of the limit.

@@ -13,12 +13,13 @@
 #include "docs-memory/memory/relations.h"
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
 // The planner uses an index for an $in of up to 1000 values.
-constexpr size_t kIdsPerLookup = 1000;
+constexpr limits::Tunable<size_t> kIdsPerLookup{"memory.lookup_ids", 1000, 1, 4};
 // Of one type, for one memory. Bounds the work for a text that was repeated very often.
 constexpr int64_t kLinksReadMax = 20;
 
@@ -173,8 +174,8 @@ absl::StatusOr<Filter> MemoryView::ParseFilter(const Document& filter,
 }
 
 absl::Status MemoryView::Annotate(Fiber& fiber, std::span<Memory> memories) const {
-  for (size_t from = 0; from < memories.size(); from += kIdsPerLookup) {
-    const size_t count = std::min(kIdsPerLookup, memories.size() - from);
+  for (size_t from = 0; from < memories.size(); from += kIdsPerLookup()) {
+    const size_t count = std::min(kIdsPerLookup(), memories.size() - from);
     RETURN_IF_ERROR(ReadMetaOf(fiber, *this, memories.subspan(from, count)));
   }
   std::map<std::string, std::optional<Memory>> newest_by_key;

@@ -9,12 +9,13 @@
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
 #include "docs-memory/store/walk.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
 constexpr size_t kKnownTokenBytesMax = 32;
-constexpr size_t kKnownTokensMax = 200'000;
+constexpr limits::Tunable<size_t> kKnownTokensMax{"memory.cached_tokens", 200'000, 0, 8};
 constexpr std::string_view kTimeWords =
     "yesterday today tomorrow tonight ago last next recently since week weekend month year monday "
     "tuesday wednesday thursday friday saturday sunday";
@@ -122,7 +123,7 @@ void ScopeIndex::AddText(std::string_view text) {
     std::vector<uint32_t> numbers;
     for (const std::string& term : TermsIn(token)) AddTerm(numbers.emplace_back(Intern(term)));
     if (is_loading_ && token.size() <= kKnownTokenBytesMax &&
-        known_tokens_.size() < kKnownTokensMax)
+        known_tokens_.size() < kKnownTokensMax())
       known_tokens_.emplace(token, std::move(numbers));
   }
 }

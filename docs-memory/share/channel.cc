@@ -5,6 +5,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::share {
 namespace {
@@ -12,8 +13,9 @@ namespace {
 constexpr size_t kLengthBytes = 4;
 constexpr size_t kNumberBytes = 8;
 constexpr size_t kFrameHeaderBytes = kLengthBytes + kNumberBytes;
-constexpr size_t kChunkBytes = size_t{64} << 10;
-constexpr size_t kBufferedBytesMax = size_t{4} << 20;
+constexpr limits::Tunable<size_t> kChunkBytes{"share.read_bytes", size_t{64} << 10, 1, 512};
+constexpr limits::Tunable<size_t> kBufferedBytesMax{"share.buffered_bytes", size_t{4} << 20, 1,
+                                                    1024};
 
 }  // namespace
 
@@ -37,7 +39,7 @@ absl::StatusOr<std::optional<Frame>> TakeFrame(std::string_view& bytes, size_t p
 }
 
 Channel::Channel(fiber::Scheduler& scheduler, std::unique_ptr<runtime::Stream> stream)
-    : stream_(std::move(stream)), chunk_(kChunkBytes, '\0'), sender_(scheduler) {
+    : stream_(std::move(stream)), chunk_(kChunkBytes(), '\0'), sender_(scheduler) {
   sender_.Spawn("share.send", [this](Fiber& fiber) { RunSender(fiber); });
 }
 
@@ -52,7 +54,7 @@ void Channel::Send(uint64_t number, std::string_view payload) {
 }
 
 void Channel::AwaitRoom(Fiber& fiber) {
-  while (outbox_.size() > kBufferedBytesMax) outbox_changed_.Wait(fiber);
+  while (outbox_.size() > kBufferedBytesMax()) outbox_changed_.Wait(fiber);
 }
 
 void Channel::RunSender(Fiber& fiber) {
@@ -72,7 +74,7 @@ absl::StatusOr<Frame> Channel::Receive(Fiber& fiber, size_t payload_bytes_max, M
     taken_ = inbox_.size() - rest.size();
     if (frame) return *std::move(frame);
     inbox_.erase(0, std::exchange(taken_, 0));
-    if (inbox_.empty() && inbox_.capacity() > kBufferedBytesMax) inbox_.shrink_to_fit();
+    if (inbox_.empty() && inbox_.capacity() > kBufferedBytesMax()) inbox_.shrink_to_fit();
     ASSIGN_OR_RETURN(const size_t count, stream_->Read(fiber, absl::MakeSpan(chunk_)));
     if (count == 0) return absl::UnavailableError("the store's socket was closed");
     inbox_.append(chunk_, 0, count);

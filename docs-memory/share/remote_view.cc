@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::share {
 
@@ -18,13 +19,13 @@ class RemoteView::ReadAhead final : public machine::Iterator {
   void Seek(Fiber& fiber, std::string_view key) override {
     const std::vector<machine::Row>& rows = batch_.rows;
     if (scan_.is_backward || rows.empty() || key < scan_.key || key > rows.back().key)
-      return Fetch(fiber, std::string(key), false, kFirstBytes);
+      return Fetch(fiber, std::string(key), false, kFirstBytes());
     const auto found = std::partition_point(rows.begin(), rows.end(),
                                             [&](const machine::Row& row) { return row.key < key; });
     at_ = static_cast<size_t>(found - rows.begin());
   }
   void SeekBefore(Fiber& fiber, std::string_view key) override {
-    Fetch(fiber, std::string(key), true, kFirstBytes);
+    Fetch(fiber, std::string(key), true, kFirstBytes());
   }
   void Next(Fiber& fiber) override { Step(fiber, false); }
   void Previous(Fiber& fiber) override { Step(fiber, true); }
@@ -34,8 +35,8 @@ class RemoteView::ReadAhead final : public machine::Iterator {
   absl::Status status() const override { return status_; }
 
  private:
-  static constexpr uint32_t kFirstBytes = 2 << 10;
-  static constexpr uint32_t kBytesMax = 128 << 10;
+  static constexpr limits::Tunable<uint32_t> kFirstBytes{"share.first_page_bytes", 2 << 10, 1, 256};
+  static constexpr limits::Tunable<uint32_t> kBytesMax{"share.page_bytes", 128 << 10, 1, 1024};
 
   void Step(Fiber& fiber, bool is_backward) {
     const bool turns = is_backward != scan_.is_backward;
@@ -46,7 +47,7 @@ class RemoteView::ReadAhead final : public machine::Iterator {
     std::string from(key());
     if (!is_backward) from.push_back('\0');  // the least key after this one
     Fetch(fiber, std::move(from), is_backward,
-          turns ? kFirstBytes : std::min(4 * scan_.bytes, kBytesMax));
+          turns ? kFirstBytes() : std::min(4 * scan_.bytes, kBytesMax()));
   }
 
   void Fetch(Fiber& fiber, std::string from, bool is_backward, uint32_t bytes) {

@@ -7,12 +7,13 @@
 
 #include "docs-memory/bson/error.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs::share {
 namespace {
 
 // A read runs on the store's loop, so a reply ends with the row that reaches this size.
-constexpr size_t kRowsReplyBytes = size_t{4} << 20;
+constexpr limits::Tunable<size_t> kRowsReplyBytes{"share.reply_bytes", size_t{4} << 20, 1, 1024};
 constexpr size_t kViewsMax = 100'000;
 
 std::string EncodeOutcome(const absl::StatusOr<WriteResult>& outcome) {
@@ -79,7 +80,7 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const GetRows& get) {
     ASSIGN_OR_RETURN(std::optional<std::string> value, state->view->Get(fiber, get.column, key));
     bytes += key.size() + (value ? value->size() : 0);
     values.push_back(std::move(value));
-    if (bytes >= kRowsReplyBytes) break;
+    if (bytes >= kRowsReplyBytes()) break;
   }
   return Reply(std::move(values));
 }
@@ -95,7 +96,7 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const ScanRows& scan) {
   for (std::invoke(seek, row, fiber, scan.key); row->Valid(); std::invoke(step, row, fiber)) {
     scanned.rows.push_back({std::string(row->key()), std::string(row->value())});
     bytes += row->key().size() + row->value().size();
-    if (bytes >= std::min<size_t>(scan.bytes, kRowsReplyBytes)) break;
+    if (bytes >= std::min<size_t>(scan.bytes, kRowsReplyBytes())) break;
   }
   // Damage behind the first row is reported only if the guest reads that far.
   if (scanned.rows.empty()) RETURN_IF_ERROR(row->status());

@@ -11,9 +11,12 @@
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
+
+constexpr limits::Tunable<size_t> kIndexBuildChunk{"docs.index_build_chunk", kBuildChunk, 1, 8};
 
 using machine::Column;
 
@@ -398,7 +401,7 @@ absl::Status Applier::PrepareBuild(Fiber& fiber, const machine::StoreView& view,
   if (!index->build_cursor.empty()) from.push_back('\0');
   for (iterator->Seek(fiber, from); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
-    if (count++ == kBuildChunk) {
+    if (count++ == kIndexBuildChunk()) {
       index->state = IndexState::kBuilding;
       break;
     }

@@ -8,15 +8,16 @@
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/walk.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 using machine::Column;
 
-constexpr size_t kSweepMax = 1000;
+constexpr limits::Tunable<size_t> kSweepMax{"docs.expiry_batch", 1000, 1, 4};
 // Entries that one sweep looks at to find these: some may be of collections that are synced.
-constexpr size_t kLookedAtMax = 10 * kSweepMax;
+constexpr size_t kLookedAtMax = 10 * kSweepMax.usual();
 
 }  // namespace
 
@@ -41,7 +42,7 @@ absl::Status ExpirySweeper::SweepTimes(Fiber& fiber, const Catalog& catalog, Wri
   const std::string end = ExpiryKey(work_.now_ms() + 1, 0, "");
   const auto iterator = work_.rows().NewIterator(Column::kIndex);
   size_t looked_at = 0;
-  for (iterator->Seek(fiber, prefix); iterator->Valid() && ended.size() < kSweepMax;
+  for (iterator->Seek(fiber, prefix); iterator->Valid() && ended.size() < kSweepMax();
        iterator->Next(fiber)) {
     if (iterator->key() >= end || ++looked_at > kLookedAtMax) break;
     const std::string_view rest = iterator->key().substr(12);  // behind prefix and time
@@ -88,7 +89,7 @@ absl::Status ExpirySweeper::SweepIndex(Fiber& fiber, const CollectionInfo& info,
   constexpr int64_t kBeginningOfTime = std::numeric_limits<int64_t>::min();
   Walk walk(work_.rows(), info, filter, std::move(plan), kBeginningOfTime);
   std::vector<std::string> ids;
-  while (ids.size() + result.deleted < kSweepMax) {
+  while (ids.size() + result.deleted < kSweepMax()) {
     ASSIGN_OR_RETURN(auto found, walk.Next(fiber));
     if (!found) break;
     ids.push_back(std::move(found->id));

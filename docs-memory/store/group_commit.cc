@@ -3,11 +3,12 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr size_t kInFlightMax = 64;
+constexpr limits::Tunable<size_t> kInFlightMax{"docs.commits_in_flight", 64, 1, 3};
 
 }  // namespace
 
@@ -19,7 +20,7 @@ void GroupCommit::Add(WriteRequestRef request) {
 
 bool GroupCommit::AwaitWork(Fiber& fiber) {
   while (queue_.empty()) added_.Wait(fiber);
-  while (in_flight_.size() >= kInFlightMax && failure_.ok()) progress_.Wait(fiber);
+  while (in_flight_.size() >= kInFlightMax() && failure_.ok()) progress_.Wait(fiber);
   is_grouping_ = failure_.ok();
   return is_grouping_;
 }

@@ -9,6 +9,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -18,7 +19,7 @@ using machine::Column;
 // Rows of the oplog that one Trim looks at, for each collection.
 constexpr Sequence kTrimMax = 1000;
 // How many versions a document may have more than wanted.
-constexpr size_t kVersionsSlack = 8;
+constexpr limits::Tunable<size_t> kVersionsSlack{"docs.spare_versions", 8, 0, 2};
 
 int64_t HistoryOf(const CollectionInfo& info, const StoreOptions& options) {
   return info.policy.history_ms.value_or(options.history_ms);
@@ -60,7 +61,7 @@ absl::Status TrimVersions(Fiber& fiber, UnitOfWork& work, const Mutation& change
   RETURN_IF_ERROR(iterator->status());
   // (The snapshot shows the version before those.)
   const size_t keep = std::max(wanted, after_snapshot + 1);
-  if (versions <= keep + kVersionsSlack) return absl::OkStatus();
+  if (versions <= keep + kVersionsSlack()) return absl::OkStatus();
   return work.Apply(fiber, TrimTo(keep, changed.collection, changed.id));
 }
 

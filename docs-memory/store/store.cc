@@ -16,6 +16,7 @@
 #include "docs-memory/store/text_migration.h"
 #include "docs-memory/store/unit_of_work.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -23,8 +24,8 @@ namespace {
 using Kind = Operation::Kind;
 
 // The writer begins another group after so many requests, or so many bytes of documents.
-constexpr size_t kGroupRequestsMax = 1000;
-constexpr size_t kGroupBytesMax = size_t{4} << 20;
+constexpr limits::Tunable<size_t> kGroupRequestsMax{"docs.commit_requests", 1000, 1, 3};
+constexpr limits::Tunable<size_t> kGroupBytesMax{"docs.commit_bytes", size_t{4} << 20, 1, 1024};
 // How often, and how many times, a store that is being closed looks whether the log has dropped its
 // old files.
 constexpr Duration kClosePause = Milliseconds(2);
@@ -299,7 +300,7 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   Executor executor(work, trimmed_);
   Receipts receipts(*transaction);
   WriteGroup group;
-  while (group.requests.size() < kGroupRequestsMax && work.bytes() < kGroupBytesMax) {
+  while (group.requests.size() < kGroupRequestsMax() && work.bytes() < kGroupBytesMax()) {
     WriteRequestRef request = writes_.Take();
     if (request == nullptr) break;
     const absl::Status dropped =

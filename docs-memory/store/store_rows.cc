@@ -5,12 +5,13 @@
 #include "docs-memory/store/offline.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // So much is replayed in one transaction.
-constexpr size_t kReplayBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kReplayBytes{"docs.replay_bytes", size_t{1} << 20, 1, 4096};
 constexpr Duration kNoRoomPause = Milliseconds(2);
 constexpr std::string_view kNeedsRewriteKey = "docs.needs_rewrite";
 
@@ -37,7 +38,7 @@ absl::StatusOr<uint64_t> StoreRows::Replay(Fiber& fiber, const std::vector<raft:
     last = entry.index.value();
     ++replayed;
     bytes += entry.bytes();
-    if (bytes < kReplayBytes) continue;
+    if (bytes < kReplayBytes()) continue;
     RETURN_IF_ERROR(Commit(fiber, last, std::move(transaction)));
     transaction = Begin();
     bytes = 0;

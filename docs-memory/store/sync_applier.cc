@@ -9,6 +9,7 @@
 #include "docs-memory/store/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -16,7 +17,7 @@ namespace {
 using machine::Column;
 
 // Documents that one kSyncEnqueue takes in.
-constexpr size_t kEnqueueChunk = 500;
+constexpr limits::Tunable<size_t> kEnqueueChunk{"sync.enqueue_chunk", 500, 1, 4};
 
 absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::StoreView& view,
                                                  uint64_t number) {
@@ -222,7 +223,7 @@ absl::Status Applier::PrepareEnqueue(Fiber& fiber, const machine::StoreView& vie
   std::string from = sync.enqueue_cursor;
   if (!from.empty()) from.push_back('\0');
   for (iterator->Seek(fiber, from); iterator->Valid(); iterator->Next(fiber)) {
-    if (met++ == kEnqueueChunk) {
+    if (met++ == kEnqueueChunk()) {
       sync.enqueued = false;
       break;
     }

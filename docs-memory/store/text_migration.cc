@@ -7,11 +7,12 @@
 
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr size_t kMigrationStepRows = 10'000;
+constexpr limits::Tunable<size_t> kMigrationStepRows{"docs.text_migration_rows", 10'000, 1, 16};
 
 class TextMigration final {
  public:
@@ -44,7 +45,7 @@ class TextMigration final {
     const auto row = view.NewIterator(machine::Column::kIndex);
     row->Seek(fiber, std::exchange(clear_from_, ""));
     for (; row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
-      if (writes_.size() == kMigrationStepRows) {
+      if (writes_.size() == kMigrationStepRows()) {
         clear_from_ = row->key();
         break;
       }
@@ -58,7 +59,7 @@ class TextMigration final {
     const auto row = view.NewIterator(machine::Column::kPrimary);
     row->Seek(fiber, prefix + text.rebuilt_until() + '\0');
     for (; row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
-      if (writes_.size() >= kMigrationStepRows) return absl::OkStatus();
+      if (writes_.size() >= kMigrationStepRows()) return absl::OkStatus();
       const std::string_view id = row->key().substr(prefix.size());
       ASSIGN_OR_RETURN(const Record record, DecodeRecord(row->value()));
       text.SetRebuiltUntil(id);

@@ -7,6 +7,7 @@
 #include "docs-memory/index/keys.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 
@@ -30,9 +31,9 @@ std::string SortKeyOf(const SortSpec& sort, const Found& found) {
 namespace {
 
 // Documents that are read at a time; growing, while they are small.
-constexpr size_t kAheadMin = 4;
-constexpr size_t kAheadMax = 64;
-constexpr size_t kAheadBytes = size_t{256} << 10;
+constexpr limits::Tunable<size_t> kAheadMin{"docs.first_read_ahead", 4, 1, 2};
+constexpr limits::Tunable<size_t> kAheadMax{"docs.read_ahead", 64, 1, 4};
+constexpr limits::Tunable<size_t> kAheadBytes{"docs.read_ahead_bytes", size_t{256} << 10, 1, 512};
 
 bool Visible(const CollectionInfo& info, const Record& record, int64_t now_ms) {
   if (record.meta.deleted) return false;
@@ -62,7 +63,7 @@ Walk::Walk(const machine::StoreView& view, const CollectionInfo& info, const Fil
       filter_(filter),
       plan_(std::move(plan)),
       now_ms_(now_ms),
-      chunk_(wanted == 0 ? kAheadMin : std::min(wanted, kAheadMax)) {}
+      chunk_(wanted == 0 ? kAheadMin() : std::min(wanted, kAheadMax())) {}
 
 bool Walk::EnterRange(Fiber& fiber, const IndexScan& scan) {
   if (range_ == scan.ranges.size()) return false;
@@ -136,8 +137,8 @@ absl::Status Walk::ReadRows(Fiber& fiber) {
   CHECK_EQ(ahead_.rows.size(), ahead_.ids.size());
   size_t bytes = 0;
   for (const auto& row : ahead_.rows) bytes += row ? row->size() : 0;
-  if (bytes < kAheadBytes) chunk_ = std::min(2 * chunk_, kAheadMax);
-  if (bytes > kAheadMax * kAheadBytes) chunk_ = std::min(chunk_, kAheadMin);
+  if (bytes < kAheadBytes()) chunk_ = std::min(2 * chunk_, kAheadMax());
+  if (bytes > kAheadMax() * kAheadBytes()) chunk_ = std::min(chunk_, kAheadMin());
   return absl::OkStatus();
 }
 

@@ -10,12 +10,15 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/mutants.h"
+#include "docs-memory/sync/tunables.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
+constexpr limits::TunableCap kPushBytesCap{"sync.push_bytes", 1, 1024};
 // A clock that is off by less is taken for right.
 constexpr int64_t kOffsetMsMin = 10'000;
 constexpr int kBackOffDoublingsMax = 20;
@@ -247,8 +250,8 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   if (read->state.sync.queued == 0 || Lineage().is_broken) return false;
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   const uint64_t next = FirstWithoutVerdict(first);
-  ASSIGN_OR_RETURN(auto queued,
-                   ReadQueue(fiber, *read, next, options_.push_count, options_.push_bytes));
+  ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, *read, next, options_.push_count,
+                                          kPushBytesCap(options_.push_bytes)));
   if (queued.empty()) return false;
   // Planted bug M419: revisions are sent that the hub may refuse now and accept later.
   const auto ahead = std::find_if(queued.begin(), queued.end(), [this](const QueuedChange& change) {
@@ -593,7 +596,7 @@ absl::StatusOr<bool> Syncer::ApplyPage(Fiber& fiber, uint64_t life, const PullAn
   if (refills) reconciled_.refill->hub_ms = answer.server_ms;
   ASSIGN_OR_RETURN(SyncInput input, InputOf(fiber, *read, answer));
   // (With all verdicts, too: what has none by then comes later.)
-  const bool goes_on = sync.reconciling && (answer.more || answer.own.size() >= kPullOwnMax);
+  const bool goes_on = sync.reconciling && (answer.more || answer.own.size() >= kPullVerdicts());
   SyncProgress progress{answer.epoch, answer.checkpoint, false, sync.clock_offset_ms};
   if (sync.reconciling) {
     progress.reconciling = goes_on || refills;

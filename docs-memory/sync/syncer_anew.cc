@@ -6,13 +6,14 @@
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // Of the queue, at a time.
-constexpr size_t kChunk = 500;
-constexpr size_t kChunkBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kChunk{"sync.requeue_chunk", 500, 1, 4};
+constexpr limits::Tunable<size_t> kChunkBytes{"sync.requeue_chunk_bytes", size_t{1} << 20, 1, 512};
 
 }  // namespace
 
@@ -65,7 +66,7 @@ absl::Status Syncer::FindAbsent(Fiber& fiber, const ReadState& state, uint64_t c
   }
   // What is queued on top of them; and conflicts. (Their rows may say that they are deleted.)
   for (uint64_t from = 0;;) {
-    ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, state, from, kChunk, kChunkBytes));
+    ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, state, from, kChunk(), kChunkBytes()));
     if (queued.empty()) break;
     from = queued.back().number + 1;
     for (QueuedChange& one : queued) {

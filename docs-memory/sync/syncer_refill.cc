@@ -8,13 +8,14 @@
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // Of one write of documents that the hub lacks.
-constexpr size_t kRefillCountMax = 500;
-constexpr size_t kRefillBytesMax = size_t{4} << 20;
+constexpr limits::Tunable<size_t> kRefillCountMax{"sync.refill_documents", 500, 1, 4};
+constexpr limits::Tunable<size_t> kRefillBytesMax{"sync.refill_bytes", size_t{4} << 20, 1, 512};
 
 }  // namespace
 
@@ -89,7 +90,7 @@ absl::Status Syncer::RefillAbsent(Fiber& fiber, const PullAnswer& last_page) {
     if (!is_decided || (i >= first_tombstone && document.lost.empty())) continue;
     for (const Edit& edit : document.lost) bytes += edit.head.document.size();
     batch.documents.push_back(std::move(document));
-    if (batch.documents.size() < kRefillCountMax && bytes < kRefillBytesMax) continue;
+    if (batch.documents.size() < kRefillCountMax() && bytes < kRefillBytesMax()) continue;
     RETURN_IF_ERROR(ApplyPulled(fiber, std::exchange(batch, {})));
     bytes = 0;
   }

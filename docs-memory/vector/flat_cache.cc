@@ -11,11 +11,12 @@
 #include "docs-memory/vector/changed_id.h"
 #include "docs-memory/vector/flat_table.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr size_t kFlatTablesMax = 64;
+constexpr limits::Tunable<size_t> kFlatTablesMax{"vector.cached_tables", 64, 1, 2};
 
 FlatVector FlatVectorIn(std::string_view document, const VectorQuery& query) {
   for (const VectorComponents& vector : VectorsAt(document, query.index.fields[0].path)) {
@@ -130,7 +131,7 @@ void FlatCache::Evict() {
   size_t count = 0;
   std::erase_if(entries_, [&](const auto& entry) {
     bytes += entry->bytes();
-    return ++count > kFlatTablesMax || bytes > bytes_max_;
+    return ++count > kFlatTablesMax() || bytes > bytes_max_;
   });
 }
 

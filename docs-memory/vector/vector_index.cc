@@ -15,14 +15,15 @@
 #include "docs-memory/vector/changed_id.h"
 #include "docs-memory/vector/mutants.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr size_t kRecentChangesMax = 4096;
+constexpr limits::Tunable<size_t> kRecentChangesMax{"vector.recent_changes", 4096, 1, 8};
 // An exact search is preferred once a search through the index would touch this part of the rows.
 constexpr size_t kExactShare = 4;
-constexpr size_t kToleratedDeadNodes = 256;
+constexpr limits::Tunable<size_t> kToleratedDeadNodes{"vector.dead_nodes", 256, 0, 8};
 
 absl::Status CheckNotStopped(const std::stop_token& stop) {
   return stop.stop_requested() ? absl::CancelledError("the vector index was stopped")
@@ -151,7 +152,7 @@ absl::Status VectorIndex::CatchUp(Fiber& fiber, const ReadState& state,
     if (!id) continue;
     Put(*id, vectors);
     recent_.push_back({state.state.sequence, *id});
-    if (recent_.size() <= kRecentChangesMax) continue;
+    if (recent_.size() <= kRecentChangesMax()) continue;
     oldest_served_ = recent_.front().as_of;
     recent_.pop_front();
   }
@@ -195,7 +196,7 @@ size_t VectorIndex::nodes() const {
 bool VectorIndex::is_worn() const {
   size_t dead = 0;
   for (const auto& [length, graph] : graphs_) dead += graph.dead_nodes();
-  return dead > std::max(kToleratedDeadNodes, nodes() / 3);
+  return dead > std::max(kToleratedDeadNodes(), nodes() / 3);
 }
 
 }  // namespace lockstep::docs

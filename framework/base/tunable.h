@@ -13,6 +13,7 @@
 #include <concepts>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 
 namespace lockstep::limits {
 
@@ -59,6 +60,23 @@ class Tunable final {
   static void ExpectedZeroToLowToHighToUsual() {}
 
   TunableRange range_;
+};
+
+// For a size that is defined elsewhere, such as an option: `kCap(size)` is `size` in production,
+// and at most the drawn value in a simulation.
+class TunableCap final {
+ public:
+  consteval TunableCap(std::string_view name, uint64_t low, uint64_t high)
+      : cap_(name, UINT64_MAX, low, high) {}
+
+  template <std::integral T>
+  T operator()(T size) const {
+    const uint64_t cap = cap_();
+    return std::cmp_less(cap, size) ? static_cast<T>(cap) : size;
+  }
+
+ private:
+  Tunable<uint64_t> cap_;
 };
 
 }  // namespace lockstep::limits

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/grpc/response_overflow.h"
 #include "framework/edge/http/web_socket_session.h"
@@ -24,8 +25,9 @@ using edge::HttpResponse;
 
 constexpr char kMetadataPrefix[] = "grpc-metadata-";
 // So much JSON is converted without a pause: one request, or several of a stream.
-constexpr size_t kSmallRequestValues = 256;
-constexpr size_t kSmallRequestBytes = size_t{256} * 1024;
+constexpr limits::Tunable<size_t> kSmallRequestValues{"gateway.small_request_values", 256, 1, 16};
+constexpr limits::Tunable<size_t> kSmallRequestBytes{"gateway.small_request_bytes",
+                                                     size_t{256} * 1024, 1, 256};
 // About as long as the conversion takes.
 constexpr Duration kPausePerValue = Microseconds(2);
 
@@ -120,7 +122,7 @@ absl::StatusOr<std::string> Gateway::MessageOf(Fiber& fiber, const MethodTypes& 
                                                std::string_view json, size_t parts) {
   if (json == "null") return std::string();
   // protobuf cannot be interrupted, so the loop serves others between two large requests.
-  if (parts > kSmallRequestValues || json.size() > kSmallRequestBytes) {
+  if (parts > kSmallRequestValues() || json.size() > kSmallRequestBytes()) {
     converting_.Acquire(fiber);
     const absl::Cleanup release = [this] { converting_.Release(); };
     // The first pause updates the loop's clock, which the conversion before has left behind.
@@ -178,7 +180,7 @@ absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const Met
                                        JsonValues& values) {
   const size_t bytes = values.left().size();
   for (size_t parts = 0;
-       parts < kSmallRequestValues && bytes - values.left().size() < kSmallRequestBytes;
+       parts < kSmallRequestValues() && bytes - values.left().size() < kSmallRequestBytes();
        parts += values.parts()) {
     const absl::StatusOr<std::string_view> json = values.Next();
     if (json.ok() && json->empty()) return false;

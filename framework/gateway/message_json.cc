@@ -21,6 +21,7 @@
 #include "absl/strings/str_replace.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/gateway/json_values.h"
 #include "framework/gateway/wire_field.h"
 
@@ -35,7 +36,7 @@ constexpr size_t kReasonBytesMax = 200;
 constexpr char kTypeHost[] = "type.googleapis.com";
 constexpr char kUnknownField[] = "Cannot find field";
 // What is written in one go: some milliseconds.
-constexpr size_t kSliceBytes = size_t{256} * 1024;
+constexpr limits::Tunable<size_t> kSliceBytes{"gateway.slice_bytes", size_t{256} * 1024, 16, 256};
 // protobuf writes 64 levels of messages, and an operation has some of its own.
 constexpr int kSliceLevels = 56;
 
@@ -119,7 +120,7 @@ class MessageJson::Types final {
 
   // Struct and the other well-known types have JSON forms of their own, so they cannot be cut.
   bool IsOneSlice(const pb::Descriptor& type, std::string_view bytes) {
-    return (bytes.size() <= kSliceBytes && !IsDeeperThan(kSliceLevels, type, bytes)) ||
+    return (bytes.size() <= kSliceBytes() && !IsDeeperThan(kSliceLevels, type, bytes)) ||
            type.file()->package() == "google.protobuf";
   }
 
@@ -201,7 +202,7 @@ class MessageJson::Slices final {
       json_ += std::exchange(separator, ",");
       const bool is_value =
           field->type() == pb::FieldDescriptor::TYPE_BYTES && !field->is_repeated();
-      if (is_value && run.size() > kSliceBytes) {
+      if (is_value && run.size() > kSliceBytes()) {
         const std::string_view value = FirstField(run)->payload;
         absl::StrAppend(&json_, "\"", field->name(), "\":\"", absl::Base64Escape(Absl(value)),
                         "\"");
@@ -249,7 +250,7 @@ class MessageJson::Slices final {
       } else {
         while (size < run.size()) {
           const size_t next = FirstField(run.substr(size))->bytes.size();
-          if (size + next > kSliceBytes) break;
+          if (size + next > kSliceBytes()) break;
           if (!types_.IsOneSlice(*field.containing_type(), run.substr(size, next))) break;
           size += next;
         }

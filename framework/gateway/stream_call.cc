@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/tunable.h"
 #include "framework/gateway/answers.h"
 
 namespace lockstep::gateway {
@@ -12,9 +13,11 @@ using edge::GrpcCode;
 using edge::GrpcStatus;
 
 // Beyond so much that nobody has taken the handler waits.
-constexpr size_t kQueuedBytesMax = size_t{1024} * 1024;
+constexpr limits::Tunable<size_t> kQueuedBytesMax{"gateway.stream_queue_bytes", size_t{1024} * 1024,
+                                                  1, 1024};
 // What leaves together, unless a single message is larger.
-constexpr size_t kTakenBytesMax = size_t{64} * 1024;
+constexpr limits::Tunable<size_t> kTakenBytesMax{"gateway.stream_write_bytes", size_t{64} * 1024, 1,
+                                                 1024};
 
 }  // namespace
 
@@ -33,7 +36,7 @@ class StreamCall::Open final : public edge::GrpcOpenStream {
   bool HasRoom(size_t bytes) override {
     wants_room_ = call_.IsFull();
     if (wants_room_) return false;
-    if (bytes <= kTakenBytesMax || !call_.room_.server_is_full()) return true;
+    if (bytes <= kTakenBytesMax() || !call_.room_.server_is_full()) return true;
     call_.TellOfRoomLater();
     return false;
   }
@@ -82,7 +85,7 @@ bool StreamCall::AwaitRead(Fiber& fiber) {
 
 // As over gRPC, a stream with nothing queued may write, so that others cannot starve it.
 bool StreamCall::IsFull() const {
-  return queued_bytes_ > kQueuedBytesMax || (queued_bytes_ > 0 && room_.server_is_full());
+  return queued_bytes_ > kQueuedBytesMax() || (queued_bytes_ > 0 && room_.server_is_full());
 }
 
 void StreamCall::TellOfRoomLater() {
@@ -158,7 +161,7 @@ std::optional<std::string> StreamCall::Take(Fiber& fiber) {
     scope_.Cancel();
   }
   std::string lines;
-  while (!messages_.empty() && lines.size() < kTakenBytesMax) lines += TakeLine(fiber);
+  while (!messages_.empty() && lines.size() < kTakenBytesMax()) lines += TakeLine(fiber);
   if (!lines.empty()) return lines;
   if (std::exchange(is_over_, true) || status_->ok()) return std::nullopt;
   return StreamError(*status_);

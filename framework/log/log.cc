@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/log/log_ballots.h"
 #include "framework/log/log_entries.h"
@@ -23,6 +24,7 @@
 namespace lockstep::replica {
 namespace {
 
+constexpr limits::TunableCap kLogBatchCap{"log.batch_bytes", 1, 2048};
 // What etcd warns of, too.
 constexpr Duration kSlowSync = Seconds(1);
 // A process that writes less leaves no zeros behind.
@@ -229,7 +231,7 @@ void Log::Core::TakeBatch() {
   size_t taken = 0;
   for (Queued& queued : queue_) {
     bytes += BytesOf(queued.record);
-    if (taken > 0 && bytes > options_.batch_bytes_max) break;
+    if (taken > 0 && bytes > kLogBatchCap(options_.batch_bytes_max)) break;
     batch_acks_.push_back({queued.record.group, queued.id});
     batch_.push_back(std::move(queued.record));
     ++taken;

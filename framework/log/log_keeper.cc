@@ -5,17 +5,24 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/log/log_names.h"
 #include "framework/log/mutants.h"
 
 namespace lockstep::replica {
+namespace {
+
+constexpr limits::TunableCap kPrewriteCap{"log.prewrite_chunk_bytes", 4096, 65'536};
+
+}  // namespace
 
 namespace {
 constexpr size_t kHeaderPageBytes = 4096;
 constexpr Duration kFailurePause = Seconds(1);
-constexpr size_t kWaitingDropsMax = 3;
+constexpr limits::Tunable<size_t> kWaitingDropsMax{"log.waiting_drops", 3, 0, 2};
 // The device makes the log's own data syncs wait for the zeros that it is writing.
-constexpr uint64_t kUnsyncedZerosMax = uint64_t{1} << 20;
+constexpr limits::Tunable<uint64_t> kUnsyncedZerosMax{"log.unsynced_zero_bytes", uint64_t{1} << 20,
+                                                      16'384, 131'072};
 }  // namespace
 
 using runtime::File;
@@ -87,7 +94,7 @@ void SegmentKeeper::Queue(const Gone& gone) {
 
 MonoTime SegmentKeeper::NextDrop() const {
   if (drops_.empty()) return kNoDeadline;
-  const bool may_wait = (spare_ || spare_recycled_) && drops_.size() <= kWaitingDropsMax;
+  const bool may_wait = (spare_ || spare_recycled_) && drops_.size() <= kWaitingDropsMax();
   return may_wait ? drops_.front().kept_until : MonoTime();
 }
 
@@ -157,10 +164,10 @@ absl::Status SegmentKeeper::FillSpare(Fiber& fiber) {
   }
   // What a recycled file holds is as good as zeros: it does not pass for this segment's.
   ASSIGN_OR_RETURN(uint64_t filled, (*file)->Size(fiber));
-  const std::string zeros(options_.prewrite_chunk_bytes, '\0');
+  const std::string zeros(kPrewriteCap(options_.prewrite_chunk_bytes), '\0');
   uint64_t synced = filled;
   while (filled < options_.segment_bytes) {
-    if (filled - synced >= kUnsyncedZerosMax) {
+    if (filled - synced >= kUnsyncedZerosMax()) {
       RETURN_IF_ERROR((*file)->DataSync(fiber));
       synced = filled;
     }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/mutants.h"
@@ -258,7 +259,7 @@ absl::StatusOr<std::vector<HostedGroup>> GroupClient::Hosted(Fiber& fiber, MonoT
 }
 
 absl::Status GroupClient::FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline) {
-  constexpr size_t kGroupsAtOnce = 64;
+  constexpr limits::Tunable<size_t> kGroupsAtOnce{"node.upgraded_groups_at_once", 64, 1, 3};
   using Ids = std::vector<GroupId>;
   if (directory_.slot(environment_.shard).shard == nullptr) return NotUp(group_);
   const auto list = [](ShardDirectory& all, ShardId id) { return all.slot(id).shard->group_ids(); };
@@ -272,7 +273,7 @@ absl::Status GroupClient::FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline)
   for (const Ids& ids : shards) {
     for (const GroupId id : ids) {
       if (id == group_) continue;
-      while (scope.size() >= kGroupsAtOnce) ended.Wait(fiber);
+      while (scope.size() >= kGroupsAtOnce()) ended.Wait(fiber);
       scope.Spawn("group.upgrade", [&, id](Fiber& asking) {
         const absl::Status status = Of(id).Ask(asking, deadline, finish);
         failure.Update({status.code(), absl::StrCat("group ", id.value(), ": ", status.message())});

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/group_client.h"
 
@@ -12,7 +13,7 @@ namespace lockstep::replica {
 namespace {
 
 // Of one reader, made and not taken.
-constexpr size_t kPiecesUnderWay = 16;
+constexpr limits::Tunable<size_t> kPiecesUnderWay{"node.state_pieces_in_flight", 16, 1, 3};
 // How long the group's shard may take to begin: one that is not up says nothing.
 constexpr Duration kBeginTimeout = Seconds(5);
 
@@ -65,7 +66,7 @@ class PieceSender final {
 
  private:
   absl::Status Give(Fiber& fiber, std::string piece) {
-    while (link_->under_way >= kPiecesUnderWay && !link_->is_given_up) link_->room.Wait(fiber);
+    while (link_->under_way >= kPiecesUnderWay() && !link_->is_given_up) link_->room.Wait(fiber);
     if (link_->is_given_up) return absl::CancelledError("nobody takes the pieces any more");
     ++link_->under_way;
     mailbox_.Post(taker_, [link = link_, piece = std::move(piece)]() mutable {

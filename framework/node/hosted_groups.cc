@@ -5,6 +5,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/node/client_port.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/mutants.h"
@@ -15,7 +16,8 @@ namespace {
 // Before the file GROUPS is written again, on a full disk for example.
 constexpr Duration kRecordRetryPause = Seconds(1);
 // A partition has few requests in a batch, and their results are small.
-constexpr uint64_t kPartitionResultsAtOnce = 32;
+constexpr limits::Tunable<uint64_t> kPartitionResultsAtOnce{"node.acknowledged_results_batch", 32,
+                                                            1, 8};
 
 DrawStamps StampsOf(GroupClient clock) {
   return
@@ -63,7 +65,7 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   if (service.clock) {
     replica.draw_stamps = StampsOf(GroupClient(environment, directory_, *service.clock));
     replica.has_segments = true;
-    replica.proposals.acknowledged_at_once = kPartitionResultsAtOnce;
+    replica.proposals.acknowledged_at_once = kPartitionResultsAtOnce();
   }
   if (service.quiesces) replica.raft.quiesce_ticks = 2 * replica.raft.election_ticks;
   return shard_.AddGroup(fiber, replica, std::move(service.machine)).status();

@@ -6,6 +6,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_service.h"
@@ -34,7 +35,8 @@ constexpr Duration kRegisterTimeout = Seconds(5);
 constexpr Duration kRegisterPause = Milliseconds(50);
 constexpr Duration kAgreePause = Milliseconds(200);
 // Further groups get none, because there may be thousands.
-constexpr size_t kFirstGroupHashHistoryBytes = 2 * 1024 * 1024;
+constexpr limits::Tunable<size_t> kFirstGroupHashHistoryBytes{"node.hash_history_bytes",
+                                                              2 * 1024 * 1024, 0, 4096};
 
 // One shard of a running node; RunNode's locals, with names.
 class NodeShard final {
@@ -300,7 +302,7 @@ class NodeShard final {
     replica.group = group.group;
     replica.members = InitialList(identity_.initial);
     const bool is_first = group.group == options_.group;
-    if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes;
+    if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes();
     // A further group may get its first entry in the middle of a rolling upgrade.
     if (is_first) replica.initial_machine_version = UINT32_MAX;
     if (options_.initial_machine_version > 0)

@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_repair.h"
 #include "framework/members/agreement.h"
@@ -20,6 +21,7 @@
 namespace lockstep::replica {
 namespace {
 
+constexpr limits::TunableCap kReceivedSnapshotsCap{"snapshot.received_at_once", 1, 2};
 // How often a store is asked whether a read has failed, and to read that again.
 constexpr Duration kReadAgainPause = Seconds(1);
 // How often peers hear how far this shard's log is, if they hear nothing else; and after how many
@@ -43,7 +45,7 @@ Shard::Shard(runtime::Environment& environment, machine::OrderedStore& store, Sh
                  options_.advertised),
       transport_(environment, *this,
                  {.protocol_version_max = options_.protocol_version_max,
-                  .snapshots_max = options_.snapshots.received_at_once,
+                  .snapshots_max = kReceivedSnapshotsCap(options_.snapshots.received_at_once),
                   .echo_interval = options_.echo_interval,
                   .delivery_timeout = options_.delivery_timeout}),
       pulse_(transport_, groups_) {

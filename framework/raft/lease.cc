@@ -36,7 +36,9 @@ void Raft::Core::Promise(const Heartbeat& heartbeat, HeartbeatReply& reply) {
 void Raft::Core::NotePromise(Progress& progress, const HeartbeatReply& reply) const {
   const bool is_good = reply.promise_ns > 0 && reply.promise_ns <= kPromiseNsMax &&
                        reply.stamp_ns > 0 && reply.stamp_ns <= vitals_.now_ns;
-  if (!is_good) return;
+  // A follower that has acknowledged nothing may have no term on its disk. After a restart it would
+  // take itself for new, and not wait for its promise to expire.
+  if (!is_good || progress.match() == Index(0)) return;
   // Planted bugs: M140 counts from the answer, M142 trusts the clocks.
   const bool from_answer = mutant::Enabled(mutant::kM140LeaseFromReceipt);
   const bool trusts = mutant::Enabled(mutant::kM142LeaseIgnoresDrift);

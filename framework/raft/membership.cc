@@ -5,11 +5,17 @@
 #include <variant>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/raft/configuration.h"
 #include "framework/raft/core.h"
 #include "framework/raft/mutants.h"
 
 namespace lockstep::raft {
+namespace {
+
+constexpr limits::TunableCap kInflightBytesCap{"raft.inflight_bytes", 1, 4096};
+
+}  // namespace
 
 ProposeRefusal Raft::Core::RefusalToChange(const Leader& leader) const {
   // One at a time, until it is applied and, if joint, left: two changes under way could use
@@ -81,7 +87,8 @@ void Raft::Core::UpdatePeers(Leader& leader) {
     const bool stays = std::binary_search(members.begin(), members.end(), it->first);
     it = stays ? std::next(it) : leader.peers.erase(it);
   }
-  const FlowLimits limits{options_.inflight_messages_max, options_.inflight_bytes_max};
+  const FlowLimits limits{options_.inflight_messages_max,
+                          kInflightBytesCap(options_.inflight_bytes_max)};
   for (NodeId member : members) {
     if (member == options_.self || leader.peers.contains(member)) continue;
     const auto [it, added] =

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_recovery.h"
 #include "framework/members/keys.h"
@@ -18,6 +19,9 @@
 
 namespace lockstep::replica {
 namespace {
+
+constexpr limits::Tunable<size_t> kBackupLogChunkBytes{"backup.log_chunk_bytes", kBackupRecordBytes,
+                                                       1, 4096};
 
 // Returns null if the member stopped before it created the store.
 absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenStoppedStore(
@@ -180,7 +184,8 @@ absl::Status StoppedMember::WriteBackup(Fiber& fiber, const BackupOutput& output
     }
     for (auto next = group.entries.begin(); next != group.entries.end();) {
       BackupChunk chunk{one.id};
-      for (size_t bytes = 0; next != group.entries.end() && bytes < kBackupRecordBytes; ++next) {
+      for (size_t bytes = 0; next != group.entries.end() && bytes < kBackupLogChunkBytes();
+           ++next) {
         bytes += next->bytes();
         chunk.entries.push_back(WithoutMemberChange(*next));
       }

@@ -7,6 +7,7 @@ lockstep_library(replica
   HEADERS appended_requests.h applier.h client_sessions.h effect_runner.h entry_digest.h keyed_results.h late_registration.h leader_calls.h leader_office.h log_backlog.h log_feed.h marks.h mutants.h observer.h
           proposals.h reads.h reconfiguration.h replica.h replica_ids.h row_segments.h snapshot_store.h stamping.h store_space.h
           apply_failure.h crash_report.h digesting_transaction.h divergence_check.h hash_comparison.h hash_history.h
+          premise_observer.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log
           lockstep_members
   LIBS absl::status absl::statusor absl::strings absl::str_format absl::cleanup)

@@ -10,6 +10,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/replica/apply_failure.h"
@@ -24,6 +25,11 @@
 
 namespace lockstep::replica {
 namespace {
+
+constexpr limits::Tunable<size_t> kApplyBatchBytes{"apply.batch_bytes", limits::kApplyBatchBytesMax,
+                                                   1, 2048};
+constexpr limits::Tunable<size_t> kApplyBatchEntries{"apply.batch_entries",
+                                                     limits::kApplyBatchEntriesMax, 1, 8};
 
 using machine::Column;
 
@@ -292,7 +298,7 @@ void Applier::HashEntry(const Context& context, std::string_view result) {
 bool Applier::BatchEnds(size_t entries, size_t bytes) {
   // A snapshot that arrives while Apply waits empties the queue.
   if (queue_.empty() || install_) return true;
-  if (entries >= limits::kApplyBatchEntriesMax || bytes >= limits::kApplyBatchBytesMax) return true;
+  if (entries >= kApplyBatchEntries() || bytes >= kApplyBatchBytes()) return true;
   return entries > 0 && parts_.fault_points.Fire("applier.full_batch");
 }
 

@@ -8,6 +8,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/keys.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
@@ -18,11 +19,11 @@ namespace {
 using machine::Column;
 
 // A row is full with so many results or bytes.
-constexpr uint32_t kRowResultsMax = 32;
-constexpr size_t kRowBytesMax = 2048;
+constexpr limits::Tunable<uint32_t> kRowResultsMax{"sessions.row_results", 32, 1, 8};
+constexpr limits::Tunable<size_t> kRowBytesMax{"sessions.row_bytes", 2048, 1, 256};
 // Rows of acknowledged results are deleted in runs of this many: which rows
 // there are is a function of the log, too.
-constexpr uint64_t kRowsPerSweep = 32;
+constexpr limits::Tunable<uint64_t> kRowsPerSweep{"sessions.sweep_rows", 32, 1, 4};
 // Four restarts of each member of the largest cluster, while one message is on its way.
 constexpr size_t kClosedMax = 256;
 
@@ -91,10 +92,10 @@ void ClientSessions::AppendToRow(Session& session, RequestNumber number, std::st
 }
 
 void ClientSessions::CloseRowIfFull(Session& session) {
-  if (session.open_results < kRowResultsMax && session.open_row.size() < kRowBytesMax) return;
+  if (session.open_results < kRowResultsMax() && session.open_row.size() < kRowBytesMax()) return;
   session.rows.push_back(session.open_greatest);
   session.filled.push_back(std::exchange(session.open_row, {}));
-  session.open_row.reserve(std::min(session.filled.back().size(), kRowBytesMax));
+  session.open_row.reserve(std::min(session.filled.back().size(), kRowBytesMax()));
   session.open_results = 0;
   session.open_greatest = RequestNumber(0);
   session.open_changed = false;
@@ -196,7 +197,7 @@ void ClientSessions::WriteRows(SessionId id, Session& session, machine::StoreTra
 void ClientSessions::SweepRows(SessionId id, Session& session, machine::StoreTransaction& store) {
   size_t& below = session.rows_below_floor;
   while (below < session.rows.size() && session.rows[below] < session.floor) ++below;
-  const uint64_t swept = (session.first_row + below) / kRowsPerSweep * kRowsPerSweep;
+  const uint64_t swept = (session.first_row + below) / kRowsPerSweep() * kRowsPerSweep();
   if (swept <= session.first_row) return;
   // One by one: for a range the store would have to read which rows there are.
   for (uint64_t row = session.first_row; row < swept; ++row) {

@@ -4,13 +4,14 @@
 
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::replica {
 namespace {
 
 // Up to this many writes, comparing all pairs is faster than sorting.
-constexpr size_t kUnsortedWritesMax = 16;
-constexpr size_t kReusedWritesMax = 1024;
+constexpr limits::Tunable<size_t> kUnsortedWritesMax{"digest.unsorted_writes", 16, 0, 4};
+constexpr limits::Tunable<size_t> kReusedWritesMax{"digest.reused_writes", 1024, 0, 8};
 constexpr uint64_t kDeletedValueHash = 0;
 
 }  // namespace
@@ -18,7 +19,7 @@ constexpr uint64_t kDeletedValueHash = 0;
 void DigestingTransaction::BeginEntry(machine::StoreTransaction& below) {
   below_ = &below;
   writes_.clear();
-  if (writes_.capacity() > kReusedWritesMax) writes_.shrink_to_fit();
+  if (writes_.capacity() > kReusedWritesMax()) writes_.shrink_to_fit();
   digest_.keys.clear();
 }
 
@@ -55,7 +56,7 @@ void DigestingTransaction::Note(machine::Column column, std::string_view key, ui
 
 // A machine that writes the rows of a hash map in iteration order has not diverged.
 uint64_t DigestingTransaction::SumOfLastWrites() {
-  const bool is_sorted = writes_.size() > kUnsortedWritesMax;
+  const bool is_sorted = writes_.size() > kUnsortedWritesMax();
   if (is_sorted) std::ranges::stable_sort(writes_, {}, &Write::key_hash);
   uint64_t sum = 0;
   for (size_t i = 0; i < writes_.size(); ++i) {

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <tuple>
 
+#include "framework/base/tunable.h"
+
 namespace lockstep::replica {
 namespace {
 
 // Three reports find one entry among 262,144.
-constexpr uint64_t kSamplesPerReport = 64;
+constexpr limits::Tunable<uint64_t> kSamplesPerReport{"digest.report_samples", 64, 2, 8};
 
 }  // namespace
 
@@ -69,7 +71,7 @@ wire::StateReport HashComparison::MakeReport() const {
   if (differs()) {
     const raft::Index from = std::max({equal_at_, own_.oldest(), peer_oldest_});
     const raft::Index to = std::max(differs_at_, from);
-    const uint64_t step = (to - from + kSamplesPerReport - 1) / kSamplesPerReport;
+    const uint64_t step = (to - from + kSamplesPerReport() - 1) / kSamplesPerReport();
     for (raft::Index index = from; index < to; index = index + step) add(index);
     add(to);
     if (is_exact() && differs_at_ > own_.oldest()) {

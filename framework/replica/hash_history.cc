@@ -8,13 +8,15 @@
 #include "framework/base/check.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/keys.h"
 
 namespace lockstep::replica {
 namespace {
 
 // An idle group keeps one block, and a node may have thousands of groups.
-constexpr size_t kHistoryBlockBytes = 8 * 1024;
+constexpr limits::Tunable<size_t> kHistoryBlockBytes{"digest.history_block_bytes", 8 * 1024, 1,
+                                                     512};
 constexpr size_t kHistoryBytesMax = 32 * 1024 * 1024;
 
 // Index, the two hashes, and their origins.
@@ -64,7 +66,7 @@ void HashHistory::Add(const EntryDigest& digest, std::string_view agreed) {
 }
 
 void HashHistory::RememberNewest(std::string_view keys) {
-  if (const Block& last = blocks_.back(); last.bytes() >= kHistoryBlockBytes) {
+  if (const Block& last = blocks_.back(); last.bytes() >= kHistoryBlockBytes()) {
     full_bytes_ += last.bytes();
     Block& next = blocks_.emplace_back();
     next.first = newest_.index;

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/keys.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
@@ -19,9 +20,9 @@ namespace {
 
 // Freeing the entries of one cut at once would stall the shard for over a millisecond.
 void FreeInSteps(Fiber& fiber, std::deque<raft::Entry>& entries) {
-  constexpr size_t kStepEntriesMin = 2048;
+  constexpr limits::Tunable<size_t> kStepEntriesMin{"replica.freed_entries_step", 2048, 1, 16};
   constexpr size_t kStepsMax = 16;
-  const size_t step = std::max(kStepEntriesMin, entries.size() / kStepsMax);
+  const size_t step = std::max(kStepEntriesMin(), entries.size() / kStepsMax);
   while (entries.size() > step) {
     entries.resize(entries.size() - step);
     // A yield would not let the loop read its sockets.

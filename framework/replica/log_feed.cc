@@ -7,6 +7,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/replica/marks.h"
 
 namespace lockstep::replica {
@@ -14,7 +15,7 @@ namespace {
 
 // Appends under way. What is not acknowledged for so long is sent again, then after twice that, and
 // so on, so many times. (A follower that has no room takes nothing for a while.)
-constexpr size_t kUnderWayMax = 8;
+constexpr limits::Tunable<size_t> kUnderWayMax{"replica.log_feed_in_flight", 8, 1, 3};
 constexpr Duration kResendAfter = Milliseconds(200);
 constexpr int kAttempts = 6;
 // Much that is written over and over is less as a state. (Which has to be installed, too, while
@@ -34,7 +35,7 @@ class Feed final {
     while (StillNeeded()) {
       // What is not in memory any more is committed. The core has the rest.
       const bool has_more = next_ <= replica_.raft().snapshot().index;
-      if (!has_more || under_way_.size() >= kUnderWayMax) {
+      if (!has_more || under_way_.size() >= kUnderWayMax()) {
         RETURN_IF_ERROR(AwaitAnswer(fiber));
       } else if (ready_.empty()) {
         RETURN_IF_ERROR(ReadOn(fiber));

@@ -9,6 +9,7 @@
 #include "framework/base/limits.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/agreement.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
@@ -18,6 +19,7 @@
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/premise_observer.h"
 #include "framework/replica/store_space.h"
 #include "framework/wire/codec.h"
 
@@ -25,7 +27,7 @@ namespace lockstep::replica {
 namespace {
 
 // One forward or one batch of proposals; the rest follows at once.
-constexpr size_t kDispatchBytesMax = 1024 * 1024;
+constexpr limits::Tunable<size_t> kDispatchBytesMax{"replica.dispatch_bytes", 1024 * 1024, 1, 512};
 // A read whose round failed (no leader, say) tries again after this.
 constexpr Duration kReadRetryPause = Milliseconds(20);
 // A round that takes longer is counted (as etcd does).
@@ -163,6 +165,10 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
   if (replica->observer_ != nullptr) {
     replica->observer_->OnIds(options.group, options.ids);
     replica->observer_->OnStarted(options.group, *replica->raft_);
+  }
+  if (PremiseObserver* const premises = PremisesOf(replica->observer_, options.group)) {
+    premises->OnOpened(*replica->raft_, replica->options_.raft, replica->environment_.clock,
+                       replica->stamping_ != nullptr);
   }
   return replica;
 }
@@ -311,7 +317,9 @@ void Replica::StartReadRound() {
   if (environment_.fault_points.Fire("replica.read_round_fails")) {
     reads_.OnFailed(*id);
   } else {
-    Step(Core().Read(Masked(*id, options_.raft)));
+    const raft::ReadId masked = Masked(*id, options_.raft);
+    if (auto* const premises = PremisesOf(observer_, options_.group)) premises->OnReadRound(masked);
+    Step(Core().Read(masked));
   }
 }
 
@@ -357,6 +365,8 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
 }
 
 absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
+  PremiseObserver* const premises = PremisesOf(observer_, options_.group);
+  const PremiseObserver::Begin begin = BeginRequest(premises);
   std::optional<raft::Index> index;
   if (max_staleness > Duration(0)) {
     index = reads_.ConfirmedWithin(environment_.clock.Monotonic(), max_staleness);
@@ -364,6 +374,9 @@ absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stal
   if (!index) index = reads_.Await(fiber, deadline);
   if (!index || !AwaitApplied(fiber, *index, deadline)) {
     return absl::DeadlineExceededError("no leader confirmed the read in time");
+  }
+  if (premises != nullptr && max_staleness <= Duration(0)) {
+    premises->OnCaughtUp(begin, applier_->applied().index);
   }
   return absl::OkStatus();
 }
@@ -408,7 +421,7 @@ void Replica::Dispatch() {
     const NodeId leader = this->leader();
     // Without a leader requests wait; OnEvent sends them when there is one.
     if (leader == NodeId(0)) return;
-    Unsent unsent = proposals_.TakeUnsent(environment_.scheduler.now(), kDispatchBytesMax);
+    Unsent unsent = proposals_.TakeUnsent(environment_.scheduler.now(), kDispatchBytesMax());
     if (unsent.items.empty()) return;
     wire::Forward forward{options_.group, proposals_.session(), proposals_.acked_below(),
                           std::move(unsent.items), unsent.is_upkeep};

@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/premise_observer.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -37,24 +38,34 @@ absl::StatusOr<uint64_t> Replica::EndOfAccepted(Fiber& fiber, MonoTime deadline)
 
 absl::StatusOr<uint64_t> Replica::AskLeader(Fiber& fiber, uint64_t count, MonoTime deadline) {
   if (options_.office == nullptr) return absl::FailedPreconditionError("the group has no office");
+  PremiseObserver* const premises = PremisesOf(observer_, options_.group);
+  const PremiseObserver::Begin begin = BeginRequest(premises);
   const std::optional<LeaderAnswer> answer = calls_->Ask(fiber, count, deadline);
   if (!answer) return absl::DeadlineExceededError("no leader answered in time");
+  if (premises != nullptr) premises->OnLeaderAnswer(begin, answer->term, answer->value, count);
   return answer->value;
 }
 
 absl::Status Replica::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline) {
   if (stamping_ == nullptr) return absl::FailedPreconditionError("the group has no stamps");
   const raft::SnapshotMeta& applied = applier_->applied();
-  if (applied.timestamp_ns >= stamp.ns) return absl::OkStatus();
+  PremiseObserver* const premises = PremisesOf(observer_, options_.group);
+  const PremiseObserver::Begin begin = BeginRequest(premises);
+  const auto caught_up = [&] {
+    if (premises != nullptr) premises->OnCaughtUpWith(begin, stamp.ns, applied.index);
+    return absl::OkStatus();
+  };
+  if (applied.timestamp_ns >= stamp.ns) return caught_up();
   const std::optional<LeaderAnswer> end = calls_->Ask(fiber, 0, deadline);
   if (!end) return absl::DeadlineExceededError("no leader confirmed the read in time");
+  if (premises != nullptr) premises->OnLeaderAnswer(begin, end->term, end->value, 0);
   // The leader's last entries may never be committed. An entry of a later term settles that.
   while (std::pair(applied.term, applied.index) < std::pair(end->term, raft::Index(end->value))) {
     if (!waiters_.applied.Wait(fiber, deadline)) {
       return absl::DeadlineExceededError("earlier writes were not applied in time");
     }
   }
-  return absl::OkStatus();
+  return caught_up();
 }
 
 void Replica::ReceiveQuestion(NodeId from, const wire::Question& question) {

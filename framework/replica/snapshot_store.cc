@@ -8,14 +8,15 @@
 #include "absl/strings/strip.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/replica/marks.h"
 
 namespace lockstep::replica {
 namespace {
 
 // So much may have to be sent again after a power loss, and is synced at a stretch.
-constexpr uint64_t kSyncBytes = 4 * 1024 * 1024;
-constexpr size_t kReadBytes = 256 * 1024;
+constexpr limits::Tunable<uint64_t> kSyncBytes{"snapshot.sync_bytes", 4 * 1024 * 1024, 1, 8192};
+constexpr limits::Tunable<size_t> kReadBytes{"snapshot.read_bytes", 256 * 1024, 64, 4096};
 constexpr char kTemporarySuffix[] = ".tmp";
 constexpr char kSuffix[] = ".snap";
 constexpr char kPartialSuffix[] = ".snap.tmp";
@@ -49,7 +50,7 @@ absl::Status SnapshotWriter::Append(Fiber& fiber, const wire::Frame& frame) {
   RETURN_IF_ERROR(file_->Write(fiber, offset_, bytes));
   offset_ += bytes.size();
   unsynced_bytes_ += bytes.size();
-  if (unsynced_bytes_ < kSyncBytes) return absl::OkStatus();
+  if (unsynced_bytes_ < kSyncBytes()) return absl::OkStatus();
   unsynced_bytes_ = 0;
   return Sync(fiber);
 }
@@ -72,7 +73,7 @@ SnapshotReader::SnapshotReader(std::unique_ptr<runtime::File> file, std::string 
     : file_(std::move(file)), path_(std::move(path)) {}
 
 absl::StatusOr<wire::Frame> SnapshotReader::ReadFrame(Fiber& fiber) {
-  std::vector<char> buffer(kReadBytes);
+  std::vector<char> buffer(kReadBytes());
   for (;;) {
     absl::StatusOr<std::optional<wire::Frame>> frame = decoder_.Next();
     if (!frame.ok()) {

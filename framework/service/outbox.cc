@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
@@ -17,8 +18,8 @@ constexpr Duration kFirstBackoff = Milliseconds(100);
 constexpr Duration kLongestBackoff = Seconds(60);
 constexpr size_t kOutcomeBytes = 16;  // a position, and whether its message was delivered
 
-constexpr size_t kDeliveriesMax = 16;
-constexpr size_t kUnreportedMax = 256;
+constexpr limits::Tunable<size_t> kDeliveriesMax{"outbox.deliveries", 16, 1, 3};
+constexpr limits::Tunable<size_t> kUnreportedMax{"outbox.unreported", 256, 1, 4};
 constexpr Duration kDeliveryTimeout = Seconds(60);
 constexpr Duration kReportTimeout = Seconds(5);
 constexpr Duration kCourierPause = Milliseconds(5);
@@ -53,7 +54,7 @@ class Courier final {
 
   // Starts deliveries, or waits for the state to change. Returns whether it started any.
   absl::StatusOr<bool> Step(Fiber& fiber) {
-    while (deliveries_ == kDeliveriesMax) delivered_.Wait(fiber);
+    while (deliveries_ == kDeliveriesMax()) delivered_.Wait(fiber);
     const uint64_t seen_index = leader_.applied_index();
     ASSIGN_OR_RETURN(const std::vector<machine::Row> queued, ReadNext(fiber));
     if (queued.empty()) leader_.AwaitApplied(fiber, seen_index + 1, kNoDeadline);
@@ -78,7 +79,7 @@ class Courier final {
     if (last <= started_) return std::vector<machine::Row>();
     auto queued = rows.Scan({.prefix = kQueuedMessages,
                              .from = kQueuedMessages + Pack(started_ + 1),
-                             .limit = kDeliveriesMax - deliveries_});
+                             .limit = kDeliveriesMax() - deliveries_});
     if (queued.empty()) started_ = last;
     return queued;
   }
@@ -130,7 +131,7 @@ class Courier final {
   size_t deliveries_ = 0;
   MonoTime next_warning_;
   fiber::WaitQueue delivered_;
-  fiber::Queue<std::string> outcomes_{kUnreportedMax};
+  fiber::Queue<std::string> outcomes_{kUnreportedMax()};
   fiber::Scope fibers_;
 };
 

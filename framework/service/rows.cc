@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <iterator>
 
+#include "framework/base/tunable.h"
+
 namespace lockstep::service {
 namespace {
 
 // A long scan lets the loop serve its sockets after this many rows.
-constexpr size_t kRowsPerPause = 4096;
+constexpr limits::Tunable<size_t> kRowsPerPause{"service.rows_per_pause", 4096, 1, 8};
 
 void ThrowIfFailed(const absl::Status& status) {
   if (!status.ok()) throw StoreFailed{status};  // lint: allow(throw) see StoreFailed
@@ -39,7 +41,7 @@ std::vector<machine::Row> MergeRows(Fiber& fiber, machine::Iterator& stored, Cha
       ++change;
     }
     if (rows.size() == range.limit) return rows;
-    if (steps % kRowsPerPause == 0) fiber.SleepFor(Duration(1));
+    if (steps % kRowsPerPause() == 0) fiber.SleepFor(Duration(1));
     if (passes_stored) range.reverse ? stored.Previous(fiber) : stored.Next(fiber);
   }
 }

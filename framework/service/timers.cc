@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/runtime/environment.h"
 #include "framework/service/service_format.h"
 #include "lockstep/method.h"
@@ -12,8 +13,8 @@ namespace {
 
 // Replicas must agree on these.
 constexpr Duration kLongestDelay = Seconds(int64_t{100} * 365 * 24 * 3600);
-constexpr size_t kScheduledPerTick = 1024;
-constexpr size_t kFiredPerTick = 256;
+constexpr limits::Tunable<size_t> kScheduledPerTick{"timers.scheduled_per_tick", 1024, 1, 4};
+constexpr limits::Tunable<size_t> kFiredPerTick{"timers.fired_per_tick", 256, 1, 4};
 constexpr char kTickIgnored[] = "ignored";
 constexpr char kTickDone[] = "done";
 constexpr char kTickLeftWork[] = "more";
@@ -52,7 +53,7 @@ Number PlaceOf(const machine::Row& row) {
 // Gives a due time to the timers that were set up to `seen_index`.
 void SchedulePending(Rows& rows, TimerClock& clock, uint64_t seen_index) {
   const auto pending = rows.Scan({kPendingTimers, kPendingTimers + Pack(clock.pending_from),
-                                  kPendingTimers + Pack(seen_index + 1), kScheduledPerTick});
+                                  kPendingTimers + Pack(seen_index + 1), kScheduledPerTick()});
   for (const machine::Row& row : pending) {
     int64_t delay_ns = 0;
     Unpack(row.value, delay_ns);
@@ -64,7 +65,7 @@ void SchedulePending(Rows& rows, TimerClock& clock, uint64_t seen_index) {
     clock.due_from = std::min(clock.due_from, clock.now_ns + delay_ns);
   }
   clock.pending_from =
-      pending.size() == kScheduledPerTick ? PlaceOf<uint64_t>(pending.back()) : seen_index + 1;
+      pending.size() == kScheduledPerTick() ? PlaceOf<uint64_t>(pending.back()) : seen_index + 1;
 }
 
 class Ticker final {
@@ -137,7 +138,7 @@ std::string ApplyTick(Fiber& fiber, machine::StoreTransaction& store, std::strin
   SchedulePending(rows, clock, seen_index);
   // One at a time, because a handler may cancel the next timer.
   std::string from = kDueTimers + Pack(clock.due_from);
-  for (size_t fired = 0; fired < kFiredPerTick && clock.due_from <= clock.now_ns; ++fired) {
+  for (size_t fired = 0; fired < kFiredPerTick() && clock.due_from <= clock.now_ns; ++fired) {
     const auto next = rows.Scan({.prefix = kDueTimers, .from = from, .limit = 1});
     clock.due_from = next.empty() ? kNeverDue : PlaceOf<int64_t>(next.front());
     if (clock.due_from > clock.now_ns) break;

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/node/group_calls.h"
 #include "framework/service/event_waits.h"
@@ -22,7 +23,8 @@ using Result = absl::StatusOr<std::string>;
 
 // A wait ends this long before the caller's deadline, so that the answer arrives in time.
 constexpr Duration kAnswerMargin = Milliseconds(500);
-constexpr size_t kSmallAnswerBytes = size_t{64} << 10;
+constexpr limits::Tunable<size_t> kSmallAnswerBytes{"service.small_answer_bytes", size_t{64} << 10,
+                                                    0, 64};
 
 std::string_view MessageOf(const edge::GrpcRequest& request) {
   return {request.message.data(), request.message.size()};
@@ -83,7 +85,7 @@ class TypedPort final {
     const auto read = [&] { return ReadHere(fiber, request, bytes); };
     {
       Result result = WaitOut(fiber, request, read(), read);
-      if (!result.ok() || result->size() <= kSmallAnswerBytes) return result;
+      if (!result.ok() || result->size() <= kSmallAnswerBytes()) return result;
     }
     // Reserving before the first read would let a few waiting calls hold all the room.
     if (request.room.Reserve(fiber, limits::kResponseRoomBytes)) return read();

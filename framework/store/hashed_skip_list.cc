@@ -10,10 +10,18 @@
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
+#include "framework/base/tunable.h"
 #include "framework/store/mutants.h"
 #include "framework/store/prefetch.h"
 
 namespace lockstep::store {
+namespace {
+
+constexpr limits::TunableCap kAscendingKeysCap{"memtable.ascending_keys", 1, 8};
+constexpr limits::TunableCap kUnsortedKeysCap{"memtable.unsorted_keys", 1, 32};
+constexpr limits::TunableCap kBucketStepsCap{"memtable.bucket_steps", 0, 2};
+
+}  // namespace
 
 // In memory: the links of the skip list, highest level first; this header; the entry. Only the
 // first version of a key is in the skip list and in a bucket, and it stands for the key there.
@@ -93,7 +101,8 @@ void HashedSkipList::Insert(char* entry) {
   } else {
     AddKey(node, hash);
     are_new_keys_ascending_ = are_new_keys_ascending_ && is_greatest;
-    if (++new_keys_ == (are_new_keys_ascending_ ? kAscendingKeysMax : kUnsortedKeysMax)) {
+    if (++new_keys_ >= (are_new_keys_ascending_ ? kAscendingKeysCap(kAscendingKeysMax)
+                                                : kUnsortedKeysCap(kUnsortedKeysMax))) {
       SortNewKeys();
       new_keys_ = 0;
       are_new_keys_ascending_ = true;
@@ -170,7 +179,7 @@ HashedSkipList::Node* HashedSkipList::FindKey(std::string_view key, Hash hash) c
   if ((~filters_[hash.bucket].load(std::memory_order_relaxed) & hash.filter_bits) != 0)
     return nullptr;
   Node* node = buckets_[hash.bucket].load(std::memory_order_acquire);
-  for (size_t step = 0; step < kBucketStepsMax; ++step) {
+  for (size_t step = 0; step < kBucketStepsCap(kBucketStepsMax); ++step) {
     if (node == nullptr || node->key() == key) return node;
     node = node->next_in_bucket;
   }

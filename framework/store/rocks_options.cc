@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/store/file_cuts.h"
 #include "framework/store/rocks_memtable.h"
 #include "framework/store/table_check.h"
@@ -32,6 +33,11 @@ constexpr int kScatteredFiles = 32;                 // per column
 // allows no more, and multiplies the two.)
 constexpr size_t kNeverFull = size_t{64} << 30;
 constexpr int kAnyNumber = 1 << 16;
+constexpr limits::Tunable<size_t> kLightCacheBytes{"store.block_cache_bytes", kMiB, 1, 32'768};
+constexpr limits::Tunable<size_t> kLightWriteBufferBytes{"store.write_buffer_bytes", kMiB,
+                                                         kWriteBufferBytesMin, kMiB / 4};
+constexpr limits::Tunable<size_t> kLightFileBytes{"store.table_file_bytes", kMiB, 4096, 32'768};
+constexpr limits::Tunable<size_t> kLightManifestBytes{"store.manifest_bytes", kMiB / 4, 1, 4096};
 
 // RocksDB's threads would write the log, so it cannot go to a Trace; errors surface in health().
 class SilentLogger final : public rocksdb::Logger {
@@ -143,16 +149,16 @@ rocksdb::Options LightOptions(const RocksStoreOptions& from) {
   to.level0_file_num_compaction_trigger = 4;
   to.level0_slowdown_writes_trigger = 1 << 20;
   to.level0_stop_writes_trigger = 1 << 20;
-  to.target_file_size_base = kMiB;
-  to.max_bytes_for_level_base = 4 * kMiB;
+  to.target_file_size_base = kLightFileBytes();
+  to.max_bytes_for_level_base = 4 * kLightFileBytes();
   to.compression = rocksdb::kNoCompression;
   to.avoid_unnecessary_blocking_io = false;
   to.max_open_files = 256;
   to.max_file_opening_threads = 1;
   to.table_cache_numshardbits = 0;
-  to.max_manifest_file_size = 256 * 1024;
+  to.max_manifest_file_size = kLightManifestBytes();
   rocksdb::BlockBasedTableOptions table = CommonTableOptions();
-  const size_t cache = from.cache_bytes != 0 ? from.cache_bytes : kMiB;
+  const size_t cache = from.cache_bytes != 0 ? from.cache_bytes : kLightCacheBytes();
   table.block_cache = rocksdb::NewLRUCache(cache, /*num_shard_bits=*/0,
                                            /*strict_capacity_limit=*/false,
                                            /*high_pri_pool_ratio=*/0.0);
@@ -164,7 +170,8 @@ rocksdb::Options LightOptions(const RocksStoreOptions& from) {
 
 size_t WriteBufferBytes(const RocksStoreOptions& options) {
   if (options.write_buffer_bytes != 0) return options.write_buffer_bytes;
-  return options.profile == RocksProfile::kProduction ? size_t{24} * kMiB : kMiB;
+  return options.profile == RocksProfile::kProduction ? size_t{24} * kMiB
+                                                      : kLightWriteBufferBytes();
 }
 
 rocksdb::Options ToRocksOptions(const RocksStoreOptions& options) {

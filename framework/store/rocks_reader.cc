@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/store/mutants.h"
 #include "framework/store/pinned_files.h"
 #include "framework/store/prefetch.h"
@@ -19,7 +20,7 @@ namespace lockstep::store {
 namespace {
 
 // How many misses of a batch are read on the shard's thread before one goes to the Offload.
-constexpr uint64_t kBatchMissesAtOnce = 16;
+constexpr limits::Tunable<uint64_t> kBatchMissesAtOnce{"store.inline_misses", 16, 1, 4};
 constexpr size_t kPrefetchBytes = 768;
 
 using machine::Column;
@@ -121,7 +122,7 @@ absl::StatusOr<std::optional<std::string>> RocksReader::Get(
   const bool is_of_batch = snapshot == nullptr;
   if (offload_ == nullptr) {
     read();
-  } else if (is_of_batch && batch_misses_ % kBatchMissesAtOnce != 0) {
+  } else if (is_of_batch && batch_misses_ % kBatchMissesAtOnce() != 0) {
     // A batch reads one row after the other, and everybody waits for it: if each of its misses
     // stood in line behind clients' large reads, it would take a minute. Now and then others get a
     // turn.

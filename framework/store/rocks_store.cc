@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_database.h"
 #include "framework/store/rocks_errors.h"
@@ -26,6 +27,7 @@
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_transaction.h"
 #include "framework/store/rocks_view.h"
+#include "framework/store/tunables.h"
 
 namespace lockstep::store {
 namespace {
@@ -38,7 +40,7 @@ constexpr Duration kFlushPollMax = Milliseconds(16);
 constexpr Duration kMergeRetryPause = Seconds(1);
 
 // Rows that are cleared in one write.
-constexpr size_t kClearRows = 1000;
+constexpr limits::Tunable<size_t> kClearRows{"store.clear_rows", 1000, 1, 32};
 
 // So many write buffers may be in memory, with what is being flushed, before writes are refused.
 constexpr size_t kWriteBuffersMax = 4;
@@ -46,7 +48,8 @@ constexpr size_t kWriteBuffersMax = 4;
 constexpr uint64_t kRefusalsPerFlush = 16;
 
 // A batch that grew beyond this is given back.
-constexpr size_t kBatchBytesKept = size_t{8} << 20;
+constexpr limits::Tunable<size_t> kBatchBytesKept{"store.kept_batch_bytes", size_t{8} << 20, 0,
+                                                  1024};
 // More rows than this, which take some 10 ms, are written by the Offload: a leader has to be heard.
 constexpr uint32_t kRowsWrittenHere = 10'000;
 
@@ -283,7 +286,7 @@ absl::StatusOr<size_t> RocksGroup::ClearStep(Fiber& fiber, Column column, std::s
   RETURN_IF_ERROR(store_.WriteDeferred(group_, account_));
   RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
     RocksCursor rows(store_.reader(), column, prefixes_.Of(column), nullptr);
-    for (rows.Seek(fiber, from); rows.Valid() && count < kClearRows; rows.Next(fiber), ++count) {
+    for (rows.Seek(fiber, from); rows.Valid() && count < kClearRows(); rows.Next(fiber), ++count) {
       last = rows.key();
       CHECK(batch.Delete(handle, rocksdb::Slice(PrefixedKey(prefixes_.Of(column), last).bytes()))
                 .ok());
@@ -318,7 +321,7 @@ absl::Status OpenStore::Write(Fiber& fiber,
                               absl::FunctionRef<absl::Status(rocksdb::WriteBatch&)> fill) {
   RETURN_IF_ERROR(RefusalToWrite());
   if (is_ingesting_) return absl::ResourceExhaustedError("a large transaction is being committed");
-  if (batch_.Data().capacity() > kBatchBytesKept) batch_ = rocksdb::WriteBatch();
+  if (batch_.Data().capacity() > kBatchBytesKept()) batch_ = rocksdb::WriteBatch();
   batch_.Clear();
   RETURN_IF_ERROR(fill(batch_));
   if (batch_.Count() == 0) return absl::OkStatus();
@@ -331,7 +334,7 @@ absl::Status OpenStore::Write(Fiber& fiber,
   }
   const rocksdb::WriteOptions options = UnloggedWrite();
   rocksdb::Status status;
-  if (reader_.offload() != nullptr && batch_.Count() > kRowsWrittenHere) {
+  if (reader_.offload() != nullptr && batch_.Count() > kInlineWriteCap(kRowsWrittenHere)) {
     // (Others may use batch_ meanwhile.)
     rocksdb::WriteBatch large = std::exchange(batch_, rocksdb::WriteBatch());
     reader_.offload()->Run(fiber, runtime::Lane::kGeneral,

@@ -9,9 +9,13 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/store/tunables.h"
 
 namespace lockstep::store {
 namespace {
+
+constexpr limits::TunableCap kDeferredBytesCap{"store.deferred_bytes", 64, 1024};
 
 using machine::Column;
 
@@ -19,7 +23,7 @@ using machine::Column;
 constexpr size_t kChangeOverheadBytes = 56;
 // A few large rows are not worth a spill.
 constexpr size_t kCountedChangeBytesMax = size_t{2} << 20;
-constexpr size_t kDeletionsPerTurn = 4096;
+constexpr limits::Tunable<size_t> kDeletionsPerTurn{"store.deletions_per_turn", 4096, 1, 8};
 
 using OwnedRanges = std::vector<std::pair<std::string, std::string>>;
 
@@ -138,7 +142,7 @@ absl::Status RocksTransaction::ExpandRanges(Fiber& fiber, Column column) {
     for (rows.Seek(fiber, begin); rows.Valid() && rows.key() < end; rows.Next(fiber)) {
       ASSIGN_OR_RETURN(const auto change, spilled(column).Find(rows.key()));
       if (!change && !overlay(column).Find(rows.key())) Delete(column, rows.key());
-      if (++passed % kDeletionsPerTurn == 0) fiber.Yield();
+      if (++passed % kDeletionsPerTurn() == 0) fiber.Yield();
     }
   }
   return rows.status();
@@ -166,7 +170,7 @@ bool RocksTransaction::CanDefer() const {
     if (changes->has_ranges()) return false;
     rows += changes->changes_max();
   }
-  if (deferred_ == nullptr || rows > kDeferringRowsMax) return false;
+  if (deferred_ == nullptr || rows > kInlineWriteCap(kDeferringRowsMax)) return false;
   bool deletes = false;
   size_t bytes = 0;
   const auto count = [&](const WriteOverlay::Change& change) {
@@ -175,7 +179,8 @@ bool RocksTransaction::CanDefer() const {
   };
   const WriteOverlay& system = overlay(Column::kSystem);
   system.ForEach(nullptr, count, WriteOverlay::Order::kAny);
-  return !deletes && deferred_->HasRoomFor(system.changes_max(), bytes);
+  return !deletes && bytes <= kDeferredBytesCap(DeferredRows::kBytesMax) &&
+         deferred_->HasRoomFor(system.changes_max(), bytes);
 }
 
 void RocksTransaction::Defer() const {
@@ -240,7 +245,7 @@ std::optional<WriteOverlay::Change> MergedIterator::Nearer(
 }
 
 void MergedIterator::NoteDeletion(Fiber& fiber) {
-  if (spilled_ != nullptr && ++deletions_passed_ % kDeletionsPerTurn == 0) fiber.Yield();
+  if (spilled_ != nullptr && ++deletions_passed_ % kDeletionsPerTurn() == 0) fiber.Yield();
 }
 
 void MergedIterator::Seek(Fiber& fiber, std::string_view key) {

@@ -7,10 +7,12 @@
 #include <algorithm>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::store {
 namespace {
 
+constexpr limits::TunableCap kSkippedRowsCap{"store.scan_skipped_rows", 16, 1024};
 // Compacting a row takes about as long as skipping so many.
 constexpr uint64_t kSkipsPerCompactedRow = 3;
 // Large rows cost by their bytes. Also, RocksDB has not counted the rows of files from before the
@@ -39,7 +41,7 @@ uint64_t ScanCompaction::RowsPassed(const rocksdb::PerfContext& counts) {
 
 ScanCompaction::Remedy ScanCompaction::TakeRemedy(rocksdb::DB& db,
                                                   rocksdb::ColumnFamilyHandle* column) {
-  if (skipped_ < next_look_) return Remedy::kNone;
+  if (skipped_ < kSkippedRowsCap(next_look_)) return Remedy::kNone;
   uint64_t in_memory = 0;
   CHECK(db.GetIntProperty(column, rocksdb::DB::Properties::kNumEntriesActiveMemTable, &in_memory));
   const uint64_t rows = in_memory + RowsInFiles(db, column);

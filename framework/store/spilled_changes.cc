@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/store/rocks_errors.h"
 
 namespace lockstep::store {
@@ -21,7 +22,8 @@ namespace {
 constexpr char kRunPut = 'p';
 constexpr char kRunDeletion = 'd';
 // Keys and values in one merged table, which is one job of the Offload.
-constexpr size_t kMergedTableBytes = size_t{32} << 20;
+constexpr limits::Tunable<size_t> kMergedTableBytes{"store.merged_table_bytes", size_t{32} << 20,
+                                                    256, 4096};
 
 absl::Status SpillStatus(const rocksdb::Status& status) {
   if (status.ok()) return absl::OkStatus();
@@ -132,7 +134,7 @@ class SpilledChanges::Merger final {
     rocksdb::SstFileWriter writer({}, options, /*column_family=*/nullptr,
                                   /*invalidate_page_cache=*/false);
     RETURN_IF_ERROR(SpillStatus(writer.Open(path)));
-    for (size_t bytes = 0; !is_done() && bytes < kMergedTableBytes;) {
+    for (size_t bytes = 0; !is_done() && bytes < kMergedTableBytes();) {
       const Run& newest = *runs_[heads_.top().second];
       key_.resize(kPrefixBytes);
       key_.append(newest.key());

@@ -5,12 +5,14 @@
 
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::store {
 namespace {
 
+constexpr limits::TunableCap kLatestChangesCap{"store.overlay_unsorted_changes", 1, 8};
 // Small enough that the allocator keeps freed blocks for the next batch.
-constexpr size_t kBlockBytesMax = 64 * 1024;
+constexpr limits::Tunable<size_t> kBlockBytesMax{"store.overlay_block_bytes", 64 * 1024, 1, 512};
 constexpr size_t kLatestReserved = 16;
 
 char HashByte(std::string_view key) { return static_cast<char>(base::Checksum64(key)); }
@@ -35,7 +37,7 @@ void ByteArena::Clear() {
 char* ByteArena::Reserve(size_t bytes) {
   if (bytes > free_bytes_) {
     const size_t block_bytes = std::max(bytes, next_block_bytes_);
-    next_block_bytes_ = std::min(2 * next_block_bytes_, kBlockBytesMax);
+    next_block_bytes_ = std::min(2 * next_block_bytes_, kBlockBytesMax());
     blocks_.push_back(std::make_unique_for_overwrite<char[]>(block_bytes));
     free_ = blocks_.back().get();
     free_bytes_ = block_bytes;
@@ -58,7 +60,7 @@ void WriteOverlay::Set(std::string_view key, std::optional<std::string_view> val
     known->value = value;
     return;
   }
-  if (latest_.size() == kLatestMax) SortLatest();
+  if (latest_.size() == kLatestChangesCap(kLatestMax)) SortLatest();
   latest_.reserve(kLatestReserved);
   latest_hashes_[latest_.size()] = hash;
   latest_.push_back({Keep(key), value});

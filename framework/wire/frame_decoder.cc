@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
+#include "framework/base/tunable.h"
 #include "framework/wire/body_codec.h"
 #include "framework/wire/codec.h"
 #include "framework/wire/frame_format.h"
@@ -11,7 +12,8 @@
 namespace lockstep::wire {
 namespace {
 
-constexpr size_t kBytesKept = 2 * limits::kPeerWriteBytesMax;
+constexpr limits::Tunable<size_t> kBytesKept{"peer.kept_buffer_bytes",
+                                             2 * limits::kPeerWriteBytesMax, 0, 1024};
 
 absl::Status CheckHeader(const FrameHeader& header) {
   if (header.magic != kFrameMagic) {
@@ -38,7 +40,7 @@ absl::Span<char> FrameDecoder::Prepare(size_t bytes_min) {
   if (begin_ == end_) {
     begin_ = end_ = 0;
     // A single large frame is no reason to keep as much for ever.
-    if (buffer_.size() > kBytesKept) std::string().swap(buffer_);
+    if (buffer_.size() > kBytesKept()) std::string().swap(buffer_);
   }
   if (buffer_.size() - end_ < bytes_min && begin_ > 0) {
     std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "framework/base/limits.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
@@ -19,14 +20,14 @@ using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 
 // Keys of the first piece. The next ones grow and shrink towards these bytes.
-constexpr int64_t kFirstKeys = 10;
+constexpr limits::Tunable<int64_t> kFirstKeys{"kv.stream_first_keys", 10, 1, 3};
 constexpr int64_t kMostKeys = 1 << 16;
-constexpr size_t kPieceBytes = size_t{512} * 1024;
+constexpr limits::Tunable<size_t> kPieceBytes{"kv.stream_piece_bytes", size_t{512} * 1024, 1, 512};
 
 // How many keys the next piece should have, after one of so many bytes.
 int64_t NextKeys(int64_t keys, size_t bytes) {
-  if (bytes > kPieceBytes) return std::max<int64_t>(1, keys / 2);
-  return bytes < kPieceBytes / 2 ? std::min(kMostKeys, keys * 2) : keys;
+  if (bytes > kPieceBytes()) return std::max<int64_t>(1, keys / 2);
+  return bytes < kPieceBytes() / 2 ? std::min(kMostKeys, keys * 2) : keys;
 }
 
 // One call. On the stack of its fiber.
@@ -40,7 +41,7 @@ class Streaming final {
         left_(request_.limit() > 0 ? request_.limit() : std::numeric_limits<int64_t>::max()) {}
 
   GrpcStatus Run() {
-    int64_t keys = kFirstKeys;
+    int64_t keys = kFirstKeys();
     while (true) {
       RangeResponse piece;
       GrpcStatus read = Read(CommandKind::kRangePart, std::min(keys, left_), piece);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/tls/digest.h"
 #include "kv/backup/etcd_export.h"
 #include "kv/state/mvcc/proto_fields.h"
@@ -13,7 +14,8 @@ namespace lockstep::kv {
 namespace {
 
 // As etcd's.
-constexpr size_t kBlobBytes = size_t{32} * 1024;
+constexpr limits::Tunable<size_t> kBlobBytes{"kv.snapshot_blob_bytes", size_t{32} * 1024, 512,
+                                             8192};
 // [rpc.proto] SnapshotResponse
 constexpr char kRemainingBytesTag = NumberTag(2);
 constexpr char kBlobTag = BytesTag(3);
@@ -26,10 +28,10 @@ class BlobWriter final {
 
   absl::Status Add(std::string_view bytes) {
     while (!bytes.empty()) {
-      const size_t taken = std::min(bytes.size(), kBlobBytes - blob_.size());
+      const size_t taken = std::min(bytes.size(), kBlobBytes() - blob_.size());
       blob_.append(bytes.substr(0, taken));
       bytes.remove_prefix(taken);
-      if (blob_.size() == kBlobBytes) RETURN_IF_ERROR(Send());
+      if (blob_.size() == kBlobBytes()) RETURN_IF_ERROR(Send());
     }
     return absl::OkStatus();
   }

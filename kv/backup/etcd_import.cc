@@ -11,6 +11,7 @@
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/time.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/alarms.h"
 #include "kv/state/auth/auth_rows.h"
@@ -23,7 +24,7 @@ namespace lockstep::kv {
 namespace {
 
 // Of one transaction.
-constexpr size_t kBatchBytes = 4 << 20;
+constexpr limits::Tunable<size_t> kBatchBytes{"kv.import_batch_bytes", 4 << 20, 1, 4096};
 constexpr Duration kStoreFullPause = Milliseconds(2);
 
 std::string NameOf(const mvccpb::KeyValue& row) {
@@ -68,7 +69,7 @@ class Import final {
     }
     ++versions_;
     bytes_ += row.key().size() + row.value().size() + 100;
-    return bytes_ < kBatchBytes ? absl::OkStatus() : Commit(fiber);
+    return bytes_ < kBatchBytes() ? absl::OkStatus() : Commit(fiber);
   }
 
   absl::StatusOr<Imported> Finish(Fiber& fiber, const EtcdFacts& facts, int64_t bump) {

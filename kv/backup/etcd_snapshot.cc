@@ -8,13 +8,15 @@
 #include "framework/base/bytes.h"
 #include "framework/base/crc32c.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/tls/digest.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
 namespace {
 
-constexpr size_t kDigestReadBytes = 1 << 20;
+constexpr limits::Tunable<size_t> kDigestReadBytes{"kv.snapshot_digest_read_bytes", 1 << 20, 512,
+                                                   8192};
 // A database is whole sectors.
 constexpr uint64_t kSectorBytes = 512;
 
@@ -53,7 +55,7 @@ absl::StatusOr<SnapshotDigest> ReadDigest(Fiber& fiber, bbolt::Source& file) {
   edge::RunningSha256 running;
   std::string buffer;
   for (uint64_t at = 0; at < end; at += buffer.size()) {
-    buffer.resize(std::min<uint64_t>(kDigestReadBytes, end - at));
+    buffer.resize(std::min<uint64_t>(kDigestReadBytes(), end - at));
     RETURN_IF_ERROR(file.Read(fiber, at, absl::MakeSpan(&buffer[0], buffer.size())));
     running.Add(buffer);
   }

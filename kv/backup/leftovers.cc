@@ -4,13 +4,15 @@
 #include <string>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/state/mvcc/compaction.h"
 #include "kv/state/mvcc/key_codec.h"
 
 namespace lockstep::kv {
 namespace {
 
-constexpr size_t kReadBytes = size_t{256} * 1024;
+constexpr limits::Tunable<size_t> kReadBytes{"kv.leftovers_page_bytes", size_t{256} * 1024, 1,
+                                             1024};
 constexpr size_t kLeftoversMax = 1 << 20;
 
 }  // namespace
@@ -21,7 +23,7 @@ absl::Status VisitChanges(Fiber& fiber, const machine::StoreView& view, Revision
   const std::string stop = RevisionKey({end, 0});
   for (;;) {
     ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
-                     view.ReadRows(fiber, machine::Column::kIndex, next, kReadBytes));
+                     view.ReadRows(fiber, machine::Column::kIndex, next, kReadBytes()));
     for (const machine::Row& row : rows) {
       if (row.key >= stop) return absl::OkStatus();
       ASSIGN_OR_RETURN(const Revision at, DecodeRevisionKey(row.key));

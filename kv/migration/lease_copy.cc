@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -14,7 +15,7 @@ namespace {
 constexpr Duration kPause = Seconds(1);
 constexpr Duration kRenewalTimeout = Seconds(5);
 // Renewals that are on their way at a time.
-constexpr size_t kTogether = 64;
+constexpr limits::Tunable<size_t> kTogether{"migration.renewals_in_flight", 64, 1, 4};
 
 }  // namespace
 
@@ -85,7 +86,7 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
   // Whatever fails here is tried again by the next call: a lease outlives several of them.
   if (!stream.ok()) return absl::OkStatus();
   for (size_t sent = 0, answered = 0; answered < stale.size(); ++answered) {
-    for (; sent < stale.size() && sent < answered + kTogether; ++sent) {
+    for (; sent < stale.size() && sent < answered + kTogether(); ++sent) {
       etcdserverpb::LeaseKeepAliveRequest renewal;
       renewal.set_id(stale[sent]);
       (*stream)->Write(fiber, renewal.SerializeAsString());

@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
 namespace {
 
 // Of one transaction: etcd's limits, with room.
-constexpr int kOpsMax = 100;
+constexpr limits::Tunable<int> kOpsMax{"migration.batch_operations", 100, 1, 4};
 constexpr size_t kTxnBytesMax = 1 << 20;
 
 }  // namespace
@@ -37,7 +38,7 @@ absl::Status WriteBatch::Flush(Fiber& fiber) {
   };
   for (auto& [key, value] : writes_) {
     const size_t more = key.size() + (value ? value->bytes.size() : 0);
-    if (txn.success_size() == kOpsMax || bytes + more > kTxnBytesMax) RETURN_IF_ERROR(send());
+    if (txn.success_size() == kOpsMax() || bytes + more > kTxnBytesMax) RETURN_IF_ERROR(send());
     bytes += more;
     etcdserverpb::RequestOp& op = *txn.add_success();
     if (!value) {

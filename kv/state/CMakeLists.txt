@@ -11,7 +11,7 @@ lockstep_library(kv_state
     watch/change_query.cc watch/recent_changes.cc
   HEADERS
     alarms.h command.h hash_checks.h invariants.h kv_counts.h kv_machine.h marks.h mutants.h request_checks.h response_meter.h
-    verdict.h write_response.h
+    tunables.h verdict.h write_response.h
     auth/auth_actor.h auth/auth_book.h auth/auth_checks.h auth/auth_refusals.h auth/auth_requests.h auth/auth_rights.h
     auth/auth_rows.h auth/user_space.h
     lease/lease_clock.h lease/lease_rows.h lease/leases.h lease/lessor.h lease/tick_pace.h

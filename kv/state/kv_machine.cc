@@ -6,6 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/alarms.h"
 #include "kv/state/auth/auth_requests.h"
@@ -32,9 +33,9 @@ constexpr Duration kSweepPause = Milliseconds(10);
 constexpr Duration kSweepRetryPause = Milliseconds(500);
 // While one is answered, clients write as much as may be pending: together they sweep that, too, or
 // a node that is busy for long would fill its disk.
-constexpr size_t kSweepsUnderWay = 20;
-static_assert(kSweepsUnderWay * kSweepChangesMax >= limits::kPendingProposalsMax);
-static_assert(kSweepsUnderWay < limits::kPendingUpkeepMax, "other upkeep has room");
+constexpr limits::Tunable<size_t> kSweepsUnderWay{"kv.sweeps_in_flight", 20, 1, 3};
+static_assert(kSweepsUnderWay.usual() * kSweepChangesMax >= limits::kPendingProposalsMax);
+static_assert(kSweepsUnderWay.usual() < limits::kPendingUpkeepMax, "other upkeep has room");
 // The client port lets so many responses be built at a time.
 constexpr size_t kReadsAtOnce = limits::kResponseBytesHeldMax / limits::kResponseRoomBytes;
 
@@ -436,7 +437,7 @@ void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
       work_.Wait(fiber);
       continue;
     }
-    while (under_way == kSweepsUnderWay) ended.Wait(fiber);
+    while (under_way == kSweepsUnderWay()) ended.Wait(fiber);
     ++under_way;
     sweeps.Spawn("kv.sweep", [&](Fiber& one) {
       const auto outcome =

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "kv/state/lease/lessor.h"
+#include "kv/state/tunables.h"
 
 namespace lockstep::kv {
 namespace {
@@ -41,7 +42,7 @@ ModelAnswer Ask(KvModel& model, const WorkloadRequest& request) {
     case CommandKind::kLeaseRenew:
       return model.LeaseRenew(Parse<internal::LeaseRenewRequest>(body));
     case CommandKind::kLeaseTick:
-      return model.LeaseTick(Parse<internal::LeaseTick>(body), kEndedKeysMax);
+      return model.LeaseTick(Parse<internal::LeaseTick>(body), kTickKeys());
     case CommandKind::kLeaseTimeToLive:
       return model.LeaseTimeToLive(Parse<etcdserverpb::LeaseTimeToLiveRequest>(body));
     default:

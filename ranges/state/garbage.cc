@@ -3,14 +3,16 @@
 #include <algorithm>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/marks.h"
 
 namespace lockstep::ranges {
 namespace {
 
-constexpr size_t kSearchBytes = size_t{256} * 1024;
-constexpr size_t kRowsPerSweep = 5000;
+constexpr limits::Tunable<size_t> kSearchBytes{"ranges.garbage_page_bytes", size_t{256} * 1024, 1,
+                                               2048};
+constexpr limits::Tunable<size_t> kRowsPerSweep{"ranges.sweep_rows", 5000, 1, 8};
 
 bool IsExpiredRecord(std::string_view row_key, Stamp horizon) {
   return row_key.size() > kIdBytes &&
@@ -65,7 +67,7 @@ absl::Status FindGarbage(Fiber& fiber, const machine::StoreView& view,
                          const internal::Query::Garbage& search, internal::Answer& answer) {
   const machine::Column column = search.of_records() ? kRecords : kVersions;
   ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
-                   view.ReadRows(fiber, column, search.from(), kSearchBytes));
+                   view.ReadRows(fiber, column, search.from(), kSearchBytes()));
   if (rows.empty()) return absl::OkStatus();
   answer.set_next(rows.back().key + '\0');
   if (!search.of_records()) return NoteOldKeys(rows, search.horizon(), answer);
@@ -86,7 +88,7 @@ absl::Status ApplySweep(Fiber& fiber, PartitionState& state, machine::StoreTrans
   }
   result.set_code(internal::Result::MORE);
   const std::unique_ptr<machine::Iterator> rows = store.NewIterator(kVersions);
-  size_t budget = kRowsPerSweep;
+  size_t budget = kRowsPerSweep();
   for (const std::string& key : sweep.keys()) {
     ASSIGN_OR_RETURN(const bool is_done, SweepKey(fiber, store, *rows, key, head.horizon, budget));
     if (!is_done) return absl::OkStatus();

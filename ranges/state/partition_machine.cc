@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/garbage.h"
 #include "ranges/state/invariants.h"
@@ -16,7 +17,8 @@
 namespace lockstep::ranges {
 namespace {
 
-constexpr size_t kReusedCommandBytesMax = 1024;
+constexpr limits::Tunable<size_t> kReusedCommandBytesMax{"ranges.reused_command_bytes", 1024, 0,
+                                                         128};
 
 // Clearing the command would free its part, and clearing the part keeps that memory. A command of
 // no known kind so becomes an empty part, which is malformed too.
@@ -80,7 +82,7 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   } else if (parsed.has_sweep()) {
     RETURN_IF_ERROR(ApplySweep(fiber, state_, store, parsed.sweep(), result));
   }
-  if (command.size() > kReusedCommandBytesMax) parsed.Clear();
+  if (command.size() > kReusedCommandBytesMax()) parsed.Clear();
   store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
   return result.SerializeAsString();
 }

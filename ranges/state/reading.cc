@@ -1,6 +1,7 @@
 #include "ranges/state/reading.h"
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/marks.h"
 #include "ranges/state/versions.h"
@@ -10,7 +11,7 @@ namespace {
 
 // Deleted keys fill no page. A read stops after so many keys all the same, so that others get a
 // turn.
-constexpr size_t kKeysPerReadMax = 20'000;
+constexpr limits::Tunable<size_t> kKeysPerReadMax{"ranges.keys_per_read", 20'000, 1, 8};
 constexpr size_t kRowOverheadBytes = 16;
 
 std::vector<Span> SpansOf(const internal::Query::Read& read) {
@@ -53,7 +54,7 @@ absl::Status ReadRange(Fiber& fiber, Versions& versions, const internal::Query::
   const auto visit = [&](const std::string& key, const std::optional<Version>& version) {
     const bool has_enough =
         range.limit() != 0 && static_cast<uint64_t>(result.rows_size()) >= range.limit();
-    if (has_enough || (bytes > 0 && bytes >= read.bytes_max()) || ++keys > kKeysPerReadMax) {
+    if (has_enough || (bytes > 0 && bytes >= read.bytes_max()) || ++keys > kKeysPerReadMax()) {
       const Span rest = range.reverse() ? Span{span.begin, key + '\0'} : Span{key, span.end};
       rest.CopyTo(*answer.mutable_rest());
       return false;

@@ -22,6 +22,7 @@
 #include "sim/report/timeline.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/shrink/signature.h"
+#include "sim/small_limits.h"
 
 namespace lockstep::campaign {
 namespace {
@@ -107,7 +108,7 @@ class Investigator final {
       }
       absl::StrAppend(&text, "page  : ", found_.page_file, "\n");
     }
-    found_.text = text + found_.text;
+    found_.text = text + sim::SmallLimitsLine(run.tape) + found_.text;
   }
 
   // The tape as a file that replays by itself.

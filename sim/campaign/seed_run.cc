@@ -19,6 +19,7 @@
 #include "sim/cluster/result_json.h"
 #include "sim/report/timeline.h"
 #include "sim/shrink/signature.h"
+#include "sim/small_limits.h"
 
 namespace lockstep::campaign {
 namespace {
@@ -79,6 +80,7 @@ void PrintFailure(const Flags& flags, const sim::RunResult& result) {
               result.violation->oracle.c_str(), result.seed, result.hash, result.events,
               std::chrono::duration<double>(result.virtual_time).count(),
               sim::ShowVerdict(result.violation->verdict).c_str(), result.violation->where.c_str());
+  std::fputs(sim::SmallLimitsLine(result.tape, "  ").c_str(), stdout);
   std::printf("  repro: %s\n", ReplayCommand(flags, result.seed).c_str());
   std::fflush(stdout);
 }

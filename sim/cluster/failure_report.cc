@@ -17,6 +17,7 @@
 #include "sim/report/timeline.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/shrink/signature.h"
+#include "sim/small_limits.h"
 
 namespace lockstep::sim {
 namespace {
@@ -63,6 +64,7 @@ class Reporter final {
     }
     shown_ = std::move(again.run);
     if (how_.shrink_cpu > Duration(0)) Shrink(signature, again.cpu);
+    text_ += SmallLimitsLine(shown_.tape);
     Show();
     Keep(signature);
     return Head() + text_;

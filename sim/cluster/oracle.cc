@@ -12,12 +12,24 @@
 #include "framework/raft/configuration.h"
 #include "framework/replica/keyed_results.h"
 #include "sim/cluster/command_journal.h"
+#include "sim/cluster/premises/replica_premises.h"
 
 namespace lockstep::sim {
 
-class Oracle::NodeObserver final : public replica::ReplicaObserver {
+class Oracle::NodeObserver final : public replica::ReplicaObserver,
+                                   public replica::PremiseObservers {
  public:
   NodeObserver(Oracle& oracle, NodeId node) : oracle_(oracle), node_(node) {}
+
+  ReplicaPremises* ForGroup(GroupId group) override {
+    const auto report = [this, group](BrokenPremise broken) {
+      if (!broken) return;
+      oracle_.Report(checkers::Violation{broken->oracle,
+                                         absl::StrCat("node ", node_.value(), " ", broken->verdict),
+                                         Where(group)});
+    };
+    return &premises_.try_emplace(group, *oracle_.premises_, group, report).first->second;
+  }
 
   void OnIds(GroupId group, const replica::ReplicaIds& ids) override {
     oracle_.ids_[group] = ids;
@@ -56,8 +68,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
       oracle_.CheckElected(Self(group), group, raft);
     }
     CheckHeard(group, raft, effects, state);
-    const bool is_timed = !std::exchange(state.is_told_durable, false) && AsksForPromises(effects);
-    if (oracle_.expects_leases_ && is_timed) oracle_.CheckLease(node_, group, raft);
+    const bool knows_time = !std::exchange(state.is_told_durable, false);
+    if (oracle_.premises_->clocks_keep_bound && knows_time && AsksForPromises(effects)) {
+      oracle_.CheckLease(node_, group, raft);
+    }
     if (oracle_.on_snapshot_) {
       for (const NodeId to : effects.send_snapshot_to) {
         oracle_.on_snapshot_(node_, oracle_.ids_[group].NodeOf(to));
@@ -70,6 +84,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
                                                    raft.TermAt(raft.commit())));
       }
     }
+    ForGroup(group)->OnStep(raft, effects, knows_time);
   }
 
   void OnDurable(GroupId group, raft::WriteId id) override {
@@ -96,6 +111,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   void OnReceive(GroupId group, const raft::Message& message) override {
     State& state = groups_[group];
     state.rounds_unheard = 0;
+    ForGroup(group)->OnReceive(message);
     const auto* reply = std::get_if<raft::AppendReply>(&message.body);
     if (reply != nullptr && !reply->rejected) {
       auto& known = state.acknowledged[message.from];
@@ -109,6 +125,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
     ++oracle_.applied_count_;
     oracle_.Report(oracle_.safety_[group].Applied(Self(group), entry));
     oracle_.CheckAnswer(node_, group, entry, result);
+    ForGroup(group)->OnApplied(entry);
   }
 
   void OnEntryDigest(GroupId group, raft::Index index, const replica::EntryDigest& digest,
@@ -264,11 +281,15 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver {
   Oracle& oracle_;
   NodeId node_;
   std::map<GroupId, State> groups_;
+  std::map<GroupId, ReplicaPremises> premises_;
   std::set<std::tuple<GroupId, raft::Term, raft::ReadId>> read_ids_;  // of all processes
 };
 
 Oracle::Oracle(checkers::DurableImage& image, uint64_t image_period)
-    : image_(image), ledger_(*this, image_period), journal_(std::make_unique<CommandJournal>()) {}
+    : image_(image),
+      ledger_(*this, image_period),
+      journal_(std::make_unique<CommandJournal>()),
+      premises_(std::make_unique<ClusterPremises>()) {}
 
 Oracle::~Oracle() = default;
 
@@ -277,6 +298,8 @@ replica::ReplicaObserver& Oracle::ObserverOf(NodeId node) {
   if (!observer) observer = std::make_unique<NodeObserver>(*this, node);
   return *observer;
 }
+
+void Oracle::ExpectLeases() { premises_->clocks_keep_bound = true; }
 
 void Oracle::CheckImage(NodeId node, GroupId group) {
   Report(ledger_.OnPowerLost(ids_[group].ReplicaAt(node), group));

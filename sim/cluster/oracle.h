@@ -24,10 +24,12 @@
 namespace lockstep::sim {
 
 class CommandJournal;
+struct ClusterPremises;
 
 // Puts together: Raft's own invariants after every step, Raft's promises seen by somebody who sees
 // all replicas (checkers::RaftSafety), that leaders were voted for, the durability ledger, and
-// deterministic apply: the same entry has the same result everywhere.
+// deterministic apply: the same entry has the same result everywhere. It also runs the oracles of
+// premises/, which check the premises of the safety arguments.
 // Owned by the Cluster. Nothing here suspends.
 class Oracle final : private checkers::DurableImage {
  public:
@@ -55,7 +57,7 @@ class Oracle final : private checkers::DurableImage {
   using OnCommand = std::function<void(GroupId, std::string_view command, std::string_view result)>;
   void set_on_command(OnCommand on_command) { on_command_ = std::move(on_command); }
   // Clocks differ by no more than leaders believe: whoever holds a lease is the only one who leads.
-  void ExpectLeases() { expects_leases_ = true; }
+  void ExpectLeases();
   // A leader that sends so many rounds of heartbeats and hears nobody leads no longer [thesis 6.2].
   void ExpectStepDown(uint64_t rounds) { rounds_unheard_max_ = rounds; }
   // Who is made a voter lacks no more entries than that.
@@ -108,7 +110,6 @@ class Oracle final : private checkers::DurableImage {
   std::function<void(GroupId, const raft::Message&)> on_send_;
   std::function<void(NodeId, NodeId)> on_snapshot_;
   OnCommand on_command_;
-  bool expects_leases_ = false;
   uint64_t rounds_unheard_max_ = std::numeric_limits<uint64_t>::max();
   uint64_t missing_max_ = raft::Options{}.unapplied_max;
   std::optional<checkers::Violation> violation_;
@@ -117,6 +118,7 @@ class Oracle final : private checkers::DurableImage {
   std::unique_ptr<CommandJournal> journal_;
   std::optional<checkers::Violation> differing_write_;
   bool expects_equal_writes_ = false;
+  std::unique_ptr<ClusterPremises> premises_;
 };
 
 }  // namespace lockstep::sim

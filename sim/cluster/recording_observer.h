@@ -5,17 +5,21 @@
 #include <string_view>
 
 #include "framework/replica/observer.h"
+#include "framework/replica/premise_observer.h"
 #include "sim/world.h"
 
 namespace lockstep::sim {
 
 // Passes everything on to the observer that is there anyway.
 // REQUIRES: the world has a recorder. Owned by the Cluster. Nothing here suspends.
-class RecordingObserver final : public replica::ReplicaObserver {
+class RecordingObserver final : public replica::ReplicaObserver, public replica::PremiseObservers {
  public:
   RecordingObserver(World& world, NodeId node, GroupId shown, replica::ReplicaObserver& next)
       : world_(world), node_(node), shown_(shown), next_(next) {}
 
+  replica::PremiseObserver* ForGroup(GroupId group) override {
+    return replica::PremisesOf(&next_, group);
+  }
   void OnIds(GroupId group, const replica::ReplicaIds& ids) override { next_.OnIds(group, ids); }
   void OnStarted(GroupId group, const raft::Raft& raft) override;
   void OnStep(GroupId group, const raft::Raft& raft, const raft::Effects& effects) override;

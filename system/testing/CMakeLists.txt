@@ -4,3 +4,5 @@ lockstep_library(system_sim
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto
   LIBS absl::strings)
+
+target_sources(lockstep_system_sim PRIVATE lock_monitor.cc PUBLIC FILE_SET HEADERS FILES lock_monitor.h)

@@ -82,7 +82,7 @@ void RangesSimWorkload::AwaitRest(Fiber& fiber, runtime::Environment& environmen
 
 void RangesSimWorkload::OnAppliedIn(GroupId group, std::string_view command,
                                     std::string_view result) {
-  if (group != kSystemGroup) history_.votes().OnApplied(command, result);
+  history_.votes().OnAppliedIn(group, command, result);
 }
 
 std::optional<checkers::Violation> RangesSimWorkload::Check() {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "ranges/proto/partition.pb.h"
+#include "system/system_rows.h"
 
 namespace lockstep::system {
 
@@ -38,6 +39,13 @@ void VoteMonitor::OnApplied(std::string_view command_bytes, std::string_view res
     if (resolution.stamp() != 0 || !fate.is_too_old) fate.decisions.insert(resolution.stamp());
     Judge(resolution.id());
   }
+}
+
+void VoteMonitor::OnAppliedIn(GroupId group, std::string_view command, std::string_view result) {
+  if (group == kSystemGroup) return locks_.OnSystemCommand(command);
+  OnApplied(command, result);
+  locks_.OnPartitionCommand(group, command, result);
+  if (!violation_) violation_ = locks_.violation();
 }
 
 std::optional<ranges::Stamp> VoteMonitor::CommitOf(const std::string& id) const {

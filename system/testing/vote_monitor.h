@@ -14,6 +14,7 @@
 
 #include "checkers/violation.h"
 #include "ranges/proto/terms.h"
+#include "system/testing/lock_monitor.h"
 
 namespace lockstep::system {
 
@@ -21,6 +22,8 @@ class VoteMonitor final {
  public:
   // Of any partition, when the first replica applies it.
   void OnApplied(std::string_view command, std::string_view result);
+  // The same for the system group or a partition. It also checks the premises of lock_monitor.h.
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result);
 
   // Nothing: it is not committed, so far.
   std::optional<ranges::Stamp> CommitOf(const std::string& id) const;
@@ -43,6 +46,7 @@ class VoteMonitor final {
   std::map<std::string, Fate> fates_;
   std::map<std::string, std::set<std::string>> ids_by_value_;
   std::optional<checkers::Violation> violation_;
+  LockMonitor locks_;
 };
 
 }  // namespace lockstep::system

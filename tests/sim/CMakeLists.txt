@@ -5,6 +5,14 @@ lockstep_test(sim_test
     support.h toy_universe.h toy_universe.cc
   DEPS lockstep_sim_interpose)
 
+lockstep_test(small_limits_test
+  SOURCES small_limits_test.cc
+  DEPS lockstep_sim)
+
+lockstep_test(premises_test
+  SOURCES premises_test.cc
+  DEPS lockstep_system_sim)
+
 lockstep_test(sim_store_test
   SOURCES rocks_env_test.cc store_universe.h store_universe.cc
   DEPS lockstep_sim_interpose

@@ -5,11 +5,13 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kUnchargedBytesMax = size_t{8} * 1024;
+constexpr limits::Tunable<size_t> kUnchargedBytesMax{"grpc.uncharged_bytes", size_t{8} * 1024, 0,
+                                                     256};
 
 void Adjust(MemoryBudget& budget, size_t& charged, size_t bytes) {
   if (bytes > charged) {
@@ -37,7 +39,7 @@ size_t GrpcBudget::missing_bytes() const {
 }
 
 bool RequestCharge::Resize(size_t bytes) {
-  if (bytes <= kUnchargedBytesMax) bytes = 0;
+  if (bytes <= kUnchargedBytesMax()) bytes = 0;
   if (bytes > bytes_ + server_.begun_bytes_free()) return false;
   Adjust(server_.requests, bytes_, bytes);
   if (server_.is_short()) server_.pressure.WakeAll();

@@ -6,11 +6,14 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kRequestWriteBytesMax = 256 * 1024;
+constexpr limits::TunableCap kClientReadCap{"grpc.client_read_bytes", 8, 512};
+constexpr limits::Tunable<size_t> kRequestWriteBytesMax{"grpc.client_write_bytes", 256 * 1024, 1,
+                                                        512};
 
 GrpcStatus DeadlineExceeded() {
   return GrpcStatus(GrpcCode::kDeadlineExceeded, "context deadline exceeded");
@@ -70,10 +73,10 @@ void GrpcChannel::Connection::Serve(Fiber& fiber) {
   WakeWriter();
   last_heard_ = fiber.now();
   stream_->SetReadDeadline(last_heard_ + options_.dial_timeout);
-  const auto buffer = std::make_unique<char[]>(options_.read_buffer_bytes);
+  const auto buffer = std::make_unique<char[]>(kClientReadCap(options_.read_buffer_bytes));
   while (!broken_ && !session_.finished()) {
-    const absl::StatusOr<size_t> count =
-        stream_->Read(fiber, absl::MakeSpan(buffer.get(), options_.read_buffer_bytes));
+    const absl::StatusOr<size_t> count = stream_->Read(
+        fiber, absl::MakeSpan(buffer.get(), kClientReadCap(options_.read_buffer_bytes)));
     if (count.ok() && *count > 0) {
       // No SETTINGS frame starts like "HTTP/1.1". Taken as a greeting, it would cause a redial
       // loop.
@@ -119,7 +122,7 @@ void GrpcChannel::Connection::WriteLoop(Fiber& fiber) {
   while (!broken_) {
     out.clear();
     to_write_.Reset();
-    absl::Status status = session_.Pull(&out, kRequestWriteBytesMax);
+    absl::Status status = session_.Pull(&out, kRequestWriteBytesMax());
     if (status.ok() && !out.empty()) status = stream_->Write(fiber, out);
     if (!status.ok()) {
       failure_ = std::string(status.message());

@@ -5,10 +5,14 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/http2_session.h"
 
 namespace lockstep::edge {
 namespace {
+
+constexpr limits::TunableCap kClientWindowCap{"grpc.client_window_bytes", 256, 8192};
+constexpr limits::Tunable<size_t> kFreeClientCalls{"grpc.client_free_calls", kFreeCallsMax, 0, 2};
 
 using absl::string_view;
 
@@ -102,7 +106,8 @@ struct ClientCallbacks final {
   static Http2SessionPtr NewSession(GrpcClientSession* self, const GrpcClientLimits& limits) {
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(limits.stream_window_bytes)},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+         static_cast<uint32_t>(kClientWindowCap(limits.stream_window_bytes))},
     };
     return NewHttp2Client(self, Configure, settings);
   }
@@ -240,7 +245,7 @@ void GrpcClientSession::Release(ClientCall& call) {
     calls_[call.place_]->place_ = call.place_;
   }
   calls_.pop_back();
-  if (free_.size() < kFreeCallsMax) free_.push_back(std::move(owned));
+  if (free_.size() < kFreeClientCalls()) free_.push_back(std::move(owned));
 }
 
 // Forgets the call on the wire, and makes the server forget it.

@@ -5,21 +5,26 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/response_overflow.h"
 #include "framework/edge/http/http_types.h"
 
 namespace lockstep::edge {
 namespace {
 
+constexpr limits::TunableCap kStreamQueueCap{"grpc.stream_queue_bytes", 1, 1024};
+constexpr limits::TunableCap kServerReadCap{"grpc.read_bytes", 8, 512};
+constexpr limits::Tunable<size_t> kKeptBufferBytes{"grpc.recycled_buffer_bytes",
+                                                   kRecycledBufferBytesMax, 0, 256};
 // What one Write takes at most, so that a large queue is not copied at once.
-constexpr size_t kWriteBytesMax = 256 * 1024;
+constexpr limits::Tunable<size_t> kWriteBytesMax{"grpc.write_bytes", 256 * 1024, 1, 512};
 // What a unary call takes besides its bytes while its handler waits or runs: a stack, mostly.
 constexpr size_t kRunningCallBytes = 8 * 1024;
 // How often a client that has stalled for long is looked at, as its queue may be full by then.
 constexpr Duration kStallPause = Seconds(1);
 // A message up to that size is small: a stream with nothing queued may write it however much the
 // others have queued.
-constexpr size_t kSmallMessageBytes = 64 * 1024;
+constexpr limits::Tunable<size_t> kSmallMessageBytes{"grpc.small_message_bytes", 64 * 1024, 0, 256};
 // For the last words of a connection.
 constexpr Duration kLinger = Seconds(1);
 constexpr Duration kInflationPause = Milliseconds(1);
@@ -101,7 +106,7 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
       return false;
     }
     const ConnectionBudget& budget = connection_.budget_;
-    if (bytes <= kSmallMessageBytes || !(budget.is_queue_full() || budget.server_is_full())) {
+    if (bytes <= kSmallMessageBytes() || !(budget.is_queue_full() || budget.server_is_full())) {
       return true;
     }
     connection_.TellOfRoomLater(run_);
@@ -187,7 +192,7 @@ GrpcConnection::~GrpcConnection() {
 // A stream with nothing queued may always write, so that the others' queues cannot starve it.
 bool GrpcConnection::IsFull(const ServerCall& call) const {
   const size_t queued = session_.queued_bytes(call);
-  return queued > options_.stream_queued_bytes_max ||
+  return queued > kStreamQueueCap(options_.stream_queued_bytes_max) ||
          (queued > 0 && (budget_.is_queue_full() || budget_.server_is_full()));
 }
 
@@ -214,11 +219,11 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
   helpers_.Spawn("grpc.write", [this](Fiber& writer) { WriteLoop(writer); });
   WakeWriter();
   stream_->SetReadDeadline(fiber.now() + options_.preface_timeout);
-  const auto buffer = std::make_unique<char[]>(options_.read_buffer_bytes);
+  const auto buffer = std::make_unique<char[]>(kServerReadCap(options_.read_buffer_bytes));
   bool is_alive = already_read.empty() || Feed(fiber, already_read);
   while (is_alive && !state_.broken) {
-    const absl::StatusOr<size_t> count =
-        stream_->Read(fiber, absl::MakeSpan(buffer.get(), options_.read_buffer_bytes));
+    const absl::StatusOr<size_t> count = stream_->Read(
+        fiber, absl::MakeSpan(buffer.get(), kServerReadCap(options_.read_buffer_bytes)));
     if (count.ok() && *count > 0 && session_.finished()) {
       // All is said, and the writer lingers until the client has read it: a connection with bytes
       // that nobody reads would be reset, and the last words be lost.
@@ -397,7 +402,7 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   } else if (is_unary) {
     GrpcStatus status = call.method().unary(fiber, request, &run.response);
     if (status.ok()) status = AdmitResponse(budget_.server(), run.response.size());
-    if (status.ok() && run.response.size() > kRecycledBufferBytesMax) {
+    if (status.ok() && run.response.size() > kKeptBufferBytes()) {
       session_.RespondOwned(call, std::exchange(run.response, {}));
     } else if (status.ok()) {
       session_.Respond(call, run.response);
@@ -409,7 +414,7 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   }
   // What was queued is a copy, or was taken.
   run.response.clear();
-  if (run.response.capacity() > kRecycledBufferBytesMax) std::string().swap(run.response);
+  if (run.response.capacity() > kKeptBufferBytes()) std::string().swap(run.response);
   if (std::exchange(run.is_counted, false)) --running_calls_;
   Settle();
   WakeWriter();
@@ -444,7 +449,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
     WakeWriter();
     const std::optional<std::string> piece = response.more(fiber);
     if (!piece) break;
-    while (session_.queued_bytes(call) > options_.stream_queued_bytes_max) {
+    while (session_.queued_bytes(call) > kStreamQueueCap(options_.stream_queued_bytes_max)) {
       session_.NotifyWhenWritable(call);
       run.writable.Wait(fiber);
     }
@@ -476,18 +481,18 @@ void GrpcConnection::WriteLoop(Fiber& fiber) {
     out.clear();
     to_write_.Reset();
     const size_t queued = session_.queued_bytes();
-    if (!session_.Pull(&out, kWriteBytesMax).ok()) state_.broken = true;
+    if (!session_.Pull(&out, kWriteBytesMax()).ok()) state_.broken = true;
     const bool has_data = session_.queued_bytes() < queued;
     HandleEvents();
     if (!out.empty()) {
       WriteOut(fiber, out);
       if (has_data) last_taken_ = fiber.now();
       // Who takes a large answer as fast as it can be written is not the only one.
-      if (out.size() >= kWriteBytesMax) fiber.Yield();
+      if (out.size() >= kWriteBytesMax()) fiber.Yield();
     } else if (session_.queued_bytes() > 0) {
       AwaitClient(fiber);
     } else {
-      if (out.capacity() > kRecycledBufferBytesMax) std::string().swap(out);
+      if (out.capacity() > kKeptBufferBytes()) std::string().swap(out);
       to_write_.Wait(fiber);
     }
     written_.WakeAll();

@@ -6,14 +6,18 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/gzip.h"
 
 namespace lockstep::edge {
 namespace {
 
+constexpr limits::Tunable<size_t> kKeptMessageBytes{"grpc.message_buffer_bytes",
+                                                    kRecycledBufferBytesMax, 0, 256};
+
 // Gives up a buffer that one large message has blown up.
 void ClearBuffer(std::string& buffer) {
-  if (buffer.capacity() > kRecycledBufferBytesMax) {
+  if (buffer.capacity() > kKeptMessageBytes()) {
     std::string().swap(buffer);
   } else {
     buffer.clear();
@@ -78,7 +82,7 @@ void MessageReader::Pop() {
   CHECK(HasMessage());
   head_ += kGrpcPrefixBytes + MessageBytes();
   // No budget counts spare capacity, and a stream may stay open for days.
-  if (buffer_.capacity() > kRecycledBufferBytesMax && buffered_bytes() < buffer_.capacity() / 4) {
+  if (buffer_.capacity() > kKeptMessageBytes() && buffered_bytes() < buffer_.capacity() / 4) {
     buffer_.substr(head_).swap(buffer_);
     head_ = 0;
   }

@@ -9,17 +9,21 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/http2_session.h"
 #include "framework/edge/http/http_message.h"
 
 namespace lockstep::edge {
 namespace {
 
+constexpr limits::TunableCap kServerWindowCap{"grpc.stream_window_bytes", 64, 4096};
+constexpr limits::Tunable<size_t> kFreeServerCalls{"grpc.free_calls", kFreeCallsMax, 0, 2};
+
 using absl::string_view;
 
 constexpr string_view kContentType = "application/grpc";
 // Up to this size, the limits on the number of calls bound what their headers and handlers hold.
-constexpr size_t kUncountedBytesMax = 2048;
+constexpr limits::Tunable<size_t> kUncountedBytesMax{"grpc.uncounted_bytes", 2048, 0, 256};
 
 bool IsReserved(string_view name) {
   // (Headers of grpc-gateway, which tell the metadata of a request that is no gRPC.)
@@ -122,7 +126,8 @@ struct ServerCallbacks final {
   static Http2SessionPtr NewSession(GrpcServerSession* self, const GrpcServerLimits& limits) {
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, limits.concurrent_calls_max},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(limits.stream_window_bytes)},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+         static_cast<uint32_t>(kServerWindowCap(limits.stream_window_bytes))},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeaderBytesMax},
     };
     return NewHttp2Server(self, Configure, settings);
@@ -204,7 +209,7 @@ void GrpcServerSession::Recycle(ServerCall& call) {
   call.verb_.clear();
   call.authority_.clear();
   call.metadata_.Clear();
-  if (call.header_bytes_ > kUncountedBytesMax) {
+  if (call.header_bytes_ > kUncountedBytesMax()) {
     std::exchange(call.metadata_, {});
     for (std::string* text : {&call.path_, &call.verb_, &call.authority_}) text->shrink_to_fit();
   }
@@ -212,7 +217,7 @@ void GrpcServerSession::Recycle(ServerCall& call) {
   call.header_bytes_ = 0;
   call.deadline_ = kNoDeadline;
   call.status_ = GrpcStatus();
-  if (free_.size() < kFreeCallsMax) free_.push_back(std::move(owned));
+  if (free_.size() < kFreeServerCalls()) free_.push_back(std::move(owned));
 }
 
 // --- what arrives --------------------------------------------------------------------------------
@@ -356,7 +361,7 @@ bool GrpcServerSession::Hold(ServerCall& call) {
 
 bool GrpcServerSession::Count(size_t& counted, size_t bytes) {
   request_bytes_ -= counted;
-  counted = bytes > kUncountedBytesMax ? bytes : 0;
+  counted = bytes > kUncountedBytesMax() ? bytes : 0;
   request_bytes_ += counted;
   return counted == 0 || request_bytes_ <= request_bytes_max_;
 }

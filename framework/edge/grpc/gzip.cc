@@ -7,13 +7,14 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::edge {
 namespace {
 
 // Adding 16 selects the gzip wrapper (zlib.h, inflateInit2).
 constexpr int kGzipWindowBits = MAX_WBITS + 16;
-constexpr size_t kFirstInflatedBytes = 1024;
+constexpr limits::Tunable<size_t> kFirstInflatedBytes{"grpc.first_inflated_bytes", 1024, 1, 64};
 
 }  // namespace
 
@@ -29,7 +30,7 @@ absl::Status Gunzip(absl::string_view compressed, size_t bytes_max, std::string*
   stream.next_in = reinterpret_cast<const Bytef*>(compressed.data());
   stream.avail_in = static_cast<uInt>(compressed.size());
   for (;;) {
-    if (size == out->size()) out->resize(std::min(2 * size + kFirstInflatedBytes, bytes_max + 1));
+    if (size == out->size()) out->resize(std::min(2 * size + kFirstInflatedBytes(), bytes_max + 1));
     stream.next_out = reinterpret_cast<Bytef*>(out->data() + size);
     stream.avail_out = static_cast<uInt>(out->size() - size);
     const int result = inflate(&stream, Z_NO_FLUSH);

@@ -5,11 +5,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kReadBytes = 16 * 1024;
+constexpr limits::Tunable<size_t> kReadBytes{"http.client_read_bytes", 16 * 1024, 1, 512};
 
 }  // namespace
 
@@ -32,9 +33,9 @@ absl::StatusOr<HttpResponse> HttpClient::Exchange(Fiber& fiber, const std::strin
   // (An error may mean that the server has refused already; then its answer is there.)
   const absl::Status written = stream_->Write(fiber, bytes);
   while (!reader_->is_done()) {
-    char buffer[kReadBytes];
+    char buffer[kReadBytes.usual()];
     ASSIGN_OR_RETURN(const size_t count,
-                     stream_->Read(fiber, absl::MakeSpan(buffer, sizeof(buffer))));
+                     stream_->Read(fiber, absl::MakeSpan(buffer, kReadBytes())));
     if (count > 0) {
       reader_->Feed({buffer, count});
     } else {

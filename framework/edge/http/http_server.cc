@@ -5,16 +5,17 @@
 #include <string>
 #include <utility>
 
+#include "framework/base/tunable.h"
 #include "framework/edge/accept_loop.h"
 
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kRequestReadBytes = 16 * 1024;
+constexpr limits::Tunable<size_t> kRequestReadBytes{"http.read_bytes", 16 * 1024, 1, 512};
 // What the write timeout is for; a larger answer may take longer.
-constexpr size_t kAnswerWriteBytesMax = 1024 * 1024;
+constexpr limits::Tunable<size_t> kAnswerWriteBytesMax{"http.write_bytes", 1024 * 1024, 64, 1024};
 // A body up to that size is copied behind its header, to be sent with it.
-constexpr size_t kCopiedBytesMax = 64 * 1024;
+constexpr limits::Tunable<size_t> kCopiedBytesMax{"http.copied_body_bytes", 64 * 1024, 0, 256};
 // A handler that takes longer ends when its client does.
 constexpr Duration kPatience = Seconds(1);
 // A client that was refused still sends for a moment; a reset would swallow the answer.
@@ -85,10 +86,10 @@ void HttpServer::ServeConnection(Fiber& fiber, std::unique_ptr<runtime::Stream> 
 }
 
 bool HttpServer::ReadSome(Fiber& fiber, Connection& connection, MonoTime deadline) {
-  char bytes[kRequestReadBytes];
+  char bytes[kRequestReadBytes.usual()];
   connection.stream->SetReadDeadline(deadline);
   const absl::StatusOr<size_t> count =
-      connection.stream->Read(fiber, absl::MakeSpan(bytes, sizeof(bytes)));
+      connection.stream->Read(fiber, absl::MakeSpan(bytes, kRequestReadBytes()));
   if (count.ok() && *count > 0) {
     connection.reader.Feed({bytes, *count});
     return true;
@@ -188,7 +189,7 @@ bool HttpServer::Send(Fiber& fiber, Connection& connection, const HttpResponse& 
   std::string head = EncodeHead(response, framing);
   if (!response.more) {
     const std::string_view body = HasBody(response) ? std::string_view(response.body) : "";
-    if (body.size() > kCopiedBytesMax)
+    if (body.size() > kCopiedBytesMax())
       return Write(fiber, connection, head) && Write(fiber, connection, body);
     return Write(fiber, connection, head.append(body));
   }
@@ -206,7 +207,7 @@ bool HttpServer::Send(Fiber& fiber, Connection& connection, const HttpResponse& 
 
 bool HttpServer::Write(Fiber& fiber, Connection& connection, std::string_view bytes) {
   while (!bytes.empty()) {
-    const std::string_view some = bytes.substr(0, kAnswerWriteBytesMax);
+    const std::string_view some = bytes.substr(0, kAnswerWriteBytesMax());
     connection.stream->SetWriteDeadline(fiber.now() + options_.write_timeout);
     if (!connection.stream->Write(fiber, {some.data(), some.size()}).ok()) return false;
     bytes.remove_prefix(some.size());
@@ -215,9 +216,9 @@ bool HttpServer::Write(Fiber& fiber, Connection& connection, std::string_view by
 }
 
 void HttpServer::AwaitClientsEnd(Fiber& fiber, Connection& connection, Call& call) {
-  char bytes[kRequestReadBytes];
+  char bytes[kRequestReadBytes.usual()];
   connection.stream->SetReadDeadline(kNoDeadline);
-  const auto count = connection.stream->Read(fiber, absl::MakeSpan(bytes, sizeof(bytes)));
+  const auto count = connection.stream->Read(fiber, absl::MakeSpan(bytes, kRequestReadBytes()));
   if (!count.ok() || *count == 0) return call.over.Set();
   // The next request, early. One piece of it is enough to hold: from now on only a write that fails
   // tells that the client has gone.
@@ -228,7 +229,7 @@ void HttpServer::Refuse(Fiber& fiber, Connection& connection, const HttpRefusal&
   if (!Send(fiber, connection, handler_.Refuse(refusal), {.keep_alive = false})) return;
   connection.stream->CloseWrite();
   connection.stream->SetReadDeadline(fiber.now() + kRefusalLinger);
-  char ignored[kRequestReadBytes];
+  char ignored[kRequestReadBytes.usual()];
   for (;;) {
     const auto count = connection.stream->Read(fiber, absl::MakeSpan(ignored, sizeof(ignored)));
     if (!count.ok() || *count == 0) return;

@@ -1,11 +1,13 @@
 #include "framework/edge/http/web_socket_session.h"
 
 #include "absl/cleanup/cleanup.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::edge {
 namespace {
 
-constexpr size_t kReceiveBytes = size_t{4} * 1024;
+constexpr limits::Tunable<size_t> kReceiveBytes{"http.web_socket_read_bytes", size_t{4} * 1024, 1,
+                                                256};
 // A client that is silent is asked whether it is there, and has as long again to say so.
 constexpr Duration kSilenceMax = Seconds(60);
 // As GrpcServer.
@@ -40,9 +42,9 @@ bool WebSocketSession::Receive(Fiber& fiber) {
   MonoTime silent_until = fiber.now() + kSilenceMax;
   for (bool has_room = !charge_ || charge_->Resize(reader_.held_bytes()); has_room;) {
     const bool is_charged = charge_ && charge_->bytes() > 0;
-    char bytes[kReceiveBytes];
+    char bytes[kReceiveBytes.usual()];
     stream_.SetReadDeadline(is_charged ? fiber.now() + kStallMaxIfShort : silent_until);
-    const auto count = stream_.Read(fiber, absl::MakeSpan(bytes));
+    const auto count = stream_.Read(fiber, absl::MakeSpan(bytes, kReceiveBytes()));
     if (count.ok() && *count > 0) {
       reader_.Feed({bytes, *count});
       return true;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/tls/tls_handles.h"
 #include "framework/edge/tls/tls_revocation.h"
 #include "framework/edge/tls/tls_verify.h"
@@ -19,9 +20,11 @@ namespace lockstep::edge {
 namespace {
 
 // One TLS record and its frame fit (RFC 8446 5.1).
-constexpr size_t kRecordReceiveBytes = size_t{17} * 1024;
+constexpr limits::Tunable<size_t> kRecordReceiveBytes{"tls.read_bytes", size_t{17} * 1024, 16,
+                                                      1024};
 // Of one Write at a time; bounds what waits in memory as ciphertext.
-constexpr size_t kEncryptBytesMax = size_t{64} * 1024;
+constexpr limits::Tunable<size_t> kEncryptBytesMax{"tls.encrypt_bytes", size_t{64} * 1024, 64,
+                                                   1024};
 constexpr Duration kGoodbyeTimeout = Seconds(2);
 
 ssl_st* NewConnection(const TlsContext& context, const TlsStreamOptions& options, WallTime now) {
@@ -172,7 +175,7 @@ absl::Status TlsStream::Write(Fiber& fiber, absl::string_view data) {
     if (state_ == State::kFailed) return failure_;
     ERR_clear_error();
     size_t count = 0;
-    const size_t some = std::min(data.size(), kEncryptBytesMax);
+    const size_t some = std::min(data.size(), kEncryptBytesMax());
     const int result = SSL_write_ex(ssl_.get(), data.data(), some, &count);
     if (result != 1) {
       return Fail(absl::UnavailableError(absl::StrCat("TLS: ", TakeTlsError())));
@@ -184,8 +187,8 @@ absl::Status TlsStream::Write(Fiber& fiber, absl::string_view data) {
 }
 
 absl::Status TlsStream::ReceiveSome(Fiber& fiber) {
-  if (received_ == nullptr) received_ = std::make_unique<char[]>(kRecordReceiveBytes);
-  const auto count = below_->Read(fiber, absl::MakeSpan(received_.get(), kRecordReceiveBytes));
+  if (received_ == nullptr) received_ = std::make_unique<char[]>(kRecordReceiveBytes());
+  const auto count = below_->Read(fiber, absl::MakeSpan(received_.get(), kRecordReceiveBytes()));
   if (!count.ok()) return count.status();
   if (*count == 0) return absl::OutOfRangeError("end of stream");
   BIO* const in = SSL_get_rbio(ssl_.get());

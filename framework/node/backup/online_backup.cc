@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/snapshots/snapshot_rows.h"
@@ -15,6 +16,8 @@
 namespace lockstep::replica {
 namespace {
 
+constexpr limits::Tunable<size_t> kBackupChunkBytes{"backup.chunk_bytes", kBackupRecordBytes, 1,
+                                                    4096};
 // For all groups together. It bounds the time between the service's timestamp and the last pin.
 constexpr Duration kBackupCatchUpTimeout = Seconds(10);
 
@@ -98,7 +101,7 @@ absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreVie
                             const GivePiece& give) {
   for (RowPlace place;; fiber.Yield()) {
     BackupChunk chunk{group};
-    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupRecordBytes, place));
+    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupChunkBytes(), place));
     if (chunk.rows.empty()) return absl::OkStatus();
     RETURN_IF_ERROR(give(fiber, EncodeBackupChunk(chunk)));
   }

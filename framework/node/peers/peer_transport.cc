@@ -9,13 +9,16 @@
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/marks.h"
 
 namespace lockstep::replica {
 namespace {
 
-constexpr size_t kReadBytes = 64 * 1024;
+constexpr limits::Tunable<size_t> kPeerWriteBytes{"peer.write_bytes", limits::kPeerWriteBytesMax, 1,
+                                                  2048};
+constexpr limits::Tunable<size_t> kReadBytes{"peer.read_bytes", 64 * 1024, 16, 1024};
 constexpr Duration kHelloTimeout = Seconds(5);
 constexpr size_t kInboundConnectionsMax = 256;
 // A connection that is there again sooner is not worth a warning.
@@ -71,14 +74,14 @@ size_t PeerTransport::Peer::TakeInto(std::string* buffer) {
   size_t taken = 0;
   while (!messages.empty()) {
     const size_t bytes = wire::EncodedBytesMax(messages.front());
-    if (taken > 0 && taken + bytes > limits::kPeerWriteBytesMax) break;
+    if (taken > 0 && taken + bytes > kPeerWriteBytes()) break;
     taken += bytes;
     batch.messages.push_back(std::move(messages.front()));
     messages.pop_front();
   }
   if (!batch.messages.empty()) wire::EncodeFrame(batch, buffer);
   const size_t of_messages = taken;
-  while (!frames.empty() && taken - of_messages < limits::kPeerWriteBytesMax) {
+  while (!frames.empty() && taken - of_messages < kPeerWriteBytes()) {
     taken += BytesOf(frames.front());
     wire::EncodeFrame(frames.front(), buffer);
     frames.pop_front();
@@ -274,7 +277,7 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
       peer.work.Wait(fiber, next_echo);
       continue;
     }
-    if (buffer.capacity() > 2 * limits::kPeerWriteBytesMax) std::string().swap(buffer);
+    if (buffer.capacity() > 2 * kPeerWriteBytes()) std::string().swap(buffer);
     buffer.clear();
     const uint64_t batch = handler_.DurableBatch();
     if (batch != told && dialed.version >= wire::kProgressVersion) {
@@ -417,7 +420,7 @@ void PeerTransport::Answer(Fiber& fiber, runtime::Stream& stream, const wire::He
   stream.CloseWrite();
   // Until the peer has read it: a connection with unread bytes would be reset, the answer with it.
   stream.SetReadDeadline(fiber.now() + kHelloTimeout);
-  std::string rest(kReadBytes, '\0');
+  std::string rest(kReadBytes(), '\0');
   for (;;) {
     const auto n = stream.Read(fiber, absl::MakeSpan(rest));
     if (!n.ok() || *n == 0) return;
@@ -472,7 +475,7 @@ absl::StatusOr<wire::Frame> ReadFrame(Fiber& fiber, runtime::Stream& stream,
   for (;;) {
     ASSIGN_OR_RETURN(std::optional<wire::Frame> frame, decoder.Next());
     if (frame) return *std::move(frame);
-    absl::Span<char> room = decoder.Prepare(kReadBytes);
+    absl::Span<char> room = decoder.Prepare(kReadBytes());
     ASSIGN_OR_RETURN(const size_t n, stream.Read(fiber, room));
     if (n == 0) return absl::UnavailableError(kClosedByPeer);
     decoder.Commit(n);

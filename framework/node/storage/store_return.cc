@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/keys.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/marks.h"
@@ -22,7 +23,8 @@ constexpr Duration kPause = Seconds(1);
 // A leader that has the state begins to send it sooner.
 constexpr int kRoundsOfPatience = 3;
 constexpr int kRoundsUntilTold = 60;
-constexpr size_t kChunkBytes = size_t{256} << 10;
+constexpr limits::Tunable<size_t> kChunkBytes{"node.store_return_chunk_bytes", size_t{256} << 10, 1,
+                                              4096};
 
 // Only a leader sends snapshots. (One without a state gives leadership to whoever has one.)
 bool CanInstall(const ReplicaStatus& status, NodeId self) {
@@ -113,7 +115,7 @@ absl::Status StoreReturn::Install(Fiber& fiber, Replica& replica, const machine:
   SnapshotSums sums;
   wire::SnapshotChunk chunk;
   for (RowPlace place;; ++chunk.sequence) {
-    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kChunkBytes, place));
+    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kChunkBytes(), place));
     if (chunk.rows.empty()) break;
     for (const wire::SnapshotRow& one : chunk.rows) sums.Add(one);
     RETURN_IF_ERROR(writer->Append(fiber, chunk));

@@ -9,6 +9,7 @@
 #include "absl/time/time.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/api/errors.h"
 #include "kv/api/members.h"
 #include "kv/api/method_policy.h"
@@ -18,6 +19,7 @@
 namespace lockstep::kv {
 namespace {
 
+constexpr limits::TunableCap kAuditBatchCap{"audit.batch_bytes", 1, 1024};
 // Lines that wait while the disk takes none; older ones are lost then.
 constexpr size_t kLinesWaitingMax = 10'000;
 constexpr Duration kWriteAgainPause = Seconds(1);
@@ -170,7 +172,7 @@ absl::Status AuditLog::Write(Fiber& fiber) {
   if (torn_ > 0) text = chain.Seal(absl::StrCat("{\"torn\":", torn_, "}"));
   if (lost > 0) text += chain.Seal(absl::StrCat("{\"lost\":", lost, "}"));
   std::deque<std::string> lines;
-  while (!waiting_.empty() && text.size() < kWriteBytesMax - kLineBytesMax) {
+  while (!waiting_.empty() && text.size() < kAuditBatchCap(kWriteBytesMax - kLineBytesMax)) {
     lines.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
     text += chain.Seal(lines.back());

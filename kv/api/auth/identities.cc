@@ -5,6 +5,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/tls/digest.h"
 #include "framework/node/timeouts.h"
 #include "kv/api/errors.h"
@@ -16,7 +17,7 @@ namespace {
 
 using edge::GrpcStatus;
 
-constexpr size_t kProvenMax = 10'000;
+constexpr limits::Tunable<size_t> kProvenMax{"auth.cached_tokens", 10'000, 1, 3};
 constexpr size_t kInstanceBytes = 8;
 
 }  // namespace
@@ -102,7 +103,7 @@ std::optional<Identity> Identities::ReadToken(absl::string_view token) {
         json_tokens_ == nullptr ? kv::ReadToken(text, facts_.token_key)
                                 : json_tokens_->Read(text, environment_.clock.Wall(), Scope());
     if (!claims || claims->user.empty()) return std::nullopt;
-    if (proven_.size() >= kProvenMax) proven_.clear();
+    if (proven_.size() >= kProvenMax()) proven_.clear();
     proven = proven_.emplace(text, *std::move(claims)).first;
   }
   const TokenClaims& claims = proven->second;

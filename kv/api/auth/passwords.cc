@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/tls/digest.h"
 #include "kv/api/auth/bcrypt.h"
 #include "kv/api/errors.h"
@@ -19,7 +20,7 @@ using edge::GrpcStatus;
 
 // Who is the hundredth waits some six seconds, about as long as a client does.
 constexpr size_t kWaitingMax = 100;
-constexpr size_t kRememberedMax = 10'000;
+constexpr limits::Tunable<size_t> kRememberedMax{"auth.cached_passwords", 10'000, 1, 3};
 constexpr size_t kKeyBytes = 32;
 // Some two seconds. All logins wait for one comparison, which takes days at bcrypt's highest cost.
 constexpr int kAdoptedCostMax = 15;
@@ -103,7 +104,7 @@ GrpcStatus Passwords::Compare(Fiber& fiber, const std::string& user, const std::
     environment_.offload.Run(fiber, runtime::Lane::kGeneral,
                              [&] { *is_right = MatchesHash(password, hash); });
     if (!*is_right) return;
-    if (right_.size() >= kRememberedMax) right_.clear();
+    if (right_.size() >= kRememberedMax()) right_.clear();
     right_[user] = remembrance;
   });
 }

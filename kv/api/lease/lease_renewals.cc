@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "kv/api/errors.h"
 #include "kv/proto/lease_commands.pb.h"
@@ -14,7 +15,7 @@ namespace lockstep::kv {
 namespace {
 
 // Of one command: some milliseconds to apply, and less than any limit of a request.
-constexpr int kRenewalsMax = 10'000;
+constexpr limits::Tunable<int> kRenewalsMax{"lease.renewal_batch", 10'000, 1, 3};
 
 }  // namespace
 
@@ -39,7 +40,7 @@ LeaseRenewals::LeaseRenewals(Caller& caller,
       scope_(caller.environment().scheduler) {}
 
 LeaseRenewals::Ticket LeaseRenewals::Add(const Credentials& asker, int64_t lease) {
-  if (waiting_.empty() || waiting_.back()->request.ids_size() >= kRenewalsMax) {
+  if (waiting_.empty() || waiting_.back()->request.ids_size() >= kRenewalsMax()) {
     waiting_.push_back(std::make_shared<Batch>());
   }
   const std::shared_ptr<Batch>& batch = waiting_.back();

@@ -7,6 +7,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/wire/frames.h"
 #include "kv/api/errors.h"
@@ -22,7 +23,7 @@ using edge::GrpcStatus;
 // What etcd reckons for a lease.
 constexpr size_t kLeaseBytes = 64;
 // Renewals of one stream that are not answered yet; then it is not read.
-constexpr size_t kRenewalsUnanswered = 1000;
+constexpr limits::Tunable<size_t> kRenewalsUnanswered{"lease.unanswered_renewals", 1000, 1, 3};
 // How long a member that is not there may take to say that it knows leases.
 constexpr Duration kAgreePatience = Seconds(2);
 constexpr Duration kAgreePause = Milliseconds(50);
@@ -128,7 +129,7 @@ void LeaseService::WatchLeader(Fiber& fiber) {
 GrpcStatus LeaseService::KeepAlive(Fiber& serving, const Credentials& asker,
                                    edge::GrpcServerStream& stream) {
   GrpcStatus ended;
-  fiber::Queue<LeaseRenewals::Ticket> asked(kRenewalsUnanswered);
+  fiber::Queue<LeaseRenewals::Ticket> asked(kRenewalsUnanswered());
   fiber::Scope reading(serving.scheduler());
   reading.Spawn("kv.keep_alive.read", [&](Fiber& fiber) {
     std::string message;

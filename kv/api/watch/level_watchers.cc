@@ -6,14 +6,15 @@
 #include <vector>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::kv {
 namespace {
 
 // Responses that are written before others get a turn.
-constexpr size_t kResponsesAtOnce = 256;
+constexpr limits::Tunable<size_t> kResponsesAtOnce{"watch.responses_per_turn", 256, 1, 3};
 // Events that are noted for watchers before they are sent.
-constexpr size_t kEventsNotedMax = 10'000;
+constexpr limits::Tunable<size_t> kEventsNotedMax{"watch.matched_events", 10'000, 1, 8};
 
 }  // namespace
 
@@ -46,7 +47,7 @@ void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& 
   while (event < batch.size()) {
     const int64_t first = position_ + 1;
     fiber::ListLink due;
-    event = batch.Match(group_.index(), event, kEventsNotedMax, due);
+    event = batch.Match(group_.index(), event, kEventsNotedMax(), due);
     position_ = batch.revision(event - 1);
     SendDue(fiber, batch, due, first);
   }
@@ -80,7 +81,7 @@ void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& du
       FallBehind(watcher, first);
     }
     // Who leaves meanwhile is not due any more.
-    if (sent % kResponsesAtOnce == 0) fiber.Yield();
+    if (sent % kResponsesAtOnce() == 0) fiber.Yield();
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -12,7 +13,8 @@ namespace lockstep::kv {
 namespace {
 
 // That wait for whoever watches; more stay in the store.
-constexpr size_t kQueuedBytesMax = size_t{1024} * 1024;
+constexpr limits::Tunable<size_t> kQueuedBytesMax{"watch.local_queue_bytes", size_t{1024} * 1024, 1,
+                                                  256};
 
 }  // namespace
 
@@ -27,7 +29,7 @@ class LocalWatch::Stream final : public edge::GrpcOpenStream {
     return Taken::kMessage;
   }
   bool HasRoom(size_t) override {
-    wants_room_ = queued_bytes_ > kQueuedBytesMax;
+    wants_room_ = queued_bytes_ > kQueuedBytesMax();
     return !wants_room_;
   }
   void Write(absl::Span<const absl::string_view> pieces) override {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "kv/api/errors.h"
 #include "kv/api/leader_absence.h"
 
@@ -11,11 +12,11 @@ namespace lockstep::kv {
 namespace {
 
 // Streams whose clients' requests are served before what is new is delivered.
-constexpr size_t kAskingAtOnce = 64;
+constexpr limits::Tunable<size_t> kAskingAtOnce{"watch.streams_per_turn", 64, 1, 3};
 // Watches of closed streams that are ended before others get a turn.
-constexpr size_t kEndedAtOnce = 256;
+constexpr limits::Tunable<size_t> kEndedAtOnce{"watch.ended_per_turn", 256, 1, 3};
 // Streams for which the store is read at a time.
-constexpr int kReadersAtOnce = 4;
+constexpr limits::Tunable<int> kReadersAtOnce{"watch.readers", 4, 1, 2};
 // After a question that this node did not answer.
 constexpr Duration kRetryPause = Milliseconds(100);
 // How long one call waits for entries to be applied.
@@ -76,7 +77,7 @@ void WatchHub::Start() {
   fibers_.Spawn("watch.notices", [this](Fiber& fiber) { progress_.Run(fiber); });
   fibers_.Spawn("watch.leader", [this](Fiber& fiber) { WatchLeader(fiber); });
   fibers_.Spawn("watch.sweep", [this](Fiber& fiber) { SweepClosed(fiber); });
-  for (int i = 0; i < kReadersAtOnce; ++i) {
+  for (int i = 0; i < kReadersAtOnce(); ++i) {
     fibers_.Spawn("watch.catch_up", [this](Fiber& fiber) { catch_up_.Run(fiber); });
   }
 }
@@ -86,7 +87,7 @@ void WatchHub::Close(uint64_t number) {
   const WatchWork::Stream stream = std::move(found->second);
   streams_.erase(found);
   stream->Close();
-  EndWatches(*stream, kEndedAtOnce);
+  EndWatches(*stream, kEndedAtOnce());
   if (stream->watchers().empty()) return;
   closed_.push_back(stream);
   has_closed_.WakeAll();
@@ -101,7 +102,7 @@ void WatchHub::EndWatches(WatchStream& stream, size_t watches_max) {
 void WatchHub::SweepClosed(Fiber& fiber) {
   for (;;) {
     while (closed_.empty()) has_closed_.Wait(fiber);
-    EndWatches(*closed_.front(), kEndedAtOnce);
+    EndWatches(*closed_.front(), kEndedAtOnce());
     if (closed_.front()->watchers().empty()) closed_.pop_front();
     fiber.Yield();
   }
@@ -112,7 +113,7 @@ void WatchHub::Follow(Fiber& fiber) {
   for (;;) {
     work_.AwaitNews(fiber);
     const ChangeQuery query = level_.NextQuery();
-    const std::vector<WatchWork::Stream> asking = work_.TakeAsking(kAskingAtOnce);
+    const std::vector<WatchWork::Stream> asking = work_.TakeAsking(kAskingAtOnce());
     absl::StatusOr<WatchBatch> batch = source_.Read(fiber, query);
     if (!batch.ok()) {
       fiber.SleepFor(kRetryPause);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/tunable.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -13,7 +14,7 @@ namespace lockstep::kv {
 namespace {
 
 // Of a stream, served before others get a turn.
-constexpr size_t kRequestsAtOnce = 16;
+constexpr limits::Tunable<size_t> kRequestsAtOnce{"watch.requests_per_turn", 16, 1, 3};
 // After a question that this node did not answer.
 constexpr Duration kAskAgainPause = Milliseconds(100);
 
@@ -53,7 +54,7 @@ void WatchRequests::Serve(Fiber& fiber, WatchStream& stream, int64_t head) {
   stream.noted.requests = false;
   std::string message;
   for (size_t served = 0; stream.call() != nullptr && stream.call()->HasRoom(0); ++served) {
-    if (served == kRequestsAtOnce) return work_.NoteRequests(stream);
+    if (served == kRequestsAtOnce()) return work_.NoteRequests(stream);
     if (stream.call()->Read(&message) != edge::GrpcOpenStream::Taken::kMessage) return;
     etcdserverpb::WatchRequest request;
     if (!request.ParseFromString(message)) return stream.call()->Finish(ToGrpcStatus(kMalformed));

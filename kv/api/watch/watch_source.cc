@@ -1,6 +1,7 @@
 #include "kv/api/watch/watch_source.h"
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/node/timeouts.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_actor.h"
@@ -9,16 +10,17 @@ namespace lockstep::kv {
 namespace {
 
 // What one query reads: some hundreds of small changes.
-constexpr uint64_t kPageBytes = uint64_t{256} * 1024;
-constexpr uint64_t kRevisionPartBytes = uint64_t{8} << 20;
+constexpr limits::Tunable<uint64_t> kPageBytes{"watch.page_bytes", uint64_t{256} * 1024, 1, 4096};
+constexpr limits::Tunable<uint64_t> kRevisionPartBytes{"watch.revision_part_bytes",
+                                                       uint64_t{8} << 20, 1, 4096};
 constexpr Duration kQueryTimeout = Seconds(5);
 
 }  // namespace
 
 absl::StatusOr<WatchBatch> WatchSource::Read(Fiber& fiber, ChangeQuery query) {
-  query.bytes_max = environment_.fault_points.Fire("watch.short_page") ? 1 : kPageBytes;
+  query.bytes_max = environment_.fault_points.Fire("watch.short_page") ? 1 : kPageBytes();
   query.part_bytes_max =
-      environment_.fault_points.Fire("watch.short_part") ? 1 : kRevisionPartBytes;
+      environment_.fault_points.Fire("watch.short_part") ? 1 : kRevisionPartBytes();
   ASSIGN_OR_RETURN(std::string bytes,
                    group_.Query(fiber, PutActor(Actor::Node(), EncodeChangeQuery(query)),
                                 replica::Consistency::kSerializable, fiber.now() + kQueryTimeout));

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
 
@@ -51,7 +52,7 @@ void CollectLeases(const RequestOps& branch, std::vector<int64_t>& leases) {
 }
 
 // Leases that are looked at before others go on.
-constexpr int kLeasesAtATime = 1000;
+constexpr limits::Tunable<int> kLeasesAtATime{"auth.leases_per_turn", 1000, 1, 3};
 
 absl::StatusOr<Verdict> HasAllOf(Fiber& fiber, const KeySet& set, AttachedKeys& keys,
                                  int64_t lease) {
@@ -125,7 +126,7 @@ absl::StatusOr<Verdict> MayReadLeases(Fiber& fiber, const Rights& rights, Attach
     ASSIGN_OR_RETURN(const Verdict verdict, HasAllOf(fiber, rights.readable, keys, found->lease));
     next = static_cast<uint64_t>(found->lease);
     if (verdict != nullptr || next == kLast) return verdict;
-    if (++looked_at % kLeasesAtATime == 0) fiber.Yield();
+    if (++looked_at % kLeasesAtATime() == 0) fiber.Yield();
   }
 }
 

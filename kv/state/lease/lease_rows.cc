@@ -4,6 +4,7 @@
 
 #include "framework/base/bytes.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::kv {
 namespace {
@@ -15,7 +16,7 @@ constexpr std::string_view kAttachedPrefix = "lk";
 constexpr std::string_view kUntilPrefix = "ls";
 constexpr size_t kNumberBytes = 8;
 // Of a walk over all leases; others go on between two.
-constexpr size_t kWalkBytes = size_t{256} * 1024;
+constexpr limits::Tunable<size_t> kWalkBytes{"lease.page_bytes", size_t{256} * 1024, 1, 256};
 
 std::string NumberedKey(std::string_view prefix, int64_t number) {
   std::string key(prefix);
@@ -36,7 +37,7 @@ absl::Status VisitNumbered(Fiber& fiber, const machine::StoreView& view, std::st
   std::string from(prefix);
   while (true) {
     ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
-                     view.ReadRows(fiber, Column::kIndex, from, kWalkBytes));
+                     view.ReadRows(fiber, Column::kIndex, from, kWalkBytes()));
     if (rows.empty()) return absl::OkStatus();
     for (const machine::Row& row : rows) {
       if (!row.key.starts_with(prefix)) return absl::OkStatus();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/lease_commands.pb.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/lease/lease_rows.h"
@@ -12,6 +13,7 @@
 #include "kv/state/mutants.h"
 #include "kv/state/mvcc/changes.h"
 #include "kv/state/mvcc/key_codec.h"
+#include "kv/state/tunables.h"
 #include "kv/state/verdict.h"
 
 namespace lockstep::kv {
@@ -27,7 +29,7 @@ constexpr Duration kFirstTickPause = Milliseconds(300);
 constexpr Duration kRefusedPause = Milliseconds(500);
 constexpr Duration kFailedPause = Milliseconds(100);
 // Keys of a lease that are looked up at a time.
-constexpr size_t kKeysChunk = 256;
+constexpr limits::Tunable<size_t> kKeysChunk{"lease.keys_chunk", 256, 1, 4};
 
 template <typename Message>
 std::optional<Message> ParseMessage(std::string_view bytes) {
@@ -40,12 +42,12 @@ absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view,
                             etcdserverpb::LeaseTimeToLiveResponse& response, ResponseMeter* meter) {
   for (std::string from;; fiber.Yield()) {
     ASSIGN_OR_RETURN(const std::vector<std::string> keys,
-                     KeysOfLease(fiber, view, response.id(), from, kKeysChunk));
+                     KeysOfLease(fiber, view, response.id(), from, kKeysChunk()));
     for (const std::string& key : keys) {
       if (!MayGrow(fiber, meter, key.size() + sizeof(std::string))) return absl::OkStatus();
       response.add_keys(key);
     }
-    if (keys.size() < kKeysChunk) return absl::OkStatus();
+    if (keys.size() < kKeysChunk()) return absl::OkStatus();
     from = keys.back() + '\0';
   }
 }
@@ -141,7 +143,7 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
   }
   leases_.Advance(tick->to() + late, tick->until() + late, store);
   clock_.OnTick(tick->to(), tick->until(), fiber.now());
-  for (int64_t work = 0; work < kEndedKeysMax;) {
+  for (int64_t work = 0; work < kTickKeys();) {
     const std::optional<int64_t> ended = leases_.FirstEnded();
     if (!ended.has_value()) break;
     marks::Reach(kMarkLeaseEnded);
@@ -160,13 +162,14 @@ absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTran
   std::string from;
   while (true) {
     ASSIGN_OR_RETURN(const std::vector<std::string> keys,
-                     KeysOfLease(fiber, store, id, from, kKeysChunk));
+                     KeysOfLease(fiber, store, id, from, kKeysChunk()));
+    marks::Sometimes(deleted > 0 && !keys.empty(), kMarkSecondLeaseChunk);
     for (const std::string& key : keys) {
       if (mutant::Enabled(mutant::kM303LeaseEndsInPieces)) changes.emplace(store, head_, recent_);
       ASSIGN_OR_RETURN(const int64_t count, changes->Delete(fiber, KeyRange(key, ""), ignore));
       deleted += count;
     }
-    if (keys.size() < kKeysChunk) break;
+    if (keys.size() < kKeysChunk()) break;
     from = keys.back() + '\0';
     // A leader that is busy for long with very many keys is still heard.
     fiber.Yield();

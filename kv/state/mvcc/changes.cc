@@ -8,18 +8,23 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/state/lease/lease_rows.h"
 #include "kv/state/marks.h"
 #include "kv/state/mvcc/keyspace.h"
+#include "kv/state/tunables.h"
 
 namespace lockstep::kv {
 namespace {
 
+constexpr limits::Tunable<size_t> kInlineVersions{"kv.inline_versions", kOlderMax, 1, 4};
+
 using machine::Column;
 
 // Keys deleted between two looks at the range, so that a large range needs little memory.
-constexpr size_t kDeleteChunk = 256;
-constexpr size_t kDeleteChunkBytes = size_t{2} << 20;
+constexpr limits::Tunable<size_t> kDeleteChunk{"kv.delete_chunk_keys", 256, 1, 4};
+constexpr limits::Tunable<size_t> kDeleteChunkBytes{"kv.delete_chunk_bytes", size_t{2} << 20, 1,
+                                                    256};
 
 struct FoundKey final {
   std::string key;
@@ -94,7 +99,7 @@ absl::Status Changes::Store(std::string_view key, const Record& record,
   if (previous.has_value()) {
     const Record& replaced = previous->record;
     change.previous = replaced.mod;
-    if (previous->older_count + 1 < kOlderMax) {
+    if (previous->older_count + 1 < kInlineVersions()) {
       older = PrependOlder(record.mod, replaced.mod, previous->older);
       newest.older = older;
       newest.older_count = previous->older_count + 1;
@@ -143,7 +148,9 @@ absl::StatusOr<int64_t> Changes::Delete(Fiber& fiber, const KeyRange& range,
   for (KeyRange rest = range;; rest = range.From(behind)) {
     found.clear();
     size_t bytes = 0;
-    const auto has_room = [&] { return found.size() < kDeleteChunk && bytes < kDeleteChunkBytes; };
+    const auto has_room = [&] {
+      return found.size() < kDeleteChunk() && bytes < kDeleteChunkBytes();
+    };
     RETURN_IF_ERROR(
         VisitNewestRows(fiber, store_, rest,
                         [&](std::string_view key, std::string_view row) -> absl::StatusOr<bool> {
@@ -151,6 +158,7 @@ absl::StatusOr<int64_t> Changes::Delete(Fiber& fiber, const KeyRange& range,
                           bytes += key.size() + row.size();
                           return has_room();
                         }));
+    marks::Sometimes(deleted > 0 && !found.empty(), kMarkSecondDeleteChunk);
     for (const FoundKey& one : found) {
       ASSIGN_OR_RETURN(const Newest previous, DecodeNewest(one.newest));
       RETURN_IF_ERROR(on_previous(one.key, previous.record));

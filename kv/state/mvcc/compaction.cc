@@ -10,6 +10,7 @@
 #include "framework/base/status_macros.h"
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/record.h"
+#include "kv/state/tunables.h"
 
 namespace lockstep::kv {
 namespace {
@@ -32,7 +33,7 @@ absl::StatusOr<std::vector<Swept>> NextChanges(Fiber& fiber, const machine::Stor
   const std::string stop = RevisionKey({end, 0});
   for (rows->Seek(fiber, RevisionKey(from)); rows->Valid() && rows->key() < stop;
        rows->Next(fiber)) {
-    if (changes.size() == kSweepChangesMax) return changes;
+    if (changes.size() == kSweepChanges()) return changes;
     ASSIGN_OR_RETURN(const Revision revision, DecodeRevisionKey(rows->key()));
     ASSIGN_OR_RETURN(const Change change, DecodeChange(rows->value(), revision));
     Swept& swept = changes.emplace_back();
@@ -74,7 +75,8 @@ absl::StatusOr<bool> Sweep(Fiber& fiber, machine::StoreTransaction& store, const
     if (!swept.block.empty()) store.Delete(Column::kHistory, swept.block);
   }
   if (swept_count != nullptr) *swept_count += changes.size();
-  const bool more = changes.size() == kSweepChangesMax;
+  const bool more = changes.size() == kSweepChanges();
+  marks::Sometimes(more, kMarkSecondSweep);
   Revision position{head.compacted, 0};
   if (more) position = {changes.back().revision.main, changes.back().revision.sub + 1};
   store.Put(Column::kPrimary, kSweepKey, RevisionKey(position));

@@ -6,12 +6,17 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/record.h"
 #include "kv/state/mvcc/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
+
+constexpr limits::TunableCap kBlockKeysCap{"kv.count_block_keys", 1, 4};
+constexpr limits::TunableCap kCountVersionsCap{"kv.cached_counts", 1, 3};
+constexpr limits::TunableCap kPartBlocksCap{"kv.count_part_blocks", 1, 3};
 
 using machine::Column;
 using Block = KeyBlocks::Block;
@@ -105,8 +110,8 @@ void KeyBlocks::Rebuild(std::vector<Block> blocks) {
   if (blocks.empty()) blocks.emplace_back();
   CHECK(blocks.front().first.empty());
   parts_.clear();
-  for (size_t begin = 0; begin < blocks.size(); begin += kPartBlocks) {
-    const size_t end = std::min(blocks.size(), begin + kPartBlocks);
+  for (size_t begin = 0; begin < blocks.size(); begin += kPartBlocksCap(kPartBlocks)) {
+    const size_t end = std::min(blocks.size(), begin + kPartBlocksCap(kPartBlocks));
     Part& part = parts_.emplace_back();
     part.blocks = std::make_shared<std::vector<Block>>(
         std::make_move_iterator(blocks.begin() + static_cast<ptrdiff_t>(begin)),
@@ -172,15 +177,15 @@ absl::StatusOr<KeyBlocks> KeyCounts::BlocksAt(Fiber& fiber, const machine::Store
     if (known.revision == revision) return known.blocks;
     // Older changes may be swept away; many cost more than a look at the keys.
     if (known.revision + 1 >= head.compacted &&
-        revision - known.revision <= known.blocks.total() + block_keys_) {
+        revision - known.revision <= known.blocks.total() + kBlockKeysCap(block_keys_)) {
       KeyBlocks blocks = known.blocks;
       RETURN_IF_ERROR(Follow(fiber, view, known.revision, revision, blocks));
-      RETURN_IF_ERROR(Level(fiber, view, head, revision, block_keys_, blocks));
+      RETURN_IF_ERROR(Level(fiber, view, head, revision, kBlockKeysCap(block_keys_), blocks));
       return blocks;
     }
   }
   ASSIGN_OR_RETURN(std::vector<Block> blocks,
-                   Divide(fiber, view, head, revision, "", AllKeys(), block_keys_));
+                   Divide(fiber, view, head, revision, "", AllKeys(), kBlockKeysCap(block_keys_)));
   return KeyBlocks(std::move(blocks));
 }
 
@@ -189,7 +194,7 @@ void KeyCounts::Remember(Version version) {
                                    [](const Version& one, int64_t r) { return one.revision < r; });
   if (at != versions_.end() && at->revision == version.revision) return;
   versions_.insert(at, std::move(version));
-  if (versions_.size() > kVersionsMax) versions_.pop_front();
+  if (versions_.size() > kCountVersionsCap(kVersionsMax)) versions_.pop_front();
 }
 
 absl::StatusOr<int64_t> KeyCounts::Count(Fiber& fiber, const machine::StoreView& view,

@@ -8,22 +8,26 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/base/time.h"
+#include "framework/base/tunable.h"
 #include "kv/state/mvcc/key_codec.h"
 
 namespace lockstep::kv {
 namespace {
+
+constexpr limits::TunableCap kSizedRangesCap{"quota.cached_ranges", 1, 4};
 
 using machine::Column;
 
 // How long a call waits for its turn.
 constexpr Duration kTurnTimeout = Seconds(5);
 // Bytes that are read at a time: few at first, as most sets are small.
-constexpr size_t kReadBytesMin = size_t{16} * 1024;
-constexpr size_t kReadBytesMax = size_t{1024} * 1024;
+constexpr limits::Tunable<size_t> kReadBytesMin{"quota.first_page_bytes", size_t{16} * 1024, 1,
+                                                256};
+constexpr limits::Tunable<size_t> kReadBytesMax{"quota.page_bytes", size_t{1024} * 1024, 1, 1024};
 // So many changes are followed, however few keys there are.
-constexpr int64_t kFollowedMin = 1000;
+constexpr limits::Tunable<int64_t> kFollowedMin{"quota.followed_changes", 1000, 0, 8};
 // Changes that are followed before others go on.
-constexpr int64_t kFollowedAtATime = 200;
+constexpr limits::Tunable<int64_t> kFollowedAtATime{"quota.changes_per_turn", 200, 1, 4};
 
 // What a change does to the part of its key.
 struct Difference final {
@@ -51,7 +55,7 @@ absl::StatusOr<Difference> Measure(Fiber& fiber, const machine::StoreView& view,
                                    const std::optional<std::string>& end) {
   Difference all;
   std::string from = PrimaryKey(begin);
-  for (size_t bytes = kReadBytesMin;; bytes = std::min(4 * bytes, kReadBytesMax)) {
+  for (size_t bytes = kReadBytesMin();; bytes = std::min(4 * bytes, kReadBytesMax())) {
     ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
                      view.ReadRows(fiber, Column::kPrimary, from, bytes));
     if (rows.empty()) return all;
@@ -73,10 +77,10 @@ bool KeySizes::IsLost(const Head& head) const {
   // Older changes may be swept away.
   if (next_.main < head.compacted) return true;
   const int64_t changes = head.revision - next_.main;
-  if (changes <= kFollowedMin) return false;
+  if (changes <= kFollowedMin()) return false;
   int64_t keys = 0;
   for (const auto& [first, part] : parts_) keys += part.keys;
-  return changes > kFollowedMin + keys;
+  return changes > kFollowedMin() + keys;
 }
 
 void KeySizes::ForgetSizes() {
@@ -106,7 +110,7 @@ absl::Status KeySizes::Follow(Fiber& fiber, const machine::StoreView& view, cons
     }
     // One by one: a call may end in the middle.
     next_ = {revision.main, revision.sub + 1};
-    if (++followed % kFollowedAtATime == 0) fiber.Yield();
+    if (++followed % kFollowedAtATime() == 0) fiber.Yield();
   }
   RETURN_IF_ERROR(rows->status());
   next_ = end;
@@ -135,7 +139,7 @@ absl::StatusOr<int64_t> KeySizes::Sum(Fiber& fiber, const machine::StoreView& vi
   RETURN_IF_ERROR(Follow(fiber, view, head));
   // A view from before what somebody else has seen by now.
   const bool is_past = next_ > Revision{head.revision + 1, 0};
-  if (parts_.size() > parts_max_) parts_ = {{std::string(), Part()}};
+  if (parts_.size() > kSizedRangesCap(parts_max_)) parts_ = {{std::string(), Part()}};
   const std::vector<KeyRange> ranges = keys.Ranges();
   for (const KeyRange& range : ranges) {
     MakeBorder(range.begin());

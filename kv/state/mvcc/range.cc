@@ -10,6 +10,7 @@
 #include "absl/functional/function_ref.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/command.h"
 #include "kv/state/marks.h"
@@ -26,7 +27,7 @@ using etcdserverpb::RangeResponse;
 using mvccpb::KeyValue;
 
 // Keys that are only counted, before somebody is asked who knows how many there are.
-constexpr int64_t kWalkMax = 4096;
+constexpr limits::Tunable<int64_t> kWalkMax{"kv.counted_keys_walk", 4096, 1, 8};
 
 bool HasFilters(const RangeRequest& request) {
   return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
@@ -153,7 +154,7 @@ absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, co
                                 absl::FunctionRef<void(std::string_view, const Record&)> collect) {
   const int64_t collect_max = request.count_only() ? 0 : CollectMax(request);
   const bool has_filters = HasFilters(request);
-  const bool may_stop = counts != nullptr && collect_max < kWalkMax;
+  const bool may_stop = counts != nullptr && collect_max < kWalkMax();
   int64_t collected = 0;
   count = 0;
   ASSIGN_OR_RETURN(const Verdict verdict,
@@ -162,7 +163,7 @@ absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, co
                            if (!MayGrow(fiber, meter, 1)) return false;
                            ++count;
                            if (collected >= collect_max) {
-                             return !may_stop || count < collect_max + kWalkMax;
+                             return !may_stop || count < collect_max + kWalkMax();
                            }
                            if (has_filters && !PassesFilters(request, record)) return true;
                            ++collected;
@@ -170,7 +171,7 @@ absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, co
                            return true;
                          }));
   if (verdict != nullptr) return verdict;
-  if (may_stop && count >= collect_max + kWalkMax) {
+  if (may_stop && count >= collect_max + kWalkMax()) {
     const int64_t revision = request.revision() > 0 ? request.revision() : head.revision;
     const KeyRange range(request.key(), request.range_end());
     ASSIGN_OR_RETURN(count, counts->Count(fiber, view, head, range, revision));

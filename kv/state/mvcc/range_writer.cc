@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "framework/base/tunable.h"
 #include "kv/state/command.h"
 #include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/verdict.h"
@@ -20,7 +21,8 @@ constexpr char kCount = NumberTag(4);
 
 constexpr size_t kBytesMax = std::numeric_limits<int32_t>::max();
 // What is written before others get a turn, and the least that a piece takes of a large outcome.
-constexpr size_t kPieceBytes = size_t{256} * 1024;
+constexpr limits::Tunable<size_t> kPieceBytes{"kv.response_piece_bytes", size_t{256} * 1024, 1,
+                                              256};
 // For what Finish and CompleteHeader add, which would otherwise copy everything once more.
 constexpr size_t kHeaderRoom = 128;
 
@@ -46,18 +48,18 @@ void RangeWriter::Add(std::string_view key, const Record& record, bool has_value
 
 void RangeWriter::MakeRoom(size_t bytes) {
   since_turn_bytes_ += bytes;
-  if (since_turn_bytes_ >= kPieceBytes) {
+  if (since_turn_bytes_ >= kPieceBytes()) {
     since_turn_bytes_ = 0;
     fiber_.Yield();
   }
   if (last_.size() + bytes <= last_.capacity()) return;
-  if (last_.size() >= kPieceBytes) {
+  if (last_.size() >= kPieceBytes()) {
     full_bytes_ += last_.size();
     full_.push_back(std::exchange(last_, {}));
   }
   // A string doubles its capacity, so it would pass the size of a piece with this step.
-  const bool is_large = !full_.empty() || 2 * last_.size() + bytes > kPieceBytes;
-  const size_t least = is_large ? std::max(kPieceBytes, full_.empty() ? usual_bytes_ : 0) : 0;
+  const bool is_large = !full_.empty() || 2 * last_.size() + bytes > kPieceBytes();
+  const size_t least = is_large ? std::max(kPieceBytes(), full_.empty() ? usual_bytes_ : 0) : 0;
   last_.reserve(std::max(last_.size() + bytes, least));
 }
 
@@ -66,7 +68,7 @@ std::string RangeWriter::Finish(bool has_more, int64_t count) && {
   AppendField(kCount, count, last_);
   const size_t bytes = full_bytes_ + last_.size();
   if (bytes > kBytesMax) return EncodeRefusal(kResponseTooLarge);
-  if (bytes > kPieceBytes) usual_bytes_ = std::max(bytes + bytes / 8, usual_bytes_ / 4 * 3);
+  if (bytes > kPieceBytes()) usual_bytes_ = std::max(bytes + bytes / 8, usual_bytes_ / 4 * 3);
   if (full_.empty()) return std::move(last_);
   std::string all;
   all.reserve(bytes + kHeaderRoom);

@@ -5,10 +5,15 @@
 #include <utility>
 
 #include "framework/base/checksum.h"
+#include "framework/base/tunable.h"
+#include "kv/state/tunables.h"
 
 namespace lockstep::kv {
 namespace {
 
+constexpr limits::TunableCap kRecentRowCap{"kv.recent_row_bytes", 4, 24};
+constexpr limits::TunableCap kRecentEntriesCap{"kv.recent_keys_per_page", 1, 4};
+constexpr limits::TunableCap kRecentDepthCap{"kv.recent_keys_depth", 0, 2};
 constexpr size_t kRecentPageBytes = 1024;
 // The cache has up to 2^depth pages.
 constexpr uint8_t kCreationDepthMax = 12;
@@ -40,7 +45,8 @@ class RecentKeys::Page final {
     return std::nullopt;
   }
   bool HasRoom(std::string_view key, std::string_view row) const {
-    return size_ < kEntriesMax && starts_[size_] + 1 + key.size() + row.size() <= bytes_.size();
+    return size_ < kRecentEntriesCap(kEntriesMax) &&
+           starts_[size_] + 1 + key.size() + row.size() <= bytes_.size();
   }
   // REQUIRES: HasRoom, and the key is not there.
   void Append(std::string_view key, uint64_t hash, std::string_view row) {
@@ -105,10 +111,14 @@ void RecentKeys::Put(std::string_view key, std::string_view row, Write write) {
   Page* page = &PageOf(hash);
   const std::optional<size_t> known = page->Find(key, hash);
   if (known) page->Remove(*known);
-  if (key.size() > kKeyBytesMax || row.size() > kRowBytesMax) return;
-  const uint8_t depth_max = write == Write::kOverwrite ? kOverwriteDepthMax : kCreationDepthMax;
+  if (key.size() > kKeyBytesMax || row.size() > kRecentRowCap(kRowBytesMax)) return;
+  const uint8_t depth_max =
+      kRecentDepthCap(write == Write::kOverwrite ? kOverwriteDepthMax : kCreationDepthMax);
   for (; !page->HasRoom(key, row) && page->depth() < depth_max; page = &PageOf(hash)) Split(hash);
-  while (!page->HasRoom(key, row)) page->Remove(0);
+  while (!page->HasRoom(key, row)) {
+    marks::Reach(kMarkRecentKeyEvicted);
+    page->Remove(0);
+  }
   page->Append(key, hash, row);
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 
+#include "framework/base/tunable.h"
 #include "framework/fiber/scheduler.h"
 
 namespace lockstep::kv {
@@ -13,14 +14,15 @@ class ScanPacer final {
   // Call it after each row. Suspends about once per millisecond of work.
   void Pass(Fiber& fiber, size_t row_bytes) {
     cost_ += row_bytes + kRowCost;
-    if (cost_ < kTurnCost) return;
+    if (cost_ < kTurnCost()) return;
     cost_ = 0;
     fiber.Yield();
   }
 
  private:
   static constexpr size_t kRowCost = 1024;
-  static constexpr size_t kTurnCost = size_t{2} << 20;
+  static constexpr limits::Tunable<size_t> kTurnCost{"kv.scan_turn_cost", size_t{2} << 20, kRowCost,
+                                                     8 * kRowCost};
 
   size_t cost_ = 0;
 };

@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/state/auth/auth_rows.h"
 #include "kv/state/command.h"
 #include "kv/state/mvcc/compaction.h"
@@ -14,7 +15,8 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr size_t kStoredPageBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kStoredPageBytes{"quota.recount_page_bytes", size_t{1} << 20, 1,
+                                                   4096};
 // The header of an element in a bbolt leaf. etcd's key and value are both longer than our row's.
 constexpr int64_t kLeafElementBytes = 16;
 // The same, the lease's id as the key, and the shortest value.
@@ -49,7 +51,7 @@ absl::StatusOr<std::string> QueryStoredBytes(Fiber& fiber, const machine::StoreV
                        .compacted = head.compacted};
   ASSIGN_OR_RETURN(page.swept, SweepPosition(fiber, view));
   ASSIGN_OR_RETURN(const auto rows,
-                   view.ReadRows(fiber, machine::Column::kIndex, body, kStoredPageBytes));
+                   view.ReadRows(fiber, machine::Column::kIndex, body, kStoredPageBytes()));
   for (const machine::Row& row : rows) {
     if (row.key >= kRevisionsEnd) break;
     page.version_bytes +=

@@ -6,6 +6,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/marks.h"
 #include "kv/state/mutants.h"
@@ -24,10 +25,11 @@ using etcdserverpb::TxnResponse;
 using Ops = google::protobuf::RepeatedPtrField<RequestOp>;
 
 // Compares and operations that read the store, before other fibers get a turn.
-constexpr size_t kTxnReadsPerTurn = 16;
+constexpr limits::Tunable<size_t> kTxnReadsPerTurn{"kv.txn_reads_per_turn", 16, 1, 3};
 // Once a response has this size, further ranges are measured before they are built. It is more than
 // any session keeps, so only the answering node comes here.
-constexpr size_t kMeasuredFromBytes = size_t{32} << 20;
+constexpr limits::Tunable<size_t> kMeasuredFromBytes{"kv.txn_measured_from_bytes", size_t{32} << 20,
+                                                     0, 512};
 
 int ThreeWay(int64_t a, int64_t b) { return a < b ? -1 : a > b ? 1 : 0; }
 
@@ -92,7 +94,7 @@ class TxnRun final {
     return choices_[next_choice_++] ? request.success() : request.failure();
   }
   void NoteRead(Fiber& fiber) {
-    if (++reads_ % kTxnReadsPerTurn == 0) fiber.Yield();
+    if (++reads_ % kTxnReadsPerTurn() == 0) fiber.Yield();
   }
   // Exceeds the meter if the consecutive ranges from `first` on would. Returns where they end.
   absl::StatusOr<int> MeasureRanges(Fiber& fiber, const Ops& ops, int first);
@@ -177,7 +179,7 @@ absl::Status TxnRun::Run(Fiber& fiber, const TxnRequest& request, TxnResponse& r
   const Ops& ops = NextBranch(request);
   int measured_end = 0;
   for (int i = 0; i < ops.size(); ++i) {
-    if (i >= measured_end && meter_ != nullptr && meter_->peak_bytes() > kMeasuredFromBytes) {
+    if (i >= measured_end && meter_ != nullptr && meter_->peak_bytes() > kMeasuredFromBytes()) {
       ASSIGN_OR_RETURN(measured_end, MeasureRanges(fiber, ops, i));
     }
     RETURN_IF_ERROR(RunOp(fiber, ops[i], *response.add_responses()));

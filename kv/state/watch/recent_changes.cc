@@ -5,10 +5,18 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/record.h"
+#include "kv/state/tunables.h"
 
 namespace lockstep::kv {
+namespace {
+
+constexpr limits::TunableCap kPreviousValuesCap{"watch.cached_previous_bytes", 1, 512};
+constexpr limits::TunableCap kRecentChangesCap{"watch.cached_change_bytes", 1, 2048};
+
+}  // namespace
 
 using machine::Column;
 
@@ -30,9 +38,10 @@ void RecentChanges::Note(Revision revision, std::string_view row) {
   CHECK(rows_.empty() || rows_.back().revision < revision);
   bytes_ += row.size();
   rows_.push_back({revision, std::string(row), std::nullopt});
-  while (bytes_ > kBytesMax) {
+  while (bytes_ > kRecentChangesCap(kBytesMax)) {
     // Nobody has read any of it, or this revision alone is too large.
     if (rows_.front().revision.main >= std::min(unread_, revision.main)) return Clear();
+    marks::Reach(kMarkRecentChangeEvicted);
     DropOldest();
   }
 }
@@ -55,10 +64,10 @@ absl::Status RecentChanges::KeepFrom(Fiber& fiber, const machine::StoreView& vie
     if (!change.previous.has_value()) continue;
     ASSIGN_OR_RETURN(row.previous, view.Get(fiber, Column::kIndex, RevisionKey(*change.previous)));
     if (row.previous.has_value()) previous_bytes_ += row.previous->size();
-    if (previous_bytes_ > kPreviousBytesMax) break;
+    if (previous_bytes_ > kPreviousValuesCap(kPreviousBytesMax)) break;
   }
   // Followers that have not read these changes then hear that they are compacted.
-  if (previous_bytes_ > kPreviousBytesMax) Clear();
+  if (previous_bytes_ > kPreviousValuesCap(kPreviousBytesMax)) Clear();
   return absl::OkStatus();
 }
 

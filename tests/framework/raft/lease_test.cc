@@ -77,6 +77,29 @@ TEST_F(Lease, CountsFromWhenTheHeartbeatWasSentNotFromItsAnswer) {
   EXPECT_FALSE(ReadsAtOnce());
 }
 
+TEST_F(Lease, DoesNotRestOnAFollowerWhoseDiskMayBeEmpty) {
+  Cluster fresh(3, 1, WithLease);
+  fresh.set_clock([this](uint64_t id) { return clock_[id]; });
+  fresh.Isolate(3);
+  fresh.Campaign(1);
+  fresh.Settle();
+  fresh.Heal();
+  Pass(kElection * kTickNs);
+  fresh.Tick(1, 10);
+  std::erase_if(fresh.network(), [](const Message& m) { return m.to != N(3); });
+  ASSERT_EQ(fresh.network().size(), 1u);
+  fresh.Deliver(0);  // node 3 promises before it has written the term
+  fresh.Deliver(0);
+  fresh.Crash(3);
+  fresh.Restart(3);
+  fresh.Isolate(1);
+  fresh.Campaign(2);
+  fresh.Settle();
+  ASSERT_EQ(fresh.raft(2).role(), Role::kLeader);
+  ASSERT_EQ(fresh.raft(1).role(), Role::kLeader);
+  EXPECT_FALSE(fresh.raft(1).has_lease());
+}
+
 TEST_F(Lease, APausedLeaderKnowsWhenItLooksAtItsClock) {
   EXPECT_TRUE(ReadsAtOnce());
   Pass(1'000'000 * kTickNs);

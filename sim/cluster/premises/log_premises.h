@@ -1,0 +1,33 @@
+// LogPremises: one replica votes, acknowledges and commits only on the evidence that Raft requires.
+// Its oracles are "election restriction", "append check" and "commit evidence".
+#ifndef LOCKSTEP_SIM_CLUSTER_PREMISES_LOG_PREMISES_H_
+#define LOCKSTEP_SIM_CLUSTER_PREMISES_LOG_PREMISES_H_
+
+#include <map>
+#include <utility>
+
+#include "sim/cluster/premises/premise.h"
+
+namespace lockstep::sim {
+
+// Covers one process. Make a new one after a restart.
+class LogPremises final {
+ public:
+  LogPremises(NodeId self, raft::Index commit) : self_(self), commit_(commit) {}
+
+  BrokenPremise OnStep(const CoreStep& step);
+  // The highest index that the follower has acknowledged to this replica in that term.
+  raft::Index Acknowledged(NodeId follower, raft::Term term) const;
+
+ private:
+  BrokenPremise CheckCommit(const CoreStep& step) const;
+  BrokenPremise CheckHeartbeat(const raft::Message& message) const;
+
+  NodeId self_;
+  raft::Index commit_;
+  std::map<NodeId, std::pair<raft::Term, raft::Index>> acknowledged_;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_CLUSTER_PREMISES_LOG_PREMISES_H_

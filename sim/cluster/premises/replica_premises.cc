@@ -1,0 +1,53 @@
+#include "sim/cluster/premises/replica_premises.h"
+
+#include <cstdint>
+
+namespace lockstep::sim {
+
+void ReplicaPremises::OnOpened(const raft::Raft& raft, const raft::Options& options,
+                               runtime::Clock& clock, bool has_stamps) {
+  self_ = options.self;
+  clock_ = &clock;
+  has_stamps_ = has_stamps;
+  cluster_.has_stamps |= has_stamps;
+  cluster_.has_leases |= options.lease_ns > 0;
+  input_.reset();
+  log_.emplace(self_, raft.commit());
+  reads_.OnOpened(raft, options);
+  report_(group_.CheckConfiguration(raft));
+}
+
+void ReplicaPremises::OnStep(const raft::Raft& raft, const raft::Effects& effects,
+                             bool knows_time) {
+  if (!log_) return;
+  const CoreStep step{raft, effects, input_ ? &*input_ : nullptr};
+  report_(log_->OnStep(step));
+  report_(reads_.OnStep(step, *log_, clock_->Monotonic().ns, knows_time));
+  report_(group_.OnStep(self_, step));
+  input_.reset();
+}
+
+void ReplicaPremises::OnApplied(const raft::Entry& entry) {
+  if (!log_ || !group_.OnApplied(entry)) return;
+  report_(group_.CheckSession(entry));
+  if (has_stamps_ && cluster_.AreReadsLinearizable()) report_(group_.CheckStamp(entry));
+}
+
+void ReplicaPremises::OnCaughtUp(const Begin& begin, raft::Index applied) {
+  if (cluster_.AreReadsLinearizable()) report_(GroupPremises::CheckFresh(begin, applied));
+}
+
+void ReplicaPremises::OnCaughtUpWith(const Begin& begin, int64_t stamp, raft::Index applied) {
+  if (stamp == INT64_MAX) return OnCaughtUp(begin, applied);
+  if (cluster_.AreReadsLinearizable()) report_(group_.CheckClosed(stamp, applied));
+}
+
+void ReplicaPremises::OnLeaderAnswer(const Begin& begin, raft::Term term, uint64_t first,
+                                     uint64_t count) {
+  if (!cluster_.has_leases) report_(group_.CheckConfirmed(begin, self_, term));
+  if (count > 0 && cluster_.has_stamps && cluster_.AreReadsLinearizable()) {
+    report_(group_.CheckDrawn(begin, first, count));
+  }
+}
+
+}  // namespace lockstep::sim

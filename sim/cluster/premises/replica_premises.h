@@ -1,0 +1,61 @@
+// ReplicaPremises: passes what one replica does to the oracles of premises.
+#ifndef LOCKSTEP_SIM_CLUSTER_PREMISES_REPLICA_PREMISES_H_
+#define LOCKSTEP_SIM_CLUSTER_PREMISES_REPLICA_PREMISES_H_
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "sim/cluster/premises/group_premises.h"
+#include "sim/cluster/premises/read_premises.h"
+
+namespace lockstep::sim {
+
+// Shared by all replicas of a run.
+struct ClusterPremises final {
+  // Leases promise nothing if clocks drift beyond the configured bound.
+  bool AreReadsLinearizable() const { return !has_leases || clocks_keep_bound; }
+
+  bool has_leases = false;
+  bool clocks_keep_bound = false;
+  bool has_stamps = false;  // then the values that leaders hand out are timestamps
+  std::map<GroupId, GroupPremises> groups;
+};
+
+// Lives across restarts. It checks nothing before OnOpened, and never changes the run's events.
+class ReplicaPremises final : public replica::PremiseObserver {
+ public:
+  // `report` gets the result of every check. `cluster` is borrowed.
+  ReplicaPremises(ClusterPremises& cluster, GroupId group,
+                  std::function<void(BrokenPremise)> report)
+      : cluster_(cluster), group_(cluster.groups[group]), report_(std::move(report)) {}
+
+  void OnReceive(const raft::Message& message) { input_ = message; }
+  // `knows_time`: see ReadPremises::OnStep.
+  void OnStep(const raft::Raft& raft, const raft::Effects& effects, bool knows_time);
+  void OnApplied(const raft::Entry& entry);
+
+  void OnOpened(const raft::Raft& raft, const raft::Options& options, runtime::Clock& clock,
+                bool has_stamps) override;
+  Begin OnRequest() override { return group_.OnRequest(); }
+  void OnReadRound(raft::ReadId id) override { reads_.OnReadRound(id); }
+  void OnCaughtUp(const Begin& begin, raft::Index applied) override;
+  void OnCaughtUpWith(const Begin& begin, int64_t stamp, raft::Index applied) override;
+  void OnLeaderAnswer(const Begin& begin, raft::Term term, uint64_t first, uint64_t count) override;
+
+ private:
+  ClusterPremises& cluster_;
+  GroupPremises& group_;
+  std::function<void(BrokenPremise)> report_;
+  NodeId self_;
+  runtime::Clock* clock_ = nullptr;
+  bool has_stamps_ = false;
+  std::optional<raft::Message> input_;
+  std::optional<LogPremises> log_;
+  ReadPremises reads_;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_CLUSTER_PREMISES_REPLICA_PREMISES_H_
