@@ -29,6 +29,7 @@ class RunningWorld final : public limits::Tuner {
 
  private:
   uint64_t ValueOf(const limits::TunableRange& limit) override {
+    if (previous_tuner_ != nullptr) return previous_tuner_->ValueOf(limit);
     return world_.draws().Limit(limit, world_.rates().small_limits_percent);
   }
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "framework/base/tunable.h"
+#include "sim/small_limits_scope.h"
 #include "sim/world.h"
 
 namespace lockstep::sim {
@@ -77,6 +78,18 @@ TEST(SmallLimits, ATapeDecidesWithinTheDeclaredBounds) {
     World world(7, AllLimitsSmall(), &*tape);
     EXPECT_EQ(RowsOn(world), rows) << line;
   }
+}
+
+TEST(SmallLimits, AScopeHoldsInsideAndOutsideOfAWorld) {
+  std::set<int> seen;
+  for (uint64_t seed = 0; seed < 20; ++seed) {
+    const SmallLimitsScope scope(seed);
+    World world(1, CalmProfile());
+    EXPECT_EQ(RowsOn(world), kShopRows());
+    seen.insert(kShopRows());
+  }
+  EXPECT_GT(seen.size(), 1u);
+  EXPECT_EQ(kShopRows(), 1000);
 }
 
 TEST(SmallLimits, ACapNeverRaisesASize) {

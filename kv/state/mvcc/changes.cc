@@ -17,7 +17,8 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr limits::Tunable<size_t> kInlineVersions{"kv.inline_versions", kOlderMax, 1, 4};
+// The format of a block needs two revisions.
+constexpr limits::Tunable<size_t> kInlineVersions{"kv.inline_versions", kOlderMax, 2, 4};
 
 using machine::Column;
 

@@ -61,9 +61,10 @@ BrokenPremise ReadPremises::CheckAsVoter(const CoreStep& step, const raft::Messa
   const auto* reply = std::get_if<raft::HeartbeatReply>(&message.body);
   if (reply != nullptr) {
     promised_until_ns_ = std::max(promised_until_ns_, now_ns_ + reply->promise_ns);
-    const auto* beat = step.received<raft::Heartbeat>();
-    if (beat != nullptr && reply->read <= beat->read && reply->stamp_ns <= beat->stamp_ns)
-      return std::nullopt;
+    // A follower that wakes its group sends an empty reply unasked.
+    const auto* received = step.received<raft::Heartbeat>();
+    const raft::Heartbeat beat = received != nullptr ? *received : raft::Heartbeat();
+    if (reply->read <= beat.read && reply->stamp_ns <= beat.stamp_ns) return std::nullopt;
     return PremiseFails("read index", "confirms a heartbeat that it has not received");
   }
   const auto* vote = std::get_if<raft::VoteReply>(&message.body);
