@@ -10,6 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/tunables.h"
 #include "kv/testing/forwarding_machine.h"
 #include "kv/testing/kv_call.h"
 
@@ -120,6 +121,20 @@ class KeysComparison::Client final {
       for (const checkers::KvPair& pair : result.response.results[0].kvs) values.insert(pair.value);
     }
     return values;
+  }
+  // Returns whether it was done. A sweep of the usual size is over before states are compared.
+  bool CompactAndSweep(Fiber& fiber, int64_t revision) {
+    if (kSweepChanges() == kSweepChanges.usual()) {
+      return Do(fiber, checkers::CompactRequest(revision)).has_value();
+    }
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    request.set_physical(true);
+    const edge::GrpcResult result =
+        channel().Call(fiber, "/etcdserverpb.KV/Compact", request.SerializeAsString(),
+                       {fiber.now() + kCallTimeout, nullptr});
+    if (!result.ok()) GoOn();
+    return result.ok();
   }
   void TakeBackAlarms(Fiber& fiber) {
     etcdserverpb::AlarmResponse raised;
@@ -235,7 +250,7 @@ void KeysComparison::Try(Fiber& fiber, runtime::Environment& environment,
     client.TakeBackAlarms(fiber);
     if (!client.Do(fiber, same)) continue;
     const std::optional<int64_t> last = client.Do(fiber, same);
-    if (last && client.Do(fiber, checkers::CompactRequest(*last))) return;
+    if (last && client.CompactAndSweep(fiber, *last)) return;
   }
 }
 

@@ -16,6 +16,10 @@ lockstep_test(docs_checked_store_test
   DEPS lockstep_docs_simulated_rows lockstep_sim_interpose
   LIBS GTest::gmock)
 
+lockstep_test(docs_small_limits_test
+  SOURCES small_limits_test.cc
+  DEPS lockstep_docs_testing lockstep_sim_interpose)
+
 # For hunts.
 add_executable(docs_universes universe_main.cc)
 target_link_libraries(docs_universes PRIVATE
