@@ -242,6 +242,8 @@ const std::vector<NamedProfile>& NamedProfiles() {
       {"jitter", "no faults, but delays, short reads and reordered fibers",
        "base upgrade\nupgrades off"},
       {"default", "everything in moderation, each class in a share of the universes", ""},
+      {"small", "the default faults, with tiny caches, chunks, pages, batches and buffers",
+       "small_limits_percent 100% 15 100 0"},
       {"storm", "crashes, restarts and cuts, faster than the cluster recovers", kStorm},
       {"disk", "slow, full, failing and rotting disks, power losses", kDisk},
       {"full", "disks without room, and restarts with states that were given up", kFull},

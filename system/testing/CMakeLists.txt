@@ -5,6 +5,8 @@ lockstep_library(system_sim
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto
   LIBS absl::strings)
 
+target_sources(lockstep_system_sim PRIVATE lock_monitor.cc PUBLIC FILE_SET HEADERS FILES lock_monitor.h)
+
 lockstep_library(mixed_sim
   SOURCES mixed/admin_operations.cc mixed/answers.cc mixed/auth_model.cc mixed/auth_operations.cc mixed/backup_operations.cc
     mixed/catalog_operations.cc mixed/cluster_model.cc mixed/features.cc mixed/keyspace_model.cc mixed/kv_operations.cc
