@@ -4,7 +4,9 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "cli/simulate/seed_mix.h"
 #include "docs-memory/testing/memory_universe.h"
+#include "docs-memory/testing/names_universe.h"
 #include "docs-memory/testing/share_universe.h"
 #include "docs-memory/testing/sync_universe.h"
 #include "docs-memory/testing/transaction_universe.h"
@@ -19,7 +21,7 @@ namespace {
 sim::RunResult ResultOf(uint64_t seed, const char* oracle, const std::string& failure,
                         uint64_t hash, uint64_t operations) {
   sim::RunResult result;
-  result.seed = result.tape.seed = seed;
+  result.seed = seed;
   result.hash = hash;
   result.invoked = result.completed = operations;
   // A failure may quote any bytes, and results travel as JSON.
@@ -31,14 +33,15 @@ sim::RunResult ResultOf(uint64_t seed, const char* oracle, const std::string& fa
 
 sim::RunResult RunDocuments(uint64_t seed) {
   constexpr std::array kRuns = {docs::RunUniverse, docs::RunTransactionUniverse,
-                                docs::RunVectorUniverse};
+                                docs::RunVectorUniverse, docs::RunNamesUniverse};
   const uint64_t kind = base::KeyedDraw(seed, "documents.kind", 0, 0) % (kRuns.size() + 1);
   if (kind == kRuns.size()) {
     const docs::MemoryUniverseReport report = docs::RunMemoryUniverse(seed);
     return ResultOf(seed, "agent memory", report.failure, base::Checksum64(report.answers, 0),
                     report.acknowledged);
   }
-  const docs::UniverseReport report = kRuns[kind]({.seed = seed});
+  const docs::UniverseReport report =
+      kRuns[kind]({.seed = seed, .operator_mistakes = HasOperatorMistakes(seed)});
   return ResultOf(seed, "documents", report.failure, report.hash, report.writes);
 }
 
@@ -49,7 +52,8 @@ sim::RunResult RunSharing(uint64_t seed) {
 
 sim::RunResult RunSync(uint64_t seed) {
   const docs::SyncUniverseReport report =
-      docs::RunSyncUniverse({.seed = docs::kFirstSeedWithHubWriters + seed});
+      docs::RunSyncUniverse({.seed = docs::kFirstSeedWithHubWriters + seed,
+                             .operator_mistakes = HasOperatorMistakes(seed)});
   sim::RunResult result = ResultOf(seed, "sync", report.failure, report.hash, report.acknowledged);
   result.virtual_time = Milliseconds(report.virtual_ms);
   return result;

@@ -1,5 +1,5 @@
 // The simulations of docs-memory/testing as workloads of `lockstep sim`. They choose their own
-// faults and length, and record no decisions on the tape: the seed alone replays them.
+// faults and length, by the seed alone.
 #ifndef LOCKSTEP_CLI_SIMULATE_DOCUMENT_RUNS_H_
 #define LOCKSTEP_CLI_SIMULATE_DOCUMENT_RUNS_H_
 

@@ -27,9 +27,9 @@ constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},  
 
 // The workload `kv` is the cheapest way to test the framework.
 constexpr Share kFrameworkProfileShares[] = {
-    {"default", 20}, {"membership", 25}, {"storm", 8},    {"lease", 10}, {"rot", 8},
-    {"disk", 6},     {"upgrade", 5},     {"overload", 4}, {"groups", 3}, {"clock", 3},
-    {"full", 3},     {"decay", 3},       {"beyond", 2}};
+    {"default", 20}, {"membership", 25}, {"storm", 8},    {"lease", 10},   {"rot", 8},
+    {"disk", 6},     {"upgrade", 5},     {"overload", 4}, {"groups", 3},   {"clock", 3},
+    {"full", 3},     {"decay", 3},       {"beyond", 2},   {"operator", 4}, {"attrition", 4}};
 
 const char* DrawShare(uint64_t seed, const char* stream, std::span<const Share> shares) {
   uint64_t total = 0;
@@ -41,12 +41,19 @@ const char* DrawShare(uint64_t seed, const char* stream, std::span<const Share> 
 
 }  // namespace
 
+bool HasOperatorMistakes(uint64_t seed) {
+  return base::KeyedDraw(seed, "all.mistakes", 0, 0) % 3 == 0;
+}
+
 SeedChoice ChooseForSeed(uint64_t seed) {
   const std::string workload = DrawShare(seed, "all.workload", kWorkloadShares);
   const std::string profile = workload == "kv"
                                   ? DrawShare(seed, "all.profile", kFrameworkProfileShares)
                                   : DrawShare(seed, "all.profile", kServiceProfileShares);
-  return {workload, profile, sim::ProfileNamed(profile).value()};
+  sim::FaultProfile faults = sim::WithSmallLimits(sim::ProfileNamed(profile).value());
+  // With `jitter`, the oracles rely on there being no faults.
+  if (profile != "jitter" && HasOperatorMistakes(seed)) faults = sim::WithOperatorMistakes(faults);
+  return {workload, profile, faults};
 }
 
 }  // namespace lockstep::cli

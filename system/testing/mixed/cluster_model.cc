@@ -7,13 +7,15 @@
 #include "absl/strings/str_cat.h"
 #include "framework/members/envelope.h"
 #include "framework/replica/keyed_results.h"
+#include "framework/replica/premise_observer.h"
 #include "system/cluster_rows.h"
 #include "system/system_rows.h"
 
 namespace lockstep::mixed {
 
 // Passes everything on to the oracles of the framework.
-class ClusterModel::Observer final : public replica::ReplicaObserver {
+class ClusterModel::Observer final : public replica::ReplicaObserver,
+                                     public replica::PremiseObservers {
  public:
   Observer(ClusterModel& model, size_t node, ReplicaObserver& next)
       : model_(model), node_(node), next_(next) {}
@@ -29,6 +31,9 @@ class ClusterModel::Observer final : public replica::ReplicaObserver {
   void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) override {
     model_.OnApplied(group, entry, result);
     next_.OnApplied(group, entry, result);
+  }
+  replica::PremiseObserver* ForGroup(GroupId group) override {
+    return replica::PremisesOf(&next_, group);
   }
   void OnDurable(GroupId group, raft::WriteId id) override { next_.OnDurable(group, id); }
   void OnSend(GroupId group, const raft::Message& sent) override { next_.OnSend(group, sent); }

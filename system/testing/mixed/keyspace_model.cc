@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "kv/state/lease/lessor.h"
 #include "kv/testing/kv_workload.h"
 
 namespace lockstep::mixed {
@@ -138,8 +137,6 @@ Answer KeyspaceModel::Execute(const Login& login, CommandKind kind, std::string_
       return Alarm(Parse<pb::AlarmRequest>(body));
     case CommandKind::kAdvanceRevision:
       return keys_.Advance(Parse<pb::CompactionRequest>(body));
-    case CommandKind::kLeaseTick:
-      return keys_.LeaseTick(Parse<kv::internal::LeaseTick>(body), kv::kEndedKeysMax);
     case CommandKind::kLeases: {
       pb::LeaseLeasesResponse response;
       for (const auto& [id, ttl] : keys_.LeaseTtls()) response.add_leases()->set_id(id);

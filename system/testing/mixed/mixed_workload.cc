@@ -11,6 +11,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/config/urls.h"
 #include "kv/api/auth/bcrypt.h"
+#include "kv/api/auth/json_tokens.h"
+#include "system/system_rows.h"
 #include "system/testing/mixed/operations.h"
 
 namespace lockstep::mixed {
@@ -31,6 +33,12 @@ kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features feature
   if (random.Below(5) == 0) kv.corruption_check.interval = Seconds(2);
   if (random.Below(4) == 0 && features.Has(Feature::kCompaction))
     kv.compaction.retention = Seconds(1);
+  if (random.Below(4) == 0) {
+    // The model has no token expiry, and wall clocks may be years off.
+    constexpr Duration kDecades = Seconds(1'000'000'000);
+    kv.service.json_tokens = std::make_shared<kv::JsonTokens>(
+        edge::SignatureKey::Make("HS256", "", std::string(32, 's')).value(), kDecades);
+  }
   return kv;
 }
 
@@ -120,7 +128,7 @@ class MixedWorkload final : public sim::Workload {
   bool HostsGroups() const override { return true; }
   bool RaisesProtocol() const override { return true; }
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
-    if (!stage_.cluster.keyspaces().contains(group))
+    if (group == system::kSystemGroup || !stage_.cluster.keyspaces().contains(group))
       stage_.partitions.OnAppliedIn(group, command, result);
   }
   edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
