@@ -3,8 +3,15 @@
 #include <cstdint>
 
 #include "framework/base/checksum.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::service {
+namespace {
+
+constexpr limits::TunableCap kCachedRowCap{"service.cached_row_bytes", 8, 64};
+constexpr limits::TunableCap kCacheSlotsCap{"service.cached_rows", 4, 16};
+
+}  // namespace
 
 size_t RowCache::SlotOf(std::string_view key) const {
   return base::Checksum64(key) & (slots_.size() - 1);
@@ -17,13 +24,13 @@ std::optional<std::string_view> RowCache::Find(std::string_view key) const {
 }
 
 void RowCache::Set(std::string_view key, const std::optional<std::string>& value) {
-  if (evictions_ > slots_.size() / 4 && slots_.size() < kSlotsMax) {
+  if (evictions_ > slots_.size() / 4 && slots_.size() < kCacheSlotsCap(kSlotsMax)) {
     slots_ = std::vector<std::string>(slots_.size() * 2);
     evictions_ = 0;
   }
   std::string& slot = slots_[SlotOf(key)];
   const bool is_known = Find(key).has_value();
-  if (!value || key.size() + value->size() > kRowBytesMax) {
+  if (!value || key.size() + value->size() > kCachedRowCap(kRowBytesMax)) {
     if (is_known) slot.clear();
     return;
   }

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <tuple>
 
 #include "framework/members/envelope.h"
 #include "ranges/proto/partition.pb.h"
@@ -60,6 +61,42 @@ TEST(GroupPremises, AReadNeedsEveryCommandUpToItsTimestamp) {
   EXPECT_EQ(OracleOf(group.CheckClosed(10, raft::Index(1))), "closed timestamp");
   EXPECT_EQ(OracleOf(group.CheckClosed(20, raft::Index(2))), "");
   EXPECT_EQ(OracleOf(group.CheckStamp(CommandAt(3, 20))), "closed timestamp");
+}
+
+TEST(GroupPremises, AnAnswerNeedsAQuorumThatConfirmsAfterTheQuestion) {
+  raft::Options options;
+  options.self = NodeId(1);
+  raft::InitialState initial;
+  initial.configuration.voters = {NodeId(1), NodeId(2), NodeId(3)};
+  initial.snapshot.configuration = initial.configuration;
+  raft::Raft core(options, initial);
+  const raft::Term term(1);
+  const auto vote = [&](bool is_pre_vote) {
+    return core.Step({NodeId(2), NodeId(1), term, raft::VoteReply{is_pre_vote, true, {}, {}}});
+  };
+  std::ignore = core.Campaign();
+  std::ignore = core.Persisted(vote(true).persist.value().id);
+  GroupPremises group;
+  EXPECT_EQ(OracleOf(group.OnStep(NodeId(1), {core, vote(false), nullptr})), "");
+  ASSERT_EQ(core.role(), raft::Role::kLeader);
+
+  options.self = NodeId(3);
+  raft::Raft follower(options, initial);
+  const raft::Message beat{NodeId(1), NodeId(3), term, raft::Heartbeat()};
+  group.OnStep(NodeId(3), {follower, follower.Step(beat), &beat});
+  const auto begin = group.OnRequest();
+  EXPECT_EQ(OracleOf(group.CheckConfirmed(begin, NodeId(1), term)), "leader answer");
+  EXPECT_EQ(OracleOf(group.CheckConfirmed(begin, NodeId(2), term)), "") << "the asker counts";
+  group.OnStep(NodeId(3), {follower, follower.Step(beat), &beat});
+  EXPECT_EQ(OracleOf(group.CheckConfirmed(begin, NodeId(1), term)), "");
+
+  const raft::Message acknowledged{NodeId(2), NodeId(1), term,
+                                   raft::AppendReply{false, raft::Index(1), {}, {}}};
+  std::ignore = core.Step(acknowledged);
+  group.OnStep(NodeId(1),
+               {core, core.Step({NodeId(3), NodeId(1), term, acknowledged.body}), nullptr});
+  EXPECT_EQ(OracleOf(GroupPremises::CheckFresh(begin, raft::Index(0))), "");
+  EXPECT_EQ(OracleOf(GroupPremises::CheckFresh(group.OnRequest(), raft::Index(0))), "fresh read");
 }
 
 // Transaction "t" has read "a" and written "b", and is prepared at timestamp 10.

@@ -39,6 +39,12 @@ add_test(NAME sim_members_and_rot_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --profile ${CMAKE_CURRENT_SOURCE_DIR}/members_and_rot.profile --nodes 1 --short --seed 1 --seeds 100)
 set_tests_properties(sim_members_and_rot_seeds PROPERTIES LABELS sim TIMEOUT 600)
 
+# Limits that shrink, and the oracles of premises.
+foreach(script premises small_limits)
+  add_test(NAME sim_${script} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:lockstep-sim>)
+  set_tests_properties(sim_${script} PROPERTIES LABELS sim TIMEOUT 600)
+endforeach()
+
 # Every tape that was kept passes.
 add_test(NAME sim_kept_tapes
   COMMAND ${PROJECT_SOURCE_DIR}/ci/kept_tapes.sh $<TARGET_FILE:lockstep-sim>)

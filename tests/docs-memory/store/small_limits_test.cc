@@ -40,7 +40,7 @@ TEST(DocumentsWithSmallLimits, Vectors) {
 }
 
 TEST(DocumentsWithSmallLimits, AgentMemory) {
-  ExpectPassesWithSmallLimits(4, [](uint64_t seed) { return RunMemoryUniverse(seed); });
+  ExpectPassesWithSmallLimits(1, [](uint64_t seed) { return RunMemoryUniverse(seed); });
 }
 
 TEST(DocumentsWithSmallLimits, Sharing) {
@@ -49,7 +49,7 @@ TEST(DocumentsWithSmallLimits, Sharing) {
 
 TEST(DocumentsWithSmallLimits, Sync) {
   ExpectPassesWithSmallLimits(
-      4, [](uint64_t seed) { return RunSyncUniverse({.seed = kFirstSeedWithHubWriters + seed}); });
+      2, [](uint64_t seed) { return RunSyncUniverse({.seed = kFirstSeedWithHubWriters + seed}); });
 }
 
 }  // namespace
