@@ -63,7 +63,7 @@ TEST(SyncUniverse, ForgetsWithoutBringingAnythingBack) {
 }
 
 TEST(SyncUniverse, RemovesWhatWasPurgedWhileItWasAway) {
-  ExpectSurvives({42, 277}, {"hub.purged", "sync.absent_at_hub"});
+  ExpectSurvives({42}, {"hub.purged", "sync.absent_at_hub"});
 }
 
 TEST(SyncUniverse, ADamagedStoreSaysSoAndLosesNothingThatTheHubHas) {
@@ -94,7 +94,7 @@ TEST(SyncUniverse, IgnoresAnswersFromBeforeARestore) {
 }
 
 TEST(SyncUniverse, RefillsAHubThatWasWipedOrKeptItsEpoch) {
-  ExpectSurvives({21}, {"hub.wiped", "sync.hub_history_broken"});
+  ExpectSurvives({21, 277}, {"hub.wiped", "sync.hub_history_broken"});
   ExpectSurvives({14}, {"hub.rolled_back", "sync.hub_history_broken"});
 }
 
