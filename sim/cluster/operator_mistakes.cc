@@ -54,7 +54,7 @@ void OperatorMistakes::ChangeFlags(SimNode& node, replica::NodeOptions& options)
   world_.CountFault(FaultClass::kFlagsChanged);
   const auto changes = [&] { return draws.Chance("nemesis.flag", key, kMillion / 2); };
   raft::Options& raft = options.raft;
-  // With read leases, lowering the timeout again needs a pause (docs/operations/reads.md).
+  // With read leases, a restart with a lower timeout could break a lease that it granted.
   if (changes() && !parts_.shape.read_lease) raft.election_ticks *= 2;
   if (changes()) raft.priority = (raft.priority + 1) % 3;
   if (changes()) raft.quiesce_ticks = raft.quiesce_ticks == 0 ? 2 * raft.election_ticks : 0;
