@@ -27,7 +27,8 @@ using etcdserverpb::RangeResponse;
 using mvccpb::KeyValue;
 
 // Keys that are only counted, before somebody is asked who knows how many there are.
-constexpr limits::Tunable<int64_t> kWalkMax{"kv.counted_keys_walk", 4096, 1, 8};
+// At least 2, because KeyCounts does not count a single key.
+constexpr limits::Tunable<int64_t> kWalkMax{"kv.counted_keys_walk", 4096, 2, 8};
 
 bool HasFilters(const RangeRequest& request) {
   return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
