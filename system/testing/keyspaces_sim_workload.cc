@@ -2,6 +2,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/node/config/urls.h"
+#include "framework/recovery/restored_groups.h"
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
@@ -17,6 +18,12 @@ constexpr uint64_t kCreationDelayMsMax = 3000;
 
 void KeyspacesSimWorkload::Configure(replica::NodeOptions& options) {
   ConfigureSimulatedNode(options, {});
+  options.backup.finish_restore = [this, main = options.group,
+                                   finish = options.backup.finish_restore](
+                                      Fiber& fiber, replica::RestoredGroups& groups) {
+    has_revision_gap_ = groups.AgreedVersion(main) >= wire::kSmallResultsVersion;
+    return finish(fiber, groups);
+  };
 }
 
 void KeyspacesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
@@ -51,6 +58,7 @@ std::optional<checkers::Violation> KeyspacesSimWorkload::Check() {
 
 absl::Status KeyspacesSimWorkload::CheckRecovered(Fiber& fiber, runtime::Environment& environment,
                                                   const runtime::Address& endpoint) {
+  if (!has_revision_gap_) return absl::OkStatus();
   RETURN_IF_ERROR(CheckResumedWatches(fiber, environment, endpoint));
   if (second_.completed() == 0) return absl::OkStatus();
   return CheckResumedWatches(fiber, environment,

@@ -31,6 +31,8 @@ class KeyspacesSimWorkload final : public sim::Workload {
   uint64_t completed() const override { return main_.completed() + second_.completed(); }
 
  private:
+  // A restore skips revisions only if the old cluster had agreed on the protocol for it.
+  bool has_revision_gap_ = true;
   kv::KvSimWorkload main_{kv::KvSimWorkload::Options()};
   kv::KvSimWorkload second_{kv::KvSimWorkload::Options()};
 };
