@@ -4,15 +4,17 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // Of the queue, at a time.
-constexpr size_t kChunk = 500;
-constexpr size_t kChunkBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kChunk{"sync.requeue_chunk", 500, 1, 4};
+constexpr limits::Tunable<size_t> kChunkBytes{"sync.requeue_chunk_bytes", size_t{1} << 20, 1, 512};
 
 }  // namespace
 
@@ -65,7 +67,7 @@ absl::Status Syncer::FindAbsent(Fiber& fiber, const ReadState& state, uint64_t c
   }
   // What is queued on top of them; and conflicts. (Their rows may say that they are deleted.)
   for (uint64_t from = 0;;) {
-    ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, state, from, kChunk, kChunkBytes));
+    ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, state, from, kChunk(), kChunkBytes()));
     if (queued.empty()) break;
     from = queued.back().number + 1;
     for (QueuedChange& one : queued) {
@@ -90,6 +92,7 @@ absl::Status Syncer::FindAbsent(Fiber& fiber, const ReadState& state, uint64_t c
     // (Of what only this store knows, the hub has said nothing before, either.)
     ASSIGN_OR_RETURN(const auto known, ReadQueuedDocument(fiber, state, key.first, document.id));
     const bool is_new = known.base && known.base->all.empty() && !known.numbers.empty();
+    marks::Sometimes(!is_new || !document.dropped.empty(), kMarkAbsentAtHub);
     if (!is_new || !document.dropped.empty()) input.documents.push_back(std::move(document));
   }
   return absl::OkStatus();

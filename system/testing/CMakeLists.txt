@@ -2,5 +2,18 @@ lockstep_library(system_sim
   SOURCES admin_calls.cc keyspaces_sim_workload.cc ranges_history.cc ranges_sim_client.cc ranges_sim_workload.cc resumed_watches.cc vote_monitor.cc
   HEADERS admin_calls.h keyspaces_sim_workload.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h vote_monitor.h
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
-    lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto
+    lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery
+  LIBS absl::strings)
+
+target_sources(lockstep_system_sim PRIVATE lock_monitor.cc PUBLIC FILE_SET HEADERS FILES lock_monitor.h)
+
+lockstep_library(mixed_sim
+  SOURCES mixed/admin_operations.cc mixed/answers.cc mixed/auth_model.cc mixed/auth_operations.cc mixed/backup_operations.cc
+    mixed/catalog_operations.cc mixed/cluster_model.cc mixed/features.cc mixed/keyspace_model.cc mixed/kv_operations.cc
+    mixed/lease_operations.cc mixed/ledger.cc mixed/lock_operations.cc mixed/mixed_workload.cc mixed/turn.cc
+    mixed/watch_stream.cc
+  HEADERS mixed/answers.h mixed/auth_model.h mixed/cluster_model.h mixed/features.h mixed/keyspace_model.h mixed/ledger.h
+    mixed/mixed_workload.h mixed/operations.h mixed/turn.h
+  DEPS lockstep_system_sim lockstep_kv_testing lockstep_kv_backup lockstep_kv_gateway lockstep_gateway lockstep_recovery lockstep_store
+    lockstep_kv_api lockstep_kv_state lockstep_members lockstep_replica lockstep_sim
   LIBS absl::strings)

@@ -1,5 +1,5 @@
 # lockstep-sim as its user sees it: each script takes the executable.
-foreach(script double hunt online page pairs shrink_and_replay)
+foreach(script default_workload double hunt online page pairs shrink_and_replay)
   add_test(NAME sim_${script}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:lockstep-sim>)
   set_tests_properties(sim_${script} PROPERTIES LABELS sim TIMEOUT 600 SKIP_RETURN_CODE 77)
@@ -38,6 +38,12 @@ set_tests_properties(sim_users_seeds PROPERTIES LABELS sim TIMEOUT 600)
 add_test(NAME sim_members_and_rot_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --profile ${CMAKE_CURRENT_SOURCE_DIR}/members_and_rot.profile --nodes 1 --short --seed 1 --seeds 100)
 set_tests_properties(sim_members_and_rot_seeds PROPERTIES LABELS sim TIMEOUT 600)
+
+# Limits that shrink, and the oracles of premises.
+foreach(script premises small_limits)
+  add_test(NAME sim_${script} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:lockstep-sim>)
+  set_tests_properties(sim_${script} PROPERTIES LABELS sim TIMEOUT 600)
+endforeach()
 
 # Every tape that was kept passes.
 add_test(NAME sim_kept_tapes
