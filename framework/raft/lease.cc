@@ -29,6 +29,8 @@ void Raft::Core::Promise(const Heartbeat& heartbeat, HeartbeatReply& reply) {
   if (options_.lease_ns <= 0 || heartbeat.stamp_ns <= 0) return;
   vitals_.promised_until_ns =
       std::max(vitals_.promised_until_ns, vitals_.now_ns + options_.lease_ns);
+  // See NotePromise. The leader's check misses a reply that arrives after this node has restarted.
+  if (writes_.durable() == Index(0)) return;
   reply.stamp_ns = heartbeat.stamp_ns;
   reply.promise_ns = options_.lease_ns;
 }

@@ -88,7 +88,12 @@ TEST_F(Lease, DoesNotRestOnAFollowerWhoseDiskMayBeEmpty) {
   fresh.Tick(1, 10);
   std::erase_if(fresh.network(), [](const Message& m) { return m.to != N(3); });
   ASSERT_EQ(fresh.network().size(), 1u);
-  fresh.Deliver(0);  // node 3 promises before it has written the term
+  fresh.Deliver(0);  // node 3 answers before it has written the term
+  auto& reply = std::get<HeartbeatReply>(fresh.network().front().body);
+  EXPECT_EQ(reply.promise_ns, 0);
+  // An older program promises here.
+  reply.stamp_ns = clock_[1];
+  reply.promise_ns = kElection * kTickNs;
   fresh.Deliver(0);
   fresh.Crash(3);
   fresh.Restart(3);

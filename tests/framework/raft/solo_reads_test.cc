@@ -50,7 +50,7 @@ TEST(ReadRounds, AskVotersOnly) {
 TEST(Promises, AreMadeOnlyIfBothSidesHaveLeases) {
   for (const bool has_leases : {true, false}) {
     for (const int64_t stamp_ns : {0, 5}) {
-      Solo solo(has_leases ? Leasing() : SoloOptions());
+      Solo solo(has_leases ? Leasing() : SoloOptions(), WithLog({1}));
       solo.Receive(2, Heartbeat{.commit = Index(0), .stamp_ns = stamp_ns}, 1);
       const HeartbeatReply reply = solo.Take<HeartbeatReply>().at(0);
       EXPECT_EQ(reply.stamp_ns, has_leases ? stamp_ns : 0);
