@@ -84,7 +84,7 @@ GrpcStatus AuthService::EnsureTokenKey(const Call& call) {
                                              EncodeAuthRequest(AuthOp::kMakeTokenKey, key),
                                              caller_.Deadline(call));
   if (!made.ok()) return made.status();
-  identities.Refresh(call.fiber);
+  if (!identities.Refresh(call.fiber)) return ToGrpcStatus(kTimedOut);
   return {};
 }
 
@@ -95,7 +95,7 @@ GrpcStatus AuthService::Status(const Call& call) {
   const Reply state = caller_.Query(call.fiber, EncodeCommand(CommandKind::kState, ""),
                                     Caller::LocalDeadline(call.fiber));
   if (!state.ok()) return state.status();
-  caller_.identities().Refresh(call.fiber);
+  if (!caller_.identities().Refresh(call.fiber)) return ToGrpcStatus(kTimedOut);
   const AuthFacts& facts = caller_.identities().facts();
   etcdserverpb::AuthStatusResponse response;
   if (!Parse(state.response(), response)) return ToGrpcStatus(kMalformed);
@@ -139,7 +139,7 @@ GrpcStatus AuthService::Authenticate(const Call& call,
   GrpcStatus caught_up = caller_.CatchUp(call.fiber, deadline);
   if (!caught_up.ok()) return caught_up;
   Identities& identities = caller_.identities();
-  identities.Refresh(call.fiber);
+  if (!identities.Refresh(call.fiber)) return ToGrpcStatus(kTimedOut);
   if (!identities.facts().is_on) return ToGrpcStatus(kAuthNotEnabled);
   PasswordFacts facts;
   GrpcStatus checked = CheckPassword(call, request.name(), request.password(), &facts);

@@ -468,6 +468,12 @@ TEST_F(AuthServiceTest, AnswersAreComplete) {
   EXPECT_EQ(Parsed<etcdserverpb::AuthStatusResponse>().authrevision(), 4u);
 }
 
+// etcd's clients go on without a token when they hear that authentication is off.
+TEST_F(AuthServiceTest, AFailedReadDoesNotSayThatAuthenticationIsOff) {
+  group_.on_catch_up = [this] { group_.failure = absl::UnavailableError("a read failed"); };
+  EXPECT_EQ(Auth("Authenticate"), "etcdserver: request timed out");
+}
+
 TEST_F(AuthServiceTest, OlderMembersAreNotToldOfUsers) {
   group_.agreement = absl::FailedPreconditionError("member 7 speaks protocol version 4, not 5");
   EXPECT_EQ(AddUser("root", "r"),
