@@ -470,7 +470,7 @@ TEST_F(AuthServiceTest, AnswersAreComplete) {
 
 // etcd's clients go on without a token when they hear that authentication is off.
 TEST_F(AuthServiceTest, AFailedReadDoesNotSayThatAuthenticationIsOff) {
-  group_.on_catch_up = [this] { group_.failure = absl::UnavailableError("a read failed"); };
+  group_.query_failure = absl::UnavailableError("a read failed");
   EXPECT_EQ(Auth("Authenticate"), "etcdserver: request timed out");
 }
 

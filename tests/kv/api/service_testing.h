@@ -128,6 +128,7 @@ class FakeGroup final : public replica::GroupClient {
     last_consistency =
         std::exchange(has_caught_up, false) ? replica::Consistency::kLinearizable : consistency;
     if (!failure.ok()) return failure;
+    if (!query_failure.ok()) return query_failure;
     const std::string count = PutActor(Actor::Node(), EncodeCommand(CommandKind::kStoredBytes, ""));
     if (!counts_versions && request.starts_with(count)) {
       return EncodeResponse(EncodeStoredBytesPage(
@@ -181,6 +182,7 @@ class FakeGroup final : public replica::GroupClient {
   uint32_t agreed_on = 0;
 
   absl::Status failure;
+  absl::Status query_failure;
   Duration answers_after{0};  // of what is proposed
   replica::ReplicaStatus status;
   uint64_t store_bytes = 0;
