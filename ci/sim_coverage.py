@@ -14,6 +14,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PRODUCT = ("framework", "kv", "ranges", "system", "docs-memory")
+LineCounts = collections.Counter[tuple[str, int]]
 
 # The simulator's workers end with _exit, which would discard their counters.
 DUMP_AT_EXIT = """
@@ -23,7 +24,7 @@ void __wrap__exit(int code) { __gcov_dump(); __real__exit(code); }
 """
 
 
-def build(tree, jobs):
+def build(tree: pathlib.Path, jobs: str) -> None:
     tree.mkdir(parents=True, exist_ok=True)
     dump = tree / "dump_at_exit.o"
     subprocess.run(["gcc", "-xc", "-c", "-", "-o", dump], input=DUMP_AT_EXIT, text=True, check=True)
@@ -32,9 +33,9 @@ def build(tree, jobs):
     subprocess.run(["ninja", "-C", tree, "-j", jobs, "lockstep-sim"], check=True)
 
 
-def line_counts(tree):
+def line_counts(tree: pathlib.Path) -> LineCounts:
     """Returns how often each (file, line) of the product ran."""
-    counts = collections.Counter()
+    counts: LineCounts = collections.Counter()
     for notes in tree.rglob("*.gcno"):
         output = subprocess.run(["gcov", "--json-format", "--stdout", notes], capture_output=True, check=True).stdout
         for source in json.loads(output)["files"]:
@@ -46,7 +47,7 @@ def line_counts(tree):
     return counts
 
 
-def print_table(counts):
+def print_table(counts: LineCounts) -> None:
     folders = collections.defaultdict(list)
     for (path, _), count in counts.items():
         parts = path.split("/")[:-1]
@@ -57,7 +58,7 @@ def print_table(counts):
         print(f"| `{folder}` | {len(lines):,} | {sum(lines) / len(lines):.1%} |")
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tree", type=pathlib.Path, default=ROOT / "build-coverage")
     parser.add_argument("--seeds", default="1000")

@@ -3,6 +3,7 @@
 #define LOCKSTEP_CLI_KV_KV_FLAGS_H_
 
 #include "absl/status/statusor.h"
+#include "cli/client_command.h"
 #include "cli/kv/kv_requests.h"
 #include "framework/base/time.h"
 
@@ -11,8 +12,6 @@ class App;
 }
 
 namespace lockstep::cli {
-
-class Client;
 
 void AddPutFlags(CLI::App& app, KvFlags& flags);
 void AddGetFlags(CLI::App& app, KvFlags& flags);

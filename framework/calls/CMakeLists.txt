@@ -4,6 +4,5 @@ lockstep_library(calls
   HEADERS call_format.h
   DEPS lockstep_base
   LIBS absl::status absl::statusor protobuf::libprotobuf CapnProto::capnp)
-if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
-  target_compile_options(lockstep_calls PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
-endif()
+# With gcc too, because clang-tidy takes gcc's options.
+target_compile_options(lockstep_calls PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)

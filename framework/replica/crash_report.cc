@@ -27,7 +27,7 @@ struct FatalSignal final {
 
 struct ReportingThread final {
   fiber::ListLink reports;
-  std::array<char, 256 * 1024> signal_stack;
+  std::array<char, size_t{256} * 1024> signal_stack;
 };
 
 std::mutex fatal_signals_mutex;

@@ -11,7 +11,7 @@ namespace lockstep::replica {
 namespace {
 
 constexpr size_t kListedKeyBytesMax = 96;
-constexpr size_t kKeyListBytesMax = 16 * 1024;
+constexpr size_t kKeyListBytesMax = size_t{16} * 1024;
 
 // Precedes each key in EntryDigest::keys.
 struct ListedKeyHeader final {

@@ -15,9 +15,9 @@ namespace lockstep::replica {
 namespace {
 
 // An idle group keeps one block, and a node may have thousands of groups.
-constexpr limits::Tunable<size_t> kHistoryBlockBytes{"digest.history_block_bytes", 8 * 1024, 1,
-                                                     512};
-constexpr size_t kHistoryBytesMax = 32 * 1024 * 1024;
+constexpr limits::Tunable<size_t> kHistoryBlockBytes{"digest.history_block_bytes", size_t{8} * 1024,
+                                                     1, 512};
+constexpr size_t kHistoryBytesMax = size_t{32} * 1024 * 1024;
 
 // Index, the two hashes, and their origins.
 using HashesRow = std::array<uint64_t, 5>;

@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_WIRE_KJ_COMPARISONS_H_
 #define LOCKSTEP_FRAMEWORK_WIRE_KJ_COMPARISONS_H_
 
+#if defined(__clang__) && __clang_major__ >= 16
 #include <kj/string.h>  // lint: allow(heavy) no source includes this file
 
 namespace kj {
@@ -16,5 +17,6 @@ inline bool operator!=(const char* left, const StringPtr& right) {
 }
 
 }  // namespace kj
+#endif
 
 #endif  // LOCKSTEP_FRAMEWORK_WIRE_KJ_COMPARISONS_H_

@@ -136,7 +136,8 @@ void Ledger::OnMembers(uint64_t index, const replica::MemberChange& change) {
 }
 
 void Ledger::CountSent(const std::string& command, int change) {
-  if ((sent_[command] += change) >= 0) return;
+  sent_[command] += change;
+  if (sent_[command] >= 0) return;
   Fail("model: at most once",
        "a write took effect twice or despite its refusal: " + ShowBytes(command));
 }

@@ -52,6 +52,7 @@ ranges::Endpoints ConnectAsRoot(runtime::Environment& environment,
                         Fiber& fiber, size_t node, std::string_view method,
                         const std::string& request, MonoTime deadline) {
     edge::GrpcChannel& channel = (*channels)[node];
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): another call may replace it.
     const edge::Metadata metadata = *root;
     edge::GrpcResult result =
         channel.Call(fiber, std::string(method), request, {deadline, &metadata});

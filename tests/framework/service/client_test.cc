@@ -18,7 +18,7 @@ using ClientCalls = TestCluster;
 class Appender final : public machine::StateMachine {
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override {
-    const std::string text = *Query(fiber, "", context.store()) + std::string(command);
+    std::string text = *Query(fiber, "", context.store()) + std::string(command);
     context.store().Put(machine::Column::kPrimary, "text", text);
     if (command == "!" && context.is_awaited()) context.Answer("a long answer");
     return text;

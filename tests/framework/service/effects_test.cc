@@ -179,7 +179,7 @@ TEST_F(Effects, ANewLeaderRepeatsADeliveryWithAHigherTokenAndFailuresBlockNothin
 
 TEST_F(Effects, PostChecksItsUrlItsHeadersAndTheServersCertificate) {
   const edge::TlsSubject subject{"n3", {"n3"}, WallTime{0}, WallTime{0} + Seconds(4'000'000'000)};
-  const edge::TlsCredentials credentials = edge::MakeSelfSigned(subject);
+  edge::TlsCredentials credentials = edge::MakeSelfSigned(subject);
   const edge::TlsCredentials stranger = edge::MakeSelfSigned(subject);
   const auto script = [&] {
     runtime::Environment& host = *environment;
