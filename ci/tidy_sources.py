@@ -79,9 +79,9 @@ def read_unit(sources: list[str], flags: list[str]) -> Unit:
 
 
 def flags_of(entry: dict[str, str]) -> list[str]:
-    """Definitions, folders of headers and -fno-access-control, each one word."""
+    """Definitions, forced includes, folders of headers and -fno-access-control, each one word."""
     words = shlex.split(entry["command"])
-    flags = [word for word in words if word.startswith(("-D", "-I", "-fno-access-control"))]
+    flags = [word for word in words if word.startswith(("-D", "-I", "--include=", "-fno-access-control"))]
     return flags + ["-isystem" + words[at + 1] for at, word in enumerate(words) if word == "-isystem"]
 
 
