@@ -50,7 +50,7 @@ TEST(ProfileText, ErrorsNameTheLineAndWhatWasExpected) {
   ExpectRefused("reset_ppm 1% 99999999999s 2", "'99999999999s' is no number");
   ExpectRefused("reset_ppm 1% 3 2", "expected 0 < LOW <= HIGH");
   ExpectRefused("reset_ppm 1% 1 2\nbase calm", "line 2: expected 'base NAME' as the first line");
-  ExpectRefused("base lunch", "there is no profile 'lunch'; known are calm, default");
+  ExpectRefused("base lunch", "there is no profile 'lunch'; known are calm, jitter, default");
 }
 
 TEST(ProfileText, EveryNamedProfileParses) {
