@@ -177,7 +177,9 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
         (purged_ids_ == nullptr || purged_ids_->contains(std::string(mutation->id.ref().string())));
     // (That life may be over, too, before this store hears of it.)
     const bool may_begin_anew = forgets && is_deleted;
-    const bool may_differ = forgets && is_reconciling && mutation->is_remote;
+    // A store that cannot upload its tombstone to a restored hub takes the hub's older tombstone.
+    const bool stays_deleted = is_deleted && mutation->op == MutationOp::kDelete;
+    const bool may_differ = (forgets || stays_deleted) && is_reconciling && mutation->is_remote;
     // (What leaves the filter goes, but for changes that are still queued.)
     const bool left = is_filtered && mutation->is_remote;
     if (mutation->rev < last && refused.count(last) == 0 && !may_begin_anew && !may_differ &&
