@@ -1,6 +1,7 @@
 #include "kv/api/cluster_service.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "framework/members/peer_address.h"
@@ -43,6 +44,9 @@ void ClusterService::AddTo(Gate& gate) {
 template <typename Response>
 GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
   const auto list = caller_.group().Members(call.fiber, Caller::LocalDeadline(call.fiber));
+  // Clients take an empty list for the truth. Only a member that has removed itself may lack one.
+  if (!list.ok() && !std::is_same_v<Response, etcdserverpb::MemberRemoveResponse>)
+    return ToGrpcStatus(kTimedOut);
   if (list.ok()) {
     for (replica::Member member : (*list)->members) {
       // Clients follow these URLs, and must stay in their keyspace.

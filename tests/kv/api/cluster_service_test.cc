@@ -22,6 +22,11 @@ TEST_F(ClusterServiceTest, MemberListHasNoRevision) {
   EXPECT_EQ(list.members(0).clienturls(0), "c");
 }
 
+TEST_F(ClusterServiceTest, AListThatCannotBeReadIsAnErrorAndNotEmpty) {
+  group_.query_failure = absl::DeadlineExceededError("the shard did not answer");
+  EXPECT_FALSE(Call("/etcdserverpb.Cluster/MemberList", etcdserverpb::MemberListRequest()).ok());
+}
+
 TEST_F(ClusterServiceTest, MembersChangeInEtcdsWords) {
   const std::string cluster = "/etcdserverpb.Cluster/";
   const auto add = [&](const std::string& url, bool is_learner) {

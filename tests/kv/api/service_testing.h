@@ -147,6 +147,7 @@ class FakeGroup final : public replica::GroupClient {
     return absl::OkStatus();
   }
   absl::StatusOr<std::shared_ptr<const replica::MemberList>> Members(Fiber&, MonoTime) override {
+    if (!query_failure.ok()) return query_failure;
     return std::make_shared<const replica::MemberList>(list);
   }
   absl::StatusOr<replica::MemberRefusal> ChangeMembers(Fiber&, replica::MemberChange change,
