@@ -26,13 +26,14 @@ lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
 set(sim $<TARGET_FILE:lockstep-sim>)
 lockstep_check(sim_fixed_seeds sim 1200
   ${sim} --short --workload kv --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
+lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 100)
 lockstep_check(sim_found_seeds sim 600 ci/found_seeds.sh ${sim})
 lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEEDS_FRESH})
 lockstep_check(sim_same_hash sim 600 ci/same_hash.sh ${sim})
 lockstep_check(sim_planted_bugs sim 1200 ci/planted_bugs.sh ${sim})
 lockstep_check(generated_bugs sim 600
   ci/mutate ${PROJECT_BINARY_DIR} raft --output ${PROJECT_BINARY_DIR}/mutate-sample --sample 200 --seeds 0 --seconds-each 2 --again all --require 95)
-set_tests_properties(generated_bugs sim_fixed_seeds sim_found_seeds sim_fresh_seeds sim_same_hash sim_planted_bugs PROPERTIES
+set_tests_properties(generated_bugs sim_default_seeds sim_fixed_seeds sim_found_seeds sim_fresh_seeds sim_same_hash sim_planted_bugs PROPERTIES
   RUN_SERIAL TRUE)
 
 if(NOT LOCKSTEP_SANITIZE)

@@ -4,5 +4,5 @@
 set -euo pipefail
 sim=$1 count=$2
 first=${LOCKSTEP_FIRST_SEED:-$(($(od -An -N4 -tu4 /dev/urandom) * 1000))}
-echo "fresh seeds from $first; again: $sim --short --seed $first --seeds $count"
-exec "$sim" --short --seed "$first" --seeds "$count"
+echo "fresh seeds from $first; again: $sim --short --workload kv --seed $first --seeds $count"
+exec "$sim" --short --workload kv --seed "$first" --seeds "$count"
