@@ -60,16 +60,16 @@ void AddLoadFlags(CLI::App& app, LoadOptions& load) {
   app.add_option("--connections", load.connections, "Connections, round robin over the endpoints")
       ->check(CLI::Range(1, 10'000))
       ->capture_default_str();
-  app.add_option("--clients", load.clients, "Calls under way at a time, over all connections")
+  app.add_option("--clients", load.clients, "Concurrent calls, over all connections")
       ->check(CLI::Range(1, 100'000))
       ->capture_default_str();
   app.add_option("--rate", load.rate, "Operations per second (open loop); 0: closed loop")
       ->check(CLI::Range(uint64_t{0}, uint64_t{100'000'000}))
       ->capture_default_str();
-  app.add_option("--key-size", load.key_bytes, "Bytes of a key")
+  app.add_option("--key-size", load.key_bytes, "Key size in bytes")
       ->check(CLI::Range(1, 65'536))
       ->capture_default_str();
-  app.add_option("--value-size", load.value_bytes, "Bytes of a value")
+  app.add_option("--value-size", load.value_bytes, "Value size in bytes")
       ->check(CLI::Range(0, 1'500'000))
       ->capture_default_str();
   app.add_option("--keys", load.keys, "Number of different keys")
@@ -79,31 +79,32 @@ void AddLoadFlags(CLI::App& app, LoadOptions& load) {
                "put, range, mixed or pair on Lockstep's partitioned keyspace");
   app.add_flag("--sequential", load.sequential_keys, "Keys in order instead of at random");
   app.add_flag("--preload", load.preload, "Put every key once before the run");
-  app.add_option("--read-percent", load.read_percent, "Reads in the mixed workload")
+  app.add_option("--read-percent", load.read_percent, "Percentage of reads in the mixed workload")
       ->check(CLI::Range(0, 100))
       ->capture_default_str();
   app.add_option("--range-keys", load.range_keys, "Keys that one read covers")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
-  app.add_option("--leases", load.leases, "Grant so many leases first; puts name them in turn")
+  app.add_option("--leases", load.leases, "Number of leases to grant first; puts use them in turn")
       ->check(CLI::Range(0, 1'000'000))
       ->capture_default_str();
   app.add_option("--user", load.user, "NAME:PASSWORD of a user of the cluster");
-  app.add_option("--count", load.count, "Stop after so many operations instead of --duration");
-  app.add_option("--seed", load.seed, "Of the choice of keys and values")->capture_default_str();
+  app.add_option("--count", load.count, "Stop after this many operations instead of --duration");
+  app.add_option("--seed", load.seed, "Random seed for keys and values")->capture_default_str();
 }
 
 void AddRunFlags(CLI::App& app, CommandLine& line) {
-  app.add_option("--consistency", line.consistency, "Of reads: linearizable or serializable")
+  app.add_option("--consistency", line.consistency,
+                 "Read consistency: linearizable or serializable")
       ->check(CLI::IsMember({"linearizable", "serializable"}))
       ->capture_default_str();
-  app.add_option("--duration", line.duration_seconds, "Seconds that are measured")
+  app.add_option("--duration", line.duration_seconds, "Measured time in seconds")
       ->check(CLI::Range(0.1, 1e6))
       ->capture_default_str();
-  app.add_option("--warm-up", line.warm_up_seconds, "Seconds before that, not measured")
+  app.add_option("--warm-up", line.warm_up_seconds, "Warm-up time in seconds")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
-  app.add_option("--timeout", line.timeout_seconds, "Seconds that one operation may take")
+  app.add_option("--timeout", line.timeout_seconds, "Timeout of one operation in seconds")
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
   app.add_option("-w,--write-out", line.output, "Format of the report: text or json")
@@ -143,7 +144,7 @@ int Run(const CommandLine& line) {
 }
 
 int Main(int argc, char** argv) {
-  CLI::App app("Drives an etcd v3 endpoint and measures how it answers.", "lockstep-bench");
+  CLI::App app("Measures the throughput and latency of etcd v3 endpoints.", "lockstep-bench");
   app.footer(kFooter);
   CommandLine line;
   AddLoadFlags(app, line.load);

@@ -7,8 +7,8 @@ int main(int argc, char** argv) {
   lockstep::campaign::Simulator simulator;
   simulator.command = "lockstep sim";
   simulator.description =
-      "Runs Lockstep in simulated universes, one per seed, and checks every history.\n"
-      "The same seed gives the same universe, event by event. Exit code: 0 all passed, 1 a\n"
+      "Runs Lockstep in a deterministic simulator, once per seed, and checks every history.\n"
+      "The same seed gives the same run, event by event. Exit code: 0 all passed, 1 a\n"
       "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
   simulator.workload_help =
       "all, mixed, kv, keyspaces, kubernetes, leases, partitions, users, watches, documents, "

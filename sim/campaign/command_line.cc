@@ -147,18 +147,17 @@ int RunHunt(const Flags& flags, HuntOptions& hunt, const std::string& time,
 
 void AddMutantFlags(CLI::App& app, Command& command) {
   app.add_flag("--mutants", command.mutants,
-               "Plant each bug in turn; print after how many seeds it is found, and by whom");
+               "Plant each bug in turn; print the seeds needed and the oracle that found it");
   app.add_flag("--guidance", command.guidance,
-               "Hunt each planted bug at random and guided by coverage, and compare");
-  app.add_option("--repeats", command.table.repeats, "With --mutants: hunt each so many times")
+               "Compare random and coverage-guided search on the planted bugs");
+  app.add_option("--repeats", command.table.repeats, "With --mutants: searches per bug")
       ->check(CLI::Range(1, 100));
-  app.add_option("--cpu-each", command.cpu_each,
-                 "With --mutants: give up after so many seconds of processor time")
+  app.add_option("--cpu-each", command.cpu_each, "With --mutants: CPU seconds per search")
       ->capture_default_str();
-  app.add_option("--state", command.table.state,
-                 "With --mutants: what is in this file is not done again; each attempt is added")
+  app.add_option("--state", command.table.state, "With --mutants: progress file, for resuming")
       ->capture_default_str();
-  app.add_option("--markdown", command.table.markdown, "With --mutants: write the table there");
+  app.add_option("--markdown", command.table.markdown,
+                 "With --mutants: write the table to this file");
 }
 
 void AddCommand(CLI::App& app, const Simulator& simulator, Command& command, CLI::Option*& seed) {
@@ -168,13 +167,12 @@ void AddCommand(CLI::App& app, const Simulator& simulator, Command& command, CLI
   if (!simulator.runs_tests) AddMutantFlags(app, command);
   app.add_flag("--require-faults", command.seeds.require_faults,
                "Fail if some class of faults never took effect");
-  app.add_flag(
-      "--require-marks", command.seeds.require_marks,
-      "Fail if some mark (a state that must sometimes be reached) never was; rare ones may");
+  app.add_flag("--require-marks", command.seeds.require_marks,
+               "Fail if a coverage probe (mark) was never reached, unless it is declared rare");
   app.add_flag("--json", command.seeds.json, "One line of JSON per seed");
   app.add_option("--junit", command.seeds.junit, "Write the results to this file as JUnit XML");
   app.add_option("--tape", command.tape, "Replay this tape; with --shrink-for, shrink it again");
-  app.add_option("--failures", command.flags.failures, "Where shrunk failures go")
+  app.add_option("--failures", command.flags.failures, "Directory for shrunk failures")
       ->capture_default_str();
 }
 
@@ -194,25 +192,25 @@ int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
   HuntOptions hunt;
   std::string time = "10m";
   std::string shard = "0/1";
-  CLI::App* hunt_app = app.add_subcommand("hunt", "Seed after seed; keeps and shrinks what fails");
+  CLI::App* hunt_app = app.add_subcommand("hunt", "Run a fuzzing campaign and save its failures");
   if (!simulator.runs_tests) {
     hunt_app->footer(
         "Without an option for the universe, a new hunt runs the default workload with --short.");
   }
   AddFlags(*hunt_app, simulator, hunt_flags);
   hunt_app->add_option("--for", time, "How long: 90s, 10m, 8h")->capture_default_str();
-  hunt_app->add_option("--corpus", hunt.corpus, "Directory; a hunt that is there goes on")
+  hunt_app->add_option("--corpus", hunt.corpus, "Directory for progress and failures")
       ->capture_default_str();
   hunt_app->add_option("--from", hunt.first_seed, "The first seed")->capture_default_str();
   hunt_app->add_option("--shard", shard, "I/N: every N-th seed, from the I-th")
       ->capture_default_str();
-  hunt_app->add_flag("--json", hunt.json, "Also print what is known as JSON");
+  hunt_app->add_flag("--json", hunt.json, "Also print the results as JSON");
 
   std::vector<std::string> directories;
   std::string out;
-  CLI::App* merge = app.add_subcommand("merge", "Add up hunts");
+  CLI::App* merge = app.add_subcommand("merge", "Merge the results of campaigns");
   merge->add_option("corpus", directories, "Their directories")->required();
-  merge->add_option("--out", out, "Where the sum goes; else it is only printed");
+  merge->add_option("--out", out, "Directory for the merged results (default: only print them)");
 
   if (const auto done = cli::ParseArguments(app, {argv + 1, argv + argc})) return *done;
   if (hunt_app->parsed()) {

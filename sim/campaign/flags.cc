@@ -24,19 +24,19 @@ void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags) {
   app.add_option("--rate", universe.operations_per_second,
                  "Operations per simulated second, all clients together")
       ->check(CLI::Range(1, 100'000));
-  app.add_option("--jobs", flags.jobs, "Processes")->check(CLI::Range(1, 1024));
+  app.add_option("--jobs", flags.jobs, "Worker processes")->check(CLI::Range(1, 1024));
   app.add_option("--shrink-for", flags.shrink_seconds,
-                 "Shrink a failure for so many seconds of processor time; 0: do not")
+                 "CPU seconds for shrinking a failure; 0 disables shrinking")
       ->check(CLI::Range(0, 86'400))
       ->capture_default_str();
   app.add_option("--double", flags.double_percent,
-                 "Run so many percent of the seeds twice, in two processes, and compare")
+                 "Percentage of seeds to run in two processes, to check determinism")
       ->check(CLI::Range(0, 100))
       ->capture_default_str();
   if (simulator.runs_tests) return;
   app.add_option("--store", universe.store, "State in rocks (RocksDB) or memory");
   app.add_flag("--plant-nondeterminism", universe.is_astray,
-               "Let the universe depend on addresses; --double must find it");
+               "Make runs depend on memory addresses, to test --double");
   app.add_option("--mutant", flags.mutant,
                  "Plant this bug (M01, ...); with --mutants or --guidance: several, with commas");
 }
