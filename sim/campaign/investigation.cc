@@ -50,6 +50,7 @@ class Investigator final {
     found_.entries_first = first.run.tape.entries.size();
     found_.first = std::move(first.run);
     found_.shrunk = found_.first;
+    first_cpu_ = first.cpu;
     cpu_each_ = std::clamp(5 * first.cpu, kTrialCpuMin, kTrialCpuMax);
     Shrink();
     Keep();
@@ -134,15 +135,24 @@ class Investigator final {
                       found_.entries_first, " entries, ", found_.replays, " replays")});
   }
 
+  // The two passes of the curve together take about as long as shrinking may. Expensive runs get
+  // fewer repeats, because a budget that ends early would leave out the late moments.
+  CausalityOptions CurveOptions() const {
+    CausalityOptions how;
+    how.workers = std::max<size_t>(1, options_.jobs);
+    how.cpu_each_max = cpu_each_;
+    const Duration budget = options_.shrink_cpu > Duration(0) ? options_.shrink_cpu : how.cpu_max;
+    const Duration per_repeat = static_cast<int64_t>(how.moments) * (first_cpu_ + Milliseconds(1));
+    how.runs_each = std::clamp<size_t>(static_cast<size_t>(budget / per_repeat), 2, how.runs_each);
+    return how;
+  }
+
   // Once more, with somebody who takes notes.
   void Show() {
     const sim::RunResult& run = found_.shrunk;
     if (options_.curve) {
-      CausalityOptions how;
-      how.workers = std::max<size_t>(1, options_.jobs);
-      how.cpu_each_max = cpu_each_;
       if (options_.progress) std::fprintf(stderr, "\rmeasuring when it was decided\033[K");
-      found_.curve = MeasureCurve(run, mutant_, found_.signature, run_, how);
+      found_.curve = MeasureCurve(run, mutant_, found_.signature, run_, CurveOptions());
       if (options_.progress) std::fprintf(stderr, "\r\033[K");
     }
     sim::Timeline timeline;
@@ -203,6 +213,7 @@ class Investigator final {
   const Simulator& simulator_ = *options_.simulator;
   const sim::RunOptions& run_;
   mutant::Id mutant_;
+  Duration first_cpu_{0};  // of the run before shrinking
   Duration cpu_each_{0};
   Finding found_;
 };

@@ -439,6 +439,7 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) 
   result.seed = seed;
   World world(seed, options.profile, replay);
   world.set_recorder(options.recorder);
+  if (options.on_world) options.on_world(world);
   FitDisasters(world.rates(), options.horizon);
   std::vector<std::unique_ptr<Workload>> workloads;
   workloads.push_back(options.make_workload(world));

@@ -66,6 +66,8 @@ struct RunOptions final {
   // If set, RunSeed calls this with the other options, so that seeds can differ in workload and
   // profile. It usually calls RunSeed again.
   std::function<RunResult(uint64_t seed, RunOptions, const Tape* replay)> for_seed{};
+  // If set, RunSeed calls this before the first event. The world lives until RunSeed returns.
+  std::function<void(World&)> on_world{};
 };
 
 struct RunResult final {

@@ -96,10 +96,10 @@ void AnswerEvents(uint64_t seed, uint64_t first, uint64_t end, const RunOptions&
   Window window(first, end);
   RunOptions watched = options;
   watched.recorder = &window;
-  watched.make_workload = [&](World& world) {
+  watched.on_world = [&](World& world) {
     world.KeepCauses();
     world.log().set_observer([&](const EventRecord& event) { window.Saw(world, event); });
-    return options.make_workload(world);
+    if (options.on_world) options.on_world(world);
   };
   (void)RunSeed(seed, watched);
   AnswerLines(window.lines());

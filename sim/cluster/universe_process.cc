@@ -90,9 +90,9 @@ void CatchDeath() {
   running_job = &job;
   RunOptions watched = options;
   if (job.prepare) job.prepare(watched);
-  watched.make_workload = [make = watched.make_workload](World& world) {
+  watched.on_world = [next = watched.on_world](World& world) {
     running_world = &world;
-    return make(world);
+    if (next) next(world);
   };
   const RunResult result = RunSeed(job.seed, watched, job.replay);
   running_world = nullptr;
