@@ -3,6 +3,7 @@
 import argparse
 import dataclasses
 import hashlib
+import itertools
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -34,7 +35,10 @@ def _parse() -> argparse.Namespace:
     parser.add_argument("--output", help="where copies, programs and verdicts go (default: BUILD/mutate)")
     parser.add_argument("--seeds", type=_count, default=500, help="seeds for a bug that no test finds (default: %(default)s)")
     parser.add_argument("--seconds-each", type=float, default=120, help="processor time for a bug's tests, and its seeds (default: 120)")
+    parser.add_argument("--count-all-seeds", action="store_true", help="--seconds-each also counts the seeds that are skipped because "
+                        "the bug changes nothing in them, as a hunt for an unknown bug would")
     parser.add_argument("--sample", type=_count, help="only so many bugs of each part; always the same ones")
+    parser.add_argument("--skip", type=_count, default=0, help="draw the sample after so many bugs, so that it has none of an earlier one")
     parser.add_argument("--only", default="", metavar="TEXT", help="only bugs whose name contains this, such as a file or a function")
     parser.add_argument("--no-tests", action="store_true", help="seeds alone; use another --output for that")
     parser.add_argument("--again", choices=["survivors", "all"], help="forget these verdicts, as after a change to tests or simulator")
@@ -59,7 +63,7 @@ def _say(text: str) -> None:
 
 def _chosen(bugs: list[Bug], options: argparse.Namespace) -> list[Bug]:
     bugs = [bug for bug in bugs if options.only in bug.name]
-    sample = set(sorted(bugs, key=lambda bug: hashlib.sha256(bug.name.encode()).digest())[:options.sample])
+    sample = set(sorted(bugs, key=lambda bug: hashlib.sha256(bug.name.encode()).digest())[options.skip:][:options.sample])
     return [bug for bug in bugs if bug in sample]
 
 
@@ -90,6 +94,10 @@ def _run_part(plan: Plan, part: Part, equivalents: list[Entry], options: argpars
             left = [bug for bug, verdict in zip(left, verdicts) if not verdict.found_by]
             _say(f"{part.name}: {len(left)} bugs are left after {len(cases)} test cases")
             seeds = trials.seeds(options.seeds if left else 0)
+            if options.count_all_seeds:
+                elapsed = itertools.accumulate(seed.seconds for seed in seeds)
+                seeds = [seed for seed, seconds in zip(seeds, elapsed) if seconds <= options.seconds_each]
+                _say(f"{part.name}: {len(seeds)} seeds fit into {options.seconds_each:g} s")
             if seeds:
                 list(pool.map(lambda bug: campaign.judge(bug, seeds, options.seconds_each), left))
         finally:

@@ -143,10 +143,25 @@ def holes_in_tests_are_named(tools, directory):
     write(directory, "equivalent.txt", FILES["equivalent.txt"].replace("\n", "\r\n"), "utf-16")
     again = mutate(directory, "--require", "100")
     check(again.returncode == 1 and again.stdout == done.stdout and verdicts(directory) == before, again.stdout + again.stderr)
+    samples_are_disjoint(directory)
     mixes_are_ranked(directory)
     check(verdicts(directory) == before, "a comparison changed verdicts")
     report_needs_no_build(directory, done.stdout)
     bad_input_is_named(directory)
+
+
+def samples_are_disjoint(directory):
+    """No seed fits into the time, so every bug of a sample is listed as a survivor."""
+    output = os.path.join(directory, "samples")
+    names = set()
+    for skip in ("0", "2"):
+        done = mutate(directory, "--output", output, "--no-tests", "--only", "stale", "--sample", "2", "--skip", skip,
+                      "--count-all-seeds", "--seconds-each", "0")
+        check(done.returncode == 0 and " 0 seeds fit" in done.stderr, done.stderr)
+        with open(os.path.join(output, "survivors.txt"), encoding="utf-8") as file:
+            sample = set(file)
+        check(sample and not sample & names, sample)
+        names |= sample
 
 
 def mixes_are_ranked(directory):
