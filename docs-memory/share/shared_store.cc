@@ -108,7 +108,10 @@ absl::Status SharedStore::BecomeHost(Fiber& fiber) {
   StoreOptions options = options_.store;
   ASSIGN_OR_RETURN(options.cipher, directory_.OpenKeys(fiber));
   ASSIGN_OR_RETURN(auto rows, directory_.OpenRows(fiber, options.cipher));
-  ASSIGN_OR_RETURN(store_, Store::Open(fiber, environment_, *rows, options, options_.observer));
+  ASSIGN_OR_RETURN(auto store, Store::Open(fiber, environment_, *rows, options, options_.observer));
+  // Until its first flush, a store that loses its log would look like a new one.
+  if (store->state()->state.sequence == 0) RETURN_IF_ERROR(rows->Flush(fiber));
+  store_ = std::move(store);
   rows_ = std::move(rows);
   sync_ = std::make_unique<SyncService>(*store_);
   auto listener = environment_.network.Listen(directory_.address());

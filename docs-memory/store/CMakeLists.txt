@@ -1,5 +1,5 @@
 lockstep_library(docs_store
-  SOURCES applier.cc audit.cc catalog.cc catalog_writer.cc collection.cc document_writer.cc executor.cc expiry_sweeper.cc group_commit.cc heads.cc index_builder.cc meta_fields.cc metrics.cc offline.cc pick.cc policy.cc portable.cc published_state.cc reader.cc reader_past.cc record.cc rekey.cc retention.cc reusing.cc revision.cc
+  SOURCES applier.cc audit.cc catalog.cc catalog_writer.cc collection.cc document_writer.cc executor.cc expiry_sweeper.cc group_commit.cc heads.cc index_builder.cc meta_fields.cc metrics.cc lost_log.cc offline.cc pick.cc policy.cc portable.cc published_state.cc reader.cc reader_past.cc record.cc rekey.cc retention.cc reusing.cc revision.cc
     store.cc store_log.cc store_rows.cc sync_applier.cc sync_reader.cc sync_state.cc sync_writer.cc text_migration.cc text_rows.cc unit_of_work.cc violations.cc walk.cc write_checks.cc
           receipts.cc computed_projection.cc
     aggregation.cc vector_search.cc document_past.cc

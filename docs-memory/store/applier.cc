@@ -8,6 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/index/keys.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/store/retention.h"
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -546,6 +547,10 @@ absl::Status Applier::PrepareTrim(Fiber& fiber, const machine::StoreView& view,
       ASSIGN_OR_RETURN(const auto mark, view.Get(fiber, Column::kHistory,
                                                  VersionKey(mutation.collection, id, sequence)));
       if (!mark) change.writes.push_back({Column::kHistory, OplogKey(sequence), std::nullopt});
+    }
+    if (mutation.of_document() && mutation.op != MutationOp::kPut && !mutation.is_remote) {
+      change.writes.push_back(
+          {Column::kSystem, TrimmedDeletionKey(mutation.collection), BigEndian64(mutation.rev.ms)});
     }
     const auto drop = [&](Sequence version) {
       change.writes.push_back({Column::kHistory, OplogKey(version), std::nullopt});

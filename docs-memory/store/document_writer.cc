@@ -226,15 +226,16 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   }
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));
-  if (!row) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const Record record, DecodeRecord(*row));
+  // A trim removes the last row of a deleted document, but leaves its versions in the files.
+  if (!row && work_.state().history_from == 1) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const Record record, row ? DecodeRecord(*row) : Record());
   Mutation purge;
   purge.op = MutationOp::kPurge;
   purge.collection = info->id;
   purge.base = record.meta.rev;
   purge.id = *id;
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
-  ++result.deleted;
+  if (row) ++result.deleted;
   return absl::OkStatus();
 }
 

@@ -126,7 +126,8 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
     case Kind::kTrim:
       return Retention(work_, trimmed_).Trim(fiber, result);
     case Kind::kSweep:
-      if (operation.hub_ms == 0) return ExpirySweeper(work_).SweepLocal(fiber, result);
+      if (operation.hub_ms == 0)
+        return ExpirySweeper(work_, sweep_position_).SweepLocal(fiber, result);
       return ExpirySweeper(work_).SweepSynced(fiber, operation.hub_ms, result);
     case Kind::kSyncEnable:
       return SyncWriter(work_).Enable(fiber, *operation.sync_scope, result);

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -18,8 +19,9 @@ namespace lockstep::docs {
 // takes a Fiber& may suspend.
 class Executor final {
  public:
-  // Both outlive it.
-  Executor(UnitOfWork& work, TrimProgress& trimmed) : work_(work), trimmed_(trimmed) {}
+  // The arguments outlive it. `sweep_position` is for the ExpirySweeper.
+  Executor(UnitOfWork& work, TrimProgress& trimmed, std::string* sweep_position = nullptr)
+      : work_(work), trimmed_(trimmed), sweep_position_(sweep_position) {}
 
   // What happened, also if an operation ended early: `status` says why then.
   struct Outcome final {
@@ -43,6 +45,7 @@ class Executor final {
 
   UnitOfWork& work_;
   TrimProgress& trimmed_;
+  std::string* const sweep_position_;
 };
 
 }  // namespace lockstep::docs

@@ -17,7 +17,7 @@ using machine::Column;
 
 constexpr limits::Tunable<size_t> kSweepMax{"docs.expiry_batch", 1000, 1, 4};
 // Entries that one sweep looks at to find these: some may be of collections that are synced.
-constexpr size_t kLookedAtMax = 10 * kSweepMax.usual();
+constexpr limits::Tunable<size_t> kLookedAtMax{"docs.expiry_scanned_rows", 10'000, 2, 8};
 
 }  // namespace
 
@@ -38,13 +38,17 @@ absl::Status ExpirySweeper::SweepSynced(Fiber& fiber, int64_t hub_ms, WriteResul
 // (ExpiryKey).
 absl::Status ExpirySweeper::SweepTimes(Fiber& fiber, const Catalog& catalog, WriteResult& result) {
   std::vector<std::pair<uint32_t, std::string>> ended;
-  const std::string prefix = BigEndian32(0);
+  const std::string from = position_ && !position_->empty() ? *position_ : BigEndian32(0);
   const std::string end = ExpiryKey(work_.now_ms() + 1, 0, "");
   const auto iterator = work_.rows().NewIterator(Column::kIndex);
   size_t looked_at = 0;
-  for (iterator->Seek(fiber, prefix); iterator->Valid() && ended.size() < kSweepMax();
+  std::string next;
+  for (iterator->Seek(fiber, from); iterator->Valid() && iterator->key() < end;
        iterator->Next(fiber)) {
-    if (iterator->key() >= end || ++looked_at > kLookedAtMax) break;
+    if (ended.size() == kSweepMax() || ++looked_at > kLookedAtMax()) {
+      next = iterator->key();
+      break;
+    }
     const std::string_view rest = iterator->key().substr(12);  // behind prefix and time
     const auto collection = static_cast<uint32_t>(FromBigEndian(rest.substr(0, 4)));
     const CollectionInfo* const info = catalog.Find(collection);
@@ -54,6 +58,7 @@ absl::Status ExpirySweeper::SweepTimes(Fiber& fiber, const Catalog& catalog, Wri
   RETURN_IF_ERROR(iterator->status());
   for (const auto& [collection, id] : ended)
     RETURN_IF_ERROR(Expire(fiber, collection, id, work_.now_ms(), result));
+  if (position_ != nullptr) *position_ = std::move(next);
   return absl::OkStatus();
 }
 

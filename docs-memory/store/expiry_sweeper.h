@@ -3,6 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_STORE_EXPIRY_SWEEPER_H_
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -16,7 +17,10 @@ namespace lockstep::docs {
 // function that takes a Fiber& may suspend.
 class ExpirySweeper final {
  public:
-  explicit ExpirySweeper(UnitOfWork& work) : work_(work) {}
+  // `position` carries the scan from one SweepLocal to the next, and starts empty. Without it, each
+  // call starts over, and may never get past the documents that wait for the hub to delete them.
+  explicit ExpirySweeper(UnitOfWork& work, std::string* position = nullptr)
+      : work_(work), position_(position) {}
 
   // In collections that are not synced.
   absl::Status SweepLocal(Fiber& fiber, WriteResult& result);
@@ -35,6 +39,7 @@ class ExpirySweeper final {
                       WriteResult& result);
 
   UnitOfWork& work_;
+  std::string* const position_;
 };
 
 }  // namespace lockstep::docs

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/lost_log.h"
 #include "docs-memory/store/receipts.h"
 #include "docs-memory/store/reusing.h"
 #include "framework/base/check.h"
@@ -38,16 +39,23 @@ absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(Fiber& fiber,
                                                                  Log from) {
   auto store = std::unique_ptr<OfflineStore>(new OfflineStore());
   replica::RecoveredLog log;
+  bool is_missing = false;
   if (from == Log::kReplayed) {
-    ASSIGN_OR_RETURN(log, replica::ExamineLog(fiber, environment.disk, options.directory + "/log",
-                                              {kStoreLogOwner, environment.node, environment.shard},
-                                              options.cipher));
+    auto examined =
+        replica::ExamineLog(fiber, environment.disk, options.directory + "/log",
+                            {kStoreLogOwner, environment.node, environment.shard}, options.cipher);
+    is_missing = absl::IsNotFound(examined.status());
+    if (!is_missing) {
+      ASSIGN_OR_RETURN(log, std::move(examined));
+    }
   }
   store->log_bytes_ = log.segments.bytes();
   store->group_ = rows.Group(kStoreGroup);
   RETURN_IF_ERROR(store->applier_.Load(fiber, *store->group_->Snapshot()));
   const replica::RecoveredGroup& group = log.groups[kStoreGroup];
   uint64_t applied = store->applier_.state().applied;
+  if (is_missing || (from == Log::kReplayed && IsLogLost(group, applied)))
+    RETURN_IF_ERROR(CheckLogLossIsAccepted(fiber, environment.disk, options));
   if (group.snapshot.index.value() > applied) {
     return absl::DataLossError(absl::StrCat("documents: the log begins behind entry ",
                                             group.snapshot.index.value(),

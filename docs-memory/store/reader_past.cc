@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/reader.h"
+#include "docs-memory/store/retention.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -70,6 +71,16 @@ absl::StatusOr<Sequence> SequenceAt(Fiber& fiber, const ReadState& state, int64_
 absl::Status VersionGone(Sequence sequence) {
   return Error(ErrorCode::kHistoryTruncated, "as_of", std::to_string(sequence),
                "that version of a document is not kept any more");
+}
+
+// A document whose deletion was trimmed has no row that could show that it existed at `then_ms`.
+absl::Status CheckNoDeletionTrimmed(Fiber& fiber, const ReadState& state, uint32_t collection,
+                                    int64_t then_ms) {
+  ASSIGN_OR_RETURN(const auto deleted_ms,
+                   state.view->Get(fiber, Column::kSystem, TrimmedDeletionKey(collection)));
+  if (!deleted_ms || static_cast<int64_t>(FromBigEndian(*deleted_ms)) <= then_ms)
+    return absl::OkStatus();
+  return VersionGone(state.state.history_from - 1);
 }
 
 // The last version of a document up to `sequence`, if there is one; where only its mark is left,
@@ -153,6 +164,7 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
   // (The time may be one of changes that are not kept any more.)
   const bool may_be_earlier =
       !options_.as_of && sequence > 0 && sequence + 1 == state_->state.history_from;
+  if (may_be_earlier) RETURN_IF_ERROR(CheckNoDeletionTrimmed(fiber, *state_, info_->id, then_ms));
   past_ = Document{{"stage", Value("history")}, {"as_of", Value(static_cast<int64_t>(sequence))}};
   in_memory_ = true;
   size_t bytes = 0;

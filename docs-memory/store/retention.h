@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "absl/status/status.h"
 #include "docs-memory/store/options.h"
@@ -15,6 +16,11 @@ namespace lockstep::docs {
 // After a document was changed: if it has more old versions than its collection keeps, some go. A
 // few more than wanted stay for a while, so that not every change has to trim. Suspends.
 absl::Status TrimVersions(Fiber& fiber, UnitOfWork& work, const Mutation& changed);
+
+// The system row with the time of the collection's last deletion that has left the history.
+inline std::string TrimmedDeletionKey(uint32_t collection) {
+  return "docs.trimmed_deletion." + BigEndian32(collection);
+}
 
 // For collections that keep their history for a shorter time than others: up to where Trim has
 // looked through the oplog for them. It only saves work, so that a store may begin with an empty

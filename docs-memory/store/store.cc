@@ -9,6 +9,7 @@
 #include "docs-memory/store/executor.h"
 #include "docs-memory/store/group_commit.h"
 #include "docs-memory/store/index_builder.h"
+#include "docs-memory/store/lost_log.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/published_state.h"
 #include "docs-memory/store/store_log.h"
@@ -121,6 +122,7 @@ class Store::Core final {
   std::unique_ptr<StoreLog> log_;
   HybridClock clock_;     // of revisions
   TrimProgress trimmed_;  // of the oplog
+  std::string sweep_position_;
   GroupCommit writes_;
   PublishedState published_;
   IndexBuilder builder_;
@@ -153,10 +155,16 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
         "documents: the log begins behind entry ", recovered.snapshot.index.value(),
         ", but the rows are those of entry ", state.applied, ": files were lost or exchanged"));
   }
+  const bool is_log_lost = IsLogLost(recovered, state.applied);
+  if (is_log_lost) RETURN_IF_ERROR(CheckMayReplaceLog(fiber, environment_.disk, options_));
   ASSIGN_OR_RETURN(const uint64_t replayed, rows_.Replay(fiber, recovered.entries));
   // (A flush may have been faster than the log.)
   log_->GoOnBehind(state.applied);
   RunLog();
+  if (is_log_lost) {
+    RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
+    RETURN_IF_ERROR(EndLogLoss(fiber, environment_, options_));
+  }
   if (state.node == 0) RETURN_IF_ERROR(Found(fiber));
   StartClock();
   // A store with an outdated index works, only its searches are slow.
@@ -191,9 +199,10 @@ absl::Status Store::Core::Found(Fiber& fiber) {
   rows_.applier().set_node(node);
   Mutation first;
   first.rev.node = node;
-  std::unique_ptr<machine::StoreTransaction> transaction = rows_.Begin();
-  RETURN_IF_ERROR(rows_.Commit(fiber, log_->Append({first}), std::move(transaction)));
-  return writes_.AwaitDurable(fiber, log_->last_write());
+  // The log comes first, so that a crash never leaves rows without a log.
+  const uint64_t entry = log_->Append({first});
+  RETURN_IF_ERROR(writes_.AwaitDurable(fiber, log_->last_write()));
+  return rows_.Commit(fiber, entry, rows_.Begin());
 }
 
 void Store::Core::StartClock() {
@@ -297,7 +306,7 @@ void Store::Core::RunLog() {
 WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   std::unique_ptr<machine::StoreTransaction> transaction = rows_.Begin();
   UnitOfWork work(environment_, request_options_, rows_.applier(), clock_, *transaction);
-  Executor executor(work, trimmed_);
+  Executor executor(work, trimmed_, &sweep_position_);
   Receipts receipts(*transaction);
   WriteGroup group;
   while (group.requests.size() < kGroupRequestsMax() && work.bytes() < kGroupBytesMax()) {

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -19,7 +20,7 @@ constexpr size_t kDefaultBreadth = 256;
 constexpr size_t kSpareCandidates = 8;
 constexpr size_t kWidening = 4;
 // Fewer documents than this are simply read.
-constexpr size_t kFlatSelectionMin = 512;
+constexpr limits::Tunable<size_t> kFlatSelectionMin{"vector.flat_selection_min", 512, 1, 4};
 constexpr size_t kFlatCountedMax = 4096;
 // Comparing this many vectors in memory costs less than reading one document.
 constexpr size_t kFlatRowsPerDocument = 16;
@@ -95,7 +96,7 @@ absl::StatusOr<Plan> PlanFlat(Fiber& fiber, const NearFind& find, Plan exact) {
   }
   const auto index = FlatIndexNamed(std::string{'\0', static_cast<char>(find.options.metric)} +
                                     absl::StrJoin(find.near.path(), "."));
-  if (!index || selected < kFlatSelectionMin) return exact;
+  if (!index || selected < kFlatSelectionMin()) return exact;
   const auto wanted = static_cast<size_t>(find.options.skip + find.options.limit);
   for (size_t count = find.filter.empty() ? wanted : wanted * kWidening; count < selected / 2;
        count *= kWidening) {

@@ -290,6 +290,22 @@ class DocsCommand(unittest.TestCase):
         self.assertIn("damaged", run("doctor", self.store).stdout)
         self.assertEqual(self.ok("export", self.store, "c", "--ignore-log").count("tea"), 50)
 
+    def test_a_missing_log_is_refused_until_it_is_back_or_its_loss_is_accepted(self):
+        self.filled(['{"_id":1}'])
+        log = os.path.join(self.store, "docs", "log")
+        index = ("index", self.store, "c", '{"n":1}')
+        os.rename(log, log + ".moved")
+        for words in (("find", self.store, "c"), index, ("doctor", self.store)):
+            done = run(*words)
+            self.assertEqual(done.returncode, 1, words)
+            self.assertIn("docs/ACCEPT_LOG_LOSS", done.stdout + done.stderr)
+        os.rename(log + ".moved", log)
+        self.ok(*index)
+        os.rename(log, log + ".moved")
+        with open(os.path.join(self.store, "docs", "ACCEPT_LOG_LOSS"), "wb"):
+            self.ok(*index)
+        self.assertEqual(len(self.ok("export", self.store, "c").splitlines()), 1)
+
     def test_a_sealed_store_needs_its_passphrase_and_shows_nothing(self):
         key = self.path("key", "correct horse\n")
         wrong = self.path("wrong", "battery staple\n")

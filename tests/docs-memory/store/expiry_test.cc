@@ -8,6 +8,7 @@ class Expiry : public CheckedStore {
  protected:
   static Document Dated(int id) { return Document{{"_id", id}, {"at", Value::Date(kStart)}}; }
   uint64_t Sweep(int64_t hub_ms = 0) { return Do(Op(Kind::kSweep, hub_ms)).deleted; }
+  uint64_t SweepUnverified() { return store_->Write(fiber(), Op(Kind::kSweep)).value().deleted; }
 };
 
 TEST_F(Expiry, ComesWithTheEarlierOfTheOwnTimeAndTheIndex) {
@@ -63,6 +64,20 @@ TEST_F(Expiry, ASweepDeletesAThousandDocuments) {
     SetNow(kStart + kHour);
     EXPECT_EQ(Sweep(), 1000u);
     EXPECT_EQ(Sweep(), 2u);
+  });
+}
+
+TEST_F(Expiry, SyncedDocumentsDoNotStarveLocalOnes) {
+  Live([&] {
+    MustEnable(fiber(), *store_, {"synced"});
+    CHECK_OK(Try(InsertOp("synced", Numbered(10'001), {.expires_at_ms = kStart + 2})));
+    SetNow(kStart + kHour);
+    // One expires after the synced documents, and the next one before them.
+    for (const int ms : {3, 1}) {
+      CHECK_OK(Try(InsertOp("c", {Id(ms)}, {.expires_at_ms = kStart + ms})));
+      EXPECT_EQ(SweepUnverified() + SweepUnverified(), 1u);
+    }
+    store_.reset();
   });
 }
 

@@ -33,6 +33,23 @@ TEST_F(KeptHistory, EachInstantShowsWhatWasThere) {
   });
 }
 
+TEST_F(KeptHistory, ATrimmedDeletionStillCountsForThePastAndForAPurge) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    Do(InsertOp("c", Numbered(2)));
+    SetNow(kStart + 1);
+    Delete(1);
+    SetNow(kStart + kHour);
+    Insert(R"({"_id": 2})");
+    Do(Op(Kind::kTrim));
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart}), "E_HISTORY_TRUNCATED");
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart + 1}), "0");
+    const WriteResult purged = Do(PurgeOp("c", Value(1)));
+    EXPECT_EQ(purged.deleted, 0u);
+    EXPECT_EQ(purged.sequence, sequence());
+  });
+}
+
 TEST_F(KeptHistory, APulledVersionCountsFromWhenItCame) {
   Live([&] {
     MustEnable(fiber(), *store_);

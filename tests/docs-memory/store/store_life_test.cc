@@ -125,11 +125,51 @@ TEST_F(StoreLife, ACloseFinishesWritesAndLeavesAShortLog) {
   });
 }
 
-TEST_F(StoreLife, TheLogGoesOnBehindRowsThatAreAheadOfIt) {
+TEST_F(StoreLife, AMissingOrEmptyLogIsRefusedUntilItIsBack) {
   Live([&] {
     Insert(R"({"_id": 1})");
     device_.options.directory = "new";
+    // The first attempt leaves an empty directory.
+    for (int attempt = 0; attempt < 2; ++attempt) {
+      EXPECT_THAT(Offline().status().ToString(), HasSubstr("new/log is missing or empty"));
+      EXPECT_THAT(Reopen().ToString(), HasSubstr("new/log is missing or empty"));
+      EXPECT_THAT(environment_->disk.List(fiber(), "new/log").value(), testing::IsEmpty());
+    }
+    EXPECT_TRUE(Offline(OfflineStore::Log::kIgnored).ok());
+    device_.options.directory = "docs";
     CHECK_OK(Reopen());
+    EXPECT_EQ(Ids(), "1");
+  });
+}
+
+TEST_F(StoreLife, OpensAfterACrashAtAnyStepOfItsCreation) {
+  Live([&] {
+    bool is_created = false;
+    for (int64_t us = 0; !is_created; us += 20) {
+      LoseRows();
+      device_.options.directory = absl::StrCat("new", us);
+      {
+        fiber::Scope creation(fiber().scheduler());
+        creation.Spawn("open", [&](Fiber& own) {
+          is_created = Store::Open(own, *environment_, rows_, device_.options).ok();
+        });
+        fiber().SleepFor(Microseconds(us));
+      }
+      ASSERT_EQ(Reopen(), absl::OkStatus()) << us;
+    }
+  });
+}
+
+TEST_F(StoreLife, TheLogGoesOnBehindTheRowsOnceItsLossIsAccepted) {
+  Live([&] {
+    Insert(R"({"_id": 1})");
+    device_.options.directory = "new";
+    runtime::Disk& disk = environment_->disk;
+    CHECK_OK(disk.CreateDirectory(fiber(), "new"));
+    CHECK_OK(disk.Open(fiber(), "new/ACCEPT_LOG_LOSS", runtime::OpenMode::kCreate).status());
+    EXPECT_EQ(Offline().status(), absl::OkStatus());
+    CHECK_OK(Reopen());
+    EXPECT_FALSE(disk.Exists(fiber(), "new/ACCEPT_LOG_LOSS").value());
     Insert(R"({"_id": 2})");
     CHECK_OK(Reopen());
     EXPECT_EQ(Ids(), "1 2");
