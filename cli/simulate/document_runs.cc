@@ -7,6 +7,8 @@
 #include "cli/simulate/seed_mix.h"
 #include "docs-memory/testing/memory_universe.h"
 #include "docs-memory/testing/names_universe.h"
+#include "docs-memory/testing/reference/hub_universe.h"
+#include "docs-memory/testing/reference/reference_universe.h"
 #include "docs-memory/testing/share_universe.h"
 #include "docs-memory/testing/sync_universe.h"
 #include "docs-memory/testing/transaction_universe.h"
@@ -14,14 +16,16 @@
 #include "docs-memory/testing/vector_universe.h"
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
+#include "sim/small_limits_scope.h"
 
 namespace lockstep::cli {
 namespace {
 
-sim::RunResult ResultOf(uint64_t seed, const char* oracle, const std::string& failure,
+sim::RunResult ResultOf(const sim::Tape& tape, const char* oracle, const std::string& failure,
                         uint64_t hash, uint64_t operations) {
   sim::RunResult result;
-  result.seed = seed;
+  result.seed = tape.seed;
+  result.tape = tape;
   result.hash = hash;
   result.invoked = result.completed = operations;
   // A failure may quote any bytes, and results travel as JSON.
@@ -31,30 +35,38 @@ sim::RunResult ResultOf(uint64_t seed, const char* oracle, const std::string& fa
 
 }  // namespace
 
-sim::RunResult RunDocuments(uint64_t seed) {
+sim::RunResult RunDocuments(uint64_t seed, const sim::Tape* replay) {
+  if (base::KeyedDraw(seed, "documents.reference", 0, 0) % 2 == 0)
+    return docs::reference::RunReferenceUniverse(seed, replay);
+  sim::SmallLimitsScope limits(seed, replay);
   constexpr std::array kRuns = {docs::RunUniverse, docs::RunTransactionUniverse,
                                 docs::RunVectorUniverse, docs::RunNamesUniverse};
   const uint64_t kind = base::KeyedDraw(seed, "documents.kind", 0, 0) % (kRuns.size() + 1);
   if (kind == kRuns.size()) {
     const docs::MemoryUniverseReport report = docs::RunMemoryUniverse(seed);
-    return ResultOf(seed, "agent memory", report.failure, base::Checksum64(report.answers, 0),
-                    report.acknowledged);
+    return ResultOf(limits.tape(), "agent memory", report.failure,
+                    base::Checksum64(report.answers, 0), report.acknowledged);
   }
   const docs::UniverseReport report =
       kRuns[kind]({.seed = seed, .operator_mistakes = HasOperatorMistakes(seed)});
-  return ResultOf(seed, "documents", report.failure, report.hash, report.writes);
+  return ResultOf(limits.tape(), "documents", report.failure, report.hash, report.writes);
 }
 
-sim::RunResult RunSharing(uint64_t seed) {
+sim::RunResult RunSharing(uint64_t seed, const sim::Tape* replay) {
+  if (base::KeyedDraw(seed, "sharing.reference", 0, 0) % 3 == 0)
+    return docs::reference::RunHubUniverse(seed, replay);
+  sim::SmallLimitsScope limits(seed, replay);
   const docs::ShareReport report = docs::RunShareUniverse(seed);
-  return ResultOf(seed, "sharing", report.failure, report.hash, 0);
+  return ResultOf(limits.tape(), "sharing", report.failure, report.hash, 0);
 }
 
-sim::RunResult RunSync(uint64_t seed) {
+sim::RunResult RunSync(uint64_t seed, const sim::Tape* replay) {
+  sim::SmallLimitsScope limits(seed, replay);
   const docs::SyncUniverseReport report =
       docs::RunSyncUniverse({.seed = docs::kFirstSeedWithHubWriters + seed,
                              .operator_mistakes = HasOperatorMistakes(seed)});
-  sim::RunResult result = ResultOf(seed, "sync", report.failure, report.hash, report.acknowledged);
+  sim::RunResult result =
+      ResultOf(limits.tape(), "sync", report.failure, report.hash, report.acknowledged);
   result.virtual_time = Milliseconds(report.virtual_ms);
   return result;
 }

@@ -1,5 +1,6 @@
 // The simulations of docs-memory/testing as workloads of `lockstep sim`. They choose their own
-// faults and length, by the seed alone.
+// faults and length. The tape has all decisions of the reference model's runs, and the small limits
+// of the others.
 #ifndef LOCKSTEP_CLI_SIMULATE_DOCUMENT_RUNS_H_
 #define LOCKSTEP_CLI_SIMULATE_DOCUMENT_RUNS_H_
 
@@ -9,10 +10,11 @@
 
 namespace lockstep::cli {
 
-// One store, with transactions, vectors or agent memory, depending on the seed.
-sim::RunResult RunDocuments(uint64_t seed);
-sim::RunResult RunSharing(uint64_t seed);
-sim::RunResult RunSync(uint64_t seed);
+// One store, with the reference model, transactions, vectors or agent memory, depending on the
+// seed.
+sim::RunResult RunDocuments(uint64_t seed, const sim::Tape* replay);
+sim::RunResult RunSharing(uint64_t seed, const sim::Tape* replay);
+sim::RunResult RunSync(uint64_t seed, const sim::Tape* replay);
 
 }  // namespace lockstep::cli
 

@@ -25,7 +25,6 @@
 #include "kv/testing/watch_sim_workload.h"
 #include "ranges/state/marks.h"
 #include "sim/cluster/simulated_store.h"
-#include "sim/small_limits_scope.h"
 #include "system/testing/keyspaces_sim_workload.h"
 #include "system/testing/mixed/mixed_workload.h"
 #include "system/testing/ranges_sim_workload.h"
@@ -102,7 +101,7 @@ struct WorkloadInfo final {
   const char* name;
   std::unique_ptr<sim::Workload> (*make)(sim::World& world);
   std::span<const marks::Mark> marks;
-  sim::RunResult (*run_alone)(uint64_t seed) = nullptr;  // instead of a cluster
+  sim::RunResult (*run_alone)(uint64_t seed, const sim::Tape*) = nullptr;  // instead of a cluster
 };
 
 template <typename Workload>
@@ -167,13 +166,6 @@ std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
   return names;
 }
 
-sim::RunResult RunAlone(const WorkloadInfo& workload, uint64_t seed, const sim::Tape* replay) {
-  sim::SmallLimitsScope limits(seed, replay);
-  sim::RunResult result = workload.run_alone(seed);
-  result.tape = limits.tape();
-  return result;
-}
-
 // For `all`, `mixed` and the workloads without a cluster.
 sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed,
                          sim::RunOptions run, const sim::Tape* replay) {
@@ -193,7 +185,7 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   if (name == "mixed" && (profile == "calm" || profile == "jitter"))
     run.make_workload = MakeMixedWorkload<true>;
   sim::RunResult result =
-      workload.run_alone ? RunAlone(workload, seed, replay) : sim::RunSeed(seed, run, replay);
+      workload.run_alone ? workload.run_alone(seed, replay) : sim::RunSeed(seed, run, replay);
   ++result.marks["workload." + name];
   if (workload.run_alone) return result;
   ++result.marks["profile." + profile];

@@ -18,3 +18,5 @@ lockstep_library(docs_testing
        lockstep_checkers lockstep_log lockstep_node lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query lockstep_docs_vector
        lockstep_docs_store lockstep_docs_sync lockstep_docs_share lockstep_docs_hub lockstep_docs_memory lockstep_fiber lockstep_docs_simulated_rows
   LIBS absl::status absl::statusor absl::strings)
+
+add_subdirectory(reference)

@@ -4,11 +4,10 @@
 #include <deque>
 
 #include "absl/strings/str_cat.h"
-#include "docs-memory/hub/hub_node.h"
-#include "docs-memory/hub/token.h"
 #include "docs-memory/sync/syncer.h"
 #include "docs-memory/testing/hub_operator.h"
 #include "docs-memory/testing/memory_agent.h"
+#include "docs-memory/testing/plain_hub.h"
 #include "docs-memory/testing/simulated_rows.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -29,25 +28,6 @@ fiber_shuffle 50% 1 1
   CHECK_OK(profile.status());
   return *profile;
 }
-
-// The hub has no faults of its own here; sync_universe.h has those.
-class PlainHub final : public sim::Workload {
- public:
-  uint64_t invoked() const override { return 0; }
-  uint64_t completed() const override { return 0; }
-  std::optional<checkers::Violation> Check() override { return std::nullopt; }
-  void RunClient(Fiber&, runtime::Environment&, const sim::ClientPlan&) override {}
-  void Configure(replica::NodeOptions& options) override {
-    HubServiceOptions service;
-    service.admin_token_hash = TokenHash(HubOperator::kToken);
-    ConfigureHub(options, service);
-  }
-  static sim::ClusterShape WithoutClients() {
-    sim::ClusterShape shape;
-    shape.clients = 0;
-    return shape;
-  }
-};
 
 class MemoryUniverse final {
  public:

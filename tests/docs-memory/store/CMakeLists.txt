@@ -20,6 +20,11 @@ lockstep_test(docs_small_limits_test
   SOURCES small_limits_test.cc
   DEPS lockstep_docs_testing lockstep_sim_interpose)
 
+lockstep_test(docs_reference_test
+  SOURCES reference_test.cc
+  DEPS lockstep_docs_reference_sim lockstep_sim_interpose
+  MUTANTS)
+
 # For hunts.
 add_executable(docs_universes universe_main.cc)
 target_link_libraries(docs_universes PRIVATE

@@ -1,0 +1,32 @@
+// A simulated hub without clients, faults or oracles of its own. sync_universe.h has those.
+#ifndef LOCKSTEP_DOCS_MEMORY_TESTING_PLAIN_HUB_H_
+#define LOCKSTEP_DOCS_MEMORY_TESTING_PLAIN_HUB_H_
+
+#include "docs-memory/hub/hub_node.h"
+#include "docs-memory/hub/token.h"
+#include "docs-memory/testing/hub_operator.h"
+#include "sim/cluster/cluster.h"
+
+namespace lockstep::docs {
+
+class PlainHub final : public sim::Workload {
+ public:
+  uint64_t invoked() const override { return 0; }
+  uint64_t completed() const override { return 0; }
+  std::optional<checkers::Violation> Check() override { return std::nullopt; }
+  void RunClient(Fiber&, runtime::Environment&, const sim::ClientPlan&) override {}
+  void Configure(replica::NodeOptions& options) override {
+    HubServiceOptions service;
+    service.admin_token_hash = TokenHash(HubOperator::kToken);
+    ConfigureHub(options, service);
+  }
+  static sim::ClusterShape WithoutClients() {
+    sim::ClusterShape shape;
+    shape.clients = 0;
+    return shape;
+  }
+};
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_TESTING_PLAIN_HUB_H_
