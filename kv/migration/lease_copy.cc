@@ -32,7 +32,8 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   ask.set_id(id);
   etcdserverpb::LeaseTimeToLiveResponse lease;
   RETURN_IF_ERROR(source_.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", ask, lease));
-  if (lease.ttl() <= 0) return 0;  // its keys are deleted by the next changes
+  // A lease in its last second has a TTL of 0, and may still be renewed.
+  if (lease.ttl() < 0 || lease.grantedttl() <= 0) return 0;  // the next changes delete its keys
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(id);
   grant.set_ttl(lease.grantedttl());
