@@ -152,6 +152,10 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   }
   Require(!stage.referee.is_calm || took < kCalmTimeout * 9 / 10, reply,
           "hung in a run without faults");
+  const auto code = static_cast<edge::GrpcCode>(reply.answer.code);
+  Require(!stage.referee.is_calm || reply.is_definite || method.starts_with("/lockstep.") ||
+              (code != edge::GrpcCode::kUnknown && code != edge::GrpcCode::kInternal),
+          reply, "met an internal error in a run without faults");
   return reply;
 }
 

@@ -123,6 +123,8 @@ class WatchStream final {
       if (!absl::StrContains(reason, "duplicate watch ID")) return JudgeReason(watch, reason);
       return Require(watches_.contains(request.watch_id()), "a free watch id was refused");
     }
+    Require(ledger_.PositionOfRevision(revision + 1) > Local().first,
+            "a watch was created at an older revision than its node had");
     if (watch.next == 0) watch.next = revision + 1;
     Require(!is_empty && MayRead(watch, watch.created), "a forbidden watch was created");
     Require(request.watch_id() == 0 || request.watch_id() == response.watch_id(),
