@@ -84,7 +84,7 @@ foreach(folder
     framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     sim/campaign sim/scenario
-    kv/testing system/testing docs-memory/testing docs-memory/c
+    kv/testing system/testing system/testing/conformance docs-memory/testing docs-memory/c
     cli cli/etcdctl cli/partitions cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})

@@ -27,9 +27,9 @@ constexpr Duration kLookPause = Seconds(1);
 constexpr limits::Tunable<int32_t> kKeysAtATime{"kv.hashed_keys_chunk", 256, 1, 8};
 constexpr Duration kReadPause = Milliseconds(1);
 constexpr Duration kProposeTimeout = Seconds(10);
-// With a report of that many parts, each ending with a key of at most so many bytes, any cluster
-// can tell where keys differ.
-constexpr int kPartsMax = 1024;
+// With a report of that many pairs of parts, each ending with a key of at most so many bytes, any
+// cluster can tell where keys differ.
+constexpr limits::Tunable<int> kPartPairsMax{"kv.hashed_part_pairs", 512, 1, 3};
 constexpr size_t kEndBytesMax = 256;
 // Ranges of one member that are logged.
 constexpr int kRangesTold = 10;
@@ -130,7 +130,7 @@ class Checker final {
       if (begin.empty()) return true;
       part.Clear();
       reads = 0;
-      if (report.parts_size() < kPartsMax) continue;
+      if (report.parts_size() < 2 * kPartPairsMax()) continue;
       JoinPairs(report);
       reads_per_part *= 2;
     }

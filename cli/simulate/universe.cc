@@ -26,6 +26,7 @@
 #include "ranges/state/marks.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/small_limits_scope.h"
+#include "system/testing/conformance/conformance.h"
 #include "system/testing/keyspaces_sim_workload.h"
 #include "system/testing/mixed/mixed_workload.h"
 #include "system/testing/ranges_sim_workload.h"
@@ -141,6 +142,8 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"sync", nullptr, {}, RunSync},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
+    {"kv-api", nullptr, {}, mixed::RunKvApi},
+    {"kv-machine", nullptr, {}, mixed::RunKvMachine},
     {"kubernetes", Make<kv::KubeSimWorkload>, {}},
     {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},

@@ -33,7 +33,7 @@ absl::Status SteadyClient::Call(Fiber& fiber, std::string_view method,
   const MonoTime deadline = fiber.now() + kPatience;
   for (;;) {
     const edge::GrpcResult result =
-        client_.AskOneUntil(fiber, endpoint_, method, bytes, fiber.now() + kAnswerTimeout);
+        ask_(fiber, endpoint_, method, bytes, fiber.now() + kAnswerTimeout);
     if (result.ok()) {
       if (response.ParseFromString(result.response)) return absl::OkStatus();
       return Named(absl::StatusCode::kDataLoss, "the answer is malformed");
@@ -51,9 +51,8 @@ absl::StatusOr<std::unique_ptr<edge::GrpcClientStream>> SteadyClient::OpenStream
   edge::Metadata metadata;
   metadata.Add("hasleader", "true");
   absl::Status failure;
-  for (size_t tried = 0; tried < client_.endpoints().size(); ++tried) {
-    auto stream =
-        client_.OpenStream(fiber, endpoint_, method, metadata, fiber.now() + kAnswerTimeout);
+  for (size_t tried = 0; tried < endpoints_; ++tried) {
+    auto stream = open_stream_(fiber, endpoint_, method, metadata, fiber.now() + kAnswerTimeout);
     if (stream.ok()) return stream;
     failure = Named(stream.status().code(), stream.status().message());
     TryNextEndpoint();
@@ -65,7 +64,7 @@ absl::Status SteadyClient::EndOf(const edge::GrpcClientStream& stream) {
   const edge::GrpcStatus& status = stream.status();
   // (Logged in again, it may go on as well.)
   const bool is_forgotten = status.code == edge::GrpcCode::kUnauthenticated;
-  if (is_forgotten) client_.ForgetLogin(endpoint_);
+  if (is_forgotten) forget_login_(endpoint_);
   const bool passes = status.ok() || is_forgotten || IsPassing(stream.outcome(), status);
   if (passes) TryNextEndpoint();
   return Named(passes ? absl::StatusCode::kUnavailable : static_cast<absl::StatusCode>(status.code),

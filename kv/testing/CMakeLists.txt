@@ -1,7 +1,7 @@
 lockstep_library(kv_testing
   SOURCES kv_model.cc kv_model_leases.cc kv_workload.cc
-  HEADERS kv_model.h kv_workload.h
-  DEPS lockstep_base lockstep_kv_state lockstep_kv_proto
+  HEADERS counting_store.h kv_model.h kv_workload.h
+  DEPS lockstep_base lockstep_kv_state lockstep_kv_proto lockstep_machine
   LIBS absl::strings)
 
 # Calls whose answers checkers understand; in both worlds.

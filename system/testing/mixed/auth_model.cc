@@ -4,10 +4,14 @@
 #include <utility>
 #include <vector>
 
+#include "kv/state/auth/auth_actor.h"
+
 namespace lockstep::mixed {
 namespace {
 
 using authpb::Permission;
+
+constexpr size_t kAuthNameBytesMax = 32768;
 
 // Every request has its user or role in field 1.
 std::string SubjectOf(std::string_view request) {
@@ -29,6 +33,8 @@ Answer AuthModel::CheckUser(const Login& login) const {
   if (!is_enabled_ || login.is_member) return {};
   if (login.user.empty()) return Refuse(kv::kUserEmpty);
   const auto user = users_.find(login.user);
+  if (user == users_.end() && login.revision == kv::kProvenByCertificate)
+    return Refuse(kv::kPermissionDenied);
   const bool is_valid = user != users_.end() && login.revision >= user->second.password_revision &&
                         login.revision >= enabled_at_;
   return is_valid ? Answer() : Refuse(kv::kInvalidAuthToken);
@@ -101,8 +107,11 @@ Answer AuthModel::Change(AuthOp op, std::string_view request) {
 Answer AuthModel::ChangeUser(AuthOp op, std::string_view request) {
   const std::string name = SubjectOf(request);
   if (op == AuthOp::kUserAdd) {
+    if (name.empty()) return Refuse(kv::kUserEmpty);
+    if (name.size() > kAuthNameBytesMax) return Refuse(kv::kNameTooLong);
     const auto add = Parse<pb::AuthUserAddRequest>(request);
-    const User user{revision_ + 1, add.password(), add.options().no_password()};
+    const User user{revision_ + 1, add.options().no_password() ? "" : add.password(),
+                    add.options().no_password()};
     return users_.emplace(name, user).second ? Changed() : Refuse(kv::kUserExists);
   }
   if (!users_.contains(name)) return Refuse(kv::kUserNotFound);
@@ -114,7 +123,8 @@ Answer AuthModel::ChangeUser(AuthOp op, std::string_view request) {
     return Changed();
   }
   if (op == AuthOp::kUserChangePassword) {
-    user.password = Parse<pb::AuthUserChangePasswordRequest>(request).password();
+    if (!user.has_no_password)
+      user.password = Parse<pb::AuthUserChangePasswordRequest>(request).password();
     user.password_revision = revision_ + 1;
     return Changed();
   }
@@ -129,8 +139,11 @@ Answer AuthModel::ChangeUser(AuthOp op, std::string_view request) {
 
 Answer AuthModel::ChangeRole(AuthOp op, std::string_view request) {
   const std::string name = SubjectOf(request);
-  if (op == AuthOp::kRoleAdd)
+  if (op == AuthOp::kRoleAdd) {
+    if (name.empty()) return Refuse(kv::kRoleEmpty);
+    if (name.size() > kAuthNameBytesMax) return Refuse(kv::kNameTooLong);
     return roles_.try_emplace(name).second ? Changed() : Refuse(kv::kRoleExists);
+  }
   if (op == AuthOp::kRoleDelete && is_enabled_ && name == kRoot)
     return Refuse(kv::kInvalidAuthManagement);
   if (!roles_.contains(name)) return Refuse(kv::kRoleNotFound);
@@ -149,7 +162,9 @@ Answer AuthModel::ChangeRole(AuthOp op, std::string_view request) {
 
 Answer AuthModel::Grant(const pb::AuthRoleGrantPermissionRequest& request) {
   const Permission& wanted = request.perm();
-  if (wanted.key().empty() || !InRange(wanted.key(), wanted.key(), wanted.range_end()))
+  if (!request.has_perm()) return Refuse(kv::kPermissionNotGiven);
+  if (!Permission::Type_IsValid(wanted.permtype()) || wanted.key().empty() ||
+      !InRange(wanted.key(), wanted.key(), wanted.range_end()))
     return Refuse(kv::kInvalidAuthManagement);
   if (!roles_.contains(request.name())) return Refuse(kv::kRoleNotFound);
   std::vector<Permission>& all = roles_.at(request.name());

@@ -12,7 +12,7 @@
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/put_growth.h"
 #include "kv/state/mvcc/range_writer.h"
-#include "tests/kv/state/counting_store.h"
+#include "kv/testing/counting_store.h"
 #include "tests/kv/state/lessor_testing.h"
 
 namespace lockstep::kv {

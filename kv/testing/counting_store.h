@@ -1,6 +1,6 @@
 // CountingStore: counts the reads of another store, and lets a chosen one fail.
-#ifndef LOCKSTEP_TESTS_KV_STATE_COUNTING_STORE_H_
-#define LOCKSTEP_TESTS_KV_STATE_COUNTING_STORE_H_
+#ifndef LOCKSTEP_KV_TESTING_COUNTING_STORE_H_
+#define LOCKSTEP_KV_TESTING_COUNTING_STORE_H_
 
 #include <memory>
 #include <optional>
@@ -54,7 +54,7 @@ class CountingStore final : public machine::StoreTransaction {
 
    private:
     machine::Iterator& Counted() {
-      status_ = owner_.Read();
+      status_.Update(owner_.Read());
       return *rows_;
     }
 
@@ -74,4 +74,4 @@ class CountingStore final : public machine::StoreTransaction {
 
 }  // namespace lockstep::kv
 
-#endif  // LOCKSTEP_TESTS_KV_STATE_COUNTING_STORE_H_
+#endif  // LOCKSTEP_KV_TESTING_COUNTING_STORE_H_

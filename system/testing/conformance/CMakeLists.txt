@@ -1,0 +1,13 @@
+lockstep_library(conformance_machine
+  SOURCES machine_commands.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc script.cc
+  HEADERS conformance.h machine_script.h memory_file.h requests.h script.h
+  DEPS lockstep_mixed_sim lockstep_base lockstep_fiber lockstep_wire lockstep_edge lockstep_members lockstep_store lockstep_sim lockstep_sim_cluster
+    lockstep_bbolt lockstep_kv_api lockstep_kv_backup lockstep_kv_state lockstep_kv_testing
+  LIBS absl::strings)
+
+lockstep_library(conformance
+  SOURCES api_script.cc auth_scenarios.cc http_scenarios.cc lease_scenarios.cc migration_scenarios.cc operator_scenarios.cc
+    quota_scenarios.cc request_scenarios.cc watch_scenarios.cc
+  HEADERS api_script.h
+  DEPS lockstep_conformance_machine lockstep_kv lockstep_kv_migration lockstep_kv_proto lockstep_node lockstep_runtime
+  LIBS absl::strings)

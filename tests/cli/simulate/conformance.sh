@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# conformance.sh LOCKSTEP_SIM: kv-machine and kv-api pass, are deterministic, and find planted bugs.
+set -euo pipefail
+sim=$1
+run() { "$sim" --seed 1 --jobs 1 --shrink-for 0 --workload "$@"; }
+finds() {
+  local out
+  if out=$(run "$1" --mutant "$2") || ! grep -q 'FAIL conformance' <<<"$out"; then
+    echo "FAILED: $1 does not find $2: $out"
+    exit 1
+  fi
+}
+
+run kv-machine --double 100
+run kv-api --double 100
+for mutant in M74 M78 M303 M313 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
+for mutant in M75 M323 M350 M361 M363 M364; do finds kv-api "$mutant"; done
