@@ -72,6 +72,7 @@ struct Vitals final {
   Ticks stalled = 0;  // since then nothing became durable, although something waits for it
   Ticks idle = 0;     // nothing happened for so long
   bool quiesced = false;
+  bool has_raised_priority = false;  // since the last heartbeat reply
 };
 
 // How far an abstaining node has caught up: with the leader of `term`, whose log went up to
@@ -100,7 +101,10 @@ class Raft::Core final {
   void Step(Message message);
   void Tick(uint64_t number);
   void SetTime(int64_t now_ns) { vitals_.now_ns = std::max(vitals_.now_ns, now_ns); }
-  void SetPriority(uint32_t priority) { vitals_.priority = priority; }
+  void SetPriority(uint32_t priority) {
+    vitals_.has_raised_priority |= priority > vitals_.priority;
+    vitals_.priority = priority;
+  }
   void PeerSilent(NodeId peer);
   void Wake();
   // False if they are refused.

@@ -69,8 +69,10 @@ void Raft::Core::OnHeartbeat(Follower& follower, const Envelope& envelope, Heart
   reply.priority = OwnPriority();
   reply.lags = Lags();
   Promise(heartbeat, reply);
+  // A follower that quiesces does not reply, and only a reply tells the leader its priority.
+  const bool must_reply = std::exchange(vitals_.has_raised_priority, false);
   if (heartbeat.quiesce) {
-    if (Quiesce(follower, heartbeat)) return;
+    if (!must_reply && Quiesce(follower, heartbeat)) return;
     reply.awake = true;
   }
   if (log_.state_lost()) reply.wants_snapshot = log_.snapshot().index;

@@ -71,6 +71,18 @@ TEST_F(Quiescence, AFollowerThatWakesAloneWakesItsLeader) {
   EXPECT_TRUE(AllQuiesced());
 }
 
+TEST_F(Quiescence, APriorityThatRisesJustBeforeItIsNotMissed) {
+  cluster_.Propose(leader_, "x");
+  cluster_.set_drop([&](const Message& message) {
+    const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+    if (heartbeat != nullptr && heartbeat->quiesce) cluster_.raft(other_).SetPriority(1);
+    return false;
+  });
+  cluster_.RunTicks(20 * kElection);
+  EXPECT_EQ(cluster_.leader(), other_);
+  EXPECT_TRUE(AllQuiesced());
+}
+
 TEST_F(Quiescence, ARestartedFollowerDisturbsNobody) {
   cluster_.Crash(other_);
   cluster_.Restart(other_);
