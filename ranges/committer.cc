@@ -53,7 +53,9 @@ class Committer::Attempt final {
     InParallel(fiber, pieces_.size(),
                [&](Fiber& own, size_t i) { answers_[i] = Send(own, pieces_[i], votes_until); });
     const bool has_all_results = std::ranges::all_of(answers_, [](const auto& answer) {
-      return IsYes(answer) && answer->code() != internal::Result::COMMITTED;
+      // Only a vote that was found again lists the anchors.
+      return IsYes(answer) && answer->code() != internal::Result::COMMITTED &&
+             answer->anchors().empty();
     });
     ASSIGN_OR_RETURN(const Stamp stamp, Conclude(fiber));
     ++(pieces_.size() == 1 ? gateway_.counts.commits_in_one : gateway_.counts.commits_in_several);

@@ -165,7 +165,9 @@ absl::Status Client::Scan(Fiber& fiber, const Span& span, const RangeOptions& op
 absl::StatusOr<std::optional<Row>> Client::Get(Fiber& fiber, Transaction& transaction,
                                                const std::string& key) {
   std::map<std::string, Row> rows;
-  if (!transaction.Overwrites(key)) {
+  // Additions before the overwrite may overflow without the stored value, and not with it.
+  std::map<std::string, Row> trial;
+  if (!transaction.Overwrites(key) || !transaction.Overlay(Span::OfKey(key), trial).ok()) {
     ASSIGN_OR_RETURN(Rows stored, Read(fiber, {key}, transaction.read_stamp()));
     rows = ByKey(std::move(stored.rows));
     transaction.NoteRead(key);

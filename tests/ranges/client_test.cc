@@ -148,6 +148,20 @@ TEST(RangesClient, OtherConflictsAreNotTakenForLocks) {
   }
 }
 
+TEST(RangesClient, AnOverwrittenSumOverflowsOnlyIfItDoesWithTheStoredValue) {
+  v1::ReadResponse stored;
+  stored.add_rows()->set_key("k");
+  stored.mutable_rows(0)->set_value("-5");
+  AddWith({Answering(stored)}, [](Fiber& fiber, Client& client) -> absl::StatusOr<Committed> {
+    Transaction transaction(MakeId(1, 0), 1);
+    transaction.Add("k", INT64_MAX);
+    transaction.Add("k", 1);
+    transaction.Put("k", "new");
+    EXPECT_EQ(client.Get(fiber, transaction, "k").value_or(std::nullopt), (Row{"k", "new"}));
+    return Committed();
+  });
+}
+
 TEST(RangesTransaction, ReadsSeeItsWritesInTheirOrder) {
   Transaction transaction(MakeId(1, 0), 1);
   transaction.Add("a", 2);

@@ -43,6 +43,7 @@ class BankCluster final {
   ranges::Stamp Write(int id);
   Books Read(int id);
   std::string BackUp(int id);
+  void RunAsClient(const sim::NodeWork& work);
 
   sim::World& world() { return world_; }
   sim::SimNetwork& network() { return network_; }
@@ -54,8 +55,6 @@ class BankCluster final {
     absl::Status ended;
     std::unique_ptr<sim::SimNode> node;
   };
-
-  void RunAsClient(const sim::NodeWork& work);
 
   sim::World world_;
   sim::SimNetwork network_{world_};
