@@ -9,6 +9,8 @@
 #include "framework/node/directory/outdated.h"
 #include "framework/node/peers/join.h"
 #include "sim/cluster/operator_mistakes.h"
+#include "sim/cluster/premises/flush_watch.h"
+#include "sim/cluster/premises/peer_premises.h"
 #include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/simulated_store.h"
 
@@ -40,6 +42,33 @@ struct Cluster::Member final {
     return std::min<Duration>(Milliseconds(20) * failures_in_a_row, Seconds(1));
   }
 
+  // The other members know the node's data directory, which it is about to lose.
+  static void ExpectRefusal(Cluster& cluster, NodeId id) {
+    const auto list = cluster.Members();
+    for (const replica::Member& other : list->members) {
+      replica::Shard* const shard = cluster.ShardOf(*cluster.nodes_[other.id.value() - 1], kGroup);
+      if (other.id == id || shard == nullptr) continue;
+      const ShardId home = shard->environment().shard;
+      cluster.members_[other.id.value() - 1]->peers.Expect(
+          id, home, {list->Find(id)->directory(home), shard->RememberedStart(id)});
+    }
+  }
+
+  // Runs one shard, with oracles on its peer port.
+  absl::Status RunShard(Fiber& fiber, Cluster& cluster, runtime::Environment& real) {
+    const auto network = peers.Watch(real.network, *options, [&](BrokenPremise broken) {
+      // A node with a corrupt disk may have forgotten its peers.
+      if (!broken || is_wiped || (broken->oracle == "handshake" && cluster.has_attrition())) return;
+      const std::string node = absl::StrCat("node ", real.node.value());
+      cluster.oracle_.Report({{broken->oracle, node + " " + broken->verdict, node}});
+    });
+    runtime::Environment watched{real.node,    real.shard,        real.scheduler, real.clock,
+                                 real.random,  *network,          real.disk,      real.offload,
+                                 real.mailbox, real.fault_points, real.trace};
+    return replica::RunNode(fiber, watched, *options, *shared, stops->at(real.shard.value()));
+  }
+
+  PeerPremises peers;
   bool may_boot = true;   // false: a spare that nobody has started
   bool is_wiped = false;  // its disk was, or set back: it is not what the oracles remember
   std::unique_ptr<SimDiskCore> copy;  // of its disk, if somebody made one
@@ -313,6 +342,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   // A node without the memory of its disk is another one, which only has the name.
   if (!members_[node.id().value() - 1]->is_wiped) {
     options.observer = &oracle_.ObserverOf(node.id());
+    FlushWatch::Attach(options);
   }
   if (world_.recorder() != nullptr && options.observer != nullptr) {
     recording_[node.id()] =
@@ -409,10 +439,7 @@ void Cluster::Boot(SimNode& node) {
       status = replica::CheckLogIsPresent(fiber, environment.disk,
                                           replica::ShardPath(environment.shard));
     }
-    if (status.ok()) {
-      status = replica::RunNode(fiber, environment, *borrowed->options, *borrowed->shared,
-                                borrowed->stops->at(environment.shard.value()));
-    }
+    if (status.ok()) status = borrowed->RunShard(fiber, *this, environment);
     if (status.ok() && borrowed->is_stopping) return;
     ++process_failures_;
     borrowed->failed = world_.now();
@@ -559,6 +586,7 @@ bool Cluster::MayWipe(NodeId id) {
 }
 
 void Cluster::Wipe(NodeId id) {
+  Member::ExpectRefusal(*this, id);
   SimNode& node = *nodes_[id.value() - 1];
   Member& member = *members_[id.value() - 1];
   node.PowerLoss();
@@ -592,6 +620,7 @@ bool Cluster::MaySetBack(NodeId id) {
 }
 
 void Cluster::SetBack(NodeId id) {
+  Member::ExpectRefusal(*this, id);
   SimNode& node = *nodes_[id.value() - 1];
   Member& member = *members_[id.value() - 1];
   node.PowerLoss();

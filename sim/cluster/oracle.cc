@@ -45,6 +45,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     state.commit = raft.commit();
     state.applied = raft.applied();
     state.configuration = raft.configuration();
+    CheckDepartures(group, raft);
     const checkers::CoreView view(raft);
     oracle_.Report(oracle_.safety_[group].Started(Self(group), view, raft.applied()));
     oracle_.Report(oracle_.ledger_.OnRecovered(Self(group), group, LogOf(raft)));
@@ -125,7 +126,8 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     ++oracle_.applied_count_;
     oracle_.Report(oracle_.safety_[group].Applied(Self(group), entry));
     oracle_.CheckAnswer(node_, group, entry, result);
-    ForGroup(group)->OnApplied(entry);
+    ForGroup(group)->OnApplied(entry,
+                               oracle_.journal_->has_refusals() ? std::string_view() : result);
   }
 
   void OnEntryDigest(GroupId group, raft::Index index, const replica::EntryDigest& digest,
@@ -168,6 +170,13 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
 
   replica::ReplicaId Self(GroupId group) const { return oracle_.ids_[group].ReplicaAt(node_); }
 
+  void CheckDepartures(GroupId group, const raft::Raft& raft) {
+    const BrokenPremise broken = oracle_.premises_->departures.OnConfiguration(
+        group, raft.applied(), oracle_.ids_[group].NodesOf(raft.configuration()));
+    if (!broken || !oracle_.premises_->AreReadsLinearizable()) return;
+    oracle_.Report({{broken->oracle, "a group " + broken->verdict, Where(group)}});
+  }
+
   // A configuration is in force when its entry is applied, or with a snapshot; and nobody is made a
   // voter who has not caught up.
   void CheckConfiguration(GroupId group, const raft::Raft& raft, const raft::Effects& effects,
@@ -184,6 +193,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
             where()});
       }
       state.configuration = raft.configuration();
+      CheckDepartures(group, raft);
     }
     state.applied = raft.applied();
     if (raft.role() != raft::Role::kLeader || !effects.persist) return;

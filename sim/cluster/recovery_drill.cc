@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/online_backup.h"
+#include "framework/node/directory/inspect.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/restore.h"
@@ -19,6 +20,23 @@ constexpr Duration kRecoveredLeaderTimeout = Seconds(30);
 constexpr uint64_t kRecoveryCrashesMax = 3;
 // More than a recovery makes.
 constexpr uint64_t kRecoverySyncsPerShard = 40;
+
+// As `lockstep inspect` does. A kill leaves nothing that it may call corrupt.
+absl::Status InspectStopped(const replica::NodeOptions& options, uint32_t shards, Fiber& fiber,
+                            runtime::Environment& environment) {
+  for (ShardId shard(0); shard.value() < shards; ++shard) {
+    const std::string path = replica::ShardPath(shard);
+    ASSIGN_OR_RETURN(const auto store, options.store_reader.open(fiber, environment,
+                                                                 path + "/" + options.store_name));
+    const replica::ShardReport report =
+        replica::InspectShard(fiber, environment.disk, {path, shard, store.get()});
+    for (const replica::Finding& finding : report.findings) {
+      if (finding.is_damage)
+        return absl::InternalError("the inspection reports corruption: " + finding.text);
+    }
+  }
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -147,7 +165,10 @@ absl::Status RecoveryDrill::Recover(Workload& workload) {
   }
   RETURN_IF_ERROR(*result);
   node_.PowerLoss();
-  return CheckServes(workload);
+  RETURN_IF_ERROR(CheckServes(workload));
+  return RunUntilCrash(node_, 0, false,
+                       std::bind_front(InspectStopped, std::cref(options_), node_.shard_count()))
+      .value();
 }
 
 absl::Status RecoveryDrill::CheckServes(Workload& workload) {

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/members/keys.h"
+#include "sim/cluster/premises/flush_watch.h"
 
 namespace lockstep::sim {
 namespace {
@@ -22,14 +24,15 @@ constexpr uint64_t kTurnsPerSuggestion = 400;
 constexpr Duration kFlushTime = Milliseconds(200);
 constexpr Duration kRestartTime = Milliseconds(200);
 
-class WatchedStore final : public machine::OrderedStore {
+class WatchedStore final : public machine::OrderedStore, public FlushWatch {
  public:
   WatchedStore(StoreAmbush& ambush, const World& world, size_t target,
                std::unique_ptr<machine::OrderedStore> store)
       : ambush_(ambush), world_(world), target_(target), store_(std::move(store)) {}
 
   std::unique_ptr<machine::GroupStore> Group(GroupId group) override {
-    return std::make_unique<WatchedGroup>(*this, store_->Group(group));
+    OnFlushed(group, std::nullopt);
+    return std::make_unique<WatchedGroup>(*this, group, store_->Group(group));
   }
   absl::Status StartFlush() override { return store_->StartFlush(); }
   absl::Status Flush(Fiber& fiber) override { return store_->Flush(fiber); }
@@ -45,8 +48,8 @@ class WatchedStore final : public machine::OrderedStore {
  private:
   class WatchedGroup final : public machine::GroupStore {
    public:
-    WatchedGroup(WatchedStore& owner, std::unique_ptr<machine::GroupStore> group)
-        : owner_(owner), group_(std::move(group)) {}
+    WatchedGroup(WatchedStore& owner, GroupId id, std::unique_ptr<machine::GroupStore> group)
+        : owner_(owner), id_(id), group_(std::move(group)) {}
 
     std::unique_ptr<machine::StoreView> Snapshot() override { return group_->Snapshot(); }
     std::unique_ptr<machine::StoreTransaction> Begin() override { return group_->Begin(); }
@@ -61,7 +64,9 @@ class WatchedStore final : public machine::OrderedStore {
     }
     absl::StatusOr<std::optional<std::string>> GetFlushed(Fiber& fiber,
                                                           std::string_view key) override {
-      return group_->GetFlushed(fiber, key);
+      auto row = group_->GetFlushed(fiber, key);
+      if (row.ok() && key == replica::kAppliedKey) owner_.OnFlushed(id_, *row);
+      return row;
     }
     absl::Status Clear(Fiber& fiber) override {
       installs_ = kCommitsOfInstallation;
@@ -72,6 +77,7 @@ class WatchedStore final : public machine::OrderedStore {
 
    private:
     WatchedStore& owner_;
+    const GroupId id_;
     std::unique_ptr<machine::GroupStore> group_;
     std::optional<VirtualTime> last_commit_;
     uint64_t installs_ = 0;  // for so many commits more

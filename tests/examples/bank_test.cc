@@ -167,7 +167,8 @@ TEST(Bank, ARequestAppliedTwiceIsNoticed) {
   bool noticed = false;
   for (uint64_t seed = 1; seed <= 60 && !noticed; ++seed) {
     const sim::RunResult result = sim::RunSeed(seed, BankOptions());
-    noticed = result.violation && result.violation->oracle == "bank";
+    const std::string oracle = result.violation ? result.violation->oracle : "";
+    noticed = oracle == "bank" || oracle == "retry";
   }
   mutant::Plant(mutant::Id::kNone);
   EXPECT_TRUE(noticed);

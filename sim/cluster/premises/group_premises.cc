@@ -44,7 +44,7 @@ bool GroupPremises::OnApplied(const raft::Entry& entry) {
   return true;
 }
 
-BrokenPremise GroupPremises::CheckSession(const raft::Entry& entry) {
+BrokenPremise GroupPremises::CheckSession(const raft::Entry& entry, std::string_view result) {
   if (entry.kind != raft::EntryKind::kCommand) return std::nullopt;
   const auto envelope = replica::DecodeEnvelope(*entry.payload);
   if (!envelope) return std::nullopt;
@@ -56,11 +56,18 @@ BrokenPremise GroupPremises::CheckSession(const raft::Entry& entry) {
   }
   // Each leader adds its own view of the followers to a change of members.
   if (envelope->kind == replica::EnvelopeKind::kMembers) return std::nullopt;
-  const uint64_t hash = base::Checksum64(envelope->command);
-  if (command_hashes_.try_emplace({session, envelope->number}, hash).first->second == hash)
-    return std::nullopt;
-  return PremiseFails("session", "applies index ", entry.index.value(),
-                      ", whose sequence number belongs to another command");
+  const auto has_changed = [&](auto& hashes, std::string_view bytes) {
+    const uint64_t hash = base::Checksum64(bytes);
+    return hashes.try_emplace({session, envelope->number}, hash).first->second != hash;
+  };
+  if (has_changed(command_hashes_, envelope->command)) {
+    return PremiseFails("session", "applies index ", entry.index.value(),
+                        ", whose sequence number belongs to another command");
+  }
+  // A retry has no result once the first one was acknowledged.
+  if (result.empty() || !has_changed(result_hashes_, result)) return std::nullopt;
+  return PremiseFails("retry", "gives the retry at index ", entry.index.value(),
+                      " another result than the first attempt");
 }
 
 BrokenPremise GroupPremises::CheckStamp(const raft::Entry& entry) {

@@ -1,6 +1,6 @@
 // GroupPremises: the premises that only an observer of all replicas of a group can check. Its
-// oracles are "configuration", "session", "fresh read", "leader answer", "timestamp oracle" and
-// "closed timestamp".
+// oracles are "configuration", "session", "retry", "fresh read", "leader answer", "timestamp
+// oracle" and "closed timestamp".
 #ifndef LOCKSTEP_SIM_CLUSTER_PREMISES_GROUP_PREMISES_H_
 #define LOCKSTEP_SIM_CLUSTER_PREMISES_GROUP_PREMISES_H_
 
@@ -23,7 +23,7 @@ class GroupPremises final {
   BrokenPremise CheckConfiguration(const raft::Raft& raft) const;
   // Returns whether this is the first replica to apply the entry. Only then call the next two.
   bool OnApplied(const raft::Entry& entry);
-  BrokenPremise CheckSession(const raft::Entry& entry);
+  BrokenPremise CheckSession(const raft::Entry& entry, std::string_view result = {});
   BrokenPremise CheckStamp(const raft::Entry& entry);
 
   // See replica::PremiseObserver.
@@ -52,6 +52,7 @@ class GroupPremises final {
   std::map<NodeId, SessionId> open_sessions_;
   std::set<SessionId> registered_;
   std::map<std::pair<SessionId, RequestNumber>, uint64_t> command_hashes_;
+  std::map<std::pair<SessionId, RequestNumber>, uint64_t> result_hashes_;
   std::map<uint64_t, uint64_t> drawn_;     // disjoint ranges of timestamps, from first to end
   std::map<raft::Index, int64_t> stamps_;  // of applied commands
   int64_t closed_ = 0;                     // the highest timestamp that was read or written

@@ -12,6 +12,8 @@ void ReplicaPremises::OnOpened(const raft::Raft& raft, const raft::Options& opti
   cluster_.has_stamps |= has_stamps;
   cluster_.has_leases |= options.lease_ns > 0;
   input_.reset();
+  log_start_ = raft.snapshot().index;
+  if (flushed_) flushed_ = raft::Index(0);
   log_.emplace(self_, raft.commit());
   reads_.OnOpened(raft, options);
   report_(group_.CheckConfiguration(raft));
@@ -24,12 +26,18 @@ void ReplicaPremises::OnStep(const raft::Raft& raft, const raft::Effects& effect
   report_(log_->OnStep(step));
   report_(reads_.OnStep(step, *log_, clock_->Monotonic().ns, knows_time));
   report_(group_.OnStep(self_, step));
+  const raft::Index before = std::exchange(log_start_, raft.snapshot().index);
+  if (flushed_ && !effects.install_snapshot && log_start_ > std::max(before, *flushed_)) {
+    report_(PremiseFails("log compaction", "drops its log up to index ", log_start_.value(),
+                         ", but its store has confirmed only index ", flushed_->value(),
+                         " as flushed"));
+  }
   input_.reset();
 }
 
-void ReplicaPremises::OnApplied(const raft::Entry& entry) {
+void ReplicaPremises::OnApplied(const raft::Entry& entry, std::string_view result) {
   if (!log_ || !group_.OnApplied(entry)) return;
-  report_(group_.CheckSession(entry));
+  report_(group_.CheckSession(entry, result));
   if (has_stamps_ && cluster_.AreReadsLinearizable()) report_(group_.CheckStamp(entry));
 }
 

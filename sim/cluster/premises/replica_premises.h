@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "sim/cluster/premises/departure_premises.h"
 #include "sim/cluster/premises/group_premises.h"
 #include "sim/cluster/premises/read_premises.h"
 
@@ -21,6 +22,7 @@ struct ClusterPremises final {
   bool clocks_keep_bound = false;
   bool has_stamps = false;  // then the values that leaders hand out are timestamps
   std::map<GroupId, GroupPremises> groups;
+  DeparturePremises departures;
 };
 
 // Lives across restarts. It checks nothing before OnOpened, and never changes the run's events.
@@ -31,10 +33,15 @@ class ReplicaPremises final : public replica::PremiseObserver {
                   std::function<void(BrokenPremise)> report)
       : cluster_(cluster), group_(cluster.groups[group]), report_(std::move(report)) {}
 
+  DeparturePremises& departures() { return cluster_.departures; }
+
   void OnReceive(const raft::Message& message) { input_ = message; }
   // `knows_time`: see ReadPremises::OnStep.
   void OnStep(const raft::Raft& raft, const raft::Effects& effects, bool knows_time);
-  void OnApplied(const raft::Entry& entry);
+  // `result` is empty if replicas of different versions may disagree on it.
+  void OnApplied(const raft::Entry& entry, std::string_view result = {});
+  // The store has that index on disk. The first call turns the oracle "log compaction" on.
+  void OnFlushed(raft::Index index) { flushed_ = std::max(flushed_.value_or(index), index); }
 
   void OnOpened(const raft::Raft& raft, const raft::Options& options, runtime::Clock& clock,
                 bool has_stamps) override;
@@ -54,6 +61,8 @@ class ReplicaPremises final : public replica::PremiseObserver {
   std::optional<raft::Message> input_;
   std::optional<LogPremises> log_;
   ReadPremises reads_;
+  raft::Index log_start_;
+  std::optional<raft::Index> flushed_;
 };
 
 }  // namespace lockstep::sim

@@ -411,7 +411,7 @@ std::string WhoNotices(mutant::Id bug, uint64_t seeds) {
 TEST(Cluster, PlantedBugsAreNoticedByTheirOracles) {
   EXPECT_EQ(WhoNotices(mutant::kM16ApplyBeforeSync, 10), "durability ledger");
   EXPECT_EQ(WhoNotices(mutant::kM11PagingSkipsEntry, 60), "state machine safety");
-  EXPECT_EQ(WhoNotices(mutant::kM71SessionResultForgotten, 60), "counter");
+  EXPECT_EQ(WhoNotices(mutant::kM71SessionResultForgotten, 60), "retry");
 }
 
 }  // namespace
