@@ -3,3 +3,8 @@ add_executable(lockstep-sim main.cc allocator.cc mutant_table.cc universe.cc doc
 target_link_libraries(lockstep-sim PRIVATE
   lockstep_flags lockstep_sim_campaign lockstep_kv_sim lockstep_system_sim lockstep_mixed_sim lockstep_docs_testing
   lockstep_store lockstep_sim_interpose lockstep_mutants_on)
+
+include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
+lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/examples/job-queue)
+lockstep_library(service_sim SOURCES service_workload.cc DEPS lockstep_service lockstep_sim_scenario simulated_jobs_schema)
+target_link_libraries(lockstep-sim PRIVATE lockstep_serial_sim lockstep_service_sim)

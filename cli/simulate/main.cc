@@ -11,7 +11,8 @@ int main(int argc, char** argv) {
       "The same seed gives the same universe, event by event. Exit code: 0 all passed, 1 a\n"
       "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
   simulator.workload_help =
-      "all, mixed, kv, keyspaces, kubernetes, leases, partitions, users, watches, documents, "
+      "all, mixed, kv, keyspaces, kubernetes, leases, partitions, serial, service, users, watches, "
+      "documents, "
       "sharing or sync (default: all; kv with --profile, --store, --nodes, --shards, --clients or "
       "--rate)";
   simulator.plain_workload = "all";

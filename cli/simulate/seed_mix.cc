@@ -14,10 +14,10 @@ struct Share final {
 };
 
 // The single-feature workloads have oracles that `mixed` lacks, such as those for limits.
-constexpr Share kWorkloadShares[] = {{"mixed", 58},    {"kv", 12},        {"partitions", 12},
-                                     {"leases", 3},    {"users", 3},      {"watches", 2},
-                                     {"keyspaces", 3}, {"kubernetes", 1}, {"documents", 3},
-                                     {"sharing", 1},   {"sync", 2}};
+constexpr Share kWorkloadShares[] = {
+    {"mixed", 50},    {"serial", 8},  {"kv", 12},     {"partitions", 9}, {"service", 3},
+    {"leases", 3},    {"users", 3},   {"watches", 2}, {"keyspaces", 3},  {"kubernetes", 1},
+    {"documents", 3}, {"sharing", 1}, {"sync", 2}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},

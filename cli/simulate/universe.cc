@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/simulate/document_runs.h"
 #include "cli/simulate/seed_mix.h"
+#include "cli/simulate/service_workload.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/marks.h"
@@ -29,6 +30,7 @@
 #include "system/testing/keyspaces_sim_workload.h"
 #include "system/testing/mixed/mixed_workload.h"
 #include "system/testing/ranges_sim_workload.h"
+#include "system/testing/serial/serial_workload.h"
 
 namespace lockstep::cli {
 namespace {
@@ -79,6 +81,11 @@ class AdaptedWorkload final : public sim::Workload {
   }
   bool HasFailed() const override { return inner_->HasFailed(); }
   std::optional<checkers::Violation> Check() override { return inner_->Check(); }
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override {
+    return inner_->CheckRecovered(fiber, environment, endpoint);
+  }
+  sim::RunHooks* hooks() override { return inner_->hooks(); }
   uint64_t invoked() const override { return inner_->invoked(); }
   uint64_t completed() const override { return inner_->completed(); }
 
@@ -144,6 +151,8 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kubernetes", Make<kv::KubeSimWorkload>, {}},
     {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
+    {"serial", nullptr, {}},
+    {"service", MakeServiceWorkload, {}},
     {"users", MakeAuthWorkload, {}},
     {"watches", MakeWatchWorkload, {}},
 };
@@ -188,8 +197,11 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
     }
   }
   const WorkloadInfo& workload = *FindWorkload(name).value();
-  // Not wrapped in an AdaptedWorkload, which skips the checks of a recovered cluster.
   run.make_workload = workload.make;
+  if (name == "serial") {
+    serial::Configure(run);
+    profile = "calm";
+  }
   if (name == "mixed" && (profile == "calm" || profile == "jitter"))
     run.make_workload = MakeMixedWorkload<true>;
   sim::RunResult result =

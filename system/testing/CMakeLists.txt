@@ -1,11 +1,25 @@
 lockstep_library(system_sim
-  SOURCES admin_calls.cc keyspaces_sim_workload.cc ranges_history.cc ranges_sim_client.cc ranges_sim_workload.cc resumed_watches.cc vote_monitor.cc
-  HEADERS admin_calls.h keyspaces_sim_workload.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h vote_monitor.h
+  SOURCES admin_calls.cc keyspaces_sim_workload.cc memory_restore.cc ranges_history.cc ranges_sim_client.cc ranges_sim_workload.cc resumed_watches.cc vote_monitor.cc
+  HEADERS admin_calls.h keyspaces_sim_workload.h memory_restore.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h vote_monitor.h
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
-    lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery
+    lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
   LIBS absl::strings)
 
 target_sources(lockstep_system_sim PRIVATE lock_monitor.cc PUBLIC FILE_SET HEADERS FILES lock_monitor.h)
+
+lockstep_library(partition_sim
+  SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
+    partition/restore_episode.cc
+  HEADERS partition/checked_partition.h partition/episodes.h partition/failing_rows.h partition/partition_model.h partition/request_source.h
+  DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_ranges lockstep_ranges_proto lockstep_ranges_state lockstep_store
+  LIBS absl::strings)
+
+lockstep_library(serial_sim
+  SOURCES serial/administrator.cc serial/bad_requests.cc serial/client_steps.cc serial/cluster_drills.cc serial/commit_drills.cc serial/rig.cc
+    serial/port_drills.cc serial/serial_workload.cc serial/transactions.cc
+  HEADERS serial/administrator.h serial/drills.h serial/rig.h serial/serial_workload.h serial/transactions.h
+  DEPS lockstep_partition_sim lockstep_system_sim
+  LIBS absl::strings absl::str_format)
 
 lockstep_library(mixed_sim
   SOURCES mixed/admin_operations.cc mixed/answers.cc mixed/auth_model.cc mixed/auth_operations.cc mixed/backup_operations.cc

@@ -1,10 +1,21 @@
 #include "system/testing/admin_calls.h"
 
 #include "framework/edge/grpc/grpc_client.h"
+#include "sim/cluster/premises/replica_premises.h"
+#include "system/system_rows.h"
 
 namespace lockstep::system {
 
+void WatchDepartures(const replica::NodeOptions& options) {
+  auto* const premises =
+      dynamic_cast<sim::ReplicaPremises*>(replica::PremisesOf(options.observer, options.group));
+  if (premises == nullptr) return;
+  for (const GroupId group : {options.group, kSystemGroup})
+    premises->departures().ExpectKeeping(group);
+}
+
 void ConfigureSimulatedNode(replica::NodeOptions& options, const SystemOptions& system) {
+  WatchDepartures(options);
   options.protocol_version_max = wire::kProtocolVersion;
   options.is_new_cluster = true;
   kv::KvNodeOptions kv;

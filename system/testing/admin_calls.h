@@ -10,6 +10,9 @@
 
 namespace lockstep::system {
 
+// Turns on the oracle "departure" for the main group and the system group.
+void WatchDepartures(const replica::NodeOptions& options);
+
 // A node as `lockstep serve` has it, in a cluster whose members all speak the newest protocol.
 void ConfigureSimulatedNode(replica::NodeOptions& options, const SystemOptions& system);
 

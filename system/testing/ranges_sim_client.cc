@@ -48,6 +48,14 @@ absl::StatusOr<ranges::Committed> CommittedBy(const std::string& bytes) {
   return committed;
 }
 
+// No fault excuses these answers, unless reads may be stale.
+bool BlamesValidRequest(const edge::GrpcResult& result) {
+  constexpr const char* kWords[] = {"has handed out", "has no partitions", "does not have the keys",
+                                    "outside every partition", "no decimal number"};
+  return std::ranges::any_of(
+      kWords, [&](const char* words) { return result.message.find(words) != std::string::npos; });
+}
+
 bool IsRefusal(const edge::GrpcResult& result) {
   using enum edge::GrpcCode;
   return result.code == kAborted || result.code == kAlreadyExists || result.code == kOutOfRange;
@@ -79,7 +87,15 @@ RangesSimClient::RangesSimClient(runtime::Environment& environment, const sim::C
       plan_(plan),
       history_(history),
       history_length_(history_length),
-      endpoints_(std::move(endpoints)) {}
+      endpoints_(std::move(endpoints)) {
+  if (!plan.clocks.leases_hold) return;
+  endpoints_.call = [&history, call = endpoints_.call](Fiber& fiber, const auto&... arguments) {
+    edge::GrpcResult result = call(fiber, arguments...);
+    if (BlamesValidRequest(result))
+      history.Report({"valid request", "a node refuses it: " + result.message, "client"});
+    return result;
+  };
+}
 
 void RangesSimClient::RunBurst(Fiber& fiber) {
   base::SequentialRandom random = plan_.turns->Random();
@@ -194,6 +210,10 @@ absl::StatusOr<ranges::Committed> RangesSimClient::CommitRepeatedly(
     const edge::GrpcResult result =
         endpoints_.call(strand.fiber, strand.Below(endpoints_.count), ranges::kCommitMethod,
                         request, strand.fiber.now() + timeout);
+    if (result.ok() && absl::IsAborted(committed.status())) {
+      history_.Report({"all or nothing",
+                       "a commit was refused, and acknowledged when it was sent again", "client"});
+    }
     if (result.ok()) committed = CommittedBy(result.response);
     if (IsRefusal(result) && committed.ok()) {
       history_.Report({"all or nothing",

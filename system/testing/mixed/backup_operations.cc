@@ -12,17 +12,14 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/node/backup/backup_service.h"
-#include "framework/recovery/directory_builder.h"
 #include "framework/recovery/restored_groups.h"
 #include "framework/store/memory_store.h"
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/etcd_snapshot.h"
 #include "kv/state/auth/auth_actor.h"
 #include "kv/state/kv_machine.h"
-#include "ranges/proto/partition.pb.h"
-#include "sim/cluster/recovery_drill.h"
 #include "system/backup.h"
-#include "system/catalog.h"
+#include "system/testing/memory_restore.h"
 #include "system/testing/mixed/operations.h"
 
 namespace lockstep::mixed {
@@ -165,54 +162,6 @@ void SaveSnapshot(Turn& turn) {
   turn.Require(status.ok(), reply, "does not restore: " + status.ToString());
 }
 
-// Adds the newest rows of all restored partitions to `rows`.
-absl::Status ReadPartitions(Fiber& fiber, replica::RestoredGroups& groups,
-                            std::vector<checkers::StampedRow>& rows) {
-  ASSIGN_OR_RETURN(const auto system_rows,
-                   system::RowsOfAnswer(groups.Query(fiber, system::kSystemGroup,
-                                                     system::RowsQuery(system::kRowsPrefix))));
-  ASSIGN_OR_RETURN(const system::Catalog catalog, system::ParseCatalog(system_rows));
-  for (const ranges::Partition& partition : catalog.partitions) {
-    ranges::internal::Query query;
-    query.mutable_read()->set_stamp(ranges::kNewest);
-    query.mutable_read()->set_bytes_max(ranges::kReadBytesMax);
-    ranges::internal::Answer answer;
-    partition.range.CopyTo(*answer.mutable_rest());
-    while (answer.has_rest()) {
-      *query.mutable_read()->mutable_range()->mutable_range() = answer.rest();
-      ASSIGN_OR_RETURN(const std::string bytes,
-                       groups.Query(fiber, partition.group, query.SerializeAsString()));
-      answer = Parse<ranges::internal::Answer>(bytes);
-      if (answer.result().code() != ranges::internal::Result::DONE)
-        return absl::DataLossError("a partition is locked");
-      for (const auto& row : answer.result().rows())
-        rows.push_back({row.key(), row.value(), row.stamp()});
-    }
-  }
-  return absl::OkStatus();
-}
-
-// Restores into memory, and calls `inspect` when the product has done its part.
-absl::Status Restore(Turn& turn, const std::string& bytes,
-                     absl::FunctionRef<absl::Status(replica::RestoredGroups&)> inspect) {
-  ASSIGN_OR_RETURN(replica::BackupReader backup, sim::OpenBackupBytes(turn.fiber, bytes));
-  replica::NodeOptions options;
-  options.group = GroupId(1);
-  system::ConfigureRestore(options, {});
-  options.backup.finish_restore = [inspect, finish = options.backup.finish_restore](
-                                      Fiber& fiber, replica::RestoredGroups& groups) {
-    RETURN_IF_ERROR(finish(fiber, groups));
-    return inspect(groups);
-  };
-  replica::ShardStores stores;
-  stores.stores.push_back(std::make_unique<store::MemoryStore>());
-  const replica::RecoveryReport ignore = [](const std::string&) {};
-  return replica::RestoredGroups::Restore(
-             turn.fiber, {turn.host.environment, options, stores, backup, ClusterId(1),
-                          backup.manifest().members, ignore})
-      .status();
-}
-
 // A backup has all that was acknowledged before it began, and the partitions at one timestamp.
 void BackUp(Turn& turn) {
   Stage& stage = turn.stage;
@@ -241,11 +190,12 @@ void BackUp(Turn& turn) {
     }
     cut.stamp = groups.manifest().timestamp;
     if (cut.stamp == 0) return absl::OkStatus();
-    RETURN_IF_ERROR(ReadPartitions(turn.fiber, groups, cut.reads[0].rows));
+    RETURN_IF_ERROR(system::ReadRestoredPartitions(turn.fiber, groups, cut.reads[0].rows));
     stage.partitions.history().AddRead(cut);
     return absl::OkStatus();
   };
-  const absl::Status status = Restore(turn, absl::StrJoin(reply.messages, ""), inspect);
+  const absl::Status status = system::RestoreInMemory(
+      turn.fiber, turn.host.environment, absl::StrJoin(reply.messages, ""), {}, inspect);
   turn.Require(status.ok(), reply, "does not restore: " + status.ToString());
 }
 

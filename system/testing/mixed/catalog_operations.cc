@@ -105,10 +105,39 @@ void ListCatalog(Turn& turn) {
                "fits no state of the catalog");
 }
 
+// The catalog and the status copy a member list, which may be an old one.
+void RequireKnownMembers(Turn& turn, const Reply& reply, const std::map<uint64_t, bool>& learners) {
+  const auto is_same = [](const auto& listed, const auto& member) {
+    return listed.first == member.first && listed.second == member.second.islearner();
+  };
+  const auto fits = [&](const State& state) {
+    return std::ranges::equal(learners, *state.members, is_same);
+  };
+  turn.Require(turn.ledger.Any({0, turn.ledger.position()}, fits), reply,
+               "has a member list that never existed");
+}
+
+void ListNodes(Turn& turn) {
+  admin::v1::ListRequest request;
+  request.set_prefix("_/cluster/nodes/");
+  const AdminCall call(turn, "List", request);
+  if (!call.is_admitted || !call.reply.ok()) return;
+  const auto response = Parse<admin::v1::ListResponse>(call.reply.answer.body);
+  std::map<uint64_t, bool> learners;
+  for (const auto& row : response.rows()) {
+    learners[std::stoull(row.key().substr(request.prefix().size()), nullptr, 16)] =
+        row.value().ends_with("true}");
+  }
+  if (!learners.empty()) RequireKnownMembers(turn, call.reply, learners);
+}
+
 void ClusterStatus(Turn& turn) {
   const Reply reply = turn.Call(kAdminService + "Status", "");
   if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/true) || !reply.ok()) return;
   const auto status = Parse<admin::v1::StatusResponse>(reply.answer.body);
+  std::map<uint64_t, bool> learners;
+  for (const auto& node : status.nodes()) learners[node.id()] = node.is_learner();
+  RequireKnownMembers(turn, reply, learners);
   const auto& keyspaces = turn.stage.cluster.keyspaces();
   for (const auto& group : status.groups()) {
     const auto known = keyspaces.find(GroupId(group.id()));
@@ -158,6 +187,9 @@ std::vector<Operation> CatalogOperations() {
           {kKeyspaces, 15, ListCatalog, kTraits},
           {kKeyspaces, 4, ClusterStatus, kTraits},
           {kKeyspaces, 5, UseSystemKeyspace, kTraits},
+          {kKeyspaces, 4, ListNodes, kTraits},
+          {kPartitions, 4, ListNodes, kTraits},
+          {kPartitions, 4, ClusterStatus, kTraits},
           {kPartitions, 30, ScanPartitions, kTraits}};
 }
 

@@ -13,6 +13,7 @@
 #include "kv/api/auth/bcrypt.h"
 #include "kv/api/auth/json_tokens.h"
 #include "system/system_rows.h"
+#include "system/testing/admin_calls.h"
 #include "system/testing/mixed/operations.h"
 
 namespace lockstep::mixed {
@@ -98,6 +99,7 @@ class MixedWorkload final : public sim::Workload {
     // Certificates expire under every profile.
     if (options.peer_tls) stage_.referee.is_calm = false;
     if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
+    system::WatchDepartures(options);
     stage_.cluster.Observe(node, options);
     kv::KvNodeOptions kv = DrawKvOptions(random, stage_.features);
     kv.cluster = options.cluster;

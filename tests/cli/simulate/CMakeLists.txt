@@ -29,6 +29,11 @@ add_test(NAME sim_keyspaces_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --workload keyspaces --profile membership --short --seed 100 --seeds 60)
 set_tests_properties(sim_partitions_seeds sim_keyspaces_seeds PROPERTIES LABELS sim TIMEOUT 600)
 
+foreach(workload serial service)
+  add_test(NAME sim_${workload}_seeds COMMAND $<TARGET_FILE:lockstep-sim> --workload ${workload} --short --seed 1 --seeds 7)
+  set_tests_properties(sim_${workload}_seeds PROPERTIES LABELS sim TIMEOUT 600)
+endforeach()
+
 # An operator who has to log in before it changes members.
 add_test(NAME sim_users_seeds
   COMMAND $<TARGET_FILE:lockstep-sim> --workload users --profile membership --short --seed 70000 --seeds 60)
