@@ -8,7 +8,7 @@ lockstep_library(sim_cluster
     command_journal.h run_hooks.h self_command.h test_registry.h twin.h
     recovery_drill.h view_hash.h sim_test.h simulated_store.h stale_messages.h store_ambush.h trace_fields.h universe_process.h worker_death.h workload.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime lockstep_raft lockstep_edge lockstep_log lockstep_members lockstep_replica lockstep_node lockstep_sim
-       lockstep_recovery lockstep_sim_report lockstep_sim_shrink lockstep_checkers lockstep_store
+       lockstep_recovery lockstep_sim_report lockstep_sim_shrink lockstep_checkers lockstep_store lockstep_wire
   LIBS absl::status absl::statusor absl::strings absl::str_format)
 
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
