@@ -15,9 +15,9 @@ struct Share final {
 
 // The single-feature workloads have oracles that `mixed` lacks, such as those for limits.
 constexpr Share kWorkloadShares[] = {
-    {"mixed", 58},  {"kv", 12},       {"partitions", 12}, {"leases", 3},    {"users", 3},
-    {"watches", 2}, {"keyspaces", 3}, {"kubernetes", 1},  {"documents", 3}, {"sharing", 1},
-    {"sync", 2},    {"kv-api", 5},    {"kv-machine", 5}};
+    {"mixed", 42},     {"serial", 8},     {"kv-api", 6},    {"kv-machine", 7}, {"kv", 12},
+    {"partitions", 8}, {"service", 2},    {"leases", 2},    {"users", 2},      {"watches", 2},
+    {"keyspaces", 2},  {"kubernetes", 1}, {"documents", 3}, {"sharing", 1},    {"sync", 2}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},
@@ -31,10 +31,11 @@ constexpr Share kFrameworkProfileShares[] = {
     {"disk", 6},     {"upgrade", 5},     {"overload", 4}, {"groups", 3},   {"clock", 3},
     {"full", 3},     {"decay", 3},       {"beyond", 2},   {"operator", 4}, {"attrition", 4}};
 
-const char* DrawShare(uint64_t seed, const char* stream, std::span<const Share> shares) {
+// `position` is a fraction of 2^64.
+const char* ShareAt(uint64_t position, std::span<const Share> shares) {
   uint64_t total = 0;
   for (const Share& share : shares) total += share.weight;
-  uint64_t drawn = base::KeyedDraw(seed, stream, 0, 0) % total;
+  uint64_t drawn = (position >> 32) * total >> 32;
   for (; drawn >= shares.front().weight; shares = shares.subspan(1)) drawn -= shares.front().weight;
   return shares.front().name;
 }
@@ -46,10 +47,13 @@ bool HasOperatorMistakes(uint64_t seed) {
 }
 
 SeedChoice ChooseForSeed(uint64_t seed) {
-  const std::string workload = DrawShare(seed, "all.workload", kWorkloadShares);
-  const std::string profile = workload == "kv"
-                                  ? DrawShare(seed, "all.profile", kFrameworkProfileShares)
-                                  : DrawShare(seed, "all.profile", kServiceProfileShares);
+  // Multiples of the golden ratio spread evenly, so a few consecutive seeds already have each
+  // workload in its share. Independent draws can miss a workload for a hundred seeds.
+  constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
+  const std::string workload = ShareAt(seed * kGoldenRatio, kWorkloadShares);
+  const uint64_t position = base::KeyedDraw(seed, "all.profile", 0, 0);
+  const std::string profile = workload == "kv" ? ShareAt(position, kFrameworkProfileShares)
+                                               : ShareAt(position, kServiceProfileShares);
   sim::FaultProfile faults = sim::WithSmallLimits(sim::ProfileNamed(profile).value());
   // With `jitter`, the oracles rely on there being no faults.
   if (profile != "jitter" && HasOperatorMistakes(seed)) faults = sim::WithOperatorMistakes(faults);

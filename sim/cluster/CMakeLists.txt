@@ -8,7 +8,7 @@ lockstep_library(sim_cluster
     command_journal.h run_hooks.h self_command.h test_registry.h twin.h
     recovery_drill.h view_hash.h sim_test.h simulated_store.h stale_messages.h store_ambush.h trace_fields.h universe_process.h worker_death.h workload.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime lockstep_raft lockstep_edge lockstep_log lockstep_members lockstep_replica lockstep_node lockstep_sim
-       lockstep_recovery lockstep_sim_report lockstep_sim_shrink lockstep_checkers lockstep_store
+       lockstep_recovery lockstep_sim_report lockstep_sim_shrink lockstep_checkers lockstep_store lockstep_wire
   LIBS absl::status absl::statusor absl::strings absl::str_format)
 
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
@@ -19,5 +19,5 @@ find_package(RocksDB CONFIG REQUIRED)
 target_link_libraries(lockstep_sim_cluster PRIVATE RocksDB::rocksdb-shared)
 
 target_sources(lockstep_sim_cluster
-  PRIVATE premises/group_premises.cc premises/log_premises.cc premises/read_premises.cc premises/replica_premises.cc
-  PUBLIC FILE_SET HEADERS FILES premises/premise.h premises/group_premises.h premises/log_premises.h premises/read_premises.h premises/replica_premises.h)
+  PRIVATE premises/flush_watch.cc premises/peer_premises.cc premises/group_premises.cc premises/log_premises.cc premises/read_premises.cc premises/replica_premises.cc
+  PUBLIC FILE_SET HEADERS FILES premises/premise.h premises/departure_premises.h premises/group_premises.h premises/log_premises.h premises/read_premises.h premises/replica_premises.h)
