@@ -26,10 +26,6 @@ lockstep_library(cli
        lockstep_recovery lockstep_system lockstep_system_proto lockstep_docs_hub lockstep_docs_blocking lockstep_docs_command lockstep_docs_mcp
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json)
 
-# What DNS servers answer (discovery.cc).
-find_library(RESOLV resolv REQUIRED)
-target_link_libraries(lockstep_cli PUBLIC ${RESOLV})
-
 target_compile_definitions(lockstep_cli PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
 
 # The files that `lockstep new` writes, as string literals.

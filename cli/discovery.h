@@ -3,7 +3,6 @@
 #define LOCKSTEP_CLI_DISCOVERY_H_
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -16,10 +15,6 @@ namespace lockstep::cli {
 absl::StatusOr<std::vector<std::string>> DiscoverBlocking(const std::string& domain,
                                                           const std::string& service,
                                                           bool only_tls);
-
-// "HOST:PORT" of each SRV record in a DNS server's answer, the preferred ones first.
-// INVALID_ARGUMENT: it is none.
-absl::StatusOr<std::vector<std::string>> ParseSrvRecords(std::string_view answer);
 
 }  // namespace lockstep::cli
 

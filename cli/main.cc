@@ -1,5 +1,5 @@
 // lockstep: serves a node, talks to one, runs the simulator, judges histories. Called by the name
-// etcdctl, it is that.
+// etcdctl, it is that. Called by the name etcd, it is `lockstep serve`.
 #include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
@@ -18,8 +18,12 @@ int main(int argc, char** argv) {
   for (char** variable = environ; *variable != nullptr; ++variable) {
     environment.emplace_back(*variable);
   }
-  const int exit_code = lockstep::cli::Application(environment, argv[0], argc > 1 ? argv[1] : "")
-                            .Run({argv + 1, argv + argc});
+  const std::string program = argv[0];
+  std::vector<std::string> words(argv + 1, argv + argc);
+  if (program == "etcd" || program.ends_with("/etcd")) words.insert(words.begin(), "serve");
+  const int exit_code =
+      lockstep::cli::Application(environment, program, words.empty() ? "" : words.front())
+          .Run(words);
   // What a full disk has cut short is no success.
   if (exit_code == lockstep::cli::kExitOk) lockstep::cli::FinishOutput();
   return exit_code;

@@ -6,6 +6,7 @@ lockstep_library(server
   SOURCES
     embedded_node.cc serve.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
     admin/admin_guard.cc admin/backup_download.cc admin/client.cc admin/command_loop.cc admin/token_file.cc
+    bootstrap/auto_bootstrap.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
     config/config_file.cc config/log_outputs.cc config/open_ports.cc config/plain_text.cc config/serve_flags.cc config/serve_plan.cc
     config/service_plan.cc
     directory/etcd_fence.cc directory/log_place.cc directory/node_directory.cc directory/restore_target.cc directory/self_signed.cc
@@ -14,6 +15,7 @@ lockstep_library(server
   HEADERS
     serve.h serve_identity.h serve_join.h tls_files.h
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
+    bootstrap/auto_bootstrap.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
     config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
     config/service_plan.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h
@@ -23,3 +25,6 @@ lockstep_library(server
     lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_server_proto
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time $<BUILD_INTERFACE:CLI11::CLI11> yaml-cpp)
 target_compile_definitions(lockstep_server PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
+
+find_library(RESOLV resolv REQUIRED)
+target_link_libraries(lockstep_server PUBLIC $<BUILD_INTERFACE:${RESOLV}> $<INSTALL_INTERFACE:resolv>)

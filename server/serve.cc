@@ -204,7 +204,10 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     RETURN_IF_ERROR(
         ForceNewClusterBlocking(plan, ReplicaOptions(plan, service, *directory), trace));
   }
-  RETURN_IF_ERROR(SettleIdentity(directory->path(), plan.config, plan.join));
+  net::JsonTrace bootstrap_trace(lines, NodeId(), ShardId(0));
+  const absl::Status settled = SettleIdentity(directory->path(), plan, bootstrap_trace);
+  if (absl::IsCancelled(settled)) return absl::OkStatus();
+  RETURN_IF_ERROR(settled);
   if (plan.prepare) RETURN_IF_ERROR(plan.prepare());
   // Declared first, because the service's callbacks may own objects that use it.
   std::unique_ptr<net::NodeRuntime> runtime;

@@ -32,6 +32,7 @@ struct ServePlan {
   size_t fiber_stack_bytes = 0;                       // see ServeSettings
   // Runs right before the node starts, to read the service's own files. An error ends the start.
   std::function<absl::Status()> prepare;
+  bool is_state_auto = false;  // --initial-cluster-state auto; `join` is set
   bool forces_new_cluster = false;
   bool fences_out_etcd = false;
   bool only_checks = false;  // --check-config

@@ -1,7 +1,6 @@
 #include "server/serve_identity.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -9,15 +8,14 @@
 #include "absl/strings/str_join.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/tls/tls_network.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/peers/join.h"
-#include "framework/node/peers/peer_schemes.h"
 #include "server/admin/command_loop.h"
+#include "server/bootstrap/auto_bootstrap.h"
+#include "server/bootstrap/peer_access.h"
 #include "server/serve_join.h"
-#include "server/tls_files.h"
 
 namespace lockstep::server {
 namespace {
@@ -77,17 +75,6 @@ absl::Status CheckJoins(const replica::JoinInfo& info, const replica::NodeConfig
   return absl::OkStatus();
 }
 
-absl::Status OpenTls(Fiber& fiber, const edge::TlsDevices& devices,
-                     const replica::NodeConfig& config, std::unique_ptr<edge::TlsNetwork>& tls) {
-  const auto& port = config.peer_tls ? config.peer_tls : config.peer_dial_tls;
-  if (!port) return replica::PeerNetwork::NoCertificates();
-  edge::TlsOptions options;
-  options.policy = port->policy;
-  options.load = [port = *port](Fiber&) { return ReadCredentialsBlocking(port); };
-  ASSIGN_OR_RETURN(tls, edge::TlsNetwork::Open(fiber, devices, std::move(options)));
-  return absl::OkStatus();
-}
-
 absl::StatusOr<replica::JoinInfo> Ask(const replica::NodeConfig& config) {
   std::vector<runtime::Address> others;
   for (const auto& [id, addresses] : config.node.members) {
@@ -99,21 +86,12 @@ absl::StatusOr<replica::JoinInfo> Ask(const replica::NodeConfig& config) {
         "members of the running cluster, too");
   }
   CommandLoop loop(runtime::TraceLevel::kInfo, config.self);
-  std::unique_ptr<edge::TlsNetwork> tls;
   absl::StatusOr<replica::JoinInfo> info;
-  loop.Run("join", [&](Fiber& fiber) {
-    const absl::Status opened = OpenTls(fiber, loop.devices(), config, tls);
-    if (!opened.ok() && config.peer_tls) {
-      info = opened;
-      return;
-    }
-    runtime::Network& plain = loop.devices().network;
-    using Dialer = absl::StatusOr<runtime::Network*>;
-    replica::PeerNetwork peers(config.peer_tls ? *tls : plain, plain,
-                               opened.ok() ? Dialer(tls.get()) : Dialer(opened));
+  RETURN_IF_ERROR(RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
     const auto is_good = [&](const replica::JoinInfo& said) { return CheckJoins(said, config); };
     info = replica::AskToJoin(fiber, peers, others, is_good, fiber.now() + kJoinTimeout);
-  });
+    return absl::OkStatus();
+  }));
   if (absl::IsUnavailable(info.status())) {
     return absl::UnavailableError(absl::StrCat(
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from "
@@ -140,8 +118,9 @@ absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std:
   return failure;
 }
 
-absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config,
-                            const std::optional<ClientOptions>& join) {
+absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtime::Trace& trace) {
+  replica::NodeConfig& config = plan.config;
+  const std::optional<ClientOptions>& join = plan.join;
   ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentityBlocking(data_dir));
   if (identity) {
     RETURN_IF_ERROR(CheckIsOwnDirectory(*identity, config));
@@ -152,6 +131,7 @@ absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& co
     return absl::FailedPreconditionError(absl::StrCat(
         "--data-dir ", data_dir, " was emptied while this member was starting: start it again"));
   }
+  if (plan.is_state_auto) return BootstrapBlocking(*join, trace, config);
   if (join) RETURN_IF_ERROR(AddSelfBlocking(*join, config));
   if (config.is_new_cluster) {
     config.node.is_new_cluster = true;

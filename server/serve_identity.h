@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "framework/node/config/node_config.h"
-#include "server/admin/client.h"
+#include "server/serve.h"
 
 namespace lockstep::server {
 
@@ -16,10 +16,9 @@ absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std:
 
 // Fills in cluster, self and members. A data directory that is claimed has them, whatever the
 // --initial flags say. A node without data that joins (--initial-cluster-state existing) asks the
-// other members of --initial-cluster, which must have added it. With `join` the node adds itself to
-// that cluster first. Blocks.
-absl::Status SettleIdentity(const std::string& data_dir, replica::NodeConfig& config,
-                            const std::optional<ClientOptions>& join = {});
+// other members of --initial-cluster, which must have added it. With --join the node adds itself to
+// that cluster first. CANCELLED: see BootstrapBlocking. Blocks.
+absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtime::Trace& trace);
 
 }  // namespace lockstep::server
 

@@ -1,6 +1,7 @@
 #include "server/serve_join.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "framework/members/peer_address.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/config/urls.h"
+#include "net/system_devices.h"
 #include "server/admin/admin.pb.h"
 
 namespace lockstep::server {
@@ -23,15 +25,15 @@ constexpr Duration kJoinRetryPause = Milliseconds(200);
 // The only service whose answers do not name it.
 constexpr char kEtcdApiService[] = "kv";
 
-Client::Answer ListMembersForJoin(Fiber& fiber, Client& client, bool is_linearizable) {
-  adminpb::MemberListRequest request;
-  request.set_linearizable(is_linearizable);
-  return client.Ask(fiber, "/etcdserverpb.Cluster/MemberList", request,
-                    Client::Retry::kUntilAnswer);
-}
+struct ListedMembers final {
+  ClusterId cluster;
+  std::optional<adminpb::Member> self;  // the member with this node's peer URLs
+  std::map<NodeId, std::vector<runtime::Address>> others;
+};
 
-// Fills in the other members, and returns whether this node is listed too.
-absl::StatusOr<bool> TakeMembers(const std::string& answer, replica::NodeConfig& config) {
+// Fails if this node cannot be a member of that cluster.
+absl::StatusOr<ListedMembers> ReadMembers(const std::string& answer,
+                                          const replica::NodeConfig& config) {
   adminpb::MemberListResponse list;
   if (!list.ParseFromString(answer))
     return absl::InternalError("--join: the list of members is malformed");
@@ -42,8 +44,8 @@ absl::StatusOr<bool> TakeMembers(const std::string& answer, replica::NodeConfig&
                                                       service, "', not '",
                                                       config.node.backup.service, "'"));
   }
-  config.node.members.clear();
-  bool is_listed = false;
+  ListedMembers listed;
+  listed.cluster = ClusterId(list.header().cluster_id());
   for (const adminpb::Member& member : list.members()) {
     ASSIGN_OR_RETURN(
         std::vector<runtime::Address> peers,
@@ -54,31 +56,37 @@ absl::StatusOr<bool> TakeMembers(const std::string& answer, replica::NodeConfig&
                        config.shards, ": set --shards, with a peer URL for each"));
     }
     if (peers == config.node.peer_advertise) {
-      is_listed = true;
+      listed.self = member;
     } else if (member.name() == config.node.name) {
       return absl::FailedPreconditionError("--join: the cluster has a member named " +
                                            config.node.name +
                                            ": choose another --name, or remove that member first");
     } else {
       peers.front() = replica::WithScheme(replica::SchemeIn(member.peerurls(0)), peers.front());
-      config.node.members[NodeId(member.id())] = std::move(peers);
+      listed.others[NodeId(member.id())] = std::move(peers);
     }
   }
-  return is_listed;
+  return listed;
 }
 
-// For services without etcd's MemberAdd.
-Client::Answer AddByChange(Fiber& fiber, Client& client, const replica::NodeConfig& config) {
-  using replica::MemberRefusal;
+replica::MemberStep StepThatAddsSelf(const replica::NodeConfig& config) {
   replica::Member self;
   for (const runtime::Address& address : config.node.peer_advertise)
     self.peers.push_back(replica::WithScheme(config.peer_scheme(), address));
-  const replica::MemberChange change{{{replica::MemberStep::Kind::kAdd, std::move(self)}}};
+  return {replica::MemberStep::Kind::kAdd, std::move(self)};
+}
+
+// Works with every service, unlike etcd's MemberAdd.
+Client::Answer AskForChange(Fiber& fiber, Client& client, const replica::MemberStep& step) {
+  using replica::MemberRefusal;
+  const replica::MemberChange change{{step}};
   Client::Answer answer =
       client.AskAll(fiber, replica::kChangeMembersMethod, replica::EncodeMemberChange(change),
                     Client::Retry::kIfUnseen, fiber.now() + client.command_timeout());
   const auto refusal = replica::DecodeRefusal(answer.last.response.substr(0, 1));
   if (!answer.ok() || refusal == MemberRefusal::kNone) return answer;
+  // An earlier request that timed out may have removed the member.
+  if (refusal == MemberRefusal::kNotFound) return answer;
   const bool is_unhealthy = refusal == MemberRefusal::kUnhealthy;
   answer.last.code =
       is_unhealthy ? edge::GrpcCode::kUnavailable : edge::GrpcCode::kFailedPrecondition;
@@ -100,22 +108,61 @@ absl::Status AddSelf(Fiber& fiber, Client& client, replica::NodeConfig& config) 
   for (const MonoTime until = fiber.now() + kJoinPatience;; fiber.SleepFor(kJoinRetryPause)) {
     Client::Answer answer = ListMembersForJoin(fiber, client, true);
     if (answer.ok()) {
-      ASSIGN_OR_RETURN(const bool is_listed, TakeMembers(answer.last.response, config));
-      if (is_listed) return absl::OkStatus();
+      ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(answer.last.response, config));
+      config.node.members = listed.others;
+      if (listed.self) return absl::OkStatus();
       // It gets its vote when it has caught up.
-      answer = is_kv ? AddByEtcdApi(fiber, client, config) : AddByChange(fiber, client, config);
+      answer = is_kv ? AddByEtcdApi(fiber, client, config)
+                     : AskForChange(fiber, client, StepThatAddsSelf(config));
       if (answer.ok()) return absl::OkStatus();
     }
     if (answer.may_pass() && fiber.now() < until) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("--join: this node could not be added (", answer.failures,
-                     "): name client URLs of running members, and ",
-                     is_kv ? "--join-user root:PASSWORD if the cluster has users"
-                           : "give this node the same --admin-token-file"));
+    return absl::FailedPreconditionError(JoinFailure(answer, config).message());
   }
 }
 
 }  // namespace
+
+Client::Answer ListMembersForJoin(Fiber& fiber, Client& client, bool is_linearizable) {
+  adminpb::MemberListRequest request;
+  request.set_linearizable(is_linearizable);
+  return client.Ask(fiber, "/etcdserverpb.Cluster/MemberList", request,
+                    Client::Retry::kUntilAnswer);
+}
+
+absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig& config) {
+  return {
+      answer.may_pass() ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
+      absl::StrCat("--join: this node could not be added (", answer.failures,
+                   "): name client URLs of running members, and ",
+                   config.node.backup.service == kEtcdApiService
+                       ? "--join-user root:PASSWORD if the cluster has users"
+                       : "give this node the same --admin-token-file")};
+}
+
+absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& member_list,
+                             runtime::Trace& trace, replica::NodeConfig& config) {
+  ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(member_list, config));
+  replica::MemberStep add = StepThatAddsSelf(config);
+  if (listed.self) {
+    replica::MemberStep remove{replica::MemberStep::Kind::kRemove, {}};
+    remove.member.id = NodeId(listed.self->id());
+    const Client::Answer removed = AskForChange(fiber, client, remove);
+    if (!removed.ok()) return JoinFailure(removed, config);
+    trace.Emit(runtime::TraceLevel::kWarning, "bootstrap.replacing",
+               {{"member", absl::StrCat(absl::Hex(listed.self->id()))}});
+    add.member.is_learner = listed.self->islearner();
+  }
+  net::SystemRandom random;
+  add.member.id = replica::DrawMemberId(random);
+  const Client::Answer added = AskForChange(fiber, client, add);
+  if (!added.ok()) return JoinFailure(added, config);
+  ASSIGN_OR_RETURN(const replica::MemberList list,
+                   replica::DecodeMemberList(added.last.response.substr(1)));
+  replica::AdoptIdentity(
+      {.cluster = listed.cluster, .node = add.member.id, .initial = list.initial}, config);
+  return absl::OkStatus();
+}
 
 absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config) {
   absl::Status added;

@@ -3,6 +3,7 @@
 #define LOCKSTEP_SERVER_SERVE_JOIN_H_
 
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "framework/base/ids.h"
@@ -14,6 +15,17 @@ namespace lockstep::server {
 // For a node without data: adds it as a member, unless an earlier try did, and makes `config` that
 // of a node that joins these members. Blocks.
 absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config);
+
+// Asks for an adminpb::MemberListResponse. Suspends.
+Client::Answer ListMembersForJoin(Fiber& fiber, Client& client, bool is_linearizable);
+
+// Describes a failed call. UNAVAILABLE: it may succeed later.
+absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig& config);
+
+// Removes the member of `member_list` that has this node's peer URLs, if any. Then adds this node
+// under a new id, and puts its identity into `config`. UNAVAILABLE: try again. Suspends.
+absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& member_list,
+                             runtime::Trace& trace, replica::NodeConfig& config);
 
 // For a node with data of the cluster `own`. FAILED_PRECONDITION: the endpoints belong to another.
 // If they do not answer, all is taken to be well: all members may be starting. Blocks.

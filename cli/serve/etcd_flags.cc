@@ -18,7 +18,7 @@ constexpr absl::string_view kValues =
     "discovery discovery-cacert discovery-cert discovery-dial-timeout "
     "discovery-endpoints discovery-fallback discovery-keepalive-time "
     "discovery-keepalive-timeout discovery-key discovery-password discovery-proxy "
-    "discovery-request-timeout discovery-srv discovery-srv-name discovery-token "
+    "discovery-request-timeout discovery-token "
     "discovery-user distributed-tracing-address distributed-tracing-instance-id "
     "distributed-tracing-sampling-rate distributed-tracing-service-name downgrade-check-time "
     "experimental-backend-bbolt-freelist-type "
@@ -80,9 +80,8 @@ std::string BrokenPromise(const std::string& name, const std::string& value,
   if (name == "ca-file" || name == "peer-ca-file") {
     return absl::StrCat("it is now --", is_of_peers ? "peer-" : "", "trusted-ca-file");
   }
-  if (name == "discovery" || name == "discovery-srv" || name == "discovery-endpoints" ||
-      name == "discovery-token") {
-    return "nobody would be discovered: name the members in --initial-cluster";
+  if (name == "discovery" || name == "discovery-endpoints" || name == "discovery-token") {
+    return "nobody would be discovered: name the members in --initial-cluster or --discovery-srv";
   }
   if (name == "proxy" && ParseGoBool(value) != false) {
     return "this would be a member of its own: leave it out, or use etcd's grpc-proxy";

@@ -60,7 +60,11 @@ void ServeFlags::AddNodeFlags() {
                     "Initial members: NAME=PEER-URL,... (default: only this member)"});
   flags_.push_back({"initial-cluster-state", &node.initial_cluster_state, false,
                     "On the first start: new bootstraps a cluster, existing joins a running one "
-                    "after `member add` (default: new)"});
+                    "after `member add`, auto joins at --join or else bootstraps (default: new)"});
+  flags_.push_back({"discovery-srv", &settings_.discovery_srv, false,
+                    "Domain whose DNS SRV records name the initial members"});
+  flags_.push_back({"discovery-srv-name", &settings_.discovery_srv_name, false,
+                    "Suffix of those records, for several clusters in one domain"});
   flags_.push_back({"join", &settings_.join, false,
                     "Client URLs of a running cluster to join; the node adds itself as a member"});
   flags_.push_back(
@@ -298,7 +302,7 @@ void ServeFlags::Settle() {
     settings_.divergence_check_interval = divergence_check_interval_;
   if (is_debug_) settings_.log_level = "debug";
   const Flag& cluster = *Find("initial-cluster");
-  if (cluster.value && cluster.value->empty()) {
+  if (cluster.value && cluster.value->empty() && settings_.discovery_srv.empty()) {
     settings_.bootstrap_error = BadFlag(
         cluster.source,
         "--initial-cluster is empty, which would make this member a cluster of its own: name "

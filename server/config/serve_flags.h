@@ -27,6 +27,8 @@ struct ServeSettings final {
   std::string wal_dir;    // "": in data_dir
   std::string join;       // client URLs, separated by commas
   std::string join_user;  // NAME:PASSWORD
+  std::string discovery_srv;
+  std::string discovery_srv_name;
   std::string log_level = "info";
   std::string log_outputs;  // "": standard error
   std::string logger = "zap";

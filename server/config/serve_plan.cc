@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "server/bootstrap/auto_bootstrap.h"
+#include "server/bootstrap/srv_discovery.h"
 #include "server/config/log_outputs.h"
 #include "server/serve_identity.h"
 
@@ -41,10 +43,18 @@ void NoteUnusedAutoTls(const char* prefix, const replica::TlsSettings& tls,
   ignored.push_back(absl::StrCat("--", prefix, "auto-tls (there is a --", prefix, "cert-file)"));
 }
 
+bool IsStateAuto(const ServeSettings& settings) {
+  return settings.node.initial_cluster_state == "auto";
+}
+
 // Towards that cluster's client port, the node trusts and shows what it does at its own.
 absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& settings) {
+  if (IsStateAuto(settings) && settings.join.empty()) {
+    return absl::InvalidArgumentError(
+        "--initial-cluster-state auto needs --join: give client URLs that reach every member");
+  }
   if (settings.join.empty()) return std::optional<ClientOptions>();
-  if (!settings.node.initial_cluster.empty()) {
+  if (!settings.node.initial_cluster.empty() && !IsStateAuto(settings)) {
     return absl::InvalidArgumentError(
         "--join and --initial-cluster both say who the members are: leave one out");
   }
@@ -61,15 +71,28 @@ absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& setting
   return std::optional(std::move(cluster));
 }
 
-absl::StatusOr<replica::NodeConfig> NodeConfigOf(const ServeSettings& settings,
+absl::StatusOr<replica::NodeConfig> FirstConfigOf(const ServeSettings& settings, bool is_auto) {
+  RETURN_IF_ERROR(settings.bootstrap_error);
+  if (settings.discovery_srv.empty())
+    return is_auto ? ParseAutoConfig(settings.node) : replica::ParseNodeConfig(settings.node);
+  if (is_auto || !settings.join.empty() || !settings.node.initial_cluster.empty()) {
+    const char* const other = settings.join.empty() ? "--initial-cluster" : "--join";
+    return absl::InvalidArgumentError(absl::StrCat("--discovery-srv conflicts with ",
+                                                   is_auto ? "--initial-cluster-state auto" : other,
+                                                   ": leave one out"));
+  }
+  return DiscoverConfigBlocking(settings.node, settings.discovery_srv, settings.discovery_srv_name);
+}
+
+absl::StatusOr<replica::NodeConfig> NodeConfigOf(ServeSettings settings,
                                                  const std::string& data_dir,
                                                  std::vector<std::string>& ignored) {
+  const bool is_auto = IsStateAuto(settings);
+  if (is_auto) settings.node.initial_cluster_state = "existing";
   // Serve reads the identity again under the directory's lock, and reports an unreadable one.
   const auto identity = ReadIdentityBlocking(data_dir).value_or(std::nullopt);
-  if (!identity) {
-    RETURN_IF_ERROR(settings.bootstrap_error);
-    return replica::ParseNodeConfig(settings.node);
-  }
+  if (!identity) return FirstConfigOf(settings, is_auto);
+  if (!settings.discovery_srv.empty()) ignored.emplace_back("--discovery-srv");
   ASSIGN_OR_RETURN(replica::NodeConfig config,
                    replica::ParseRestartConfig(settings.node, *identity));
   if (config.is_new_cluster && !settings.node.initial_cluster.empty()) {
@@ -110,6 +133,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, plan.data_dir, plan.ignored));
   RETURN_IF_ERROR(PlanMachine(settings, plan));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
+  plan.is_state_auto = IsStateAuto(settings);
   plan.wal_dir = settings.wal_dir;
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);

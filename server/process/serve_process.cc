@@ -43,7 +43,8 @@ int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
                  const std::function<void(const std::string&)>& report) {
   if (!plan.ok()) {
     report(std::string(plan.status().message()));
-    return kExitBadFlags;
+    // A service manager must try again after a failed DNS lookup.
+    return absl::IsUnavailable(plan.status()) ? kExitNodeFailed : kExitBadFlags;
   }
   if (plan->only_checks) {
     PrintOpenPorts(plan->open_ports);

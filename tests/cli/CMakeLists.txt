@@ -1,7 +1,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 lockstep_test(cli_test
-  SOURCES arguments_test.cc client_settings_test.cc discovery_test.cc go_values_test.cc kv_requests_test.cc lease_copy_test.cc
+  SOURCES arguments_test.cc client_settings_test.cc go_values_test.cc kv_requests_test.cc lease_copy_test.cc
     printed_text_test.cc serve_flags_test.cc similar_words_test.cc table_test.cc txn_text_test.cc
   DEPS lockstep_application lockstep_kv_proto LABELS cli)
 

@@ -284,7 +284,7 @@ TEST(ServeFlags, OnlyBrokenPromisesAreRefused) {
       {"--warning-apply-duration=0", "--warning-apply-duration has to be more than 0"},
       {"--max-concurrent-streams=-1", "--max-concurrent-streams -1 is negative"},
       {"--discovery=http://127.0.0.1:1/x", "--discovery is not supported"},
-      {"--discovery-srv=example.org", "--discovery-srv is not supported"},
+      {"--discovery-srv=example.test --initial-cluster=a=http://a:1", "leave one out"},
       {"--discovery-token=t", "--discovery-token is not supported"},
       {"--proxy=readonly", "--proxy is not supported"},
       {"--initial-cluster=", "--initial-cluster is empty"},

@@ -108,7 +108,7 @@ absl::Status CheckNames(const NodeSettings& settings) {
   if (settings.initial_cluster_state != "new" && settings.initial_cluster_state != "existing") {
     return absl::InvalidArgumentError(absl::StrCat("--initial-cluster-state '",
                                                    settings.initial_cluster_state,
-                                                   "' is unknown: use new or existing"));
+                                                   "' is unknown: use auto, new or existing"));
   }
   if (!settings.listen_client_urls.empty() && settings.advertise_client_urls.empty()) {
     return absl::InvalidArgumentError(

@@ -15,8 +15,10 @@ namespace {
 constexpr Duration kAskTimeout = Seconds(2);
 constexpr Duration kRoundPause = Milliseconds(200);
 
-absl::StatusOr<JoinInfo> AskOne(Fiber& fiber, runtime::Network& network,
-                                const runtime::Address& address, MonoTime deadline) {
+}  // namespace
+
+absl::StatusOr<JoinInfo> AskForJoinInfo(Fiber& fiber, runtime::Network& network,
+                                        const runtime::Address& address, MonoTime deadline) {
   ASSIGN_OR_RETURN(const auto stream, network.Dial(fiber, address, deadline));
   wire::Hello hello;
   hello.purpose = wire::Purpose::kJoin;
@@ -38,8 +40,6 @@ absl::StatusOr<JoinInfo> AskOne(Fiber& fiber, runtime::Network& network,
   return DecodeJoinInfo(answer->info);
 }
 
-}  // namespace
-
 absl::StatusOr<JoinInfo> AskToJoin(Fiber& fiber, runtime::Network& network,
                                    const std::vector<runtime::Address>& addresses,
                                    const std::function<absl::Status(const JoinInfo&)>& is_good,
@@ -48,7 +48,8 @@ absl::StatusOr<JoinInfo> AskToJoin(Fiber& fiber, runtime::Network& network,
   absl::Status refused;
   for (;;) {
     for (const runtime::Address& address : addresses) {
-      auto info = AskOne(fiber, network, address, std::min(deadline, fiber.now() + kAskTimeout));
+      auto info =
+          AskForJoinInfo(fiber, network, address, std::min(deadline, fiber.now() + kAskTimeout));
       if (!info.ok()) {
         unreachable = absl::UnavailableError(absl::StrCat(address, ": ", info.status().message()));
         continue;

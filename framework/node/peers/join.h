@@ -13,6 +13,10 @@
 
 namespace lockstep::replica {
 
+// Asks one member once. FAILED_PRECONDITION has the text of its refusal. Suspends.
+absl::StatusOr<JoinInfo> AskForJoinInfo(Fiber& fiber, runtime::Network& network,
+                                        const runtime::Address& address, MonoTime deadline);
+
 // Asks the members at these addresses (of their first shards) one after another, until one gives an
 // answer that `is_good` accepts, or the deadline. Otherwise the last error: is_good's, or
 // UNAVAILABLE if nobody answered. Suspends.

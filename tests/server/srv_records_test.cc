@@ -1,8 +1,8 @@
-#include "cli/discovery.h"
+#include "server/bootstrap/srv_records.h"
 
 #include <gtest/gtest.h>
 
-namespace lockstep::cli {
+namespace lockstep::server {
 namespace {
 
 // A DNS answer, byte by byte: two SRV records of _etcd-client._tcp.x.
@@ -28,4 +28,4 @@ TEST(Discovery, AnAnswerThatIsCutOffIsNone) {
 }
 
 }  // namespace
-}  // namespace lockstep::cli
+}  // namespace lockstep::server

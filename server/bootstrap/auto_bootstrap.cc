@@ -1,0 +1,181 @@
+#include "server/bootstrap/auto_bootstrap.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "framework/base/status_macros.h"
+#include "framework/members/member_change.h"
+#include "framework/node/config/initial_cluster.h"
+#include "framework/node/peers/join.h"
+#include "framework/node/peers/peer_transport.h"
+#include "net/system_devices.h"
+#include "server/bootstrap/peer_access.h"
+#include "server/serve_join.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr Duration kBootstrapPause = Milliseconds(250);
+constexpr Duration kBootstrapLogInterval = Seconds(10);
+constexpr Duration kPeerQueryTimeout = Seconds(2);
+constexpr size_t kPeerQueriesMax = 64;
+
+// Refuses every hello with `text`. Suspends until it is cancelled.
+[[noreturn]] void RefusePeers(Fiber& fiber, runtime::Listener& listener,
+                              fiber::Scheduler& scheduler, const std::string& text) {
+  std::string answer;
+  wire::EncodeFrame(wire::HelloAnswer{wire::HelloRefusal::kNotMeant, text, {}}, &answer);
+  fiber::Scope queries(scheduler);
+  for (;;) {
+    auto accepted = listener.Accept(fiber);
+    if (!accepted.ok() || queries.size() >= kPeerQueriesMax) {
+      fiber.SleepFor(kBootstrapPause);
+      continue;
+    }
+    const std::shared_ptr<runtime::Stream> stream = *std::move(accepted);
+    queries.Spawn("bootstrap.query", [stream, &answer](Fiber& query) {
+      stream->SetReadDeadline(query.now() + kPeerQueryTimeout);
+      stream->SetWriteDeadline(query.now() + kPeerQueryTimeout);
+      wire::FrameDecoder decoder;
+      if (replica::ReadFrame(query, *stream, decoder).ok())
+        stream->Write(query, answer).IgnoreError();
+    });
+  }
+}
+
+// UNAVAILABLE from any step means that the node waits and tries again.
+class AutoBootstrap final {
+ public:
+  AutoBootstrap(CommandLoop& loop, runtime::Network& peers, const ClientOptions& cluster,
+                runtime::Trace& trace, replica::NodeConfig& config)
+      : loop_(loop), peers_(peers), cluster_(cluster), trace_(trace), config_(config) {}
+
+  absl::Status Run(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const auto listener, peers_.Listen(config_.node.peer_listen.front()));
+    fiber::Scope scope(loop_.devices().scheduler);
+    scope.Spawn("bootstrap.listen", [&](Fiber& listening) {
+      RefusePeers(listening, *listener, scope.scheduler(), NoDataNotice(config_.node.name));
+    });
+    MonoTime next_log = fiber.now();
+    do {
+      absl::Status tried = JoinOrCreate(fiber);
+      if (!absl::IsUnavailable(tried)) return tried;
+      if (fiber.now() < next_log) continue;
+      trace_.Emit(runtime::TraceLevel::kWarning, "bootstrap.waiting",
+                  {{"reason", tried.message()}});
+      next_log = fiber.now() + kBootstrapLogInterval;
+    } while (!loop_.interrupted().Wait(fiber, fiber.now() + kBootstrapPause));
+    return absl::CancelledError("stopped before it became a member");
+  }
+
+ private:
+  absl::Status JoinOrCreate(Fiber& fiber) {
+    // A node with a running member's URL must not replace that member.
+    RETURN_IF_ERROR(CheckHasNoData(fiber, config_.node.name, config_.node.peer_advertise.front()));
+    // A new connection may reach another member behind the same name.
+    ASSIGN_OR_RETURN(const auto client, Client::Open(fiber, loop_, cluster_));
+    const Client::Answer listed = ListMembersForJoin(fiber, *client, true);
+    has_seen_cluster_ |= listed.ok() || listed.is_seen;
+    if (listed.ok()) return JoinAsNewMember(fiber, *client, listed.last.response, trace_, config_);
+    if (!listed.may_pass()) return JoinFailure(listed, config_);
+    if (has_seen_cluster_) {
+      return absl::UnavailableError("the cluster exists, but has no quorum or is unreachable: " +
+                                    listed.failures);
+    }
+    if (config_.node.name != Creator()) {
+      return absl::UnavailableError(absl::StrCat("no cluster answers at --join (", listed.failures,
+                                                 "), and only ", Creator(), " may create one"));
+    }
+    for (const auto& [id, name] : config_.node.names)
+      RETURN_IF_ERROR(CheckHasNoData(fiber, name, config_.node.members.at(id).front()));
+    Create();
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckHasNoData(Fiber& fiber, const std::string& name,
+                              const runtime::Address& address) {
+    const auto info =
+        replica::AskForJoinInfo(fiber, peers_, address, fiber.now() + kPeerQueryTimeout);
+    if (info.status().message() == NoDataNotice(name)) return absl::OkStatus();
+    if (info.ok()) {
+      has_seen_cluster_ = true;
+      return absl::UnavailableError(
+          absl::StrCat("a member with data runs at ", address,
+                       ": check --join and --initial-advertise-peer-urls"));
+    }
+    return absl::UnavailableError(absl::StrCat(
+        name, " at ", address, " must confirm that it has no data and the same --initial-cluster: ",
+        info.status().message()));
+  }
+
+  // Random ids keep the members of an earlier cluster with the same flags out of this one.
+  void Create() {
+    net::SystemRandom random;
+    replica::Member self;
+    self.id = replica::DrawMemberId(random);
+    self.name = config_.node.name;
+    self.peers = config_.node.peer_advertise;
+    replica::AdoptIdentity(
+        {.cluster = replica::IdOfCluster({self.id}, ""), .node = self.id, .initial = {self}},
+        config_);
+    config_.node.is_new_cluster = true;
+    trace_.Emit(runtime::TraceLevel::kInfo, "bootstrap.created",
+                {{"cluster", absl::StrCat(absl::Hex(config_.node.cluster.value()))}});
+  }
+
+  const std::string& Creator() const {
+    return std::ranges::min_element(config_.node.names, {},
+                                    [](const auto& one) { return one.second; })
+        ->second;
+  }
+
+  // Part of the peer protocol: nodes compare this text.
+  std::string NoDataNotice(const std::string& name) const {
+    return absl::StrCat(name, " has no data; initial cluster ",
+                        absl::Hex(config_.node.cluster.value()), ", creator ", Creator());
+  }
+
+  CommandLoop& loop_;
+  runtime::Network& peers_;
+  const ClientOptions& cluster_;
+  runtime::Trace& trace_;
+  replica::NodeConfig& config_;
+  bool has_seen_cluster_ = false;
+};
+
+}  // namespace
+
+absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings& settings) {
+  ASSIGN_OR_RETURN(const auto members, replica::ParseInitialCluster(settings.initial_cluster));
+  if (members.empty()) {
+    return absl::InvalidArgumentError(
+        "--initial-cluster-state auto needs --initial-cluster: name the first members");
+  }
+  if (std::ranges::count(members, settings.name, &replica::InitialMember::name) > 0)
+    return replica::ParseNodeConfig(settings);
+  replica::NodeSettings alone = settings;
+  alone.initial_cluster.clear();
+  ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseNodeConfig(alone));
+  replica::NodeSettings first = settings;
+  first.name = members.front().name;
+  first.initial_advertise_peer_urls = absl::StrJoin(members.front().urls, ",");
+  ASSIGN_OR_RETURN(const replica::NodeConfig initial, replica::ParseMembership(first));
+  config.node.cluster = initial.node.cluster;
+  config.node.members = initial.node.members;
+  config.node.names = initial.node.names;
+  return config;
+}
+
+absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
+                               replica::NodeConfig& config) {
+  CommandLoop loop(runtime::TraceLevel::kError, config.self, Interrupts::kTell);
+  return RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
+    return AutoBootstrap(loop, peers, cluster, trace, config).Run(fiber);
+  });
+}
+
+}  // namespace lockstep::server

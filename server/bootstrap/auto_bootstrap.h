@@ -1,0 +1,24 @@
+// --initial-cluster-state auto: the same flags create a cluster, add a member and replace a member
+// that has lost its data (docs/decisions/0083).
+#ifndef LOCKSTEP_SERVER_BOOTSTRAP_AUTO_BOOTSTRAP_H_
+#define LOCKSTEP_SERVER_BOOTSTRAP_AUTO_BOOTSTRAP_H_
+
+#include "absl/status/status.h"
+#include "framework/node/config/node_config.h"
+#include "framework/runtime/trace.h"
+#include "server/admin/client.h"
+
+namespace lockstep::server {
+
+// ParseNodeConfig for that state: this member need not be in --initial-cluster. The cluster id and
+// the members of the result describe --initial-cluster until BootstrapBlocking replaces them.
+absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings& settings);
+
+// For a node without data. Waits until it has been added to `cluster` or may create it, and puts
+// its new identity into `config`. CANCELLED: SIGINT or SIGTERM arrived. Blocks.
+absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
+                               replica::NodeConfig& config);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_BOOTSTRAP_AUTO_BOOTSTRAP_H_
