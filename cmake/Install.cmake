@@ -86,7 +86,7 @@ install(DIRECTORY ${PROJECT_BINARY_DIR}/moved/ DESTINATION include/lockstep)
 
 install(EXPORT lockstep-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-config.cmake ${PROJECT_SOURCE_DIR}/cmake/lockstep-products.cmake
   ${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
   DESTINATION lib/cmake/lockstep)

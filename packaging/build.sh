@@ -84,8 +84,14 @@ for package in "${!linked[@]}"; do install_component "$package"; done
 add_node_files
 for package in "${!linked[@]}"; do make_deb "$package"; done
 make_tarball
+rm -f "$out"/lockstep_docs-*.whl "$out"/lockstep-docs-*.tgz
 "$root/bindings/python/build-wheel" "$build" "$out" >&2
 "$root/bindings/node/build-package" "$build" "$out" >&2
+rm -f "$out"/lockstep-*.oci.tar
+"$root/packaging/image.sh" "$build" "$out"
+for package in lockstep lockstep-sim liblockstep-docs1 wheel npm; do
+  "$root/packaging/sbom.py" "$build" "$package" >"$out/$package.cdx.json"
+done
 cd "$out"
-sha256sum -- *.deb *.tar.gz *.whl *.tgz >SHA256SUMS
+sha256sum -- *.deb *.tar.gz *.whl *.tgz *.oci.tar *.cdx.json >SHA256SUMS
 du -h --apparent-size "$out"/*

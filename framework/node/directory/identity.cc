@@ -32,8 +32,8 @@ absl::Status Compare(const Identity& found, const Identity& expected) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the data directory has format version ", found.format_version,
         ", this program reads from ", Identity::kFormatVersionMin,
-        " on: start the node with the older program, or with an empty --data-dir if the other "
-        "members hold the data"));
+        " on. It was written before Lockstep 0.2.0 and cannot be upgraded: serve it with the "
+        "program that wrote it, and copy its keys to a new cluster"));
   }
   if (found.cluster != expected.cluster && !IsRestoredFrom(found.cluster, expected.cluster)) {
     return Differs("cluster", found.cluster.value(), expected.cluster.value(),

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# ci/fetch_kubernetes.sh BUILD: prints a folder with kubeadm, kubectl and kube-apiserver. That is LOCKSTEP_KUBERNETES if it is set;
+# otherwise micromamba installs conda-forge's programs into BUILD. Exit status 77: they are not available.
+set -euo pipefail
+prefix=$(realpath -m "${1:?usage: ci/fetch_kubernetes.sh BUILD}/kubernetes")
+if [ -z "${LOCKSTEP_KUBERNETES:-}" ] && [ ! -x "$prefix/bin/kubeadm" ]; then
+  micromamba create -q -y -p "$prefix" -c conda-forge kubernetes-server kubernetes-client >&2 ||
+    { echo "fetch_kubernetes: install micromamba, or set LOCKSTEP_KUBERNETES" >&2; exit 77; }
+fi
+echo "${LOCKSTEP_KUBERNETES:-$prefix/bin}"

@@ -1,0 +1,108 @@
+"""Does the work of the kubelet and of cluster DNS for the manifests in packaging/kubernetes.
+
+Pods share one loopback device, so a pod's 0.0.0.0 is replaced with its own address. Every start gets a new address.
+"""
+
+import contextlib
+import os
+import re
+import shutil
+from pathlib import Path
+
+import yaml
+
+from containers import SOURCE, Process, in_root, output, probe, unpacked_image
+from support import check, wait_until
+
+NAMESPACE = "shop"
+
+
+def manifest(name, kind, edit=str):
+    text = edit((SOURCE / "packaging/kubernetes" / name).read_text())
+    return next(item for item in yaml.safe_load_all(text) if item["kind"] == kind)
+
+
+class Pods(contextlib.ExitStack):
+    def __init__(self, tools, directory, dns, edit=str):
+        super().__init__()
+        self.directory, self.dns = directory, dns
+        self.root = unpacked_image(tools.build) / "bundle/rootfs"
+        self.set = manifest("lockstep.yaml", "StatefulSet")["spec"]
+        self.spec = self.set["template"]["spec"]
+        self.variables = {"lockstep": manifest("lockstep.yaml", "ConfigMap", edit)["data"]}  # by ConfigMap or Secret
+        self.running, self.ips, self.starts = {}, {}, 0
+
+    def volume(self, name):
+        path = Path(self.directory, name)
+        (path / "lost+found").mkdir(0o700, parents=True, exist_ok=True)
+        os.chown(path, 0, self.spec["securityContext"]["fsGroup"])
+        path.chmod(0o2775)
+        return path
+
+    def delete_volumes(self, *ordinals):
+        for ordinal in ordinals:
+            shutil.rmtree(self.volume(f"data-lockstep-{ordinal}"))
+
+    def command(self, name, spec, container, ip=""):
+        def expand(text):
+            return re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], text).replace("0.0.0.0", ip)
+
+        env, fields = {}, {"metadata.name": name, "metadata.namespace": NAMESPACE}
+        for source in container.get("envFrom", []):
+            reference, = source.values()
+            if reference["name"] in self.variables or not reference.get("optional"):
+                env.update(self.variables[reference["name"]])
+        for one in container.get("env", []):
+            env[one["name"]] = expand(one["value"]) if "value" in one else fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
+        volumes = {one["metadata"]["name"]: f"{one['metadata']['name']}-{name}" for one in self.set["volumeClaimTemplates"]}
+        for one in spec["volumes"]:
+            volumes[one["name"]] = one["secret"]["secretName"] if "secret" in one else one["persistentVolumeClaim"]["claimName"]
+        mounts = {one["mountPath"]: self.volume(volumes[one["name"]]) for one in container["volumeMounts"]}
+        words = [expand(word) for word in container["command"]]
+        if container["image"].startswith("busybox:"):
+            return ["busybox"] + [mounts.get(word, word) for word in words]
+        return in_root(self.root, words, mounts, map("=".join, env.items()), spec["securityContext"]["runAsUser"])
+
+    def run_job(self, name, job):
+        spec = job["spec"]["template"]["spec"]
+        for container in spec.get("initContainers", []) + spec["containers"]:
+            output(*self.command(name, spec, container))
+
+    def execute(self, *words):
+        """Runs `lockstep` with the environment of a pod, as `kubectl exec` does."""
+        command = ["lockstep", *words, f"--endpoints=lockstep.{NAMESPACE}.svc:2379", "--command-timeout=30s"]
+        return output(*self.command("client", self.spec, {**self.spec["containers"][0], "command": command}))
+
+    def publish(self):
+        domain = f"{NAMESPACE}.svc.cluster.local"
+        peers = f"{self.set['serviceName']}.{domain}"
+        self.dns.addresses = {f"lockstep.{domain}": list(self.ips.values()), peers: list(self.ips.values()),
+                              **{f"lockstep-{ordinal}.{peers}": [ip] for ordinal, ip in self.ips.items()}}
+
+    def start(self, *ordinals):
+        for ordinal in ordinals:
+            self.starts += 1
+            name, ip = f"lockstep-{ordinal}", f"127.0.1.{self.starts}"
+            command = self.command(name, self.spec, self.spec["containers"][0], ip)
+            self.running[ordinal] = self.enter_context(Process(f"{name}.{self.starts}", self.directory, command))
+            self.ips[ordinal] = ip
+        self.publish()
+
+    def stop(self, *ordinals, crash=False):
+        for ordinal in ordinals:
+            pod = self.running.pop(ordinal)
+            del self.ips[ordinal]
+            pod.kill() if crash else check(pod.terminate() == 0, pod.log()[-1000:])
+        self.publish()
+
+    def probe(self, ordinal, kind):
+        check(self.running[ordinal].alive(), f"lockstep-{ordinal} has exited")
+        return probe(self.spec["containers"][0], kind, self.ips[ordinal])
+
+    def await_ready(self):
+        for ordinal in self.running:
+            for kind in ("startup", "liveness", "readiness"):
+                wait_until(f"the {kind} probe of lockstep-{ordinal}", lambda: self.probe(ordinal, kind), 60)
+
+    def await_log(self, ordinal, text):
+        wait_until(f"'{text}' from lockstep-{ordinal}", lambda: text in self.running[ordinal].log(), 60)
