@@ -86,7 +86,8 @@ class Streaming final {
   // The last piece, with what describes the whole answer.
   GrpcStatus Finish(RangeResponse& piece) {
     int64_t count = sent_;
-    if (piece.more()) {
+    // The first count after a start or a compaction walks all keys, so a client may decline it.
+    if (piece.more() && call_.request.metadata.Find("lockstep-count") != "skip") {
       RangeResponse rest;
       request_.set_key(piece.kvs().rbegin()->key() + '\0');
       request_.set_count_only(true);
