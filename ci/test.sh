@@ -10,6 +10,7 @@ if [ $# -eq 0 ]; then
   set -- -E "^($(grep -v '^#' ci/long_tests.txt | xargs | tr ' ' '|'))\$"
 elif [ "$1" = --all ]; then
   shift
+  ci/install_long_tests.sh "$build"
 fi
 # With a selection of tests, the sanitizers' trees are built by their tests if those are chosen;
 # otherwise in the background, with the processor time that tests leave while they wait. The sanitizers' tests

@@ -8,6 +8,7 @@ if [ "$part" = clients ]; then
   node_min=20 packages=(@modelcontextprotocol/sdk@1.32.3 @modelcontextprotocol/client@2.6.0)
 else
   node_min=22 packages=(@modelcontextprotocol/conformance@0.2.0-alpha.12)
+  PATH=$(dirname "$MCP_PACKAGES")/node/bin:$PATH  # from ci/install_long_tests.sh
 fi
 skip() { echo "skipped: $1"; exit 77; }
 node -e "process.exit(parseInt(process.versions.node) >= $node_min ? 0 : 1)" || skip "needs Node $node_min"

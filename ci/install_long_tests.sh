@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# ci/install_long_tests.sh BUILD: installs what some tests would be skipped without: the packages of long_test_packages.txt, and
+# Node 22 in BUILD/node if the system's is older. It warns of what it cannot install.
+set -euo pipefail
+build=$(realpath -m "${1:?usage: ci/install_long_tests.sh BUILD}")
+cd "$(dirname "${BASH_SOURCE[0]}")"
+
+install_packages() {
+  local package missing=() sudo=()
+  while read -r package; do
+    command -v "$package" >/dev/null || [ "$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null)" = installed ] ||
+      missing+=("$package")
+  done < <(grep -v '^#' long_test_packages.txt)
+  [ ${#missing[@]} -gt 0 ] || return 0
+  echo "installing ${missing[*]}"
+  [ "$(id -u)" -eq 0 ] || sudo=(sudo)
+  "${sudo[@]}" apt-get update -q || true
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -q --no-install-recommends "${missing[@]}"
+}
+
+# Neither Debian 12 nor 13 has Node 22.
+install_node() {
+  local conda
+  if PATH=$build/node/bin:$PATH node -e 'process.exit(parseInt(process.versions.node) >= 22 ? 0 : 1)'; then return; fi
+  conda=$(command -v micromamba || command -v mamba || command -v conda) || return
+  echo "installing Node 22 from conda-forge into $build/node"
+  "$conda" create -y -q -p "$build/node" --override-channels -c conda-forge nodejs=22
+}
+
+install_packages || echo "warning: could not install ci/long_test_packages.txt; browser tests are skipped without chromium" >&2
+install_node || echo "warning: docs_mcp_conformance will be skipped; install Node 22, or micromamba so that this script can" >&2
