@@ -83,6 +83,7 @@ foreach(folder
     docs-memory/memory docs-memory/mcp
     framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
+    console
     sim/campaign sim/scenario
     kv/testing system/testing docs-memory/testing docs-memory/c
     cli cli/etcdctl cli/partitions cli/simulate bindings)

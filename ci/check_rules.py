@@ -69,7 +69,7 @@ THIRD_PARTIES = [
     (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),
     (r"boost/context/", ("framework/fiber",), True),
     (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "framework/calls", "framework/gateway", "framework/service",
-                                     "cli", "bench/counter"), False),
+                                     "cli", "console", "bench/counter"), False),
     (r"boost/json", ("framework/edge", "framework/gateway",
                      "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),

@@ -39,7 +39,7 @@ for file in "${files[@]}"; do
     *.cc) grep -qxF "$file" ci/lint_exempt.txt || cc+=("$file") ;;
     *.h) headers+=("$file") ;;
     *.sh) shell+=("$file") ;;
-    *.js|*.[cm]js|*.ts|*.[cm]ts) scripts+=("$file") ;;
+    *.js|*.[cm]js|*.ts|*.tsx|*.[cm]ts) scripts+=("$file") ;;
     *.py) python+=("$file"); [[ $file == tests/* ]] || typed+=("$file") ;;
     *) if [[ $file != *.* ]] && head -c 64 "$file" | grep -aq '^#!.*\(bash\|/sh\)'; then shell+=("$file"); fi ;;
   esac
@@ -66,5 +66,9 @@ if [[ ${scripts[*]} == *bindings/node/* ]]; then
   modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
   ci/npm_install.sh tests/bindings/frameworks/package.json "$build/npm-frameworks" >/dev/null || exit 1
   "$modules/.bin/tsc" -p bindings/node/tsconfig.lint.json --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
+fi
+if [[ ${scripts[*]} == *console/web/* ]]; then
+  modules=$(ci/npm_install.sh console/web/package.json "$build/console/npm") || exit 1
+  "$build/npm-eslint/node_modules/.bin/tsc" -p console/web --baseUrl "$modules" || failed=1
 fi
 exit $failed

@@ -13,6 +13,7 @@
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
+#include "cli/ui_command.h"
 
 namespace lockstep::cli {
 namespace {
@@ -48,7 +49,7 @@ void GroupCommandsInHelp(CLI::App& root) {
         "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
-        "move-leader", "alarm", "downgrade", "admin"}},
+        "move-leader", "alarm", "downgrade", "admin", "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
       {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
@@ -118,6 +119,7 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddTxnSteps(*app_->get_subcommand("txn"), manner_->environment));
   if (!is_client) Add(AddRanges(*app_));
   if (!is_client) Add(AddAdmin(*app_));
+  if (!is_client) Add({AddUi(*app_)});
   Add({AddEtcdctlItself(*app_, *manner_), AddCompletion(*app_), AddVersion(*app_)});
   GroupCommandsInHelp(*app_);
 }

@@ -6,5 +6,5 @@ const typescript = require("typescript-eslint");
 module.exports = typescript.config(
   js.configs.recommended,
   { languageOptions: { globals: globals.node } },
-  { files: ["**/*.{ts,mts,cts}"], extends: [typescript.configs.recommended] },
+  { files: ["**/*.{ts,tsx,mts,cts}"], extends: [typescript.configs.recommended] },
 );
