@@ -81,11 +81,11 @@ foreach(folder
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     server kv/migration
     docs-memory/memory docs-memory/mcp
-    framework/calls framework/gateway framework/service client
+    framework/backups framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
-    sim/campaign sim/scenario
+    sim/backups sim/campaign sim/scenario
     kv/testing system/testing docs-memory/testing docs-memory/c
-    cli cli/etcdctl cli/partitions cli/simulate bindings)
+    cli cli/doctor cli/etcdctl cli/partitions cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

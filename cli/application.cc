@@ -10,6 +10,7 @@
 #include "cli/audit_command.h"
 #include "cli/client_settings.h"
 #include "cli/completion.h"
+#include "cli/doctor/commands.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
@@ -48,7 +49,7 @@ void GroupCommandsInHelp(CLI::App& root) {
         "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
-        "move-leader", "alarm", "downgrade", "admin"}},
+        "move-leader", "alarm", "downgrade", "admin", "doctor"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
       {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
@@ -112,6 +113,8 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddCert(*app_));
   Add(AddSnapshot(*app_));
   Add(AddBackup(*app_));
+  Add(doctor::AddBackupSchedule(*app_->get_subcommand("backup")));
+  Add({doctor::AddDoctor(*app_)});
   Add({AddImport(*app_), AddAuditLog(*app_), AddNew(*app_)});
   if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/progress_bar.h"
 #include "kv/migration/live_copy.h"
 
 namespace lockstep::cli {
@@ -45,10 +46,17 @@ int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {
   }
   kv::SteadyClient from(**source, absl::StrCat("the source ", flags.source.endpoints.front()));
   kv::SteadyClient to(target, absl::StrCat("the target ", flags.target.endpoints.front()));
-  kv::LiveCopy copy(from, to, [](const std::string& line) {
+  ProgressBar progress("copied", "keys");
+  kv::LiveCopy copy(from, to, [&](const std::string& line) {
+    progress.Clear();
     std::printf("%s\n", line.c_str());
     std::fflush(stdout);
   });
+  if (progress.visible()) {
+    copy.ShowProgress([&](uint64_t done, uint64_t total) {
+      progress.Show(done, total == 0 ? -1 : static_cast<int>(done * 100 / total));
+    });
+  }
   const absl::StatusOr<int64_t> there = copy.CountTarget(fiber);
   if (!there.ok()) return Fail(there.status());
   if (*there > 0 && !flags.replaces) {
@@ -57,6 +65,7 @@ int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {
         " keys. With --replace they are made equal to the source's: what that lacks is deleted")));
   }
   const absl::Status copied = copy.Run(fiber, target.loop().interrupted());
+  progress.Clear();
   return copied.ok() ? kExitOk : Fail(copied);
 }
 

@@ -55,6 +55,13 @@ class Node final {
       std::string level = "info";
       std::string outputs = "stderr";  // stderr, stdout or files
     };
+    // See docs/operations/backups.md. Targets need either `key_file` or `unencrypted`.
+    struct Backups final {
+      std::vector<std::string> targets{};    // such as "s3://bucket/prefix" or "nas=/mnt/backups"
+      std::vector<std::string> schedules{};  // such as "hourly:every=1h:keep=24"
+      std::string key_file{};
+      bool unencrypted = false;
+    };
     struct Machine final {
       int64_t stack_bytes = 0;  // 0: the service's choice, or 256 KiB
       std::vector<std::string> skip_entries{};
@@ -70,6 +77,7 @@ class Node final {
     Log log{};
     Machine machine{};
     std::string metrics_urls{};  // serve /metrics and /health besides the client port
+    Backups backups{};
   };
 
   // This member's view, which may be out of date.

@@ -1,4 +1,5 @@
 find_package(CLI11 REQUIRED)
+find_package(Boost 1.81 REQUIRED COMPONENTS json)
 find_package(yaml-cpp REQUIRED)
 
 lockstep_messages(server_proto admin/admin)
@@ -10,6 +11,7 @@ lockstep_library(server
     config/service_plan.cc
     directory/etcd_fence.cc directory/log_place.cc directory/node_directory.cc directory/restore_target.cc directory/self_signed.cc
     directory/service_restore.cc
+    admin/diagnostics.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
     process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc
   HEADERS
     serve.h serve_identity.h serve_join.h tls_files.h
@@ -18,8 +20,9 @@ lockstep_library(server
     config/service_plan.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h
     directory/service_restore.h
+    admin/diagnostics.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
     process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
-    lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_server_proto
-  LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time $<BUILD_INTERFACE:CLI11::CLI11> yaml-cpp)
+    lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_backups lockstep_server_proto
+  LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time Boost::json $<BUILD_INTERFACE:CLI11::CLI11> yaml-cpp)
 target_compile_definitions(lockstep_server PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")

@@ -52,6 +52,8 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
   settings.fiber_stack_bytes = options.machine.stack_bytes;
   settings.skip_entries = options.machine.skip_entries;
   settings.divergence_check_interval = options.machine.divergence_check_interval;
+  settings.backups = {options.backups.targets, options.backups.schedules, options.backups.key_file,
+                      options.backups.unencrypted};
   return settings;
 }
 

@@ -20,6 +20,7 @@
 #include "framework/recovery/force_new_cluster.h"
 #include "net/environment.h"
 #include "net/system_devices.h"
+#include "server/admin/diagnostics.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/etcd_fence.h"
 #include "server/directory/log_place.h"
@@ -244,7 +245,11 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   if (plan.config.peer_dial_tls) options.peer_dial_tls = ToNodeTls(*plan.config.peer_dial_tls);
   if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
   options.process = &ReadProcessFigures;
+  const auto scheduler = std::make_shared<backups::Scheduler>(plan.backup_schedules);
+  options.backup.scheduler = scheduler;
   service.Configure(options);
+  options.backup.scheduler = scheduler;  // the service may have replaced all of `backup`
+  AddDiagnostics(plan, scheduler, options);
   options.backup.service = service.name();
   if (options.make_http && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
   if (plan.fiber_stack_bytes != 0) options.fiber_stack_bytes = plan.fiber_stack_bytes;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "framework/backups/scheduler.h"
 #include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
 #include "lockstep/node_service.h"
@@ -32,6 +33,7 @@ struct ServePlan {
   size_t fiber_stack_bytes = 0;                       // see ServeSettings
   // Runs right before the node starts, to read the service's own files. An error ends the start.
   std::function<absl::Status()> prepare;
+  backups::SchedulerOptions backup_schedules;
   bool forces_new_cluster = false;
   bool fences_out_etcd = false;
   bool only_checks = false;  // --check-config

@@ -62,6 +62,8 @@ class ServiceCommand final {
                      "(lockstep " LOCKSTEP_VERSION ")"),
         "Print version information");
     app_.add_option("--restore-from", backup_, "Create --data-dir from this backup, and exit");
+    app_.add_option("--encrypt-key-file", backup_key_file_, "File with the key of that backup")
+        ->needs("--restore-from");
     AdaptNodeFlags();
   }
 
@@ -137,7 +139,8 @@ class ServiceCommand final {
 
   int Restore(const server::ServePlan& plan) const {
     const absl::Status restored = server::RestoreServiceBlocking(
-        backup_, plan, service_, [this](const std::string& text) { Report("warning: " + text); });
+        backup_, backup_key_file_, plan, service_,
+        [this](const std::string& text) { Report("warning: " + text); });
     if (!restored.ok()) {
       Report(absl::StrCat("cannot restore ", backup_, ": ", restored.message()));
       return server::kExitNodeFailed;
@@ -159,6 +162,7 @@ class ServiceCommand final {
   server::AdminAccess admin_;
   std::string token_file_;
   std::string backup_;
+  std::string backup_key_file_;
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "system/cluster_status.h"
@@ -194,6 +195,9 @@ absl::Status AdminService::CreatePartitions(Fiber& fiber, const std::vector<std:
 
 absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
                                      const std::string& value, MonoTime deadline) {
+  if (absl::string_view rest = name; absl::ConsumePrefix(&rest, "backups/")) {
+    return SetBackupSchedule(fiber, std::string(rest), value, deadline);
+  }
   const std::optional<int64_t> number = ranges::ParseNumber(value);
   if (!number)
     return absl::InvalidArgumentError(ranges::Shown(value) +
@@ -212,6 +216,31 @@ absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
     WarnOfOpenPort(fiber, kSystemKeyspace, "everyone can read it: port offset 0 closes it");
   }
   return absl::OkStatus();
+}
+
+absl::Status AdminService::SetBackupSchedule(Fiber& fiber, const std::string& name,
+                                             const std::string& settings, MonoTime deadline) {
+  if (parts_.backups == nullptr)
+    return absl::FailedPreconditionError("this program runs no backup schedules");
+  const bool removes = settings == "off";
+  const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
+    const bool exists = catalog.backup_schedules.contains(name);
+    if (removes) {
+      change.deletes.push_back(kBackupSchedulesPrefix + name);
+      if (exists) return absl::OkStatus();
+      return absl::NotFoundError(absl::StrCat("the cluster stores no schedule ",
+                                              ranges::Shown(name),
+                                              ": see lockstep backup schedule list"));
+    }
+    change.puts.emplace_back(kBackupSchedulesPrefix + name, settings);
+    if (exists || catalog.backup_schedules.size() < kBackupSchedulesMax) return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat("the cluster has ", kBackupSchedulesMax,
+                                                      " backup schedules, which is the limit"));
+  };
+  // A request that cannot succeed must not start the system group.
+  RETURN_IF_ERROR(removes ? parts_.follower.Refresh(fiber, deadline).status()
+                          : parts_.backups->Check(name, settings));
+  return parts_.follower.Change(fiber, deadline, plan);
 }
 
 absl::Status AdminService::List(Fiber& fiber, const std::string& prefix, MonoTime deadline,

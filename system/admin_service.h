@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "framework/edge/grpc/grpc_service.h"
+#include "framework/node/backup/backup_scheduler.h"
 #include "ranges/partitions.h"
 #include "system/catalog_follower.h"
 #include "system/keyspace_ports.h"
@@ -24,6 +25,8 @@ inline constexpr size_t kKeyspacesMax = 32;
 inline constexpr size_t kPartitionsMax = 256;
 inline constexpr size_t kBoundBytesMax = 128;
 
+inline constexpr size_t kBackupSchedulesMax = 16;
+
 // Has no state of its own. Used on shard 0.
 class AdminService final {
  public:
@@ -36,6 +39,7 @@ class AdminService final {
     Duration request_timeout;
     Duration transaction_lifetime;
     runtime::Trace* trace = nullptr;  // for warnings
+    const replica::BackupScheduler* backups = nullptr;
   };
 
   explicit AdminService(const Parts& parts) : parts_(parts) {}
@@ -57,6 +61,9 @@ class AdminService final {
                                 MonoTime deadline);
   absl::Status SetConfig(Fiber& fiber, const std::string& name, const std::string& value,
                          MonoTime deadline);
+  // The settings "off" remove the schedule.
+  absl::Status SetBackupSchedule(Fiber& fiber, const std::string& name, const std::string& settings,
+                                 MonoTime deadline);
   absl::Status List(Fiber& fiber, const std::string& prefix, MonoTime deadline,
                     admin::v1::ListResponse& response);
   // So that the first request after a creation finds them. Gives up in silence.

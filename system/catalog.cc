@@ -129,6 +129,10 @@ bool ParseRow(const SystemRow& row, Catalog& catalog) {
   if (absl::ConsumePrefix(&name, kConfigPrefix)) {
     return absl::SimpleAtoi(row.value, &catalog.config[std::string(name)]);
   }
+  if (absl::ConsumePrefix(&name, kBackupSchedulesPrefix)) {
+    catalog.backup_schedules[std::string(name)] = row.value;
+    return true;
+  }
   if (absl::ConsumePrefix(&name, kGroupsPrefix)) {
     return absl::SimpleAtoi(name, &id) && ParseGroup(GroupId(id), row.value, catalog);
   }

@@ -22,6 +22,7 @@ namespace lockstep::system {
 inline constexpr char kRowsPrefix[] = "_/";
 // Every change of the catalog writes it, and is guarded by its revision.
 inline constexpr char kCatalogKey[] = "_/catalog";
+inline constexpr char kBackupSchedulesPrefix[] = "_/backups/schedules/";
 inline constexpr char kConfigPrefix[] = "_/config/";
 // Names that no other keyspace can have.
 inline constexpr char kMainKeyspace[] = "main";
@@ -32,8 +33,9 @@ struct Catalog final {
   int64_t revision = 0;                      // of kCatalogKey
   std::vector<replica::HostedGroup> groups;  // by id, without the system group
   std::map<std::string, GroupId> keyspaces = {{kSystemKeyspace, kSystemGroup}};
-  std::vector<ranges::Partition> partitions;  // in key order
-  std::map<std::string, int64_t> config;      // by name (config.h)
+  std::vector<ranges::Partition> partitions;            // in key order
+  std::map<std::string, int64_t> config;                // by name (config.h)
+  std::map<std::string, std::string> backup_schedules;  // from name to settings
 
   int64_t Setting(const std::string& name, int64_t otherwise = 0) const;
   GroupId NextGroup() const;

@@ -61,7 +61,7 @@ class SystemNode final {
             [this](Fiber& fiber, size_t bytes) { return FitsQuota(fiber, bytes); }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
-                &environment.trace}) {}
+                &environment.trace, setup_->node.backup.scheduler.get()}) {}
 
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
     gateway_.Register(registry, owner);
@@ -96,6 +96,8 @@ class SystemNode final {
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) {
     return system::PrepareBackup(fiber, follower_, gateway_.partitions(), deadline);
   }
+
+  const Catalog& catalog() const { return follower_.catalog(); }
 
   void NoteBackup(const std::string& keyspace, uint64_t bytes) {
     rows_.NoteBackup(keyspace, bytes);
@@ -197,6 +199,9 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
   options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
     return setup->running.lock()->PrepareBackup(fiber, deadline);
+  };
+  options.backup.stored_schedules = [setup] {
+    return setup->running.lock()->catalog().backup_schedules;
   };
   options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
                                 runtime::Environment&) { setup->running.lock()->Run(fiber, host); };

@@ -9,7 +9,7 @@ add_subdirectory(sim/scenario)
 
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder
-    faults framework/base framework/fiber framework/raft framework/machine framework/wire framework/store
+    faults framework/backups framework/base framework/fiber framework/raft framework/machine framework/wire framework/store
     framework/edge framework/log framework/members framework/replica framework/node net disk checkers sim sim/shrink sim/report sim/cluster
     kv kv/testing ranges system docs-memory/bson docs-memory/query docs-memory/crypto docs-memory/store docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command docs-memory/memory docs-memory/c cli cli/simulate bench examples bugs fuzz e2e)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -10,10 +10,14 @@
 #include "absl/strings/str_cat.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/printed_text.h"
+#include "cli/progress_bar.h"
 #include "cli/table.h"
+#include "framework/backups/archive.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/admin_service.h"
 #include "framework/recovery/restore.h"
+#include "server/admin/command_loop.h"
+#include "server/backups/locations.h"
 #include "system/backup.h"
 
 namespace lockstep::cli {
@@ -21,12 +25,15 @@ namespace {
 
 constexpr char kBackupFooter[] = R"(
 A backup has every group of a node: all keyspaces, the catalog and the partitions, or a hub, or your
-own service. docs/operations/recovery.md has the procedures.
+own service. docs/operations/recovery.md has the procedures. A location is a path or s3://BUCKET/PATH.
+S3 needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.
 
 Examples:
   lockstep backup create monday.backup --endpoints 10.0.0.1:2379,10.0.0.2:2379
   lockstep backup create hub.backup --endpoints https://hub:7700 --token-file admin.token
   lockstep backup create rescue.backup --data-dir /var/lib/lockstep
+  lockstep backup create s3://backups/prod/monday.backup --encrypt-key-file backup.key
+  lockstep backup schedule set hourly --every 1h --keep 24
   lockstep backup verify monday.backup
   lockstep backup list /var/backups/lockstep
   lockstep backup restore monday.backup --data-dir /var/lib/lockstep --name n1 \
@@ -56,40 +63,65 @@ std::string KindOfGroup(const replica::BackupManifest& manifest,
              : "keyspace";
 }
 
-absl::StatusOr<std::vector<std::string>> FilesAt(const std::string& path) {
-  std::error_code error;
-  if (!std::filesystem::is_directory(path, error)) return std::vector{path};
-  std::vector<std::string> files;
-  for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
-       at.increment(error)) {
-    std::error_code unreadable;
-    if (at->is_regular_file(unreadable) && at->path().extension() != ".part") {
-      files.push_back(at->path());
-    }
-  }
-  if (error) return absl::UnknownError(absl::StrCat(path, ": ", error.message()));
-  std::ranges::sort(files);
-  return files;
+absl::Status WithBackupDevices(
+    const std::function<absl::Status(Fiber&, const server::BackupDevices&)>& work) {
+  server::CommandLoop loop;
+  absl::Status status;
+  loop.Run("backup", [&](Fiber& fiber) { status = work(fiber, {loop.devices(), loop.offload()}); });
+  return status;
 }
 
-absl::Status ListBackups(Fiber& fiber, const BackupReadFlags& flags) {
-  RETURN_IF_ERROR(ReadSnapshotKey(flags.key_file).status());
-  ASSIGN_OR_RETURN(const std::vector<std::string> files, FilesAt(flags.path));
+struct BackupListing final {
+  std::string prefix;
+  std::unique_ptr<backups::Target> target{};
+  std::vector<std::string> names{};
+};
+
+absl::StatusOr<BackupListing> FilesAt(Fiber& fiber, const server::BackupDevices& devices,
+                                      const std::string& path) {
+  std::error_code error;
+  const bool is_directory = std::filesystem::is_directory(path, error);
+  if (is_directory || server::IsS3Url(path)) {
+    BackupListing listing{path.ends_with('/') ? path : path + "/"};
+    ASSIGN_OR_RETURN(listing.target, server::OpenTarget(fiber, devices, listing.prefix));
+    ASSIGN_OR_RETURN(listing.names, listing.target->List(fiber, ""));
+    const bool is_bucket = std::ranges::count(path, '/') == 2;
+    if (is_directory || is_bucket || path.ends_with('/') || !listing.names.empty()) return listing;
+  }
+  ASSIGN_OR_RETURN(server::BackupLocation one, server::Locate(fiber, devices, path));
+  return BackupListing{
+      path.substr(0, path.size() - one.name.size()), std::move(one.target), {one.name}};
+}
+
+// Returns the manifest and the file's size.
+absl::StatusOr<std::pair<replica::BackupManifest, int64_t>> PeekAtBackup(
+    Fiber& fiber, const BackupListing& listing, const std::string& name, const backups::Key& key) {
+  ASSIGN_OR_RETURN(const std::shared_ptr<runtime::ByteSource> file,
+                   listing.target->Open(fiber, name));
+  // A directory may have both plain and encrypted backups.
+  ASSIGN_OR_RETURN(const bool is_encrypted, backups::IsEncrypted(fiber, *file));
+  ASSIGN_OR_RETURN(const auto backup, backups::ReadBackup(fiber, file, listing.prefix + name,
+                                                          is_encrypted ? key : std::nullopt));
+  return std::pair(backup.manifest(), static_cast<int64_t>(file->size()));
+}
+
+absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
+                         const server::BackupDevices& devices) {
+  ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(flags.key_file));
+  ASSIGN_OR_RETURN(const BackupListing listing, FilesAt(fiber, devices, flags.path));
   std::vector<std::vector<std::string>> rows;
   boost::json::array json;
-  for (const std::string& file : files) {
-    // A directory may have both plain and encrypted backups.
-    const bool is_plain = SnapshotFile::Open(fiber, file, "").ok();
-    const auto backup = OpenBackupFile(fiber, file, is_plain ? "" : flags.key_file);
+  for (const std::string& name : listing.names) {
+    if (name.ends_with(backups::kVerifiedSuffix)) continue;
+    const std::string file = listing.prefix + name;
+    const auto backup = PeekAtBackup(fiber, listing, name, key);
     if (!backup.ok()) {
       absl::Status problem = NamingFile(file, backup.status());
       if (file == flags.path) return problem;
       PrintError("backup list", absl::StrCat("skipped ", problem.message()));
       continue;
     }
-    const replica::BackupManifest& manifest = backup->manifest();
-    std::error_code error;
-    const auto bytes = static_cast<int64_t>(std::filesystem::file_size(file, error));
+    const auto& [manifest, bytes] = *backup;
     const std::string created = replica::FormatBackupTime(manifest.created);
     const std::string cluster = absl::StrCat(absl::Hex(manifest.cluster.value()));
     const char* const mode = manifest.is_offline ? "offline" : "online";
@@ -113,14 +145,15 @@ absl::Status ListBackups(Fiber& fiber, const BackupReadFlags& flags) {
 Command AddBackupList(CLI::App& backup) {
   const auto flags = std::make_shared<BackupReadFlags>();
   CLI::App* const app = backup.add_subcommand("list", "List backups, without verifying them");
-  app->add_option("PATH", flags->path, "A directory or one backup")->capture_default_str();
+  app->add_option("PATH", flags->path, "A directory, s3://BUCKET/PREFIX, or one backup")
+      ->capture_default_str();
   app->add_option("-w,--write-out", flags->format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   AddKeyFlag(*app, flags->key_file);
   return {app, [flags] {
-            return EndBackupCommand(
-                "backup list", InFiber([&](Fiber& fiber) { return ListBackups(fiber, *flags); }));
+            return EndBackupCommand("backup list",
+                                    WithBackupDevices(std::bind_front(ListBackups, *flags)));
           }};
 }
 
@@ -128,39 +161,34 @@ Command AddBackupVerify(CLI::App& backup) {
   const auto flags = std::make_shared<BackupReadFlags>();
   CLI::App* const app =
       backup.add_subcommand("verify", "Check all checksums of a backup, and print its groups");
-  app->add_option("FILE", flags->path, "The backup")->required();
+  app->add_option("FILE", flags->path, "Path or S3 URL of the backup")->required();
   AddKeyFlag(*app, flags->key_file);
   return {app, [flags] {
-            const auto read = VerifyBackupFileBlocking(flags->path, flags->key_file);
-            if (read.ok()) WriteOutput(flags->path + " is intact: " + DescribeBackup(*read));
+            const auto key = ReadSnapshotKey(flags->key_file);
+            if (!key.ok()) return EndBackupCommand("backup verify", key.status());
+            const auto read = VerifyBackupBlocking(flags->path, *key);
+            if (read.ok()) WriteOutput(flags->path + " is intact: " + read->description);
             return EndBackupCommand("backup verify", read.status());
           }};
 }
 
 }  // namespace
 
-absl::StatusOr<replica::BackupReader> OpenBackupFile(Fiber& fiber, const std::string& path,
-                                                     const std::string& key_file) {
-  ASSIGN_OR_RETURN(const std::shared_ptr<SnapshotFile> file,
-                   SnapshotFile::Open(fiber, path, key_file));
-  return replica::BackupReader::Open(
-      fiber, [file, offset = uint64_t{0}](Fiber& reading) mutable -> absl::StatusOr<std::string> {
-        bbolt::Source& content = file->content();
-        std::string bytes(std::min(replica::kBackupRecordBytes, content.size() - offset), '\0');
-        if (!bytes.empty()) RETURN_IF_ERROR(content.Read(reading, offset, absl::MakeSpan(bytes)));
-        offset += bytes.size();
-        return bytes;
-      });
-}
-
-absl::StatusOr<replica::BackupReader> VerifyBackupFileBlocking(const std::string& path,
-                                                               const std::string& key_file) {
-  absl::StatusOr<replica::BackupReader> backup;
-  RETURN_IF_ERROR(NamingFile(path, InFiber([&](Fiber& fiber) {
-                               backup = OpenBackupFile(fiber, path, key_file);
-                               return backup.ok() ? backup->Verify(fiber) : backup.status();
-                             })));
-  return backup;
+absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
+                                                    const backups::Key& key) {
+  RETURN_IF_ERROR(server::CheckLocationBlocking(path));
+  VerifiedBackup verified;
+  const auto verify = [&](Fiber& fiber, const server::BackupDevices& devices) {
+    ProgressBar progress("verified");
+    return server::WithBackup(fiber, devices, path, key, progress.OnBytes(),
+                              [&](replica::BackupReader& backup) {
+                                RETURN_IF_ERROR(backup.Verify(fiber));
+                                verified = {backup.manifest(), DescribeBackup(backup)};
+                                return absl::OkStatus();
+                              });
+  };
+  RETURN_IF_ERROR(NamingFile(path, WithBackupDevices(verify)));
+  return verified;
 }
 
 std::string DescribeBackup(const replica::BackupReader& backup) {
@@ -188,8 +216,8 @@ int EndBackupCommand(const std::string& what, const absl::Status& status) {
 }
 
 std::vector<Command> AddBackup(CLI::App& root) {
-  CLI::App* const backup =
-      root.add_subcommand("backup", "Create, verify, list and restore backups of a whole cluster");
+  CLI::App* const backup = root.add_subcommand(
+      "backup", "Create, schedule, verify, list and restore backups of a whole cluster");
   backup->require_subcommand(1);
   backup->footer(kBackupFooter);
   return {AddBackupCreate(*backup), AddBackupVerify(*backup), AddBackupList(*backup),

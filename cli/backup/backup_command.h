@@ -6,6 +6,7 @@
 
 #include "absl/status/statusor.h"
 #include "cli/command.h"
+#include "framework/backups/transfer.h"
 #include "framework/node/backup/backup_file.h"
 
 namespace lockstep::cli {
@@ -13,12 +14,13 @@ namespace lockstep::cli {
 Command AddBackupCreate(CLI::App& backup);
 Command AddBackupRestore(CLI::App& backup);
 
-// Reading blocks the thread. `key_file` is empty for a file that is not encrypted.
-absl::StatusOr<replica::BackupReader> OpenBackupFile(Fiber& fiber, const std::string& path,
-                                                     const std::string& key_file);
-// Reads the whole file, and returns the reader at its end. Errors name the file. Blocks.
-absl::StatusOr<replica::BackupReader> VerifyBackupFileBlocking(const std::string& path,
-                                                               const std::string& key_file);
+struct VerifiedBackup final {
+  replica::BackupManifest manifest;
+  std::string description;  // of DescribeBackup
+};
+// Reads the whole file or S3 object. Errors name it. Blocks.
+absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
+                                                    const backups::Key& key);
 // A line about the backup and a table of its groups. REQUIRES: the reader is at its end.
 std::string DescribeBackup(const replica::BackupReader& backup);
 // Prints an error, and returns the exit code.

@@ -10,11 +10,14 @@
 #include "cli/backup/snapshot_file.h"
 #include "cli/client_command.h"
 #include "cli/printed_text.h"
+#include "cli/progress_bar.h"
 #include "disk/data_directory.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/admin_service.h"
 #include "framework/recovery/offline_backup.h"
+#include "net/system_devices.h"
 #include "server/admin/backup_download.h"
+#include "server/backups/locations.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
 
@@ -30,6 +33,22 @@ struct BackupCreateFlags final {
   std::string data_dir;
   std::string service;
 };
+
+// The size is unknown until the end, so the progress line has no percentage.
+absl::Status SaveBackup(Fiber& fiber, const server::BackupDevices& devices, const std::string& path,
+                        const backups::Key& key, const backups::Producer& produce) {
+  ASSIGN_OR_RETURN(const server::BackupLocation location, server::Locate(fiber, devices, path));
+  ProgressBar progress("saved");
+  uint64_t saved = 0;
+  const auto count = [&](Fiber& own, const replica::BackupOutput& output) {
+    return produce(own, [&](Fiber& writing, std::string_view bytes) {
+      progress.ShowBytes(saved += bytes.size(), 0);
+      return output(writing, bytes);
+    });
+  };
+  net::SystemRandom random;
+  return backups::Store(fiber, *location.target, location.name, key, random, count);
+}
 
 absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
                           const BackupCreateFlags& flags,
@@ -54,11 +73,10 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
   if (service != replica::kUnnamedService) options.backup.service = service;
   server::UseRocksStores([&] { return flags.data_dir; }, options);
   ASSIGN_OR_RETURN(const auto member, replica::StoppedMember::Open(fiber, environment, options));
-  ASSIGN_OR_RETURN(auto file, disk::OutputFile::CreateBlocking(flags.file));
-  SnapshotOutput output(std::move(file), key);
-  RETURN_IF_ERROR(member->WriteBackup(
-      fiber, [&](Fiber&, std::string_view bytes) { return output.AppendBlocking(bytes); }));
-  return output.CommitBlocking();
+  return SaveBackup(fiber, server::BackupDevices::Of(environment), flags.file, key,
+                    [&](Fiber& own, const replica::BackupOutput& output) {
+                      return member->WriteBackup(own, output);
+                    });
 }
 
 absl::Status CreateOffline(const BackupCreateFlags& flags,
@@ -70,46 +88,55 @@ absl::Status CreateOffline(const BackupCreateFlags& flags,
                                      [&](Fiber& fiber, runtime::Environment& environment) {
                                        return WriteOffline(fiber, environment, flags, key);
                                      })));
-  ASSIGN_OR_RETURN(const auto backup, VerifyBackupFileBlocking(flags.file, flags.key_file));
-  WriteOutput("saved " + flags.file + ": " + DescribeBackup(backup));
+  ASSIGN_OR_RETURN(const auto backup, VerifyBackupBlocking(flags.file, key));
+  WriteOutput("saved " + flags.file + ": " + backup.description);
   PrintError(kBackupCreate,
              "warning: this member may have lagged; writes after a group's last entry are missing");
   return absl::OkStatus();
 }
 
-// Verifies the stream while it arrives, so a bad one never replaces an older backup.
-absl::Status SaveDownload(Fiber& fiber, const replica::BackupInput& download,
-                          const std::string& path, SnapshotOutput& output) {
+// Verifies the stream while it arrives, so a bad one never replaces an older backup. Returns the
+// backup's description.
+absl::StatusOr<std::string> CopyDownload(Fiber& fiber, const replica::BackupInput& download,
+                                         const replica::BackupOutput& output) {
   const auto copy = [&](Fiber& reading) -> absl::StatusOr<std::string> {
     ASSIGN_OR_RETURN(std::string bytes, download(reading));
-    RETURN_IF_ERROR(output.AppendBlocking(bytes));
+    RETURN_IF_ERROR(output(reading, bytes));
     return bytes;
   };
   ASSIGN_OR_RETURN(replica::BackupReader backup, replica::BackupReader::Open(fiber, copy));
   RETURN_IF_ERROR(backup.Verify(fiber));
-  RETURN_IF_ERROR(output.CommitBlocking());
-  WriteOutput("saved " + path + ": " + DescribeBackup(backup));
-  return absl::OkStatus();
+  return DescribeBackup(backup);
+}
+
+int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber, Client& client) {
+  bool is_reached = false;
+  for (size_t endpoint = 0; endpoint < client.endpoints().size(); ++endpoint) {
+    absl::StatusOr<std::string> received = std::string();
+    absl::Status written;
+    const auto receive = [&](Fiber& own, const replica::BackupOutput& output) {
+      const auto write = [&](Fiber& writing, std::string_view bytes) {
+        return written = output(writing, bytes);
+      };
+      const auto download = server::RequestBackup(own, client, endpoint, is_reached);
+      received = download.ok() ? CopyDownload(own, *download, write) : download.status();
+      return received.status();
+    };
+    const absl::Status saved =
+        SaveBackup(fiber, {client.loop().devices(), client.loop().offload()}, path, key, receive);
+    if (saved.ok()) WriteOutput("saved " + path + ": " + *received);
+    // Another endpoint does not help if the target has failed.
+    if (received.ok() || !written.ok()) return EndBackupCommand(kBackupCreate, saved);
+    PrintError(kBackupCreate, absl::StrCat(client.endpoints()[endpoint], ": ", saved.message()));
+  }
+  return is_reached ? kExitFailed : kExitUnreachable;
 }
 
 int CreateBackup(const BackupCreateFlags& flags) {
   const auto key = ReadSnapshotKey(flags.key_file);
   if (!key.ok()) return EndBackupCommand(kBackupCreate, key.status());
   if (!flags.data_dir.empty()) return EndBackupCommand(kBackupCreate, CreateOffline(flags, *key));
-  return RunClient(kBackupCreate, flags.client, [&](Fiber& fiber, Client& client) -> int {
-    bool is_reached = false;
-    for (size_t endpoint = 0; endpoint < client.endpoints().size(); ++endpoint) {
-      auto file = disk::OutputFile::CreateBlocking(flags.file);
-      if (!file.ok()) return EndBackupCommand(kBackupCreate, file.status());
-      SnapshotOutput output(*std::move(file), *key);
-      const auto download = server::RequestBackup(fiber, client, endpoint, is_reached);
-      const absl::Status saved =
-          download.ok() ? SaveDownload(fiber, *download, flags.file, output) : download.status();
-      if (saved.ok()) return kExitOk;
-      PrintError(kBackupCreate, absl::StrCat(client.endpoints()[endpoint], ": ", saved.message()));
-    }
-    return is_reached ? kExitFailed : kExitUnreachable;
-  });
+  return RunClient(kBackupCreate, flags.client, std::bind_front(CreateOnline, flags.file, *key));
 }
 
 }  // namespace
@@ -118,7 +145,7 @@ Command AddBackupCreate(CLI::App& backup) {
   const auto flags = std::make_shared<BackupCreateFlags>();
   CLI::App* const app = backup.add_subcommand(
       "create", "Back up a running cluster, or the data directory of a stopped member");
-  app->add_option("FILE", flags->file, "The backup; replaced when the new one is complete")
+  app->add_option("FILE", flags->file, "Path or S3 URL; replaced when the new backup is complete")
       ->required();
   AddClientFlags(*app, flags->client);
   AddKeyFlag(*app, flags->key_file);

@@ -12,9 +12,11 @@
 #include "cli/backup/backup_command.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/printed_text.h"
+#include "cli/progress_bar.h"
 #include "docs-memory/hub/hub_node.h"
 #include "framework/base/status_macros.h"
 #include "framework/recovery/restore.h"
+#include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
 #include "system/backup.h"
 
@@ -78,8 +80,9 @@ absl::Status ConfigureService(const BackupRestoreFlags& flags,
 absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
   server::RestoreTarget target = flags.target;
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
-  ASSIGN_OR_RETURN(const auto verified, VerifyBackupFileBlocking(flags.file, flags.key_file));
-  const replica::BackupManifest& manifest = verified.manifest();
+  ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(flags.key_file));
+  ASSIGN_OR_RETURN(const auto verified, VerifyBackupBlocking(flags.file, key));
+  const replica::BackupManifest& manifest = verified.manifest;
   if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
   config.node.skip_entries = flags.skip_entries;
   RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
@@ -87,16 +90,21 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
     target.data_dir =
         target.node.name + (manifest.service == docs::kHubServiceName ? ".hub" : ".lockstep");
   }
-  const auto report = [](const std::string& text) {
-    PrintError(kBackupRestore, "warning: " + text);
+  const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
+    ProgressBar progress("restored");
+    const auto report = [&](const std::string& text) {
+      progress.Clear();
+      PrintError(kBackupRestore, "warning: " + text);
+    };
+    return server::WithBackup(
+        fiber, server::BackupDevices::Of(environment), flags.file, key, progress.OnBytes(),
+        [&](replica::BackupReader& backup) {
+          return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
+        });
   };
-  RETURN_IF_ERROR(server::RestoreIntoBlocking(
-      target, config, [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
-        ASSIGN_OR_RETURN(auto backup, OpenBackupFile(fiber, flags.file, flags.key_file));
-        return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
-      }));
+  RETURN_IF_ERROR(server::RestoreIntoBlocking(target, config, restore));
   WriteOutput(absl::StrCat("restored member ", target.node.name, " of ", config.node.members.size(),
-                           " to ", target.data_dir, " from an ", DescribeBackup(verified)));
+                           " to ", target.data_dir, " from an ", verified.description));
   return absl::OkStatus();
 }
 
@@ -106,7 +114,7 @@ Command AddBackupRestore(CLI::App& backup) {
   const auto flags = std::make_shared<BackupRestoreFlags>();
   CLI::App* const app =
       backup.add_subcommand("restore", "Create the data directory of one member of a new cluster");
-  app->add_option("FILE", flags->file, "The backup, the same for all members")->required();
+  app->add_option("FILE", flags->file, "Path or S3 URL, the same for all members")->required();
   server::AddRestoreTargetFlags(*app, flags->target);
   AddKeyFlag(*app, flags->key_file);
   app->add_option("--bump-revision", flags->revision_bump,

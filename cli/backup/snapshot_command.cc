@@ -13,6 +13,7 @@
 #include "cli/backup/snapshot_restore.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/progress_bar.h"
 #include "cli/table.h"
 #include "disk/plain_file.h"
 #include "framework/base/status_macros.h"
@@ -86,6 +87,19 @@ class Saving final {
   uint64_t bytes_ = 0;
 };
 
+absl::Status SaveBlobs(Fiber& fiber, edge::GrpcClientStream& stream, const std::string& endpoint,
+                       Saving& saving) {
+  ProgressBar progress("saved");
+  etcdserverpb::SnapshotResponse piece;
+  for (std::string message; stream.Read(fiber, &message);) {
+    if (!piece.ParseFromString(message))
+      return absl::DataLossError(endpoint + ": the answer is malformed");
+    RETURN_IF_ERROR(saving.Add(piece.blob()));
+    progress.ShowBytes(saving.bytes(), saving.bytes() + piece.remaining_bytes());
+  }
+  return absl::OkStatus();
+}
+
 int Receive(Fiber& fiber, Client& client, Saving& saving) {
   constexpr char kWhat[] = "snapshot save";
   const std::string& endpoint = client.endpoints().front();
@@ -97,15 +111,8 @@ int Receive(Fiber& fiber, Client& client, Saving& saving) {
   }
   (*stream)->Write(fiber, "");
   (*stream)->EndWrites();
-  std::string message;
-  etcdserverpb::SnapshotResponse piece;
-  while ((*stream)->Read(fiber, &message)) {
-    if (!piece.ParseFromString(message)) {
-      return ExitCodeOf(kWhat, absl::DataLossError(endpoint + ": the answer is malformed"));
-    }
-    const absl::Status written = saving.Add(piece.blob());
-    if (!written.ok()) return ExitCodeOf(kWhat, written);
-  }
+  if (const absl::Status saved = SaveBlobs(fiber, **stream, endpoint, saving); !saved.ok())
+    return ExitCodeOf(kWhat, saved);
   if ((*stream)->status().ok()) return ExitCodeOf(kWhat, saving.Finish());
   PrintError(kWhat, absl::StrCat(endpoint, ": ", (*stream)->status().message));
   return (*stream)->outcome() == edge::GrpcOutcome::kNeverSent ? kExitUnreachable : kExitFailed;
@@ -172,8 +179,8 @@ struct FileFlags final {
 absl::Status WithFile(const FileFlags& flags,
                       const std::function<absl::Status(Fiber&, bbolt::Source&)>& work) {
   return InFiber([&](Fiber& fiber) -> absl::Status {
-    ASSIGN_OR_RETURN(const auto file, SnapshotFile::Open(fiber, flags.file, flags.key_file));
-    absl::Status status = work(fiber, file->content());
+    ASSIGN_OR_RETURN(const auto file, OpenSnapshotFile(fiber, flags.file, flags.key_file));
+    absl::Status status = work(fiber, *file);
     if (status.ok()) return status;
     return absl::Status(status.code(), absl::StrCat(flags.file, ": ", status.message()));
   });

@@ -1,4 +1,4 @@
-// SnapshotFile: an etcd snapshot or a backup in a file, encrypted or not.
+// An etcd snapshot in a file, encrypted or not.
 #ifndef LOCKSTEP_CLI_BACKUP_SNAPSHOT_FILE_H_
 #define LOCKSTEP_CLI_BACKUP_SNAPSHOT_FILE_H_
 
@@ -12,44 +12,21 @@
 #include "cli/command.h"
 #include "disk/plain_file.h"
 #include "docs-memory/crypto/primitives.h"
-#include "kv/backup/sealed_snapshot.h"
-#include "kv/bbolt/reader.h"
+#include "framework/backups/sealed_snapshot.h"
+#include "framework/backups/transfer.h"
 
 namespace lockstep::cli {
 
 // The key in a file; nothing if none is named. INVALID_ARGUMENT names the flag. Blocks.
 absl::StatusOr<std::optional<docs::SecretKey>> ReadSnapshotKey(const std::string& key_file);
 
-// Reading blocks the thread. Errors name the file.
-class SnapshotFile final {
- public:
-  // FAILED_PRECONDITION: it is encrypted and no key is named, or another one.
-  static absl::StatusOr<std::unique_ptr<SnapshotFile>> Open(Fiber& fiber, const std::string& path,
-                                                            const std::string& key_file);
-  bbolt::Source& content() {
-    return sealed_ != nullptr ? *sealed_ : static_cast<bbolt::Source&>(plain_);
-  }
+// The plain content. Reading blocks the thread, and `progress` hears how much was read. Errors name
+// the file. FAILED_PRECONDITION: it is encrypted and no key is named, or another one.
+absl::StatusOr<std::shared_ptr<runtime::ByteSource>> OpenSnapshotFile(
+    Fiber& fiber, const std::string& path, const std::string& key_file,
+    const backups::Progress& progress = {});
 
- private:
-  class Plain final : public bbolt::Source {
-   public:
-    explicit Plain(std::unique_ptr<disk::InputFile> file) : file_(std::move(file)) {}
-    absl::Status Read(Fiber&, uint64_t offset, absl::Span<char> into) override {
-      return file_->ReadBlocking(offset, into);
-    }
-    uint64_t size() const override { return file_->size(); }
-
-   private:
-    const std::unique_ptr<disk::InputFile> file_;
-  };
-
-  explicit SnapshotFile(std::unique_ptr<disk::InputFile> file) : plain_(std::move(file)) {}
-
-  Plain plain_;
-  std::unique_ptr<kv::SealedSource> sealed_;
-};
-
-// Writes a snapshot or a backup, encrypted if there is a key. Errors as disk::OutputFile.
+// Writes a snapshot, encrypted if there is a key. Errors as disk::OutputFile.
 class SnapshotOutput final {
  public:
   SnapshotOutput(std::unique_ptr<disk::OutputFile> file, const std::optional<docs::SecretKey>& key);
@@ -59,7 +36,7 @@ class SnapshotOutput final {
 
  private:
   const std::unique_ptr<disk::OutputFile> file_;
-  std::unique_ptr<kv::SnapshotSealer> sealer_;
+  std::unique_ptr<backups::SnapshotSealer> sealer_;
 };
 
 // Adds --encrypt-key-file.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/command.h"
+#include "cli/progress_bar.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/config/initial_cluster.h"
 #include "framework/recovery/directory_builder.h"
@@ -22,8 +23,10 @@ constexpr GroupId kKeys(1);
 // The SHA-256 of the database.
 absl::StatusOr<std::string> Examine(Fiber& fiber, const RestoreSettings& settings,
                                     kv::EtcdFacts* facts) {
-  ASSIGN_OR_RETURN(const auto file, SnapshotFile::Open(fiber, settings.file, settings.key_file));
-  bbolt::Source& content = file->content();
+  ProgressBar progress("verified");
+  ASSIGN_OR_RETURN(const auto file,
+                   OpenSnapshotFile(fiber, settings.file, settings.key_file, progress.OnBytes()));
+  bbolt::Source& content = *file;
   ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, content));
   if (!kv::HasDigest(content.size()) && !settings.skips_hash) {
     return absl::DataLossError(
@@ -39,8 +42,10 @@ absl::StatusOr<std::string> Examine(Fiber& fiber, const RestoreSettings& setting
 
 absl::StatusOr<kv::Imported> Import(Fiber& fiber, const RestoreSettings& settings,
                                     const kv::EtcdFacts& facts, machine::OrderedStore& store) {
-  ASSIGN_OR_RETURN(const auto file, SnapshotFile::Open(fiber, settings.file, settings.key_file));
-  ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, file->content()));
+  ProgressBar progress("restored");
+  ASSIGN_OR_RETURN(const auto file,
+                   OpenSnapshotFile(fiber, settings.file, settings.key_file, progress.OnBytes()));
+  ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, *file));
   const auto rows = store.Group(kKeys);
   ASSIGN_OR_RETURN(const kv::Imported imported,
                    kv::ImportSnapshot(fiber, snapshot, facts, settings.bump, *rows));

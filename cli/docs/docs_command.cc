@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -38,14 +37,6 @@ input), or the variable LOCKSTEP_DOCS_PASSPHRASE. It cannot be an argument, whic
 could see.
 
 Exit status: 0 success; 1 failure, or doctor found corruption; 2 usage error or invalid input.)";
-
-constexpr int64_t kProgressPauseMs = 200;
-
-int64_t NowMs() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(
-             std::chrono::steady_clock::now().time_since_epoch())
-      .count();
-}
 
 }  // namespace
 
@@ -152,29 +143,6 @@ absl::StatusOr<docs::Document> ParseJsonFlag(const char* flag,
   absl::StatusOr<docs::Document> document = docs::FromJson(*json);
   if (document.ok()) return document;
   return absl::InvalidArgumentError(absl::StrCat(flag, ": ", document.status().message()));
-}
-
-DocsProgress::DocsProgress(std::string verb, std::string noun)
-    : verb_(std::move(verb)),
-      noun_(std::move(noun)),
-      visible_(isatty(STDERR_FILENO) != 0),
-      shown_ms_(NowMs()) {}
-
-DocsProgress::~DocsProgress() {
-  if (any_) std::fputs("\r\033[K", stderr);
-}
-
-void DocsProgress::Show(uint64_t done, int share) {
-  if (!visible_ || NowMs() - shown_ms_ < kProgressPauseMs) return;
-  shown_ms_ = NowMs();
-  any_ = true;
-  std::string line = absl::StrCat("\r\033[K", verb_, " ", done, " ", noun_);
-  if (share >= 0) {
-    const auto filled = static_cast<size_t>(share * 30 / 100);
-    absl::StrAppend(&line, "  [", std::string(filled, '#'), std::string(30 - filled, '.'), "] ",
-                    share, " %");
-  }
-  std::fputs(line.c_str(), stderr);
 }
 
 std::vector<Command> AddDocs(CLI::App& root) {

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cli/command.h"
+#include "cli/progress_bar.h"
 #include "docs-memory/blocking/blocking_store.h"
 
 namespace CLI {
@@ -59,25 +60,6 @@ CLI::Option* AddJson(CLI::App& app, const char* name, std::optional<std::string>
 // what a shell makes of an unset variable must not mean everything.
 absl::StatusOr<docs::Document> ParseJsonFlag(const char* flag,
                                              const std::optional<std::string>& json);
-
-// "imported 12000 documents" on standard error, now and then, while there is a terminal.
-class DocsProgress final {
- public:
-  explicit DocsProgress(std::string verb, std::string noun = "documents");
-  DocsProgress(const DocsProgress&) = delete;
-  DocsProgress& operator=(const DocsProgress&) = delete;
-  ~DocsProgress();
-  // `share`: of the work, in per cent; negative: nobody knows.
-  void Show(uint64_t done, int share);
-  bool visible() const { return visible_; }
-
- private:
-  const std::string verb_;
-  const std::string noun_;
-  const bool visible_;
-  int64_t shown_ms_ = 0;
-  bool any_ = false;
-};
 
 // Commands that only read, and those that write.
 std::vector<Command> AddDocsReaders(CLI::App& docs);

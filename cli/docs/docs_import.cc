@@ -54,7 +54,7 @@ class DocumentImport final {
         written_(flags.skip) {}
 
   absl::Status Run() {
-    DocsProgress progress("imported");
+    ProgressBar progress("imported");
     for (;;) {
       absl::StatusOr<std::optional<Document>> next = documents_.Next();
       ++read_;

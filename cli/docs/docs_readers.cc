@@ -221,7 +221,7 @@ absl::Status Export(const FindFlags& flags) {
   uint64_t changed_count = 0;
   const absl::Status read = Read(
       flags.docs, AfterTakeover::kFail, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
-        DocsProgress progress("exported");
+        ProgressBar progress("exported");
         ASSIGN_OR_RETURN(auto cursor,
                          docs::share::ResumingCursor::Open(
                              fiber, store.newest, {flags.collection, filter, options, NowMs()}));
@@ -282,7 +282,7 @@ int Doctor(const FindFlags& flags) {
   const absl::Status opened =
       docs::ReadStore(flags.docs.directory, *options, AfterTakeover::kReadAgain,
                       [&](Fiber& fiber, const ShownStore& store) {
-                        DocsProgress progress("verified", "rows");
+                        ProgressBar progress("verified", "rows");
                         verified = docs::VerifyStore(
                             fiber, *store.state, [&](uint64_t rows) { progress.Show(rows, -1); });
                         is_served = store.is_served;

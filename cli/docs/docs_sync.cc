@@ -133,9 +133,9 @@ class Progress final {
   }
 
  private:
-  DocsProgress queued_{"queued"};
-  DocsProgress pushed_{"pushed", "changes"};
-  DocsProgress pulled_{"pulled"};
+  ProgressBar queued_{"queued"};
+  ProgressBar pushed_{"pushed", "changes"};
+  ProgressBar pulled_{"pulled"};
   uint64_t all_ = 0;
 };
 

@@ -90,7 +90,7 @@ absl::Status Index(const WriteFlags& flags) {
     return store->Close();
   }
   {
-    DocsProgress progress("indexed");
+    ProgressBar progress("indexed");
     const auto show = [&](uint64_t done) { progress.Show(done, -1); };
     RETURN_IF_ERROR(flags.rebuild ? collection.RebuildIndex(flags.name, show)
                                   : collection.CreateIndex(fields, options, show));
@@ -152,7 +152,7 @@ absl::Status Rekey(const WriteFlags& flags) {
     RETURN_IF_ERROR(CheckNewPassphrase(passphrase));
     return BlockingStore::ChangePassphrase(flags.docs.directory, options, passphrase);
   }
-  DocsProgress progress("sealed anew", "kB");
+  ProgressBar progress("sealed anew", "kB");
   return BlockingStore::Rekey(flags.docs.directory, options, [&](uint64_t bytes, uint64_t all) {
     progress.Show(bytes / 1000, static_cast<int>(bytes * 100 / all));
   });

@@ -24,6 +24,7 @@
 #include "kv/testing/lease_sim_workload.h"
 #include "kv/testing/watch_sim_workload.h"
 #include "ranges/state/marks.h"
+#include "sim/backups/scheduled_backups.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/small_limits_scope.h"
 #include "system/testing/keyspaces_sim_workload.h"
@@ -192,6 +193,7 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   run.make_workload = workload.make;
   if (name == "mixed" && (profile == "calm" || profile == "jitter"))
     run.make_workload = MakeMixedWorkload<true>;
+  if (options.workload == "all") sim::MaybeScheduleBackups(seed, run);
   sim::RunResult result =
       workload.run_alone ? RunAlone(workload, seed, replay) : sim::RunSeed(seed, run, replay);
   ++result.marks["workload." + name];

@@ -1,8 +1,11 @@
 find_package(OpenSSL REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
+# A target of its own, so that servers can encrypt backups without linking libbson.
+lockstep_library(ciphers SOURCES primitives.cc HEADERS primitives.h DEPS lockstep_base LIBS OpenSSL::Crypto)
+
 lockstep_library(docs_crypto
-  SOURCES keyring.cc primitives.cc
-  HEADERS keyring.h mutants.h primitives.h
-  DEPS lockstep_base lockstep_runtime lockstep_docs_bson
+  SOURCES keyring.cc
+  HEADERS keyring.h mutants.h
+  DEPS lockstep_base lockstep_runtime lockstep_docs_bson lockstep_ciphers
   LIBS absl::status absl::statusor absl::strings Boost::json OpenSSL::Crypto)

@@ -117,6 +117,21 @@ groups:
         annotations:
           summary: "More than half of the store of {{ $labels.instance }} is deleted data"
           description: "etcdctl defrag reclaims the space while the member keeps serving."
+      - alert: BackupStale
+        expr: >-
+          time() - max by (job, schedule) (lockstep_backup_last_success_timestamp_seconds)
+          > 2 * max by (job, schedule) (lockstep_backup_interval_seconds)
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} has had no verified backup for two intervals"
+          description: "lockstep doctor names the cause."
+      - alert: BackupsFail
+        expr: increase(lockstep_backup_failures_total[20m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backups of the schedule {{ $labels.schedule }} keep failing at {{ $labels.instance }}"
       - alert: AlarmRaised
         expr: etcd_debugging_server_alarms == 1
         labels: {severity: critical}

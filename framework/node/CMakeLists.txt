@@ -15,7 +15,7 @@ lockstep_library(node
   HEADERS
     client_port.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
     node_options.h shard.h timeouts.h wildcard_network.h
-    backup/backup_file.h backup/backup_options.h backup/backup_service.h backup/online_backup.h backup/seed.h
+    backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     admin_service.h
     config/initial_cluster.h config/node_config.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h

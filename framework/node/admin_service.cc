@@ -61,6 +61,7 @@ class AdminMethods final {
 
   // The handlers own copies of this object.
   void AddTo(edge::GrpcRegistry& registry) const {
+    if (options_.diagnose) AddDiagnose(registry);
     Add(registry, kStatusMethod, &AdminMethods::Status);
     Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
@@ -75,6 +76,19 @@ class AdminMethods final {
                                                    std::string* bytes) {
       return edge::GrpcStatus::Of(self.Run(fiber, method, request, *bytes));
     });
+  }
+
+  void AddDiagnose(edge::GrpcRegistry& registry) const {
+    registry.AddUnary(
+        kDiagnoseMethod,
+        [self = *this](Fiber& fiber, const edge::GrpcRequest& request, std::string* json) {
+          if (!request.message.empty())
+            return edge::GrpcStatus(edge::GrpcCode::kInvalidArgument, "the request must be empty");
+          const auto answer =
+              self.options_.diagnose(fiber, self.client_, self.environment_, self.options_);
+          *json = answer.value_or("");
+          return edge::GrpcStatus::Of(answer.status());
+        });
   }
 
   absl::Status Run(Fiber& fiber, Method method, const edge::GrpcRequest& request,
@@ -166,7 +180,8 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
       : options_(options), methods_(std::move(methods)), service_(std::move(service)) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    if (request.method != "POST" || !IsUnaryAdminMethod(request.target)) {
+    if (request.method != "POST" || !IsUnaryAdminMethod(request.target) ||
+        methods_.Find(request.target) == nullptr) {
       return service_->Handle(fiber, request);
     }
     edge::HttpResponse response;
@@ -209,8 +224,9 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
 // that guards methods one by one may not know these.
 void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
-  for (const char* const method : {kStatusMethod, kMemberListMethod, kMoveLeaderMethod}) {
-    if (registry.Find(method)->is_guarded) continue;
+  for (const char* const method :
+       {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod}) {
+    if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(
           edge::GrpcCode::kPermissionDenied,

@@ -10,13 +10,15 @@
 namespace lockstep::replica {
 
 inline constexpr char kStatusMethod[] = "/lockstep.Group/Status";
+// The request is empty, and the response is the JSON of NodeOptions::diagnose.
+inline constexpr char kDiagnoseMethod[] = "/lockstep.Group/Diagnose";
 inline constexpr char kMemberListMethod[] = "/lockstep.Group/MemberList";
 inline constexpr char kMoveLeaderMethod[] = "/lockstep.Group/MoveLeader";
 inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
 // All unary methods for operators. The only other one is kBackupMethod.
-inline constexpr const char* kUnaryAdminMethods[] = {kStatusMethod, kMemberListMethod,
-                                                     kMoveLeaderMethod, kChangeMembersMethod,
-                                                     "/lockstep.Group/Agree"};
+inline constexpr const char* kUnaryAdminMethods[] = {kStatusMethod,        kDiagnoseMethod,
+                                                     kMemberListMethod,    kMoveLeaderMethod,
+                                                     kChangeMembersMethod, "/lockstep.Group/Agree"};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

@@ -9,6 +9,7 @@
 #include "framework/base/tunable.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/backup/backup_scheduler.h"
 #include "framework/node/backup/backup_service.h"
 #include "framework/node/client_port.h"
 #include "framework/node/config/initial_cluster.h"
@@ -135,6 +136,11 @@ class NodeShard final {
     if (environment_.shard == ShardId(0) && options_.host_groups) {
       scope.Spawn("node.host_groups", [this](Fiber& hosting) {
         options_.host_groups(hosting, *hosted_, client_, environment_);
+      });
+    }
+    if (environment_.shard == ShardId(0) && options_.backup.scheduler) {
+      scope.Spawn("node.backups", [this](Fiber& own) {
+        options_.backup.scheduler->Run(own, environment_, directory_, options_);
       });
     }
     scope.Spawn("node.store", [&](Fiber& waiting) {

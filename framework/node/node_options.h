@@ -179,6 +179,11 @@ struct NodeOptions final {
   // creates the shards' schedulers passes it on.
   size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
   uint32_t assumed_protocol_version = 0;  // ReplicaOptions
+  // Answers /lockstep.Group/Diagnose, which exists only if this is set. Serve and Node set it. Runs
+  // on shard 0, and may suspend.
+  std::function<absl::StatusOr<std::string>(Fiber&, GroupClient&, runtime::Environment&,
+                                            const NodeOptions&)>
+      diagnose{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

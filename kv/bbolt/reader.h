@@ -14,18 +14,12 @@
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
 #include "framework/fiber/scheduler.h"
+#include "framework/runtime/byte_source.h"
 #include "kv/bbolt/format.h"
 
 namespace lockstep::bbolt {
 
-// The bytes of a file.
-class Source {
- public:
-  virtual ~Source() = default;
-  // Fills `into`, or fails: whoever asks knows the size. May suspend.
-  virtual absl::Status Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) = 0;
-  virtual uint64_t size() const = 0;
-};
+using Source = runtime::ByteSource;
 
 // The pages of a database, each read once at most: what is linked into a circle comes to an end.
 class Pages final {

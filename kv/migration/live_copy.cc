@@ -32,6 +32,7 @@ class KeyReader final {
     return page_.mutable_kvs(at_++);
   }
   int64_t revision() const { return revision_; }
+  uint64_t total() const { return total_; }
 
  private:
   absl::Status ReadPage(Fiber& fiber) {
@@ -41,6 +42,7 @@ class KeyReader final {
     request.set_limit(limit_);
     if (is_pinned_) request.set_revision(revision_);
     RETURN_IF_ERROR(client_.Call(fiber, kRangeMethod, request, page_));
+    if (revision_ == 0) total_ = static_cast<uint64_t>(page_.count());
     if (revision_ == 0) revision_ = page_.header().revision();
     at_ = 0;
     is_complete_ = !page_.more();
@@ -57,6 +59,7 @@ class KeyReader final {
   const bool is_pinned_;
   std::string next_ = std::string(1, '\0');
   int64_t revision_ = 0;
+  uint64_t total_ = 0;
   int64_t limit_ = 64;
   etcdserverpb::RangeResponse page_;
   int at_ = 0;
@@ -150,7 +153,11 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
     const bool is_lease_due = leases_.IsDue(fiber.now());
     if (batch.is_full() || is_lease_due) RETURN_IF_ERROR(batch.Flush(fiber));
     if (is_lease_due) RETURN_IF_ERROR(leases_.Renew(fiber));
-    SayNowAndThen(fiber, [&] { return absl::StrCat("copied ", compared.keys, " keys"); });
+    if (show_) {
+      show_(compared.keys, wanted.total());
+    } else {
+      SayNowAndThen(fiber, [&] { return absl::StrCat("copied ", compared.keys, " keys"); });
+    }
   }
   RETURN_IF_ERROR(batch.Flush(fiber));
   compared.revision = wanted.revision();

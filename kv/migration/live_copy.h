@@ -40,6 +40,10 @@ class LiveCopy final {
   // Until `stopped` is set, which says that nobody writes to the source any more, and all of it is
   // in the target.
   absl::Status Run(Fiber& fiber, fiber::Event& stopped);
+  // `show` hears of each key that is compared, and replaces the lines about that.
+  void ShowProgress(std::function<void(uint64_t done, uint64_t total)> show) {
+    show_ = std::move(show);
+  }
   // How many keys the target has. FAILED_PRECONDITION: it is the source. Suspends.
   absl::StatusOr<int64_t> CountTarget(Fiber& fiber);
 
@@ -73,6 +77,7 @@ class LiveCopy final {
   SteadyClient& source_;
   SteadyClient& target_;
   const std::function<void(std::string)> say_;
+  std::function<void(uint64_t, uint64_t)> show_;
   LeaseCopy leases_;
   uint64_t changes_ = 0;
   MonoTime said_;

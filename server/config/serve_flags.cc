@@ -26,6 +26,7 @@ ServeFlags::ServeFlags(std::string variable_prefix, FileRule file_rule)
     : variable_prefix_(std::move(variable_prefix)), file_rule_(file_rule) {
   AddNodeFlags();
   AddTlsFlags();
+  AddBackupFlags();
 }
 
 std::string ServeFlags::VariableOf(const std::string& flag) const {
@@ -157,6 +158,20 @@ void ServeFlags::AddTlsFlags() {
                     "Maximum TLS version: TLS1.2 or TLS1.3 (default: TLS1.3)"});
   flags_.push_back({"cipher-suites", &node.tls_limits.cipher_suites, false,
                     "Allowed cipher suites, by IANA name (default: OpenSSL's)"});
+}
+
+void ServeFlags::AddBackupFlags() {
+  BackupSettings& backups = settings_.backups;
+  flags_.push_back({"backup-target", &backups.targets, false,
+                    "Where scheduled backups may go: [NAME=]DIRECTORY or [NAME=]s3://BUCKET/PREFIX "
+                    "(default: nowhere)"});
+  flags_.push_back(
+      {"backup-schedule", &backups.schedules, false,
+       "Backups that the leader takes: NAME:every=24h[:offset=3h][:keep=7][:target=NAME]"});
+  flags_.push_back({"backup-key-file", &backups.key_file, false,
+                    "File with the 256-bit key that encrypts scheduled backups"});
+  flags_.push_back({"backup-unencrypted", &backups.is_unencrypted, true,
+                    "Write scheduled backups without encryption"});
 }
 
 void ServeFlags::AddTo(CLI::App& app) {

@@ -21,6 +21,13 @@ class Option;
 
 namespace lockstep::server {
 
+struct BackupSettings final {
+  std::vector<std::string> targets;
+  std::vector<std::string> schedules;
+  std::string key_file;
+  bool is_unencrypted = false;
+};
+
 struct ServeSettings final {
   replica::NodeSettings node;
   std::string data_dir;   // "": NAME.lockstep
@@ -33,6 +40,7 @@ struct ServeSettings final {
   std::string config_file;
   bool force_new_cluster = false;
   bool check_config = false;
+  BackupSettings backups;
   std::vector<std::string> skip_entries;
   std::optional<Duration> divergence_check_interval;  // overrides the service's
   int64_t fiber_stack_bytes = 0;                      // overrides the service's, unless it is 0
@@ -80,6 +88,7 @@ class ServeFlags final {
  private:
   void AddNodeFlags();
   void AddTlsFlags();
+  void AddBackupFlags();
   std::string VariableOf(const std::string& flag) const;
   absl::Status Set(Flag& flag, const std::string& value, const std::string& source);
   absl::Status ReadEnvironment(const std::vector<std::string>& environment);

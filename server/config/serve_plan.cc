@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "server/backups/backup_flags.h"
 #include "server/config/log_outputs.h"
 #include "server/serve_identity.h"
 
@@ -110,6 +111,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, plan.data_dir, plan.ignored));
   RETURN_IF_ERROR(PlanMachine(settings, plan));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
+  ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
   plan.wal_dir = settings.wal_dir;
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);

@@ -10,10 +10,10 @@
 
 namespace lockstep::server {
 
-// Creates the plan's data directory from an unencrypted backup. Errors: see RestoreIntoBlocking and
+// Creates the plan's data directory from a file or an S3 URL. Errors: see RestoreIntoBlocking and
 // RestoreBackup. Blocks.
-absl::Status RestoreServiceBlocking(const std::string& path, const ServePlan& plan,
-                                    const NodeService& service,
+absl::Status RestoreServiceBlocking(const std::string& path, const std::string& key_file,
+                                    const ServePlan& plan, const NodeService& service,
                                     const replica::RecoveryReport& report);
 
 }  // namespace lockstep::server

@@ -78,6 +78,7 @@ def every_alert_finds_its_series(tools, directory):
     check(checked.returncode == 0, "promtool: " + checked.stdout + checked.stderr)
     ports = dict(zip(("n1", "n2", "n3"), free_ports(3)))
     flags = ["--quota-backend-bytes", "3000000", "--metrics", "extensive"]
+    flags += ["--backup-target", directory + "/unmounted", "--backup-unencrypted", "--backup-schedule", "hourly:every=1h"]
     with Cluster(tools.serve, 3, directory,
                  extra=lambda name: ["--listen-metrics-urls", "http://127.0.0.1:%d" % ports[name]] + flags) as cluster:
         cluster.start()
@@ -95,6 +96,10 @@ def every_alert_finds_its_series(tools, directory):
                         continue  # there is none yet
                     wait_until("%s: all nodes have %s" % (rule["name"], one),
                                lambda one=one: len(prometheus.query(one)) >= 3, 30)
+            stale = next(rule["query"] for rule in rules if rule["name"] == "BackupStale")
+            wait_until("a missing backup shows", lambda: prometheus.query(stale), 30)
+            os.mkdir(directory + "/unmounted")
+            wait_until("a backup ends the alert", lambda: not prometheus.query(stale), 120)
             a_full_quota_shows(tools, cluster, prometheus)
             a_lost_peer_shows(cluster, prometheus)
 

@@ -101,5 +101,6 @@ def the_cluster_gets_past_each_kind_of_crash(tools, directory):
         restart(cluster, "--fiber-stack-bytes", str(8 << 20))
 
 
-main([the_wall_clock_raises_the_alarm, abseils_hash_raises_the_alarm, pointer_order_stops_one_member_until_it_is_repaired,
-      the_cluster_gets_past_each_kind_of_crash])
+if __name__ == "__main__":
+    main([the_wall_clock_raises_the_alarm, abseils_hash_raises_the_alarm, pointer_order_stops_one_member_until_it_is_repaired,
+          the_cluster_gets_past_each_kind_of_crash])

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,7 +15,8 @@
 
 namespace lockstep::replica {
 
-class RestoredGroups;  // framework/recovery/restored_groups.h
+class BackupScheduler;  // backup_scheduler.h
+class RestoredGroups;   // framework/recovery/restored_groups.h
 
 struct BackupOptions final {
   // Stored in each backup. A restore refuses the backup of a service with another name.
@@ -29,6 +32,12 @@ struct BackupOptions final {
   // that refuses a request for a backup, or nothing to allow it. May suspend.
   std::function<std::optional<edge::HttpResponse>(Fiber&, const edge::HttpRequest&)>
       authorize_http{};
+  // Serve and Node set it before they call the service's Configure. Null: no scheduled backups.
+  std::shared_ptr<BackupScheduler> scheduler{};
+  // Returns the schedules in the service's replicated state: from a name to settings such as
+  // "every=1h:keep=24". They must be current once `prepare` has returned. Polled on shard 0; must
+  // not suspend.
+  std::function<std::map<std::string, std::string>()> stored_schedules{};
 };
 
 }  // namespace lockstep::replica

@@ -1,4 +1,4 @@
-#include "kv/backup/sealed_snapshot.h"
+#include "framework/backups/sealed_snapshot.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/kv/bbolt/string_source.h"
 
-namespace lockstep::kv {
+namespace lockstep::backups {
 namespace {
 
 const docs::SecretKey kKey(std::string(32, 'k'));
@@ -103,4 +103,4 @@ TEST(SealedSnapshotTest, AKeyIsBytesOrDigits) {
 }
 
 }  // namespace
-}  // namespace lockstep::kv
+}  // namespace lockstep::backups

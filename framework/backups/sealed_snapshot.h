@@ -1,8 +1,8 @@
 // A snapshot that is encrypted: AES-256-GCM in chunks, so that any part of it can be read
 // (docs/formats.md, "Encrypted snapshots"). Whoever lacks the key learns its size and nothing else;
 // what was changed, cut, moved or exchanged does not open.
-#ifndef LOCKSTEP_KV_BACKUP_SEALED_SNAPSHOT_H_
-#define LOCKSTEP_KV_BACKUP_SEALED_SNAPSHOT_H_
+#ifndef LOCKSTEP_FRAMEWORK_BACKUPS_SEALED_SNAPSHOT_H_
+#define LOCKSTEP_FRAMEWORK_BACKUPS_SEALED_SNAPSHOT_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -12,9 +12,9 @@
 
 #include "absl/status/statusor.h"
 #include "docs-memory/crypto/primitives.h"
-#include "kv/bbolt/reader.h"
+#include "framework/runtime/byte_source.h"
 
-namespace lockstep::kv {
+namespace lockstep::backups {
 
 inline constexpr size_t kSnapshotSaltBytes = 16;
 
@@ -46,21 +46,21 @@ class SnapshotSealer final {
 };
 
 // The content of an encrypted file. Holds one chunk.
-class SealedSource final : public bbolt::Source {
+class SealedSource final : public runtime::ByteSource {
  public:
   // FAILED_PRECONDITION: it was made with another key. DATA_LOSS: it is damaged. Borrows the file.
   // Suspends.
-  static absl::StatusOr<std::unique_ptr<SealedSource>> Open(Fiber& fiber, bbolt::Source& file,
+  static absl::StatusOr<std::unique_ptr<SealedSource>> Open(Fiber& fiber, runtime::ByteSource& file,
                                                             const docs::SecretKey& key);
 
   absl::Status Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) override;
   uint64_t size() const override { return size_; }
 
  private:
-  SealedSource(bbolt::Source& file, const docs::SecretKey& key) : file_(file), cipher_(key) {}
+  SealedSource(runtime::ByteSource& file, const docs::SecretKey& key) : file_(file), cipher_(key) {}
   absl::Status OpenChunk(Fiber& fiber, uint64_t number);
 
-  bbolt::Source& file_;
+  runtime::ByteSource& file_;
   const docs::AesGcm cipher_;
   uint64_t size_ = 0;
   uint64_t chunks_ = 0;
@@ -68,6 +68,6 @@ class SealedSource final : public bbolt::Source {
   uint64_t opened_ = UINT64_MAX;  // the chunk's number
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::backups
 
-#endif  // LOCKSTEP_KV_BACKUP_SEALED_SNAPSHOT_H_
+#endif  // LOCKSTEP_FRAMEWORK_BACKUPS_SEALED_SNAPSHOT_H_

@@ -1,4 +1,4 @@
-#include "kv/backup/sealed_snapshot.h"
+#include "framework/backups/sealed_snapshot.h"
 
 #include <algorithm>
 #include <bit>
@@ -11,7 +11,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 
-namespace lockstep::kv {
+namespace lockstep::backups {
 namespace {
 
 static_assert(std::endian::native == std::endian::little, "headers are copied as they are");
@@ -110,7 +110,8 @@ void SnapshotSealer::SealChunk(bool is_last, std::string* out) {
 
 // ---- SealedSource
 
-absl::StatusOr<std::unique_ptr<SealedSource>> SealedSource::Open(Fiber& fiber, bbolt::Source& file,
+absl::StatusOr<std::unique_ptr<SealedSource>> SealedSource::Open(Fiber& fiber,
+                                                                 runtime::ByteSource& file,
                                                                  const docs::SecretKey& key) {
   Header header{};
   if (file.size() < sizeof(header) + docs::kTagBytes) return Damaged("it is cut short");
@@ -168,4 +169,4 @@ absl::Status SealedSource::Read(Fiber& fiber, uint64_t offset, absl::Span<char> 
   return absl::OkStatus();
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::backups

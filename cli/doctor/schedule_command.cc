@@ -1,0 +1,134 @@
+// `lockstep backup schedule`.
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "cli/backup/backup_command.h"
+#include "cli/doctor/commands.h"
+#include "cli/doctor/survey.h"
+#include "cli/printed_text.h"
+#include "cli/table.h"
+#include "framework/backups/schedule.h"
+#include "system/proto/admin.pb.h"
+
+namespace lockstep::cli::doctor {
+namespace {
+
+constexpr char kScheduleCommand[] = "backup schedule";
+constexpr char kScheduleFooter[] = R"(
+The leader takes each backup, reads it back, and then deletes the oldest. All members need
+--backup-target, and --backup-key-file or --backup-unencrypted. A hub or your own service takes its
+schedules from --backup-schedule instead of `set`. See docs/operations/backups.md.
+
+Examples:
+  lockstep serve --backup-target s3://backups/prod --backup-key-file backup.key
+  lockstep backup schedule set nightly --every 24h --offset 3h --keep 14
+  lockstep backup schedule list)";
+
+struct ScheduleFlags final {
+  ClientOptions client;
+  std::string name;
+  std::string every;
+  std::string offset = "0s";
+  std::string keep = absl::StrCat(backups::Schedule().keep);
+  std::string target = backups::kDefaultTarget;
+  std::string format = "table";
+};
+
+int StoreSchedule(const ScheduleFlags& flags, const std::string& settings) {
+  const absl::Status valid = settings == "off"
+                                 ? backups::CheckName(flags.name)
+                                 : backups::ParseSchedule(flags.name, settings).status();
+  if (!valid.ok()) return EndBackupCommand(kScheduleCommand, valid);
+  admin::v1::SetConfigRequest request;
+  request.set_name("backups/" + flags.name);
+  request.set_value(settings);
+  return RunClient(kScheduleCommand, flags.client, [&](Fiber& fiber, Client& client) -> int {
+    const Client::Answer answer =
+        client.Ask(fiber, "/lockstep.admin.v1.Admin/SetConfig", request, Client::Retry::kIfUnseen);
+    if (answer.ok()) {
+      WriteOutput("OK\n");
+    } else if (answer.last.code == edge::GrpcCode::kUnimplemented ||
+               absl::StrContains(answer.failures, "not gRPC")) {
+      PrintError(kScheduleCommand,
+                 "this service stores no schedules: start its members with --backup-schedule");
+      return kExitFailed;
+    } else if (absl::StrContains(answer.failures, "no whole number")) {
+      PrintError(kScheduleCommand, "this member is too old for schedules: upgrade all members");
+    } else {
+      PrintError(kScheduleCommand, answer.failures);
+    }
+    return ExitCodeOf(answer);
+  });
+}
+
+std::string ScheduleStatus(const Report::Schedule& schedule) {
+  if (!schedule.error.empty()) return schedule.error;
+  if (schedule.is_running) return "running";
+  if (schedule.is_stale) return "stale";
+  return schedule.last_success == 0 ? "waiting" : "ok";
+}
+
+int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
+  const Survey survey = TakeSurvey(fiber, client);
+  const Probe* const leader = survey.Leader();
+  if (leader == nullptr) {
+    for (const Probe& probe : survey.failed)
+      PrintError(kScheduleCommand, probe.endpoint + ": " + probe.error);
+    PrintError(kScheduleCommand, "no leader has answered: run lockstep doctor");
+    return survey.is_reached() ? kExitFailed : kExitUnreachable;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const Report::Schedule& one : leader->report->schedules) {
+    rows.push_back({one.name, one.source, absl::FormatDuration(absl::Seconds(one.every_seconds)),
+                    one.url, absl::StrCat(one.kept, " of ", one.keep),
+                    one.last_success == 0 ? "none" : FormatUnixTime(one.last_success),
+                    ScheduleStatus(one)});
+  }
+  WriteOutput(format == "json" ? leader->report->schedules_json + "\n"
+                               : FormatTable({"NAME", "SOURCE", "EVERY", "TARGET", "KEPT",
+                                              "LAST BACKUP", "STATUS"},
+                                             rows));
+  return kExitOk;
+}
+
+}  // namespace
+
+std::vector<Command> AddBackupSchedule(CLI::App& backup) {
+  const auto flags = std::make_shared<ScheduleFlags>();
+  CLI::App* const group =
+      backup.add_subcommand("schedule", "Set, remove and list backup schedules");
+  group->require_subcommand(1)->footer(kScheduleFooter);
+  CLI::App* const set = group->add_subcommand("set", "Create or replace a schedule");
+  CLI::App* const remove =
+      group->add_subcommand("remove", "Remove a schedule, and keep its backups");
+  CLI::App* const list = group->add_subcommand("list", "List the schedules and their results");
+  for (CLI::App* const app : {set, remove})
+    app->add_option("NAME", flags->name, "Name of the schedule")->required();
+  set->add_option("--every", flags->every, "Interval, such as 15m or 24h")->required();
+  set->add_option("--offset", flags->offset,
+                  "Start within the interval: 3h is 03:00 UTC with --every 24h")
+      ->capture_default_str();
+  set->add_option("--keep", flags->keep, "Number of verified backups to retain")
+      ->capture_default_str();
+  set->add_option("--target", flags->target, "Name of a --backup-target of the members")
+      ->capture_default_str();
+  list->add_option("-w,--write-out", flags->format, "Output format: table or json")
+      ->check(CLI::IsMember({"table", "json"}))
+      ->capture_default_str();
+  for (CLI::App* const app : {set, remove, list}) AddClientFlags(*app, flags->client);
+  const auto run_set = [flags] {
+    return StoreSchedule(*flags, absl::StrCat("every=", flags->every, ":offset=", flags->offset,
+                                              ":keep=", flags->keep, ":target=", flags->target));
+  };
+  const auto run_list = [flags] {
+    return RunClient(kScheduleCommand, flags->client,
+                     std::bind_front(ListSchedules, flags->format));
+  };
+  return {
+      {set, run_set}, {remove, [flags] { return StoreSchedule(*flags, "off"); }}, {list, run_list}};
+}
+
+}  // namespace lockstep::cli::doctor

@@ -1,0 +1,78 @@
+// Archive: the backups of one schedule of one cluster in a target (docs/formats.md, "Scheduled
+// backups"). The target is the only record of them, so any leader can continue.
+#ifndef LOCKSTEP_FRAMEWORK_BACKUPS_ARCHIVE_H_
+#define LOCKSTEP_FRAMEWORK_BACKUPS_ARCHIVE_H_
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "framework/backups/transfer.h"
+
+namespace lockstep::backups {
+
+// A backup counts once a file with its name and this suffix exists.
+inline constexpr char kVerifiedSuffix[] = ".verified";
+
+struct BackupName final {
+  std::string schedule;
+  WallTime time;          // in whole seconds
+  uint64_t sequence = 0;  // orders the backups, because clocks can jump
+  uint64_t series = 0;    // the fingerprint of the member that wrote the cluster's first one
+  uint32_t nonce = 0;     // keeps apart the files of an old and a new leader
+
+  // Accepts only what ToString returns.
+  static std::optional<BackupName> Parse(const std::string& name);
+  std::string ToString() const;
+};
+
+// A fingerprint stands for a member's data directory. The cluster's id would not do: a cluster that
+// lost all disks comes back empty under the same id, and must not rotate out the good backups.
+struct Fingerprints final {
+  uint64_t self = 0;
+  std::set<uint64_t> members;  // including `self`
+};
+
+// Several leaders may use one target at once: a backup is deleted only after `keep` later ones were
+// seen verified, so the newest verified ones always remain. Methods with a Fiber suspend.
+class Archive final {
+ public:
+  // Borrows the target. Call Load first.
+  Archive(Target& target, std::string schedule, Fingerprints owner)
+      : target_(target), schedule_(std::move(schedule)), owner_(std::move(owner)) {}
+
+  absl::Status Load(Fiber& fiber);
+  // Frees the space that crashed writers took.
+  absl::Status AbortUploads(Fiber& fiber);
+  // Writes a backup, reads it back, and marks it as verified.
+  absl::Status Add(Fiber& fiber, WallTime now, const Key& key, runtime::Random& random,
+                   const Producer& produce);
+  // Deletes what is older than the newest `keep` verified backups. REQUIRES: keep > 0.
+  absl::Status Prune(Fiber& fiber, size_t keep);
+
+  // The oldest comes first.
+  std::vector<BackupName> Verified() const;
+
+ private:
+  struct Entry final {
+    BackupName name;
+    bool is_verified = false;
+  };
+
+  bool MarkerNamesAMember(Fiber& fiber, const BackupName& backup);
+  absl::Status ReadBack(Fiber& fiber, const std::string& name, const Key& key);
+
+  Target& target_;
+  const std::string schedule_;
+  const Fingerprints owner_;
+  std::set<uint64_t> own_series_;
+  std::vector<Entry> entries_;  // of own_series_, the oldest first
+  uint64_t last_sequence_ = 0;  // of any series
+};
+
+}  // namespace lockstep::backups
+
+#endif  // LOCKSTEP_FRAMEWORK_BACKUPS_ARCHIVE_H_

@@ -1,0 +1,170 @@
+#include "framework/backups/scheduler.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/random.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/backup/online_backup.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::backups {
+namespace {
+
+constexpr Duration kSchedulePollPause = Milliseconds(500);
+constexpr Duration kBackupRetryPauseMin = Seconds(2);
+constexpr Duration kBackupRetryPauseMax = Seconds(300);
+
+absl::StatusOr<Fingerprints> ReadFingerprints(Fiber& fiber, runtime::Environment& environment,
+                                              replica::GroupClient& group) {
+  ASSIGN_OR_RETURN(const replica::Identity identity,
+                   replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0))));
+  ASSIGN_OR_RETURN(const auto list, group.Members(fiber, fiber.now() + replica::kLocalTimeout));
+  const auto of = [&](uint64_t directory) {
+    return base::Mix64(base::Mix64(identity.cluster.value()) ^ directory);
+  };
+  Fingerprints fingerprints{of(identity.directory), {of(identity.directory)}};
+  for (const replica::Member& member : list->members) {
+    if (const uint64_t id = member.directory(ShardId(0)); id != 0)
+      fingerprints.members.insert(of(id));
+  }
+  return fingerprints;
+}
+
+void NoteArchive(Fiber& fiber, Target& target, const Archive& archive, ScheduleState& state) {
+  const std::vector<BackupName> verified = archive.Verified();
+  state.kept = verified.size();
+  state.last = verified.empty() ? std::nullopt : std::optional(verified.back());
+  if (!state.last) return;
+  const auto file = target.Open(fiber, state.last->ToString());
+  state.last_bytes = file.ok() ? (*file)->size() : 0;
+}
+
+bool NeedsBackup(const ScheduleState& state, WallTime now) {
+  return !state.last || state.schedule.IsDue(state.last->time, now);
+}
+
+}  // namespace
+
+absl::StatusOr<Schedule> ResolveSchedule(const SchedulerOptions& options, const std::string& name,
+                                         const std::string& settings) {
+  ASSIGN_OR_RETURN(Schedule schedule, ParseSchedule(name, settings));
+  if (options.targets.contains(schedule.target)) return schedule;
+  return absl::FailedPreconditionError(
+      absl::StrCat("this member has no backup target '", schedule.target,
+                   "': start all members with --backup-target ", schedule.target,
+                   "=DIRECTORY or =s3://BUCKET/PREFIX"));
+}
+
+struct Scheduler::Host final {
+  runtime::Environment& environment;
+  replica::ShardDirectory& directory;
+  const replica::NodeOptions& options;
+  replica::GroupClient group;
+};
+
+absl::Status Scheduler::Check(const std::string& name, const std::string& settings) const {
+  if (!options_.schedules.contains(name)) return ResolveSchedule(options_, name, settings).status();
+  return absl::FailedPreconditionError("--backup-schedule defines '" + name +
+                                       "' already: choose another name");
+}
+
+const Scheduler::States& Scheduler::Refresh(const replica::BackupOptions& service) {
+  std::map<std::string, std::string> wanted = options_.schedules;
+  if (service.stored_schedules) wanted.merge(service.stored_schedules());
+  std::erase_if(states_, [&](const auto& entry) { return !wanted.contains(entry.first); });
+  for (const auto& [name, settings] : wanted) {
+    std::shared_ptr<ScheduleState>& state = states_[name];
+    if (state != nullptr && state->settings == settings) continue;
+    state = std::make_shared<ScheduleState>();
+    state->settings = settings;
+    state->schedule = ParseSchedule(name, settings).value_or(Schedule());
+    state->error = std::string(ResolveSchedule(options_, name, settings).status().message());
+    if (state->error.empty()) state->url = options_.targets.at(state->schedule.target);
+  }
+  return states_;
+}
+
+void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
+                    replica::ShardDirectory& directory, const replica::NodeOptions& options) {
+  if (options_.schedules.empty() && !options.backup.stored_schedules) return;
+  Host host{environment, directory, options, {environment, directory, options.group}};
+  for (;; fiber.SleepFor(kSchedulePollPause)) {
+    // A copy, because the schedules can change during an attempt.
+    for (const auto& [name, state] : States(Refresh(options.backup)))
+      Attempt(fiber, host, name, *state);
+  }
+}
+
+void Scheduler::Attempt(Fiber& fiber, Host& host, const std::string& name, ScheduleState& state) {
+  if (fiber.now() < state.retry_at) return;
+  const auto status = host.group.Status(fiber, fiber.now() + replica::kLocalTimeout);
+  if (!status.ok() || status->role != raft::Role::kLeader) return;
+  if (state.loaded_in == status->term && !NeedsBackup(state, host.environment.clock.Wall())) return;
+  const absl::Status result = BackUpIfDue(fiber, host, name, state);
+  state.error = std::string(result.message());
+  if (result.ok()) {
+    state.loaded_in = status->term;
+    state.retry_pause = Duration(0);
+    return;
+  }
+  ++state.failures;
+  state.retry_pause = std::clamp(std::min(2 * state.retry_pause, state.schedule.every),
+                                 kBackupRetryPauseMin, kBackupRetryPauseMax);
+  state.retry_at = fiber.now() + state.retry_pause;
+  host.environment.trace.Emit(runtime::TraceLevel::kWarning, "backup.schedule_failed",
+                              {{"schedule", name}, {"target", state.url}, {"reason", state.error}});
+}
+
+absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string& name,
+                                    ScheduleState& state) {
+  if (state.url.empty()) return absl::FailedPreconditionError(state.error);
+  runtime::Environment& environment = host.environment;
+  state.is_running = true;
+  const absl::Cleanup end = [&state] { state.is_running = false; };
+  ASSIGN_OR_RETURN(const Fingerprints owner, ReadFingerprints(fiber, environment, host.group));
+  ASSIGN_OR_RETURN(const auto target, options_.open(fiber, environment, state.url));
+  Archive archive(*target, name, owner);
+  RETURN_IF_ERROR(archive.Load(fiber));
+  NoteArchive(fiber, *target, archive, state);
+  const WallTime now = environment.clock.Wall();
+  if (!NeedsBackup(state, now)) return absl::OkStatus();
+  absl::Status cleaned = archive.AbortUploads(fiber);
+  RETURN_IF_ERROR(archive.Add(fiber, now, options_.key, environment.random,
+                              [&](Fiber& own, const replica::BackupOutput& output) {
+                                return replica::WriteOnlineBackup(own, environment, host.directory,
+                                                                  host.options, output);
+                              }));
+  // This node may have started with an outdated schedule that keeps fewer backups.
+  const auto current = Refresh(host.options.backup).find(name);
+  if (current != states_.end() && current->second.get() == &state)
+    cleaned.Update(archive.Prune(fiber, state.schedule.keep));
+  NoteArchive(fiber, *target, archive, state);
+  environment.trace.Emit(runtime::TraceLevel::kInfo, "backup.verified",
+                         {{"schedule", name},
+                          {"target", state.url},
+                          {"file", state.last->ToString()},
+                          {"bytes", state.last_bytes}});
+  if (cleaned.ok()) return cleaned;
+  return {cleaned.code(), absl::StrCat("the backup is good, but old files could not be deleted: ",
+                                       cleaned.message())};
+}
+
+void Scheduler::WriteMetrics(edge::MetricText& text) const {
+  for (const auto& [name, state] : states_) {
+    const edge::MetricLabels labels = {{"schedule", name}};
+    text.Gauge("lockstep_backup_interval_seconds", "The schedule's interval",
+               state->schedule.every / Seconds(1), labels);
+    text.Gauge("lockstep_backup_last_success_timestamp_seconds",
+               "Start of the newest verified backup that this member knows, or 0",
+               state->last_success(), labels);
+    text.Gauge("lockstep_backup_last_size_bytes", "Size of that backup", state->last_bytes, labels);
+    text.Gauge("lockstep_backup_retained", "Verified backups in the target", state->kept, labels);
+    text.Counter("lockstep_backup_failures_total", "Failed attempts", state->failures, labels);
+  }
+}
+
+}  // namespace lockstep::backups

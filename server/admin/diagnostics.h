@@ -1,0 +1,18 @@
+// The facts that a member gives to `lockstep doctor` (docs/operations/doctor.md).
+#ifndef LOCKSTEP_SERVER_ADMIN_DIAGNOSTICS_H_
+#define LOCKSTEP_SERVER_ADMIN_DIAGNOSTICS_H_
+
+#include <memory>
+
+#include "framework/backups/scheduler.h"
+#include "server/serve.h"
+
+namespace lockstep::server {
+
+// Sets NodeOptions::diagnose. The answer needs no quorum, and has no secrets.
+void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Scheduler>& scheduler,
+                    replica::NodeOptions& options);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_ADMIN_DIAGNOSTICS_H_

@@ -1,0 +1,66 @@
+#include "server/backups/backup_flags.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "framework/base/status_macros.h"
+#include "server/backups/locations.h"
+
+namespace lockstep::server {
+namespace {
+
+absl::Status AddBackupTarget(const std::string& flag, backups::SchedulerOptions& options) {
+  const size_t equals = flag.find('=');
+  const bool has_name = equals < flag.find('/');
+  const std::string name = has_name ? flag.substr(0, equals) : backups::kDefaultTarget;
+  std::string url = has_name ? flag.substr(equals + 1) : flag;
+  RETURN_IF_ERROR(backups::CheckName(name));
+  if (url.empty()) return absl::InvalidArgumentError("'" + name + "' has no directory or URL");
+  if (!url.ends_with('/')) url += '/';
+  RETURN_IF_ERROR(CheckLocationBlocking(url));
+  if (options.targets.emplace(name, url).second) return absl::OkStatus();
+  return absl::InvalidArgumentError("two targets are called '" + name + "': write NAME=LOCATION");
+}
+
+absl::Status AddFlagSchedule(const std::string& flag, backups::SchedulerOptions& options) {
+  const std::pair<std::string, std::string> schedule =
+      absl::StrSplit(flag, absl::MaxSplits(':', 1));
+  RETURN_IF_ERROR(backups::ResolveSchedule(options, schedule.first, schedule.second).status());
+  if (options.schedules.insert(schedule).second) return absl::OkStatus();
+  return absl::InvalidArgumentError("two schedules are called '" + schedule.first + "'");
+}
+
+}  // namespace
+
+absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(const BackupSettings& settings,
+                                                              const ServePlan& plan) {
+  backups::SchedulerOptions options;
+  const auto bad = [](const char* flag, const absl::Status& why) {
+    return absl::InvalidArgumentError(absl::StrCat(flag, ": ", why.message()));
+  };
+  for (const std::string& flag : settings.targets) {
+    if (const auto added = AddBackupTarget(flag, options); !added.ok())
+      return bad("--backup-target", added);
+  }
+  for (const std::string& flag : settings.schedules) {
+    if (const auto added = AddFlagSchedule(flag, options); !added.ok())
+      return bad("--backup-schedule NAME:every=1h", added);
+  }
+  ASSIGN_OR_RETURN(options.key, ReadBackupKeyBlocking("--backup-key-file", settings.key_file));
+  // A node cannot tell whether its disk is encrypted, so clear text is never the default.
+  if (!options.targets.empty() && options.key.has_value() == settings.is_unencrypted) {
+    return absl::InvalidArgumentError(
+        "--backup-target needs either --backup-key-file (make one with `openssl rand -hex 32`) or "
+        "--backup-unencrypted");
+  }
+  // The backup must fail before the node refuses writes.
+  const DiskReserve reserve{plan.data_dir, 2 * plan.config.node.disk_reserve_bytes};
+  options.open = [reserve](Fiber& fiber, runtime::Environment& environment,
+                           const std::string& url) {
+    return OpenTarget(fiber, BackupDevices::Of(environment), url, reserve);
+  };
+  return options;
+}
+
+}  // namespace lockstep::server

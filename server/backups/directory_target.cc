@@ -1,0 +1,166 @@
+#include "server/backups/directory_target.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "disk/directories.h"
+#include "disk/errno_status.h"
+#include "disk/plain_file.h"
+#include "framework/base/status_macros.h"
+#include "server/backups/offloaded.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr char kUploadSuffix[] = ".part";  // of disk::OutputFile
+
+absl::Status CheckReserveBlocking(const std::string& path, const DiskReserve& reserve,
+                                  size_t bytes) {
+  struct stat file {};
+  struct stat data {};
+  struct statvfs space {};
+  const bool is_shared = reserve.bytes > 0 && stat(path.c_str(), &file) == 0 &&
+                         stat(reserve.data_dir.c_str(), &data) == 0 && file.st_dev == data.st_dev;
+  if (!is_shared || statvfs(path.c_str(), &space) != 0 || space.f_blocks == 0 ||
+      space.f_bavail * space.f_frsize >= reserve.bytes + bytes) {
+    return absl::OkStatus();
+  }
+  return absl::ResourceExhaustedError(absl::StrCat(
+      path, " would leave less than ", reserve.bytes,
+      " bytes on the disk of --data-dir: free space, or use a target on another disk"));
+}
+
+// Verification should read the medium, not the page cache.
+void DropFromCacheBlocking(const std::string& path) {
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return;
+  posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  close(fd);
+}
+
+class FileUpload final : public backups::Upload {
+ public:
+  FileUpload(runtime::Offload& offload, std::string path, const DiskReserve& reserve,
+             std::unique_ptr<disk::OutputFile> file)
+      : offload_(offload), path_(std::move(path)), reserve_(reserve), file_(std::move(file)) {}
+
+  absl::Status Append(Fiber& fiber, std::string_view bytes) override {
+    return Offloaded(fiber, offload_, [&] {
+      RETURN_IF_ERROR(CheckReserveBlocking(path_ + kUploadSuffix, reserve_, bytes.size()));
+      return file_->AppendBlocking(bytes);
+    });
+  }
+  absl::Status Commit(Fiber& fiber) override {
+    return Offloaded(fiber, offload_, [&] {
+      RETURN_IF_ERROR(std::exchange(file_, nullptr)->CommitBlocking());
+      DropFromCacheBlocking(path_);
+      return absl::OkStatus();
+    });
+  }
+  void Abort(Fiber& fiber) override {
+    offload_.Run(fiber, runtime::Lane::kGeneral, [&] { file_.reset(); });
+  }
+
+ private:
+  runtime::Offload& offload_;
+  const std::string path_;
+  const DiskReserve& reserve_;
+  std::unique_ptr<disk::OutputFile> file_;
+};
+
+class FileSource final : public runtime::ByteSource {
+ public:
+  FileSource(runtime::Offload& offload, std::unique_ptr<disk::InputFile> file)
+      : offload_(offload), file_(std::move(file)) {}
+
+  absl::Status Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) override {
+    return Offloaded(fiber, offload_, [&] { return file_->ReadBlocking(offset, into); });
+  }
+  uint64_t size() const override { return file_->size(); }
+
+ private:
+  runtime::Offload& offload_;
+  const std::unique_ptr<disk::InputFile> file_;
+};
+
+class DirectoryTarget final : public backups::Target {
+ public:
+  DirectoryTarget(runtime::Offload& offload, std::string prefix, DiskReserve reserve)
+      : offload_(offload), prefix_(std::move(prefix)), reserve_(std::move(reserve)) {}
+
+  absl::StatusOr<std::unique_ptr<backups::Upload>> Create(Fiber& fiber,
+                                                          const std::string& name) override {
+    const auto create = [&] { return disk::OutputFile::CreateBlocking(prefix_ + name); };
+    ASSIGN_OR_RETURN(auto file, Offloaded(fiber, offload_, create));
+    return std::make_unique<FileUpload>(offload_, prefix_ + name, reserve_, std::move(file));
+  }
+
+  absl::StatusOr<std::unique_ptr<runtime::ByteSource>> Open(Fiber& fiber,
+                                                            const std::string& name) override {
+    const auto open_file = [&] { return disk::InputFile::OpenBlocking(prefix_ + name); };
+    ASSIGN_OR_RETURN(auto file, Offloaded(fiber, offload_, open_file));
+    return std::make_unique<FileSource>(offload_, std::move(file));
+  }
+
+  absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& prefix) override {
+    return Files(fiber, [&](const std::string& name) {
+      return name.starts_with(prefix) && !name.ends_with(kUploadSuffix);
+    });
+  }
+
+  absl::Status Remove(Fiber& fiber, const std::string& name) override {
+    return Offloaded(fiber, offload_, [path = prefix_ + name] {
+      if (unlink(path.c_str()) == 0 || errno == ENOENT) return absl::OkStatus();
+      return disk::ErrnoStatus(errno, "remove", path);
+    });
+  }
+
+  absl::Status AbortUploads(Fiber& fiber, const NameFilter& is_chosen) override {
+    const auto is_upload = [](const std::string& name) { return name.ends_with(kUploadSuffix); };
+    ASSIGN_OR_RETURN(const std::vector<std::string> names, Files(fiber, is_upload));
+    for (const std::string& name : names) {
+      if (is_chosen(std::string(absl::StripSuffix(name, kUploadSuffix))))
+        RETURN_IF_ERROR(Remove(fiber, name));
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  absl::StatusOr<std::vector<std::string>> Files(Fiber& fiber, const NameFilter& is_chosen) {
+    return Offloaded(fiber, offload_, [&]() -> absl::StatusOr<std::vector<std::string>> {
+      std::vector<std::string> names;
+      if (const int error = disk::ListNames(AT_FDCWD, prefix_ + ".", names); error != 0)
+        return disk::ErrnoStatus(error, "list", prefix_);
+      std::erase_if(names, [&](const std::string& name) {
+        struct stat file {};
+        return !is_chosen(name) || stat((prefix_ + name).c_str(), &file) != 0 ||
+               !S_ISREG(file.st_mode);
+      });
+      std::ranges::sort(names);
+      return names;
+    });
+  }
+
+  runtime::Offload& offload_;
+  const std::string prefix_;
+  const DiskReserve reserve_;
+};
+
+}  // namespace
+
+std::unique_ptr<backups::Target> MakeDirectoryTarget(runtime::Offload& offload,
+                                                     const std::string& prefix,
+                                                     const DiskReserve& reserve) {
+  return std::make_unique<DirectoryTarget>(offload, prefix, reserve);
+}
+
+}  // namespace lockstep::server

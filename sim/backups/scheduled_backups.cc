@@ -1,0 +1,98 @@
+#include "sim/backups/scheduled_backups.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/backups/scheduler.h"
+#include "sim/backups/backup_bucket.h"
+
+namespace lockstep::sim {
+namespace {
+
+constexpr uint64_t kOwnCluster = 1;
+constexpr uint64_t kOtherCluster = 2;
+
+class BackedUpWorkload final : public Workload {
+ public:
+  BackedUpWorkload(std::unique_ptr<Workload> workload, uint64_t seed)
+      : workload_(std::move(workload)), bucket_{base::SequentialRandom(seed)} {
+    bucket_.keep = 1 + bucket_.random.Below(3);
+    bucket_.fault_percent = bucket_.random.Below(4);
+    const std::string foreign = backups::BackupName{"often", WallTime(), 1, 7, 7}.ToString();
+    for (const char* const suffix : {"", backups::kVerifiedSuffix, ".copy"})
+      bucket_.files[foreign + suffix] = {"0000000000000007\n", kOtherCluster};
+    schedule_.targets[backups::kDefaultTarget] = "bucket/";
+    schedule_.schedules["often"] =
+        absl::StrCat("every=", 1 + bucket_.random.Below(3), "s:keep=", bucket_.keep);
+    if (bucket_.random.Below(2) == 0) schedule_.key.emplace(std::string(docs::kKeyBytes, 'k'));
+    schedule_.open = [this](Fiber& fiber, runtime::Environment&, const std::string&) {
+      // The final checks need an idle cluster.
+      if (is_finished_) fiber::Event().Wait(fiber);
+      return bucket_.Connect(kOwnCluster);
+    };
+  }
+
+  void Configure(replica::NodeOptions& options) override {
+    workload_->Configure(options);
+    options.backup.scheduler = std::make_shared<backups::Scheduler>(schedule_);
+  }
+
+  void RunClient(Fiber& fiber, runtime::Environment& environment, const ClientPlan& plan) override {
+    constexpr Duration kPause = Milliseconds(100);
+    workload_->RunClient(fiber, environment, plan);
+    if (plan.index != 0) return;
+    while (plan.go_on()) fiber.SleepFor(kPause);
+    bucket_.fault_percent = 0;
+    for (const uint64_t before = bucket_.verified; !is_finished_ && bucket_.verified == before;)
+      fiber.SleepFor(kPause);
+    is_finished_ = true;
+  }
+
+  bool HasFailed() const override { return !bucket_.violation.empty() || workload_->HasFailed(); }
+  std::optional<checkers::Violation> Check() override {
+    if (bucket_.violation.empty()) return workload_->Check();
+    return checkers::Violation{"scheduled backups", bucket_.violation, "the backup target"};
+  }
+
+  void OnApplied(std::string_view command, std::string_view result) override {
+    workload_->OnApplied(command, result);
+  }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
+    workload_->OnAppliedIn(group, command, result);
+  }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return workload_->LogInOperator(fiber, channel);
+  }
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override {
+    return workload_->CheckRecovered(fiber, environment, endpoint);
+  }
+  bool HostsGroups() const override { return workload_->HostsGroups(); }
+  bool RaisesProtocol() const override { return workload_->RaisesProtocol(); }
+  uint64_t invoked() const override { return workload_->invoked(); }
+  uint64_t completed() const override { return workload_->completed(); }
+  RunHooks* hooks() override { return workload_->hooks(); }
+
+ private:
+  const std::unique_ptr<Workload> workload_;
+  BackupBucket bucket_;
+  backups::SchedulerOptions schedule_;
+  bool is_finished_ = false;
+};
+
+}  // namespace
+
+void MaybeScheduleBackups(uint64_t seed, RunOptions& run) {
+  const uint64_t drawn = base::KeyedDraw(seed, "all.backups", 0, 0);
+  if (seed % 8 != 5) return;
+  // Only the first group's workload configures the node.
+  run.make_workload = [drawn, make = run.make_workload,
+                       is_first = true](World& world) mutable -> std::unique_ptr<Workload> {
+    if (!std::exchange(is_first, false)) return make(world);
+    return std::make_unique<BackedUpWorkload>(make(world), drawn);
+  };
+}
+
+}  // namespace lockstep::sim

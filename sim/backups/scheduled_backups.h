@@ -1,0 +1,17 @@
+// Runs the backup scheduler beside any workload.
+#ifndef LOCKSTEP_SIM_BACKUPS_SCHEDULED_BACKUPS_H_
+#define LOCKSTEP_SIM_BACKUPS_SCHEDULED_BACKUPS_H_
+
+#include <cstdint>
+
+#include "sim/cluster/run.h"
+
+namespace lockstep::sim {
+
+// If the seed is 5 modulo 8, gives all nodes a schedule that writes to a BackupBucket. The run then
+// also fails if the healed cluster takes no backup. Other seeds stay as they are.
+void MaybeScheduleBackups(uint64_t seed, RunOptions& run);
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_BACKUPS_SCHEDULED_BACKUPS_H_
