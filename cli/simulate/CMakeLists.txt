@@ -1,6 +1,7 @@
 # The simulator of Lockstep's own services.
 add_executable(lockstep-sim main.cc allocator.cc mutant_table.cc universe.cc document_runs.cc seed_mix.cc)
 target_link_libraries(lockstep-sim PRIVATE
+<<<<<<< HEAD
   lockstep_flags lockstep_sim_campaign lockstep_kv_sim lockstep_system_sim lockstep_mixed_sim lockstep_docs_reference_sim
   lockstep_conformance lockstep_store lockstep_sim_interpose lockstep_mutants_on)
 
@@ -8,3 +9,10 @@ include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/examples/job-queue)
 lockstep_library(service_sim SOURCES service_workload.cc DEPS lockstep_service lockstep_sim_scenario simulated_jobs_schema)
 target_link_libraries(lockstep-sim PRIVATE lockstep_serial_sim lockstep_service_sim)
+||||||| fcc6f3ec
+  lockstep_flags lockstep_sim_campaign lockstep_kv_sim lockstep_system_sim lockstep_mixed_sim lockstep_docs_testing
+  lockstep_store lockstep_sim_interpose lockstep_mutants_on)
+=======
+  lockstep_flags lockstep_sim_campaign lockstep_kv_sim lockstep_system_sim lockstep_mixed_sim lockstep_docs_testing
+  lockstep_sim_backups lockstep_store lockstep_sim_interpose lockstep_mutants_on)
+>>>>>>> h-care
