@@ -75,6 +75,7 @@ include(cmake/Lockstep.cmake)
 foreach(folder
     arguments
     lockstep framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
+    framework/telemetry
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     ranges/proto ranges/state ranges/client ranges system/proto system

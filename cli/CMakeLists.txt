@@ -45,7 +45,7 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/cli/counter_files.inc CONT
 
 # All subcommands together.
 lockstep_library(application
-  SOURCES application.cc new_command.cc HEADERS application.h
+  SOURCES application.cc log_level_command.cc new_command.cc HEADERS application.h
   DEPS lockstep_cli lockstep_etcdctl lockstep_partition_commands LIBS CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.

@@ -3,6 +3,8 @@ block(PROPAGATE LOCKSTEP_INSTALLED_HEADERS)
   file(GLOB pending RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/lockstep/*.h)
   # A service with restore hooks calls this itself.
   list(APPEND pending framework/recovery/restore.h)
+  # For programs that call RunNode, and for handlers that describe their requests.
+  list(APPEND pending framework/telemetry/options.h framework/runtime/timeline.h)
 
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt)
   file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt lines REGEX "^[^#]")

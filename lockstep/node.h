@@ -54,6 +54,15 @@ class Node final {
     struct Log final {
       std::string level = "info";
       std::string outputs = "stderr";  // stderr, stdout or files
+      std::string format = "auto";     // json, text, or auto: text on a terminal
+      Duration slow_request = Milliseconds(300);
+    };
+    // OpenTelemetry traces: see docs/operations/tracing.md.
+    struct Tracing final {
+      std::string collector{};  // HOST:PORT for OTLP over gRPC; default: no tracing
+      std::string service_name{};
+      std::string instance_id{};
+      int64_t samples_per_million = 0;  // of requests without a traceparent header
     };
     struct Machine final {
       int64_t stack_bytes = 0;  // 0: the service's choice, or 256 KiB
@@ -70,6 +79,7 @@ class Node final {
     Log log{};
     Machine machine{};
     std::string metrics_urls{};  // serve /metrics and /health besides the client port
+    Tracing tracing{};
   };
 
   // This member's view, which may be out of date.

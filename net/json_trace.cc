@@ -4,42 +4,13 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <type_traits>
-#include <variant>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "framework/base/check.h"
+#include "net/log_line.h"
 #include "net/system_devices.h"
 
 namespace lockstep::net {
-namespace {
-
-const char* LevelName(runtime::TraceLevel level) {
-  switch (level) {
-    case runtime::TraceLevel::kDebug:
-      return "debug";
-    case runtime::TraceLevel::kInfo:
-      return "info";
-    case runtime::TraceLevel::kWarning:
-      return "warning";
-    case runtime::TraceLevel::kError:
-      return "error";
-  }
-  CHECK(false) << "trace level " << static_cast<int>(level);
-  return "";
-}
-
-// JSON allows U+0080 to U+009F as they are, but a terminal that shows the log would obey them.
-// REQUIRES: `line` is valid UTF-8.
-void EscapeHighControls(std::string& line) {
-  for (size_t at = line.find('\xC2'); at != std::string::npos; at = line.find('\xC2', at + 1)) {
-    const auto code = static_cast<unsigned char>(line[at + 1]);
-    if (code < 0xA0) line.replace(at, 2, absl::StrFormat("\\u%04x", code));
-  }
-}
-
-}  // namespace
 
 std::string FormatTimestamp(WallTime time) {
   constexpr int64_t kSecond = 1'000'000'000;
@@ -52,32 +23,26 @@ std::string FormatTimestamp(WallTime time) {
                          utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec, ns / 1000);
 }
 
+JsonTrace::JsonTrace(Options options, NodeId node, ShardId shard)
+    : level_(std::move(options.shared_level)), node_(node), shard_(shard) {
+  if (level_ == nullptr)
+    level_ = std::make_shared<std::atomic<runtime::TraceLevel>>(options.level_min);
+  options.more_fds.insert(options.more_fds.begin(), options.fd);
+  for (const int fd : options.more_fds) {
+    const bool is_text = options.format == LogFormat::kText ||
+                         (options.format == LogFormat::kTextOnTerminal && isatty(fd) == 1);
+    (is_text ? text_fds_ : json_fds_).push_back(fd);
+  }
+}
+
 void JsonTrace::Emit(runtime::TraceLevel level, std::string_view name,
                      absl::Span<const runtime::TraceField> fields) {
   if (!enabled(level)) return;
-  line_.clear();
-  absl::StrAppend(&line_, "{\"ts\":\"", FormatTimestamp(SystemClock().Wall()), "\",\"level\":\"",
-                  LevelName(level), "\",\"event\":");
-  AppendJsonString(line_, name);
-  absl::StrAppend(&line_, ",\"node\":", node_.value(), ",\"shard\":", shard_.value());
-  for (const runtime::TraceField& field : fields) {
-    line_ += ',';
-    AppendJsonString(line_, field.key);
-    line_ += ':';
-    std::visit(
-        [&](const auto& value) {
-          if constexpr (std::is_same_v<std::decay_t<decltype(value)>, std::string_view>) {
-            AppendJsonString(line_, value);
-          } else {
-            absl::StrAppend(&line_, value);
-          }
-        },
-        field.value);
-  }
-  line_ += "}\n";
-  EscapeHighControls(line_);
-  WriteLine(options_.fd);
-  for (const int fd : options_.more_fds) WriteLine(fd);
+  const LogEvent event{FormatTimestamp(SystemClock().Wall()), level, name, node_, shard_, fields};
+  if (!json_fds_.empty()) FormatJsonLine(event, line_);
+  for (const int fd : json_fds_) WriteLine(fd);
+  if (!text_fds_.empty()) FormatTextLine(event, line_);
+  for (const int fd : text_fds_) WriteLine(fd);
 }
 
 void JsonTrace::WriteLine(int fd) {

@@ -1,7 +1,9 @@
 #ifndef LOCKSTEP_NET_JSON_TRACE_H_
 #define LOCKSTEP_NET_JSON_TRACE_H_
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -19,7 +21,11 @@ std::string FormatTimestamp(WallTime time);
 
 using base::AppendJsonString;
 
+enum class LogFormat { kJson, kText, kTextOnTerminal };
+
 // One line of JSON per event: {"ts":...,"level":...,"event":...,"node":...,"shard":...,<fields>}.
+// Member ids and roles follow again in readable form, as "node_hex" or "role_name". The text format
+// has only that form.
 // A line is one write, so shards (and processes) may share a descriptor. A reader that is gone or
 // does not keep up costs lines, never the node: lost_lines counts them.
 class JsonTrace final : public runtime::Trace {
@@ -28,13 +34,17 @@ class JsonTrace final : public runtime::Trace {
     int fd = 2;
     runtime::TraceLevel level_min = runtime::TraceLevel::kInfo;
     std::vector<int> more_fds = {};  // every line goes to each of these, too
+    LogFormat format = LogFormat::kJson;
+    // If set, it replaces `level_min`, and any thread may change it.
+    std::shared_ptr<std::atomic<runtime::TraceLevel>> shared_level = nullptr;
   };
 
   // Does not own the descriptors.
-  JsonTrace(Options options, NodeId node, ShardId shard)
-      : options_(std::move(options)), node_(node), shard_(shard) {}
+  JsonTrace(Options options, NodeId node, ShardId shard);
 
-  bool enabled(runtime::TraceLevel level) const override { return level >= options_.level_min; }
+  bool enabled(runtime::TraceLevel level) const override {
+    return level >= level_->load(std::memory_order_relaxed);
+  }
   using Trace::Emit;
   void Emit(runtime::TraceLevel level, std::string_view name,
             absl::Span<const runtime::TraceField> fields) override;
@@ -44,7 +54,9 @@ class JsonTrace final : public runtime::Trace {
  private:
   void WriteLine(int fd);
 
-  Options options_;
+  std::shared_ptr<std::atomic<runtime::TraceLevel>> level_;
+  std::vector<int> json_fds_;
+  std::vector<int> text_fds_;
   NodeId node_;
   ShardId shard_;
   std::string line_;  // kept for its memory

@@ -7,6 +7,7 @@
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/timeouts.h"
+#include "framework/runtime/timeline.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/request_checks.h"
 #include "ranges/upkeep.h"
@@ -40,6 +41,11 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
   edge::AddMethod<v1::ReadRequest, v1::ReadResponse>(
       registry, kReadMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        if (!request.ranges().empty()) {
+          const v1::KeyRange& first = request.ranges(0).range();
+          runtime::NoteKeys(fiber, first.begin(), first.end());
+        }
+        if (!request.keys().empty()) runtime::NoteKeys(fiber, request.keys(0));
         RETURN_IF_ERROR(
             reader_.Read(fiber, request, kReadPageBytes(), DeadlineOf(fiber, call), response));
         if (call.room.Reserve(fiber, response.ByteSizeLong())) return absl::OkStatus();
@@ -49,6 +55,7 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        if (!request.writes().empty()) runtime::NoteKeys(fiber, request.writes(0).key());
         RETURN_IF_ERROR(CheckSpace(fiber, request));
         return committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
       });
@@ -116,6 +123,7 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
   if (!stream.Read(fiber, &bytes) || !scan.ParseFromString(bytes)) {
     return absl::InvalidArgumentError("the request is malformed");
   }
+  runtime::NoteKeys(fiber, scan.range().begin(), scan.range().end());
   const size_t page_bytes = scan.page_bytes() == 0
                                 ? kReadPageBytes()
                                 : std::min<size_t>(scan.page_bytes(), kReadPageBytes());

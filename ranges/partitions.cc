@@ -49,7 +49,8 @@ void InParallel(Fiber& fiber, size_t count, absl::FunctionRef<void(Fiber&, size_
   fiber::WaitQueue ended;
   fiber::Scope scope(fiber.scheduler());
   for (size_t i = 1; i < count; ++i) {
-    scope.Spawn("ranges.part", [&, i](Fiber& own) {
+    scope.Spawn("ranges.part", [&, i, timeline = fiber.timeline()](Fiber& own) {
+      own.set_timeline(timeline);
       work(own, i);
       if (--running == 0) ended.WakeOne();
     });

@@ -49,6 +49,13 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
   settings.force_new_cluster = options.cluster.force_new;
   settings.log_level = options.log.level;
   settings.log_outputs = options.log.outputs;
+  settings.log_format = options.log.format;
+  settings.telemetry = {.slow_request = options.log.slow_request,
+                        .enables_tracing = !options.tracing.collector.empty(),
+                        .collector = options.tracing.collector,
+                        .service_name = options.tracing.service_name,
+                        .instance_id = options.tracing.instance_id,
+                        .sampling_rate = options.tracing.samples_per_million};
   settings.fiber_stack_bytes = options.machine.stack_bytes;
   settings.skip_entries = options.machine.skip_entries;
   settings.divergence_check_interval = options.machine.divergence_check_interval;

@@ -1,6 +1,7 @@
 #include "server/serve.h"
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <memory>
 #include <system_error>
@@ -243,6 +244,8 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   if (plan.config.peer_tls) options.peer_tls = ToNodeTls(*plan.config.peer_tls);
   if (plan.config.peer_dial_tls) options.peer_dial_tls = ToNodeTls(*plan.config.peer_dial_tls);
   if (plan.config.client_tls) options.client_tls = ToNodeTls(*plan.config.client_tls);
+  if (plan.config.metrics_tls) options.metrics_tls = ToNodeTls(*plan.config.metrics_tls);
+  options.telemetry = std::make_shared<telemetry::Options>(plan.telemetry);
   options.process = &ReadProcessFigures;
   service.Configure(options);
   options.backup.service = service.name();
@@ -257,8 +260,18 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
 absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& owner) {
   ASSIGN_OR_RETURN(const LogOutputs outputs, LogOutputs::OpenBlocking(plan.log_outputs));
   const std::vector<int>& fds = outputs.descriptors();
-  const net::JsonTrace::Options lines{
-      .fd = fds.at(0), .level_min = plan.log_level, .more_fds = {fds.begin() + 1, fds.end()}};
+  const auto level = std::make_shared<std::atomic<runtime::TraceLevel>>(plan.log_level);
+  const net::JsonTrace::Options lines{.fd = fds.at(0),
+                                      .more_fds = {fds.begin() + 1, fds.end()},
+                                      .format = plan.log_format,
+                                      .shared_level = level};
+  plan.telemetry.log_level = [level](std::optional<runtime::TraceLevel> wanted) {
+    if (wanted) *level = *wanted;
+    return level->load();
+  };
+  if (auto& tracing = plan.telemetry.tracing; tracing && tracing->service_name.empty()) {
+    tracing->service_name = "lockstep-" + service.name();
+  }
   plan.config.node.backup.service = service.name();
   const absl::Status ended = ServeWith(lines, plan, service, owner);
   net::JsonTrace trace(lines, plan.config.self, ShardId(0));

@@ -10,7 +10,9 @@
 #include "absl/status/status.h"
 #include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
+#include "framework/telemetry/options.h"
 #include "lockstep/node_service.h"
+#include "net/json_trace.h"
 #include "net/loop.h"
 #include "server/admin/admin_guard.h"
 #include "server/admin/client.h"
@@ -23,6 +25,8 @@ struct ServePlan {
   std::string data_dir;
   std::string wal_dir;  // "": where the data directory has its log (log_place.h)
   runtime::TraceLevel log_level = runtime::TraceLevel::kInfo;
+  net::LogFormat log_format = net::LogFormat::kJson;
+  telemetry::Options telemetry;
   std::vector<std::string> log_outputs{"stderr"};  // of ParseLogOutputs
   std::vector<std::string> ignored;                // flags that were given and have no effect
   std::vector<OpenPort> open_ports;

@@ -6,6 +6,7 @@ if(LOCKSTEP_SANITIZE)
 endif()
 
 add_subdirectory(sim/scenario)
+add_subdirectory(framework/telemetry)
 
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder

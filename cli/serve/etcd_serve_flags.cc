@@ -34,14 +34,15 @@ EtcdServeFlags::EtcdServeFlags() {
              "warning-apply-duration");
   // (What it was called before etcd 3.6.)
   flags_.Add({{"experimental-warning-apply-duration", &settings.node.slow_apply}}, "log-level");
+  server::AddTelemetryFlags(flags_, "experimental-");
   flags_.Add({{"metrics", &kv_.metrics, false,
                "basic, or extensive to add call latencies to /metrics (default: basic)"}},
              "log-level");
   // (What it was called until etcd 3.4.)
   flags_.Add({{"log-output", &settings.log_outputs}}, "debug");
-  flags_.Add(
-      {{"logger", &settings.logger, false, "Log format; zap writes JSON lines (default: zap)"}},
-      "debug");
+  flags_.Add({{"logger", &settings.logger, false,
+               "etcd's logger; use --log-format instead (default: zap)"}},
+             "debug");
   for (const EtcdFlag& flag : EtcdOnlyFlags())
     flags_.Add({{flag.name, std::nullopt, flag.is_switch}});
 }

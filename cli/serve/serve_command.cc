@@ -16,8 +16,8 @@ namespace {
 
 constexpr char kServeFooter[] = R"(
 Every flag of etcd 3.4 to 3.6 is recognized, also as an environment variable (ETCD_DATA_DIR for
---data-dir). One log line lists the flags that have no effect. Logs are JSON lines on standard
-error.
+--data-dir). One log line lists the flags that have no effect. Logs go to standard error, as text
+on a terminal and as JSON lines elsewhere.
 
 Examples:
   lockstep serve

@@ -20,8 +20,9 @@ void AddCorsHeaders(const std::vector<std::string>& origins, const edge::HttpReq
   headers.Add("Access-Control-Expose-Headers", "Retry-After");
   if (request.method != "OPTIONS") return;
   headers.Add("Access-Control-Allow-Methods", MethodsOf(request.path()));
-  headers.Add("Access-Control-Allow-Headers",
-              "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol");
+  headers.Add(
+      "Access-Control-Allow-Headers",
+      "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol, traceparent, tracestate");
   headers.Add("Access-Control-Max-Age", "600");
 }
 

@@ -12,6 +12,7 @@
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::docs {
 namespace {
@@ -234,11 +235,13 @@ HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequ
     if (CodeIn(reply) == "E_EPOCH") return AskFreshly(fiber, call);
     const bool waits = IsEmptyPage(reply) || CodeIn(reply) == "E_BEHIND";
     if (!waits || !applied.ok()) return reply;
+    std::optional<runtime::StageTimer> long_poll(std::in_place, fiber, runtime::Stage::kWait);
     // (Whatever is applied next may be somebody else's.)
     if (fiber.now() < until && client_.AwaitApplied(fiber, *applied + 1, until).ok()) {
       fiber.SleepFor(kNewsPause);
       continue;
     }
+    long_poll.reset();
     // That there is nothing new is for somebody to say who would know.
     return AskFreshly(fiber, call);
   }

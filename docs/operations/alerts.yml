@@ -108,6 +108,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reaches its quota within four hours at the current rate"
+      - alert: CertificateExpiresSoon
+        expr: lockstep_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace the files. The member reloads them without a restart."
       - alert: StoreHalfEmpty
         expr: >-
           etcd_mvcc_db_total_size_in_use_in_bytes / etcd_mvcc_db_total_size_in_bytes < 0.5

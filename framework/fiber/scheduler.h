@@ -15,6 +15,10 @@
 #include "framework/fiber/stack.h"
 #include "framework/fiber/timer_queue.h"
 
+namespace lockstep::runtime {
+class Timeline;
+}
+
 namespace lockstep::fiber {
 
 class Scheduler;
@@ -68,6 +72,9 @@ class Fiber final {
   void SleepFor(Duration duration);
   // Whether the scope was cancelled: the next suspension will unwind.
   bool cancelled() const { return cancelled_; }
+  // The timeline of the request that this fiber serves, or null. A new fiber has none.
+  runtime::Timeline* timeline() const { return timeline_; }
+  void set_timeline(runtime::Timeline* timeline) { timeline_ = timeline; }
 
  private:
   friend class Scheduler;
@@ -96,6 +103,7 @@ class Fiber final {
   };
   Link ready_link_;  // in the scheduler's ready list
   Link scope_link_;  // in the scope's list of members
+  runtime::Timeline* timeline_ = nullptr;
   bool cancelled_ = false;
   bool finished_ = false;
 };

@@ -39,7 +39,8 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
   facts.peer = request.peer;
   for (const auto& [given, value] : request.headers.all()) {
     const std::string name = absl::AsciiStrToLower(given);
-    if (name == "authorization" || name == edge::kIdempotencyKeyHeader) {
+    if (name == "authorization" || name == edge::kIdempotencyKeyHeader || name == "traceparent" ||
+        name == "tracestate") {
       facts.metadata.Add(name, value);
     } else if (absl::StartsWith(name, kMetadataPrefix)) {
       facts.metadata.Add(name.substr(sizeof(kMetadataPrefix) - 1), value);

@@ -27,5 +27,5 @@ lockstep_library(node
     group_calls.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
-          lockstep_metrics lockstep_log lockstep_members lockstep_replica
+          lockstep_metrics lockstep_log lockstep_members lockstep_replica lockstep_telemetry
   LIBS absl::status absl::statusor absl::strings)

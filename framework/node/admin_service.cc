@@ -7,41 +7,23 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/varint.h"
 #include "framework/edge/grpc/grpc_method.h"
+#include "framework/edge/grpc/proto_writer.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/group_service.h"
 #include "framework/node/timeouts.h"
+#include "framework/telemetry/log_level.h"
+#include "framework/telemetry/options.h"
 
 namespace lockstep::replica {
 namespace {
 
 constexpr Duration kAdminTimeout = Seconds(7);
 
-// Writes protobuf's wire format, so that a node does not need the protobuf library.
-class AdminMessage final {
- public:
-  void Number(uint64_t field, uint64_t value) {
-    base::AppendVarint(field << 3, bytes_);
-    base::AppendVarint(value, bytes_);
-  }
-  // Parsers reject the whole message if one string is not UTF-8.
-  void Text(uint64_t field, const std::string& text) {
-    Nested(field, edge::IsValidUtf8(text) ? text : absl::CHexEscape(text));
-  }
-  void Nested(uint64_t field, const std::string& message) {
-    base::AppendVarint(field << 3 | 2, bytes_);
-    base::AppendVarint(message.size(), bytes_);
-    bytes_ += message;
-  }
-  const std::string& bytes() const { return bytes_; }
-
- private:
-  std::string bytes_;
-};
+using AdminMessage = edge::ProtoWriter;
 
 // Each request is empty or has a number in field 1.
 absl::StatusOr<uint64_t> AdminArgument(std::string_view request) {
@@ -64,6 +46,9 @@ class AdminMethods final {
     Add(registry, kStatusMethod, &AdminMethods::Status);
     Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
+    if (options_.telemetry == nullptr || !options_.telemetry->log_level) return;
+    registry.AddUnary(kLogLevelMethod,
+                      telemetry::LogLevelHandler(*options_.telemetry, environment_.trace));
   }
 
  private:
@@ -166,7 +151,8 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
       : options_(options), methods_(std::move(methods)), service_(std::move(service)) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    if (request.method != "POST" || !IsUnaryAdminMethod(request.target)) {
+    if (request.method != "POST" || !IsUnaryAdminMethod(request.target) ||
+        methods_.Find(request.target) == nullptr) {
       return service_->Handle(fiber, request);
     }
     edge::HttpResponse response;
@@ -209,8 +195,9 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
 // that guards methods one by one may not know these.
 void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
-  for (const char* const method : {kStatusMethod, kMemberListMethod, kMoveLeaderMethod}) {
-    if (registry.Find(method)->is_guarded) continue;
+  for (const char* const method :
+       {kStatusMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod}) {
+    if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(
           edge::GrpcCode::kPermissionDenied,

@@ -13,10 +13,13 @@ inline constexpr char kStatusMethod[] = "/lockstep.Group/Status";
 inline constexpr char kMemberListMethod[] = "/lockstep.Group/MemberList";
 inline constexpr char kMoveLeaderMethod[] = "/lockstep.Group/MoveLeader";
 inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
+// The request is the name of a level, or empty to change nothing. The response names this member's
+// level. Only a node with telemetry::Options::log_level has this method.
+inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
 // All unary methods for operators. The only other one is kBackupMethod.
-inline constexpr const char* kUnaryAdminMethods[] = {kStatusMethod, kMemberListMethod,
-                                                     kMoveLeaderMethod, kChangeMembersMethod,
-                                                     "/lockstep.Group/Agree"};
+inline constexpr const char* kUnaryAdminMethods[] = {kStatusMethod,           kMemberListMethod,
+                                                     kMoveLeaderMethod,       kChangeMembersMethod,
+                                                     "/lockstep.Group/Agree", kLogLevelMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

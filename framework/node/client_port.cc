@@ -6,6 +6,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_health.h"
 #include "framework/node/config/urls.h"
+#include "framework/telemetry/request_monitor.h"
 
 namespace lockstep::replica {
 namespace {
@@ -17,19 +18,25 @@ constexpr Duration kShardsPause = Milliseconds(50);
 
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory,
                        const GroupOptions& options, edge::HttpHandler& pages)
-    : environment_(environment), client_(environment, directory, options.group) {
+    : environment_(environment),
+      client_(environment, directory, options.group),
+      monitor_(directory.slot(environment.shard).monitor) {
   MakeServers(options, pages);
 }
 
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory, GroupId group,
                        const NodeOptions& options)
-    : environment_(environment), client_(environment, directory, group) {
+    : environment_(environment),
+      client_(environment, directory, group),
+      monitor_(directory.slot(environment.shard).monitor) {
   MakeServers(GroupLikeFirst(options, group), no_pages_);
 }
 
 void ClientPort::MakeServers(const GroupOptions& options, edge::HttpHandler& pages) {
   if (options.make_http) {
     http_handler_ = options.make_http(client_, environment_);
+    if (monitor_ != nullptr)
+      http_handler_ = monitor_->Observe(options.group, std::move(http_handler_));
     http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace,
                                                *http_handler_, options.http_port);
   } else {
@@ -43,6 +50,7 @@ void ClientPort::MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& 
     return service.empty() ? edge::GrpcHealth::kServing : edge::GrpcHealth::kServiceUnknown;
   });
   if (options.add_services) options.add_services(registry_, client_, environment_);
+  if (monitor_ != nullptr) monitor_->Observe(options.group, registry_);
   if (options.measures_calls) registry_.MeasureTimes();
   server_ = std::make_unique<edge::GrpcServer>(environment_.scheduler, environment_.trace,
                                                registry_, options.client_port);

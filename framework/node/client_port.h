@@ -44,6 +44,7 @@ class ClientPort final {
 
   runtime::Environment& environment_;
   GroupClient client_;
+  telemetry::RequestMonitor* const monitor_;  // may be null
   edge::GrpcRegistry registry_;
   edge::HttpRegistry no_pages_;
   std::vector<std::unique_ptr<runtime::Listener>> listeners_;

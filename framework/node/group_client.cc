@@ -10,6 +10,7 @@
 #include "framework/node/config/urls.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/peer_schemes.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::replica {
 
@@ -36,10 +37,19 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
                                    const std::shared_ptr<Errand>& errand) {
   const ShardId home = directory_.ShardOf(group_);
   ShardDirectory::Slot& slot = directory_.slot(home);
+  runtime::Timeline* const timeline = fiber.timeline();
+  // Without an answer, the stages on the other shard are unknown.
+  runtime::StageTimer unanswered(fiber, runtime::Stage::kShard, group_);
   // The pointer is moved all the way: each copy would write to a cache line of both threads.
-  auto serve = [&slot, group = group_, asker = environment_.shard,
+  auto serve = [&slot, group = group_, asker = environment_.shard, is_timed = timeline != nullptr,
+                is_sampled = timeline != nullptr && timeline->is_sampled(),
                 sent = errand](Fiber& serving) mutable {
     if (Replica* const replica = slot.shard->group(group)) {
+      if (is_timed) {
+        sent->timeline =
+            std::make_shared<runtime::Timeline>(slot.shard->environment().clock, is_sampled);
+      }
+      serving.set_timeline(sent->timeline.get());
       sent->Run(serving, *replica);
       sent->term = replica->raft().term();
       raft::Index& shown = slot.shown[group];
@@ -56,6 +66,8 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
   if (!errand->returned.Wait(fiber, deadline)) {
     return absl::DeadlineExceededError("the group's shard did not answer in time");
   }
+  unanswered.Cancel();
+  if (errand->timeline != nullptr) timeline->Merge(*errand->timeline);
   if (!errand->term) return NotUp(group_);
   answered_term_ = std::max(answered_term_, errand->term);
   return absl::OkStatus();

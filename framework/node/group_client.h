@@ -22,6 +22,10 @@
 #include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 
+namespace lockstep::telemetry {
+class RequestMonitor;
+}
+
 namespace lockstep::replica {
 
 // The shards of one node that are up. Slot k is read and written on the thread of shard k only.
@@ -43,6 +47,8 @@ class ShardDirectory final {
     std::map<GroupId, raft::Index> shown;
     // Whether the node listens for its peers with TLS.
     bool has_peer_tls = false;
+    // Observes the requests of all client ports. Null except on shard 0 of a node with telemetry.
+    telemetry::RequestMonitor* monitor = nullptr;
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
@@ -168,8 +174,9 @@ class GroupClient {
     virtual ~Errand() = default;
     virtual void Run(Fiber& serving, Replica& replica) = 0;
 
-    std::optional<raft::Term> term;  // after Run; none if the group is not up
-    fiber::Event returned;           // only the asking shard uses it
+    std::optional<raft::Term> term;               // after Run; none if the group is not up
+    fiber::Event returned;                        // only the asking shard uses it
+    std::shared_ptr<runtime::Timeline> timeline;  // of Run, if the asker's fiber has one
   };
 
   // What `read` says on each shard's thread, by shard. DEADLINE_EXCEEDED: one is not up.

@@ -22,6 +22,7 @@
 #include "framework/node/storage/store_return.h"
 #include "framework/node/timeouts.h"
 #include "framework/replica/store_space.h"
+#include "framework/telemetry/request_monitor.h"
 
 namespace lockstep::replica {
 namespace {
@@ -52,6 +53,7 @@ class NodeShard final {
         slot_(shared.directory.slot(environment_.shard)),
         client_(environment_, shared.directory, options.group),
         shards_(shared.directory.shard_count()) {}
+  ~NodeShard() { slot_.monitor = nullptr; }
 
   absl::Status Open(Fiber& fiber) {
     ASSIGN_OR_RETURN(groups_, GroupsOf(options_));
@@ -74,6 +76,7 @@ class NodeShard final {
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
     metrics_->AddConnections(networks_.connections());
+    AddTelemetry();
     if (options_.add_pages) options_.add_pages(*metrics_, client_, environment_);
     RETURN_IF_ERROR(ListenForMetrics());
     RETURN_IF_ERROR(Listen());
@@ -326,12 +329,27 @@ class NodeShard final {
     return absl::OkStatus();
   }
 
+  void AddTelemetry() {
+    if (options_.telemetry != nullptr) {
+      slot_.monitor = &monitor_.emplace(environment_, networks_.monitors(), *options_.telemetry);
+    }
+    metrics_->metrics().AddGroup([this](Fiber&, edge::MetricText& text) {
+      networks_.WriteMetrics(text);
+      if (monitor_) monitor_->WriteMetrics(text);
+    });
+  }
+
   absl::Status ListenForMetrics() {
-    if (options_.metrics_listen.empty()) return absl::OkStatus();
+    if (options_.metrics_listen.empty() && options_.metrics_listen_tls.empty())
+      return absl::OkStatus();
     metrics_http_ =
         std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace, *metrics_);
     for (const runtime::Address& address : options_.metrics_listen) {
       ASSIGN_OR_RETURN(auto listener, networks_.monitors().Listen(address));
+      metrics_listeners_.push_back(std::move(listener));
+    }
+    for (const runtime::Address& address : options_.metrics_listen_tls) {
+      ASSIGN_OR_RETURN(auto listener, networks_.secure_monitors().Listen(address));
       metrics_listeners_.push_back(std::move(listener));
     }
     return absl::OkStatus();
@@ -345,6 +363,7 @@ class NodeShard final {
     hosted_->StopServing(until);
     for (auto& port : client_ports_) port->Shutdown(fiber, until);
     hosted_->AwaitStopped(fiber);
+    if (monitor_) monitor_->Flush(fiber, until);
   }
 
   // First the leaderships, while everybody is served as ever; then the clients. The other shards
@@ -373,6 +392,7 @@ class NodeShard final {
   std::optional<bool> has_other_voter_;  // while there is no shard
   bool takes_store_back_ = false;
   Identity identity_;
+  std::optional<telemetry::RequestMonitor> monitor_;
   std::unique_ptr<machine::OrderedStore> store_;
   std::unique_ptr<Shard> shard_;
   std::unique_ptr<HostedGroups> hosted_;

@@ -62,11 +62,35 @@ absl::StatusOr<std::unique_ptr<NodeNetworks>> NodeNetworks::Open(Fiber& fiber,
   RETURN_IF_ERROR(networks->OpenPeers(fiber, environment, options));
   ASSIGN_OR_RETURN(networks->client_tls_,
                    OpenTls(fiber, environment, networks->plain_, options.client_tls, "client"));
+  if (options.metrics_listen_tls.empty() || environment.shard != ShardId(0)) return networks;
+  std::optional<NodeTls> tls = options.metrics_tls ? options.metrics_tls : options.client_tls;
+  if (!tls) return absl::InvalidArgumentError("metrics_listen_tls needs metrics_tls or client_tls");
+  // Prometheus would choose HTTP/2, which this port does not serve.
+  tls->policy.protocols = {"http/1.1", "http/1.0"};
+  networks->metrics_options_ = std::move(tls);
+  ASSIGN_OR_RETURN(networks->metrics_tls_, OpenTls(fiber, environment, networks->sockets_,
+                                                   networks->metrics_options_, "metrics"));
   return networks;
 }
 
+void NodeNetworks::WriteMetrics(edge::MetricText& text) const {
+  const auto write = [&](const std::string& use, WallTime expiry) {
+    text.Gauge("lockstep_certificate_expiry_timestamp_seconds",
+               "When a certificate in use expires, since the Unix epoch",
+               (expiry - WallTime()) / Seconds(1), {{"use", use}});
+  };
+  for (const auto& [use, tls] :
+       {std::pair("client", client_tls_.get()), std::pair("peer", peer_tls_.get()),
+        std::pair("metrics", metrics_tls_.get())}) {
+    if (tls == nullptr) continue;
+    if (tls->has_certificate()) write(use, tls->context().valid_until());
+    if (const auto expiry = tls->context().trusted_until())
+      write(absl::StrCat(use, "-ca"), *expiry);
+  }
+}
+
 void NodeNetworks::Spawn(fiber::Scope& scope) {
-  for (edge::TlsNetwork* network : {peer_tls_.get(), client_tls_.get()}) {
+  for (edge::TlsNetwork* network : {peer_tls_.get(), client_tls_.get(), metrics_tls_.get()}) {
     if (network == nullptr) continue;
     scope.Spawn("node.tls", [network](Fiber& fiber) { network->Run(fiber); });
   }

@@ -34,6 +34,10 @@ class NodeNetworks final {
   runtime::Network& clients() { return client_tls_ ? *client_tls_ : plain(); }
   // In the clear, and outside the limit on clients' connections.
   runtime::Network& monitors() { return sockets_; }
+  // The same with TLS. REQUIRES: shard 0, and the options have `metrics_listen_tls`.
+  runtime::Network& secure_monitors() { return *metrics_tls_; }
+  // Adds the expiry times of the certificates in use.
+  void WriteMetrics(edge::MetricText& text) const;
   const edge::ConnectionLimit& connections() const { return plain_; }
   // Keeps the credentials fresh, in fibers of the scope.
   void Spawn(fiber::Scope& scope);
@@ -46,6 +50,8 @@ class NodeNetworks final {
   edge::ConnectionLimit plain_;
   std::unique_ptr<edge::TlsNetwork> peer_tls_;
   std::unique_ptr<edge::TlsNetwork> client_tls_;
+  std::optional<NodeTls> metrics_options_;  // metrics_tls_ borrows them
+  std::unique_ptr<edge::TlsNetwork> metrics_tls_;
   std::optional<PeerNetwork> peers_;
   std::optional<runtime::Environment> environment_;
 };

@@ -31,6 +31,10 @@
 #include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 
+namespace lockstep::telemetry {
+struct Options;
+}
+
 namespace lockstep::replica {
 
 // Opens the shard's store below `directory` of the shard's disk. May suspend.
@@ -179,6 +183,11 @@ struct NodeOptions final {
   // creates the shards' schedulers passes it on.
   size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
   uint32_t assumed_protocol_version = 0;  // ReplicaOptions
+  // The slow request log, tracing and the log level (framework/telemetry/options.h). Null: none.
+  std::shared_ptr<const telemetry::Options> telemetry{};
+  // Like `metrics_listen`, with `metrics_tls` or else with `client_tls`.
+  std::vector<runtime::Address> metrics_listen_tls{};
+  std::optional<NodeTls> metrics_tls{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

@@ -22,6 +22,7 @@ bool SharesWildcardPort(const NodeOptions& options) {
   std::vector<runtime::Address> all = options.peer_listen;
   const auto add = [&](const auto& more) { all.insert(all.end(), more.begin(), more.end()); };
   add(options.metrics_listen);
+  add(options.metrics_listen_tls);
   for (const GroupOptions& group : GroupsOf(options).value_or(std::vector<GroupOptions>())) {
     add(group.client_listen);
     add(group.client_listen_plain);

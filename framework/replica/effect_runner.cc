@@ -5,6 +5,7 @@
 
 #include "framework/base/check.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/proposal_tracker.h"
 
 namespace lockstep::replica {
 
@@ -13,6 +14,7 @@ void EffectRunner::Run(raft::Effects effects) {
   // 1. The disk starts first: it takes longest.
   const raft::WriteId written = effects.persist ? effects.persist->id : durable_;
   if (effects.persist) StartPersist(*std::move(effects.persist));
+  if (parts_.tracker != nullptr) parts_.tracker->OnCommit(parts_.raft.commit());
   // 2. A leader's appends travel while it persists them itself [thesis 10.2.1].
   for (raft::Message& message : effects.send_now) Send(std::move(message));
   // 3. Votes and acknowledgements wait for what they promise.
@@ -46,6 +48,7 @@ void EffectRunner::OnDurable(raft::WriteId id) {
   CHECK_LE(id, issued_);
   durable_ = std::max(durable_, id);
   if (parts_.observer != nullptr) parts_.observer->OnDurable(parts_.group, id);
+  if (parts_.tracker != nullptr) parts_.tracker->OnDurable(id);
   ReleaseWaiting();
   Run(parts_.raft.Persisted(id));
 }
@@ -69,6 +72,7 @@ void EffectRunner::StartPersist(raft::Persist persist) {
       !persist.snapshot) {
     persist.hard_state.reset();
   }
+  if (parts_.tracker != nullptr) parts_.tracker->OnPersist(persist);
   parts_.log.Append(parts_.group, std::move(persist));
 }
 

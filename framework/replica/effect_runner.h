@@ -23,6 +23,8 @@
 
 namespace lockstep::replica {
 
+class ProposalTracker;
+
 // Where a replica's messages go. Never suspends; may drop, as a network does.
 class MessageSink {
  public:
@@ -49,6 +51,7 @@ class EffectRunner final : public LogClient {
     Applier& applier;
     EffectListener& listener;
     ReplicaObserver* observer;  // may be null
+    ProposalTracker* tracker = nullptr;
   };
 
   explicit EffectRunner(const Parts& parts) : parts_(parts) {}

@@ -10,6 +10,7 @@
 #include "framework/members/envelope.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/proposal_tracker.h"
 
 namespace lockstep::replica {
 namespace {
@@ -28,6 +29,7 @@ static_assert(limits::kSentProposalBytesMax / Proposals::kShareWhole * kByteShar
 
 absl::StatusOr<std::string> Proposals::Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                                machine::Purpose purpose, EnvelopeKind kind) {
+  ProposalTracker::Ticket ticket(tracker_, fiber);
   // Planted bug M228: upkeep waits its turn, which never comes.
   const bool is_upkeep =
       purpose == machine::Purpose::kUpkeep && !mutant::Enabled(mutant::kM228UpkeepRefused);
@@ -46,6 +48,7 @@ absl::StatusOr<std::string> Proposals::Propose(Fiber& fiber, std::string command
   if (!refusal.ok() && !mutant::Enabled(mutant::kM212RefusedAndSent)) return refusal;
   const RequestNumber number = next_;
   ++next_;
+  ticket.Track(session_, number);
   auto owned = std::make_unique<Pending>();
   Pending& pending = *owned;
   pending.since = fiber.now();

@@ -29,6 +29,8 @@
 
 namespace lockstep::replica {
 
+class ProposalTracker;
+
 // Of those who wait, all together.
 struct ProposalLimits final {
   size_t count_max = limits::kPendingProposalsMax;
@@ -105,6 +107,8 @@ class Proposals final {
 
   // The command of the envelope that registers the session.
   void set_registration(std::string command) { registration_ = std::move(command); }
+  // Borrowed; it times the proposals of fibers that have a timeline.
+  void set_tracker(ProposalTracker* tracker) { tracker_ = tracker; }
   SessionId session() const { return session_; }
   RequestNumber acked_below() const;
   bool IsPending(SessionId session, RequestNumber number) const {
@@ -160,6 +164,7 @@ class Proposals final {
   NodeId owner_;
   ProposalLimits limits_;
   std::function<bool()> log_is_full_;
+  ProposalTracker* tracker_ = nullptr;
   size_t share_ = kShareFirst;
   MonoTime slow_since_;                 // if share_ < kShareFirst
   std::optional<MonoTime> full_since_;  // the log, as far as anybody asked

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
@@ -20,7 +21,9 @@
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
+#include "framework/replica/proposal_tracker.h"
 #include "framework/replica/store_space.h"
+#include "framework/runtime/timeline.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -112,6 +115,8 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
                  [this] { return backlog_->IsFull(); }),
       reconfiguration_(parts.environment.node, options_.raft, options.ids),
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
+  tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);
+  proposals_.set_tracker(tracker_.get());
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
   CHECK(options_.is_hosted || ids().are_node_ids());
   options_.raft.self = ids().ReplicaAt(environment_.node);
@@ -147,9 +152,9 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
   replica->raft_ = std::make_unique<raft::Raft>(replica->options_.raft, std::move(initial));
-  replica->effects_ = std::make_unique<EffectRunner>(
-      EffectRunner::Parts{options.group, *replica->raft_, replica->log_, replica->peers_,
-                          *replica->applier_, *replica, replica->observer_});
+  replica->effects_ = std::make_unique<EffectRunner>(EffectRunner::Parts{
+      options.group, *replica->raft_, replica->log_, replica->peers_, *replica->applier_, *replica,
+      replica->observer_, replica->tracker_.get()});
   replica->backlog_ = std::make_unique<LogBacklog>(
       LogBacklog::Parts{options.group, replica->environment_.fault_points, *replica->raft_,
                         *replica->applier_, replica->log_, replica->store_, *replica->group_store_,
@@ -371,7 +376,10 @@ absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stal
   if (max_staleness > Duration(0)) {
     index = reads_.ConfirmedWithin(environment_.clock.Monotonic(), max_staleness);
   }
-  if (!index) index = reads_.Await(fiber, deadline);
+  if (!index) {
+    const runtime::StageTimer confirming(fiber, runtime::Stage::kReadIndex, options_.group);
+    index = reads_.Await(fiber, deadline);
+  }
   if (!index || !AwaitApplied(fiber, *index, deadline)) {
     return absl::DeadlineExceededError("no leader confirmed the read in time");
   }
@@ -392,17 +400,26 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
     ~Open() { --count; }
   } const open{++counts_.open_queries};
   const MonoTime begun = environment_.clock.Monotonic();
+  MonoTime ended = kNoDeadline;
+  const absl::Cleanup note_stage = [&] {
+    if (fiber.timeline() == nullptr) return;
+    if (ended == kNoDeadline) ended = environment_.clock.Monotonic();
+    fiber.timeline()->Add({runtime::Stage::kQuery, begun, ended, options_.group});
+  };
   absl::StatusOr<std::string> answer;
   if (const auto thrown = ExceptionOf([&] { answer = machine_->Query(fiber, request, *view); })) {
     environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.query_threw",
                             {{"group", options_.group.value()}, {"error", *thrown}});
     return absl::InternalError("Query threw " + *thrown);
   }
-  if (answer.ok()) machine_->NoteTime(request, *answer, environment_.clock.Monotonic() - begun);
+  ended = environment_.clock.Monotonic();
+  if (answer.ok()) machine_->NoteTime(request, *answer, ended - begun);
   return answer;
 }
 
 bool Replica::AwaitApplied(Fiber& fiber, raft::Index index, MonoTime deadline) {
+  if (applier_->applied().index >= index) return true;
+  const runtime::StageTimer applying(fiber, runtime::Stage::kCatchUp, options_.group);
   while (applier_->applied().index < index) {
     if (!waiters_.applied.Wait(fiber, deadline)) return false;
   }
@@ -429,6 +446,7 @@ void Replica::Dispatch() {
     if (leader == environment_.node) {
       ReceiveForward(leader, std::move(forward));
     } else {
+      tracker_->OnForward(forward.items);
       peers_.SendForward(leader, std::move(forward));
     }
   }

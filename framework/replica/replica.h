@@ -423,6 +423,7 @@ class Replica final : private ApplySink, private EffectListener {
   std::unique_ptr<machine::StateMachine> machine_;
   std::unique_ptr<raft::Raft> raft_;
   std::unique_ptr<Applier> applier_;
+  std::unique_ptr<ProposalTracker> tracker_;
   std::unique_ptr<EffectRunner> effects_;
   std::unique_ptr<LogBacklog> backlog_;
   Proposals proposals_;

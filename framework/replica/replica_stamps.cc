@@ -5,6 +5,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
 #include "framework/replica/replica.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::replica {
 
@@ -40,6 +41,7 @@ absl::StatusOr<uint64_t> Replica::AskLeader(Fiber& fiber, uint64_t count, MonoTi
   if (options_.office == nullptr) return absl::FailedPreconditionError("the group has no office");
   PremiseObserver* const premises = PremisesOf(observer_, options_.group);
   const PremiseObserver::Begin begin = BeginRequest(premises);
+  const runtime::StageTimer asking(fiber, runtime::Stage::kTimestamp, options_.group);
   const std::optional<LeaderAnswer> answer = calls_->Ask(fiber, count, deadline);
   if (!answer) return absl::DeadlineExceededError("no leader answered in time");
   if (premises != nullptr) premises->OnLeaderAnswer(begin, answer->term, answer->value, count);
@@ -56,6 +58,7 @@ absl::Status Replica::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime
     return absl::OkStatus();
   };
   if (applied.timestamp_ns >= stamp.ns) return caught_up();
+  const runtime::StageTimer waiting(fiber, runtime::Stage::kCatchUp, options_.group);
   const std::optional<LeaderAnswer> end = calls_->Ask(fiber, 0, deadline);
   if (!end) return absl::DeadlineExceededError("no leader confirmed the read in time");
   if (premises != nullptr) premises->OnLeaderAnswer(begin, end->term, end->value, 0);

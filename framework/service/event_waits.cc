@@ -3,6 +3,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/runtime/timeline.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
 #include "lockstep/method.h"
@@ -21,6 +22,7 @@ constexpr Duration kPausePerBucket = Microseconds(20);
 absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime until,
                                        absl::FunctionRef<void()> retry) {
   if (fiber.now() >= until) return false;
+  const runtime::StageTimer long_poll(fiber, runtime::Stage::kWait);
   if (waiters_ == kWaitersMax) {
     return absl::ResourceExhaustedError(
         absl::StrCat(kWaitersMax, " calls already wait for events on this node"));

@@ -7,6 +7,7 @@
 #include "framework/base/limits.h"
 #include "framework/node/node.h"
 #include "framework/node/timeouts.h"
+#include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
@@ -93,6 +94,7 @@ Reply Caller::AsCaller(Fiber& fiber, const Proof& proof, MonoTime deadline,
   Identity identity;
   const auto recognize = [&] { return identities_.Recognize(fiber, proof, deadline, &identity); };
   if (GrpcStatus refused = recognize(); !refused.ok()) return Reply(std::move(refused));
+  runtime::NoteUser(fiber, identity.user);
   Reply reply = attempt(identity.actor());
   if (!reply.Is(kUserEmpty) || identity.is_known() || !identities_.Refresh(fiber)) {
     return reply;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "framework/base/limits.h"
+#include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/api/mutants.h"
 #include "kv/api/range_stream.h"
@@ -45,6 +46,19 @@ GrpcStatus CheckCompares(const etcdserverpb::TxnRequest& txn) {
   return {};
 }
 
+void NoteFirstKeys(Fiber& fiber, const etcdserverpb::TxnRequest& txn) {
+  const auto note = [&](const auto& part) {
+    runtime::NoteKeys(fiber, part.key(), part.range_end());
+  };
+  if (!txn.compare().empty()) return note(txn.compare(0));
+  if (txn.success().empty()) return;
+  const etcdserverpb::RequestOp& op = txn.success(0);
+  if (op.has_request_range()) note(op.request_range());
+  if (op.has_request_delete_range()) note(op.request_delete_range());
+  if (op.has_request_put()) runtime::NoteKeys(fiber, op.request_put().key());
+  if (op.has_request_txn()) NoteFirstKeys(fiber, op.request_txn());
+}
+
 }  // namespace
 
 void KvService::AddTo(Gate& gate) {
@@ -58,6 +72,7 @@ void KvService::AddTo(Gate& gate) {
 }
 
 GrpcStatus KvService::Range(const Call& call, const etcdserverpb::RangeRequest& range) {
+  runtime::NoteKeys(call.fiber, range.key(), range.range_end());
   if (const Verdict verdict = CheckRange(range)) return ToGrpcStatus(*verdict);
   return caller_.Read(call, CommandKind::kRange, WantedConsistency(range.serializable()));
 }
@@ -69,10 +84,12 @@ GrpcStatus KvService::RangeStream(const Call& call, edge::GrpcServerStream& stre
     return ToGrpcStatus(kMalformed);
   }
   if (const Verdict verdict = CheckRange(range)) return ToGrpcStatus(*verdict);
+  runtime::NoteKeys(call.fiber, range.key(), range.range_end());
   return StreamRange(caller_, call, std::move(range), stream);
 }
 
 GrpcStatus KvService::Put(const Call& call, const etcdserverpb::PutRequest& put) {
+  runtime::NoteKeys(call.fiber, put.key());
   if (const Verdict verdict = CheckPut(put)) return ToGrpcStatus(*verdict);
   GrpcStatus admitted = AdmitPuts(call, CommandKind::kPut, PutCost(put));
   if (!admitted.ok()) return admitted;
@@ -80,6 +97,7 @@ GrpcStatus KvService::Put(const Call& call, const etcdserverpb::PutRequest& put)
 }
 
 GrpcStatus KvService::DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRequest& range) {
+  runtime::NoteKeys(call.fiber, range.key(), range.range_end());
   if (const Verdict verdict = CheckDeleteRange(range)) return ToGrpcStatus(*verdict);
   return caller_.Write(call, CommandKind::kDeleteRange, WriteRoom(range.prev_kv()));
 }
@@ -87,6 +105,7 @@ GrpcStatus KvService::DeleteRange(const Call& call, const etcdserverpb::DeleteRa
 GrpcStatus KvService::Txn(const Call& call, const etcdserverpb::TxnRequest& txn) {
   if (const Verdict verdict = CheckTxn(txn, txn_ops_max_)) return ToGrpcStatus(*verdict);
   if (GrpcStatus known = CheckCompares(txn); !known.ok()) return known;
+  NoteFirstKeys(call.fiber, txn);
   if (IsReadOnly(txn)) {
     return caller_.Read(call, CommandKind::kTxn, WantedConsistency(IsSerializable(txn)));
   }

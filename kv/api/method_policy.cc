@@ -84,6 +84,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Status", {kUser, kRawBytes}},
     {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
+    {"/lockstep.Group/LogLevel", {kRoot, kWrites | kRawBytes}},
 
     // The state machine wants root, or write permission on all keys.
     {"/lockstep.kv.Revisions/Advance", {kUser, kWrites}},

@@ -25,6 +25,7 @@ absl::Status BadFlag(const std::string& source, const std::string& text) {
 ServeFlags::ServeFlags(std::string variable_prefix, FileRule file_rule)
     : variable_prefix_(std::move(variable_prefix)), file_rule_(file_rule) {
   AddNodeFlags();
+  AddTelemetryFlags(*this);
   AddTlsFlags();
 }
 
@@ -102,6 +103,8 @@ void ServeFlags::AddNodeFlags() {
                     "Log level: debug, info, warn or error (default: info)"});
   flags_.push_back({"log-outputs", &settings_.log_outputs, false,
                     "Comma-separated log destinations: stderr, stdout or files (default: stderr)"});
+  flags_.push_back({"log-format", &settings_.log_format, false,
+                    "json, text, or auto: text on a terminal and JSON elsewhere (default: auto)"});
   flags_.push_back({"debug", &is_debug_, true, "The same as --log-level=debug"});
   flags_.push_back(
       {"config-file", &settings_.config_file, false,

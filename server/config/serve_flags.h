@@ -13,6 +13,7 @@
 #include "framework/node/config/node_config.h"
 #include "lockstep/serve.h"
 #include "server/config/config_file.h"
+#include "server/config/telemetry_settings.h"
 
 namespace CLI {
 class App;
@@ -30,6 +31,8 @@ struct ServeSettings final {
   std::string log_level = "info";
   std::string log_outputs;  // "": standard error
   std::string logger = "zap";
+  std::string log_format;  // "": auto
+  TelemetrySettings telemetry;
   std::string config_file;
   bool force_new_cluster = false;
   bool check_config = false;

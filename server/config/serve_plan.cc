@@ -1,12 +1,11 @@
 #include "server/config/serve_plan.h"
 
-#include <map>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/telemetry/log_level.h"
 #include "server/config/log_outputs.h"
 #include "server/serve_identity.h"
 
@@ -14,17 +13,19 @@ namespace lockstep::server {
 namespace {
 
 absl::StatusOr<runtime::TraceLevel> ParseLogLevel(const std::string& text) {
-  static const std::map<std::string, runtime::TraceLevel> levels = {
-      {"", runtime::TraceLevel::kInfo},           {"debug", runtime::TraceLevel::kDebug},
-      {"info", runtime::TraceLevel::kInfo},       {"warn", runtime::TraceLevel::kWarning},
-      {"warning", runtime::TraceLevel::kWarning}, {"error", runtime::TraceLevel::kError},
-      {"dpanic", runtime::TraceLevel::kError},    {"panic", runtime::TraceLevel::kError},
-      {"fatal", runtime::TraceLevel::kError},
-  };
-  const auto found = levels.find(absl::AsciiStrToLower(text));
-  if (found != levels.end()) return found->second;
+  if (text.empty()) return runtime::TraceLevel::kInfo;
+  if (const auto level = telemetry::ParseLogLevel(text)) return *level;
   return absl::InvalidArgumentError(
       absl::StrCat("--log-level '", text, "' is unknown: use debug, info, warn or error"));
+}
+
+absl::StatusOr<net::LogFormat> ParseLogFormat(const std::string& text) {
+  if (text.empty() || text == "auto") return net::LogFormat::kTextOnTerminal;
+  if (text == "json") return net::LogFormat::kJson;
+  // etcd calls it console.
+  if (text == "text" || text == "console") return net::LogFormat::kText;
+  return absl::InvalidArgumentError(
+      absl::StrCat("--log-format '", text, "' is unknown: use json, text or auto"));
 }
 
 // etcd has had two forms of lines; this is neither, and nearer to zap's.
@@ -104,6 +105,8 @@ absl::Status PlanMachine(const ServeSettings& settings, ServePlan& plan) {
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
   ServePlan plan;
   ASSIGN_OR_RETURN(plan.log_level, ParseLogLevel(settings.log_level));
+  ASSIGN_OR_RETURN(plan.log_format, ParseLogFormat(settings.log_format));
+  ASSIGN_OR_RETURN(plan.telemetry, TelemetryOptionsOf(settings.telemetry));
   ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
   plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
   plan.ignored = settings.ignored;

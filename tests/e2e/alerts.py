@@ -11,9 +11,11 @@ import urllib.parse
 import urllib.request
 
 from support import SKIPPED, Cluster, check, free_ports, main, run, wait_until
+from tls import authority, issue
 
 SOURCES = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 RULES = os.path.join(SOURCES, "docs", "operations", "alerts.yml")
+DASHBOARD = os.path.join(SOURCES, "docs", "operations", "dashboard.json")
 # In Prometheus's language, but no metrics.
 WORDS = {"by", "on", "and", "or", "le", "sum", "count", "rate", "increase", "histogram_quantile", "predict_linear",
          "instance", "job", "grpc_service", "grpc_method"}
@@ -30,12 +32,13 @@ def prometheus_folder(build):
 class Prometheus:
     """A server that scrapes every second, and ends with the `with`."""
 
-    def __init__(self, folder, directory, targets):
+    def __init__(self, folder, directory, targets, ca_file=None):
         self.port = free_ports(1)[0]
         config = os.path.join(directory, "prometheus.yml")
+        tls = {"scheme": "https", "tls_config": {"ca_file": ca_file}} if ca_file else {}
         with open(config, "w") as file:
             json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [RULES],
-                       "scrape_configs": [{"job_name": "lockstep", "static_configs": [{"targets": targets}]}]}, file)
+                       "scrape_configs": [{"job_name": "lockstep", "static_configs": [{"targets": targets}], **tls}]}, file)
         self.command = [os.path.join(folder, "prometheus"), "--config.file=" + config,
                         "--storage.tsdb.path=" + os.path.join(directory, "series"),
                         "--web.listen-address=127.0.0.1:%d" % self.port]
@@ -78,12 +81,15 @@ def every_alert_finds_its_series(tools, directory):
     check(checked.returncode == 0, "promtool: " + checked.stdout + checked.stderr)
     ports = dict(zip(("n1", "n2", "n3"), free_ports(3)))
     flags = ["--quota-backend-bytes", "3000000", "--metrics", "extensive"]
+    certs = authority(tools, directory)
+    pair = issue(tools, certs, "metrics", "--days", "3")
+    flags += ["--cert-file", pair + ".pem", "--key-file", pair + "-key.pem"]
     with Cluster(tools.serve, 3, directory,
-                 extra=lambda name: ["--listen-metrics-urls", "http://127.0.0.1:%d" % ports[name]] + flags) as cluster:
+                 extra=lambda name: ["--listen-metrics-urls", "https://127.0.0.1:%d" % ports[name]] + flags) as cluster:
         cluster.start()
         tools.await_leader(cluster.nodes)
         check(tools.put(cluster.nodes[0], "k", "v").returncode == 0, "a put failed")
-        with Prometheus(folder, directory, ["127.0.0.1:%d" % port for port in ports.values()]) as prometheus:
+        with Prometheus(folder, directory, ["127.0.0.1:%d" % port for port in ports.values()], certs + "/ca.pem") as prometheus:
             wait_until("three nodes are scraped", lambda: len(prometheus.query('up{job="lockstep"} == 1')) == 3, 60)
             rules = wait_until("all rules are evaluated", lambda: [
                 rule for rule in prometheus.rules() if all(one["health"] == "ok" for one in prometheus.rules())], 60)
@@ -95,8 +101,25 @@ def every_alert_finds_its_series(tools, directory):
                         continue  # there is none yet
                     wait_until("%s: all nodes have %s" % (rule["name"], one),
                                lambda one=one: len(prometheus.query(one)) >= 3, 30)
+            wait_until("the certificate's alert", lambda: prometheus.query('ALERTS{alertname="CertificateExpiresSoon"}'), 60)
+            every_panel_has_data(tools, cluster, prometheus)
             a_full_quota_shows(tools, cluster, prometheus)
             a_lost_peer_shows(cluster, prometheus)
+
+
+def every_panel_has_data(tools, cluster, prometheus):
+    with open(DASHBOARD) as file:
+        text = file.read().replace("$job", "lockstep").replace("$instance", ".*").replace("$__rate_interval", "1m")
+    dashboard = json.loads(text)
+    for variable in dashboard["templating"]["list"][1:]:
+        series, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
+        check(any(label in one["metric"] for one in prometheus.query(series)), variable)
+    check(tools.put(cluster.nodes[0], "k", "v").returncode == 0, "a put failed")
+    for panel in dashboard["panels"]:
+        for target in [] if panel["type"] == "row" else panel["targets"]:
+            found = wait_until(panel["title"], lambda: [one for one in prometheus.query(target["expr"]) if one["value"][1] != "NaN"], 60)
+            for label in re.findall(r"\{\{(\w+)\}\}", target.get("legendFormat", "")):
+                check(label in found[0]["metric"], "%s has no label %s" % (panel["title"], label))
 
 
 def health(node, query=""):

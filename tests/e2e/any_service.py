@@ -217,6 +217,7 @@ def new_writes_the_counter_under_another_name(tools, directory):
     check(os.listdir(directory) == ["job-queue"], "a refused name left a directory")
 
 
-main([a_service_is_administered, a_hub_is_administered, a_cluster_is_upgraded_and_recovered_from_one_member, backups_are_restored,
-      flags_get_a_member_past_a_failing_command, status_shows_divergence, certificates_name_the_administrators,
-      help_has_no_flags_of_the_key_value_store, new_writes_the_counter_under_another_name])
+if __name__ == "__main__":
+    main([a_service_is_administered, a_hub_is_administered, a_cluster_is_upgraded_and_recovered_from_one_member, backups_are_restored,
+          flags_get_a_member_past_a_failing_command, status_shows_divergence, certificates_name_the_administrators,
+          help_has_no_flags_of_the_key_value_store, new_writes_the_counter_under_another_name])

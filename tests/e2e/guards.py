@@ -100,6 +100,7 @@ SERVICES = {
         "Status": Row(USER, READS, b""),
         "MemberList": Row(USER, READS, b""),
         "MoveLeader": Row(PERMITTED, WRITES, b"\x08\x01"),
+        "LogLevel": Row(PERMITTED, WRITES, b"info"),
     },
     "lockstep.kv.Revisions": {"Advance": Row(PERMITTED, WRITES, b"\x08\x01")},
     "lockstep.admin.v1.Admin": {

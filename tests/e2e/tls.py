@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """TLS on both ports: who gets in, who does not, and certificates that are replaced while it runs."""
 
+import http.client
 import json
 import os
+import re
 import shutil
 import socket
+import ssl
+import time
 
 from support import Cluster, check, main, run, wait_until
 
@@ -126,7 +130,7 @@ def certificates_are_replaced_without_a_restart(tools, directory):
         tools.await_leader(cluster.nodes)
         # A new authority signs everything anew; the old one counts no longer.
         fresh = authority(tools, directory, "fresh")
-        pair = issue(tools, fresh, "n1")
+        pair = issue(tools, fresh, "n1", "--days", "3")
         use_certificate(tools, fresh)
         check(tools.put(node, "k", "v", "1s").returncode != 0, "the old certificate has the new authority's trust")
         for name in ("n1.pem", "n1-key.pem", "ca.pem"):
@@ -134,6 +138,12 @@ def certificates_are_replaced_without_a_restart(tools, directory):
         del pair
         wait_until("the new certificate", lambda: tools.put(node, "k", "v", "1s").returncode == 0, 30)
         check("tls.reloaded" in node.log(), "nothing about it in the log")
+        context = ssl.create_default_context(cafile=os.path.join(fresh, "ca.pem"))
+        context.load_cert_chain(os.path.join(fresh, "client.pem"), os.path.join(fresh, "client-key.pem"))
+        connection = http.client.HTTPSConnection(node.client, context=context)
+        connection.request("GET", "/metrics")
+        expiry = dict(re.findall(r'expiry_timestamp_seconds\{use="(.*)"\} (\d+)', connection.getresponse().read().decode()))
+        check(sorted(expiry) == ["client", "client-ca", "peer", "peer-ca"] and int(expiry["client"]) < time.time() + 4 * 86400, expiry)
         with open(os.path.join(certs, "n1.pem"), "w") as file:
             file.write("nonsense")
         wait_until("a complaint", lambda: "tls.reload_failed" in node.log(), 30)

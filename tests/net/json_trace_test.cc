@@ -51,7 +51,8 @@ TEST(JsonTrace, WritesOneLinePerEvent) {
   EXPECT_TRUE(absl::EndsWith(line,
                              "Z\",\"level\":\"warning\",\"event\":\"log.open\",\"node\":7,"
                              "\"shard\":1,\"segments\":3,\"free\":18446744073709551615,"
-                             "\"drift\":-9223372036854775808,\"path\":\"a\\\"b\\\\c\\n\"}\n"))
+                             "\"drift\":-9223372036854775808,\"path\":\"a\\\"b\\\\c\\n\","
+                             "\"node_hex\":\"7\"}\n"))
       << line;
 }
 

@@ -154,6 +154,8 @@ absl::Status TlsContext::LoadTrusted(const std::string& trusted) {
   size_t count = 0;
   while (TlsHandle<X509> next = ReadCertificate(text.get())) {
     CHECK_EQ(X509_STORE_add_cert(store, next.get()), 1);
+    const WallTime expiry = ValidUntil(next.get());
+    trusted_until_ = std::min(expiry, trusted_until_.value_or(expiry));
     ++count;
   }
   if (!EndedCleanly() || count == 0) {

@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_EDGE_TLS_TLS_CONTEXT_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -61,6 +62,8 @@ class TlsContext final {
   const TlsPolicy& policy() const { return policy_; }
   // When the own certificate ends; without one, never.
   WallTime valid_until() const { return valid_until_; }
+  // When the first of the trusted certificates expires, if there are any.
+  std::optional<WallTime> trusted_until() const { return trusted_until_; }
   // Null: nothing was revoked.
   const RevokedCertificates* revoked() const { return revoked_.get(); }
   // OpenSSL's object; counts its users.
@@ -77,6 +80,7 @@ class TlsContext final {
   TlsPolicy policy_;
   std::string wire_protocols_;  // length-prefixed, as ALPN has them
   WallTime valid_until_{};
+  std::optional<WallTime> trusted_until_;
   std::unique_ptr<const RevokedCertificates> revoked_;
   ssl_ctx_st* handle_ = nullptr;
 };

@@ -51,6 +51,10 @@ class TlsNetwork final : public runtime::Network {
   // on. Credentials that cannot be used are reported ("tls.reload_failed") and the old ones stay.
   void Run(Fiber& fiber);
 
+  // What new connections use. The reference is valid until the caller suspends.
+  const TlsContext& context() const { return *context_; }
+  bool has_certificate() const { return !credentials_.certificate_chain.empty(); }
+
  private:
   TlsNetwork(const TlsDevices& devices, TlsOptions options)
       : devices_(devices), options_(std::move(options)) {}

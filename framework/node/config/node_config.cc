@@ -179,6 +179,24 @@ absl::StatusOr<bool> SchemeOf(absl::string_view port, const Urls& urls) {
   return is_https;
 }
 
+// As in etcd, https URLs use the client port's TLS flags, even if that port itself is http.
+absl::Status AddMetricsUrls(const NodeSettings& settings, NodeConfig& config) {
+  if (settings.listen_metrics_urls.empty()) return absl::OkStatus();
+  const char* const flag = "--listen-metrics-urls";
+  Urls urls = SplitUrls(settings.listen_metrics_urls, "");
+  const auto plain = std::stable_partition(urls.begin(), urls.end(), &IsHttps);
+  ASSIGN_OR_RETURN(config.node.metrics_listen, ListenAddressesOf(flag, {plain, urls.end()}));
+  ASSIGN_OR_RETURN(config.node.metrics_listen_tls, ListenAddressesOf(flag, {urls.begin(), plain}));
+  if (plain == urls.begin() || config.client_tls) return absl::OkStatus();
+  if (settings.client_tls.cert_file.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(flag, " ", urls.front(), " needs --cert-file and --key-file"));
+  }
+  ASSIGN_OR_RETURN(config.metrics_tls, ParseTlsPort("", /*is_https=*/true, settings.client_tls,
+                                                    settings.tls_limits, {}));
+  return absl::OkStatus();
+}
+
 absl::Status AddTls(const NodeSettings& settings, Urls peers, NodeConfig& config) {
   // As etcd's, the client port may be https for the world and http for the machine itself.
   Urls clients = SplitUrls(settings.listen_client_urls, kClientUrl);
@@ -272,11 +290,9 @@ absl::StatusOr<NodeConfig> ParseNodeConfig(const NodeSettings& settings) {
   ASSIGN_OR_RETURN(
       config.node.peer_listen,
       ListenAddressesOf("--listen-peer-urls", SplitUrls(settings.listen_peer_urls, kPeerUrl)));
-  if (!settings.listen_metrics_urls.empty()) {
-    ASSIGN_OR_RETURN(config.node.metrics_listen, ParseMetricsUrls(settings.listen_metrics_urls));
-  }
   RETURN_IF_ERROR(
       AddTls(settings, SplitUrls(settings.initial_advertise_peer_urls, kPeerUrl), config));
+  RETURN_IF_ERROR(AddMetricsUrls(settings, config));
   if (config.node.peer_listen.size() != config.shards) {
     return absl::InvalidArgumentError(
         absl::StrCat("--listen-peer-urls has ", config.node.peer_listen.size(),

@@ -63,6 +63,7 @@ struct NodeConfig final {
   std::optional<TlsPort> peer_tls;
   bool is_restart = false;  // made by ParseRestartConfig, so it must not start a new cluster
   std::optional<TlsPort> peer_dial_tls{};  // see NodeOptions
+  std::optional<TlsPort> metrics_tls{};    // see NodeOptions
 
   absl::string_view peer_scheme() const { return peer_tls ? kHttps : kHttp; }
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/state/request_checks.h"
 
@@ -139,6 +140,8 @@ GrpcStatus KeyLine::Join(const Call& call, const std::string& name, int64_t leas
 }
 
 GrpcStatus KeyLine::AwaitTurn(const Call& call, const std::string& name, const Place& place) {
+  runtime::NoteKeys(call.fiber, name);
+  const runtime::StageTimer queued(call.fiber, runtime::Stage::kWait);
   Waiting waiting(*this, place);
   RangeRequest before = InLine(name, RangeRequest::DESCEND);
   before.set_max_create_revision(place.created - 1);
