@@ -192,12 +192,21 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   run.make_workload = workload.make;
   if (name == "mixed" && (profile == "calm" || profile == "jitter"))
     run.make_workload = MakeMixedWorkload<true>;
+  const bool is_traced = options.workload == "all" && name == "mixed" &&
+                         base::KeyedDraw(seed, "all.tracing", 0, 0) % 6 == 0;
+  if (is_traced) {
+    run.make_workload = [is_calm = profile == "calm" || profile == "jitter"](sim::World& world) {
+      return mixed::MakeWorkload(world, mixed::Features::Draw(world.seed()), is_calm,
+                                 /*is_traced=*/true);
+    };
+  }
   sim::RunResult result =
       workload.run_alone ? RunAlone(workload, seed, replay) : sim::RunSeed(seed, run, replay);
   ++result.marks["workload." + name];
   if (workload.run_alone) return result;
   ++result.marks["profile." + profile];
   if (name == "mixed") absl::StrAppend(&name, " with ", mixed::Features::Draw(seed).ToString());
+  if (is_traced) name += "+tracing";
   if (result.violation)
     absl::StrAppend(&result.violation->where, "; workload ", name, ", profile ", profile);
   return result;

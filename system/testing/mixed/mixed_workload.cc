@@ -14,6 +14,7 @@
 #include "kv/api/auth/json_tokens.h"
 #include "system/system_rows.h"
 #include "system/testing/mixed/operations.h"
+#include "system/testing/mixed/tracing.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -83,6 +84,8 @@ class MixedWorkload final : public sim::Workload {
     upgrades_ = world.rates().upgrades != 0 && random.Below(2) == 0;
   }
 
+  void EnableTracing() { tracing_.emplace(seed_, stage_.referee); }
+
   void Configure(replica::NodeOptions& options) override {
     base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.node", 0, 0));
     const runtime::Address& address = options.client_listen.front();
@@ -99,6 +102,7 @@ class MixedWorkload final : public sim::Workload {
     if (options.peer_tls) stage_.referee.is_calm = false;
     if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
     stage_.cluster.Observe(node, options);
+    if (tracing_) tracing_->Configure(options);
     kv::KvNodeOptions kv = DrawKvOptions(random, stage_.features);
     kv.cluster = options.cluster;
     system::Configure(options, std::move(kv), stage_.partitions.options());
@@ -110,6 +114,8 @@ class MixedWorkload final : public sim::Workload {
     if (stage_.features.Has(Feature::kPartitions) && plan.index % 2 == 1) {
       return stage_.partitions.RunClient(fiber, environment, plan);
     }
+    fiber::Scope collector(fiber.scheduler());
+    if (tracing_ && plan.index == 0) tracing_->SpawnCollector(collector, environment);
     Host host{environment, plan};
     TakeTurns(fiber, host);
     if (plan.index != 0) return;
@@ -194,12 +200,14 @@ class MixedWorkload final : public sim::Workload {
       const size_t choices = (operation.traits & Operation::kMainOnly) != 0 ? 1 : served.size();
       Turn turn(fiber, stage_, host, *served[seed % choices], base::Mix64(seed));
       DrawLogin(turn, (operation.traits & Operation::kPrefersRoot) != 0);
+      if (tracing_) tracing_->BeginTurn(turn);
       operation.run(turn);
     });
   }
 
   const uint64_t seed_;
   Stage stage_;
+  std::optional<Tracing> tracing_;
   std::map<uint64_t, Operation> operations_;  // by the sum of the weights up to each
   uint64_t weights_ = 0;
   bool upgrades_ = false;
@@ -207,8 +215,11 @@ class MixedWorkload final : public sim::Workload {
 
 }  // namespace
 
-std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm) {
-  return std::make_unique<MixedWorkload>(world, features, is_calm);
+std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
+                                            bool is_traced) {
+  auto workload = std::make_unique<MixedWorkload>(world, features, is_calm);
+  if (is_traced) workload->EnableTracing();
+  return workload;
 }
 
 }  // namespace lockstep::mixed

@@ -12,8 +12,9 @@
 namespace lockstep::mixed {
 
 // `is_calm`: the profile injects no faults, so the oracles also demand timely answers. The world
-// must outlive the workload.
-std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm);
+// must outlive the workload. `is_traced`: see tracing.h.
+std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
+                                            bool is_traced = false);
 
 }  // namespace lockstep::mixed
 
