@@ -75,6 +75,7 @@ include(cmake/Lockstep.cmake)
 foreach(folder
     arguments
     lockstep framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
+    framework/telemetry
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     ranges/proto ranges/state ranges/client ranges system/proto system
@@ -84,7 +85,7 @@ foreach(folder
     framework/backups framework/calls framework/gateway framework/service client
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     console
-    sim/campaign    sim/backups sim/campaign sim/scenario
+    sim/backups sim/campaign sim/scenario
     kv/testing system/testing system/testing/conformance docs-memory/testing docs-memory/c
     cli cli/doctor cli/etcdctl cli/partitions cli/simulate bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -210,6 +210,14 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   }
   if (name == "mixed" && (profile == "calm" || profile == "jitter"))
     run.make_workload = MakeMixedWorkload<true>;
+  const bool is_traced = options.workload == "all" && name == "mixed" &&
+                         base::KeyedDraw(seed, "all.tracing", 0, 0) % 6 == 0;
+  if (is_traced) {
+    run.make_workload = [is_calm = profile == "calm" || profile == "jitter"](sim::World& world) {
+      return mixed::MakeWorkload(world, mixed::Features::Draw(world.seed()), is_calm,
+                                 /*is_traced=*/true);
+    };
+  }
   if (options.workload == "all") sim::MaybeScheduleBackups(seed, run);
   sim::RunResult result =
       workload.run_alone ? workload.run_alone(seed, replay) : sim::RunSeed(seed, run, replay);
@@ -217,6 +225,7 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   if (workload.run_alone) return result;
   ++result.marks["profile." + profile];
   if (name == "mixed") absl::StrAppend(&name, " with ", mixed::Features::Draw(seed).ToString());
+  if (is_traced) name += "+tracing";
   if (result.violation)
     absl::StrAppend(&result.violation->where, "; workload ", name, ", profile ", profile);
   return result;

@@ -31,6 +31,10 @@
 #include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 
+namespace lockstep::telemetry {
+struct Options;
+}
+
 namespace lockstep::replica {
 
 // Opens the shard's store below `directory` of the shard's disk. May suspend.
@@ -184,6 +188,11 @@ struct NodeOptions final {
   std::function<absl::StatusOr<std::string>(Fiber&, GroupClient&, runtime::Environment&,
                                             const NodeOptions&)>
       diagnose{};
+  // The slow request log, tracing and the log level (framework/telemetry/options.h). Null: none.
+  std::shared_ptr<const telemetry::Options> telemetry{};
+  // Like `metrics_listen`, with `metrics_tls` or else with `client_tls`.
+  std::vector<runtime::Address> metrics_listen_tls{};
+  std::optional<NodeTls> metrics_tls{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.
