@@ -386,6 +386,7 @@ absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
 // is past at the end, and not sooner; nothing is made of their answers without `applying_`.
 void Syncer::EndLife() {
   verdicts_.clear();
+  next_verdict_page_ = 0;
   fresh_.clear();
   ++life_;
 }
@@ -547,7 +548,7 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   if (wait == PullWait::kForNews && !sync.reconciling)
     request.wait_ms = options_.live_wait / Milliseconds(1);
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
-  request.own_from = FirstWithoutVerdict(first);
+  request.own_from = std::max(FirstWithoutVerdict(first), next_verdict_page_);
   ++status_.requests;
   const MonoTime deadline = fiber.now() + options_.timeout + Milliseconds(request.wait_ms);
   const auto answer = pull_client_.Pull(fiber, request, deadline);
@@ -578,6 +579,8 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   }
   if (request.since == 0) floor_ = answer->value.floor;
   TakeVerdicts(answer->value.epoch, answer->value.own);
+  if (sync.reconciling && answer->value.own.size() >= kPullVerdicts())
+    next_verdict_page_ = answer->value.own.back().number + 1;
   ASSIGN_OR_RETURN(const bool is_applied, ApplyPage(fiber, life, answer->value));
   if (!is_applied) return true;
   RETURN_IF_ERROR(Settle(fiber, life));

@@ -168,6 +168,9 @@ class Syncer final {
   HubClient catalog_client_;
   // Of changes that are still queued: by number.
   std::map<uint64_t, ChangeVerdict> verdicts_;
+  // The number after the last full page of verdicts. `verdicts_` forgets settled ones, so it alone
+  // would make reconciling ask for the same page forever.
+  uint64_t next_verdict_page_ = 0;
   // Of these, those that Settle has not come to an end with: by number.
   std::map<uint64_t, ChangeVerdict> fresh_;
   uint64_t first_ = 1;  // no queued change of node `numbered_` has a smaller number
