@@ -344,6 +344,8 @@ absl::StatusOr<HubReply> ReadDocuments(Fiber& fiber, const HubCall& call, const 
   const uint64_t as_of = fields.NumberOr("as_of", 0);  // 0: now
   if (!fields.status().ok()) return Malformed(fields.status());
   if (auto refusal = CheckScope(claims, kMayRead, tenant, space, 0)) return *std::move(refusal);
+  if (!claims.filters.empty())
+    return Refuse(403, "E_FORBIDDEN", "a token with registered filters is for sync only");
   const std::string scope = ScopeOf(tenant, space);
   if (call.what == "conflicts") {
     ASSIGN_OR_RETURN(const Document found, ReadHubConflicts(fiber, view, scope, limit));
