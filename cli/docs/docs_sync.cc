@@ -301,6 +301,11 @@ absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store,
   const docs::Head* const chosen = rev ? heads.Find(*rev) : nullptr;
   if (chosen == nullptr)
     return absl::InvalidArgumentError(absl::StrCat("--take '", flags.rev, "' is no head of it"));
+  // Deleting a deleted document writes nothing, so it would leave the conflict.
+  if (chosen->deleted && heads.winner()->deleted) {
+    return absl::FailedPreconditionError(
+        "the document is already deleted: restore a version with --take, then delete it again");
+  }
   docs::WriteOptions options;
   for (size_t i = 1; i < heads.all.size(); ++i) options.resolves.push_back(heads.all[i].rev);
   docs::Document by_id{{"_id", id}};

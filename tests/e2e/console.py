@@ -214,6 +214,8 @@ def a_conflict_is_resolved_only_as_seen(tools, directory):
         ui.call("store/resolve", 409, **stale, keep=stale["versions"][1]["rev"])
         [conflict] = ui.call("store/conflicts")["conflicts"]
         ui.call("store/resolve", 412, **conflict, keep=conflict["versions"][0]["rev"])
+        refused = run([tools.lockstep, "docs", "resolve", store, "people", str(2**53 + 1)])
+        check(refused.returncode != 0 and "already deleted" in refused.stderr, refused.stdout + refused.stderr)
         ui.call("store/resolve", **conflict, keep=conflict["versions"][1]["rev"])
         same(ui.call("store/conflicts")["conflicts"], [])
     check("Oslo" in lockstep(tools, "docs", "find", store, "people", json.dumps({"_id": 2**53 + 1})), "the kept version is missing")
