@@ -111,6 +111,8 @@ def check_tokens(api):
             (api.new_token(perms=["push"]), "403 E_FORBIDDEN", ("find", "aggregate", "update", "delete"))):
         for name in names:
             api.refused(expected, name, token, **SCOPE, coll="secret", **calls[name])
+    for path in ("docs/secret/1", "history/secret/1", "conflicts"):
+        same(api.call("/v1/%s?tenant=%s&ns=%s" % (path, SCOPE["tenant"], SCOPE["ns"]), token=filtered)[0], 403)
     lookup = [{"$lookup": {"from": "secret", "localField": "_id", "foreignField": "_id", "as": "found"}}]
     for token, found in ((api.token, [{"_id": 1}]), (stranger, []), (neighbour, [])):
         api.ok("put", token, coll="own", doc={"_id": 1})
