@@ -85,7 +85,7 @@ absl::Status ForEachOperation(std::string_view text,
     const std::string_view line = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
     if (line.empty()) continue;
-    json::error_code error;
+    boost::system::error_code error;
     const json::value value = json::parse({line.data(), line.size()}, error);
     if (error) return Expected(number, "one JSON object (" + error.message() + ")");
     if (!value.is_object()) return Expected(number, "one JSON object");

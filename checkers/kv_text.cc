@@ -199,7 +199,7 @@ KvResponse DecodeResponse(KvTextReader& in) {
 
 template <typename T>
 bool Decode(const std::string& text, T (*decode)(KvTextReader&), T* out) {
-  json::error_code error;
+  boost::system::error_code error;
   const json::value value = json::parse(text, error);
   if (error) return false;
   KvTextReader reader(value);

@@ -1,6 +1,6 @@
 // lockstep: serves a node, talks to one, runs the simulator, judges histories. Called by the name
 // etcdctl, it is that.
-#include <google/protobuf/stubs/logging.h>
+#include <google/protobuf/stubs/common.h>
 #include <unistd.h>
 
 #include <string>
@@ -10,9 +10,19 @@
 #include "cli/command.h"
 #include "cli/printed_text.h"
 
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+#include <google/protobuf/stubs/logging.h>
+#else
+#include "absl/log/globals.h"
+#endif
+
 int main(int argc, char** argv) {
   // protobuf would print a line for each malformed request, amid a node's lines of JSON.
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer silencer;
+#else
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#endif
   lockstep::cli::ProtectTerminal();
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) {

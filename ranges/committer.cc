@@ -75,7 +75,7 @@ class Committer::Attempt final {
     auto at = std::lower_bound(pieces_.begin(), pieces_.end(), partition, precedes);
     const bool is_new = at == pieces_.end() || at->partition != partition;
     if (is_new) {
-      at = pieces_.insert(at, {partition, Arena::CreateMessage<internal::Command>(&arena_)});
+      at = pieces_.insert(at, {partition, internal::Command::default_instance().New(&arena_)});
     }
     internal::Part& part = *at->command->mutable_part();
     if (is_new || key < part.anchor()) part.set_anchor(key);

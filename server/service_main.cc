@@ -1,5 +1,8 @@
 // lockstep::Serve: the command line of a service.
+#include <google/protobuf/stubs/common.h>
+#if GOOGLE_PROTOBUF_VERSION < 4022000
 #include <google/protobuf/stubs/logging.h>
+#endif
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -165,8 +168,11 @@ class ServiceCommand final {
 
 int Serve(int argc, const char* const* argv, const NodeService& service,
           const ServeOptions& options) {
-  // protobuf would print a line for each malformed request into the JSON log.
+  // protobuf would print a line for each malformed request into the JSON log. Later versions
+  // use Abseil's log, whose level is for the service's own program to set.
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer silencer;
+#endif
   const std::string path = argc > 0 ? argv[0] : service.name();
   return ServiceCommand(path.substr(path.rfind('/') + 1), service, options)
       .Run({argv + std::min(argc, 1), argv + argc});

@@ -11,7 +11,9 @@
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/env.h>
+#include <rocksdb/version.h>
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <sys/socket.h>
@@ -30,6 +32,7 @@
 #include <random>
 #include <string>
 #include <thread>
+#include <unordered_map>
 
 #include "absl/strings/internal/cordz_functions.h"
 #include "framework/base/check.h"
@@ -192,19 +195,66 @@ extern "C" void* LockstepStoreRandom() {
 #define LOCKSTEP_MERSENNE_TWISTER                                                         \
   "_ZNSt23mersenne_twister_engineImLm64ELm312ELm156ELm31ELm13043109905998158313ELm29ELm6" \
   "148914691236517205ELm17ELm8202884508482404352ELm37ELm18444473444759240704ELm43ELm6364" \
-  "136223846793005EEclEv"
-uint64_t LockstepStoreChoice(void* generator) asm(LOCKSTEP_MERSENNE_TWISTER);
-uint64_t LockstepStoreChoice(void* generator) {
-  static const auto real =
-      reinterpret_cast<uint64_t (*)(void*)>(dlsym(RTLD_NEXT, LOCKSTEP_MERSENNE_TWISTER));
-  if (sim::running_world == nullptr || !sim::CalledByStore(__builtin_return_address(0))) {
-    return real(generator);
-  }
+  "136223846793005EE"
+
+namespace {
+
+// std::mt19937_64 with another name for its integer type, so that its symbols are not preempted.
+using Twister =
+    std::mersenne_twister_engine<unsigned long long, 64, 312, 156, 31, 0xb5026f5aa96619e9, 29,
+                                 0x5555555555555555, 17, 0x71d67fffeda60000, 37, 0xfff7eee000000000,
+                                 43, 6364136223846793005>;
+
+uint64_t DrawStoreChoice() {
   ++sim::counts.store_choices;
   uint32_t& state = sim::running_world->StoreRandomState();
   state = static_cast<uint32_t>(uint64_t{state} * 16'807 % 0x7FFF'FFFF);
   return lockstep::base::SequentialRandom(state).Next();
 }
+
+}  // namespace
+
+uint64_t LockstepStoreChoice(Twister& generator) asm(LOCKSTEP_MERSENNE_TWISTER "clEv");
+uint64_t LockstepStoreChoice(Twister& generator) {
+  const bool is_simulated =
+      sim::running_world != nullptr && sim::CalledByStore(__builtin_return_address(0));
+  return is_simulated ? DrawStoreChoice() : generator();
+}
+
+#if ROCKSDB_MAJOR >= 8
+// Some builds inline the function above, but not the refill that precedes a generator's first draw.
+#define LOCKSTEP_TWISTER_REFILL LOCKSTEP_MERSENNE_TWISTER "11_M_gen_randEv"
+void LockstepStoreRefill(Twister& generator) asm(LOCKSTEP_TWISTER_REFILL);
+void LockstepStoreRefill(Twister& generator) {
+  static const auto real = sim::Real(&LockstepStoreRefill, LOCKSTEP_TWISTER_REFILL);
+  if (sim::running_world != nullptr && sim::CalledByStore(__builtin_return_address(0))) {
+    generator.seed(DrawStoreChoice());
+  }
+  real(generator);
+}
+
+// The start of DBImpl::FlushRequest (db/db_impl/db_impl.h).
+struct LockstepFlushRequest final {
+  int reason;
+  std::unordered_map<void*, uint64_t> columns;
+};
+
+// An atomic flush writes its columns in the order of a hash table whose keys are addresses. With
+// two buckets, all aligned addresses share one, so only the order of insertion counts.
+#define LOCKSTEP_FLUSH_REQUEST                                                             \
+  "_ZN7rocksdb6DBImpl20GenerateFlushRequestERKNS_10autovectorIPNS_16ColumnFamilyDataELm8E" \
+  "EENS_11FlushReasonEPNS0_12FlushRequestE"
+void LockstepStoreFlush(void*, const void*, int, LockstepFlushRequest*) asm(LOCKSTEP_FLUSH_REQUEST);
+void LockstepStoreFlush(void* db, const void* columns, int reason, LockstepFlushRequest* request) {
+  static const auto real = sim::Real(&LockstepStoreFlush, LOCKSTEP_FLUSH_REQUEST);
+  request->columns.max_load_factor(1024);
+  real(db, columns, reason, request);
+  CHECK_LE(request->columns.bucket_count(), 2u);
+}
+
+// The first cache of a process reads the entropy pool, for a hash seed that ours do not use.
+[[maybe_unused]] const bool kCachesAreSetUp = rocksdb::NewLRUCache(0) != nullptr;
+#endif
 
 // 20 digits of base 36; the real one asks the entropy pool, the clock and the process id.
 std::string LockstepStoreSession(rocksdb::Env* env) asm(

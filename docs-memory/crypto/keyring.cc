@@ -81,7 +81,7 @@ std::optional<std::string> HexBytes(const boost::json::object& from, const char*
 }
 
 std::optional<File> ParseFile(const std::string& text) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value json = boost::json::parse(text, error);
   if (error || !json.is_object()) return std::nullopt;
   const boost::json::object& object = json.get_object();
@@ -108,7 +108,7 @@ std::optional<File> ParseFile(const std::string& text) {
 }
 
 bool HasNewerVersion(const std::string& text) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value json = boost::json::parse(text, error);
   return json.is_object() && Number(json.get_object(), "version") > uint64_t{kVersion};
 }

@@ -1,6 +1,7 @@
 #include "framework/fiber/stack.h"
 
 #include <sys/mman.h>
+#include <unistd.h>  // lint: allow(file) only for the page size
 
 #include "framework/base/check.h"
 #include "framework/fiber/sanitizers.h"
@@ -14,15 +15,16 @@
 
 namespace lockstep::fiber {
 namespace {
-constexpr size_t kPage = 4096;
+// Kernels for arm64 have pages of 4, 16 or 64 kB.
+size_t PageBytes() { return static_cast<size_t>(sysconf(_SC_PAGESIZE)); }
 }  // namespace
 
-StackPool::StackPool(size_t bytes) : stack_bytes_((bytes + kPage - 1) & ~(kPage - 1)) {}
+StackPool::StackPool(size_t bytes) : stack_bytes_((bytes + PageBytes() - 1) & ~(PageBytes() - 1)) {}
 
 StackPool::~StackPool() {
   CHECK_EQ(in_use_, 0u) << "a scheduler was destroyed before its fibers";
   for (const Stack& stack : free_) {
-    munmap(stack.base - kPage, stack_bytes_ + kPage);
+    munmap(stack.base - PageBytes(), stack_bytes_ + PageBytes());
 #if defined(LOCKSTEP_THREAD_SANITIZER)
     __tsan_destroy_fiber(stack.sanitizer_fiber);
 #endif
@@ -36,11 +38,11 @@ Stack StackPool::Acquire() {
     free_.pop_back();
     return stack;
   }
-  void* memory = mmap(nullptr, stack_bytes_ + kPage, PROT_READ | PROT_WRITE,
+  void* memory = mmap(nullptr, stack_bytes_ + PageBytes(), PROT_READ | PROT_WRITE,
                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
   CHECK(memory != MAP_FAILED) << "no address space for a fiber stack";
-  CHECK_EQ(mprotect(memory, kPage, PROT_NONE), 0);
-  Stack stack{static_cast<char*>(memory) + kPage, nullptr};
+  CHECK_EQ(mprotect(memory, PageBytes(), PROT_NONE), 0);
+  Stack stack{static_cast<char*>(memory) + PageBytes(), nullptr};
 #if defined(LOCKSTEP_THREAD_SANITIZER)
   stack.sanitizer_fiber = __tsan_create_fiber(0);
 #endif

@@ -30,11 +30,16 @@ namespace {
 
 namespace pb = google::protobuf;
 
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+using ProtoStatus = pb::util::Status;
+#else
+using ProtoStatus = absl::Status;
+#endif
+
 // Of what a user is told: protobuf's texts have the value in them, whatever its size.
 constexpr size_t kReasonBytesMax = 200;
 // protobuf recognizes Timestamp and the other well-known types only under this name.
 constexpr char kTypeHost[] = "type.googleapis.com";
-constexpr char kUnknownField[] = "Cannot find field";
 // What is written in one go: some milliseconds.
 constexpr limits::Tunable<size_t> kSliceBytes{"gateway.slice_bytes", size_t{256} * 1024, 16, 256};
 // protobuf writes 64 levels of messages, and an operation has some of its own.
@@ -53,9 +58,19 @@ std::string Base64Fault(std::string_view text) {
   return absl::StrCat("illegal base64 data at input byte ", at < text.size() ? at : at / 4 * 4);
 }
 
+std::string ProtoErrorText(const ProtoStatus& status) {
+  std::string text(status.message());
+#if GOOGLE_PROTOBUF_VERSION >= 4022000
+  // The parser doubles some spaces, which it chooses by an address.
+  absl::RemoveExtraAsciiWhitespace(&text);
+#endif
+  return text;
+}
+
 // Of protobuf's reason the first line, which says it; the others show the place by spaces.
-std::string ReasonOf(const pb::util::Status& status) {
-  std::string_view text(status.message().data(), status.message().size());
+std::string ReasonOf(const ProtoStatus& status) {
+  const std::string whole = ProtoErrorText(status);
+  std::string_view text = whole;
   constexpr std::string_view kValue = ": invalid value \"";
   constexpr std::string_view kOfBytes = "\" for type TYPE_BYTES";
   const size_t value = text.find(kValue);
@@ -69,10 +84,16 @@ std::string ReasonOf(const pb::util::Status& status) {
   return absl::StrReplaceAll(reason, {{absl::StrCat(" for type ", kTypeHost, "/"), " for type "}});
 }
 
+bool IsUnknownField(const ProtoStatus& status) {
+  const std::string text = ProtoErrorText(status);
+  return absl::StrContains(
+      text, GOOGLE_PROTOBUF_VERSION < 4022000 ? "Cannot find field" : "no such field");
+}
+
 template <typename Options>
-using Conversion = pb::util::Status(pb::util::TypeResolver*, const std::string& type_url,
-                                    pb::io::ZeroCopyInputStream*, pb::io::ZeroCopyOutputStream*,
-                                    const Options&);
+using Conversion = ProtoStatus(pb::util::TypeResolver*, const std::string& type_url,
+                               pb::io::ZeroCopyInputStream*, pb::io::ZeroCopyOutputStream*,
+                               const Options&);
 
 }  // namespace
 
@@ -89,8 +110,8 @@ class MessageJson::Types final {
 
   // Appends to `to`.
   template <typename Options>
-  pb::util::Status Run(Conversion<Options> convert, const std::string& type, std::string_view from,
-                       const Options& options, std::string* to) {
+  ProtoStatus Run(Conversion<Options> convert, absl::string_view type, std::string_view from,
+                  const Options& options, std::string* to) {
     pb::io::ArrayInputStream in(from.data(), static_cast<int>(from.size()));
     pb::io::StringOutputStream out(to);
     return convert(resolver_.get(), absl::StrCat(kTypeHost, "/", type), &in, &out, options);
@@ -101,7 +122,7 @@ class MessageJson::Types final {
     boost::json::parse_options options;
     options.max_depth = kJsonDepthMax + 1;
     options.allow_invalid_utf8 = true;
-    boost::json::error_code error;
+    boost::system::error_code error;
     const boost::json::value json =
         boost::json::parse({text.data(), text.size()}, error, {}, options);
     if (error) return absl::InvalidArgumentError(error.message());
@@ -112,7 +133,7 @@ class MessageJson::Types final {
     pb::util::JsonPrintOptions options;
     options.preserve_proto_field_names = true;
     std::string json;
-    const pb::util::Status status =
+    const ProtoStatus status =
         Run(pb::util::BinaryToJsonStream, type.full_name(), bytes, options, &json);
     if (!status.ok()) return absl::InternalError(ReasonOf(status));
     return json;
@@ -128,7 +149,7 @@ class MessageJson::Types final {
   // Whether its messages can be nested without limit.
   bool IsRecursive(const pb::Descriptor& type) {
     // A type that is met again before its answer is known is part of a cycle.
-    const auto [known, is_new] = is_recursive_.try_emplace(type.full_name(), true);
+    const auto [known, is_new] = is_recursive_.try_emplace(std::string(type.full_name()), true);
     if (!is_new) return known->second;
     for (int i = 0; i < type.field_count(); ++i) {
       const pb::Descriptor* const inner = type.field(i)->message_type();
@@ -169,8 +190,8 @@ class MessageJson::Types final {
         continue;
       const std::string alone = boost::json::serialize(boost::json::object{{key, value}});
       std::string ignored;
-      const pb::util::Status status = Run(pb::util::JsonToBinaryStream, type.full_name(), alone,
-                                          pb::util::JsonParseOptions(), &ignored);
+      const ProtoStatus status = Run(pb::util::JsonToBinaryStream, type.full_name(), alone,
+                                     pb::util::JsonParseOptions(), &ignored);
       if (!status.ok()) return absl::InvalidArgumentError(ReasonOf(status));
     }
     return absl::OkStatus();
@@ -287,19 +308,19 @@ MethodTypes MessageJson::TypesOf(std::string_view method) const {
   std::replace(name.begin(), name.end(), '/', '.');
   const pb::MethodDescriptor* const found = types_->pool().FindMethodByName(name);
   CHECK(found != nullptr) << name;
-  return {found->input_type()->full_name(), found->output_type()->full_name(),
-          found->client_streaming(), found->server_streaming()};
+  return {std::string(found->input_type()->full_name()),
+          std::string(found->output_type()->full_name()), found->client_streaming(),
+          found->server_streaming()};
 }
 
 absl::StatusOr<std::string> MessageJson::ToBytes(const std::string& type,
                                                  std::string_view json) const {
   std::string bytes;
   pb::util::JsonParseOptions options;
-  pb::util::Status status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);
+  ProtoStatus status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);
   // (Who is told to pass over fields that nobody knows passes over names of enums, too, and a
   // comparison that was mistyped would be another one.)
-  if (ignores_unknown_fields_ && !status.ok() &&
-      status.message().find(kUnknownField) != pb::StringPiece::npos) {
+  if (ignores_unknown_fields_ && !status.ok() && IsUnknownField(status)) {
     options.ignore_unknown_fields = true;
     bytes.clear();
     status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);

@@ -31,9 +31,11 @@ struct TraceField final {
   TraceField(std::string_view k, std::string_view v) : key(k), value(v) {}
   TraceField(std::string_view k, const char* v) : key(k), value(std::string_view(v)) {}
   TraceField(std::string_view k, const std::string& v) : key(k), value(std::string_view(v)) {}
-  // (Debian's absl::string_view is a type of its own.)
+#ifndef ABSL_USES_STD_STRING_VIEW
+  // In Debian 12, absl::string_view is a type of its own.
   TraceField(std::string_view k, absl::string_view v)
       : key(k), value(std::string_view(v.data(), v.size())) {}
+#endif
 };
 
 // Where events go. Emitting one never suspends, but in a simulation it may be the moment at which

@@ -24,7 +24,7 @@ namespace {
 // The process-wide mutexes that RocksDB's threads take while a database is open. A child would
 // wait forever for one that was locked at the fork.
 std::vector<pthread_mutex_t*> RocksGlobalMutexes() {
-#if ROCKSDB_MAJOR == 7 && ROCKSDB_MINOR == 8
+#if (ROCKSDB_MAJOR == 7 && ROCKSDB_MINOR == 8) || (ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR == 10)
   // util/timer.h: the mutex follows the pointer to the clock.
   return {reinterpret_cast<pthread_mutex_t*>(LockstepRocksTimer() + sizeof(void*)),
           LockstepRocksThreadLocalMutex()};

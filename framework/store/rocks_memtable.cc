@@ -9,9 +9,9 @@
 #include "framework/store/hashed_skip_list.h"
 
 // MemTableRep is public, but it passes two classes whose headers RocksDB does not install. What we
-// use of them is checked against the source of 7.8 (memory/arena.h, db/lookup_key.h). Any other
-// version keeps RocksDB's own skip list until somebody has checked it.
-#if ROCKSDB_MAJOR == 7 && ROCKSDB_MINOR == 8
+// use of them is checked against the sources of 7.8 and 9.10 (memory/arena.h, db/lookup_key.h).
+// Any other version keeps RocksDB's own skip list.
+#if (ROCKSDB_MAJOR == 7 && ROCKSDB_MINOR == 8) || (ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR == 10)
 
 namespace rocksdb {
 class Arena {

@@ -89,12 +89,18 @@ rocksdb::Options CommonOptions(const RocksStoreOptions& from) {
   to.db_write_buffer_size = WriteBufferBytes(from);  // which bounds what is reserved for a log
   to.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(kNeverFull);
   to.max_write_buffer_number = kAnyNumber;
+  // RocksDB 8 has other defaults for these. Our file systems refuse OPTIONS files, and
+  // ToColumnOptions sizes level 1.
+  to.fail_if_options_file_error = false;
+  to.level_compaction_dynamic_level_bytes = false;
   return to;
 }
 
 rocksdb::BlockBasedTableOptions CommonTableOptions() {
   rocksdb::BlockBasedTableOptions table;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  // Otherwise RocksDB 9 sizes a filter by what the allocator returns.
+  table.optimize_filters_for_memory = false;
   table.format_version = kTableFormat;
   table.checksum = static_cast<rocksdb::ChecksumType>(kTableChecksum);
   return table;

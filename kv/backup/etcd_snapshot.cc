@@ -27,7 +27,7 @@ absl::Status BadRow(std::string_view bucket, std::string_view what) {
 }
 
 std::string MemberName(std::string_view id, std::string_view json) {
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value member = boost::json::parse({json.data(), json.size()}, error);
   const boost::json::value* name =
       !error && member.is_object() ? member.get_object().if_contains("name") : nullptr;

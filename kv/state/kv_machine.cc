@@ -46,7 +46,7 @@ class Messages final {
 
   template <typename Message>
   Message& New() {
-    return *google::protobuf::Arena::CreateMessage<Message>(&arena_);
+    return *Message::default_instance().New(&arena_);
   }
   // Null if the bytes are no such message.
   template <typename Message>

@@ -67,7 +67,7 @@ class Members final {
 
   uint64_t Number(const char* name) {
     const json::value* value = object_.if_contains(name);
-    json::error_code error;
+    boost::system::error_code error;
     const uint64_t number = value != nullptr ? value->to_number<uint64_t>(error) : 0;
     if (value == nullptr || error) Miss(absl::StrCat("a number '", name, "'"));
     return number;
@@ -135,7 +135,7 @@ absl::StatusOr<Corpus> Corpus::Load(const std::string& directory) {
   std::ifstream file(path, std::ios::binary);
   if (!file) return absl::NotFoundError(absl::StrCat(path, ": there is none"));
   const std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  json::error_code error;
+  boost::system::error_code error;
   const json::value parsed = json::parse(text, error);
   if (error || !parsed.is_object()) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": expected a JSON object"));

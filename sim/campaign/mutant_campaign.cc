@@ -53,7 +53,7 @@ Attempts LoadState(const std::string& path) {
   std::ifstream file(path);
   std::string text;
   while (std::getline(file, text)) {
-    json::error_code error;
+    boost::system::error_code error;
     const json::value parsed = json::parse(text, error);
     if (error || !parsed.is_object() || !parsed.as_object().contains("entries_shrunk")) continue;
     const json::object& line = parsed.as_object();

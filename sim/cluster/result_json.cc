@@ -47,7 +47,7 @@ std::string ToJson(const RunResult& result) {
 }
 
 std::optional<RunResult> FromJson(const std::string& text) {
-  json::error_code error;
+  boost::system::error_code error;
   const json::value parsed = json::parse(text, error);
   if (error || !parsed.is_object()) return std::nullopt;
   const json::object& line = parsed.as_object();

@@ -26,7 +26,7 @@ std::optional<bool> IsTheirs(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = lockstep::gateway::kJsonDepthMax;
   options.allow_invalid_utf8 = true;
-  boost::json::error_code error;
+  boost::system::error_code error;
   boost::json::parse({text.data(), text.size()}, error, {}, options);
   if (error == boost::json::error::exponent_overflow) return std::nullopt;
   // (Of halves of a surrogate pair the message's field says what it thinks.)

@@ -51,7 +51,7 @@ bool HasMoreNumbers(std::string_view text) {
 std::optional<bool> IsTheirs(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = 1000;
-  boost::json::error_code error;
+  boost::system::error_code error;
   const boost::json::value value =
       boost::json::parse({text.data(), text.size()}, error, {}, options);
   if (error == boost::json::error::exponent_overflow) return std::nullopt;

@@ -43,6 +43,7 @@ rocksdb::Options LightOptions(rocksdb::Env* env) {
   options.skip_checking_sst_file_sizes_on_db_open = true;
   options.write_dbid_to_manifest = true;
   options.db_host_id = "";
+  options.fail_if_options_file_error = false;
   options.max_write_buffer_number = 64;
   options.write_buffer_size = 64 << 10;
   options.arena_block_size = 8 << 10;

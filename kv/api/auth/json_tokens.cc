@@ -22,7 +22,7 @@ std::optional<json::object> ReadPart(std::string_view part) {
   if (!absl::WebSafeBase64Unescape(absl::string_view(part.data(), part.size()), &text)) {
     return std::nullopt;
   }
-  json::error_code error;
+  boost::system::error_code error;
   json::value value = json::parse(text, error);
   if (error || !value.is_object()) return std::nullopt;
   return std::move(value.get_object());
@@ -31,7 +31,7 @@ std::optional<json::object> ReadPart(std::string_view part) {
 std::optional<int64_t> NumberOf(const json::object& object, const char* name) {
   const json::value* const value = object.if_contains(name);
   if (value == nullptr || !value->is_number()) return std::nullopt;
-  json::error_code error;
+  boost::system::error_code error;
   const auto number = value->to_number<int64_t>(error);
   return error || number < 0 ? std::nullopt : std::optional<int64_t>(number);
 }

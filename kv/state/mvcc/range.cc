@@ -227,7 +227,7 @@ absl::StatusOr<std::string> AnswerRange(Fiber& fiber, const machine::StoreView& 
                                         ResponseMeter* meter) {
   if (NeedsSorting(request)) {
     google::protobuf::Arena arena;
-    auto& response = *google::protobuf::Arena::CreateMessage<RangeResponse>(&arena);
+    auto& response = *RangeResponse::default_instance().New(&arena);
     ASSIGN_OR_RETURN(const Verdict verdict,
                      ExecuteRange(fiber, view, head, request, response, &counts, meter));
     if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
