@@ -28,7 +28,7 @@ done <"$work/seen" | sort -u >"$work/files"
 xargs -a "$work/files" dpkg-query -S 2>/dev/null | sed 's/^diversion by.*//; /^$/d' >"$work/owners" || true
 sed 's/: .*//; s/:[a-z0-9]*//g' "$work/owners" | tr -d ' ' | tr ',' '\n' | sort -u >"$work/used"
 
-grep -v '^#' ci/packages.txt >"$work/listed"
+ci/packages.sh >"$work/listed"
 {
   dpkg-query -W -f='${Package} ${Essential} ${Priority}\n' | awk '$2 == "yes" || $3 == "required" { print $1 }'
   apt-cache depends --recurse --installed --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces \

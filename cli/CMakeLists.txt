@@ -54,6 +54,8 @@ add_executable(lockstep main.cc allocator.cc)
 target_link_libraries(lockstep PRIVATE lockstep_application lockstep_mutants_off)
 if(NOT LOCKSTEP_SANITIZE)
   target_link_libraries(lockstep PRIVATE ${JEMALLOC})
+endif()
+if(LOCKSTEP_STATIC AND NOT LOCKSTEP_SANITIZE)
   # One file that needs libc and libm alone, and less memory than with fifty shared libraries.
   target_link_options(lockstep PRIVATE -static-libstdc++ -static-libgcc)
   set_target_properties(lockstep PROPERTIES

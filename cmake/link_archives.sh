@@ -26,6 +26,7 @@ for argument in "$@"; do
         if [ -f "$archive" ]; then argument=$archive; break; fi
       done
       [ "$(basename "$argument")" = librocksdb.a ] && rocksdb=yes
+      [ "$(basename "$argument")" = libcrypto.a ] && crypto=yes
       ;;
   esac
   arguments+=("$argument")
@@ -33,5 +34,8 @@ done
 # What RocksDB's archive needs, and its shared library brings along.
 if [ "${rocksdb:-}" = yes ]; then
   arguments+=("-Wl,-Bstatic" -lgflags -lsnappy -lz -lbz2 -llz4 -lzstd "-Wl,-Bdynamic")
+elif [ "${crypto:-}" = yes ]; then
+  # Debian 13's OpenSSL compresses certificates.
+  arguments+=("-Wl,--as-needed" -lz -lzstd)
 fi
 exec "${arguments[@]}"

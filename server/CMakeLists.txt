@@ -1,5 +1,9 @@
 find_package(CLI11 REQUIRED)
 find_package(yaml-cpp REQUIRED)
+set(yaml_target yaml-cpp)
+if(TARGET yaml-cpp::yaml-cpp)
+  set(yaml_target yaml-cpp::yaml-cpp)  # since 0.8
+endif()
 
 lockstep_messages(server_proto admin/admin)
 lockstep_library(server
@@ -21,5 +25,5 @@ lockstep_library(server
     process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
     lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_server_proto
-  LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time $<BUILD_INTERFACE:CLI11::CLI11> yaml-cpp)
+  LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time $<BUILD_INTERFACE:CLI11::CLI11> ${yaml_target})
 target_compile_definitions(lockstep_server PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")

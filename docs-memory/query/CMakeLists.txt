@@ -15,6 +15,10 @@ lockstep_library(docs_query
   DEPS lockstep_base lockstep_docs_bson
   LIBS absl::status absl::statusor absl::function_ref absl::strings absl::time)
 target_link_libraries(lockstep_docs_query PRIVATE ${RE2} ${STEMMER} ${UTF8PROC})
+if(TARGET absl::absl_log)
+  # RE2 needs these since 2023, and Debian has no CMake package that says so.
+  target_link_libraries(lockstep_docs_query PRIVATE absl::absl_check absl::absl_log absl::flat_hash_map absl::str_format absl::synchronization)
+endif()
 
 # The rules of time zones are compiled in, so that a query reads no file.
 find_file(TZDATA tzdata.zi PATHS /usr/share/zoneinfo DOC "From the package tzdata" REQUIRED)

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Runs `./dev install` on made-up systems, whose apt and dpkg are scripts that install nothing."""
+
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+DEV = Path(__file__).resolve().parent.parent / "dev"
+REAL_TOOLS = "awk bash dirname dpkg env nproc sed touch tr uname".split()
+# Packages are unknown until the lists are updated, as on a new system.
+APT_CACHE = """[ -e "$HOME/updated" ] || exit 0
+shift
+for name; do
+  case $name in %s *) version=99 ;; esac
+  printf '%%s:\\n  Candidate: %%s\\n' "$name" "$version"
+done"""
+APT_GET = 'case "$*" in *" update "*) touch "$HOME/updated" ;; *) echo "$*" >"$HOME/installed" ;; esac'
+NO_BOOST_1_81 = "*1.81*) continue ;;"
+
+
+def install(*options: str, offers: str = "", apt_get: str = APT_GET) -> tuple[list[str], str]:
+    """Returns the arguments of `apt-get install`, and the error if `./dev` failed. `offers` holds branches for APT_CACHE."""
+    with tempfile.TemporaryDirectory() as home:
+        for name in REAL_TOOLS:
+            Path(home, name).symlink_to(str(shutil.which(name)))
+        for name, script in {"apt-get": apt_get, "apt-cache": APT_CACHE % offers, "dpkg-query": "exit 1", "id": "echo 0"}.items():
+            if script:
+                Path(home, name).write_text("#!/bin/sh\n" + script)
+                Path(home, name).chmod(0o755)
+        done = subprocess.run([DEV, "install", *options], env={"PATH": home, "HOME": home, "LOCKSTEP_BUILD_DIR": home},
+                              capture_output=True, text=True)
+        installed = Path(home, "installed")
+        return installed.read_text().split() if installed.exists() else [], done.stderr if done.returncode else ""
+
+
+class InstallTest(unittest.TestCase):
+    def assert_refused(self, result: tuple[list[str], str], reason: str) -> None:
+        self.assertEqual(result[0], [])
+        self.assertRegex(result[1], reason)
+
+    def test_debian_12_gets_the_whole_list(self) -> None:
+        listed = {line for line in (DEV.parent / "ci/packages.txt").read_text().splitlines() if line[:1].isalnum()}
+        self.assertLessEqual(listed, set(install()[0]))
+
+    def test_up_takes_the_default_boost_and_no_linters(self) -> None:
+        installed, error = install("--up", offers=NO_BOOST_1_81 + "clang*) continue ;;")
+        self.assertEqual(error, "")
+        self.assertLessEqual({"g++", "libboost-json-dev", "librocksdb-dev", "npm", "tzdata-legacy"}, set(installed))
+        self.assertNotIn("mypy", installed)
+
+    def test_old_and_absent_packages_are_named(self) -> None:
+        self.assert_refused(install("--up", offers="g++) version=4:11.2 ;; libhnswlib-dev) version='(none)' ;;"),
+                            r"g\+\+ 12 or later \(it has 11.2\), libhnswlib-dev")
+
+    def test_a_failed_update_is_not_blamed_on_the_system(self) -> None:
+        self.assert_refused(install("--up", apt_get="exit 100"), "Check the network")
+
+    def test_a_system_without_apt_is_sent_to_the_manual(self) -> None:
+        self.assert_refused(install(apt_get=""), "has no apt-get.\n.*docs/platforms.md")
+
+    def test_an_unknown_option_is_refused(self) -> None:
+        self.assert_refused(install("--upp"), "unknown option")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,32 @@
+# What differs between systems, compilers and processors (docs/platforms.md).
+if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux OR NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
+  message(FATAL_ERROR "Lockstep needs 64-bit Linux: see docs/platforms.md")
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12)
+  message(FATAL_ERROR "Lockstep needs gcc 12 or later, not ${CMAKE_CXX_COMPILER_VERSION}: see docs/platforms.md")
+endif()
+
+find_package(RocksDB CONFIG REQUIRED)
+if(RocksDB_VERSION VERSION_LESS 7.8 OR RocksDB_VERSION VERSION_GREATER_EQUAL 10.2)
+  message(FATAL_ERROR "Lockstep does not work with RocksDB ${RocksDB_VERSION}. Use 7.8 or 9.10: see docs/platforms.md")
+elseif(NOT RocksDB_VERSION MATCHES "^(7\\.8|9\\.10)\\.")
+  message(WARNING "Lockstep is tested with RocksDB 7.8 and 9.10, not ${RocksDB_VERSION}: see docs/platforms.md")
+endif()
+
+# Every new compiler has new warnings, which must not stop a user's build.
+set(is_known_compiler OFF)
+if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 22)\\.")
+  set(is_known_compiler ON)
+endif()
+option(LOCKSTEP_WERROR "Treat warnings as errors in a developer's build" ${is_known_compiler})
+option(LOCKSTEP_STATIC "Link the archives of libraries into the lockstep executable" ON)
+
+# Never the default linker: with mold or lld, an exception can abort the program (docs/decisions/0050).
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold LOCKSTEP_HAS_GOLD)
+set(LOCKSTEP_LINKER $<IF:$<BOOL:${LOCKSTEP_HAS_GOLD}>,gold,bfd>)
+
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  # Replicas on different processors must compute the same results. On x86-64, char is signed and a * b + c is rounded twice.
+  add_compile_options(-fsigned-char -ffp-contract=off)
+endif()
