@@ -8,6 +8,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/backups/sealed_snapshot.h"
 #include "framework/base/crc32c.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls/digest.h"
@@ -16,7 +17,6 @@
 #include "kv/backup/etcd_export.h"
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/revision_bump.h"
-#include "kv/backup/sealed_snapshot.h"
 #include "kv/bbolt/format.h"
 #include "kv/bbolt/writer.h"
 #include "system/testing/conformance/machine_script.h"
@@ -97,8 +97,8 @@ void CorruptSnapshot(Script& script, const std::string& bytes) {
 }
 
 absl::StatusOr<std::string> Decrypt(Script& script, MemoryFile file, const std::string& key_file) {
-  ASSIGN_OR_RETURN(const docs::SecretKey key, kv::ParseSnapshotKey(key_file));
-  ASSIGN_OR_RETURN(const auto source, kv::SealedSource::Open(script.fiber(), file, key));
+  ASSIGN_OR_RETURN(const docs::SecretKey key, backups::ParseSnapshotKey(key_file));
+  ASSIGN_OR_RETURN(const auto source, backups::SealedSource::Open(script.fiber(), file, key));
   std::string bytes(source->size(), '\0');
   const size_t cut = script.Below(bytes.size() + 1);
   RETURN_IF_ERROR(source->Read(script.fiber(), cut, absl::MakeSpan(bytes).subspan(cut)));
@@ -111,7 +111,8 @@ void EncryptSnapshot(Script& script, std::string bytes) {
   bytes.resize(
       script.OneOf({bytes.size(), size_t{0}, kChunkBytes, kChunkBytes + 1, 2 * kChunkBytes + 9}));
   const std::string key(32, 'k');
-  kv::SnapshotSealer sealer(docs::SecretKey(key), std::string(kv::kSnapshotSaltBytes, 's'));
+  backups::SnapshotSealer sealer(docs::SecretKey(key),
+                                 std::string(backups::kSnapshotSaltBytes, 's'));
   std::string file;
   const size_t cut = script.Below(bytes.size() + 1);
   sealer.Add(bytes.substr(0, cut), &file);
@@ -125,7 +126,7 @@ void EncryptSnapshot(Script& script, std::string bytes) {
       absl::IsFailedPrecondition(Decrypt(script, MemoryFile(file), std::string(32, 'x')).status()),
       "another key is refused");
   for (const std::string& text : {std::string("abcd"), std::string(64, 'x')})
-    script.Require(!kv::ParseSnapshotKey(text).ok(), "a malformed key is refused");
+    script.Require(!backups::ParseSnapshotKey(text).ok(), "a malformed key is refused");
   for (const size_t at :
        {script.Below(64), script.Below(file.size()), file.size() - 1 - script.Below(24)}) {
     script.Require(
