@@ -580,8 +580,12 @@ absl::Status OpenStore::RefusalToWrite() {
     if (absl::Status error = database_->errors->failure(); !error.ok()) Fail(std::move(error));
   }
   if (failed_.ok()) return absl::OkStatus();
+  // A background job may notice a deleted directory before the log does. This is RocksDB's own
+  // text for PathNotFound, which no locale changes.
+  const bool is_deleted = absl::StrContains(failed_.message(), "IO error: No such file");
   return absl::FailedPreconditionError(
-      absl::StrCat("store has failed and must be reopened: ", failed_.message()));
+      absl::StrCat("store has failed and must be reopened: ", failed_.message(),
+                   is_deleted ? "; the file or its data directory was deleted while in use" : ""));
 }
 
 void OpenStore::Fail(absl::Status status) {
