@@ -17,7 +17,7 @@ GOALS = {
     DISK: Goal(1.25, is_ratio=False),
     FAILOVER: Goal(0.7),
 }
-WORKLOADS = {"fill": "new keys", "get": "linearizable get", "txn": "compare and put", "put": "put"}
+WORKLOADS = {"fill": "new keys", "get": "linearizable get", "list": "page of 500 keys", "txn": "compare and put", "put": "put"}
 
 
 def term(contender: Contender) -> int:

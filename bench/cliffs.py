@@ -18,6 +18,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterator
 
+from raw_grpc import OK, RANGE_OP, SUCCESS, field, grpc_call, put_op
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e"))
 from large_results import call, encode, must, post  # noqa: E402
 from support import Cluster, Tools, check, wait_until  # noqa: E402
@@ -28,16 +30,8 @@ BATCH_KEYS = 1000
 OWNING_LEASE, RENEWED_LEASE = 1, 2
 # Field numbers and enum values of kv/proto/rpc.proto.
 LIMIT, REVISION, SORT_ORDER, SORT_TARGET, COUNT_ONLY, MIN_MOD_REVISION = 3, 4, 5, 6, 9, 10
-SUCCESS, RANGE_OP, PUT_OP, PREV_KV = 2, 1, 2, 3
+PREV_KV = 3
 DESCEND, BY_VALUE = 2, 4
-
-
-def varint(number: int) -> bytes:
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
-
-def field(number: int, value: int | bytes) -> bytes:
-    return varint(number << 3) + varint(value) if isinstance(value, int) else varint(number << 3 | 2) + varint(len(value)) + value
 
 
 def key_of(number: int) -> bytes:
@@ -49,20 +43,17 @@ def keys_from(number: int) -> bytes:
 
 
 class Subject:
-    """A running node. Heavy requests use gRPC, because JSON would cost more than they do."""
+    """A running node."""
 
     def __init__(self, tools: Any, node: Any) -> None:
         self.tools, self.node, self.keys = tools, node, 0
 
     def grpc(self, method: str, message: bytes = b"") -> None:
-        headers = subprocess.check_output(
-            ["curl", "-sS", "--noproxy", "*", "--http2-prior-knowledge", "-H", "content-type: application/grpc", "-H", "te: trailers",
-             "--data-binary", "@-", "-D", "-", "-o", os.devnull, f"http://{self.node.client}/etcdserverpb.{method}"],
-            input=b"\0" + len(message).to_bytes(4, "big") + message).decode()
+        headers = grpc_call(self.node.client, method, message)
         if "timed" in headers:
             self.write()  # A long write goes on after its timeout.
         else:
-            check("grpc-status: 0" in headers, f"{method}: {headers}")
+            check(OK in headers, f"{method}: {headers}")
 
     def write(self) -> int:
         """Waits for all earlier writes, and returns the revision."""
@@ -71,8 +62,8 @@ class Subject:
     def fill(self, keys: int, lease: int = 0) -> None:
         """Adds keys of 50 bytes with random values of 100, until there are that many."""
         for first in range(self.keys, keys, BATCH_KEYS):
-            puts = (field(1, key_of(i)) + field(2, os.urandom(100)) + field(3, lease) for i in range(first, min(keys, first + BATCH_KEYS)))
-            self.grpc("KV/Txn", b"".join(field(SUCCESS, field(PUT_OP, put)) for put in puts))
+            puts = (put_op(key_of(i), os.urandom(100), lease) for i in range(first, min(keys, first + BATCH_KEYS)))
+            self.grpc("KV/Txn", b"".join(puts))
         self.keys = keys
 
     def thread_ns(self) -> dict[str, int]:
@@ -203,8 +194,7 @@ def renewals(subject: Subject, keys: int) -> bool:
         request("range", "KV/Range", everything),
         request("sorted range", "KV/Range", everything + field(SORT_ORDER, DESCEND) + field(SORT_TARGET, BY_VALUE)),
         request("filtered range", "KV/Range", everything + field(MIN_MOD_REVISION, subject.write())),
-        request("range in a write", "KV/Txn",
-                field(SUCCESS, field(PUT_OP, field(1, b"other"))) + field(SUCCESS, field(RANGE_OP, everything))),
+        request("range in a write", "KV/Txn", put_op(b"other", b"") + field(SUCCESS, field(RANGE_OP, everything))),
         request("HashKV", "Maintenance/HashKV"),
         request("snapshot", "Maintenance/Snapshot"),
         beside(subject, "watch from revision 1", watch_history),

@@ -42,9 +42,11 @@ def cpu_seconds(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def written_bytes(pid: int) -> int:
-    fields = dict(line.split(": ") for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines())
-    return int(fields["write_bytes"]) - int(fields["cancelled_write_bytes"])
+def written_bytes(directory: str) -> float:
+    """What all processes wrote to the directory's device. /proc/PID/io would count a whole folio, such as 256 kB, for each small fsync."""
+    device = os.stat(directory).st_dev
+    counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return 512 * int(counters.read_text().split()[6]) if counters.exists() else math.nan
 
 
 class Contender:
@@ -75,7 +77,7 @@ class Contender:
             with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True) as generator:
                 assert generator.stdout is not None
                 generator.stdout.readline()
-                cpu, written, own_cpu = self.total(cpu_seconds), self.total(written_bytes), cpu_seconds(generator.pid)
+                cpu, written, own_cpu = self.total(cpu_seconds), written_bytes(self.options.directory), cpu_seconds(generator.pid)
                 output = generator.stdout.read()
                 own_cpu = cpu_seconds(generator.pid) - own_cpu
             log.seek(0)
@@ -83,7 +85,7 @@ class Contender:
         check(generator.returncode == 0, f"etcd_load {workload}: {messages[-1000:]}")
         sys.stderr.writelines(line for line in messages.splitlines(keepends=True) if "first failure" in line)
         self.settle()
-        return {**json.loads(output), "cpu": self.total(cpu_seconds) - cpu, "written": self.total(written_bytes) - written,
+        return {**json.loads(output), "cpu": self.total(cpu_seconds) - cpu, "written": written_bytes(self.options.directory) - written,
                 "generator_cpu": own_cpu}
 
     def resident_megabytes(self, field: str) -> float:

@@ -2,7 +2,7 @@
 """Fills one keyspace with incompressible values, then restarts, compacts, backs up and replaces a member under load.
 
 Prints the time, CPU time, peak memory and peak disk space of each step. Exits with 1 if a process exceeds the memory
-limit, a key is missing, or the new member needs a second snapshot. TMPDIR needs room for MEMBERS + 2 stores.
+limit, a key is missing, or the new member needs a second snapshot. TMPDIR needs room for MEMBERS + 2 stores. Needs curl with HTTP/2.
 """
 
 import argparse
@@ -21,6 +21,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from raw_grpc import OK, grpc_call, put_op
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e"))
 from any_service import joiner  # noqa: E402
 from backup import member_flags  # noqa: E402
@@ -29,6 +31,7 @@ from support import Cluster, Tools, check, run  # noqa: E402
 
 KEY_BYTES = 60
 BATCH = 125
+FILL_KEYS, FILL_BYTES = 1000, 1_400_000
 TIMEOUT = 7200
 
 
@@ -124,8 +127,13 @@ class Run:
         check(count == str(self.keys), f"{node.name} has {count} of {self.keys} keys")
 
     def fill(self) -> None:
-        for first in range(0, self.keys, BATCH):
-            ask(self.nodes[0], "kv/txn", success=self.puts(first))
+        node = self.nodes[0]
+        ask(node, "kv/range", key=encode("mark"))
+        step = min(FILL_KEYS, FILL_BYTES // (KEY_BYTES + self.options.value_bytes))
+        for first in range(0, self.keys, step):
+            numbers = range(first, min(first + step, self.keys))
+            txn = b"".join(put_op(key_of(number).encode(), os.urandom(self.options.value_bytes)) for number in numbers)
+            retry(node, lambda: OK in grpc_call(node.client, "KV/Txn", txn))
 
     def restart(self) -> None:
         self.nodes[0].kill()
@@ -177,7 +185,7 @@ def main() -> None:
     parser.add_argument("--puts-per-second", type=int, default=2000, help="of the load, which also makes a fifth as many gets")
     options = parser.parse_args()
     tools = Tools(os.path.abspath(options.build))
-    tools.serve += [f"--memory-limit={options.memory_mib}MiB", "--quota-backend-bytes=-1"]
+    tools.serve += [f"--memory-limit={options.memory_mib}MiB", "--quota-backend-bytes=-1", f"--max-txn-ops={FILL_KEYS}"]
     print("| Step | Time, s | CPU, s | Peak memory so far, MiB | Peak disk, GB | Puts of the load | Failed |\n" + "|---" * 7 + "|")
     with tempfile.TemporaryDirectory() as directory, Cluster(tools.serve, options.members, directory) as cluster:
         cluster.start()

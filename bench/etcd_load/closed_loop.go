@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,16 @@ func compareAndPut(ctx context.Context, client *clientv3.Client, key string) err
 func get(ctx context.Context, client *clientv3.Client, key string) error {
 	response, err := client.Get(ctx, key)
 	if err == nil && len(response.Kvs) != 1 {
+		return errMissing
+	}
+	return err
+}
+
+// Reads the first page of the key's namespace.
+func listPage(ctx context.Context, client *clientv3.Client, key string) error {
+	namespace := key[:strings.LastIndexByte(key, '/')+1]
+	response, err := client.Get(ctx, namespace, clientv3.WithPrefix(), clientv3.WithLimit(listPageKeys))
+	if err == nil && len(response.Kvs) == 0 {
 		return errMissing
 	}
 	return err
@@ -90,8 +101,8 @@ func (l *closedLoop) timed(op operation, number int) func(context.Context) error
 	}
 }
 
-func (l *closedLoop) run(step func(number int) bool) results {
-	inParallel(closedLoopWorkers, step)
+func (l *closedLoop) run(workers int, step func(number int) bool) results {
+	inParallel(workers, step)
 	seconds := time.Since(l.began).Seconds()
 	summary := l.requests.summary()
 	summary["seconds"] = seconds
@@ -102,7 +113,13 @@ func (l *closedLoop) run(step func(number int) bool) results {
 // Puts every key once.
 func fill() results {
 	loop := newClosedLoop()
-	return loop.run(func(number int) bool {
+	// A node's first read may start compactions, which belong to the cost of the puts.
+	defer func() {
+		for range loop.clients[0].Endpoints() {
+			probe(loop.clients[0])
+		}
+	}()
+	return loop.run(closedLoopWorkers, func(number int) bool {
 		if number < *keyCount {
 			insist(loop.timed(put, number))
 		}
@@ -110,9 +127,9 @@ func fill() results {
 	})
 }
 
-func saturate(op operation) results {
+func saturate(workers int, op operation) results {
 	loop := newClosedLoop()
-	return loop.run(func(int) bool {
+	return loop.run(workers, func(int) bool {
 		_ = withTimeout(loop.timed(op, rand.Intn(*keyCount))) // counted by timed
 		return time.Since(loop.began) < *duration
 	})

@@ -76,15 +76,16 @@ func main() {
 	flag.Parse()
 	workload := map[string]func() results{
 		"fill":             fill,
-		"put":              func() results { return saturate(put) },
-		"txn":              func() results { return saturate(compareAndPut) },
-		"get":              func() results { return saturate(get) },
+		"put":              func() results { return saturate(closedLoopWorkers, put) },
+		"txn":              func() results { return saturate(closedLoopWorkers, compareAndPut) },
+		"get":              func() results { return saturate(closedLoopWorkers, get) },
+		"list":             func() results { return saturate(closedLoopClients, listPage) },
 		"failover":         failover,
 		"kubernetes-setup": setUpKubernetes,
 		"kubernetes":       runKubernetes,
 	}[flag.Arg(0)]
 	if workload == nil || *endpoints == "" || *keyCount < 4 || *nodeCount < 1 {
-		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|get|failover|kubernetes-setup|kubernetes")
+		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|get|list|failover|kubernetes-setup|kubernetes")
 	}
 	must(json.NewEncoder(os.Stdout).Encode(workload()))
 }
