@@ -15,7 +15,7 @@ lockstep_library(node
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
   HEADERS
-    client_port.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
+    client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
     node_options.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     admin_service.h

@@ -18,11 +18,12 @@ constexpr Duration kShardsPause = Milliseconds(50);
 }  // namespace
 
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory,
-                       const GroupOptions& options, edge::HttpHandler& pages)
+                       const GroupOptions& options, edge::HttpHandler& pages, PortBudget budget)
     : environment_(environment),
       client_(environment, directory, options.group),
       monitor_(directory.slot(environment.shard).monitor),
-      threads_(directory.slot(environment.shard).client_threads) {
+      threads_(directory.slot(environment.shard).client_threads),
+      budget_(std::move(budget)) {
   MakeServers(options, pages);
 }
 
@@ -70,7 +71,8 @@ void ClientPort::MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& 
       environment_.scheduler, environment_.trace, *server_, *http_,
       edge::SharedPortOptions{.connections_max = options.client_port.connections_max,
                               .greeting_timeout = options.client_port.preface_timeout});
-  if (!plan) return;
+  if (!plan) return budget_.Bind(server_->budget(), 1);
+  plan->budget = budget_;
   dispatcher_ = std::make_unique<PortDispatcher>(environment_, *threads_, *std::move(plan),
                                                  *server_, *shared_);
 }

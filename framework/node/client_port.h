@@ -11,6 +11,7 @@
 #include "framework/edge/shared_port.h"
 #include "framework/node/group_client.h"
 #include "framework/node/node.h"
+#include "framework/node/port_budget.h"
 
 namespace lockstep::replica {
 
@@ -23,7 +24,7 @@ class ClientPort final {
  public:
   // Everything is borrowed. `pages`: what the node tells everybody over HTTP.
   ClientPort(runtime::Environment& environment, ShardDirectory& directory,
-             const GroupOptions& options, edge::HttpHandler& pages);
+             const GroupOptions& options, edge::HttpHandler& pages, PortBudget budget = {});
   // The same for a group that is like the node's first one, without any pages.
   ClientPort(runtime::Environment& environment, ShardDirectory& directory, GroupId group,
              const NodeOptions& options);
@@ -52,6 +53,7 @@ class ClientPort final {
   GroupClient client_;
   telemetry::RequestMonitor* const monitor_;  // may be null
   ClientThreads* const threads_;              // may be null
+  const PortBudget budget_;
   edge::GrpcRegistry registry_;
   edge::HttpRegistry no_pages_;
   std::vector<std::unique_ptr<runtime::Listener>> listeners_;

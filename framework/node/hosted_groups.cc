@@ -125,7 +125,8 @@ absl::Status HostedGroups::Serve(Fiber& fiber, const NodeOptions& options) {
   NodeMetrics pages(client, environment, options);
   pages.AddConnections(networks_.connections());
   if (options.add_pages) options.add_pages(pages, client, environment);
-  ClientPort port(environment, directory_, GroupLikeFirst(options, options.group), pages);
+  ClientPort port(environment, directory_, GroupLikeFirst(options, options.group), pages,
+                  port_budget_.ForFurtherPort());
   pages.metrics().AddGroup(std::bind_front(&ClientPort::CollectMetrics, &port));
   pages.AddService(port.calls());
   RETURN_IF_ERROR(port.Listen(networks_.clients(), options.client_listen));

@@ -12,6 +12,7 @@
 #include "framework/node/group_host.h"
 #include "framework/node/node_networks.h"
 #include "framework/node/node_options.h"
+#include "framework/node/port_budget.h"
 #include "framework/node/shard.h"
 
 namespace lockstep::replica {
@@ -31,6 +32,8 @@ class HostedGroups final : public GroupHost {
   void StopServing(MonoTime until);
   // Suspends until those calls have ended. REQUIRES: StopServing was called.
   void AwaitStopped(Fiber& fiber);
+  // For the port of the first group. The ports of hosted groups share its bytes.
+  const PortBudget& port_budget() const { return port_budget_; }
 
   void Open(const std::vector<HostedGroup>& groups) override;
   absl::Status Serve(Fiber& fiber, const NodeOptions& options) override;
@@ -42,6 +45,7 @@ class HostedGroups final : public GroupHost {
   ShardDirectory& directory_;
   const NodeOptions& options_;
   Shard& shard_;
+  const PortBudget port_budget_;
   size_t serving_ = 0;
   std::optional<MonoTime> stop_until_;
   fiber::WaitQueue changed_;  // one of the two above

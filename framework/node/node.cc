@@ -339,7 +339,8 @@ class NodeShard final {
       const bool is_first = &one == &groups_.front();
       if (!is_first && one.client_listen.empty() && one.client_listen_plain.empty()) continue;
       client_ports_.push_back(
-          std::make_unique<ClientPort>(environment_, directory_, one, *metrics_));
+          std::make_unique<ClientPort>(environment_, directory_, one, *metrics_,
+                                       is_first ? hosted_->port_budget() : PortBudget()));
       RETURN_IF_ERROR(client_ports_.back()->Listen(networks_.clients(), one.client_listen));
       RETURN_IF_ERROR(client_ports_.back()->Listen(networks_.plain(), one.client_listen_plain));
     }

@@ -20,6 +20,9 @@ OVERLOADS = {
     "lists of 7 MB": "range --clients 30 --connections 15 --range-keys 875 --consistency serializable " + DATA,
     "lists of 15 MB": "range --clients 10 --connections 10 --range-keys 1875 --consistency serializable " + DATA,
 }
+ON_ALL_KEYSPACES = ("large puts", "lists of 7 MB")
+# On an address of its own, the ports of further keyspaces are free too.
+HOST, PORT = "127.81.49.1", 12379
 CACHE_BUDGET = 'lockstep_memory_budget_bytes{part="block_cache"}'
 
 
@@ -28,15 +31,15 @@ def metric(node, name):
         return int(page.read().decode().split("\n" + name + " ")[1].split()[0])
 
 
-def load(tools, node, words):
-    return [os.path.join(tools.build, "bin", "lockstep-bench"), *words.split(), "--endpoints", node.client,
+def load(tools, address, words):
+    return [os.path.join(tools.build, "bin", "lockstep-bench"), *words.split(), "--endpoints", address,
             "--warm-up", "0", "--timeout", "20", "-w", "json", "--quiet"]
 
 
-def overload(tools, node):
+def overload(tools, node, addresses):
     """Returns the smallest capacity that the block cache had."""
-    loads = {name: subprocess.Popen(load(tools, node, "%s --duration %d" % (words, SECONDS)), stdout=subprocess.PIPE)
-             for name, words in OVERLOADS.items()}
+    loads = {f"{name} at {address}": subprocess.Popen(load(tools, address, f"{words} --duration {SECONDS}"), stdout=subprocess.PIPE)
+             for name, words in OVERLOADS.items() for address in (addresses if name in ON_ALL_KEYSPACES else addresses[:1])}
     capacities = []
     try:
         while any(one.poll() is None for one in loads.values()):
@@ -52,19 +55,31 @@ def overload(tools, node):
     return min(capacities)
 
 
+def add_keyspace(tools, node, offset):
+    address = f"{HOST}:{PORT + offset}"
+    create = [tools.lockstep, "admin", "keyspace", "create", f"k{offset}", "--port-offset", str(offset), "--endpoints", node.client]
+    for command in (create, load(tools, address, "put --sequential --clients 32 --count 20000 " + DATA)):
+        done = run(command, timeout=200)
+        check(done.returncode == 0, done.stdout + done.stderr)
+    return address
+
+
 def the_cache_makes_room_for_overloads(tools, directory):
     command = [tools.lockstep, "serve", "--memory-limit=%dMiB" % LIMIT_MIB, "--quota-backend-bytes=-1"]
     with Cluster(command, 1, directory) as cluster:
+        node, = cluster.nodes
+        node.command = [word.replace(node.client, f"{HOST}:{PORT}") for word in node.command]
+        node.client = f"{HOST}:{PORT}"
         cluster.start()
         tools.await_leader(cluster.nodes)
-        node = cluster.nodes[0]
+        addresses = [node.client] + [add_keyspace(tools, node, offset) for offset in (100, 200, 300)]
         check(metric(node, "lockstep_memory_limit_bytes") == LIMIT_MIB * MIB, "the limit is not reported")
         for workload in ("put", "range"):
-            done = run(load(tools, node, workload + " --sequential --clients 32 --count 20000 " + DATA), timeout=200)
+            done = run(load(tools, node.client, workload + " --sequential --clients 32 --count 20000 " + DATA), timeout=200)
             check(done.returncode == 0, done.stdout + done.stderr)
         cached = metric(node, "lockstep_block_cache_bytes")
         check(cached > LIMIT_MIB * MIB / 4, "the cache holds only %d bytes" % cached)
-        smallest = overload(tools, node)
+        smallest = overload(tools, node, addresses)
         print("cache: %d MiB, then %d MiB; peak: %d MiB" % (cached // MIB, smallest // MIB, node.resident_bytes("VmHWM") // MIB))
         check_peak(node, LIMIT_MIB)
         wait_until("a put after the overload", lambda: tools.put(node, "after", "overload").returncode == 0)

@@ -26,7 +26,7 @@ PortDispatcher::PortDispatcher(runtime::Environment& environment, ClientThreads&
       id_(threads.NewPortId()),
       self_(std::make_shared<PortDispatcher*>(this)),
       forwarded_calls_(threads.count()) {
-  server.budget().Join(plan.budgets, threads.count() + 1);
+  plan.budget.Bind(server.budget(), threads.count() + 1);
   port.SetDispatcher(*this);
   const auto shared = std::make_shared<const PortPlan>(std::move(plan));
   for (uint32_t thread = 0; thread < threads.count(); ++thread) {

@@ -52,7 +52,7 @@ ThreadPort::ThreadPort(const ThreadContext& context, const PortPlan& plan,
       relay_(environment_, server_, std::move(own_end), ShardId(0), std::move(shard_end)),
       connections_(environment_.scheduler),
       draining_(environment_.scheduler) {
-  server_.budget().Join(plan.budgets, context.thread_count + 1);
+  plan.budget.Bind(server_.budget(), context.thread_count + 1);
   MakeServices(context, plan);
   if (monitor_ != nullptr) monitor_->Observe(plan.group, local_);
   for (const PortPlan::Method& method : plan.methods) AddMethod(method);

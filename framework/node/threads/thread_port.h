@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "framework/node/port_budget.h"
 #include "framework/node/threads/forwarded_http.h"
 #include "framework/node/threads/relay.h"
 #include "framework/node/threads/thread_service.h"
@@ -27,7 +28,7 @@ struct PortPlan final {
   edge::GrpcServerOptions options;
   bool measures_calls = false;
   std::vector<Method> methods{};
-  std::shared_ptr<edge::GrpcBudgetPool> budgets = std::make_shared<edge::GrpcBudgetPool>();
+  PortBudget budget{};
 };
 
 // A detached connection on its way to a client thread. It comes back with a greeting if it speaks
