@@ -368,6 +368,10 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   if (envelope->kind == EnvelopeKind::kMembers) {
     request.result = members_.Apply(envelope->command, configuration);
   } else if (envelope->kind == EnvelopeKind::kAgree && !DecodeMachineVersion(envelope->command)) {
+    // The directory's format follows an agreement only within a second.
+    const uint32_t version = DecodeVersion(envelope->command).value_or(0);
+    if (version > parts_.protocol_version_max)
+      return TooOldFor(version, parts_.protocol_version_max);
     agreement_.Apply(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
   } else {

@@ -79,6 +79,19 @@ def old_values_migrate(tools: Tools, directory: str) -> None:
         check_values(cluster.nodes[0], values)
 
 
+def a_crash_does_not_undo_the_agreement(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node, = cluster.nodes
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        await_migration(node.client)
+        node.kill()
+        refused = run(node.command + OLD)
+        check(refused.returncode != 0 and "newer program" in refused.stderr, refused.stderr)
+        node.start()
+        tools.await_leader(cluster.nodes)
+
+
 def new_keyspaces_need_no_command(tools: Tools, directory: str) -> None:
     with Cluster(tools.serve, 1, directory) as cluster:
         node, = cluster.nodes
@@ -95,4 +108,4 @@ def new_keyspaces_need_no_command(tools: Tools, directory: str) -> None:
 
 
 if __name__ == "__main__":
-    main([old_values_migrate, new_keyspaces_need_no_command])
+    main([old_values_migrate, a_crash_does_not_undo_the_agreement, new_keyspaces_need_no_command])
