@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/base/varint.h"
 #include "kv/state/auth/auth_rows.h"
 #include "kv/state/command.h"
@@ -29,6 +32,8 @@ constexpr char kFollows = 2;
 constexpr char kNamesFollower = 4;
 // About what the reader of a page needs for an event, besides its rows.
 constexpr uint64_t kEventObjectBytes = 400;
+// Few, because their sizes are unknown until they are read.
+constexpr limits::Tunable<size_t> kPreviousAtOnce{"watch.previous_at_once", 16, 1, 3};
 
 void AppendNumber(int64_t number, std::string& out) {
   auto rest = static_cast<uint64_t>(number);
@@ -159,6 +164,23 @@ class PageWriter final {
     revision_bytes_ += before.size();
     return absl::OkStatus();
   }
+  // Gives these rows the previous versions that Add would read one by one. Each read that misses
+  // the cache may wait for a turn of a busy thread, so watchers would fall behind the writes.
+  absl::Status ReadPrevious(Fiber& fiber, std::span<RecentChanges::Row> rows) const {
+    if (!query_.wants_previous || rows.size() < 2) return absl::OkStatus();
+    std::vector<std::string> keys;
+    std::vector<RecentChanges::Row*> lacking;
+    for (RecentChanges::Row& row : rows) {
+      ASSIGN_OR_RETURN(const Change change, DecodeChange(row.row, row.revision));
+      if (row.previous || !change.previous || !Covers(range_, change.key)) continue;
+      keys.push_back(RevisionKey(*change.previous));
+      lacking.push_back(&row);
+    }
+    if (keys.empty()) return absl::OkStatus();
+    ASSIGN_OR_RETURN(auto found, view_.GetMany(fiber, Column::kIndex, keys));
+    for (size_t i = 0; i < lacking.size(); ++i) lacking[i]->previous = std::move(found[i]);
+    return absl::OkStatus();
+  }
   const std::string& rows() const { return rows_; }
   int64_t next_sub() const { return next_sub_; }
 
@@ -217,8 +239,13 @@ absl::StatusOr<int64_t> ReadRecent(Fiber& fiber, const RecentChanges& recent,
     }
     rows.push_back(*at);
   }
-  for (RecentChanges::Row& row : rows) {
+  for (size_t i = 0; i < rows.size(); ++i) {
+    RecentChanges::Row& row = rows[i];
     if (const auto earlier = page.EndBefore(row.revision, row.row.size())) return *earlier;
+    if (i % kPreviousAtOnce() == 0) {
+      RETURN_IF_ERROR(
+          page.ReadPrevious(fiber, {&row, std::min(kPreviousAtOnce(), rows.size() - i)}));
+    }
     RETURN_IF_ERROR(page.Add(fiber, row.revision, row.row, std::move(row.previous)));
   }
   return done;
