@@ -92,6 +92,7 @@ rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Option
   rocksdb::ColumnFamilyOptions to =
       ToColumnOptions(rocks, column, options.embedded, options.shared_cache.get());
   if (options.profile == RocksProfile::kProduction && !options.embedded) {
+    if (column == Column::kIndex) database.tombstones = UseTombstoneBudget(to);
     AddBackgroundYield(to, SystemYieldCalls(*options.env));
     database.flush_markers[slot] = AddFlushMarker(to);
     // This gives the column a lower level, without which scans cannot have its files compacted.

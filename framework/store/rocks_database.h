@@ -12,6 +12,7 @@
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_store.h"
 #include "framework/store/spill_files.h"
+#include "framework/store/tombstone_budget.h"
 
 namespace rocksdb {
 class WriteBufferManager;
@@ -38,6 +39,8 @@ struct Database final {
   RocksReader::Handles handles{};
   // By column. Empty in the light profile and in embedded stores.
   std::array<FlushMarker, machine::kColumnCount> flush_markers;
+  // Of Column::kIndex. Null in the same cases.
+  std::shared_ptr<TombstoneBudget> tombstones;
   bool expects_forks = false;  // it has real threads, in another program's process
 };
 

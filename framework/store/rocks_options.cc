@@ -21,6 +21,7 @@
 #include "framework/store/file_cuts.h"
 #include "framework/store/rocks_memtable.h"
 #include "framework/store/table_check.h"
+#include "framework/store/tombstone_budget.h"
 
 namespace lockstep::store {
 namespace {
@@ -257,7 +258,8 @@ rocksdb::ColumnFamilyOptions ToColumnOptions(const rocksdb::Options& options,
     // The deletions of old revisions are too small to fill a level, and would stay above their
     // rows.
     to.table_properties_collector_factories.push_back(rocksdb::NewCompactOnDeletionCollectorFactory(
-        /*sliding_window_size=*/0, /*deletion_trigger=*/0, /*deletion_ratio=*/0.75));
+        /*sliding_window_size=*/0, /*deletion_trigger=*/0,
+        TombstoneBudget::kTombstonePercent / 100.0));
   }
   return to;
 }

@@ -26,6 +26,10 @@ constexpr limits::Tunable<uint64_t> kBatchMissesAtOnce{"store.inline_misses", 16
 constexpr limits::Tunable<size_t> kScanBatchKeys{"store.scan_batch_keys", 32, 1, 4};
 // Deleted rows and old versions that one move passes on the caller's thread.
 constexpr limits::Tunable<uint64_t> kInlineSkips{"store.inline_skips", 16'384, 8, 64};
+// A longer walk over Column::kIndex, such as a sweep or a hash of all revisions, is rarely
+// repeated.
+constexpr limits::Tunable<size_t> kCachedWalkBytes{"store.cached_walk_bytes", size_t{32} << 10, 1,
+                                                   512};
 constexpr size_t kPrefetchBytes = 768;
 
 using machine::Column;
@@ -176,7 +180,8 @@ absl::StatusOr<std::vector<std::optional<std::string>>> RocksReader::GetMany(
   if (offload_ != nullptr && misses) {
     options.read_tier = rocksdb::kReadAllTier;
     for (rocksdb::PinnableSlice& value : found) value.Reset();
-    offload_->Run(fiber, runtime::Lane::kGeneral, read);
+    const bool may_run_inline = reads_inline_ && keys.size() < kScanBatchKeys();
+    if (!may_run_inline || !InlineReads::OfThisThread().TryRun(read)) RunBlocking(fiber, read);
   }
   std::vector<std::optional<std::string>> values;
   values.reserve(keys.size());
@@ -260,6 +265,7 @@ std::unique_ptr<rocksdb::Iterator> RocksCursor::NewIterator(uint64_t skips_max) 
   rocksdb::ReadOptions options = Options();
   options.snapshot = snapshot_;
   options.max_skippable_internal_keys = skips_max;
+  options.fill_cache = walked_bytes_ < kCachedWalkBytes();
   options.iterate_lower_bound = &bounds_->lower;
   options.iterate_upper_bound = &bounds_->upper;
   return std::unique_ptr<rocksdb::Iterator>(
@@ -292,8 +298,21 @@ void RocksCursor::Go(Fiber& fiber, Move move, std::string_view key) {
   if (HasGivenUp()) GoFar(fiber, move, target.bytes());
 }
 
+bool RocksCursor::OutgrowsCache() {
+  // Only a cursor that may suspend is sure to see the same rows through a new iterator.
+  if (column_ != Column::kIndex || skips_max_ == 0 || walked_bytes_ >= kCachedWalkBytes()) {
+    return false;
+  }
+  walked_bytes_ += at_->value().size();
+  return walked_bytes_ >= kCachedWalkBytes();
+}
+
 void RocksCursor::Next(Fiber& fiber) {
   left_ = key();
+  if (OutgrowsCache()) {
+    at_.reset();
+    return Seek(fiber, left_ + '\0');
+  }
   Counted(reader_.scans(column_), [&] { at_->Next(); });
   NoteKey();
   if (HasGivenUp()) GoFar(fiber, Move::kSeek, prefix_ + left_ + '\0');

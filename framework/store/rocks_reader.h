@@ -171,6 +171,8 @@ class RocksCursor final {
   // Repeats in the Offload a move that reached skips_max_. `target` has its prefix.
   void GoFar(Fiber& fiber, Move move, std::string_view target);
   bool HasGivenUp() const;
+  // Counts the current row. True if it has made the walk too long for the block cache.
+  bool OutgrowsCache();
   void NoteKey();
 
   const RocksReader& reader_;
@@ -179,7 +181,8 @@ class RocksCursor final {
   const std::unique_ptr<const Bounds> bounds_;  // of the group; at_ refers to them
   const rocksdb::Snapshot* const snapshot_;
   const uint64_t skips_max_;  // 0: no limit
-  std::string left_;          // the key before the last step
+  size_t walked_bytes_ = 0;
+  std::string left_;  // the key before the last step
   std::unique_ptr<rocksdb::Iterator> at_;
   std::optional<std::string_view> key_;  // of at_, which takes several virtual calls to ask
 };

@@ -156,6 +156,9 @@ class OpenStore final : public machine::OrderedStore {
  private:
   absl::Status Ingest(Fiber& fiber, const SpillTables& tables);
   absl::Status WriteAllDeferred();
+  // For the TombstoneBudget, if there is one.
+  void MeasureIndexColumn();
+  void ReleaseTombstones();
   // What the writer is told. Anything but back-pressure fails the store.
   absl::Status AfterWrite(const rocksdb::Status& status);
   // The sum over the columns.
@@ -447,6 +450,19 @@ bool OpenStore::CanFlushAgain() const {
   return true;
 }
 
+void OpenStore::MeasureIndexColumn() {
+  if (database_->tombstones == nullptr) return;
+  uint64_t bytes = 0;
+  CHECK(database_->db->GetIntProperty(reader_.handle(Column::kIndex),
+                                      rocksdb::DB::Properties::kLiveSstFilesSize, &bytes));
+  database_->tombstones->SetColumnBytes(bytes);
+}
+
+void OpenStore::ReleaseTombstones() {
+  if (database_->tombstones == nullptr) return;
+  database_->tombstones->ReleaseUpTo(database_->db->GetLatestSequenceNumber());
+}
+
 absl::Status OpenStore::StartFlush() {
   RETURN_IF_ERROR(RefusalToWrite());
   if (IsFlushing()) return absl::OkStatus();
@@ -468,6 +484,7 @@ absl::Status OpenStore::StartFlush() {
   } else if (latest == flush_asked_) {
     return absl::OkStatus();
   }
+  MeasureIndexColumn();
   rocksdb::FlushOptions options;
   options.wait = false;
   options.allow_write_stall = true;
@@ -515,6 +532,7 @@ absl::Status OpenStore::Flush(Fiber& fiber) {
 
 // Never the waiting CompactRange: files are marked, and the background takes them in its own time.
 absl::Status OpenStore::StartCompaction() {
+  ReleaseTombstones();
   // The latest deletions are in memory, and their files come too late for the request below.
   for (const FlushMarker& mark : database_->flush_markers) {
     if (mark) mark();
@@ -534,6 +552,7 @@ void OpenStore::CompactForScans(Column column) {
   rocksdb::DB& db = *database_->db;
   const ScanCompaction::Remedy remedy = scans->TakeRemedy(db, reader_.handle(column));
   if (remedy == ScanCompaction::Remedy::kNone || !health().ok()) return;
+  if (column == Column::kIndex) ReleaseTombstones();
   if (remedy == ScanCompaction::Remedy::kFlushAndCompact) {
     const FlushMarker& mark = database_->flush_markers[static_cast<size_t>(column)];
     if (mark) mark();

@@ -18,7 +18,7 @@ lockstep_library(kv_state
     lease/lease_clock.h lease/lease_rows.h lease/leases.h lease/lessor.h lease/renewal_prediction.h lease/tick_pace.h
     mvcc/changes.h mvcc/compaction.h mvcc/etcd_row.h mvcc/hash_kv.h mvcc/head.h mvcc/key_codec.h mvcc/key_counts.h
     mvcc/key_sizes.h mvcc/keyspace.h mvcc/proto_fields.h mvcc/put_growth.h mvcc/range.h mvcc/range_writer.h mvcc/recent_keys.h
-    mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h
+    mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/sweep_pace.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h
     mvcc/value_layout.h mvcc/value_reader.h
     watch/change_query.h watch/recent_changes.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv_proto

@@ -19,10 +19,12 @@
 #include "kv/state/mvcc/hash_kv.h"
 #include "kv/state/mvcc/range.h"
 #include "kv/state/mvcc/stored_bytes.h"
+#include "kv/state/mvcc/sweep_pace.h"
 #include "kv/state/mvcc/txn.h"
 #include "kv/state/mvcc/write.h"
 #include "kv/state/paced_response.h"
 #include "kv/state/request_checks.h"
+#include "kv/state/tunables.h"
 #include "kv/state/watch/change_query.h"
 
 namespace lockstep::kv {
@@ -445,8 +447,17 @@ absl::Status KvMachine::Load(Fiber& fiber, const machine::StoreView& view) {
 
 void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
   MemberProposer proposer(plain, auth_);
-  size_t under_way = 0;
-  fiber::WaitQueue ended;
+  const auto writes = [this] { return counts_.puts + counts_.deletes; };
+  SweepPace pace(kSweepChanges(), kSweepsUnderWay());
+  pace.Restart(writes());
+  const auto sweep = [&](Fiber& one) {
+    const MonoTime began = one.now();
+    const auto outcome =
+        proposer.Propose(one, EncodeCommand(CommandKind::kSweep, ""), began + kSweepTimeout);
+    // Not applied, or not known to be: sweeping once too often does no harm.
+    if (!outcome.ok()) one.SleepFor(kSweepRetryPause);
+    pace.OnEnded(began, one.now());
+  };
   fiber::Scope sweeps(fiber.scheduler());
   fiber::Scope ticks(fiber.scheduler());
   while (true) {
@@ -455,18 +466,10 @@ void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
     }
     if (!unswept_) {
       work_.Wait(fiber);
+      pace.Restart(writes());
       continue;
     }
-    while (under_way == kSweepsUnderWay()) ended.Wait(fiber);
-    ++under_way;
-    sweeps.Spawn("kv.sweep", [&](Fiber& one) {
-      const auto outcome =
-          proposer.Propose(one, EncodeCommand(CommandKind::kSweep, ""), one.now() + kSweepTimeout);
-      // Not applied, or not known to be: sweeping once too often does no harm.
-      if (!outcome.ok()) one.SleepFor(kSweepRetryPause);
-      --under_way;
-      ended.WakeAll();
-    });
+    while (pace.TryStart(fiber.now(), writes())) sweeps.Spawn("kv.sweep", sweep);
     fiber.SleepFor(kSweepPause);
   }
 }

@@ -57,8 +57,11 @@ class LeaderDutyTest : public LessorTest, public machine::Proposer {
     request.set_alarm(type);
     kv_.Call<etcdserverpb::AlarmResponse>(CommandKind::kAlarm, request);
   }
+  void WriteChanges(int64_t count) {
+    for (int64_t i = 0; i < count; ++i) kv_.Put("a", "v");
+  }
   void CompactMoreThanOneSweep() {
-    for (int i = 0; i <= kSweepChangesMax; ++i) kv_.Put("a", "v");
+    WriteChanges(kSweepChangesMax + 1);
     kv_.Compact(kv_.Put("a", "v").revision());
   }
 
@@ -150,11 +153,30 @@ TEST_F(LeaderDutyTest, LeasesEndWhileAuthenticationIsOn) {
   EXPECT_EQ(kv_.machine.machine().counts().leases_ended, 1U);
 }
 
-TEST_F(LeaderDutyTest, TwentySweepsAreUnderWayAndFailedOnesPause) {
+TEST_F(LeaderDutyTest, SweepsRestWhileClientsWrite) {
+  WriteChanges(4 * kSweepChangesMax);
+  kv_.Compact(kv_.Put("a", "v").revision());
+  delay_ = 15;
+  Lead();
+  kv_.Put("a", "v");
+  EXPECT_EQ(RunTo(99), (Times{0, 60, 80}));
+}
+
+TEST_F(LeaderDutyTest, SweepsOutrunWritesWithUpToTwentyInFlight) {
+  CompactMoreThanOneSweep();
+  delay_ = 1000;
+  Lead();
+  WriteChanges(kSweepChangesMax);
+  EXPECT_EQ(RunTo(100), (Times{0, 10, 10}));
+  WriteChanges(12 * kSweepChangesMax);
+  EXPECT_EQ(RunTo(200).size(), 17U);
+}
+
+TEST_F(LeaderDutyTest, FailedSweepsPause) {
   fails_ = true;
   Lead();
   CompactMoreThanOneSweep();
-  EXPECT_EQ(RunTo(499).size(), 20U);
+  EXPECT_EQ(RunTo(499), Times{0});
   fails_ = false;
   EXPECT_EQ(RunTo(5000), Times{500});
 }
@@ -166,10 +188,7 @@ TEST_F(LeaderDutyTest, AFinishedSweepIsNotRepeatedAfterARestart) {
 }
 
 TEST_F(LeaderDutyTest, SweepsThatSucceedDoNotPause) {
-  OpList puts;
-  puts.reserve(kSweepChangesMax);
-  for (int i = 0; i < kSweepChangesMax; ++i) puts.push_back(PutOp(std::to_string(i)));
-  for (int i = 0; i < 22; ++i) kv_.Txn(MakeTxn(puts));
+  WriteChanges(22 * kSweepChangesMax);
   kv_.Compact(kv_.Put("a", "v").revision());
   Lead();
   EXPECT_EQ(RunTo(300).size(), 22U);
