@@ -10,4 +10,4 @@ lockstep_library(replica
           premise_observer.h proposal_tracker.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log
           lockstep_members
-  LIBS absl::status absl::statusor absl::strings absl::str_format absl::cleanup)
+  LIBS absl::status absl::statusor absl::strings absl::str_format absl::cleanup absl::flat_hash_map)

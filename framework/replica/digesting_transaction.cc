@@ -1,6 +1,7 @@
 #include "framework/replica/digesting_transaction.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
@@ -12,6 +13,9 @@ namespace {
 // Up to this many writes, comparing all pairs is faster than sorting.
 constexpr limits::Tunable<size_t> kUnsortedWritesMax{"digest.unsorted_writes", 16, 0, 4};
 constexpr limits::Tunable<size_t> kReusedWritesMax{"digest.reused_writes", 1024, 0, 8};
+// Sorting millions of writes at the end would stall the thread, and so would rehashing one table.
+constexpr limits::Tunable<size_t> kSortedWritesMax{"digest.sorted_writes", 8192, 1, 64};
+constexpr size_t kFoldedTables = 256;
 constexpr uint64_t kDeletedValueHash = 0;
 
 }  // namespace
@@ -20,6 +24,8 @@ void DigestingTransaction::BeginEntry(machine::StoreTransaction& below) {
   below_ = &below;
   writes_.clear();
   if (writes_.capacity() > kReusedWritesMax()) writes_.shrink_to_fit();
+  folded_.clear();
+  folded_sum_ = 0;
   digest_.keys.clear();
 }
 
@@ -52,10 +58,24 @@ void DigestingTransaction::Note(machine::Column column, std::string_view key, ui
   key_hash = base::Mix64(key_hash + static_cast<uint64_t>(column));
   writes_.push_back({key_hash, base::Mix64(key_hash ^ value_hash)});
   digest_.AddKey(column, key, key_hash, value_hash);
+  if (writes_.size() > kSortedWritesMax()) FoldWrites();
+}
+
+void DigestingTransaction::FoldWrites() {
+  folded_.resize(kFoldedTables);
+  for (const Write& write : writes_) {
+    uint64_t& last = folded_[write.key_hash % kFoldedTables][write.key_hash];
+    folded_sum_ += write.row_hash - std::exchange(last, write.row_hash);
+  }
+  writes_.clear();
 }
 
 // A machine that writes the rows of a hash map in iteration order has not diverged.
 uint64_t DigestingTransaction::SumOfLastWrites() {
+  if (!folded_.empty()) {
+    FoldWrites();
+    return folded_sum_;
+  }
   const bool is_sorted = writes_.size() > kUnsortedWritesMax();
   if (is_sorted) std::ranges::stable_sort(writes_, {}, &Write::key_hash);
   uint64_t sum = 0;

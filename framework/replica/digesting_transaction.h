@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/replica/entry_digest.h"
 
@@ -50,10 +51,14 @@ class DigestingTransaction final : public machine::StoreTransaction {
   };
 
   void Note(machine::Column column, std::string_view key, uint64_t key_hash, uint64_t value_hash);
+  void FoldWrites();
   uint64_t SumOfLastWrites();
 
   machine::StoreTransaction* below_ = nullptr;
   std::vector<Write> writes_;
+  // The earlier writes of a large entry: row hashes by key hash, and their sum. Never iterated.
+  std::vector<absl::flat_hash_map<uint64_t, uint64_t>> folded_;
+  uint64_t folded_sum_ = 0;
   EntryDigest digest_;
 };
 

@@ -85,10 +85,6 @@ std::string EncodeInTurns(Fiber& fiber, Response& response) {
 
 }  // namespace
 
-std::string EncodePaced(Fiber& fiber, etcdserverpb::RangeResponse& response) {
-  return EncodeInTurns(fiber, response);
-}
-
 std::string EncodePaced(Fiber& fiber, etcdserverpb::DeleteRangeResponse& response) {
   return EncodeInTurns(fiber, response);
 }

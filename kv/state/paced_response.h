@@ -8,7 +8,6 @@
 
 namespace etcdserverpb {
 class DeleteRangeResponse;
-class RangeResponse;
 class TxnResponse;
 }  // namespace etcdserverpb
 
@@ -16,7 +15,6 @@ namespace lockstep::kv {
 
 // These return the same bytes as EncodeResponse. A large response loses its keys and values on the
 // way, because freeing them all at once would stall the thread too.
-std::string EncodePaced(Fiber& fiber, etcdserverpb::RangeResponse& response);
 std::string EncodePaced(Fiber& fiber, etcdserverpb::DeleteRangeResponse& response);
 std::string EncodePaced(Fiber& fiber, etcdserverpb::TxnResponse& response);
 

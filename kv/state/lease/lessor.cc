@@ -13,6 +13,7 @@
 #include "kv/state/mutants.h"
 #include "kv/state/mvcc/changes.h"
 #include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/tunables.h"
 #include "kv/state/verdict.h"
 
@@ -38,14 +39,15 @@ std::optional<Message> ParseMessage(std::string_view bytes) {
   return message;
 }
 
-absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view,
-                            etcdserverpb::LeaseTimeToLiveResponse& response, ResponseMeter* meter) {
+// Appends them as the last field of a LeaseTimeToLiveResponse.
+absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view, int64_t id,
+                            std::string& fields, ResponseMeter* meter) {
   for (std::string from;; fiber.Yield()) {
     ASSIGN_OR_RETURN(const std::vector<std::string> keys,
-                     KeysOfLease(fiber, view, response.id(), from, kKeysChunk()));
+                     KeysOfLease(fiber, view, id, from, kKeysChunk()));
     for (const std::string& key : keys) {
       if (!MayGrow(fiber, meter, key.size() + sizeof(std::string))) return absl::OkStatus();
-      response.add_keys(key);
+      AppendField(BytesTag(etcdserverpb::LeaseTimeToLiveResponse::kKeysFieldNumber), key, fields);
     }
     if (keys.size() < kKeysChunk()) return absl::OkStatus();
     from = keys.back() + '\0';
@@ -206,8 +208,9 @@ absl::StatusOr<std::string> Lessor::QueryTimeToLive(Fiber& fiber, std::string_vi
   response.mutable_header()->set_revision(head.revision);
   response.set_id(id);
   response.set_ttl(-1);
+  std::string keys;
   if (request->keys() && leases_.Has(id)) {
-    RETURN_IF_ERROR(AddKeysOfLease(fiber, view, response, meter));
+    RETURN_IF_ERROR(AddKeysOfLease(fiber, view, id, keys, meter));
     if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
   }
   // Last, because it may have ended meanwhile.
@@ -215,9 +218,10 @@ absl::StatusOr<std::string> Lessor::QueryTimeToLive(Fiber& fiber, std::string_vi
     response.set_ttl(SecondsLeft(id, fiber.now()));
     response.set_grantedttl(leases_.Ttl(id));
   } else {
-    response.clear_keys();
+    keys.clear();
   }
-  return EncodeResponse(response);
+  keys.insert(0, EncodeResponse(response));
+  return keys;
 }
 
 absl::StatusOr<std::string> Lessor::QueryLeases(Fiber& fiber,

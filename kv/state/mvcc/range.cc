@@ -1,10 +1,9 @@
 #include "kv/state/mvcc/range.h"
 
-#include <google/protobuf/arena.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -20,7 +19,6 @@
 #include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/mvcc/range_writer.h"
 #include "kv/state/mvcc/scan_pacer.h"
-#include "kv/state/paced_response.h"
 
 namespace lockstep::kv {
 namespace {
@@ -140,6 +138,24 @@ void Truncate(const RangeRequest& request, RangeResponse& response) {
   for (KeyValue& kv : kvs) kv.clear_value();
 }
 
+// Sorted keys are scattered over the heap, so any one pass over all of them would stall the thread.
+std::string EncodeAndFree(Fiber& fiber, RangeResponse& response, size_t& usual_bytes) {
+  RangeWriter writer(fiber, response.header().revision(), usual_bytes);
+  auto& kvs = *response.mutable_kvs();
+  std::reverse(kvs.pointer_begin(), kvs.pointer_end());
+  while (!kvs.empty()) {
+    const std::unique_ptr<KeyValue> kv(kvs.ReleaseLast());
+    Record record;
+    record.create = kv->create_revision();
+    record.mod.main = kv->mod_revision();
+    record.version = kv->version();
+    record.value = kv->value();
+    record.lease = kv->lease();
+    writer.Add(kv->key(), record, /*has_value=*/true);
+  }
+  return std::move(writer).Finish(response.more(), response.count());
+}
+
 // Visits the keys of the request as of its revision; refuses one that cannot be read.
 // Only the first `returned_max` keys that pass the filters are sure to have their values.
 absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, const Head& head,
@@ -242,12 +258,12 @@ absl::StatusOr<std::string> AnswerRange(Fiber& fiber, const machine::StoreView& 
                                         KeyCounts& counts, size_t& usual_bytes,
                                         ResponseMeter* meter) {
   if (NeedsSorting(request)) {
-    google::protobuf::Arena arena;
-    auto& response = *RangeResponse::default_instance().New(&arena);
+    RangeResponse response;
     ASSIGN_OR_RETURN(const Verdict verdict,
                      ExecuteRange(fiber, view, head, request, response, &counts, meter));
     if (IsExceeded(meter)) return EncodeRefusal(meter->refusal());
-    return verdict == nullptr ? EncodePaced(fiber, response) : EncodeRefusal(*verdict);
+    return verdict == nullptr ? EncodeAndFree(fiber, response, usual_bytes)
+                              : EncodeRefusal(*verdict);
   }
   int64_t count = 0;
   RangeWriter writer(fiber, head.revision, usual_bytes);

@@ -36,7 +36,7 @@ EntryDigest DigestOf(const Writes& writes) {
 }
 
 TEST(EntryDigests, OnlyTheLastWriteOfEachKeyCountsInAnyOrder) {
-  for (const int count : {3, 5000}) {
+  for (const int count : {3, 5000, 8192, 20000}) {
     Writes writes;
     for (int i = 0; i < count; ++i) writes.emplace_back(std::to_string(i), "v");
     const EntryDigest plain = DigestOf(writes);
