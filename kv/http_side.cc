@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/gateway/answers.h"
 #include "framework/gateway/gateway.h"
+#include "kv/gateway/ranges_routes.h"
 #include "kv/gateway/routes.h"
 
 namespace lockstep::kv {
@@ -24,7 +25,8 @@ class HttpSide final : public edge::HttpHandler {
   HttpSide(edge::GrpcServer& server, edge::HttpHandler& pages, const GatewayOptions& gateway,
            const HttpAccessPolicy& access)
       : gateway_(GatewayApi(), server, pages, gateway.calls_max, gateway.values_max),
-        access_(access, gateway.is_there ? static_cast<edge::HttpHandler&>(gateway_) : pages) {}
+        ranges_(server, gateway_, gateway.calls_max),
+        access_(access, gateway.is_there ? static_cast<edge::HttpHandler&>(ranges_) : pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     return access_.Handle(fiber, request);
@@ -35,6 +37,7 @@ class HttpSide final : public edge::HttpHandler {
 
  private:
   gateway::Gateway gateway_;
+  RangesRoutes ranges_;
   HttpAccess access_;
 };
 

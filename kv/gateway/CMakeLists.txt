@@ -15,8 +15,9 @@ add_custom_command(
   DEPENDS ${protos} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
   COMMENT "kv/gateway: descriptors")
 
+find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(kv_gateway
-  SOURCES http_access.cc request_summary.cc routes.cc ${descriptors}
-  HEADERS descriptors.h http_access.h request_summary.h routes.h
-  DEPS lockstep_base lockstep_edge lockstep_gateway
-  LIBS absl::algorithm_container absl::status absl::statusor absl::strings absl::span protobuf::libprotobuf)
+  SOURCES http_access.cc ranges_routes.cc request_summary.cc routes.cc ${descriptors}
+  HEADERS descriptors.h http_access.h ranges_routes.h request_summary.h routes.h
+  DEPS lockstep_base lockstep_edge lockstep_gateway lockstep_ranges_proto
+  LIBS absl::algorithm_container absl::status absl::statusor absl::strings absl::span protobuf::libprotobuf Boost::json)

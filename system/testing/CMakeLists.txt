@@ -31,5 +31,5 @@ lockstep_library(mixed_sim
   DEPS lockstep_system_sim lockstep_kv_testing lockstep_kv_backup lockstep_kv_gateway lockstep_gateway lockstep_recovery lockstep_store
     lockstep_kv_api lockstep_kv_state lockstep_members lockstep_replica lockstep_sim lockstep_telemetry lockstep_diagnostics
   LIBS absl::strings)
-target_sources(lockstep_mixed_sim PRIVATE mixed/tracing.cc mixed/cache_operations.cc)
+target_sources(lockstep_mixed_sim PRIVATE mixed/tracing.cc mixed/cache_operations.cc mixed/ranges_json.cc)
 target_link_libraries(lockstep_mixed_sim PRIVATE lockstep_kv_cache)

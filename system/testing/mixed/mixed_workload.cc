@@ -2,6 +2,7 @@
 
 #include <boost/json/serialize.hpp>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -18,6 +19,7 @@
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
 #include "system/testing/mixed/operations.h"
+#include "system/testing/mixed/ranges_json.h"
 #include "system/testing/mixed/tracing.h"
 
 namespace lockstep::mixed {
@@ -69,19 +71,23 @@ kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features feature
 }
 
 // The partitions are root's, so their clients log in when a node refuses them.
-ranges::Endpoints ConnectAsRoot(runtime::Environment& environment,
+ranges::Endpoints ConnectAsRoot(Stage& stage, runtime::Environment& environment,
                                 const std::vector<runtime::Address>& addresses) {
   const auto channels = std::make_shared<std::deque<edge::GrpcChannel>>();
   for (const auto& address : addresses)
     channels->emplace_back(environment.scheduler, environment.network, address);
-  const auto call = [channels, root = std::make_shared<edge::Metadata>()](
+  const auto call = [&stage, &environment, addresses, channels,
+                     root = std::make_shared<edge::Metadata>()](
                         Fiber& fiber, size_t node, std::string_view method,
                         const std::string& request, MonoTime deadline) {
     edge::GrpcChannel& channel = (*channels)[node];
     // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): another call may replace it.
     const edge::Metadata metadata = *root;
+    edge::HttpClient http(environment.network, addresses[node]);
     edge::GrpcResult result =
-        channel.Call(fiber, std::string(method), request, {deadline, &metadata});
+        stage.features.Has(Feature::kGateway) && environment.random.Below("ranges.json", 8) == 1
+            ? CallRangesAsJson(fiber, stage, http, method, request, metadata, deadline)
+            : channel.Call(fiber, std::string(method), request, {deadline, &metadata});
     if (!IsAuthRefusal({static_cast<int>(result.code), result.message})) return result;
     if (edge::Metadata fresh = RootMetadata(fiber, channel); fresh.size() > 0) *root = fresh;
     return edge::GrpcResult{edge::GrpcCode::kUnavailable, result.message,
@@ -98,7 +104,7 @@ class MixedWorkload final : public sim::Workload {
                {.now_ns = [&world] { return world.now().ns; }, .is_calm = is_calm}) {
     base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.operations", 0, 0));
     stage_.keys = 6 << random.Below(4);
-    stage_.partitions.set_connect(ConnectAsRoot);
+    stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
     for (const auto table :
          {KvOperations, LeaseOperations, AuthOperations, LockOperations, AdminOperations,
           CatalogOperations, BackupOperations, CacheOperations}) {
