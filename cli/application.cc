@@ -46,8 +46,8 @@ constexpr std::string_view kFrequentClients[] = {"kv",  "status", "member", "get
 void GroupCommandsInHelp(CLI::App& root) {
   const std::pair<const char*, std::vector<std::string_view>> groups[] = {
       {"Key-value commands",
-       {"kv", "get", "put", "del", "txn", "compaction", "watch", "lease", "lock", "elect", "ranges",
-        "etcdctl"}},
+       {"kv", "get", "put", "del", "delete", "range", "batch", "txn", "compaction", "watch",
+        "lease", "lock", "elect", "ranges", "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
         "move-leader", "alarm", "downgrade", "log-level", "admin", "doctor", "ui"}},
@@ -121,6 +121,7 @@ void Application::AddAll(std::string_view first_word) {
   if (!is_client) Add(AddDocs(*app_));
   Add(AddEtcdctl(*app_, *manner_));
   Add(AddTxnSteps(*app_->get_subcommand("txn"), manner_->environment));
+  if (!is_client) Add(AddMoreKeyCommands(*app_, *manner_));
   if (!is_client) Add(AddRanges(*app_));
   if (!is_client) Add(AddAdmin(*app_));
   if (!is_client) Add({AddUi(*app_)});

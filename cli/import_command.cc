@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/keyspace.h"
 #include "cli/progress_bar.h"
 #include "kv/migration/live_copy.h"
 
@@ -30,6 +31,7 @@ resume); 2 usage error.)";
 struct ImportLiveFlags final {
   ClientOptions source;
   ClientOptions target;
+  std::string keyspace;  // of the target
   bool replaces = false;
 };
 
@@ -75,6 +77,8 @@ int RunImport(ImportLiveFlags& flags) {
     Fail(asked);
     return kExitUsage;
   }
+  const int entered = EnterEtcdKeyspace("import etcd-live", flags.keyspace, flags.target);
+  if (entered != kExitOk) return entered;
   const absl::StatusOr<int> exit_code =
       WithClient(flags.target, server::Interrupts::kTell,
                  [&](Fiber& fiber, Client& client) { return Copy(fiber, client, flags); });
@@ -96,6 +100,7 @@ Command AddImport(CLI::App& root) {
       ->delimiter(',')
       ->required();
   AddClientFlags(*app, flags->target);
+  AddKeyspaceFlag(*app, flags->keyspace);
   app->add_option("--source-cacert", flags->source.trusted_file,
                   "CA certificates for verifying the source, PEM");
   app->add_option("--source-cert", flags->source.certificate_file,

@@ -78,6 +78,24 @@ std::string ClosedAtSetting(const std::string& keyspace) {
   return "keyspaces/" + keyspace + "/closed-at-auth-revision";
 }
 
+std::vector<SettingDescription> DescribeSettings(const Catalog& catalog) {
+  std::vector<SettingDescription> settings = {
+      {kHistorySetting, ranges::kDefaultHistory / Seconds(1),
+       "how long old versions and outcomes are kept"},
+      {kGatherLeadersSetting, 1, "1: leaders move to the timestamp oracle's node"},
+      {kPartitionsQuotaSetting, 0, "0: --quota-backend-bytes, if set; negative: no quota"},
+  };
+  for (const auto& [keyspace, group] : catalog.keyspaces) {
+    if (keyspace == kSystemKeyspace) {
+      settings.push_back({PortOffsetSetting(keyspace), 0, "read-only port for metadata; 0: none"});
+      continue;
+    }
+    settings.push_back({PortOffsetSetting(keyspace), std::nullopt, "offset from the client port"});
+    settings.push_back({QuotaSetting(keyspace), 0, "0: 2 GiB; negative: no quota"});
+  }
+  return settings;
+}
+
 bool IsUnfinished(const Catalog& catalog, const std::string& keyspace) {
   return keyspace != kSystemKeyspace && catalog.keyspaces.contains(keyspace) &&
          catalog.Setting(PortOffsetSetting(keyspace)) == 0;
@@ -109,15 +127,14 @@ absl::Status CheckSetting(const Catalog& catalog, const replica::MemberList& mem
     if (value == 0 || value == 1) return absl::OkStatus();
     return absl::InvalidArgumentError(name + " must be 0 or 1");
   }
-  if (name == kPartitionsQuotaSetting) return absl::OkStatus();
-  std::vector<std::string> known = {kHistorySetting, kGatherLeadersSetting,
-                                    kPartitionsQuotaSetting};
   for (const auto& [keyspace, group] : catalog.keyspaces) {
-    known.push_back(PortOffsetSetting(keyspace));
-    if (name == known.back()) return CheckPortOffset(catalog, members, keyspace, value);
-    if (keyspace == kSystemKeyspace) continue;
-    known.push_back(QuotaSetting(keyspace));
-    if (name == known.back()) return absl::OkStatus();
+    if (name == PortOffsetSetting(keyspace))
+      return CheckPortOffset(catalog, members, keyspace, value);
+  }
+  std::vector<std::string> known;
+  for (const SettingDescription& setting : DescribeSettings(catalog)) {
+    if (name == setting.name) return absl::OkStatus();
+    known.push_back(setting.name);
   }
   return absl::InvalidArgumentError(absl::StrCat("there is no setting ", ranges::Shown(name),
                                                  ": known are ", absl::StrJoin(known, ", ")));

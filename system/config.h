@@ -3,7 +3,9 @@
 #define LOCKSTEP_SYSTEM_CONFIG_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "framework/base/time.h"
@@ -20,6 +22,14 @@ std::string QuotaSetting(const std::string& keyspace);
 // Of a keyspace that was created closed: a node opens its port once its replica has this auth
 // revision. Operators cannot set it.
 std::string ClosedAtSetting(const std::string& keyspace);
+
+struct SettingDescription final {
+  std::string name;
+  std::optional<int64_t> by_default;  // nothing: it is always set
+  std::string meaning;
+};
+// All settings that an operator can change.
+std::vector<SettingDescription> DescribeSettings(const Catalog& catalog);
 
 // Whether the keyspace is being created closed, and has no port yet.
 bool IsUnfinished(const Catalog& catalog, const std::string& keyspace);

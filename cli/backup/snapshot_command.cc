@@ -13,6 +13,7 @@
 #include "cli/backup/snapshot_restore.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/keyspace.h"
 #include "cli/progress_bar.h"
 #include "cli/table.h"
 #include "disk/plain_file.h"
@@ -54,6 +55,7 @@ int ExitCodeOf(const std::string& what, const absl::Status& status) {
 // ---- save
 
 struct SaveFlags final {
+  std::string keyspace;
   ClientOptions client;
   std::string file;
   std::string key_file;
@@ -140,7 +142,7 @@ void NameWhatIsLeftOut(Fiber& fiber, Client& client) {
                           absl::StrJoin(missing, ", "), ". `lockstep backup create` saves all"));
 }
 
-int Save(const SaveFlags& flags) {
+int Save(SaveFlags& flags) {
   constexpr char kWhat[] = "snapshot save";
   if (flags.client.endpoints.size() != 1) {
     PrintError(kWhat, absl::StrCat("a snapshot is one member's: name one of --endpoints ",
@@ -152,6 +154,8 @@ int Save(const SaveFlags& flags) {
     PrintError(kWhat, std::string(key.status().message()));
     return kExitUsage;
   }
+  if (const int code = EnterEtcdKeyspace(kWhat, flags.keyspace, flags.client); code != kExitOk)
+    return code;
   auto file = disk::OutputFile::CreateBlocking(flags.file);
   if (!file.ok()) return ExitCodeOf(kWhat, file.status());
   Saving saving(*std::move(file), *key);
@@ -315,6 +319,7 @@ std::vector<Command> AddSnapshot(CLI::App& root) {
   CLI::App* const saving = group->add_subcommand("save", "Save a snapshot of one member to a file");
   saving->add_option("FILE", save->file, "Output file; replaced if it exists")->required();
   AddClientFlags(*saving, save->client);
+  AddKeyspaceFlag(*saving, save->keyspace);
   AddKeyFlag(*saving, save->key_file);
   saving->footer(kSnapshotFooter);
 

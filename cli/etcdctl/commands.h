@@ -17,6 +17,8 @@ struct Manner;
 
 // All whose names `lockstep` has for nothing else.
 std::vector<Command> AddEtcdctl(CLI::App& root, const Manner& manner);
+// range, delete and batch, which etcdctl lacks.
+std::vector<Command> AddMoreKeyCommands(CLI::App& root, const Manner& manner);
 
 // get, put, del, txn, compaction
 std::vector<Command> AddKeyCommands(CLI::App& root, const Manner& manner);

@@ -2,14 +2,25 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
+#include "cli/keyspace.h"
 
 namespace lockstep::cli {
+namespace {
+
+// The partitions have the users and the members of main.
+bool ServesPartitionsThroughMain(std::string_view command) {
+  constexpr std::string_view kGroups[] = {"auth", "user", "role", "member", "endpoint"};
+  return std::ranges::count(kGroups, command.substr(0, command.find(' '))) != 0;
+}
+
+}  // namespace
 
 std::string Manner::Variable(std::string_view name) const {
   for (const std::string& entry : environment) {
@@ -37,6 +48,10 @@ int Console::Run(const std::function<int(Fiber&, Client&)>& work,
                  server::Interrupts interrupts) const {
   ClientOptions options = flags_.client;
   options.names_endpoints = !manner_.is_etcdctl;
+  if (flags_.keyspace != kPartitionsKeyspace || !ServesPartitionsThroughMain(command_)) {
+    const int entered = EnterEtcdKeyspace(command_, flags_.keyspace, options);
+    if (entered != kExitOk) return exit_code(static_cast<ExitCode>(entered));
+  }
   const absl::StatusOr<int> code = WithClient(options, interrupts, work);
   return code.ok() ? *code : Fail(kExitUsage, std::string(code.status().message()));
 }

@@ -30,6 +30,7 @@ struct Manner final {
 // The flags that all of them have.
 struct CommonFlags {
   ClientOptions client;
+  std::string keyspace;
   std::string form = "simple";  // fields, json, protobuf, simple or table
   bool is_hex = false;
 };
@@ -40,12 +41,13 @@ class Console final {
   Console(const Manner& manner, std::string command, const CommonFlags& flags);
 
   const Manner& manner() const { return manner_; }
+  const std::string& command() const { return command_; }
   const std::string& form() const { return flags_.form; }
   bool is_hex() const { return flags_.is_hex; }
   // As it is to be printed: \x61\x62 with --hex.
   std::string Shown(std::string_view bytes) const;
 
-  // Runs `work` with a client, and returns its exit code.
+  // Runs `work` with a client of the chosen etcd keyspace, and returns its exit code.
   int Run(const std::function<int(Fiber&, Client&)>& work,
           server::Interrupts interrupts = server::Interrupts::kEnd) const;
 

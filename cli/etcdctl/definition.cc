@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/client_settings.h"
+#include "cli/keyspace.h"
 
 namespace lockstep::cli {
 namespace {
@@ -21,6 +22,7 @@ std::set<std::string> NamesOf(Forms forms) {
 
 void AddCommonFlags(CLI::App& app, Forms forms, CommonFlags& flags) {
   AddClientFlags(app, flags.client);
+  AddKeyspaceFlag(app, flags.keyspace);
   const std::set<std::string> names = NamesOf(forms);
   app.add_option("-w,--write-out", flags.form, "Output format")
       ->check(CLI::IsMember(names))

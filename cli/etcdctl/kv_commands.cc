@@ -1,7 +1,8 @@
-// get, put, del, txn and compaction.
+// get, put, del, txn and compaction; and range, delete and batch, which etcdctl lacks.
 #include <algorithm>
 #include <iostream>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -9,9 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
+#include "cli/keyspace.h"
 #include "cli/kv/kv_flags.h"
 #include "cli/kv/kv_print.h"
 #include "cli/kv/kv_requests.h"
+#include "cli/partitions/etcd_requests.h"
 
 namespace lockstep::cli {
 namespace {
@@ -26,6 +29,7 @@ struct KeyFlags final : CommonFlags {
   std::vector<std::string> words;
   bool values_only = false;
   bool is_range = false;  // del: etcdctl 3.6 waits two seconds without it
+  bool is_reversed = false;
   bool is_interactive = false;
   std::string revision;
   bool is_physical = false;
@@ -82,6 +86,18 @@ class KeyText final {
   const bool values_only_;
 };
 
+template <typename Request>
+int AskPartitions(const Console& console, const KeyFlags& flags, const Request& request) {
+  if (flags.is_hex)
+    return console.Fail(kExitUsage, "the keyspace partitions does not support --hex: use -w json");
+  const RangesFlags same{.client = flags.client,
+                         .form = flags.form,
+                         .values_only = flags.values_only,
+                         .keys_only = flags.kv.keys_only};
+  return console.exit_code(
+      static_cast<ExitCode>(RunInPartitions(console.command(), same, request)));
+}
+
 int RunGet(const Console& console, const KeyFlags& flags) {
   etcdserverpb::RangeRequest request;
   const absl::Status filled = FillRange(flags.words, flags.kv, request);
@@ -91,6 +107,7 @@ int RunGet(const Console& console, const KeyFlags& flags) {
   if (flags.values_only && console.form() != "simple") {
     return console.Fail(kExitUsage, "--print-value-only goes with -w simple only");
   }
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
   return console.Run([&](Fiber& fiber, Client& client) {
     AllowStaleness(*staleness, client);
     const auto response = Ask<RangeResponse>(fiber, client, "/etcdserverpb.KV/Range", request,
@@ -118,6 +135,7 @@ int RunPut(const Console& console, const KeyFlags& flags) {
   etcdserverpb::PutRequest request;
   const absl::Status filled = FillPut(words, flags.kv, request);
   if (!filled.ok()) return console.Fail(filled);
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
   return AskOnce<PutResponse>(console, "/etcdserverpb.KV/Put", request, Client::Retry::kIfUnseen,
                               KeyText(console, false));
 }
@@ -126,8 +144,51 @@ int RunDelete(const Console& console, const KeyFlags& flags) {
   etcdserverpb::DeleteRangeRequest request;
   const absl::Status filled = FillDelete(flags.words, flags.kv, request);
   if (!filled.ok()) return console.Fail(filled);
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
   return AskOnce<DeleteRangeResponse>(console, "/etcdserverpb.KV/DeleteRange", request,
                                       Client::Retry::kIfUnseen, KeyText(console, false));
+}
+
+int RunKeyRange(const Console& console, const KeyFlags& flags) {
+  if (flags.words.size() > 2) return console.Fail(kExitUsage, "expected [BEGIN [END]]");
+  KeyFlags get = flags;
+  if (!get.kv.prefix) {
+    // An empty bound is open. The smallest key is also etcd's way to say "no end".
+    get.words.resize(2);
+    std::ranges::replace(get.words, std::string(), std::string(1, '\0'));
+  }
+  if (get.is_reversed) get.kv.order = "DESCEND";
+  return RunGet(console, get);
+}
+
+int SendBatch(const Console& console, const KeyFlags& flags,
+              const etcdserverpb::TxnRequest& request) {
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
+  return AskOnce<TxnResponse>(console, "/etcdserverpb.KV/Txn", request, Client::Retry::kIfUnseen,
+                              [](const TxnResponse&) { return "OK\n"; });
+}
+
+int RunBatchPut(const Console& console, const KeyFlags& flags) {
+  const std::vector<std::string>& words = flags.words;
+  if (words.size() % 2 != 0)
+    return console.Fail(kExitUsage, "the last key, " + GoQuote(words.back()) + ", has no value");
+  // The last value of a key wins. etcd would refuse two puts of it.
+  std::map<std::string, std::string> values;
+  for (size_t at = 0; at < words.size(); at += 2) values[words[at]] = words[at + 1];
+  etcdserverpb::TxnRequest request;
+  for (const auto& [key, value] : values) {
+    etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
+    put.set_key(key);
+    put.set_value(value);
+  }
+  return SendBatch(console, flags, request);
+}
+
+int RunBatchDelete(const Console& console, const KeyFlags& flags) {
+  etcdserverpb::TxnRequest request;
+  for (const std::string& key : flags.words)
+    request.add_success()->mutable_request_delete_range()->set_key(key);
+  return SendBatch(console, flags, request);
 }
 
 // Three lists, each with its empty line. What follows is left to others.
@@ -158,6 +219,7 @@ int RunTxn(const Console& console, const KeyFlags& flags) {
   etcdserverpb::TxnRequest request;
   const absl::Status parsed = ParseTxn(*text, request, Quotes::kDoubleAndSingle);
   if (!parsed.ok()) return console.Fail(parsed);
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
   return AskOnce<TxnResponse>(console, "/etcdserverpb.KV/Txn", request, Client::Retry::kIfUnseen,
                               KeyText(console, false));
 }
@@ -179,8 +241,8 @@ int RunCompaction(const Console& console, const KeyFlags& flags) {
   });
 }
 
-void AddWords(CLI::App& app, KeyFlags& flags, const char* words) {
-  app.add_option("WORDS", flags.words, words)->option_text(words);
+CLI::Option* AddWords(CLI::App& app, KeyFlags& flags, const char* words) {
+  return app.add_option("WORDS", flags.words, words)->option_text(words);
 }
 
 void AddGet(CLI::App& app, KeyFlags& flags) {
@@ -199,6 +261,23 @@ void AddDelete(CLI::App& app, KeyFlags& flags) {
   AddDeleteFlags(app, flags.kv);
   app.add_flag("--range", flags.is_range, "Accepted for compatibility; END always deletes a range");
 }
+
+void AddKeyRange(CLI::App& app, KeyFlags& flags) {
+  AddWords(app, flags, "[BEGIN [END]]");
+  app.add_flag("--prefix", flags.kv.prefix, "All keys that begin with BEGIN");
+  app.add_option("--limit", flags.kv.limit, "Maximum number of keys")
+      ->check(CLI::NonNegativeNumber);
+  app.add_flag("--reverse", flags.is_reversed, "Scan in descending key order");
+  app.add_flag("--keys-only", flags.kv.keys_only, "Print only keys");
+  app.add_flag("--count-only", flags.kv.count_only, "Print only the number of keys");
+  app.add_flag("--print-value-only", flags.values_only, "Print only values");
+}
+
+void AddBatchPut(CLI::App& app, KeyFlags& flags) {
+  AddWords(app, flags, "KEY VALUE [KEY VALUE]...")->required();
+}
+
+void AddBatchDelete(CLI::App& app, KeyFlags& flags) { AddWords(app, flags, "KEY...")->required(); }
 
 void AddTxn(CLI::App& app, KeyFlags& flags) {
   app.add_flag("-i,--interactive", flags.is_interactive, "Prompt for each part of the transaction");
@@ -237,6 +316,19 @@ std::vector<Command> AddKeyCommands(CLI::App& root, const Manner& manner) {
              AddTxn, RunTxn),
       Define(root, manner, "compaction", "Compact the history, discarding old revisions",
              Forms::kAny, AddCompaction, RunCompaction),
+  };
+}
+
+std::vector<Command> AddMoreKeyCommands(CLI::App& root, const Manner& manner) {
+  CLI::App& batch = DefineGroup(root, "batch", "Put or delete several keys in one transaction");
+  return {
+      Define(root, manner, "range", "Print the keys from BEGIN up to END", Forms::kAll, AddKeyRange,
+             RunKeyRange),
+      Define(root, manner, "delete", "Alias for del", Forms::kAll, AddDelete, RunDelete),
+      Define(batch, manner, "put", "Set several keys atomically", Forms::kAllButTable, AddBatchPut,
+             RunBatchPut),
+      Define(batch, manner, "delete", "Delete several keys atomically", Forms::kAllButTable,
+             AddBatchDelete, RunBatchDelete),
   };
 }
 

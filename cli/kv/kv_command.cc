@@ -8,9 +8,11 @@
 #include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/keyspace.h"
 #include "cli/kv/kv_flags.h"
 #include "cli/kv/kv_print.h"
 #include "cli/kv/kv_requests.h"
+#include "cli/partitions/etcd_requests.h"
 #include "cli/printed_text.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
@@ -31,6 +33,7 @@ write may have been applied); 2 usage error; 3 no endpoint is reachable (nothing
 
 struct KvCommand final {
   ClientOptions client;
+  std::string keyspace;
   KvFlags flags;
   PrintOptions print;
   std::vector<std::string> words;
@@ -41,15 +44,28 @@ std::string ReadStandardInput() {
   return {std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>()};
 }
 
+RangesFlags RangesFlagsOf(const KvCommand& command) {
+  RangesFlags flags{.client = command.client,
+                    .values_only = command.print.values_only,
+                    .keys_only = command.flags.keys_only};
+  if (command.print.format == OutputFormat::kJson) flags.form = "json";
+  if (command.print.format == OutputFormat::kTable) flags.form = "table";
+  return flags;
+}
+
 // Sends what `fill` made of the words and prints the answer.
 template <typename Request, typename Response>
-int Run(const KvCommand& command, const std::string& what, const char* method, Client::Retry retry,
+int Run(KvCommand& command, const std::string& what, const char* method, Client::Retry retry,
         const absl::Status& filled, const Request& request) {
   const auto staleness = StalenessOf(command.flags);
   if (!filled.ok() || !staleness.ok()) {
     PrintError(what, std::string((filled.ok() ? staleness.status() : filled).message()));
     return kExitUsage;
   }
+  if (command.keyspace == kPartitionsKeyspace)
+    return RunInPartitions(what, RangesFlagsOf(command), request);
+  if (const int code = EnterEtcdKeyspace(what, command.keyspace, command.client); code != kExitOk)
+    return code;
   return RunClient(what, command.client, [&](Fiber& fiber, Client& client) {
     AllowStaleness(*staleness, client);
     Response response;
@@ -137,6 +153,7 @@ Command Add(CLI::App& parent, const char* name, const char* help, const char* wo
       ->transform(CLI::CheckedTransformer(formats))
       ->option_text("simple|json|table");
   AddClientFlags(*app, command->client);
+  AddKeyspaceFlag(*app, command->keyspace);
   app->footer(kKvFooter);
   return {app, [command, run] { return run(*command); }};
 }

@@ -1,6 +1,7 @@
 // `lockstep admin`: keyspaces, partitions and settings of a running cluster.
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <boost/json.hpp>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -9,7 +10,9 @@
 #include "cli/partitions/commands.h"
 #include "cli/partitions/status_text.h"
 #include "cli/printed_text.h"
+#include "cli/table.h"
 #include "kv/proto/rpc.pb.h"
+#include "system/config.h"
 #include "system/proto/admin.pb.h"
 
 namespace lockstep::cli {
@@ -20,6 +23,7 @@ Examples:
   lockstep admin keyspace create events --port-offset 100 --quota-bytes 1000000000
   lockstep admin partitions create --split-at g,n,t
   lockstep admin cluster status
+  lockstep admin config list
   lockstep admin config set partitions/history-seconds 3600
   lockstep admin meta list _/cluster/nodes/
 
@@ -161,6 +165,50 @@ int RunConfigGet(const AdminCommand& command) {
   return PrintSystemRows(command, key, command.name.empty(), sizeof(kConfigRows) - 1);
 }
 
+// `answer`: of a List of all rows.
+absl::StatusOr<system::Catalog> CatalogOf(const Client::Answer& answer) {
+  // Without a system group, nothing is set.
+  if (answer.last.code == edge::GrpcCode::kFailedPrecondition) return system::Catalog();
+  if (!answer.ok()) return absl::UnknownError(answer.failures);
+  admin::v1::ListResponse response;
+  if (!response.ParseFromString(answer.last.response))
+    return absl::UnknownError("the answer is malformed");
+  std::vector<system::SystemRow> rows;
+  for (const admin::v1::ListResponse::Row& row : response.rows())
+    rows.push_back({.key = row.key(), .value = row.value()});
+  return system::ParseCatalog(rows);
+}
+
+std::string FormatSettings(const system::Catalog& catalog, bool as_json) {
+  std::vector<std::vector<std::string>> rows;
+  boost::json::array objects;
+  for (const auto& [name, by_default, meaning] : system::DescribeSettings(catalog)) {
+    const int64_t value = catalog.Setting(name, by_default.value_or(0));
+    rows.push_back(
+        {name, absl::StrCat(value), by_default ? absl::StrCat(*by_default) : "", meaning});
+    boost::json::object object = {
+        {"name", name}, {"value", value}, {"default", nullptr}, {"meaning", meaning}};
+    if (by_default) object["default"] = *by_default;
+    objects.push_back(std::move(object));
+  }
+  return as_json ? boost::json::serialize(objects) + "\n"
+                 : FormatTable({"SETTING", "VALUE", "DEFAULT", "MEANING"}, rows);
+}
+
+int RunConfigList(const AdminCommand& command) {
+  return RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) -> int {
+    const Client::Answer answer = client.Ask(fiber, "/lockstep.admin.v1.Admin/List",
+                                             admin::v1::ListRequest(), Client::Retry::kUntilAnswer);
+    const absl::StatusOr<system::Catalog> catalog = CatalogOf(answer);
+    if (!catalog.ok()) {
+      PrintError(command.what, std::string(catalog.status().message()));
+      return answer.ok() ? kExitFailed : ExitCodeOf(answer);
+    }
+    WriteOutput(FormatSettings(*catalog, command.form == "json"));
+    return kExitOk;
+  });
+}
+
 int RunMetaList(const AdminCommand& command) {
   return PrintSystemRows(command, command.name, true, 0);
 }
@@ -212,9 +260,7 @@ void AddPartitionFlags(CLI::App& app, AdminCommand& command) {
 }
 
 void AddSettingWords(CLI::App& app, AdminCommand& command) {
-  app.add_option("NAME", command.name,
-                 "partitions/history-seconds, partitions/quota-bytes, keyspaces/NAME/quota-bytes "
-                 "or keyspaces/NAME/port-offset")
+  app.add_option("NAME", command.name, "Setting name; lockstep admin config list shows all")
       ->required();
   app.add_option("VALUE", command.value, "An integer")->required();
 }
@@ -262,6 +308,8 @@ std::vector<Command> AddAdmin(CLI::App& root) {
   add(partitions, "list", "List the partitions", AddFormFlag,
       RunAdminStatus<StatusPart::kPartitions>);
   CLI::App* const config = group(*admin, "config", "Manage runtime settings");
+  add(config, "list", "List all settings with their values and defaults", AddFormFlag,
+      RunConfigList);
   add(config, "set", "Change a setting", AddSettingWords, RunConfigSet);
   add(config, "get", "Print one setting, or all that are set", AddOptionalName, RunConfigGet);
   CLI::App* const meta = group(*admin, "meta", "Read the system group's metadata");

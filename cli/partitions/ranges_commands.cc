@@ -49,25 +49,16 @@ absl::StatusOr<ranges::Stamp> StampOf(const std::string& text) {
                                     " is neither a stamp nor a time such as 2026-01-31T12:00:00Z");
 }
 
-int ApplyWrites(const RangesCommand& command, const std::vector<ranges::Write>& writes) {
-  return RunRanges(command.name, command.flags.client,
-                   [&](Fiber& fiber, ranges::Client& client) -> absl::Status {
-                     ASSIGN_OR_RETURN(const ranges::Committed committed,
-                                      client.Apply(fiber, writes));
-                     PrintCommitted(command.flags, committed);
-                     return absl::OkStatus();
-                   });
-}
-
 int RunRangesPut(const RangesCommand& command) {
   ranges::Write put = PutOf(command.flags);
   if (command.if_absent) put.op = ranges::Write::Op::kPutIfAbsent;
-  return ApplyWrites(command, {put});
+  return RunWrites(command.name, command.flags, {put});
 }
 
 int RunRangesDelete(const RangesCommand& command) {
   const absl::StatusOr<ranges::Write> deletion = DeletionOf(command.flags);
-  return deletion.ok() ? ApplyWrites(command, {*deletion}) : Misused(command, deletion.status());
+  return deletion.ok() ? RunWrites(command.name, command.flags, {*deletion})
+                       : Misused(command, deletion.status());
 }
 
 int RunRangesBatch(const RangesCommand& command) {
@@ -91,7 +82,7 @@ int RunRangesBatch(const RangesCommand& command) {
     writes.push_back({op->second, words[at + 1], operands == 2 ? words[at + 2] : ""});
     at += 1 + operands;
   }
-  return ApplyWrites(command, writes);
+  return RunWrites(command.name, command.flags, writes);
 }
 
 int RunRangesGet(const RangesCommand& command) {
@@ -132,7 +123,10 @@ std::vector<Command> AddRanges(CLI::App& root) {
     command->name = absl::StrCat("ranges ", name);
     CLI::App* const app = group->add_subcommand(name, help);
     AddRangesFlags(*app, command->flags, words, least, most);
-    commands.push_back({app, [command, run] { return run(*command); }});
+    commands.push_back({app, [command, run] {
+                          const absl::Status fits = CheckIsForPartitions(command->flags);
+                          return fits.ok() ? run(*command) : Misused(*command, fits);
+                        }});
     return std::pair(app, command.get());
   };
   const auto add_at = [](CLI::App& app, RangesCommand& command) {

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cli/command.h"
+#include "cli/keyspace.h"
 #include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
 #include "framework/base/status_macros.h"
@@ -38,6 +39,7 @@ void AddRangesFlags(CLI::App& app, RangesFlags& flags, const char* words, int le
         ->required(least > 0);
   }
   AddClientFlags(app, flags.client);
+  AddKeyspaceFlag(app, flags.keyspace, kPartitionsKeyspace);
   app.add_option("-w,--write-out", flags.form, "Output format")
       ->check(CLI::IsMember({"simple", "json"}))
       ->option_text("simple|json (simple)");
@@ -54,6 +56,13 @@ void AddSpanFlags(CLI::App& app, RangesFlags& flags) {
   app.add_option("--limit", flags.range.limit, "Maximum number of keys")
       ->check(CLI::NonNegativeNumber);
   app.add_flag("--reverse", flags.range.reverse, "Scan in descending key order");
+}
+
+absl::Status CheckIsForPartitions(const RangesFlags& flags) {
+  if (flags.keyspace.empty() || flags.keyspace == kPartitionsKeyspace) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "this command needs --keyspace partitions, but the keyspace is " + GoQuote(flags.keyspace) +
+      ". For a transaction there, use lockstep batch, or lockstep txn without a subcommand");
 }
 
 absl::StatusOr<ranges::Span> SpanOf(const RangesFlags& flags) {
@@ -104,6 +113,15 @@ int RunRanges(const std::string& what, const ClientOptions& options,
     PrintError(what, std::string(status.message()));
     if (absl::IsDeadlineExceeded(status)) return kExitUndecided;
     return is_seen || !was_asked ? kExitFailed : kExitUnreachable;
+  });
+}
+
+int RunWrites(const std::string& what, const RangesFlags& flags,
+              const std::vector<ranges::Write>& writes) {
+  return RunRanges(what, flags.client, [&](Fiber& fiber, ranges::Client& client) -> absl::Status {
+    ASSIGN_OR_RETURN(const ranges::Committed committed, client.Apply(fiber, writes));
+    PrintCommitted(flags, committed);
+    return absl::OkStatus();
   });
 }
 

@@ -16,18 +16,22 @@ namespace lockstep::cli {
 // As typed.
 struct RangesFlags final {
   ClientOptions client;
-  std::vector<std::string> words;
+  std::string keyspace{};
+  std::vector<std::string> words{};
   std::string form = "simple";
   bool is_prefix = false;
   bool values_only = false;
   bool keys_only = false;
-  ranges::RangeOptions range;
+  ranges::RangeOptions range{};
 };
 
 // The client's flags, -w, and words of which there must be from `least` to `most`.
 void AddRangesFlags(CLI::App& app, RangesFlags& flags, const char* words, int least, int most);
 void AddRowFlags(CLI::App& app, RangesFlags& flags);
 void AddSpanFlags(CLI::App& app, RangesFlags& flags);
+
+// INVALID_ARGUMENT: --keyspace names an etcd keyspace.
+absl::Status CheckIsForPartitions(const RangesFlags& flags);
 
 // The words are [BEGIN [END]], or a prefix. INVALID_ARGUMENT.
 absl::StatusOr<ranges::Span> SpanOf(const RangesFlags& flags);
@@ -39,6 +43,9 @@ absl::StatusOr<ranges::Write> DeletionOf(const RangesFlags& flags);
 // Runs `work`, says on standard error what has failed, and returns the exit code. Blocks.
 int RunRanges(const std::string& what, const ClientOptions& options,
               const std::function<absl::Status(Fiber&, ranges::Client&)>& work);
+// The same for one transaction of `writes`, whose result it prints.
+int RunWrites(const std::string& what, const RangesFlags& flags,
+              const std::vector<ranges::Write>& writes);
 
 // With -w json one line for each call.
 void PrintRows(const RangesFlags& flags, ranges::Stamp read_stamp,

@@ -23,6 +23,7 @@ Without a subcommand, this is etcdctl's txn on the etcd keyspace. The subcommand
 transaction on the partitioned keyspace. It is buffered in a file and must be committed within 60
 s:
 
+  export LOCKSTEP_KEYSPACE=partitions    # so that get and put see the same keys
   lockstep txn begin --endpoints 10.0.0.1:2379,10.0.0.2:2379
   lockstep txn get alice
   lockstep txn put alice 70
@@ -67,6 +68,13 @@ void PrintState(const TxnStep& step, const char* state) {
                            " writes\n"));
 }
 
+void NoteDefaultKeyspace(const TxnStep& step) {
+  if (!step.flags.keyspace.empty()) return;
+  PrintError("txn",
+             "note: this transaction uses the keyspace partitions, but get and put default to "
+             "main. Set LOCKSTEP_KEYSPACE=partitions, or pass --keyspace partitions");
+}
+
 absl::Status StepBegin(TxnStep& step) {
   if (step.saved) {
     return absl::FailedPreconditionError(
@@ -77,6 +85,7 @@ absl::Status StepBegin(TxnStep& step) {
   step.saved = SavedTransaction{std::move(transaction), step.flags.client.endpoints};
   RETURN_IF_ERROR(step.file.Write(*step.saved));
   PrintState(step, "open");
+  NoteDefaultKeyspace(step);
   return absl::OkStatus();
 }
 
@@ -136,6 +145,7 @@ absl::Status Reopen(TxnStep& step) {
 
 absl::Status EndCommitted(TxnStep& step, const ranges::Committed& committed) {
   PrintCommitted(step.flags, committed);
+  NoteDefaultKeyspace(step);
   // If the file stays, the next commit finds the same outcome.
   if (const absl::Status removed = step.file.Remove(); !removed.ok())
     PrintError("txn", std::string(removed.message()));
@@ -207,6 +217,8 @@ int RunTxnStep(TxnCommand& command) {
   // They would be those of etcdctl's txn, and have no effect.
   if (!command.app->get_parent()->parse_order().empty())
     return fail("flags go behind " + command.app->get_name(), kExitUsage);
+  if (const absl::Status fits = CheckIsForPartitions(command.flags); !fits.ok())
+    return fail(std::string(fits.message()), kExitUsage);
   if (command.path.empty())
     return fail("there is no home directory for the transaction's file: name one with --txn",
                 kExitUsage);

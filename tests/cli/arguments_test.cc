@@ -281,7 +281,7 @@ TEST(Arguments, HelpIsGivenHoweverItIsAskedFor) {
 TEST(Arguments, MistakesAreOneLineThatSaysWhatMayBeMeant) {
   const std::vector<std::pair<Words, std::string>> lines = {
       {{"stauts"}, "lockstep: 'stauts' is no command; did you mean 'lockstep status'?\n"},
-      {{"range", "k"}, "lockstep: 'range' is no command; did you mean 'lockstep kv range'?\n"},
+      {{"scan", "k"}, "lockstep: 'scan' is no command; did you mean 'lockstep ranges scan'?\n"},
       {{"nonsense"}, "lockstep: 'nonsense' is no command; lockstep --help lists them\n"},
       {{"kv", "get", "--prefx"}, "lockstep kv get: '--prefx' is no flag; did you mean --prefix?\n"},
       {{"serve", "-data-dri=x"},
