@@ -67,6 +67,10 @@ if [[ ${scripts[*]} == *bindings/node/* ]]; then
   ci/npm_install.sh tests/bindings/frameworks/package.json "$build/npm-frameworks" >/dev/null || exit 1
   "$modules/.bin/tsc" -p bindings/node/tsconfig.lint.json --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
 fi
+if [[ ${scripts[*]} == *bindings/client/node/* ]]; then
+  modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
+  "$modules/.bin/tsc" -p bindings/client/node --noEmit --typeRoots "$modules/@types" || failed=1
+fi
 if [[ ${scripts[*]} == *console/web/* ]]; then
   modules=$(ci/npm_install.sh console/web/package.json "$build/console/npm") || exit 1
   "$build/npm-eslint/node_modules/.bin/tsc" -p console/web --baseUrl "$modules" || failed=1

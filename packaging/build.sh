@@ -87,9 +87,10 @@ for package in "${!linked[@]}"; do install_component "$package"; done
 add_node_files
 for package in "${!linked[@]}"; do make_deb "$package"; done
 make_tarball
-rm -f "$out"/lockstep_docs-*.whl "$out"/lockstep-docs-*.tgz
+rm -f "$out"/lockstep_{docs,client}-*.whl "$out"/lockstep-{docs,client}-*.tgz
 "$root/bindings/python/build-wheel" "$build" "$out" >&2
 "$root/bindings/node/build-package" "$build" "$out" >&2
+"$root/bindings/client/build-packages" "$build" "$out" >&2
 rm -f "$out"/lockstep-*.oci.tar
 "$root/packaging/image.sh" "$build" "$out"
 for package in lockstep lockstep-sim liblockstep-docs1 wheel npm; do

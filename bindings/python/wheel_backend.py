@@ -25,8 +25,8 @@ def metadata() -> str:
             + (HERE / "README.md").read_text(encoding="utf-8"))
 
 
-def write_wheel(path: Path, files: dict[str, bytes]) -> None:
-    record_name = f"{NAME}.dist-info/RECORD"
+def write_wheel(path: Path, distribution: str, files: dict[str, bytes]) -> None:
+    record_name = f"{distribution}.dist-info/RECORD"
     record = ""
     for name, content in files.items():
         digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
@@ -51,7 +51,7 @@ def make_wheel(build: Path, out: Path) -> Path:
     files[f"{NAME}.dist-info/entry_points.txt"] = f"[console_scripts]\n{PROGRAM} = lockstep_docs.mcp:main\n".encode()
     out.mkdir(parents=True, exist_ok=True)
     wheel = out / f"{NAME}-{tag}.whl"
-    write_wheel(wheel, files)
+    write_wheel(wheel, NAME, files)
     return wheel
 
 

@@ -4,4 +4,6 @@ if(NOT LOCKSTEP_SANITIZE)
     set_tests_properties(bindings_${language} PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/e2e)
   endforeach()
+  add_test(NAME bindings_client COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/client/installed_clients.py ${PROJECT_BINARY_DIR})
+  set_tests_properties(bindings_client PROPERTIES LABELS e2e TIMEOUT 600 ENVIRONMENT PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/e2e)
 endif()
