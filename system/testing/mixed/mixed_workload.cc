@@ -85,7 +85,8 @@ ranges::Endpoints ConnectAsRoot(Stage& stage, runtime::Environment& environment,
     const edge::Metadata metadata = *root;
     edge::HttpClient http(environment.network, addresses[node]);
     edge::GrpcResult result =
-        stage.features.Has(Feature::kGateway) && environment.random.Below("ranges.json", 8) == 1
+        stage.features.Has(Feature::kGateway) && method.starts_with("/lockstep.ranges.") &&
+                environment.random.Below("ranges.json", 8) == 1
             ? CallRangesAsJson(fiber, stage, http, method, request, metadata, deadline)
             : channel.Call(fiber, std::string(method), request, {deadline, &metadata});
     if (!IsAuthRefusal({static_cast<int>(result.code), result.message})) return result;

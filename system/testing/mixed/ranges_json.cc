@@ -34,6 +34,11 @@ edge::GrpcResult CallRangesAsJson(Fiber& fiber, Stage& stage, edge::HttpClient& 
     return {GrpcCode::kOk, "", GrpcOutcome::kAnswered,
             stage.json->ToBytes(types.response, response->body).value()};
   }
+  // The HTTP server itself refuses in plain text when it is busy or a request stalls.
+  if (!response->body.starts_with('{')) {
+    CHECK(response->status != 404) << post.target;
+    return {GrpcCode::kUnavailable, response->body, GrpcOutcome::kUnknown, ""};
+  }
   const boost::json::value error = boost::json::parse(response->body);
   std::string message(error.at("message").as_string());
   const auto code = static_cast<GrpcCode>(error.at("code").as_int64());
