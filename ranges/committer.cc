@@ -13,6 +13,7 @@
 #include "ranges/proto/limit_checks.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/request_checks.h"
+#include "ranges/validation.h"
 
 namespace lockstep::ranges {
 namespace {
@@ -30,6 +31,11 @@ bool IsYes(const absl::StatusOr<internal::Result>& answer) {
 
 bool HasReads(const v1::CommitRequest& request) {
   return !request.read_keys().empty() || !request.read_ranges().empty();
+}
+
+bool HasRanges(const internal::Part& part) {
+  return !part.read_ranges().empty() ||
+         std::ranges::count(part.writes(), v1::Write::DELETE_RANGE, &v1::Write::op) > 0;
 }
 
 }  // namespace
@@ -129,13 +135,28 @@ class Committer::Attempt final {
     return absl::OkStatus();
   }
 
+  // Never returns UNVALIDATED.
+  absl::StatusOr<internal::Result> Propose(Fiber& fiber, Piece& piece, MonoTime until) {
+    Partitions& partitions = gateway_.partitions;
+    internal::Part& part = *piece.command->mutable_part();
+    part.set_allows_large_ranges(HasRanges(part) &&
+                                 partitions.AllowsLargeRanges(fiber, *piece.partition));
+    for (;;) {
+      auto answer = partitions.Propose(fiber, *piece.partition, *piece.command, until);
+      if (!answer.ok() || answer->code() != internal::Result::UNVALIDATED) return answer;
+      const Stamp locked_at = answer->stamp();
+      answer = ValidateReadRanges(fiber, partitions, *piece.partition, part, locked_at, until);
+      if (!answer.ok() || answer->code() != internal::Result::DONE) return answer;
+      part.set_validated_at(locked_at);
+    }
+  }
+
   // A part that met a lock has written nothing, so it may be sent again under the same id.
   absl::StatusOr<internal::Result> Send(Fiber& fiber, Piece& piece, MonoTime until) {
     const std::string waiter = pieces_.size() > 1 ? id_ : "";
     gateway_.concluder.OnWrite(*piece.partition);
     for (;;) {
-      absl::StatusOr<internal::Result> answer =
-          gateway_.partitions.Propose(fiber, *piece.partition, *piece.command, until);
+      absl::StatusOr<internal::Result> answer = Propose(fiber, piece, until);
       const auto code = answer.ok() ? answer->code() : internal::Result::MALFORMED;
       if (code == internal::Result::CONFLICT &&
           mutant::Enabled(mutant::kM454ConflictRepeatedBlindly)) {

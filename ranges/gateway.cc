@@ -21,10 +21,11 @@ constexpr limits::Tunable<size_t> kReadPageBytes{"ranges.page_bytes", kPageBytes
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
                  Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
-                 FitsQuota fits_quota)
+                 FitsQuota fits_quota, FindGrants find_grants)
     : environment_(environment),
       is_disk_short_(std::move(is_disk_short)),
       fits_quota_(std::move(fits_quota)),
+      find_grants_(std::move(find_grants)),
       request_timeout_(request_timeout),
       partitions_(environment, clock, std::move(find_map)),
       committer_({partitions_, settler_, concluder_, reader_, counts_, environment.random}) {}
@@ -33,9 +34,16 @@ MonoTime Gateway::DeadlineOf(Fiber& fiber, const edge::GrpcRequest& call) const 
   return edge::AnswerDeadline(fiber.now(), call, request_timeout_);
 }
 
+absl::StatusOr<std::shared_ptr<const Grants>> Gateway::GrantsOf(
+    Fiber& fiber, const edge::GrpcRequest& call) const {
+  Login login;
+  return find_grants_(fiber, call, login);
+}
+
 void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
   edge::AddMethod<v1::BeginRequest, v1::BeginResponse>(
       registry, kBeginMethod, [this, owner](Fiber& fiber, const auto& call, auto&, auto& response) {
+        RETURN_IF_ERROR(GrantsOf(fiber, call).status());
         return Begin(fiber, DeadlineOf(fiber, call), response);
       });
   edge::AddMethod<v1::ReadRequest, v1::ReadResponse>(
@@ -46,6 +54,8 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
           runtime::NoteKeys(fiber, first.begin(), first.end());
         }
         if (!request.keys().empty()) runtime::NoteKeys(fiber, request.keys(0));
+        ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
+        RETURN_IF_ERROR(CheckAccess(grants.get(), request));
         RETURN_IF_ERROR(
             reader_.Read(fiber, request, kReadPageBytes(), DeadlineOf(fiber, call), response));
         if (call.room.Reserve(fiber, response.ByteSizeLong())) return absl::OkStatus();
@@ -55,13 +65,13 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
-        if (!request.writes().empty()) runtime::NoteKeys(fiber, request.writes(0).key());
-        RETURN_IF_ERROR(CheckSpace(fiber, request));
-        return committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
+        return Commit(fiber, call, request, response);
       });
   edge::AddMethod<v1::OutcomeRequest, v1::OutcomeResponse>(
       registry, kOutcomeMethod,
       [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
+        RETURN_IF_ERROR(CheckAccess(grants.get(), request));
         return Outcome(fiber, request, DeadlineOf(fiber, call), response);
       });
   registry.AddStreaming(
@@ -80,16 +90,27 @@ absl::Status Gateway::Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& 
   return absl::OkStatus();
 }
 
+absl::Status Gateway::Commit(Fiber& fiber, const edge::GrpcRequest& call,
+                             v1::CommitRequest& request, v1::CommitResponse& response) {
+  if (!request.writes().empty()) runtime::NoteKeys(fiber, request.writes(0).key());
+  ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
+  RETURN_IF_ERROR(CheckAccess(grants.get(), request));
+  RETURN_IF_ERROR(CheckSpace(fiber, request));
+  const absl::Status status =
+      committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
+  return grants == nullptr ? status : WithoutForeignId(status);
+}
+
 // Deletions pass, because they are how room is made.
 absl::Status Gateway::CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const {
   const bool only_deletes = std::ranges::all_of(request.writes(), [](const v1::Write& write) {
     return write.op() == v1::Write::DELETE || write.op() == v1::Write::DELETE_RANGE;
   });
   if (only_deletes) return absl::OkStatus();
-  if (fits_quota_ && !fits_quota_(fiber, request.ByteSizeLong())) {
+  if (!fits_quota_(fiber, request.ByteSizeLong())) {
     return absl::ResourceExhaustedError(
         "database space exceeded: delete keys of the partitions, or raise partitions/quota-bytes "
-        "with lockstep admin config set" +
+        "with lockstep admin config set. Deleted keys take space for partitions/history-seconds" +
         std::string(kNothingHappened));
   }
   if (!is_disk_short_(fiber)) return absl::OkStatus();
@@ -124,18 +145,22 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
     return absl::InvalidArgumentError("the request is malformed");
   }
   runtime::NoteKeys(fiber, scan.range().begin(), scan.range().end());
-  const size_t page_bytes = scan.page_bytes() == 0
-                                ? kReadPageBytes()
-                                : std::min<size_t>(scan.page_bytes(), kReadPageBytes());
   v1::ReadRequest read;
   read.set_read_stamp(scan.read_stamp());
   *read.add_ranges()->mutable_range() = scan.range();
+  read.mutable_ranges(0)->set_page_bytes(scan.page_bytes());
+  Login login;
   for (v1::ScanResponse page;;) {
+    // For each page, because a scan may outlast the permission.
+    ASSIGN_OR_RETURN(const auto grants, find_grants_(fiber, call, login));
+    RETURN_IF_ERROR(CheckAccess(grants.get(), read));
     v1::ReadResponse found;
-    RETURN_IF_ERROR(reader_.Read(fiber, read, page_bytes, DeadlineOf(fiber, call), found));
+    RETURN_IF_ERROR(reader_.Read(fiber, read, kReadPageBytes(), DeadlineOf(fiber, call), found));
     if (page.read_stamp() == 0) page.set_read_stamp(found.read_stamp());
     read.set_read_stamp(page.read_stamp());
     page.mutable_rows()->Swap(found.mutable_ranges(0)->mutable_rows());
+    page.clear_rest();
+    if (found.ranges(0).has_rest()) *page.mutable_rest() = found.ranges(0).rest();
     stream.Write(fiber, page.SerializeAsString());
     if (!found.ranges(0).has_rest()) return absl::OkStatus();
     *read.mutable_ranges(0)->mutable_range() = found.ranges(0).rest();
@@ -144,11 +169,14 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
   }
 }
 
-void Gateway::Run(Fiber& fiber, const PartitionMap& map, const std::function<Duration()>& history) {
+void Gateway::Run(Fiber& fiber, const PartitionMap& map, const UpkeepPolicy& policy) {
   fiber::Scope upkeep(fiber.scheduler());
   upkeep.Spawn("ranges.settle",
                [&](Fiber& own) { SettleForgottenVotes(own, partitions_, settler_, map); });
-  upkeep.Spawn("ranges.sweep", [&](Fiber& own) { SweepOldRows(own, partitions_, map, history); });
+  upkeep.Spawn("ranges.sweep", [&](Fiber& own) { SweepOldRows(own, partitions_, map, policy); });
+  upkeep.Spawn("ranges.expand", [&](Fiber& own) { ExpandTombstones(own, partitions_, map); });
+  upkeep.Spawn("ranges.upgrade",
+               [&](Fiber& own) { UpgradePartitions(own, partitions_, map, policy); });
   concluder_.Run(fiber);
 }
 

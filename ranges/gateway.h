@@ -8,12 +8,14 @@
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/edge/metric_text.h"
 #include "framework/runtime/environment.h"
+#include "ranges/access.h"
 #include "ranges/committer.h"
 #include "ranges/concluder.h"
 #include "ranges/counts.h"
 #include "ranges/partitions.h"
 #include "ranges/reader.h"
 #include "ranges/settler.h"
+#include "ranges/upkeep.h"
 
 namespace lockstep::ranges {
 
@@ -24,26 +26,33 @@ class Gateway final {
   using IsDiskShort = std::function<bool(Fiber&)>;
   // Whether the partitions may grow by so many bytes. May suspend.
   using FitsQuota = std::function<bool(Fiber&, size_t bytes)>;
+  // What the caller may use now; null: everything. Fills in an empty login. May suspend.
+  using FindGrants = std::function<absl::StatusOr<std::shared_ptr<const Grants>>(
+      Fiber&, const edge::GrpcRequest&, Login&)>;
 
   // A call takes `request_timeout` at most, and so does each page of a scan.
   Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
           Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
-          FitsQuota fits_quota = nullptr);
+          FitsQuota fits_quota, FindGrants find_grants);
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
   // The handlers keep `owner`: whatever owns this.
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
-  // Call it as soon as there is a map, which is borrowed. `history`: for how long the past can be
-  // read. Suspends until it is unwound.
-  void Run(Fiber& fiber, const PartitionMap& map, const std::function<Duration()>& history);
+  // Call it as soon as there is a map, which is borrowed. Suspends until it is unwound.
+  void Run(Fiber& fiber, const PartitionMap& map, const UpkeepPolicy& policy);
   // Suspends.
   void WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricText& text);
 
   Partitions& partitions() { return partitions_; }
+  ScanHolds& holds() { return reader_.holds(); }
 
  private:
   MonoTime DeadlineOf(Fiber& fiber, const edge::GrpcRequest& call) const;
+  absl::StatusOr<std::shared_ptr<const Grants>> GrantsOf(Fiber& fiber,
+                                                         const edge::GrpcRequest& call) const;
+  absl::Status Commit(Fiber& fiber, const edge::GrpcRequest& call, v1::CommitRequest& request,
+                      v1::CommitResponse& response);
   absl::Status Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& response);
   absl::Status CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const;
   absl::Status Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
@@ -52,7 +61,8 @@ class Gateway final {
 
   runtime::Environment& environment_;
   const IsDiskShort is_disk_short_;
-  const FitsQuota fits_quota_;  // null: there is no quota
+  const FitsQuota fits_quota_;
+  const FindGrants find_grants_;
   const Duration request_timeout_;
   GatewayCounts counts_;
   Partitions partitions_;

@@ -68,7 +68,11 @@ absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partiti
     fiber.SleepFor(
         Milliseconds(int64_t{1} << environment_.random.Below("ranges.delay", kDelayDoublings)));
   }
-  if (environment_.fault_points.Fire("ranges.lost_command")) return NoAnswer(partition);
+  // Tests aim these faults at the next commands, and an expansion may come at any time.
+  const auto is_lost = [&](std::string_view site) {
+    return !command.has_expand() && environment_.fault_points.Fire(site);
+  };
+  if (is_lost("ranges.lost_command")) return NoAnswer(partition);
   // Without a leader the command would wait, and its outcome would be unknown at the deadline.
   if (!AwaitLeaderOf(fiber, group, deadline)) return NoLeader(partition.Name());
   const MonoTime asked = fiber.now();
@@ -79,8 +83,7 @@ absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partiti
         absl::StrCat(partition.Name(), " takes no writes now (", bytes.status().message(),
                      ", or it gets no stamps): try again later", std::string(kNothingHappened)));
   }
-  if (!bytes.ok() || environment_.fault_points.Fire("ranges.lost_answer"))
-    return NoAnswer(partition);
+  if (!bytes.ok() || is_lost("ranges.lost_answer")) return NoAnswer(partition);
   internal::Result result;
   CHECK(result.ParseFromString(*bytes));
   if (result.code() != internal::Result::COMMITTED && command.has_part())
@@ -110,6 +113,14 @@ absl::Status Partitions::CatchUp(Fiber& fiber, const Partition& partition, Stamp
     status = group.CatchUpWithAccepted(fiber, WallTime{stamp}, deadline);
   }
   return status.ok() ? status : NoLeader(partition.Name());
+}
+
+bool Partitions::AllowsLargeRanges(Fiber& fiber, const Partition& partition) {
+  if (upgraded_.contains(partition.group)) return true;
+  const auto status = Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
+  if (!status.ok() || status->agreed_version < kLargeRangesVersion) return false;
+  upgraded_.insert(partition.group);
+  return true;
 }
 
 void Partitions::Note(Stamp stamp, MonoTime asked) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <set>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
@@ -13,6 +14,8 @@
 #include "ranges/proto/messages.h"
 
 namespace lockstep::ranges {
+
+inline constexpr uint32_t kLargeRangesVersion = 7;  // of the peer protocol
 
 // UNAVAILABLE, with a text that tells clients that nothing happened.
 absl::Status Unavailable(const std::string& why);
@@ -49,6 +52,9 @@ class Partitions final {
   // UNAVAILABLE. REQUIRES: the stamp was handed out, or is kNewest.
   absl::Status CatchUp(Fiber& fiber, const Partition& partition, Stamp stamp, MonoTime deadline);
 
+  // Whether the partition's log may have the commands of protocol 7, as far as this node knows.
+  bool AllowsLargeRanges(Fiber& fiber, const Partition& partition);
+
   // A stamp that is greater than all that were handed out before this call. UNAVAILABLE.
   absl::StatusOr<Stamp> Draw(Fiber& fiber, MonoTime deadline);
   // One that is a moment old at most.
@@ -57,6 +63,8 @@ class Partitions final {
   absl::Status CheckIsPast(Fiber& fiber, Stamp stamp, const char* what, MonoTime deadline);
   // The greatest that this node has seen; 0 at first.
   Stamp known() const { return known_; }
+  // Roughly the present stamp, once this node has seen any.
+  Stamp Estimate() const { return known_ + (now() - known_at_).count(); }
   MonoTime now() const { return environment_.scheduler.now(); }
 
  private:
@@ -65,6 +73,7 @@ class Partitions final {
   runtime::Environment& environment_;
   replica::GroupClient clock_;
   FindMap find_map_;
+  std::set<GroupId> upgraded_;
   Stamp known_ = 0;
   MonoTime known_at_;
 };

@@ -45,8 +45,12 @@ class Reader::Run final {
     response.set_read_stamp(stamp_);
     RETURN_IF_ERROR(ReadKeys(fiber, response));
     for (const v1::RangeRead& range : request.ranges()) {
-      RETURN_IF_ERROR(ReadRange(fiber, range, page_bytes, *response.add_ranges()));
+      v1::RangeRows& page = *response.add_ranges();
+      const size_t wanted = range.page_bytes() == 0 ? page_bytes : range.page_bytes();
+      RETURN_IF_ERROR(ReadRange(fiber, range, std::min(wanted, page_bytes), page));
       if (bytes_ > kReadBytesMax) return AnswerTooLarge();
+      const auto rest = page.has_rest() ? std::optional(Span::Of(page.rest())) : std::nullopt;
+      reader_.holds_.NotePage(stamp_, Span::Of(range.range()), rest, partitions_.Estimate());
     }
     return absl::OkStatus();
   }

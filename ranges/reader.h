@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "ranges/counts.h"
 #include "ranges/partitions.h"
+#include "ranges/scan_holds.h"
 #include "ranges/settler.h"
 
 namespace lockstep::ranges {
@@ -24,12 +25,15 @@ class Reader final {
   absl::Status Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
                     MonoTime deadline, v1::ReadResponse& response);
 
+  ScanHolds& holds() { return holds_; }
+
  private:
   class Run;
 
   Partitions& partitions_;
   Settler& settler_;
   GatewayCounts& counts_;
+  ScanHolds holds_;
 };
 
 }  // namespace lockstep::ranges

@@ -66,10 +66,14 @@ absl::Status RefusalOf(const Partition& partition, const internal::Result& resul
       return absl::FailedPreconditionError("the value of " + key +
                                            " is no decimal number of 64 bits, or the sum is none");
     case Result::TOO_LARGE:
-      return absl::InvalidArgumentError(
-          absl::StrCat("the transaction's ranges are too large: in ", partition.Name(),
-                       " it may delete ", kTransactionKeysMax, " keys and read ", kCheckedKeysMax,
-                       ", which ends before ", key, ": split it there"));
+      return absl::InvalidArgumentError(absl::StrCat(
+          "the transaction's ranges are too large: in ", partition.Name(), " it may delete ",
+          kTransactionKeysMax, " keys and read ", kCheckedKeysMax, ", which ends before ", key,
+          ": split it there. A single range has no limit after lockstep upgrade finish"));
+    case Result::TOO_MANY_TOMBSTONES:
+      return absl::ResourceExhaustedError(
+          partition.Name() + " has too many large deletions in progress: try again later" +
+          std::string(kNothingHappened));
     case Result::TOO_MANY_LOCKS:
       return absl::ResourceExhaustedError(partition.Name() +
                                           " has too many locks: try again later" +

@@ -128,6 +128,12 @@ class Reconciliation final {
     };
     if (one.state.head.changed > cut_) {
       RETURN_IF_ERROR(FilterColumn(fiber, one.rows, kVersions, is_late_version));
+      auto transaction = one.rows.Begin();
+      const std::vector<Tombstone> tombstones = one.state.tombstones.all();
+      for (const Tombstone& late : tombstones) {
+        if (late.stamp > cut_) one.state.tombstones.Remove(*transaction, late);
+      }
+      RETURN_IF_ERROR(replica::CommitWaiting(fiber, one.rows, std::move(transaction)));
     }
     const auto is_late_record = [&](const RowPlace& place,
                                     const std::string& value) -> absl::StatusOr<bool> {
@@ -156,6 +162,7 @@ class Reconciliation final {
       const auto [id, vote] = *state.votes.unfinished().begin();
       auto transaction = one.rows.Begin();
       RETURN_IF_ERROR(state.locks.Release(fiber, *transaction, id, outcomes_.at(id)));
+      state.tombstones.Resolve(*transaction, id, outcomes_.at(id));
       PutRecord(*transaction, state.head, vote.anchor, id, outcomes_.at(id));
       state.votes.Remove(*transaction, id);
       transaction->Put(machine::Column::kSystem, kHeadKey, EncodeHead(state.head));

@@ -23,6 +23,10 @@ constexpr Duration kUpkeepTimeout = Seconds(3);
 // Between two searches for garbage, so that a pass takes little of the disk and of the thread.
 constexpr Duration kSweepPause = Milliseconds(5);
 constexpr Duration kHistoryLookPause = Seconds(1);
+constexpr Duration kTombstoneLookPause = Seconds(1);
+constexpr Duration kExpansionPause = Milliseconds(1);
+constexpr Duration kUpgradePauseMin = Milliseconds(20);
+constexpr Duration kUpgradePauseMax = Seconds(1);
 
 bool LeadsHere(Fiber& fiber, Partitions& partitions, const Partition& partition) {
   const auto leads = partitions.Group(partition).Ask(
@@ -43,9 +47,9 @@ absl::Status ProposeSweep(Fiber& fiber, Partitions& partitions, const Partition&
 }
 
 absl::Status SweepPartition(Fiber& fiber, Partitions& partitions, const Partition& partition,
-                            Duration history) {
+                            const UpkeepPolicy& policy) {
   ASSIGN_OR_RETURN(const Stamp now, partitions.Draw(fiber, fiber.now() + kUpkeepTimeout));
-  const Stamp horizon = now - history.count();
+  ASSIGN_OR_RETURN(const Stamp horizon, policy.horizon(fiber, now));
   internal::Query query;
   internal::Query::Garbage& search = *query.mutable_garbage();
   search.set_horizon(horizon);
@@ -102,18 +106,61 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
 }
 
 void SweepOldRows(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
-                  const std::function<Duration()>& history) {
+                  const UpkeepPolicy& policy) {
   for (;;) {
     // In steps, because the history may be set anew.
-    for (const MonoTime since = fiber.now(); fiber.now() - since < history() / 2;) {
+    for (const MonoTime since = fiber.now(); fiber.now() - since < policy.history() / 2;) {
       fiber.SleepFor(kHistoryLookPause);
     }
     for (const Partition& partition : map.partitions()) {
       if (!LeadsHere(fiber, partitions, partition)) continue;
       const auto facts = FactsOf(fiber, partitions, partition);
       if (!facts.ok() || !facts->has_unswept()) continue;
-      SweepPartition(fiber, partitions, partition, history()).IgnoreError();
+      SweepPartition(fiber, partitions, partition, policy).IgnoreError();
     }
+  }
+}
+
+void ExpandTombstones(Fiber& fiber, Partitions& partitions, const PartitionMap& map) {
+  internal::Command command;
+  command.set_expand(true);
+  for (;;) {
+    const MonoTime next_look = fiber.now() + kTombstoneLookPause;
+    std::vector<const Partition*> due;
+    for (const Partition& partition : map.partitions()) {
+      if (!LeadsHere(fiber, partitions, partition)) continue;
+      const auto facts = FactsOf(fiber, partitions, partition);
+      if (facts.ok() && facts->tombstones() > 0) due.push_back(&partition);
+    }
+    // They take turns, so that a huge deletion holds up no other partition.
+    while (!due.empty()) {
+      std::erase_if(due, [&](const Partition* partition) {
+        fiber.SleepFor(kExpansionPause);
+        const auto result = partitions.Propose(
+            fiber, *partition, command, fiber.now() + kUpkeepTimeout, machine::Purpose::kUpkeep);
+        return !result.ok() || result->code() != internal::Result::MORE;
+      });
+      if (fiber.now() >= next_look) break;
+    }
+    fiber.SleepUntil(next_look);
+  }
+}
+
+void UpgradePartitions(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
+                       const UpkeepPolicy& policy) {
+  while (policy.agreed_version(fiber) < kLargeRangesVersion) fiber.SleepFor(kUpgradePauseMax);
+  for (Duration pause = kUpgradePauseMin;; pause = std::min(pause * 5 / 4, kUpgradePauseMax)) {
+    bool is_done = true;
+    for (const Partition& partition : map.partitions()) {
+      if (partitions.AllowsLargeRanges(fiber, partition)) continue;
+      is_done = false;
+      if (!LeadsHere(fiber, partitions, partition)) continue;
+      partitions.Group(partition)
+          .EnsureAgreed(fiber, kLargeRangesVersion, fiber.now() + kUpkeepTimeout)
+          .IgnoreError();
+    }
+    if (is_done) return;
+    fiber.SleepFor(pause);
   }
 }
 

@@ -6,6 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/node/monitoring/node_metrics.h"
 #include "kv/api/caller.h"
 #include "kv/api/quota/space.h"
 #include "kv/auto_compaction.h"
@@ -18,8 +19,12 @@
 #include "system/cluster_rows.h"
 #include "system/config.h"
 #include "system/departures.h"
+#include "system/history_holds.h"
 #include "system/keyspace_ports.h"
 #include "system/leader_gathering.h"
+#include "system/partition_grants.h"
+#include "system/partition_readiness.h"
+#include "system/partition_space.h"
 
 namespace lockstep::system {
 namespace {
@@ -64,7 +69,10 @@ class SystemNode final {
             [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
             [this](Fiber& fiber) { return space_.IsShort(fiber); },
             setup_->kv.service.request_timeout,
-            [this](Fiber& fiber, size_t bytes) { return FitsQuota(fiber, bytes); }),
+            [this](Fiber& fiber, size_t bytes) { return partition_space_.Admit(fiber, bytes); },
+            [this](Fiber& fiber, const edge::GrpcRequest& call, ranges::Login& login) {
+              return grants_.Find(fiber, call, login);
+            }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
                 &environment.trace, setup_->node.backup.scheduler.get()}) {}
@@ -90,13 +98,7 @@ class SystemNode final {
       kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
       kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept()});
     });
-    work.Spawn("system.gateway", [this](Fiber& own) {
-      while (KnownMap() == nullptr) follower_.changed().Wait(own);
-      gateway_.Run(own, *map_, [this] {
-        const int64_t seconds = follower_.catalog().Setting(kHistorySetting);
-        return seconds > 0 ? Seconds(seconds) : setup_->system.history;
-      });
-    });
+    work.Spawn("system.gateway", [this](Fiber& own) { RunPartitions(own); });
     follower_.Follow(fiber, host);
   }
 
@@ -105,6 +107,8 @@ class SystemNode final {
   }
 
   const Catalog& catalog() const { return follower_.catalog(); }
+
+  absl::Status CheckReady(Fiber& fiber) { return readiness_.Check(fiber); }
 
   void NoteBackup(const std::string& keyspace, uint64_t bytes) {
     rows_.NoteBackup(keyspace, bytes);
@@ -120,21 +124,38 @@ class SystemNode final {
   }
 
  private:
-  // The partitions share one quota, and have none unless the operator has named one.
-  bool FitsQuota(Fiber& fiber, size_t bytes) {
-    const int64_t setting = follower_.catalog().Setting(kPartitionsQuotaSetting);
-    const int64_t bytes_max = setting != 0 ? setting : setup_->kv.service.quota_bytes;
-    if (bytes_max <= 0 || KnownMap() == nullptr) return true;
-    if (quota_.bytes_max() != bytes_max) quota_ = kv::Quota(bytes_max);
-    if (quota_.is_stale(fiber.now())) {
-      uint64_t used = 0;
-      for (const ranges::Partition& partition : map_->partitions()) {
-        replica::GroupClient group = follower_.main().Of(partition.group);
-        used += group.StoreBytes(fiber, kv::Caller::LocalDeadline(fiber)).value_or(0);
-      }
-      quota_.Refresh(fiber.now(), static_cast<int64_t>(used));
-    }
-    return quota_.Admit(bytes);
+  void RunPartitions(Fiber& fiber) {
+    while (KnownMap() == nullptr) follower_.changed().Wait(fiber);
+    const ranges::UpkeepPolicy policy{
+        .history = [this] { return History(); },
+        .horizon = [this](Fiber& own, ranges::Stamp now) { return Horizon(own, now); },
+        .agreed_version = [this](Fiber& own) { return AgreedVersion(own); }};
+    fiber::Scope work(environment_.scheduler);
+    work.Spawn("system.holds", [&](Fiber& own) {
+      PublishHolds(own, follower_.system(), environment_.node, gateway_.partitions(),
+                   gateway_.holds(), policy.history);
+    });
+    work.Spawn("system.reclaim", [&](Fiber& own) {
+      partition_space_.Reclaim(own, gateway_.partitions(), policy.history);
+    });
+    gateway_.Run(fiber, *map_, policy);
+  }
+
+  Duration History() const {
+    const int64_t seconds = follower_.catalog().Setting(kHistorySetting);
+    return seconds > 0 ? Seconds(seconds) : setup_->system.history;
+  }
+
+  absl::StatusOr<ranges::Stamp> Horizon(Fiber& fiber, ranges::Stamp now) {
+    const ranges::Stamp horizon = now - History().count();
+    // A reader must not be able to keep the keyspace full.
+    if (partition_space_.IsNearlyFull(fiber) || space_.IsShort(fiber)) return horizon;
+    return LowerToHolds(fiber, follower_.system(), horizon);
+  }
+
+  uint32_t AgreedVersion(Fiber& fiber) {
+    const auto status = follower_.main().Status(fiber, kv::Caller::LocalDeadline(fiber));
+    return status.ok() ? status->agreed_version : 0;
   }
 
   // Partitions are fixed, so the first map is the only one.
@@ -162,10 +183,12 @@ class SystemNode final {
   CatalogFollower follower_;
   kv::Caller main_caller_;
   kv::Space space_;
-  kv::Quota quota_{-1};  // of the partitions
+  PartitionSpace partition_space_{follower_, setup_->kv.service.quota_bytes};
+  PartitionGrants grants_{main_caller_};
   ClusterRows rows_;
   KeyspacePorts ports_;
   ranges::Gateway gateway_;
+  PartitionReadiness readiness_{follower_, gateway_.partitions()};
   AdminService admin_;
 };
 
@@ -193,6 +216,16 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
                             edge::MetricText& text) {
     add_kv(fiber, main, environment, calls, text);
     if (const auto node = setup->running.lock()) node->WriteMetrics(fiber, text);
+  };
+  options.add_pages = [setup, add_kv = std::move(options.add_pages)](
+                          edge::HttpRegistry& pages, replica::GroupClient& main,
+                          runtime::Environment& environment) {
+    dynamic_cast<replica::NodeMetrics&>(pages).health().AddReadyCheck(
+        pages, "partitions", [setup](Fiber& fiber) {
+          const auto node = setup->running.lock();
+          return node ? node->CheckReady(fiber) : absl::UnavailableError("the node is not up");
+        });
+    add_kv(pages, main, environment);
   };
   options.describe_hosted = [setup](const replica::HostedGroup& group,
                                     runtime::Environment& environment) {

@@ -158,6 +158,9 @@ absl::Status Client::Scan(Fiber& fiber, const Span& span, const RangeOptions& op
     if (left.limit != 0 && page.found.rows.size() >= left.limit) rest.reset();
     if (left.limit != 0) left.limit -= page.found.rows.size();
     take(std::move(page.found));
+    // `take` may have blocked the thread, as on a full pipe. The loop must read the clock again, or
+    // the next call would begin with its deadline in the past.
+    if (rest) fiber.SleepFor(Microseconds(1));
   }
   return absl::OkStatus();
 }

@@ -26,6 +26,7 @@ class Part;
 class Query;
 class Query_Garbage;
 class Query_Read;
+class Query_Validate;
 class Result;
 class Settle;
 class Sweep;

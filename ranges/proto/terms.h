@@ -24,7 +24,7 @@ inline constexpr size_t kValueBytesMax = size_t{1} << 20;
 inline constexpr size_t kTransactionBytesMax = size_t{3} << 19;
 inline constexpr size_t kTransactionKeysMax = 10'000;
 inline constexpr size_t kPartsMax = 64;
-// Keys that a partition looks at to check a range that was read. Its log waits meanwhile.
+// Keys that one log entry looks at for the ranges of a transaction.
 inline constexpr size_t kCheckedKeysMax = 100'000;
 inline constexpr size_t kOpenLocksMax = 100'000;  // of one partition
 inline constexpr size_t kPageBytesMax = size_t{1} << 20;
@@ -61,6 +61,9 @@ struct Span final {
   bool EndsAfter(std::string_view key) const { return end.empty() || key < end; }
   bool Contains(std::string_view key) const { return key >= begin && EndsAfter(key); }
   bool Covers(const Span& other) const;
+  bool Overlaps(const Span& other) const {
+    return Contains(other.begin) ? !other.is_empty() : !is_empty() && other.Contains(begin);
+  }
   // May be empty.
   Span Intersection(const Span& other) const;
   bool operator==(const Span&) const = default;

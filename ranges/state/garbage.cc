@@ -41,7 +41,7 @@ absl::Status NoteOldKeys(const std::vector<machine::Row>& rows, Stamp horizon,
 // Returns whether the key is done.
 absl::StatusOr<bool> SweepKey(Fiber& fiber, machine::StoreTransaction& store,
                               machine::Iterator& rows, const std::string& key, Stamp horizon,
-                              size_t& budget) {
+                              size_t& budget, uint64_t& swept_bytes) {
   const std::string prefix = RowsOf(key);
   const auto is_of_key = [&] { return rows.Valid() && rows.key().starts_with(prefix); };
   rows.Seek(fiber, VersionKey(key, horizon));
@@ -53,11 +53,15 @@ absl::StatusOr<bool> SweepKey(Fiber& fiber, machine::StoreTransaction& store,
   for (rows.Next(fiber); is_of_key(); rows.Next(fiber), --budget) {
     if (budget == 0) return false;
     marks::Reach(kMarkVersionSwept);
+    swept_bytes += rows.key().size() + rows.value().size();
     store.Delete(kVersions, std::string(rows.key()));
   }
   RETURN_IF_ERROR(rows.status());
   // Last, or an older version would come back.
-  if (version.is_deletion) store.Delete(kVersions, newest);
+  if (version.is_deletion) {
+    store.Delete(kVersions, newest);
+    swept_bytes += newest.size() + kIdBytes;
+  }
   return true;
 }
 
@@ -84,13 +88,16 @@ absl::Status ApplySweep(Fiber& fiber, PartitionState& state, machine::StoreTrans
   const Stamp horizon = std::min(sweep.horizon(), limit);
   head.horizon = std::max(head.horizon, horizon);
   for (const std::string& record : sweep.records()) {
-    if (IsExpiredRecord(record, head.horizon)) store.Delete(kRecords, record);
+    if (!IsExpiredRecord(record, head.horizon)) continue;
+    store.Delete(kRecords, record);
+    state.swept_bytes += record.size() + sizeof(Stamp);
   }
   result.set_code(internal::Result::MORE);
   const std::unique_ptr<machine::Iterator> rows = store.NewIterator(kVersions);
   size_t budget = kRowsPerSweep();
   for (const std::string& key : sweep.keys()) {
-    ASSIGN_OR_RETURN(const bool is_done, SweepKey(fiber, store, *rows, key, head.horizon, budget));
+    ASSIGN_OR_RETURN(const bool is_done,
+                     SweepKey(fiber, store, *rows, key, head.horizon, budget, state.swept_bytes));
     if (!is_done) return absl::OkStatus();
   }
   if (sweep.ends_pass()) head.swept = std::max(head.swept, horizon);

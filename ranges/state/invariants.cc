@@ -31,6 +31,12 @@ absl::Status CheckPartition(Fiber& fiber, const PartitionState& state,
     if (vote == nullptr || vote->is_committed)
       return absl::InternalError("a lock has no open vote");
   }
+  for (const Tombstone& one : state.tombstones.all()) {
+    const Vote* vote = state.votes.Find(one.id);
+    if (one.is_committed == (vote != nullptr && !vote->is_committed)) {
+      return absl::InternalError("a range tombstone contradicts its vote");
+    }
+  }
   for (const machine::Column column : {kVersions, kOpenRows, kRecords}) {
     RETURN_IF_ERROR(CheckColumn(fiber, state, view, column));
   }

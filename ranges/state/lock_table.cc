@@ -87,6 +87,15 @@ std::optional<Blocker> LockTable::FindReader(const std::string& key) const {
   return std::nullopt;
 }
 
+std::optional<Blocker> LockTable::FindReader(const Span& span) const {
+  for (const auto& [id, held] : held_) {
+    for (const Span& read : held.reads) {
+      if (read.Overlaps(span)) return Blocker{std::max(read.begin, span.begin), id};
+    }
+  }
+  return std::nullopt;
+}
+
 void LockTable::Take(machine::StoreTransaction& store, const std::string& id, Stamp stamp,
                      const std::string& anchor, const Changes& changes, std::vector<Span> reads) {
   Held& held = held_[id];

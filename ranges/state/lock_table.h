@@ -37,6 +37,8 @@ class LockTable final {
   std::optional<Blocker> FindWriter(const std::string& key, Stamp at) const;
   std::optional<Blocker> FindWriter(const Span& span, Stamp at) const;
   std::optional<Blocker> FindReader(const std::string& key) const;
+  // The oldest transaction with a read lock in the span. Looks at all locks.
+  std::optional<Blocker> FindReader(const Span& span) const;
 
   // REQUIRES: nobody has a lock that conflicts, and the transaction has none.
   void Take(machine::StoreTransaction& store, const std::string& id, Stamp stamp,

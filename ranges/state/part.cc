@@ -27,7 +27,7 @@ class PartRun final {
         store_(store),
         part_(part),
         result_(result),
-        versions_(store) {}
+        versions_(store, &state.tombstones) {}
 
   absl::Status Run() {
     if (!IsWellFormed() || !IsInRange()) return absl::OkStatus();
@@ -39,7 +39,9 @@ class PartRun final {
       ASSIGN_OR_RETURN(goes_on, Evaluate(write));
       if (!goes_on) return absl::OkStatus();
     }
-    if (!ChangesAreUnlocked()) return absl::OkStatus();
+    if (!TombstonesFit() || !ChangesAreUnlocked()) return absl::OkStatus();
+    AnnounceWrites();
+    AddTombstones();
     is_alone() ? Commit() : CastVote();
     return absl::OkStatus();
   }
@@ -55,6 +57,15 @@ class PartRun final {
     return false;
   }
   bool Refuse(const Blocker& lock) { return Refuse(Result::LOCKED, lock.key, lock.id); }
+
+  std::optional<Blocker> FindWriter(const Span& span) const {
+    if (auto lock = state_.locks.FindWriter(span, kNewest)) return lock;
+    return state_.tombstones.FindPrepared(span, kNewest);
+  }
+  std::optional<Blocker> FindWriter(const std::string& key) const {
+    if (state_.tombstones.all().empty()) return state_.locks.FindWriter(key, kNewest);
+    return FindWriter(Span::OfKey(key));
+  }
 
   bool IsWellFormed() {
     const auto is_known = [](const v1::Write& write) {
@@ -97,6 +108,12 @@ class PartRun final {
       Describe(*vote, result_);
       return false;
     }
+    // Whatever the client promised: a second tombstone under the id could overwrite the first.
+    for (const Tombstone& one : state_.tombstones.all()) {
+      if (one.id != id) continue;
+      result_.set_stamp(one.stamp);
+      return Refuse(Result::COMMITTED);
+    }
     if (!part_.sent_once()) {
       ASSIGN_OR_RETURN(const std::optional<Stamp> commit,
                        is_alone() ? versions_.WrittenBy(fiber_, part_.writes(0).key(), id)
@@ -130,12 +147,12 @@ class PartRun final {
 
   bool ReadsAreUnlocked() {
     for (const std::string& key : part_.read_keys()) {
-      if (const auto lock = state_.locks.FindWriter(key, kNewest)) return Refuse(*lock);
+      if (const auto lock = FindWriter(key)) return Refuse(*lock);
     }
     const bool skips_deletions = mutant::Enabled(mutant::kM460RangeDeletionIgnoresLocks);
     const size_t count = skips_deletions ? part_.read_ranges().size() : spans_.size();
     for (size_t i = 0; i < count; ++i) {
-      if (const auto lock = state_.locks.FindWriter(spans_[i], kNewest)) return Refuse(*lock);
+      if (const auto lock = FindWriter(spans_[i])) return Refuse(*lock);
     }
     return true;
   }
@@ -150,15 +167,27 @@ class PartRun final {
       ASSIGN_OR_RETURN(const std::optional<Version> newest, versions_.Find(fiber_, key, kNewest));
       if (!holds(key, newest)) return false;
     }
+    const auto read = std::span(spans_).first(static_cast<size_t>(part_.read_ranges_size()));
+    if (state_.optimistic_locks.Holds(part_.id(), read, part_.validated_at())) return true;
     bool all_hold = true;
-    for (int i = 0; all_hold && i < part_.read_ranges_size(); ++i) {
-      RETURN_IF_ERROR(versions_.Walk(fiber_, spans_[static_cast<size_t>(i)], kNewest,
-                                     [&](const std::string& key, const auto& newest) {
-                                       all_hold = MayLookAt(key) && holds(key, newest);
-                                       return all_hold;
-                                     }));
+    const auto visit = [&](const std::string& key, const std::optional<Version>& newest) {
+      all_hold = MayValidate(key, newest) && holds(key, newest);
+      return all_hold;
+    };
+    for (size_t i = 0; all_hold && i < read.size(); ++i) {
+      RETURN_IF_ERROR(versions_.Walk(fiber_, read[i], kNewest, visit));
+    }
+    if (result_.code() == Result::UNVALIDATED) {
+      state_.optimistic_locks.Take(store_, part_.id(), read, state_.head.time);
     }
     return all_hold;
+  }
+
+  bool MayValidate(const std::string& key, const std::optional<Version>& newest) {
+    if (!part_.allows_large_ranges()) return MayLookAt(key);
+    if (looked_at_ >= kKeysPerEntry()) return Refuse(Result::UNVALIDATED);
+    looked_at_ += CostOf(newest);
+    return true;
   }
 
   bool MayLookAt(const std::string& key) {
@@ -168,6 +197,8 @@ class PartRun final {
   // With the earlier writes of this part.
   absl::StatusOr<std::optional<std::string>> ValueOf(const std::string& key) {
     if (const auto own = changes_.find(key); own != changes_.end()) return own->second;
+    if (!tombstones_.empty() && MeetsOwnTombstone(Span::OfKey(key)))
+      return std::optional<std::string>();
     ASSIGN_OR_RETURN(const std::optional<Version> newest, versions_.Find(fiber_, key, kNewest));
     if (!newest || newest->is_deletion) return std::optional<std::string>();
     return std::optional<std::string>(newest->value);
@@ -176,7 +207,7 @@ class PartRun final {
   absl::StatusOr<bool> Evaluate(v1::Write& write) {
     const std::string& key = write.key();
     // A lock comes first: the value may be another one when it is gone.
-    if (const auto lock = state_.locks.FindWriter(key, kNewest)) return Refuse(*lock);
+    if (const auto lock = FindWriter(key)) return Refuse(*lock);
     if (write.op() == v1::Write::DELETE_RANGE) return DeleteRange(DeletedSpan(write));
     std::optional<std::string> value;
     if (write.op() == v1::Write::ADD || write.op() == v1::Write::MAX) {
@@ -202,6 +233,7 @@ class PartRun final {
     }
     // Every write leaves a version at its key, by which its outcome can be asked for.
     changes_[span.begin].reset();
+    if (part_.allows_large_ranges()) return DeleteAnyRange(span);
     bool fits = true;
     RETURN_IF_ERROR(
         versions_.Walk(fiber_, span, kNewest, [&](const std::string& key, const auto& newest) {
@@ -213,9 +245,64 @@ class PartRun final {
     return fits;
   }
 
+  // Deletes the first keys one by one, and leaves the others to a tombstone.
+  absl::StatusOr<bool> DeleteAnyRange(const Span& span) {
+    const size_t limit = std::min(looked_at_ + kKeysPerEntry(), kCheckedKeysMax);
+    const auto visit = [&](const std::string& key, const std::optional<Version>& newest) {
+      if (looked_at_ >= limit || changes_.size() >= kTransactionKeysMax) {
+        PlanTombstone({key, span.end});
+        return false;
+      }
+      looked_at_ += CostOf(newest);
+      if (newest && !newest->is_deletion) changes_[key].reset();
+      return true;
+    };
+    RETURN_IF_ERROR(versions_.Walk(fiber_, span, kNewest, visit));
+    return tombstones_.size() <= kTombstonesMax || Refuse(Result::TOO_LARGE, span.begin);
+  }
+
+  void PlanTombstone(Span span) {
+    std::erase_if(tombstones_, [&](const Span& other) {
+      if (!other.Overlaps(span)) return false;
+      span.begin = std::min(span.begin, other.begin);
+      if (!span.Covers(other)) span.end = other.end;
+      return true;
+    });
+    tombstones_.push_back(std::move(span));
+  }
+
+  bool MeetsOwnTombstone(const Span& span) const {
+    return std::ranges::any_of(tombstones_, [&](const Span& own) { return own.Overlaps(span); });
+  }
+
+  bool TombstonesFit() {
+    for (const Span& span : tombstones_) {
+      if (const auto lock = state_.locks.FindReader(span)) return Refuse(*lock);
+    }
+    return tombstones_.empty() || state_.tombstones.all().size() < kTombstonesMax ||
+           Refuse(Result::TOO_MANY_TOMBSTONES);
+  }
+
+  void AddTombstones() {
+    for (const Span& span : tombstones_) {
+      state_.tombstones.Add(store_, {state_.head.time, part_.id(), span, is_alone()});
+      state_.tombstones_changed_at = state_.head.index;
+    }
+  }
+
+  // A prepared write counts too, so resolving it later concerns neither of the two.
+  void AnnounceWrites() {
+    state_.deleted_runs.Cut(changes_);
+    state_.optimistic_locks.Release(store_, part_.id());
+    state_.optimistic_locks.Break(store_, [&](const Span& span) {
+      const auto first = changes_.lower_bound(span.begin);
+      return (first != changes_.end() && span.EndsAfter(first->first)) || MeetsOwnTombstone(span);
+    });
+  }
+
   bool ChangesAreUnlocked() {
     for (const auto& [key, value] : changes_) {
-      if (const auto lock = state_.locks.FindWriter(key, kNewest)) return Refuse(*lock);
+      if (const auto lock = FindWriter(key)) return Refuse(*lock);
       const auto lock = state_.locks.FindReader(key);
       marks::Sometimes(lock.has_value(), kMarkMetReadLock);
       if (lock) return Refuse(*lock);
@@ -265,6 +352,7 @@ class PartRun final {
   Versions versions_;
   std::vector<Span> spans_;  // the ranges that were read, then those that are deleted
   Changes changes_;
+  std::vector<Span> tombstones_;    // disjoint; `changes_` take precedence
   std::set<std::string> counters_;  // keys of ADD and MAX
   size_t looked_at_ = 0;
 };

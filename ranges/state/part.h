@@ -9,7 +9,7 @@
 namespace lockstep::ranges {
 
 // Checks the part at state.head.time. The only part of a transaction is then committed; one of
-// several takes its locks and votes. A part that is refused writes nothing. A status means that the
+// several takes its locks and votes. A part that is refused changes no key. A status means that the
 // store has failed. Suspends.
 absl::Status ApplyPart(Fiber& fiber, PartitionState& state, machine::StoreTransaction& store,
                        internal::Part& part, internal::Result& result);

@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
+#include "ranges/state/expansion.h"
 #include "ranges/state/garbage.h"
 #include "ranges/state/invariants.h"
 #include "ranges/state/marks.h"
@@ -27,6 +28,13 @@ void Parse(std::string_view bytes, internal::Command& command) {
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()),
                                                static_cast<int>(bytes.size()));
   if (!command.MergeFromCodedStream(&input) || !input.ConsumedEntireMessage()) command.Clear();
+}
+
+absl::Status LoadOpenRow(const RowPlace& place, std::string_view row, PartitionState& state) {
+  if (place.suffix.starts_with(kVoteTag)) return state.votes.LoadRow(row);
+  if (place.suffix.starts_with(kTombstoneTag)) return state.tombstones.LoadRow(place, row);
+  if (place.suffix.starts_with(kOptimisticLockTag)) return state.optimistic_locks.LoadRow(row);
+  return state.locks.LoadRow(place, row);
 }
 
 }  // namespace
@@ -70,6 +78,7 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   }
   state_.head.index = context.index();
   state_.head.time = context.time().ns;
+  state_.optimistic_locks.Expire(store, state_.head.time - state_.descriptor.lifetime.count());
   internal::Command& parsed = *command_;
   Parse(command, parsed);
   internal::Result result;
@@ -81,6 +90,8 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
     RETURN_IF_ERROR(ApplyConclude(fiber, state_, store, parsed.conclude(), result));
   } else if (parsed.has_sweep()) {
     RETURN_IF_ERROR(ApplySweep(fiber, state_, store, parsed.sweep(), result));
+  } else if (parsed.has_expand()) {
+    RETURN_IF_ERROR(ApplyExpand(fiber, state_, store, result));
   }
   if (command.size() > kReusedCommandBytesMax()) parsed.Clear();
   store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
@@ -90,6 +101,7 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
 void PartitionMachine::TellFacts(uint32_t votes_max, internal::Facts& facts) const {
   facts.set_locks(state_.locks.size());
   facts.set_unfinished_votes(state_.votes.unfinished().size());
+  facts.set_tombstones(state_.tombstones.committed());
   facts.set_has_unswept(state_.head.changed > state_.head.swept);
   for (const auto& [id, vote] : state_.votes.unfinished()) {
     if (static_cast<uint32_t>(facts.votes_size()) == votes_max) break;
@@ -104,6 +116,10 @@ absl::StatusOr<std::string> PartitionMachine::Query(Fiber& fiber, std::string_vi
   if (!query.ParseFromArray(request.data(), static_cast<int>(request.size()))) query.Clear();
   if (query.has_read()) {
     RETURN_IF_ERROR(ReadRows(fiber, state_, view, query.read(), answer));
+  } else if (query.has_validate()) {
+    RETURN_IF_ERROR(ValidateRange(fiber, state_, view, query.validate(), answer));
+  } else if (query.has_swept_bytes()) {
+    answer.set_swept_bytes(state_.swept_bytes);
   } else if (query.has_garbage()) {
     RETURN_IF_ERROR(FindGarbage(fiber, view, query.garbage(), answer));
   } else if (query.has_facts()) {
@@ -127,8 +143,7 @@ absl::StatusOr<PartitionState> PartitionMachine::StateOf(Fiber& fiber,
   const std::unique_ptr<machine::Iterator> rows = view.NewIterator(kOpenRows);
   for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
     ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(rows->key()));
-    RETURN_IF_ERROR(place.suffix.starts_with(kVoteTag) ? state.votes.LoadRow(rows->value())
-                                                       : state.locks.LoadRow(place, rows->value()));
+    RETURN_IF_ERROR(LoadOpenRow(place, rows->value(), state));
   }
   RETURN_IF_ERROR(rows->status());
   return state;

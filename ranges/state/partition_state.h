@@ -9,8 +9,11 @@
 #include <string_view>
 
 #include "framework/base/ids.h"
+#include "ranges/state/deleted_runs.h"
 #include "ranges/state/lock_table.h"
+#include "ranges/state/optimistic_locks.h"
 #include "ranges/state/rows.h"
+#include "ranges/state/tombstones.h"
 #include "ranges/state/vote_book.h"
 
 namespace lockstep::ranges {
@@ -34,7 +37,14 @@ struct PartitionState final {
   Head head;
   LockTable locks;
   VoteBook votes;
-  uint64_t released_at = 0;  // the index of the last command that released locks; not replicated
+  Tombstones tombstones;
+  OptimisticLocks optimistic_locks;
+
+  // Not replicated.
+  uint64_t released_at = 0;            // the index of the last command that released locks
+  uint64_t tombstones_changed_at = 0;  // an index too
+  uint64_t swept_bytes = 0;
+  DeletedRuns deleted_runs;
 };
 
 }  // namespace lockstep::ranges

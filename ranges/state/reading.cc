@@ -13,6 +13,63 @@ namespace {
 // turn.
 constexpr limits::Tunable<size_t> kKeysPerReadMax{"ranges.keys_per_read", 20'000, 1, 8};
 constexpr size_t kRowOverheadBytes = 16;
+constexpr limits::Tunable<size_t> kCachedRunKeysMin{"ranges.deleted_run_keys", 64, 1, 2};
+
+// What a query needs of the state, which may change whenever the query suspends.
+class ViewReader final {
+ public:
+  ViewReader(PartitionState& state, const machine::StoreView& view)
+      : state_(state), view_(view), tombstones_(state.tombstones), versions_(view, &tombstones_) {}
+
+  // `from`: where a forward walk will begin. REQUIRES: nothing has suspended since the view was
+  // taken.
+  absl::Status Open(Fiber& fiber, const std::string& from, Stamp at) {
+    at_ = at;
+    run_ = state_.deleted_runs.Find(from, at);
+    const uint64_t changed_at = state_.tombstones_changed_at;
+    ASSIGN_OR_RETURN(head_, ReadHead(fiber, view_));
+    if (head_.index < changed_at) {
+      ASSIGN_OR_RETURN(tombstones_, Tombstones::Read(fiber, view_));
+    }
+    return absl::OkStatus();
+  }
+
+  // Moves the span's begin past keys that were deleted by the stamp and not written since. Returns
+  // how many it had to look at.
+  absl::StatusOr<size_t> SkipDeleted(Fiber& fiber, Span& span) {
+    size_t keys = 0;
+    span.begin = run_.end;
+    const auto visit = [&](const std::string& key, const std::optional<Version>& newest) {
+      if (!newest || !newest->is_deletion || newest->stamp > at_ || keys == kKeysPerReadMax())
+        return false;
+      ++keys;
+      run_.end.assign(key).push_back('\0');
+      run_.stamp = std::max(run_.stamp, newest->stamp);
+      return true;
+    };
+    RETURN_IF_ERROR(versions_.Walk(fiber, span, kNewest, visit));
+    span.begin = run_.end;
+    // A command that the view lacks may have written into the run.
+    if (keys >= kCachedRunKeysMin() && state_.head.index == head_.index &&
+        !state_.locks.FindWriter(Span{run_.begin, run_.end}, kNewest)) {
+      state_.deleted_runs.Add(run_);
+    }
+    return keys;
+  }
+
+  const Head& head() const { return head_; }
+  const Tombstones& tombstones() const { return tombstones_; }
+  Versions& versions() { return versions_; }
+
+ private:
+  PartitionState& state_;
+  const machine::StoreView& view_;
+  Tombstones tombstones_;
+  Versions versions_;
+  Head head_;
+  Stamp at_ = 0;
+  DeletedRun run_;
+};
 
 std::vector<Span> SpansOf(const internal::Query::Read& read) {
   std::vector<Span> spans;
@@ -44,13 +101,17 @@ absl::Status ReadKeys(Fiber& fiber, Versions& versions, const internal::Query::R
   return absl::OkStatus();
 }
 
-absl::Status ReadRange(Fiber& fiber, Versions& versions, const internal::Query::Read& read,
+absl::Status ReadRange(Fiber& fiber, ViewReader& reader, const internal::Query::Read& read,
                        internal::Answer& answer) {
   const v1::RangeRead& range = read.range();
-  const Span span = Span::Of(range.range());
+  Span span = Span::Of(range.range());
+  Versions& versions = reader.versions();
   internal::Result& result = *answer.mutable_result();
   size_t bytes = 0;
   size_t keys = 0;
+  if (!range.reverse()) {
+    ASSIGN_OR_RETURN(keys, reader.SkipDeleted(fiber, span));
+  }
   const auto visit = [&](const std::string& key, const std::optional<Version>& version) {
     const bool has_enough =
         range.limit() != 0 && static_cast<uint64_t>(result.rows_size()) >= range.limit();
@@ -68,7 +129,7 @@ absl::Status ReadRange(Fiber& fiber, Versions& versions, const internal::Query::
 
 }  // namespace
 
-absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::StoreView& view,
+absl::Status ReadRows(Fiber& fiber, PartitionState& state, const machine::StoreView& view,
                       const internal::Query::Read& read, internal::Answer& answer) {
   internal::Result& result = *answer.mutable_result();
   const std::vector<Span> spans = SpansOf(read);
@@ -82,10 +143,15 @@ absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::
     if (!lock) lock = state.locks.FindWriter(span, read.stamp());
   }
   const uint64_t released_at = state.released_at;
-  ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
+  ViewReader reader(state, view);
+  RETURN_IF_ERROR(reader.Open(fiber, read.range().range().begin(), read.stamp()));
+  const Head& head = reader.head();
   // A batch that is not visible yet has released locks: the view has them, and not their versions.
   for (size_t i = 0; !lock && head.index < released_at && i < spans.size(); ++i) {
     ASSIGN_OR_RETURN(lock, FindWriterInRows(fiber, view, spans[i], read.stamp()));
+  }
+  for (size_t i = 0; !lock && i < spans.size(); ++i) {
+    lock = reader.tombstones().FindPrepared(spans[i], read.stamp());
   }
   if (read.stamp() < head.horizon) {
     marks::Reach(kMarkReadTooOld);
@@ -102,9 +168,37 @@ absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::
   }
   result.set_code(internal::Result::DONE);
   result.set_stamp(head.time);
-  Versions versions(view);
-  return read.has_range() ? ReadRange(fiber, versions, read, answer)
-                          : ReadKeys(fiber, versions, read, result);
+  return read.has_range() ? ReadRange(fiber, reader, read, answer)
+                          : ReadKeys(fiber, reader.versions(), read, result);
+}
+
+absl::Status ValidateRange(Fiber& fiber, PartitionState& state, const machine::StoreView& view,
+                           const internal::Query::Validate& validate, internal::Answer& answer) {
+  internal::Result& result = *answer.mutable_result();
+  Span span = Span::Of(validate.range());
+  if (!state.descriptor.range.Covers(span)) {
+    result.set_code(internal::Result::MOVED);
+    state.descriptor.range.CopyTo(*result.mutable_range());
+    return absl::OkStatus();
+  }
+  ViewReader reader(state, view);
+  RETURN_IF_ERROR(reader.Open(fiber, span.begin, validate.read_stamp()));
+  result.set_code(internal::Result::DONE);
+  result.set_stamp(reader.head().time);
+  ASSIGN_OR_RETURN(size_t cost, reader.SkipDeleted(fiber, span));
+  const auto visit = [&](const std::string& key, const std::optional<Version>& newest) {
+    if (cost >= kKeysPerReadMax()) {
+      Span{key, span.end}.CopyTo(*answer.mutable_rest());
+      return false;
+    }
+    cost += CostOf(newest);
+    if (!newest || newest->stamp <= validate.read_stamp()) return true;
+    result.set_code(internal::Result::CONFLICT);
+    result.set_key(key);
+    result.set_other(std::string(newest->id));
+    return false;
+  };
+  return reader.versions().Walk(fiber, span, kNewest, visit);
 }
 
 }  // namespace lockstep::ranges

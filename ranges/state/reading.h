@@ -10,8 +10,12 @@ namespace lockstep::ranges {
 
 // Answers with the rows, or with a lock whose transaction may commit at or before the stamp.
 // REQUIRES: nothing has suspended since the view was taken. Suspends.
-absl::Status ReadRows(Fiber& fiber, const PartitionState& state, const machine::StoreView& view,
+absl::Status ReadRows(Fiber& fiber, PartitionState& state, const machine::StoreView& view,
                       const internal::Query_Read& read, internal::Answer& answer);
+// Looks for a key that was written after the read stamp, in one page of the range. Ignores locks.
+// The same requirement. Suspends.
+absl::Status ValidateRange(Fiber& fiber, PartitionState& state, const machine::StoreView& view,
+                           const internal::Query_Validate& validate, internal::Answer& answer);
 
 }  // namespace lockstep::ranges
 

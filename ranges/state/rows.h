@@ -7,6 +7,8 @@
 //   open      escaped(key) 'l'           a write lock
 //             escaped(begin) 'r' id:16   a read lock
 //             escaped(anchor) 'v' id:16  a vote that is not finished
+//             escaped(begin) 't' id:16   a range tombstone
+//             escaped(begin) 'o' id:16   an optimistic lock
 //   records   escaped(key) 'v' id:16     a finished vote, or "no, and never"
 //   kSystem   'p' the descriptor, 'g' the Head
 //
@@ -34,6 +36,8 @@ inline constexpr std::string_view kHeadKey = "g";
 inline constexpr char kWriteLockTag = 'l';
 inline constexpr char kReadLockTag = 'r';
 inline constexpr char kVoteTag = 'v';
+inline constexpr char kTombstoneTag = 't';
+inline constexpr char kOptimisticLockTag = 'o';
 
 // Before all rows of the key, and behind them.
 std::string RowsOf(std::string_view key);

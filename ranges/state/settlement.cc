@@ -63,6 +63,9 @@ absl::Status ApplyConclude(Fiber& fiber, PartitionState& state, machine::StoreTr
     if (one.stamp() != 0 && (one.stamp() < vote->stamp || one.stamp() > state.head.time)) continue;
     state.released_at = state.head.index;
     RETURN_IF_ERROR(state.locks.Release(fiber, store, one.id(), one.stamp()));
+    if (state.tombstones.Resolve(store, one.id(), one.stamp())) {
+      state.tombstones_changed_at = state.head.index;
+    }
     state.head.changed = state.head.time;
     if (one.stamp() == 0) {
       // Whoever misses this vote one day takes that for an abort too, so it is finished at once.

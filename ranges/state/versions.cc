@@ -17,11 +17,18 @@ absl::StatusOr<std::optional<Version>> Versions::Current(std::string_view prefix
   return std::optional(version);
 }
 
+void Versions::Cover(std::string_view key, Stamp at, std::optional<Version>& version) const {
+  if (version && tombstones_ != nullptr) version = tombstones_->Cover(key, *version, at);
+}
+
 absl::StatusOr<std::optional<Version>> Versions::Find(Fiber& fiber, std::string_view key,
                                                       Stamp at) {
   const std::string first = VersionKey(key, at);
   rows().Seek(fiber, first);
-  return Current(std::string_view(first).substr(0, first.size() - sizeof(Stamp)));
+  ASSIGN_OR_RETURN(std::optional<Version> version,
+                   Current(std::string_view(first).substr(0, first.size() - sizeof(Stamp))));
+  Cover(key, at, version);
+  return version;
 }
 
 absl::StatusOr<std::optional<Stamp>> Versions::WrittenBy(Fiber& fiber, std::string_view key,
@@ -43,6 +50,8 @@ absl::Status Versions::Walk(Fiber& fiber, const Span& span, Stamp at, Visit visi
     ASSIGN_OR_RETURN(std::optional<Version> version, Current(prefix));
     if (version->stamp > at) {
       ASSIGN_OR_RETURN(version, Find(fiber, place.key, at));
+    } else {
+      Cover(place.key, at, version);
     }
     if (!visit(place.key, version)) break;
     if (!version) continue;  // the iterator is at the next key

@@ -9,14 +9,25 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "framework/base/tunable.h"
 #include "ranges/state/rows.h"
+#include "ranges/state/tombstones.h"
 
 namespace lockstep::ranges {
 
-// Borrows the view. The methods suspend. A Version is good until the next call.
+// How far a log entry walks into a large range, in units of CostOf. Replicas must agree on both.
+inline constexpr limits::Tunable<size_t> kKeysPerEntry{"ranges.keys_per_entry", 1000, 1, 3};
+inline size_t CostOf(const std::optional<Version>& version) {
+  constexpr size_t kBytesPerKey = 4096;
+  return 1 + (version ? version->value.size() / kBytesPerKey : 0);
+}
+
+// Borrows its arguments. The methods suspend. A Version is good until the next call.
 class Versions final {
  public:
-  explicit Versions(const machine::StoreView& view) : view_(view) {}
+  // With the view's tombstones, versions appear as they will be once those are expanded.
+  explicit Versions(const machine::StoreView& view, const Tombstones* tombstones = nullptr)
+      : view_(view), tombstones_(tombstones) {}
 
   // The newest version at or before the stamp, which may be a deletion.
   absl::StatusOr<std::optional<Version>> Find(Fiber& fiber, std::string_view key, Stamp at);
@@ -34,8 +45,10 @@ class Versions final {
   machine::Iterator& rows();
   // Where the iterator stands, if that is a row with this prefix.
   absl::StatusOr<std::optional<Version>> Current(std::string_view prefix);
+  void Cover(std::string_view key, Stamp at, std::optional<Version>& version) const;
 
   const machine::StoreView& view_;
+  const Tombstones* const tombstones_;
   std::unique_ptr<machine::Iterator> rows_;
 };
 

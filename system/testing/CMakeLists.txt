@@ -9,14 +9,14 @@ target_sources(lockstep_system_sim PRIVATE lock_monitor.cc PUBLIC FILE_SET HEADE
 
 lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
-    partition/restore_episode.cc
+    partition/large_ranges_model.cc partition/restore_episode.cc
   HEADERS partition/checked_partition.h partition/episodes.h partition/failing_rows.h partition/partition_model.h partition/request_source.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_ranges lockstep_ranges_proto lockstep_ranges_state lockstep_store
   LIBS absl::strings)
 
 lockstep_library(serial_sim
   SOURCES serial/administrator.cc serial/bad_requests.cc serial/client_steps.cc serial/cluster_drills.cc serial/commit_drills.cc serial/rig.cc
-    serial/port_drills.cc serial/serial_workload.cc serial/transactions.cc
+    serial/access_drill.cc serial/port_drills.cc serial/size_drills.cc serial/serial_workload.cc serial/transactions.cc
   HEADERS serial/administrator.h serial/drills.h serial/rig.h serial/serial_workload.h serial/transactions.h
   DEPS lockstep_partition_sim lockstep_system_sim
   LIBS absl::strings absl::str_format)

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "ranges/restored_partitions.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/ranges/partition_rig.h"
 
@@ -258,6 +259,108 @@ TEST(PartitionMachine, ASweepSparesTheOutcomesOfTransactionsThatMayStillArrive) 
     p.Sweep(p.rig().now());
     EXPECT_EQ(p.Send(never).code(), Result::ABORTED);
   });
+}
+
+void PutQueue(OnePartition& p, int count) {
+  internal::Part part = p.Writing("d", "kept");
+  for (int i = 0; i < count; ++i) part.add_writes()->set_key("c" + std::to_string(100'000 + i));
+  ASSERT_EQ(p.Send(part).code(), Result::DONE);
+}
+
+internal::Part Large(internal::Part part) {
+  part.set_allows_large_ranges(true);
+  return part;
+}
+
+Result::Code Expand(OnePartition& p) {
+  internal::Command command;
+  command.set_expand(true);
+  return p.rig().Apply(command.SerializeAsString()).code();
+}
+
+TEST(PartitionMachine, ALargeDeletionIsAtomicAndTakesBoundedSteps) {
+  WithPartition([](OnePartition& p) {
+    PutQueue(p, 11'000);
+    const Stamp before = p.rig().now();
+    const internal::Part deletion = p.Writing("c", "d", v1::Write::DELETE_RANGE);
+    EXPECT_EQ(p.Send(deletion).code(), Result::TOO_LARGE) << "as in protocol 6";
+    EXPECT_EQ(p.Send(Large(deletion)).code(), Result::DONE);
+    p.Put("c109000", "new");
+    for (size_t step = 1; step <= 10; ++step) {
+      p.rig().Restart();
+      EXPECT_EQ(p.rig().CountRows(kVersions), 11'003 + step * 1000);
+      EXPECT_EQ(Expand(p), step < 10 ? Result::MORE : Result::DONE);
+      EXPECT_EQ(p.Read(), "c109000=new d=kept ");
+      EXPECT_EQ(p.Read(before, {"c110999", "d"}), "c110999= ");
+    }
+    EXPECT_EQ(p.rig().CountRows(kOpenRows), 0u);
+  });
+}
+
+TEST(PartitionMachine, TooManyTombstonesWaitForAnExpansion) {
+  WithPartition([](OnePartition& p) {
+    PutQueue(p, 1001);
+    const auto clear = [&] {
+      return p.Send(Large(p.Writing("c", "d", v1::Write::DELETE_RANGE))).code();
+    };
+    for (size_t i = 0; i < kTombstonesMax; ++i) ASSERT_EQ(clear(), Result::DONE);
+    EXPECT_EQ(clear(), Result::TOO_MANY_TOMBSTONES);
+    Expand(p);
+    EXPECT_EQ(clear(), Result::DONE);
+  });
+}
+
+TEST(PartitionMachine, AWriteIntoALargeReadRangeVoidsItsValidation) {
+  WithPartition([](OnePartition& p) {
+    PutQueue(p, 1001);
+    internal::Part part = Large(p.Writing("e", "1"));
+    Span{"c", "d"}.CopyTo(*part.add_read_ranges());
+    for (const char* key : {"f", "c2"}) {
+      p.Put(key, "");
+      const Result result = p.Send(part);
+      EXPECT_EQ(result.code(), Result::UNVALIDATED) << key;
+      part.set_validated_at(result.stamp());
+    }
+    p.Put("d", "outside");
+    p.rig().Restart();
+    EXPECT_EQ(p.Send(part).code(), Result::DONE);
+    EXPECT_EQ(p.rig().CountRows(kOpenRows), 0u);
+  });
+}
+
+TEST(PartitionMachine, AReadSkipsTheDeletedKeysThatAnEarlierOneHasPassed) {
+  WithPartition([](OnePartition& p) {
+    PutQueue(p, 21'000);
+    p.Send(Large(p.Writing("c", "d", v1::Write::DELETE_RANGE)));
+    EXPECT_EQ(p.Read(), "") << "the page ends among them";
+    EXPECT_EQ(p.Read(), "d=kept ");
+    p.Put("c110000", "back");
+    EXPECT_EQ(p.Read(), "c110000=back d=kept ");
+  });
+}
+
+TEST(PartitionMachine, ARestoreKeepsOrDropsAWholeLargeDeletion) {
+  for (const bool is_resolved : {false, true}) {
+    for (const bool is_cut_off : {false, true}) {
+      RunInFiber([&](Fiber& fiber) {
+        OnePartition p(fiber);
+        PutQueue(p, 2500);
+        const std::string before = p.Read();
+        internal::Part part = Large(p.Voting("c", "d", v1::Write::DELETE_RANGE));
+        part.mutable_anchors()->RemoveLast();
+        const Stamp commit = p.Send(part).stamp();
+        EXPECT_EQ(p.Read(kNewest, {"c102400", "d"}), "LOCKED");
+        if (is_resolved) p.Conclude(part, commit);
+        Expand(p);
+        const RestoredPartition copy{Descriptor(), &p.rig().rows(), p.rig().now()};
+        ASSERT_TRUE(ReconcilePartitions(fiber, {copy}, {is_cut_off ? commit - 1 : commit, true},
+                                        [](const std::string&) {})
+                        .ok());
+        p.rig().Restart();
+        EXPECT_EQ(p.Read(), is_cut_off ? before : "d=kept ");
+      });
+    }
+  }
 }
 
 }  // namespace

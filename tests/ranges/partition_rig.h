@@ -55,6 +55,7 @@ class PartitionRig final : private machine::ApplyContext {
     return count;
   }
 
+  machine::GroupStore& rows() { return *group_; }
   Stamp now() const { return now_; }
   void Pass(Duration time) { now_ += time.count(); }
 

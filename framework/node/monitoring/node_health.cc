@@ -51,24 +51,28 @@ void NodeHealth::AddTo(edge::HttpRegistry& pages) {
   pages.AddGet("/health", [this](Fiber& fiber, const edge::HttpRequest& request) {
     return Health(fiber, request);
   });
-  const Check own{"serializable_read", &NodeHealth::ReadsItsState};
+  const Check own{"serializable_read", std::bind_front(&NodeHealth::ReadsItsState, this)};
   AddChecks(pages, "/livez", {own});
-  AddChecks(pages, "/readyz",
-            {{"data_corruption", &NodeHealth::NothingIsCorrupt},
-             own,
-             {"linearizable_read", &NodeHealth::ReadsTheNewest},
-             {"non_learner", &NodeHealth::IsVoter}});
+  AddChecks(pages, "/livez/" + own.name, {own});
+  pages.AddGet("/readyz", [this](Fiber& fiber, const edge::HttpRequest& request) {
+    return Answer(fiber, request, ready_checks_);
+  });
+  AddReadyCheck(pages, "data_corruption", std::bind_front(&NodeHealth::NothingIsCorrupt, this));
+  AddReadyCheck(pages, own.name, own.run);
+  AddReadyCheck(pages, "linearizable_read", std::bind_front(&NodeHealth::ReadsTheNewest, this));
+  AddReadyCheck(pages, "non_learner", std::bind_front(&NodeHealth::IsVoter, this));
+}
+
+void NodeHealth::AddReadyCheck(edge::HttpRegistry& pages, const std::string& name, Run run) {
+  ready_checks_.push_back({name, std::move(run)});
+  AddChecks(pages, "/readyz/" + name, {ready_checks_.back()});
 }
 
 void NodeHealth::AddChecks(edge::HttpRegistry& pages, const std::string& path,
                            const std::vector<Check>& checks) {
-  const auto add = [&](const std::string& at, const std::vector<Check>& some) {
-    pages.AddGet(at, [this, some](Fiber& fiber, const edge::HttpRequest& request) {
-      return Answer(fiber, request, some);
-    });
-  };
-  add(path, checks);
-  for (const Check& one : checks) add(absl::StrCat(path, "/", one.name), {one});
+  pages.AddGet(path, [this, checks](Fiber& fiber, const edge::HttpRequest& request) {
+    return Answer(fiber, request, checks);
+  });
 }
 
 edge::HttpResponse NodeHealth::Answer(Fiber& fiber, const edge::HttpRequest& request,
@@ -80,7 +84,8 @@ edge::HttpResponse NodeHealth::Answer(Fiber& fiber, const edge::HttpRequest& req
   bool is_well = true;
   for (const Check& one : checks) {
     if (checks.size() > 1 && Has(*excluded, one.name)) continue;
-    const absl::Status status = (this->*one.run)(fiber);
+    const absl::Status status = one.run(fiber);
+    if (absl::IsNotFound(status)) continue;
     is_well = is_well && status.ok();
     absl::StrAppend(&told, status.ok() ? "[+]" : "[-]", one.name,
                     status.ok() ? std::string(" ok") : absl::StrCat(" failed: ", status.message()),

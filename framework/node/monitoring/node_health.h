@@ -34,7 +34,12 @@ class NodeHealth final {
   NodeHealth(const NodeHealth&) = delete;
   NodeHealth& operator=(const NodeHealth&) = delete;
 
+  // OK, or why the check fails. NOT_FOUND: it does not apply, and is not listed. May suspend.
+  using Run = std::function<absl::Status(Fiber&)>;
+
   void AddTo(edge::HttpRegistry& pages);
+  // Adds a check of the service to /readyz, after the others.
+  void AddReadyCheck(edge::HttpRegistry& pages, const std::string& name, Run run);
   // /health fails while the limit is reached, except with `exclude=CONNECTIONS` or `serializable`.
   void Watch(const edge::ConnectionLimit& limit) { connections_ = &limit; }
 
@@ -46,8 +51,6 @@ class NodeHealth final {
   uint64_t other_answers() const { return other_answers_; }
 
  private:
-  // OK, or why it fails.
-  using Run = absl::Status (NodeHealth::*)(Fiber&);
   struct Check {
     std::string name;
     Run run;
@@ -74,6 +77,7 @@ class NodeHealth final {
   runtime::Environment& environment_;
   const NodeOptions& options_;
   const edge::ConnectionLimit* connections_ = nullptr;
+  std::vector<Check> ready_checks_;
   uint64_t healthy_answers_ = 0;
   uint64_t other_answers_ = 0;
 };

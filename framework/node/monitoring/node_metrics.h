@@ -24,6 +24,7 @@ class NodeMetrics final : public edge::HttpRegistry {
 
   // For whoever else counts something on this shard.
   edge::MetricRegistry& metrics() { return metrics_; }
+  NodeHealth& health() { return health_; }
   // Adds the figures of the group's client port, whose `calls` are borrowed, and of its service.
   void AddService(const edge::GrpcRegistry& calls);
   // Reports the limit, which is borrowed, at /metrics and /health.

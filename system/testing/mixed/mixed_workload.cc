@@ -68,7 +68,7 @@ kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features feature
   return kv;
 }
 
-// The partitions are root's, so their clients log in when a node refuses them.
+// No role here covers the partitions, so their clients log in as root when a node refuses them.
 ranges::Endpoints ConnectAsRoot(runtime::Environment& environment,
                                 const std::vector<runtime::Address>& addresses) {
   const auto channels = std::make_shared<std::deque<edge::GrpcChannel>>();

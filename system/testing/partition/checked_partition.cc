@@ -70,9 +70,26 @@ absl::StatusOr<ranges::internal::Answer> CheckedPartition::Query(
                    machine_.Query(fiber_, query.SerializeAsString(), *rows_->Snapshot()));
   ranges::internal::Answer answer;
   CHECK(answer.ParseFromString(actual));
-  const bool reads_behind = query.has_read() && before_batch_;
-  const auto expected = (reads_behind ? *before_batch_ : model_).Query(query);
+  const bool reads_behind = (query.has_read() || query.has_validate()) && before_batch_;
+  const PartitionModel& visible = reads_behind ? *before_batch_ : model_;
+  const auto expected = visible.Query(query);
   if (query.has_garbage() || actual == expected.SerializeAsString()) return answer;
+  // It may name any of several locks.
+  if (expected.result().code() == ranges::internal::Result::LOCKED &&
+      query.read().keys_size() > 1) {
+    ranges::internal::Query narrow = query;
+    narrow.mutable_read()->clear_keys();
+    narrow.mutable_read()->add_keys(answer.result().key());
+    if (actual == visible.Query(narrow).SerializeAsString()) return answer;
+  }
+  // Deleted keys that it has seen before do not count, so a page may reach further.
+  if (expected.has_rest()) {
+    PartitionModel further = visible;
+    for (size_t more = visible.RowKeys(ranges::kVersions).size(); more > 0; --more) {
+      ++further.keys_per_read;
+      if (actual == further.Query(query).SerializeAsString()) return answer;
+    }
+  }
   // A reader may already wait for a lock of the open batch.
   if (reads_behind && answer.result().code() == ranges::internal::Result::LOCKED &&
       model_.prepared().contains(answer.result().other())) {

@@ -25,6 +25,7 @@ class PartitionEpisode final : private limits::Tuner {
         partition_(fiber, {range_, 7, Nanoseconds(lifetime_), {{NodeId(1), NodeId(11)}}}) {
     model_.keys_per_read = size_t{1} << source_.Below(6);
     model_.rows_per_sweep = size_t{1} << source_.Below(4);
+    model_.keys_per_entry = size_t{1} << source_.Below(3);
   }
   ~PartitionEpisode() override { limits::current_tuner = outer_; }
 
@@ -50,6 +51,7 @@ class PartitionEpisode final : private limits::Tuner {
   uint64_t ValueOf(const limits::TunableRange& limit) override {
     if (limit.name == "ranges.keys_per_read") return model_.keys_per_read;
     if (limit.name == "ranges.sweep_rows") return model_.rows_per_sweep;
+    if (limit.name == "ranges.keys_per_entry") return model_.keys_per_entry;
     return limit.low + source_.Next() % (limit.high - limit.low + 1) / 4;
   }
 
@@ -85,6 +87,7 @@ class PartitionEpisode final : private limits::Tuner {
     ranges::internal::Part part;
     part.set_id(ranges::MakeId(Past(), parts_.size()));
     part.set_read_stamp(Past());
+    part.set_allows_large_ranges(source_.Chance(70));
     while (source_.Chance(35)) part.add_read_keys(source_.Key(Bounds()));
     while (source_.Chance(25)) source_.Range(Bounds()).CopyTo(*part.add_read_ranges());
     for (int percent = 90; source_.Chance(percent); percent = 55)
@@ -143,14 +146,17 @@ class PartitionEpisode final : private limits::Tuner {
       command.mutable_part()->set_sent_once(source_.Chance(50));
     } else if (dice < 55) {
       *command.mutable_part() = Earlier();
+      command.mutable_part()->set_validated_at(Past());
     } else if (dice < 70) {
       const auto part = Earlier();
       const bool at_anchor = part.writes().empty() || source_.Chance(30);
       command.mutable_settle()->set_id(part.id());
       command.mutable_settle()->set_key(at_anchor ? part.anchor()
                                                   : source_.Pick(part.writes()).key());
-    } else if (dice < 94) {
+    } else if (dice < 90) {
       DrawConclusion(*command.mutable_conclude());
+    } else if (dice < 94) {
+      command.set_expand(true);
     } else if (dice < 99) {
       DrawSweep(*command.mutable_sweep());
     }
@@ -167,6 +173,10 @@ class PartitionEpisode final : private limits::Tuner {
       source_.Range(Bounds()).CopyTo(*read.mutable_range()->mutable_range());
       read.mutable_range()->set_limit(source_.Next() % 4);
       read.mutable_range()->set_reverse(source_.Chance(50));
+    }
+    if (source_.Chance(15)) {
+      query.mutable_validate()->set_read_stamp(Past());
+      source_.Range(range_).CopyTo(*query.mutable_validate()->mutable_range());
     }
     if (source_.Chance(10)) query.set_facts(static_cast<uint32_t>(source_.Below(3)));
     if (source_.Chance(10)) query.set_vote_of(KnownId());
@@ -223,6 +233,9 @@ class PartitionEpisode final : private limits::Tuner {
         {kOpenRows, lock, ""},
         {kOpenRows, lock, with_id},
         {kOpenRows, vote, ""},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kTombstoneTag, id), ""},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kTombstoneTag, id), with_id},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kOptimisticLockTag, id), with_id},
         {kOpenRows, vote, with_id + '\xff'},
         {kSystem, "g", std::string(49, '\1')},
         {kSystem, "p", ""},

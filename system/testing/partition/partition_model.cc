@@ -63,6 +63,10 @@ size_t ChargedBytes(const ranges::v1::Row& row) {
 Result PartitionModel::Apply(const ranges::internal::Command& command, Stamp time) {
   ++head_.index;
   head_.time = time;
+  std::erase_if(optimistic_, [&](const auto& lock) {
+    return StampOfId(lock.first) + descriptor_.lifetime.count() < time;
+  });
+  if (command.has_expand()) return Expand();
   if (command.has_part()) return ApplyPart(command.part());
   if (command.has_settle()) return Settle(command.settle().id(), command.settle().key());
   if (command.has_sweep()) return Sweep(command.sweep());
@@ -72,6 +76,7 @@ Result PartitionModel::Apply(const ranges::internal::Command& command, Stamp tim
 
 Result PartitionModel::ApplyPart(const Part& part) {
   Draft draft;
+  draft.allows_large_ranges = part.allows_large_ranges();
   for (const std::string& key : part.read_keys()) draft.reads.push_back(OnlyKey(key));
   for (const auto& range : part.read_ranges()) draft.reads.push_back({range.begin(), range.end()});
   draft.guarded = draft.reads;
@@ -81,6 +86,7 @@ Result PartitionModel::ApplyPart(const Part& part) {
   if (Refusal refusal = CheckForm(part, draft)) return *refusal;
   if (Refusal earlier = FindEarlierOutcome(part)) return *earlier;
   Result result = Execute(part, draft);
+  if (result.code() == Result::UNVALIDATED) TakeOptimisticLock(part);
   result.set_stamp(head_.time);
   return result;
 }
@@ -109,6 +115,9 @@ PartitionModel::Refusal PartitionModel::CheckForm(const Part& part, const Draft&
 PartitionModel::Refusal PartitionModel::FindEarlierOutcome(const Part& part) const {
   const std::string& id = part.id();
   if (Refusal vote = VoteOf(id)) return vote;
+  for (const ranges::Tombstone& one : tombstones_) {
+    if (one.id == id) return Stamped(Result::COMMITTED, one.stamp);
+  }
   const bool is_alone = part.anchors().empty();
   const auto known = is_alone ? WriteOf(part.writes(0).key(), id) : RecordOf(part.anchor(), id);
   if (known > 0) return Stamped(Result::COMMITTED, *known);
@@ -128,9 +137,12 @@ PartitionModel::Refusal PartitionModel::CheckReads(const Part& part, Draft& draf
   for (const Span& span : draft.reads) {
     // Only ranges count towards the limit, and only if the partition has changed.
     const bool counts = position++ >= part.read_keys_size() && head_.changed > part.read_stamp();
+    if (counts && HasOptimisticLock(part, part.validated_at())) break;
     for (const std::string& key : Keys(span)) {
+      if (counts && draft.allows_large_ranges && draft.visited == keys_per_entry)
+        return Coded(Result::UNVALIDATED);
       if (counts && ++draft.visited > ranges::kCheckedKeysMax) return Coded(Result::TOO_LARGE, key);
-      const auto& [stamp, version] = *versions_.at(key).rbegin();
+      const auto [stamp, version] = VersionAt(key);
       if (stamp > part.read_stamp()) return Coded(Result::CONFLICT, key, version.id);
     }
   }
@@ -140,8 +152,10 @@ PartitionModel::Refusal PartitionModel::CheckReads(const Part& part, Draft& draf
 PartitionModel::Refusal PartitionModel::Evaluate(const Write& write, Draft& draft) const {
   const std::string& key = write.key();
   if (Refusal lock = Writer(OnlyKey(key))) return lock;
-  if (!draft.writes.contains(key) && versions_.contains(key)) {
-    draft.writes[key] = versions_.at(key).rbegin()->second.value;
+  const auto covers = [&](const Span& span) { return SpanHas(span, key); };
+  if (!draft.writes.contains(key) && versions_.contains(key) &&
+      std::ranges::none_of(draft.tombstones, covers)) {
+    draft.writes[key] = VersionAt(key).second.value;
   }
   std::optional<std::string>& value = draft.writes[key];
   if (write.op() == Write::PUT_IF_ABSENT && value) return Coded(Result::EXISTS, key);
@@ -156,8 +170,12 @@ PartitionModel::Refusal PartitionModel::Evaluate(const Write& write, Draft& draf
   for (auto& [own, written] : draft.writes) {
     if (SpanHas(span, own)) written.reset();
   }
+  if (draft.allows_large_ranges) {
+    DeleteLargeRange(span, draft);
+    return std::nullopt;
+  }
   for (const std::string& stored : Keys(span)) {
-    if (versions_.at(stored).rbegin()->second.value) draft.writes[stored].reset();
+    if (VersionAt(stored).second.value) draft.writes[stored].reset();
     if (++draft.visited > ranges::kCheckedKeysMax ||
         draft.writes.size() > ranges::kTransactionKeysMax) {
       return Coded(Result::TOO_LARGE, stored);
@@ -173,6 +191,7 @@ Result PartitionModel::Execute(const Part& part, Draft& draft) {
   for (const Write& write : part.writes()) {
     if (Refusal refusal = Evaluate(write, draft)) return *refusal;
   }
+  if (Refusal lock = ReaderOfTombstones(draft)) return *lock;
   for (const auto& [key, value] : draft.writes) {
     if (Refusal lock = Reader(key)) return *lock;
   }
@@ -183,6 +202,7 @@ Result PartitionModel::Execute(const Part& part, Draft& draft) {
   } else {
     Prepare(part, draft);
   }
+  AcceptLargeRanges(part, draft);
   Result result = Coded(part.anchors().empty() ? Result::DONE : Result::VOTED);
   for (const std::string& key : draft.counters) {
     if (!draft.writes.at(key)) continue;
@@ -223,9 +243,11 @@ void PartitionModel::Conclude(const ranges::internal::Conclude& conclude) {
     Prepared& own = found->second;
     if (one.stamp() == 0) {
       Record(own.vote.anchor, one.id(), 0);
+      ResolveTombstones(one.id(), 0);
       prepared_.erase(found);
     } else if (own.vote.stamp <= one.stamp() && one.stamp() <= head_.time) {
       Commit(one.id(), own.writes, one.stamp());
+      ResolveTombstones(one.id(), one.stamp());
       own = {{own.vote.anchor, one.stamp(), true, own.vote.anchors}};
     }
   }
@@ -276,6 +298,7 @@ void PartitionModel::Record(const std::string& key, const std::string& id, Stamp
 
 ranges::internal::Answer PartitionModel::Query(const ranges::internal::Query& query) const {
   if (query.has_read()) return Read(query.read());
+  if (query.has_validate()) return Validate(query.validate());
   ranges::internal::Answer answer;
   if (query.has_vote_of())
     *answer.mutable_result() = VoteOf(query.vote_of()).value_or(Coded(Result::DONE));
@@ -283,6 +306,8 @@ ranges::internal::Answer PartitionModel::Query(const ranges::internal::Query& qu
   ranges::internal::Facts& facts = *answer.mutable_facts();
   facts.set_locks(locks());
   facts.set_unfinished_votes(prepared_.size());
+  facts.set_tombstones(static_cast<uint64_t>(
+      std::ranges::count(tombstones_, true, &ranges::Tombstone::is_committed)));
   facts.set_has_unswept(head_.changed > head_.swept);
   for (const auto& [id, own] : prepared_) {
     if (std::cmp_less(facts.votes_size(), query.facts())) facts.add_votes(id);
@@ -346,7 +371,7 @@ std::vector<ranges::v1::Row> PartitionModel::Rows(const Span& span, Stamp at) co
   std::vector<ranges::v1::Row> rows;
   for (const std::string& key : Keys(span)) {
     if (versions_.at(key).begin()->first > at) continue;
-    const auto& [stamp, version] = *std::prev(versions_.at(key).upper_bound(at));
+    const auto [stamp, version] = VersionAt(key, at);
     if (!version.value) continue;
     rows.emplace_back().set_key(key);
     rows.back().set_value(*version.value);
@@ -362,6 +387,10 @@ PartitionModel::Refusal PartitionModel::Writer(const Span& span, Stamp at) const
       if (own.vote.stamp > at || !SpanHas(span, key)) continue;
       if (!first || key < first->key()) first = Coded(Result::LOCKED, key, id);
     }
+  }
+  for (const ranges::Tombstone& one : tombstones_) {
+    if (first || one.is_committed || one.stamp > at || !SpansMeet(span, one.span)) continue;
+    first = Coded(Result::LOCKED, std::max(span.begin, one.span.begin), one.id);
   }
   return first;
 }
@@ -432,6 +461,8 @@ std::set<std::string> PartitionModel::RowKeys(machine::Column column) const {
     for (const auto& [place, stamp] : records_)
       keys.insert(RowKey(place.first, 'v' + place.second));
   } else {
+    for (const auto& one : tombstones_) keys.insert(RowKey(one.span.begin, 't' + one.id));
+    for (const auto& [id, lock] : optimistic_) keys.insert(RowKey(lock.spans[0].begin, 'o' + id));
     for (const auto& [id, own] : prepared_) {
       keys.insert(RowKey(own.vote.anchor, 'v' + id));
       for (const auto& [key, value] : own.writes) keys.insert(RowKey(key, "l"));

@@ -48,6 +48,7 @@ class PartitionModel final {
   // The values of the product's tunables.
   size_t keys_per_read = SIZE_MAX;
   size_t rows_per_sweep = SIZE_MAX;
+  size_t keys_per_entry = SIZE_MAX;
 
  private:
   using Refusal = std::optional<Result>;
@@ -58,7 +59,13 @@ class PartitionModel final {
     std::vector<ranges::Span> guarded;  // the same, then the deleted ranges
     ranges::Changes writes;
     std::set<std::string> counters;
+    std::vector<ranges::Span> tombstones;
     size_t visited = 0;
+    bool allows_large_ranges = false;
+  };
+  struct OptimisticLock final {
+    ranges::Stamp stamp = 0;
+    std::vector<ranges::Span> spans;
   };
 
   Result ApplyPart(const Part& part);
@@ -73,6 +80,19 @@ class PartitionModel final {
   Result Sweep(const ranges::internal::Sweep& sweep);
   void Commit(const std::string& id, const ranges::Changes& writes, ranges::Stamp stamp);
   void Record(const std::string& key, const std::string& id, ranges::Stamp stamp);
+
+  // Large ranges (large_ranges_model.cc). All values are taken to be small.
+  bool HasOptimisticLock(const Part& part, ranges::Stamp since) const;
+  void TakeOptimisticLock(const Part& part);
+  void DeleteLargeRange(const ranges::Span& span, Draft& draft) const;
+  Refusal ReaderOfTombstones(const Draft& draft) const;
+  void AcceptLargeRanges(const Part& part, const Draft& draft);
+  void ResolveTombstones(const std::string& id, ranges::Stamp commit);
+  Result Expand();
+  ranges::internal::Answer Validate(const ranges::internal::Query::Validate& validate) const;
+  // With the tombstones. REQUIRES: the key has a version by then.
+  std::pair<ranges::Stamp, Version> VersionAt(const std::string& key,
+                                              ranges::Stamp at = ranges::kNewest) const;
 
   ranges::internal::Answer Read(const ranges::internal::Query::Read& read) const;
   void ReadPage(const ranges::internal::Query::Read& read, ranges::internal::Answer& answer) const;
@@ -90,11 +110,17 @@ class PartitionModel final {
   std::map<std::string, std::map<ranges::Stamp, Version>> versions_;
   std::map<std::string, Prepared> prepared_;                              // by id, until finished
   std::map<std::pair<std::string, std::string>, ranges::Stamp> records_;  // by key and id
+  std::vector<ranges::Tombstone> tombstones_;                             // by stamp, id and begin
+  std::map<std::string, OptimisticLock> optimistic_;                      // by id
 };
 
 // These do not use the methods of Span, which are under test.
 inline bool SpanHas(const ranges::Span& span, const std::string& key) {
   return span.begin <= key && (span.end.empty() || key < span.end);
+}
+inline bool SpansMeet(const ranges::Span& a, const ranges::Span& b) {
+  const std::string& first = a.begin < b.begin ? b.begin : a.begin;
+  return SpanHas(a, first) && SpanHas(b, first);
 }
 inline ranges::Span OnlyKey(const std::string& key) { return {key, key + '\0'}; }
 

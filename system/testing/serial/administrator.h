@@ -30,6 +30,8 @@ class Administrator final {
   void SaveSnapshot();
   void OpenPortWithAuth();
 
+  void AddRoot();
+  void LogIn(int offset);
   void Set(const std::string& name, int64_t value, Code code = Code::kOk,
            const std::string& words = "");
   // The keys lack the prefix.
@@ -44,8 +46,6 @@ class Administrator final {
   };
 
   void CreatePartitions();
-  void AddRoot();
-  void LogIn(int offset);
   void NoteCreated(const admin::v1::CreateKeyspaceRequest& request, bool is_closed);
   // Words of the error, or "" if the keyspace may have the offset.
   std::string OffsetProblem(const std::string& keyspace, int64_t offset) const;

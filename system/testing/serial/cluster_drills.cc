@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/http/http_client.h"
 #include "framework/node/backup/backup_service.h"
 #include "framework/replica/row_segments.h"
 #include "ranges/state/rows.h"
@@ -36,6 +37,23 @@ void AwaitService(Stage stage) {
   rig.ChooseNode();
   rig.AwaitRest(Seconds(10));
   rig.fiber.SleepFor(Milliseconds(300));
+}
+
+void ExpectServiceOnceReady(Rig& rig) {
+  rig.fiber.SleepFor(kPromptly);
+  rig.Within(Seconds(30), "a node does not become ready", [&] {
+    const auto page =
+        edge::HttpClient(rig.host.network, rig.Address())
+            .Send(rig.fiber, {"GET", "/readyz", {}, ""}, rig.fiber.now() + rig.timeout);
+    return page.ok() && page->status == 200;
+  });
+  v1::ReadRequest read;
+  read.add_keys("a");
+  read.add_keys("f");
+  edge::GrpcChannel fresh(rig.host.scheduler, rig.host.network, rig.Address());
+  const auto result = fresh.Call(rig.fiber, ranges::kReadMethod, read.SerializeAsString(),
+                                 {rig.fiber.now() + 10 * kPromptly});
+  rig.Require(result.ok(), "a ready node cannot read its partitions: ", result.message);
 }
 
 void ExpectOnlyDeletions(Stage stage, const char* words) {
@@ -76,7 +94,7 @@ void CheckHealthPages(Stage stage) {
   rig.Page("/health?verbose", 200, R"({"health":"true","reason":"","warnings":[]})");
   rig.Page("/livez", 200, "ok");
   rig.Page("/readyz?verbose&exclude=serializable_read", 200,
-           "[+]data_corruption ok\n[+]linearizable_read ok\n[+]non_learner ok\n");
+           "[+]data_corruption ok\n[+]linearizable_read ok\n[+]non_learner ok\n[+]partitions ok\n");
   rig.Page("/health?exclude=%", 400);
   rig.Page("/nothing", 404);
   const GroupStatus main = rig.StatusOf(GroupId(1));
@@ -180,6 +198,7 @@ void CorruptCatalog(Stage stage) {
 
 void IsolateNode(Stage stage) {
   Rig& rig = stage.rig;
+  rig.Page("/readyz", 200);
   v1::CommitRequest commit = stage.data.WriteInTwo();
   for (const auto& other : rig.cluster.nodes()) {
     if (other.get() != &rig.machine())
@@ -207,6 +226,7 @@ void IsolateNode(Stage stage) {
   rig.timeout = usual;
   rig.Page("/health", 503, "NO LEADER");
   rig.Page("/health?serializable=true", 200);
+  rig.Page("/readyz/partitions", 200);
   rig.Require(rig.Metrics()["lockstep_ranges_partitions_without_leader"] > 0,
               "the metrics hide a lost leader");
   rig.cluster.network().RestoreAll();
@@ -222,6 +242,7 @@ void RestartAll(Stage stage) {
     node->PowerFails();
     node->clock().StepWall(downtime);
   }
+  ExpectServiceOnceReady(rig);
   AwaitService(stage);
   const Duration now = StampLead(stage);
   const Duration most = downtime > Duration(0) ? Duration(0) : lead + Seconds(3);

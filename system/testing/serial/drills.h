@@ -27,6 +27,14 @@ void WriteBehindLock(Stage stage);
 void ExhaustClient(Stage stage);
 void ExpireHistory(Stage stage);
 
+// size_drills.cc
+void ConsumeQueue(Stage stage);
+void ScanSlowly(Stage stage);
+void EmptyFullKeyspace(Stage stage);
+
+// access_drill.cc
+void UseGrants(Stage stage);
+
 // port_drills.cc
 void SendRawHttp(Stage stage);
 void SendRawGrpc(Stage stage);

@@ -62,6 +62,10 @@ constexpr Step kDrills[] = {{"bad request", 60, SendBadRequests},
                             {"lock wait", 100, WriteBehindLock},
                             {"client", 100, ExhaustClient},
                             {"history", 40, ExpireHistory},
+                            {"queue", 30, ConsumeQueue},
+                            {"slow scan", 25, ScanSlowly},
+                            {"quota", 30, EmptyFullKeyspace},
+                            {"grants", 50, UseGrants},
                             {"health", 50, CheckHealthPages},
                             {"space", 50, FillSpace},
                             {"backup", 70, RestoreBackup},
@@ -196,6 +200,7 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
   bool HostsGroups() const override { return true; }
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view /*result*/) override {
     if (group != system::kSystemGroup || command.find("_/clock/bound") != command.npos) return;
+    if (command.find("_/holds/") != command.npos) return;
     if (command.find("_/") != command.npos) ++probes_.catalog_writes;
     if (command.find("_/clock/poll") != command.npos) ++probes_.clock_polls;
   }

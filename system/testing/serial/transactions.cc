@@ -256,6 +256,8 @@ void Transactions::Scan() {
       bytes += row.ByteSizeLong();
       rows.push_back({row.key(), row.value(), row.stamp()});
     }
+    const size_t unread = page.has_rest() ? Rows(Span::Of(page.rest()), stamp).size() : 0;
+    rig_.Require(rows.size() + unread == Rows(span, stamp).size(), "a scan has a wrong rest");
   }
   rig_.Require(stamp != 0 && rows == Rows(span, CheckReadStamp(request.read_stamp(), stamp)),
                "a scan has wrong rows");

@@ -1,0 +1,65 @@
+#include "ranges/access.h"
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "framework/base/status_macros.h"
+#include "ranges/proto/ranges.pb.h"
+
+namespace lockstep::ranges {
+namespace {
+
+absl::Status Denied(const char* verb, const Span& span) {
+  return absl::PermissionDeniedError(absl::StrCat(
+      "etcdserver: permission denied: no role of this user may ", verb, " ",
+      span == Span::OfKey(span.begin) ? Shown(span.begin) : Shown(span), " in the partitions"));
+}
+
+absl::Status NeedRead(const Grants& grants, const Span& span) {
+  return grants.MayRead(span) ? absl::OkStatus() : Denied("read", span);
+}
+
+absl::Status NeedWrite(const Grants& grants, const Span& span) {
+  return grants.MayWrite(span) ? absl::OkStatus() : Denied("write", span);
+}
+
+}  // namespace
+
+absl::Status CheckAccess(const Grants* grants, const v1::ReadRequest& request) {
+  if (grants == nullptr) return absl::OkStatus();
+  for (const std::string& key : request.keys())
+    RETURN_IF_ERROR(NeedRead(*grants, Span::OfKey(key)));
+  for (const v1::RangeRead& one : request.ranges())
+    RETURN_IF_ERROR(NeedRead(*grants, Span::Of(one.range())));
+  return absl::OkStatus();
+}
+
+absl::Status CheckAccess(const Grants* grants, const v1::CommitRequest& request) {
+  if (grants == nullptr) return absl::OkStatus();
+  for (const std::string& key : request.read_keys())
+    RETURN_IF_ERROR(NeedRead(*grants, Span::OfKey(key)));
+  for (const v1::KeyRange& range : request.read_ranges())
+    RETURN_IF_ERROR(NeedRead(*grants, Span::Of(range)));
+  for (const v1::Write& write : request.writes()) {
+    const bool is_range = write.op() == v1::Write::DELETE_RANGE;
+    const Span span = is_range ? Span{write.key(), write.value()} : Span::OfKey(write.key());
+    RETURN_IF_ERROR(NeedWrite(*grants, span));
+    // The other operations reveal the value, or that there is one.
+    const bool is_blind =
+        is_range || write.op() == v1::Write::PUT || write.op() == v1::Write::DELETE;
+    if (!is_blind) RETURN_IF_ERROR(NeedRead(*grants, span));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckAccess(const Grants* grants, const v1::OutcomeRequest& request) {
+  return grants == nullptr ? absl::OkStatus() : NeedWrite(*grants, Span::OfKey(request.key()));
+}
+
+absl::Status WithoutForeignId(const absl::Status& status) {
+  absl::string_view text = status.message();
+  if (!absl::ConsumePrefix(&text, "conflict: transaction ")) return status;
+  return {status.code(),
+          absl::StrCat("conflict: another transaction", absl::ClippedSubstr(text, 2 * kIdBytes))};
+}
+
+}  // namespace lockstep::ranges
