@@ -99,12 +99,12 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.admin.v1.Admin/List", {kRootNow, kReads}},
     {"/lockstep.admin.v1.Admin/Status", {kRoot, kReads}},
 
-    // Roles do not cover the partitions, which have a quota of their own. Outcome may abort.
-    {"/lockstep.ranges.v1.Ranges/Begin", {kRoot, kReads}},
-    {"/lockstep.ranges.v1.Ranges/Read", {kRoot, kReads}},
-    {"/lockstep.ranges.v1.Ranges/Scan", {kRoot, kOneRequest}},
-    {"/lockstep.ranges.v1.Ranges/Commit", {kRoot, kWrites}},
-    {"/lockstep.ranges.v1.Ranges/Outcome", {kRoot, kWrites}},
+    // The gateway of the partitions checks permissions and its own quota. Outcome may abort.
+    {"/lockstep.ranges.v1.Ranges/Begin", {kPermission, kReads}},
+    {"/lockstep.ranges.v1.Ranges/Read", {kPermission, kReads}},
+    {"/lockstep.ranges.v1.Ranges/Scan", {kPermission, kOneRequest}},
+    {"/lockstep.ranges.v1.Ranges/Commit", {kPermission, kWrites}},
+    {"/lockstep.ranges.v1.Ranges/Outcome", {kPermission, kWrites}},
 };
 
 }  // namespace
