@@ -119,8 +119,12 @@ absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, boo
   const bool eager = parts_.fault_points.Fire("replica.eager_compaction");
   const bool is_due = retained >= bytes_retained_ || pressure != LogPressure::kNone ||
                       (is_shard_due && retained > 0);
+  // Only a received snapshot, or a restart, puts the log's start beyond what is known as flushed.
+  const raft::Index received = raft.snapshot().index;
+  const bool may_have_file = flushed_ < received;
+  const bool is_installed = may_have_file && parts_.applier.applied().index >= received;
   // Before anything is read: there may be thousands of groups.
-  if (!is_due && !eager) return false;
+  if (!is_due && !eager && !is_installed) return false;
   raft::SnapshotMeta flushed;
   if (mutant::Enabled(mutant::kM21SnapshotAndTruncateNotAtomic)) {
     flushed = parts_.applier.applied();
@@ -131,6 +135,10 @@ absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, boo
     }
   }
   flushed_ = flushed.index;
+  // The file is as large as the state, and a quiet group may not cut its log for a long time.
+  if (may_have_file && flushed_ >= received)
+    RETURN_IF_ERROR(parts_.snapshots.RemoveUpTo(fiber, parts_.group, received));
+  if (!is_due && !eager) return flushed_ < received;
   const bool needed = IsNeeded(flushed.index);
   const bool is_too_much = retained > limits::kLogKeptForFollowers * bytes_retained_ ||
                            pressure >= LogPressure::kTooHigh;
