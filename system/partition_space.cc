@@ -16,6 +16,8 @@ constexpr limits::Tunable<uint64_t> kReclaimedBytesMin{"system.reclaimed_bytes",
 // A compaction may rewrite the whole store, so it must free such a share of the store or the quota.
 constexpr uint64_t kStoreShare = 4;
 constexpr uint64_t kQuotaShare = 16;
+// One request may miss the deletions because a flush is under way, and moves them only one level.
+constexpr int kCompactionRequests = 3;
 
 }  // namespace
 
@@ -87,18 +89,21 @@ void PartitionSpace::Reclaim(Fiber& fiber, ranges::Partitions& partitions,
                              const std::function<Duration()>& history) {
   uint64_t swept_bytes = 0;
   for (MonoTime compacted = fiber.now();;) {
-    fiber.SleepFor(std::min(kReclaimPauseMax, history() / 4));
+    const Duration pause = std::min(kReclaimPauseMax, history() / 4);
+    fiber.SleepFor(pause);
     const uint64_t more = NewlySweptBytes(fiber, partitions);
     swept_bytes += more;
     const bool is_overdue = fiber.now() - compacted >= history();
     if (more > 0 && !is_overdue) continue;  // the sweep may not be over
     // A restart loses the count, which must not leave the keyspace full for ever.
     if (!IsWorthCompacting(fiber, swept_bytes) && !(is_overdue && IsNearlyFull(fiber))) continue;
-    for (const GroupId group : PartitionGroups()) {
-      follower_.main()
-          .Of(group)
-          .StartCompaction(fiber, fiber.now() + replica::kLocalTimeout)
-          .IgnoreError();
+    for (int i = 0; i < kCompactionRequests; ++i, fiber.SleepFor(pause)) {
+      for (const GroupId group : PartitionGroups()) {
+        follower_.main()
+            .Of(group)
+            .StartCompaction(fiber, fiber.now() + replica::kLocalTimeout)
+            .IgnoreError();
+      }
     }
     swept_bytes = 0;
     compacted = fiber.now();

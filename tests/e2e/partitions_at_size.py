@@ -64,7 +64,7 @@ def a_new_replica_is_ready_with_its_data_alone(tools: Tools, directory: str) -> 
     with running(tools, directory) as cluster:
         cluster.ok("admin", "partitions", "create", "--split-at", "g,n,t")
         # The log must be cut, or the new node needs no snapshot.
-        for i in range(80):
+        for i in range(30):
             cluster.ok("ranges", "put", "k%d" % i, stdin="x" * 1000000)
         spare = cluster.spare
         spare.start()

@@ -43,6 +43,21 @@ int64_t PartitionBytes(Rig& rig) {
   return bytes;
 }
 
+// RocksDB ignores a request to compact while all files are in level 0. In production the first
+// flush ends that; a simulated store may need this many.
+void CreateLowerLevel(Stage stage, const v1::CommitRequest& in_last_partition) {
+  constexpr int kFlushes = 32;
+  Rig& rig = stage.rig;
+  const GroupId last = stage.admin.first_partition() + (stage.admin.bounds().size() - 2);
+  for (int i = 0; i <= kFlushes; ++i) {
+    stage.data.Send(in_last_partition);
+    rig.Inside(rig.machine().id(), last, [&](Fiber& own, replica::GroupClient group) {
+      CHECK_OK(group.StartCompaction(own, own.now() + rig.timeout));
+    });
+    rig.fiber.SleepFor(kPromptly);
+  }
+}
+
 }  // namespace
 
 void ConsumeQueue(Stage stage) {
@@ -105,6 +120,8 @@ void EmptyFullKeyspace(Stage stage) {
   if (HasSmallLimits(rig)) return;
   constexpr int64_t kRoom = 200'000;
   constexpr int64_t kValueBytes = 20'000;
+  const auto clear = OneWrite(v1::Write::DELETE_RANGE, "e/", "e0");
+  CreateLowerLevel(stage, clear);
   const int64_t quota = PartitionBytes(rig) + kRoom;
   stage.admin.Set("partitions/quota-bytes", quota);
   int64_t written = 0;
@@ -121,7 +138,6 @@ void EmptyFullKeyspace(Stage stage) {
     return true;
   };
   while (is_taken()) rig.Require(written <= quota + kValueBytes, "the quota does not hold");
-  const auto clear = OneWrite(v1::Write::DELETE_RANGE, "e/", "e0");
   stage.data.Send(clear);
   WithShortHistory(stage, [&] {
     rig.Within(Seconds(20), "deleted space does not return",
