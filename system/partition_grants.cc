@@ -85,7 +85,7 @@ PartitionGrants::Found PartitionGrants::FindOfUser(Fiber& fiber, const ranges::L
 }
 
 PartitionGrants::Found PartitionGrants::Load(Fiber& fiber, const ranges::Login& login) {
-  const absl::Status denied = FromGrpc(kv::ToGrpcStatus(kv::kPermissionDenied));
+  absl::Status denied = FromGrpc(kv::ToGrpcStatus(kv::kPermissionDenied));
   etcdserverpb::AuthUserGetRequest get_user;
   get_user.set_name(login.user);
   const kv::Reply of_user = Ask(fiber, login, kv::AuthOp::kUserGet, get_user.SerializeAsString());
