@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A directory is moved, deleted or emptied under a running process, and another process takes its path."""
 
+import errno
 import os
 import pathlib
 import shutil
@@ -13,9 +14,19 @@ def move(path):
     os.rename(path, path + ".bak")
 
 
+def delete(path):
+    """The running process may create and delete files meanwhile."""
+    while os.path.exists(path):
+        try:
+            shutil.rmtree(path)
+        except OSError as error:
+            if error.errno not in (errno.ENOTEMPTY, errno.ENOENT):
+                raise
+
+
 def empty(path):
     for entry in pathlib.Path(path).iterdir():
-        shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+        delete(entry) if entry.is_dir() else entry.unlink()
 
 
 def contents(*paths):
@@ -28,7 +39,7 @@ def close(program):
 
 
 def a_store_stays_in_its_directory(tools, directory):
-    for remove in move, shutil.rmtree, empty:
+    for remove in move, delete, empty:
         path = os.path.join(directory, remove.__name__)
         with Program(tools, path) as old:
             old.must(INCREMENT)
@@ -46,7 +57,7 @@ def a_store_stays_in_its_directory(tools, directory):
 
 
 def a_node_stays_in_its_directories(tools, directory):
-    for number, (remove_data, remove_log) in enumerate([(move, None), (shutil.rmtree, None), (move, move), (empty, move)]):
+    for number, (remove_data, remove_log) in enumerate([(move, None), (delete, None), (move, move), (empty, move)]):
         home = os.path.join(directory, str(number))
         os.mkdir(home)
         wal = os.path.join(home, "wal")
