@@ -14,7 +14,7 @@
 
 namespace lockstep::ranges {
 
-inline constexpr Duration kHoldMax = Seconds(24 * 3600);  // beyond the history
+inline constexpr Duration kHoldMax = Seconds(int64_t{24} * 3600);  // beyond the history
 inline constexpr size_t kHoldsMax = 10'000;
 
 class ScanHolds final {
