@@ -78,7 +78,8 @@ const limit = () => {
 };
 function fitFailure() {
   const first = moments.length ? Math.min(...moments) : 0;
-  const last = moments.length ? Math.max(...moments, ...bad.map((o) => o.returned)) : end;
+  // Without a wrong operation, an oracle has ended the run, maybe long after the last fault.
+  const last = bad.length ? Math.max(...moments, ...bad.map((o) => o.returned)) : end;
   const from = guilty[1] > guilty[0] ? Math.min(guilty[0], ...bad.map((o) => o.called)) : first;
   const pad = Math.max(2000, (last - from) * 0.08);
   view.from = from - pad; view.to = Math.max(last, from + 1000) + pad;
