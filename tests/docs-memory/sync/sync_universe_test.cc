@@ -183,7 +183,7 @@ TEST(SyncUniverse, FindsAnOldChangeInASecondLife) {
   EXPECT_THAT(FirstFailure(mutant::kM200NewLifeTakesOldChanges, 40), HasSubstr("came back"));
 }
 TEST(SyncUniverse, FindsEventsThatResumeTooFar) {
-  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 30, 12), HasSubstr("listens"));
+  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 30, 12), HasSubstr("the listener"));
 }
 
 TEST(SyncUniverse, FindsRevisionsThatArePushedAheadOfTheHub) {
