@@ -81,7 +81,7 @@ foreach(folder
     framework/telemetry
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
-    ranges/proto ranges/state ranges/client ranges system/proto system
+    ranges/proto ranges/state ranges/client ranges system/proto system/planner system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
     server kv/migration
     docs-memory/memory docs-memory/mcp

@@ -84,3 +84,7 @@ target_link_libraries(lockstep_counter PRIVATE
   lockstep_flags lockstep_bench lockstep_server lockstep_service counter_example_schema lockstep_mutants_off)
 add_executable(libraft_counter counter/libraft_counter_main.cc)
 target_link_libraries(libraft_counter PRIVATE lockstep_flags lockstep_bench counter_example_schema lockstep_mutants_off raft uv)
+
+# The planner on a model of 1,000 nodes.
+add_executable(planner_bench planner_bench.cc planner_model.cc)
+target_link_libraries(planner_bench PRIVATE lockstep_flags lockstep_planner lockstep_mutants_off)
