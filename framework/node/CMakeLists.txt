@@ -10,7 +10,7 @@ lockstep_library(node
     monitoring/node_health.cc monitoring/node_metrics.cc
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
-    group_calls.cc
+    group_calls.cc peers/node_calls.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
@@ -24,7 +24,7 @@ lockstep_library(node
     directory/start_records.h directory/twin_file.h
     monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/shard_counts.h
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
-    peers/pulse.h
+    peers/node_calls.h peers/pulse.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
     group_calls.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h

@@ -111,6 +111,9 @@ class GroupClient {
   // A client of another group of this node.
   GroupClient Of(GroupId other) const { return {environment_, directory_, other}; }
 
+  // Those of this client's shard. REQUIRES: it is up, as it is for every fiber of a service.
+  NodeCalls& node_calls() const { return directory_.slot(environment_.shard).shard->calls(); }
+
   // Calls `question(Fiber&, Replica&)` on the group's shard and returns its answer (AnswerTo): for
   // whatever has no method here. It may suspend. On another shard it may go on after the deadline
   // has ended this call, so it owns what it uses.

@@ -2,20 +2,24 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_GROUP_HOST_H_
 #define LOCKSTEP_FRAMEWORK_NODE_GROUP_HOST_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "framework/base/ids.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/machine/state_machine.h"
 #include "framework/replica/leader_office.h"
+#include "framework/replica/placement.h"
 #include "framework/replica/replica_ids.h"
 
 namespace lockstep::replica {
 
+class GroupClient;
 struct NodeOptions;
 
 // A group that is opened at run time. All nodes must be given the same, and an id is never used for
@@ -42,6 +46,11 @@ struct HostedService final {
   ReplicaIds ids{};
   // Whether it keeps a removed member as a learner until Replica::Release, like the first group.
   bool keeps_removed = false;
+  // Null: the group is on all members. Otherwise it returns a placement that is no older than the
+  // call. It runs on the group's shard, gets a client of the group, and may suspend. The service
+  // opens the group where it is placed, and passes each change to Replica::SetPlacement.
+  std::function<absl::StatusOr<Placement>(Fiber&, const GroupClient&, MonoTime deadline)>
+      newest_placement{};
 };
 
 // Belongs to shard 0 of a node, and is used on its thread.

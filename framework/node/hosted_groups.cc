@@ -54,6 +54,13 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
           return main.members();
         });
   };
+  if (service.newest_placement) {
+    replica.newest_placement = [find = std::move(service.newest_placement),
+                                own = GroupClient(environment, directory_, group.group)](
+                                   Fiber& asking, MonoTime deadline) {
+      return find(asking, own, deadline);
+    };
+  }
   replica.bootstrap.voters = group.voters;
   if (mutant::Enabled(mutant::kM459HostedGroupBeginsWithMembersOfNow)) {
     replica.bootstrap.voters.clear();

@@ -216,7 +216,9 @@ absl::Status Shard::TrimLog(Fiber& fiber, LogPressure of_entries) {
   }
   for (const GroupId id : log_->OldestNeededBy()) {
     Replica* replica = group(id);
-    if (replica != nullptr) RETURN_IF_ERROR(replica->CompactLog(fiber, pressure));
+    if (replica == nullptr) continue;
+    RETURN_IF_ERROR(replica->CompactLog(fiber, pressure));
+    if (log_->stats().segments > 1) replica->RewriteDormantLog();
   }
   log_->RecordCompactions();
   return absl::OkStatus();
@@ -249,7 +251,10 @@ absl::Status Shard::AwaitUnreadable(Fiber& fiber) {
 // Each group by itself stays within its own bound; a thousand of them would not fit.
 LogPressure Shard::PressureOfLogs() const {
   uint64_t bytes = 0;
-  for (const auto& [id, replica] : groups_) bytes += replica->raft().log_bytes();
+  for (const auto& [id, replica] : groups_) {
+    // Nothing can shorten a dormant log, so it must not hold up the others.
+    if (!replica->is_dormant()) bytes += replica->raft().log_bytes();
+  }
   if (bytes > 4 * options_.log_bytes_max) return LogPressure::kFull;
   if (bytes > 2 * options_.log_bytes_max) return LogPressure::kTooHigh;
   return bytes > options_.log_bytes_max ? LogPressure::kHigh : LogPressure::kNone;
@@ -298,6 +303,7 @@ void Shard::FollowMembers() {
   std::set<NodeId> configured;
   // A list may be applied a moment before the configurations in front of it are in force.
   for (const auto& [id, replica] : groups_) {
+    if (replica->is_dormant()) continue;
     const raft::Raft& core = replica->raft();
     if (mutant::Enabled(mutant::kM211OwnAdditionUncounted)) {
       for (const NodeId node : raft::Members(core.configuration())) configured.insert(node);
@@ -412,7 +418,9 @@ Replica* Shard::group(GroupId id) {
 std::vector<GroupId> Shard::group_ids() const {
   std::vector<GroupId> ids;
   ids.reserve(groups_.size());
-  for (const auto& [id, replica] : groups_) ids.push_back(id);
+  for (const auto& [id, replica] : groups_) {
+    if (!replica->is_dormant()) ids.push_back(id);
+  }
   return ids;
 }
 
@@ -465,10 +473,12 @@ void Shard::OnVersionPoll(NodeId from, const wire::VersionPoll& poll) {
 }
 
 void Shard::OnUnreachable(NodeId peer) {
+  calls_.OnConnectionLost(peer);
   for (auto& [id, replica] : groups_) replica->PeerUnreachable(peer);
 }
 
 void Shard::OnConnectionLost(NodeId peer) {
+  calls_.OnConnectionLost(peer);
   for (auto& [id, replica] : groups_) replica->PeerConnectionLost(peer);
 }
 

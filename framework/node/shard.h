@@ -17,6 +17,7 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/node/directory/twin_file.h"
 #include "framework/node/monitoring/shard_counts.h"
+#include "framework/node/peers/node_calls.h"
 #include "framework/node/peers/peer_admission.h"
 #include "framework/node/peers/peer_transport.h"
 #include "framework/node/peers/pulse.h"
@@ -107,7 +108,9 @@ class Shard final : private PeerHandler, public PeerLink {
 
   // Null if it is not here.
   Replica* group(GroupId id);
+  // Without dormant replicas.
   std::vector<GroupId> group_ids() const;
+  NodeCalls& calls() { return calls_; }
   // Of the groups that are opened at run time. The caller records each before it adds it.
   GroupRecords& hosted() { return hosted_; }
   size_t awake_groups() const { return pulse_.awake_count(); }
@@ -154,6 +157,9 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnAnswer(const wire::Answer& answer) override;
   void OnStateReport(NodeId from, const wire::StateReport& report) override;
   void OnVersionPoll(NodeId from, const wire::VersionPoll& poll) override;
+  void OnNodeCall(NodeId from, wire::NodeCall&& call) override {
+    calls_.Receive(from, std::move(call));
+  }
   void OnUnreachable(NodeId peer) override;
   void OnConnectionLost(NodeId peer) override;
   void TakeSnapshot(Fiber& fiber, const wire::Hello& from, runtime::Stream& stream,
@@ -196,6 +202,7 @@ class Shard final : private PeerHandler, public PeerLink {
   PeerAdmission admission_;
   std::unique_ptr<runtime::Listener> listener_;
   PeerTransport transport_;
+  NodeCalls calls_{environment_, transport_};
   std::unique_ptr<Log> log_;
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<SnapshotExchange> exchange_;

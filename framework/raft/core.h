@@ -120,6 +120,8 @@ class Raft::Core final {
   void Campaign();
   void TransferLeadership(NodeId target);
   std::deque<Entry> Compact(const SnapshotMeta& snapshot);
+  void Withdraw();
+  void ForgetState(const SnapshotMeta& applied);
   Effects TakeEffects();
 
   Role role() const;

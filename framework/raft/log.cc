@@ -169,6 +169,13 @@ void Log::Rebase(const SnapshotMeta& snapshot) {
   state_lost_ = false;
 }
 
+void Log::ForgetState() {
+  CHECK_EQ(handed_, snapshot_.index);
+  CHECK_EQ(applied_, snapshot_.index);
+  applied_ = Index(0);
+  state_lost_ = true;
+}
+
 std::deque<Entry> Log::Compact(const SnapshotMeta& snapshot) {
   CHECK_LE(snapshot.index, applied_);
   if (snapshot.index <= snapshot_.index) return {};

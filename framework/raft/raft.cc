@@ -400,6 +400,17 @@ std::deque<Entry> Raft::CompactAndTake(const SnapshotMeta& snapshot) {
   return core_->Compact(snapshot);
 }
 
+Effects Raft::Withdraw() {
+  core_->Withdraw();
+  return core_->TakeEffects();
+}
+
+void Raft::ForgetState(const SnapshotMeta& applied) { core_->ForgetState(applied); }
+
+bool Raft::has_applied_all_handed() const {
+  return state_lost() || core_->log().handed() == applied();
+}
+
 Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->hard().term; }
 NodeId Raft::leader() const { return core_->leader(); }

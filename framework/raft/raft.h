@@ -144,6 +144,11 @@ class Raft final {
   void Compact(const SnapshotMeta& snapshot);
   // The same, but returns the dropped entries, so that the caller can free many of them in steps.
   [[nodiscard]] std::deque<Entry> CompactAndTake(const SnapshotMeta& snapshot);
+  // Becomes a follower without a leader, before the driver stops ticks and messages.
+  [[nodiscard]] Effects Withdraw();
+  // Compacts the log up to `applied`, and goes on as if the state were lost.
+  // REQUIRES: a follower; has_applied_all_handed(); `applied` is the last applied entry.
+  void ForgetState(const SnapshotMeta& applied);
 
   // --- const views, for the driver, status pages and oracles
   // --------------------------------------
@@ -168,6 +173,8 @@ class Raft final {
   HardState hard_state() const;
   // The state machine's state is lost and no snapshot has come yet.
   bool state_lost() const;
+  // No entry or snapshot is on its way to the state machine.
+  bool has_applied_all_handed() const;
   // Idle by agreement: ticks change nothing.
   bool quiesced() const;
   // Whether a read would be answered at once, by lease, at the time that was set last.

@@ -16,6 +16,17 @@ std::deque<Entry> Raft::Core::Compact(const SnapshotMeta& snapshot) {
   return log_.Compact(snapshot);
 }
 
+void Raft::Core::Withdraw() {
+  vitals_.quiesced = false;
+  BecomeFollower(hard_.term, NodeId(0));
+}
+
+void Raft::Core::ForgetState(const SnapshotMeta& applied) {
+  CHECK(std::holds_alternative<Follower>(role_));
+  Compact(applied);
+  log_.ForgetState();
+}
+
 void Raft::Core::OnInstallSnapshot(const Envelope& envelope, InstallSnapshot& request) {
   const SnapshotMeta& meta = request.meta;
   if (meta.index == Index(0) || meta.term == Term(0) || meta.term > envelope.term) return;

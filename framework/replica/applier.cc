@@ -160,6 +160,8 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
   }
   RETURN_IF_ERROR(LoadState(fiber));
   if (applied_.index >= log_start.index) return absl::OkStatus();
+  was_emptied_ =
+      segments_ != nullptr && segments_->was_replaced() && applied_.index == raft::Index(0);
   // The log starts behind a snapshot that the store does not hold yet: the crash came between.
   const absl::Status installed = InstallSnapshot(fiber, log_start);
   if (absl::IsNotFound(installed) || absl::IsDataLoss(installed)) return Forget(fiber);
@@ -210,10 +212,19 @@ void Applier::EnqueueInstall(const raft::SnapshotMeta& meta) {
   work_.WakeOne();
 }
 
+void Applier::Discard() {
+  CHECK(queue_.empty() && !install_ && !unfinished_);
+  applied_ = {};
+  discards_ = true;
+  work_.WakeOne();
+}
+
 absl::Status Applier::Run(Fiber& fiber) {
   CrashReport crash_report(fiber, parts_.group, parts_.machine, guarded_);
   for (;;) {
-    if (install_) {
+    if (std::exchange(discards_, false)) {
+      RETURN_IF_ERROR(Forget(fiber));
+    } else if (install_) {
       const raft::SnapshotMeta meta = *std::exchange(install_, std::nullopt);
       if (mutant::Enabled(mutant::kM39SnapshotNotLoaded)) {
         applied_ = meta;

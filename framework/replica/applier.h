@@ -108,6 +108,11 @@ class Applier final {
   // The staged snapshot replaces the state before anything enqueued later.
   void EnqueueInstall(const raft::SnapshotMeta& meta);
 
+  // The state counts as lost at once, and is deleted soon. REQUIRES: all that was enqueued is
+  // applied.
+  void Discard();
+  // Whether Recover found a state that an earlier process had emptied.
+  bool was_emptied() const { return was_emptied_; }
   // Applies until something fails. The status says what; the replica must stop then.
   absl::Status Run(Fiber& fiber);
 
@@ -181,6 +186,8 @@ class Applier final {
   std::shared_ptr<const MemberList> visible_members_;
   std::deque<raft::Entry> queue_;
   std::optional<raft::SnapshotMeta> install_;
+  bool discards_ = false;
+  bool was_emptied_ = false;
   base::Histogram commit_times_{base::kDiskScale};
   fiber::WaitQueue work_;
   std::optional<raft::Index> unfinished_;  // during a batch: the first entry without a result

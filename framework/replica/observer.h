@@ -41,6 +41,8 @@ class ReplicaObserver {
   virtual void OnDivergenceAlarm(GroupId /*group*/, std::string_view /*message*/) {}
   // The state machine threw an exception while it applied an entry. The replica stops next.
   virtual void OnApplyThrew(GroupId /*group*/, std::string_view /*message*/) {}
+  // A dormant replica has given up its state (placement.h).
+  virtual void OnDiscarded(GroupId /*group*/, const raft::Raft& /*raft*/) {}
 };
 
 }  // namespace lockstep::replica

@@ -1,6 +1,7 @@
 #include "framework/replica/reconfiguration.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,16 +51,65 @@ void Reconfiguration::KeepAsLearners(const raft::Configuration& current,
   }
 }
 
+// All new voters come in one joint change, so the group never has fewer copies than before or
+// after.
+raft::Configuration Reconfiguration::TowardsPlacement(const raft::Configuration& current,
+                                                      const raft::Raft& raft) const {
+  const auto votes = [&](NodeId node) { return raft::IsVoter(current, node); };
+  const auto can_vote = [&](NodeId node) {
+    if (votes(node)) return true;
+    const Member* const member = wanted_->Find(node);
+    return member != nullptr && member->has_started() &&
+           std::ranges::any_of(raft.Peers(), [&](const raft::PeerStatus& peer) {
+             return peer.id == ids_.ReplicaAt(node) && !peer.lags &&
+                    IsCaughtUp(peer, raft, limits_);
+           });
+  };
+  const bool switches = std::ranges::all_of(placement_.voters, can_vote);
+  std::set<NodeId> voters;
+  if (switches) voters.insert(placement_.voters.begin(), placement_.voters.end());
+  // The leader can only transfer leadership to a voter.
+  if (!switches || std::ranges::none_of(placement_.voters, votes)) {
+    voters.insert(current.voters.begin(), current.voters.end());
+  }
+  std::set<NodeId> learners;
+  for (const NodeId node : raft::Members(current)) {
+    if (placement_.Includes(node)) learners.insert(node);
+  }
+  for (const NodeId node : placement_.voters) {
+    if (wanted_->Find(node) != nullptr) learners.insert(node);
+  }
+  raft::Configuration wanted;
+  wanted.voters.assign(voters.begin(), voters.end());
+  std::ranges::set_difference(learners, voters, std::back_inserter(wanted.learners));
+  return wanted;
+}
+
+bool Reconfiguration::IsDone(const raft::Raft& raft) const {
+  if (wanted_ == nullptr || raft.role() != raft::Role::kLeader ||
+      raft.applied() < raft.snapshot().index)
+    return false;
+  for (raft::Index index = raft.applied() + 1; index <= raft.last_index(); ++index) {
+    if (raft.EntryAt(index).kind == raft::EntryKind::kConfiguration) return false;
+  }
+  const raft::Configuration current = ids_.NodesOf(raft.configuration());
+  if (placement_.voters.empty()) return IsFinal(*wanted_, current);
+  return !current.joint() && current.voters == placement_.voters;
+}
+
 Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
   if (is_settled_ || wanted_ == nullptr || raft.role() != raft::Role::kLeader) return {};
   const raft::Configuration current = ids_.NodesOf(raft.configuration());
   if (current.joint()) return {};
-  raft::Configuration wanted = Wanted(*wanted_, current, [&](const Member& member) {
+  const auto is_ready = [&](const Member& member) {
     return IsReady(ids_.ReplicaAt(member.id), raft, limits_);
-  });
+  };
+  const bool is_placed = !placement_.voters.empty();
+  raft::Configuration wanted =
+      is_placed ? TowardsPlacement(current, raft) : Wanted(*wanted_, current, is_ready);
   if (keeps_removed_ && !wanted_->founders.empty()) KeepAsLearners(current, wanted);
   if (wanted == current) {
-    is_settled_ = IsFinal(*wanted_, current);
+    is_settled_ = is_placed ? current.voters == placement_.voters : IsFinal(*wanted_, current);
     return {};
   }
   if (!std::binary_search(wanted.voters.begin(), wanted.voters.end(), self_)) {

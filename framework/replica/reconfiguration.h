@@ -11,6 +11,7 @@
 #include "framework/base/ids.h"
 #include "framework/members/member_list.h"
 #include "framework/raft/raft.h"
+#include "framework/replica/placement.h"
 #include "framework/replica/replica_ids.h"
 #include "framework/runtime/trace.h"
 
@@ -28,6 +29,13 @@ class Reconfiguration final {
   }
   // Null: nobody has said.
   const std::shared_ptr<const MemberList>& wanted() const { return wanted_; }
+  void SetPlacement(Placement placement) {
+    placement_ = std::move(placement);
+    is_settled_ = false;
+  }
+  const Placement& placement() const { return placement_; }
+  // Whether it leads, the wanted voters vote, and its log has no further change.
+  bool IsDone(const raft::Raft& raft) const;
   // The configuration of the group is another one.
   void OnChanged() {
     is_settled_ = false;
@@ -46,6 +54,8 @@ class Reconfiguration final {
   Step Next(const raft::Raft& raft);
 
  private:
+  raft::Configuration TowardsPlacement(const raft::Configuration& current,
+                                       const raft::Raft& raft) const;
   void KeepAsLearners(const raft::Configuration& current, raft::Configuration& wanted) const;
 
   const NodeId self_;
@@ -53,6 +63,7 @@ class Reconfiguration final {
   const ReplicaIds ids_;
   std::shared_ptr<const MemberList> wanted_;  // null: nobody said
   bool is_settled_ = false;                   // the configuration is what is wanted, for good
+  Placement placement_;
   uint64_t changes_ = 0;
   bool keeps_removed_ = false;
   std::set<NodeId> released_;

@@ -221,6 +221,7 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
           " but the state ends at ", applied.index.value(),
           ", and there is no other voter to fetch it from: restore the data from a backup"));
     }
+    if (applier_->was_emptied()) return absl::OkStatus();
     environment_.trace.Emit(runtime::TraceLevel::kError, "replica.state_lost",
                             {{"group", options_.group.value()},
                              {"log_start", initial.snapshot.index.value()},
@@ -254,6 +255,7 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
 bool Replica::AwaitsState() const { return applier_->applied().index < raft_->snapshot().index; }
 
 absl::Status Replica::CheckReadable() const {
+  if (is_dormant()) return absl::UnavailableError("the group has moved to other nodes");
   if (AwaitsState()) {
     return absl::UnavailableError("the state of this node is being fetched from the leader");
   }
@@ -548,6 +550,7 @@ void Replica::ReceiveForwardRefused(const wire::ForwardRefused& refused) {
 }
 
 void Replica::Receive(raft::Message message) {
+  if (is_dormant()) return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
   if (backlog_->MustHoldOff(message)) return;
@@ -604,6 +607,7 @@ void Replica::LeaveIfFull() {
 }
 
 void Replica::Tick(uint64_t number) {
+  if (is_dormant()) return;
   Step(Core().Tick(number));
   LeaveIfFull();
   ApproachWanted();
@@ -614,7 +618,8 @@ void Replica::Tick(uint64_t number) {
 }
 
 bool Replica::FallAsleep() {
-  is_asleep_ = raft_->quiesced() && proposals_.pending_count() == 0 && !log_.out_of_space();
+  is_asleep_ = is_dormant() ||
+               (raft_->quiesced() && proposals_.pending_count() == 0 && !log_.out_of_space());
   return is_asleep_;
 }
 
@@ -643,6 +648,7 @@ HeldBytes Replica::held() const {
 }
 
 absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due) {
+  if (is_dormant()) return DiscardStateIfDue(fiber);
   ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure, is_shard_due));
   proposals_.OnLogCut();
   return wants_flush ? StartFlushIfThereIsSpace(store_) : absl::OkStatus();
@@ -687,12 +693,15 @@ void Replica::ConfirmWanted(Fiber& fiber) {
   for (;;) {
     waiters_.change_wanted.Wait(fiber);
     const uint64_t changes = reconfiguration_.changes();
+    const raft::Term term = raft_->term();
+    const absl::Status placed = ConfirmPlacement(fiber, fiber.now() + kConfirmTimeout);
     const auto list = options_.newest_members(fiber, fiber.now() + kConfirmTimeout);
     // The next tick asks again.
     WakeUp();
-    if (!list.ok()) continue;
+    if (!list.ok() || !placed.ok()) continue;
     SetWanted(*list);
-    if (changes == reconfiguration_.changes()) ApproachWanted(/*is_newest=*/true);
+    if (changes == reconfiguration_.changes() && term == raft_->term())
+      ApproachWanted(/*is_newest=*/true);
   }
 }
 
@@ -733,7 +742,7 @@ ReplicaStatus Replica::status() const {
           .applied = applier_->applied().index,
           .last_index = raft_->last_index(),
           .configuration = ids().NodesOf(raft_->configuration()),
-          .awaits_state = AwaitsState(),
+          .awaits_state = AwaitsState() && !is_dormant(),
           .abstains = raft_->hard_state().abstains,
           .no_space = log_.out_of_space() || store_lacks_space,
           .quiesced = raft_->quiesced(),

@@ -118,6 +118,8 @@ struct ReplicaOptions final {
   // Every program of the service speaks this protocol version, so the members can agree on it while
   // some of them are down.
   uint32_t assumed_protocol_version = 0;
+  // Null, or like `newest_members`, which it needs, for the group's placement.
+  std::function<absl::StatusOr<Placement>(Fiber&, MonoTime deadline)> newest_placement{};
 };
 
 // What a replica holds for others, and its bounds.
@@ -252,6 +254,14 @@ class Replica final : private ApplySink, private EffectListener {
   bool is_hosted() const { return options_.is_hosted; }
   // As leader, brings the group's configuration there, step by step.
   void SetWanted(std::shared_ptr<const MemberList> list);
+  // Ignores all but a newer one. REQUIRES: ReplicaOptions::newest_placement.
+  void SetPlacement(Placement placement);
+  const Placement& placement() const { return reconfiguration_.placement(); }
+  // Whether this replica leads, and the configuration has reached that version of the placement.
+  bool IsPlaced(uint64_t version) const;
+  bool is_dormant() const { return dormancy_ != Dormancy::kNone; }
+  // Writes a dormant replica's unapplied entries again, so that they pin no old log segment.
+  void RewriteDormantLog();
   // No other group needs this removed member any more (ReplicaOptions::keeps_removed). Only this
   // replica knows it, until it restarts.
   void Release(NodeId node);
@@ -312,7 +322,7 @@ class Replica final : private ApplySink, private EffectListener {
   // Lets the log forget what the flushed state covers; asks for a flush if it retains too much.
   // LogBacklog explains `is_shard_due` and the share.
   absl::Status CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
-  uint64_t unflushed_share() const { return backlog_->unflushed_share(); }
+  uint64_t unflushed_share() const { return is_dormant() ? 0 : backlog_->unflushed_share(); }
 
   // See LogBacklog.
   bool SnapshotMayWait(raft::Index taken, uint64_t sent, uint64_t whole) const {
@@ -352,6 +362,7 @@ class Replica final : private ApplySink, private EffectListener {
 
  private:
   class DutyContext;
+  enum class Dormancy : uint8_t { kNone, kUnconfirmed, kConfirmed, kDiscarded };
 
   Replica(Parts parts, const ReplicaOptions& options);
 
@@ -390,6 +401,8 @@ class Replica final : private ApplySink, private EffectListener {
   // `is_newest`: the wanted list was asked for after the configuration last changed.
   void ApproachWanted(bool is_newest = false);
   [[noreturn]] void ConfirmWanted(Fiber& fiber);
+  absl::Status ConfirmPlacement(Fiber& fiber, MonoTime deadline);
+  absl::Status DiscardStateIfDue(Fiber& fiber);
   absl::Status Recover(Fiber& fiber, raft::InitialState& initial);
   void LeaveIfFull();
   absl::Status CheckState(raft::InitialState& initial);
@@ -457,6 +470,8 @@ class Replica final : private ApplySink, private EffectListener {
   bool is_asleep_ = false;      // nobody ticks it
   bool is_preferred_ = false;
   bool is_stopping_ = false;
+  Dormancy dormancy_ = Dormancy::kNone;
+  MonoTime next_rewrite_;
   uint64_t disk_stalls_ = 0;
   ReplicaCounts counts_;  // counts() adds what others count
 };

@@ -21,7 +21,7 @@ const char* AdviceOn(const Divergence& divergence) {
 }  // namespace
 
 void Replica::CompareStates(Fiber& fiber) {
-  if (check_ == nullptr) return;
+  if (check_ == nullptr || is_dormant()) return;
   check_->RunRound();
   UpdateDivergence();
   const std::string_view restart = check_->TakeWantedRestart();
@@ -36,6 +36,7 @@ void Replica::CompareStates(Fiber& fiber) {
 }
 
 void Replica::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
+  if (is_dormant()) return;
   if (check_ != nullptr) {
     check_->Receive(from, report);
     UpdateDivergence();

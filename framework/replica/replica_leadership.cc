@@ -57,7 +57,7 @@ void Replica::PrepareToStop() {
 // (It also votes for its heir meanwhile, and takes in what was forwarded to it.)
 void Replica::AwaitHeir(Fiber& fiber, MonoTime deadline) {
   const auto is_led = [this] { return raft_->leader() != NodeId(0) && raft_->leader() != id(); };
-  while (!is_led() && fiber.now() < deadline) {
+  while (!is_dormant() && !is_led() && fiber.now() < deadline) {
     const bool leads = raft_->role() == raft::Role::kLeader;
     if (leads && BestHeir(*raft_, raft_->configuration()) == NodeId(0)) return;
     GiveUpLeadership();

@@ -60,6 +60,8 @@ class RowSegments final {
   absl::Status Open(Fiber& fiber);
   // The snapshot, whose beginning was read, becomes the state. Null: an empty state.
   absl::Status Replace(Fiber& fiber, SnapshotReader* reader, const raft::SnapshotMeta& meta);
+  // Whether this store has held an earlier state of the group.
+  bool was_replaced() const { return table_.generation > 1; }
 
  private:
   // Writes the service's rows under the prefix, and returns the rows of Column::kSystem.

@@ -348,6 +348,11 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
       const auto poll = r.getVersionPoll();
       return VersionPoll{GroupId(poll.getGroup()), poll.getId(), poll.getHighest()};
     }
+    case schema::Frame::NODE_CALL: {
+      const auto call = r.getNodeCall();
+      return NodeCall{call.getId(), call.getIsReply(), call.getCode(), call.getTimeoutNs(),
+                      StringOf(call.getBody())};
+    }
     case schema::Frame::ECHO:
       return Echo{r.getEcho().getSentNs(), r.getEcho().getIsAnswer()};
     case schema::Frame::SNAPSHOT_CHUNK:

@@ -88,6 +88,7 @@ struct FrameWords final {
     return 10 + kStateHashesWords * f.hashes.size() + DataWords(f.keys.size());
   }
   size_t operator()(const VersionPoll&) const { return 3; }
+  size_t operator()(const NodeCall& f) const { return 4 + DataWords(f.body.size()); }
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
   size_t operator()(const HelloAnswer& f) const {
@@ -351,6 +352,14 @@ struct FillFrame final {
     b.setGroup(f.group.value());
     b.setId(f.id);
     b.setHighest(f.highest);
+  }
+  void operator()(const NodeCall& f) {
+    auto b = out.initNodeCall();
+    b.setId(f.id);
+    b.setIsReply(f.is_reply);
+    b.setCode(f.code);
+    b.setTimeoutNs(f.timeout_ns);
+    b.setBody(DataOf(f.body));
   }
   void operator()(const Echo& f) {
     schema::Frame::Echo::Builder echo = out.initEcho();

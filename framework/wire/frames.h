@@ -25,7 +25,7 @@ namespace lockstep::wire {
 //      of the key-value store.
 //   6: groups may be opened at run time. Their leaders answer a Question.
 //   7: client sessions keep only small results. Services may store what came with this version.
-//      Replicas exchange StateReport and VersionPoll.
+//      Replicas exchange StateReport and VersionPoll, and nodes NodeCall.
 inline constexpr uint32_t kProtocolVersion = 7;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;
@@ -38,6 +38,7 @@ inline constexpr uint32_t kHostedGroupsVersion = 6;
 inline constexpr uint32_t kSmallResultsVersion = 7;
 inline constexpr uint32_t kKeyedCommandsVersion = 7;
 inline constexpr uint32_t kStateReportsVersion = 7;
+inline constexpr uint32_t kNodeCallsVersion = 7;
 
 // What a connection is for. Bulk never delays consensus: a snapshot has a connection of its own.
 enum class Purpose : uint8_t {
@@ -195,6 +196,15 @@ struct VersionPoll final {
   uint32_t highest = 0;  // 0 in the question
 };
 
+// A service's request to another node, or the reply.
+struct NodeCall final {
+  uint64_t id = 0;
+  bool is_reply = false;
+  uint8_t code = 0;  // a request's method; a reply's absl::StatusCode
+  int64_t timeout_ns = 0;
+  std::string body;  // or an error's message
+};
+
 struct SnapshotBegin final {
   GroupId group;
   raft::SnapshotMeta meta;
@@ -238,7 +248,7 @@ struct SnapshotResult final {
 
 using Frame = std::variant<Hello, RaftMessages, Forward, ForwardRefused, SnapshotBegin,
                            SnapshotChunk, SnapshotEnd, SnapshotResult, HelloAnswer, SnapshotResume,
-                           Progress, Echo, Question, Answer, StateReport, VersionPoll>;
+                           Progress, Echo, Question, Answer, StateReport, VersionPoll, NodeCall>;
 
 }  // namespace lockstep::wire
 

@@ -125,6 +125,7 @@ struct Frame {
     answer @13 :Call;
     stateReport @14 :StateReport;
     versionPoll @15 :VersionPoll;
+    nodeCall @16 :NodeCall;
   }
 
   struct Hello {
@@ -179,6 +180,13 @@ struct Frame {
     group @0 :UInt64;
     id @1 :UInt64;
     highest @2 :UInt32;
+  }
+  struct NodeCall {
+    id @0 :UInt64;
+    isReply @1 :Bool;
+    code @2 :UInt8;
+    timeoutNs @3 :Int64;
+    body @4 :Data;
   }
   struct HelloAnswer {
     refusal @0 :UInt8;

@@ -91,6 +91,7 @@ class BackedUpWorkload final : public Workload {
     return workload_->CheckRecovered(fiber, environment, endpoint);
   }
   bool HostsGroups() const override { return workload_->HostsGroups(); }
+  bool PlacesGroups() const override { return workload_->PlacesGroups(); }
   bool RaisesProtocol() const override { return workload_->RaisesProtocol(); }
   uint64_t invoked() const override { return workload_->invoked(); }
   uint64_t completed() const override { return workload_->completed(); }

@@ -9,6 +9,7 @@
 #include "framework/node/directory/outdated.h"
 #include "framework/node/peers/join.h"
 #include "framework/node/threads/client_threads.h"
+#include "framework/raft/configuration.h"
 #include "sim/cluster/operator_mistakes.h"
 #include "sim/cluster/premises/flush_watch.h"
 #include "sim/cluster/premises/peer_premises.h"
@@ -222,6 +223,7 @@ void Cluster::Start() {
 }
 
 std::optional<checkers::Violation> Cluster::CheckRecovery() {
+  if (workloads_.front()->PlacesGroups()) return std::nullopt;
   if (!HasDrills() || !world_.draws().Chance("drill.recovery", 0, kMillion / 4))
     return std::nullopt;
   if (!RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
@@ -664,10 +666,13 @@ bool Cluster::MembersSettled() {
   for (const replica::Member& member : newest->members) {
     if (members_[member.id.value() - 1]->is_wiped) return false;
     for (const GroupId group : GroupsInUse()) {
+      if (HoldersOf(group, {member.id.value() - 1}).empty()) continue;
       replica::Replica* replica = ReplicaOf(*nodes_[member.id.value() - 1], group);
-      if (replica == nullptr || !replica::IsFinal(*newest, replica->status().configuration)) {
+      if (replica == nullptr) return false;
+      const raft::Configuration current = replica->status().configuration;
+      const std::vector<NodeId>& placed = replica->placement().voters;
+      if (placed.empty() ? !replica::IsFinal(*newest, current) : raft::Members(current) != placed)
         return false;
-      }
     }
   }
   return true;

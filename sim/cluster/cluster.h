@@ -193,6 +193,8 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   const std::set<GroupId>& Hosted();
   // Those with clients, and the hosted ones.
   std::vector<GroupId> GroupsInUse();
+  // Those of `core` that the group's newest placement includes.
+  std::vector<size_t> HoldersOf(GroupId group, std::vector<size_t> core);
   std::optional<checkers::Violation> CheckScrubbed(SimNode& node, GroupId group);
   absl::Status ExamineLogOf(SimNode& node, GroupId group);
   bool HasSmallLogs(SimNode& node, bool is_aged) const;

@@ -53,7 +53,7 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     absl::Status invariants;
     raft::Index applied;
   };
-  const std::vector<size_t> core = Core();
+  const std::vector<size_t> core = HoldersOf(group, Core());
   // Sessions store results, and two versions of a machine word a refusal differently.
   const machine::Column first =
       oracle_.journal().has_refusals() ? machine::Column::kPrimary : machine::Column::kSystem;
@@ -120,7 +120,7 @@ std::optional<checkers::Violation> Cluster::CheckReads() {
       // (A node that finds damage just now starts again.)
       bool is_answered = false;
       for (int attempt = 0; attempt < kReadAttempts && !is_answered; ++attempt) {
-        is_answered = AnswersRead(node, group);
+        is_answered = HoldersOf(group, {target}).empty() || AnswersRead(node, group);
       }
       if (is_answered) continue;
       return checkers::Violation{"liveness", "answers no linearizable read after healing",

@@ -39,6 +39,18 @@ std::vector<GroupId> Cluster::GroupsInUse() {
   return groups;
 }
 
+std::vector<size_t> Cluster::HoldersOf(GroupId group, std::vector<size_t> core) {
+  const replica::Placement* newest = nullptr;
+  for (auto& node : nodes_) {
+    const replica::Replica* const replica = ReplicaOf(*node, group);
+    if (replica != nullptr && (newest == nullptr || replica->placement().version > newest->version))
+      newest = &replica->placement();
+  }
+  if (newest == nullptr) return core;
+  std::erase_if(core, [&](size_t target) { return !newest->Includes(nodes_[target]->id()); });
+  return core;
+}
+
 bool Cluster::Converged() {
   if (!MembersSettled()) return false;
   const std::vector<size_t> core = Core();
@@ -51,8 +63,16 @@ bool Cluster::Converged() {
 
 bool Cluster::HasConverged(GroupId group, const std::vector<size_t>& core) {
   std::optional<raft::Index> applied;
+  const std::vector<size_t> holders = HoldersOf(group, core);
   for (const size_t target : core) {
     replica::Replica* replica = ReplicaOf(*nodes_[target], group);
+    if (std::ranges::count(holders, target) == 0) {
+      // A replica that has moved away must give its space back.
+      if (replica != nullptr &&
+          (!replica->is_dormant() || replica->raft().applied() > raft::Index(0)))
+        return false;
+      continue;
+    }
     if (replica == nullptr) return false;
     const replica::ReplicaStatus status = replica->status();
     if (status.leader == NodeId(0) || status.applied != status.last_index) return false;
@@ -143,7 +163,7 @@ std::string Cluster::DescribeProgress() {
       absl::StrAppend(&out, " n", target + 1, " role ", static_cast<int>(status.role), " term ",
                       status.term.value(), " leader ", status.leader.value(), " last ",
                       status.last_index.value(), " applied ", status.applied.value(),
-                      status.quiesced ? " quiesced" : "");
+                      status.quiesced ? " quiesced" : "", replica->is_dormant() ? " dormant" : "");
     }
   }
   if (clients_running_ > 0) absl::StrAppend(&out, "; ", clients_running_, " clients still wait");

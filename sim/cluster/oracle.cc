@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "framework/base/marks.h"
 #include "framework/members/envelope.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/keyed_results.h"
@@ -143,6 +144,12 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
 
   void OnApplyThrew(GroupId group, std::string_view message) override {
     oracle_.Report(checkers::Violation{"exception", std::string(message), Where(group)});
+  }
+
+  void OnDiscarded(GroupId group, const raft::Raft& raft) override {
+    marks::Reach(marks::Mark{"replica.discarded"});
+    groups_[group].applied = raft.applied();
+    ForGroup(group)->OnDiscarded(raft);
   }
 
   void OnInstalled(GroupId group, const raft::SnapshotMeta& meta) override {

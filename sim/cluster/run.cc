@@ -366,6 +366,7 @@ void RunCluster(World& world, const RunOptions& options,
   if (hooks != nullptr || workloads.front()->HostsGroups()) {
     shape.more_groups = shape.busy_groups = 0;
   }
+  if (workloads.front()->PlacesGroups()) world.rates().core_only = 0;
   if (hooks != nullptr) shape.mixes_versions = false;
   std::vector<Workload*> borrowed = {workloads.front().get()};
   while (workloads.size() <= shape.more_groups) {

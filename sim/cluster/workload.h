@@ -71,6 +71,8 @@ class Workload {
   // Whether the service opens groups at run time (framework/node/group_host.h). The universe then
   // adds no groups of its own, and checks the hosted ones like the first.
   virtual bool HostsGroups() const { return false; }
+  // Whether those groups may be on only three of the nodes. Then every node is healed in the end.
+  virtual bool PlacesGroups() const { return false; }
   // As OnApplied, for those groups.
   virtual void OnAppliedIn(GroupId /*group*/, std::string_view /*command*/,
                            std::string_view /*result*/) {}

@@ -37,6 +37,7 @@ size_t BytesOf(const wire::Frame& frame) {
   if (const auto* report = std::get_if<wire::StateReport>(&frame)) {
     bytes += report->hashes.size() * sizeof(wire::StateHashes) + report->keys.size();
   }
+  if (const auto* call = std::get_if<wire::NodeCall>(&frame)) bytes += call->body.size();
   return bytes;
 }
 
@@ -130,6 +131,11 @@ void PeerTransport::Drop(NodeId to) {
 uint32_t PeerTransport::VersionOf(NodeId peer) const {
   const auto it = heard_.find(peer);
   return it == heard_.end() ? 0 : it->second.version;
+}
+
+bool PeerTransport::IsConnected(NodeId peer) const {
+  const auto it = peers_.find(peer);
+  return it != peers_.end() && it->second->connected;
 }
 
 void PeerTransport::SetPeers(const std::map<NodeId, runtime::Address>& peers) {
@@ -467,6 +473,8 @@ void PeerTransport::Dispatch(NodeId from, wire::Frame frame) {
     handler_.OnStateReport(from, *report);
   } else if (const auto* poll = std::get_if<wire::VersionPoll>(&frame)) {
     handler_.OnVersionPoll(from, *poll);
+  } else if (auto* call = std::get_if<wire::NodeCall>(&frame)) {
+    handler_.OnNodeCall(from, std::move(*call));
   }
 }
 

@@ -55,6 +55,7 @@ class PeerHandler {
   virtual void OnAnswer(const wire::Answer& /*answer*/) {}
   virtual void OnStateReport(NodeId /*from*/, const wire::StateReport& /*report*/) {}
   virtual void OnVersionPoll(NodeId /*from*/, const wire::VersionPoll& /*poll*/) {}
+  virtual void OnNodeCall(NodeId /*from*/, wire::NodeCall&& /*call*/) {}
   // Our connection to the peer broke: what was under way to it is lost.
   virtual void OnUnreachable(NodeId peer) = 0;
   // The peer's connection to us ended: its process may be dead.
@@ -109,6 +110,8 @@ class PeerTransport final {
   absl::StatusOr<Dialed> DialFor(Fiber& fiber, NodeId peer, wire::Purpose purpose);
   // The newest version that the peer speaks, as it said when it connected; 0: it is not connected.
   uint32_t VersionOf(NodeId peer) const;
+  // Whether this node's own connection to the peer is open.
+  bool IsConnected(NodeId peer) const;
   uint64_t dropped_messages() const { return dropped_; }
   // Of those who are dialed.
   const std::map<NodeId, PeerCounts>& counts() const { return counts_; }

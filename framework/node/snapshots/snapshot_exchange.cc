@@ -116,6 +116,11 @@ void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::S
                                wire::FrameDecoder& decoder) {
   absl::StatusOr<wire::SnapshotBegin> begin =
       ReadSnapshotBegin(fiber, stream, decoder, options_.stall_timeout);
+  // Nothing would remove the staged file.
+  if (const Replica* replica = begin.ok() ? parts_.group(begin->group) : nullptr;
+      replica != nullptr && replica->is_dormant()) {
+    begin = absl::UnavailableError("the group is not placed on this node");
+  }
   if (begin.ok()) {
     // (An older program would not see the field.)
     if (from.protocol_version < wire::kResumingVersion) begin->transfer = 0;
@@ -139,7 +144,7 @@ void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::S
 
 absl::Status SnapshotExchange::Install(NodeId from, const wire::SnapshotBegin& begin) {
   Replica* const replica = parts_.group(begin.group);
-  if (replica == nullptr) {
+  if (replica == nullptr || replica->is_dormant()) {
     return absl::NotFoundError(absl::StrCat("group ", begin.group.value(), " is not here"));
   }
   if (replica->ids().NodeOf(begin.from) != from) {

@@ -108,7 +108,8 @@ class TappedNetwork final : public runtime::Network {
 // By the table of frames in docs/protocol.md.
 uint32_t FirstVersionWith(const wire::Frame& frame) {
   if (std::holds_alternative<wire::StateReport>(frame) ||
-      std::holds_alternative<wire::VersionPoll>(frame))
+      std::holds_alternative<wire::VersionPoll>(frame) ||
+      std::holds_alternative<wire::NodeCall>(frame))
     return 7;
   if (std::holds_alternative<wire::Question>(frame) || std::holds_alternative<wire::Answer>(frame))
     return 6;

@@ -38,6 +38,7 @@ class ReplicaPremises final : public replica::PremiseObserver {
   void OnReceive(const raft::Message& message) { input_ = message; }
   // `knows_time`: see ReadPremises::OnStep.
   void OnStep(const raft::Raft& raft, const raft::Effects& effects, bool knows_time);
+  void OnDiscarded(const raft::Raft& raft) { log_start_ = raft.snapshot().index; }
   // `result` is empty if replicas of different versions may disagree on it.
   void OnApplied(const raft::Entry& entry, std::string_view result = {});
   // The store has that index on disk. The first call turns the oracle "log compaction" on.

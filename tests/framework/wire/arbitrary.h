@@ -167,6 +167,9 @@ class Arbitrary final {
                            Bytes()};
       case 15:
         return VersionPoll{GroupId(Number()), Number(), static_cast<uint32_t>(Number())};
+      case 16:
+        return NodeCall{Number(), Flag(), static_cast<uint8_t>(Number()),
+                        static_cast<int64_t>(Number()), Bytes()};
       default:
         return Echo{static_cast<int64_t>(Number()), Flag()};
     }

@@ -35,6 +35,9 @@ class FrameText final {
          f.keys_index, f.keys);
     for (const StateHashes& one : f.hashes) Line("hashes", one.index, one.writes, one.results);
   }
+  void operator()(const NodeCall& f) {
+    Line("call", f.id, f.is_reply, int{f.code}, f.timeout_ns, f.body);
+  }
   void operator()(const VersionPoll& f) { Line("poll", f.group, f.id, f.highest); }
   void operator()(const Echo& f) { Line("echo", f.sent_ns, f.is_answer); }
   void operator()(const RaftMessages& f) {
