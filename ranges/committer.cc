@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <list>
 #include <set>
 #include <utility>
 
@@ -21,6 +22,8 @@ namespace {
 using google::protobuf::Arena;
 
 constexpr Duration kFirstRetryPause = Milliseconds(1);
+// Every part lists all anchors.
+constexpr size_t kAnchorBytesMax = size_t{32} << 20;
 constexpr Duration kLastRetryPause = Milliseconds(100);
 
 bool IsYes(const absl::StatusOr<internal::Result>& answer) {
@@ -38,26 +41,43 @@ bool HasRanges(const internal::Part& part) {
          std::ranges::count(part.writes(), v1::Write::DELETE_RANGE, &v1::Write::op) > 0;
 }
 
+// Whether a map with that range would make the same part of the transaction.
+bool IsSamePart(const internal::Part& part, const Span& range) {
+  const auto has = [&](const std::string& key) { return range.Contains(key); };
+  return std::ranges::count_if(part.anchors(), has) <= 1 &&
+         std::ranges::all_of(part.read_keys(), has) &&
+         std::ranges::all_of(part.read_ranges(),
+                             [&](const auto& one) { return range.Covers(Span::Of(one)); }) &&
+         std::ranges::all_of(part.writes(), [&](const v1::Write& write) {
+           return write.op() == v1::Write::DELETE_RANGE ? range.Covers({write.key(), write.value()})
+                                                        : has(write.key());
+         });
+}
+
+const std::string& SettledAt(const internal::Part& part) {
+  return part.anchors().empty() ? part.writes(0).key() : part.anchor();
+}
+
 }  // namespace
 
 // The transaction under one id.
 class Committer::Attempt final {
  public:
-  Attempt(const Parts& parts, const PartitionMap& map, const v1::CommitRequest& request,
-          MonoTime deadline)
-      : gateway_(parts),
-        map_(map),
-        request_(request),
-        id_(request.transaction_id()),
-        deadline_(deadline) {}
+  Attempt(const Parts& parts, const v1::CommitRequest& request, MonoTime deadline)
+      : gateway_(parts), request_(request), id_(request.transaction_id()), deadline_(deadline) {}
 
   absl::Status Run(Fiber& fiber, v1::CommitResponse& response) {
-    RETURN_IF_ERROR(Split());
     // The rest of the time is for settling.
     const MonoTime votes_until = fiber.now() + (deadline_ - fiber.now()) * 2 / 3;
-    answers_.resize(pieces_.size());
-    InParallel(fiber, pieces_.size(),
-               [&](Fiber& own, size_t i) { answers_[i] = Send(own, pieces_[i], votes_until); });
+    do {
+      RETURN_IF_ERROR(Split());
+      answers_.resize(pieces_.size());
+      InParallel(fiber, pieces_.size(),
+                 [&](Fiber& own, size_t i) { answers_[i] = Send(own, pieces_[i], votes_until); });
+      // A part that has moved wrote nothing, so the transaction can be cut anew.
+    } while (std::ranges::all_of(answers_, [](const auto& answer) {
+      return answer.ok() && answer->code() == internal::Result::MOVED;
+    }));
     const bool has_all_results = std::ranges::all_of(answers_, [](const auto& answer) {
       // Only a vote that was found again lists the anchors.
       return IsYes(answer) && answer->code() != internal::Result::COMMITTED &&
@@ -91,12 +111,15 @@ class Committer::Attempt final {
   }
 
   absl::Status Split() {
+    map_ = gateway_.partitions.router().map();
+    pieces_.clear();
+    refusal_ = absl::OkStatus();
     for (const std::string& key : request_.read_keys()) {
-      ASSIGN_OR_RETURN(const Partition* const partition, map_.Find(key));
+      ASSIGN_OR_RETURN(const Partition* const partition, map_->Find(key));
       PartFor(partition, key).add_read_keys(key);
     }
     for (const v1::KeyRange& range : request_.read_ranges()) {
-      for (const auto& [partition, piece] : map_.Cut(Span::Of(range))) {
+      for (const auto& [partition, piece] : map_->Cut(Span::Of(range))) {
         piece.CopyTo(*PartFor(partition, piece.begin).add_read_ranges());
       }
     }
@@ -105,6 +128,12 @@ class Committer::Attempt final {
       return absl::InvalidArgumentError(absl::StrCat("the transaction touches ", pieces_.size(),
                                                      " partitions, and the limit is ", kPartsMax,
                                                      ": split it"));
+    }
+    size_t anchor_bytes = 0;
+    for (const Piece& piece : pieces_) anchor_bytes += piece.command->part().anchor().size();
+    if (anchor_bytes * pieces_.size() > kAnchorBytesMax) {
+      return absl::InvalidArgumentError(absl::StrCat("the transaction touches ", pieces_.size(),
+                                                     " partitions with long keys: split it"));
     }
     for (Piece& piece : pieces_) {
       internal::Part& part = *piece.command->mutable_part();
@@ -121,12 +150,12 @@ class Committer::Attempt final {
   }
 
   absl::Status AddWrite(const v1::Write& write) {
-    ASSIGN_OR_RETURN(const Partition* const first, map_.Find(write.key()));
+    ASSIGN_OR_RETURN(const Partition* const first, map_->Find(write.key()));
     if (write.op() != v1::Write::DELETE_RANGE) {
       *PartFor(first, write.key()).add_writes() = write;
       return absl::OkStatus();
     }
-    for (const auto& [partition, piece] : map_.Cut({write.key(), write.value()})) {
+    for (const auto& [partition, piece] : map_->Cut({write.key(), write.value()})) {
       v1::Write& cut = *PartFor(partition, piece.begin).add_writes();
       cut.set_op(v1::Write::DELETE_RANGE);
       cut.set_key(piece.begin);
@@ -139,6 +168,7 @@ class Committer::Attempt final {
   absl::StatusOr<internal::Result> Propose(Fiber& fiber, Piece& piece, MonoTime until) {
     Partitions& partitions = gateway_.partitions;
     internal::Part& part = *piece.command->mutable_part();
+    part.set_epoch(piece.partition->epoch > 1 ? piece.partition->epoch : 0);
     part.set_allows_large_ranges(HasRanges(part) &&
                                  partitions.AllowsLargeRanges(fiber, *piece.partition));
     for (;;) {
@@ -151,12 +181,24 @@ class Committer::Attempt final {
     }
   }
 
-  // A part that met a lock has written nothing, so it may be sent again under the same id.
+  // Follows the newest map. False: that cuts the transaction differently.
+  bool Reroute(Piece& piece) {
+    const internal::Part& part = piece.command->part();
+    const absl::StatusOr<const Partition*> owner =
+        gateway_.partitions.router().map()->Find(SettledAt(part));
+    if (!owner.ok() || !IsSamePart(part, (*owner)->range)) return false;
+    piece.partition = &rerouted_.emplace_back(**owner);
+    return true;
+  }
+
+  // A part that met a lock or a transfer has written nothing, so it may be sent again under the
+  // same id.
   absl::StatusOr<internal::Result> Send(Fiber& fiber, Piece& piece, MonoTime until) {
     const std::string waiter = pieces_.size() > 1 ? id_ : "";
     gateway_.concluder.OnWrite(*piece.partition);
-    for (;;) {
+    for (const MonoTime begun = fiber.now();;) {
       absl::StatusOr<internal::Result> answer = Propose(fiber, piece, until);
+      RefuseOtherCut(piece.command->part().anchors(), answer);
       const auto code = answer.ok() ? answer->code() : internal::Result::MALFORMED;
       if (code == internal::Result::CONFLICT &&
           mutant::Enabled(mutant::kM454ConflictRepeatedBlindly)) {
@@ -164,9 +206,16 @@ class Committer::Attempt final {
         continue;
       }
       if (code == internal::Result::LOCKED && refusal_.ok() &&
-          gateway_.settler.AwaitUnlocked(fiber, map_, *piece.partition, answer->other(), waiter,
-                                         until)) {
+          gateway_.settler.AwaitUnlocked(fiber, *piece.partition, answer->other(), waiter, until)) {
         continue;
+      }
+      if (code == internal::Result::MOVED || code == internal::Result::FROZEN) {
+        answer->set_code(internal::Result::MOVED);
+        if (!gateway_.partitions.router().AwaitChange(fiber, begun, until)) {
+          answer = StillMoving(*piece.partition);
+        } else if (refusal_.ok() && Reroute(piece)) {
+          continue;
+        }
       }
       if (answer.ok() && !IsYes(answer)) refusal_.Update(RefusalOf(*piece.partition, *answer));
       if (!absl::IsDeadlineExceeded(answer.status())) refusal_.Update(answer.status());
@@ -175,12 +224,26 @@ class Committer::Attempt final {
   }
 
   absl::StatusOr<Decision> SettleOthers(Fiber& fiber) {
+    if (std::ranges::all_of(answers_, IsYes)) return Decide(answers_);
+    bool has_vote = false;
+    for (size_t i = 0; i < pieces_.size(); ++i) {
+      if (silent_.empty() && !answers_[i].ok()) silent_ = pieces_[i].partition->Name();
+      has_vote |= answers_[i].ok() && answers_[i]->code() == internal::Result::VOTED;
+    }
+    // Another sending may have had other anchors. A written key tells the outcome of any of them.
+    if (!request_.sent_once() && !has_vote) {
+      for (const auto& answer : answers_) {
+        if (IsYes(answer)) return Decide({answer});
+      }
+      return gateway_.settler.Settle(fiber, id_, request_.writes(0).key(), deadline_);
+    }
     InParallel(fiber, pieces_.size(), [&](Fiber& own, size_t i) {
       if (IsYes(answers_[i])) return;
       const internal::Part& part = pieces_[i].command->part();
-      const std::string& key = pieces_.size() == 1 ? part.writes(0).key() : part.anchor();
-      if (silent_.empty() && !answers_[i].ok()) silent_ = pieces_[i].partition->Name();
-      answers_[i] = gateway_.settler.SettlePart(own, *pieces_[i].partition, id_, key, deadline_);
+      Partition& asked = rerouted_.emplace_back(*pieces_[i].partition);
+      pieces_[i].partition = &asked;
+      answers_[i] = gateway_.settler.SettlePart(own, id_, SettledAt(part), deadline_, asked);
+      RefuseOtherCut(part.anchors(), answers_[i]);
     });
     return Decide(answers_);
   }
@@ -199,7 +262,9 @@ class Committer::Attempt final {
         const bool may_have_voted = IsYes(answers_[i]) || !answers_[i].ok();
         if (decision->stamp != 0 || may_have_voted) voters.push_back(pieces_[i].partition);
       }
-      gateway_.concluder.Add(id_, decision->stamp, voters);
+      gateway_.concluder.Add(id_, decision->stamp, voters,
+                             std::ranges::all_of(answers_, IsYes) ? Concluder::Finish::kLazily
+                                                                  : Concluder::Finish::kNever);
     }
     if (!decision.ok()) return Unknown(WithoutAssurance(decision.status()));
     if (decision->kind == Decision::Kind::kTooOld)
@@ -240,7 +305,8 @@ class Committer::Attempt final {
   }
 
   const Parts& gateway_;
-  const PartitionMap& map_;
+  std::shared_ptr<const PartitionMap> map_;
+  std::list<Partition> rerouted_;  // of pieces that have left `map_`
   const v1::CommitRequest& request_;
   const std::string& id_;
   const MonoTime deadline_;
@@ -257,7 +323,7 @@ absl::Status Committer::Commit(Fiber& fiber, v1::CommitRequest request, MonoTime
                                v1::CommitResponse& response) {
   RETURN_IF_ERROR(CheckCommit(request));
   Partitions& partitions = parts_.partitions;
-  ASSIGN_OR_RETURN(const auto map, partitions.Map(fiber, deadline));
+  RETURN_IF_ERROR(partitions.Map(fiber, deadline).status());
   if (request.read_stamp() != 0) {
     RETURN_IF_ERROR(
         partitions.CheckIsPast(fiber, request.read_stamp(), "the read stamp", deadline));
@@ -270,7 +336,7 @@ absl::Status Committer::Commit(Fiber& fiber, v1::CommitRequest request, MonoTime
   if (!request.transaction_id().empty()) {
     RETURN_IF_ERROR(partitions.CheckIsPast(fiber, StampOfId(request.transaction_id()),
                                            "the transaction id's stamp", deadline));
-    return Attempt(parts_, *map, request, deadline).Run(fiber, response);
+    return Attempt(parts_, request, deadline).Run(fiber, response);
   }
   ASSIGN_OR_RETURN(const Stamp begun, partitions.Recent(fiber, deadline));
   request.set_sent_once(true);
@@ -278,7 +344,7 @@ absl::Status Committer::Commit(Fiber& fiber, v1::CommitRequest request, MonoTime
   for (Duration pause = kFirstRetryPause;; pause = std::min(2 * pause, kLastRetryPause)) {
     // With the same stamp it becomes the oldest in the end, and others give way to it.
     request.set_transaction_id(MakeId(begun, parts_.random.Draw("ranges.id")));
-    absl::Status status = Attempt(parts_, *map, request, deadline).Run(fiber, response);
+    absl::Status status = Attempt(parts_, request, deadline).Run(fiber, response);
     // Only the client can make its reads again.
     if (!absl::IsAborted(status) || HasReads(request) || fiber.now() >= retry_until) return status;
     fiber.SleepFor(Nanoseconds(static_cast<int64_t>(

@@ -22,13 +22,14 @@ Concluder::Queue& Concluder::QueueOf(const Partition& partition) {
   return entry->second;
 }
 
-void Concluder::Add(const std::string& id, Stamp commit,
-                    const std::vector<const Partition*>& parts) {
-  const auto decided = std::make_shared<Decided>(Decided{id, commit, {}, parts.size()});
+void Concluder::Add(const std::string& id, Stamp commit, const std::vector<const Partition*>& parts,
+                    Finish finish) {
+  const auto decided = std::make_shared<Decided>(Decided{id, commit, {}, parts.size(), finish});
   for (const Partition* partition : parts) {
     decided->parts.push_back(partition->group);
     Queue& queue = QueueOf(*partition);
     queue.resolve.push_back(decided);
+    queue.is_due |= finish == Finish::kAtOnce;
     Wake(queue);
     // Other nodes cannot tell from the votes that it is aborted, and its client will try again.
     if (commit == 0) Hurry(*partition);
@@ -48,7 +49,7 @@ void Concluder::Hurry(const Partition& partition) {
 }
 
 bool Concluder::IsUrgent(const Queue& queue) const {
-  return !queue.resolve.empty() && partitions_.now() < queue.hurries_until;
+  return queue.is_due || (!queue.resolve.empty() && partitions_.now() < queue.hurries_until);
 }
 
 bool Concluder::Has(const Partition& partition, const std::string& id) const {
@@ -78,6 +79,7 @@ void Concluder::Run(Fiber& fiber) {
 void Concluder::Send(Fiber& fiber, Queue& queue) {
   while (!queue.resolve.empty() || !queue.finish.empty()) {
     if (!IsUrgent(queue)) queue.work.Wait(fiber, fiber.now() + kResolveDelay);
+    queue.is_due = false;
     queue.resolving = std::exchange(queue.resolve, {});
     internal::Command command;
     internal::Conclude& conclude = *command.mutable_conclude();
@@ -92,10 +94,14 @@ void Concluder::Send(Fiber& fiber, Queue& queue) {
     const std::vector<std::shared_ptr<Decided>> resolved = std::exchange(queue.resolving, {});
     if (!result.ok()) continue;
     for (const auto& decided : resolved) {
-      if (--decided->unresolved > 0 || decided->commit == 0) continue;
+      if (--decided->unresolved > 0 || decided->commit == 0 || decided->finish == Finish::kNever)
+        continue;
       for (const GroupId group : decided->parts) {
-        queues_.at(group).finish.push_back(decided->id);
-        Wake(queues_.at(group));
+        Queue& part = queues_.at(group);
+        part.finish.push_back(decided->id);
+        Wake(part);
+        part.is_due |= decided->finish == Finish::kAtOnce;
+        if (part.is_due) part.work.WakeOne();
       }
     }
   }

@@ -23,9 +23,11 @@ class Concluder final {
  public:
   explicit Concluder(Partitions& partitions) : partitions_(partitions) {}
 
-  // `commit`: the transaction's stamp, and `parts` are all of its parts. With 0 it is aborted, and
-  // any parts will do. Does not suspend.
-  void Add(const std::string& id, Stamp commit, const std::vector<const Partition*>& parts);
+  enum class Finish : uint8_t { kNever, kLazily, kAtOnce };
+  // `commit`: the transaction's stamp; with 0 it is aborted. Votes may be finished only if `parts`
+  // are the partitions that have answered for all of its anchors. Does not suspend.
+  void Add(const std::string& id, Stamp commit, const std::vector<const Partition*>& parts,
+           Finish finish);
   // A write to the partition is about to be proposed. Does not suspend.
   void OnWrite(const Partition& partition);
   // Somebody has met a lock in the partition, so its resolutions do not wait for a while. Does not
@@ -43,6 +45,7 @@ class Concluder final {
     Stamp commit = 0;
     std::vector<GroupId> parts;
     size_t unresolved = 0;
+    Finish finish = Finish::kLazily;
   };
   struct Queue final {
     Partition partition;
@@ -50,6 +53,7 @@ class Concluder final {
     std::vector<std::shared_ptr<Decided>> resolving;  // in the command that is under way
     std::vector<std::string> finish;
     MonoTime hurries_until;
+    bool is_due = false;
     bool has_sender = false;
     fiber::WaitQueue work;
   };

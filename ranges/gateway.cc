@@ -95,19 +95,15 @@ absl::Status Gateway::Commit(Fiber& fiber, const edge::GrpcRequest& call,
   if (!request.writes().empty()) runtime::NoteKeys(fiber, request.writes(0).key());
   ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
   RETURN_IF_ERROR(CheckAccess(grants.get(), request));
-  RETURN_IF_ERROR(CheckSpace(fiber, request));
+  if (std::ranges::any_of(request.writes(), AddsValue))
+    RETURN_IF_ERROR(CheckSpace(fiber, request.ByteSizeLong()));
   const absl::Status status =
       committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
   return grants == nullptr ? status : WithoutForeignId(status);
 }
 
-// Deletions pass, because they are how room is made.
-absl::Status Gateway::CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const {
-  const bool only_deletes = std::ranges::all_of(request.writes(), [](const v1::Write& write) {
-    return write.op() == v1::Write::DELETE || write.op() == v1::Write::DELETE_RANGE;
-  });
-  if (only_deletes) return absl::OkStatus();
-  if (!fits_quota_(fiber, request.ByteSizeLong())) {
+absl::Status Gateway::CheckSpace(Fiber& fiber, size_t bytes) const {
+  if (!fits_quota_(fiber, bytes)) {
     return absl::ResourceExhaustedError(
         "database space exceeded: delete keys of the partitions, or raise partitions/quota-bytes "
         "with lockstep admin config set. Deleted keys take space for partitions/history-seconds" +
@@ -125,11 +121,10 @@ absl::Status Gateway::Outcome(Fiber& fiber, const v1::OutcomeRequest& request, M
   RETURN_IF_ERROR(CheckId(id));
   if (request.key().size() > kKeyBytesMax)
     return absl::InvalidArgumentError("no write has so long a key");
-  ASSIGN_OR_RETURN(const auto map, partitions_.Map(fiber, deadline));
+  RETURN_IF_ERROR(partitions_.Map(fiber, deadline).status());
   RETURN_IF_ERROR(
       partitions_.CheckIsPast(fiber, StampOfId(id), "the transaction id's stamp", deadline));
-  ASSIGN_OR_RETURN(const Decision decision,
-                   settler_.Settle(fiber, *map, id, request.key(), deadline));
+  ASSIGN_OR_RETURN(const Decision decision, settler_.Settle(fiber, id, request.key(), deadline));
   response.set_stamp(decision.stamp);
   if (decision.kind == Decision::Kind::kCommitted)
     response.set_outcome(v1::OutcomeResponse::COMMITTED);
@@ -169,22 +164,29 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
   }
 }
 
-void Gateway::Run(Fiber& fiber, const PartitionMap& map, const UpkeepPolicy& policy) {
+void Gateway::Run(Fiber& fiber, const UpkeepPolicy& policy) {
   fiber::Scope upkeep(fiber.scheduler());
   upkeep.Spawn("ranges.settle",
-               [&](Fiber& own) { SettleForgottenVotes(own, partitions_, settler_, map); });
-  upkeep.Spawn("ranges.sweep", [&](Fiber& own) { SweepOldRows(own, partitions_, map, policy); });
-  upkeep.Spawn("ranges.expand", [&](Fiber& own) { ExpandTombstones(own, partitions_, map); });
-  upkeep.Spawn("ranges.upgrade",
-               [&](Fiber& own) { UpgradePartitions(own, partitions_, map, policy); });
+               [&](Fiber& own) { SettleForgottenVotes(own, partitions_, settler_); });
+  upkeep.Spawn("ranges.sweep", [&](Fiber& own) { SweepOldRows(own, partitions_, policy); });
+  upkeep.Spawn("ranges.expand", [&](Fiber& own) { ExpandTombstones(own, partitions_); });
+  upkeep.Spawn("ranges.upgrade", [&](Fiber& own) { UpgradePartitions(own, partitions_, policy); });
+  upkeep.Spawn("ranges.router", [&](Fiber& own) {
+    partitions_.router().Serve(own, std::bind_front(&Gateway::CheckSpace, this));
+  });
   concluder_.Run(fiber);
 }
 
-void Gateway::WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricText& text) {
+void Gateway::WriteMetrics(Fiber& fiber, edge::MetricText& text) {
   uint64_t locks = 0;
   uint64_t votes = 0;
   uint64_t leaderless = 0;
-  for (const Partition& partition : map.partitions()) {
+  uint64_t local = 0;
+  const std::shared_ptr<const PartitionMap> map = partitions_.router().map();
+  if (map == nullptr) return;
+  for (const Partition& partition : map->partitions()) {
+    if (!partitions_.router().IsLocal(partition.group)) continue;
+    ++local;
     const auto facts = FactsOf(fiber, partitions_, partition);
     locks += facts.ok() ? facts->locks() : 0;
     votes += facts.ok() ? facts->unfinished_votes() : 0;
@@ -192,7 +194,10 @@ void Gateway::WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricTe
         partitions_.Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
     leaderless += status.ok() && status->leader != NodeId(0) ? 0 : 1;
   }
-  text.Gauge("lockstep_ranges_partitions", "Partitions of the keyspace", map.partitions().size());
+  text.Gauge("lockstep_ranges_partitions", "Partitions of the keyspace", map->partitions().size());
+  text.Gauge("lockstep_ranges_local_partitions", "Partitions that this node serves", local);
+  text.Counter("lockstep_ranges_remote_calls_total", "Calls to partitions on other nodes",
+               partitions_.router().remote_calls());
   text.Gauge("lockstep_ranges_partitions_without_leader",
              "Partitions whose leader this node does not know", leaderless);
   text.Gauge("lockstep_ranges_open_locks", "Locks in all partitions", locks);

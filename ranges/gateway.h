@@ -39,12 +39,13 @@ class Gateway final {
 
   // The handlers keep `owner`: whatever owns this.
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
-  // Call it as soon as there is a map, which is borrowed. Suspends until it is unwound.
-  void Run(Fiber& fiber, const PartitionMap& map, const UpkeepPolicy& policy);
+  // Call it as soon as there is a map. Suspends until it is unwound.
+  void Run(Fiber& fiber, const UpkeepPolicy& policy);
   // Suspends.
-  void WriteMetrics(Fiber& fiber, const PartitionMap& map, edge::MetricText& text);
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text);
 
   Partitions& partitions() { return partitions_; }
+  Settler& settler() { return settler_; }
   ScanHolds& holds() { return reader_.holds(); }
 
  private:
@@ -54,7 +55,7 @@ class Gateway final {
   absl::Status Commit(Fiber& fiber, const edge::GrpcRequest& call, v1::CommitRequest& request,
                       v1::CommitResponse& response);
   absl::Status Begin(Fiber& fiber, MonoTime deadline, v1::BeginResponse& response);
-  absl::Status CheckSpace(Fiber& fiber, const v1::CommitRequest& request) const;
+  absl::Status CheckSpace(Fiber& fiber, size_t bytes) const;
   absl::Status Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
                        v1::OutcomeResponse& response);
   absl::Status Scan(Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream);

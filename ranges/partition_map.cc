@@ -8,14 +8,23 @@
 namespace lockstep::ranges {
 
 std::string Partition::Name() const {
+  if (range.is_empty()) return absl::StrCat("partition ", group.value());
   return absl::StrCat("partition ", group.value(), " (", Shown(range), ")");
 }
 
-PartitionMap::PartitionMap(std::vector<Partition> partitions) : partitions_(std::move(partitions)) {
+PartitionMap::PartitionMap(std::vector<Partition> partitions, const std::vector<Partition>& spares)
+    : partitions_(std::move(partitions)) {
   CHECK(!partitions_.empty());
   for (size_t i = 1; i < partitions_.size(); ++i) {
     CHECK_EQ(partitions_[i - 1].range.end, partitions_[i].range.begin);
   }
+  for (const Partition& one : partitions_) nodes_[one.group] = one.nodes;
+  for (const Partition& one : spares) nodes_[one.group] = one.nodes;
+}
+
+const std::vector<NodeId>* PartitionMap::NodesOf(GroupId group) const {
+  const auto found = nodes_.find(group);
+  return found == nodes_.end() ? nullptr : &found->second;
 }
 
 std::vector<Partition>::const_iterator PartitionMap::FirstEndingAfter(std::string_view key) const {

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_RANGES_PARTITION_MAP_H_
 #define LOCKSTEP_RANGES_PARTITION_MAP_H_
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,7 +16,9 @@ namespace lockstep::ranges {
 
 struct Partition final {
   GroupId group;
-  Span range;
+  Span range;  // empty for a spare, which a merge has emptied or a split will fill
+  uint64_t epoch = 1;
+  std::vector<NodeId> nodes{};  // that serve it, the preferred leader first; empty: all members
 
   // For messages: partition 7 ("a" to "m").
   std::string Name() const;
@@ -25,19 +28,23 @@ struct Partition final {
 class PartitionMap final {
  public:
   // REQUIRES: each begins where the one before it ends.
-  explicit PartitionMap(std::vector<Partition> partitions);
+  explicit PartitionMap(std::vector<Partition> partitions,
+                        const std::vector<Partition>& spares = {});
 
   // INVALID_ARGUMENT: the key is outside every partition. The pointer is good as long as the map.
   absl::StatusOr<const Partition*> Find(std::string_view key) const;
   // The pieces of the span that lie in partitions, in key order.
   std::vector<std::pair<const Partition*, Span>> Cut(const Span& span) const;
 
+  // Also of a spare. Null: the group is unknown.
+  const std::vector<NodeId>* NodesOf(GroupId group) const;
   const std::vector<Partition>& partitions() const { return partitions_; }
 
  private:
   std::vector<Partition>::const_iterator FirstEndingAfter(std::string_view key) const;
 
   std::vector<Partition> partitions_;
+  std::map<GroupId, std::vector<NodeId>> nodes_;
 };
 
 }  // namespace lockstep::ranges

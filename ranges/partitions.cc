@@ -2,30 +2,19 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/timeouts.h"
 #include "ranges/proto/partition.pb.h"
+#include "ranges/request_checks.h"
 
 namespace lockstep::ranges {
 namespace {
 
-// An election takes less with the default timers.
-constexpr Duration kLeaderPatience = Seconds(3);
-constexpr Duration kNotOpenPause = Milliseconds(20);
 constexpr uint64_t kDelayDoublings = 11;
 constexpr Duration kRecentFor = Milliseconds(500);
-
-// A group that was made a moment ago may not be open on this node yet.
-bool AwaitLeaderOf(Fiber& fiber, replica::GroupClient& group, MonoTime deadline) {
-  const MonoTime until = std::min(deadline, fiber.now() + kLeaderPatience);
-  while (!group.AwaitLeader(fiber, until)) {
-    if (fiber.now() + kNotOpenPause >= until) return false;
-    fiber.SleepFor(kNotOpenPause);
-  }
-  return true;
-}
 
 absl::Status NoAnswer(const Partition& partition) {
   return absl::DeadlineExceededError(partition.Name() + " did not answer in time");
@@ -37,7 +26,45 @@ absl::Status NoLeader(const std::string& who) {
       " has no leader that this node can reach: a majority of its nodes must be up and connected");
 }
 
+internal::ReplicaRequest RequestTo(const Partition& partition, Stamp catch_up = 0) {
+  internal::ReplicaRequest request;
+  request.set_group(partition.group.value());
+  request.set_catch_up(catch_up);
+  return request;
+}
+
+template <typename Message>
+absl::StatusOr<Message> ParseReply(const Partition& partition,
+                                   const absl::StatusOr<std::string>& reply) {
+  if (absl::IsFailedPrecondition(reply.status())) {
+    return Unavailable(absl::StrCat("this node cannot read ", partition.Name(), " (",
+                                    reply.status().message(), "): ask another node"));
+  }
+  Message message;
+  if (!reply.ok() || !message.ParseFromString(*reply)) return NoLeader(partition.Name());
+  return message;
+}
+
 }  // namespace
+
+absl::Status StillMoving(const Partition& partition) {
+  return Unavailable(partition.Name() +
+                     " is being split or merged, or this node's map is out of date: try again, or "
+                     "see lockstep admin partitions explain");
+}
+
+absl::StatusOr<std::shared_ptr<const PartitionMap>> Partitions::Map(Fiber& fiber,
+                                                                    MonoTime deadline) {
+  if (router_.map() == nullptr) RETURN_IF_ERROR(find_map_(fiber, deadline));
+  return router_.map();
+}
+
+bool Partitions::LeadsHere(Fiber& fiber, const Partition& partition) const {
+  const auto leads = [](Fiber&, replica::Replica& replica) {
+    return replica.raft().role() == raft::Role::kLeader;
+  };
+  return Group(partition).Ask(fiber, fiber.now() + replica::kLocalTimeout, leads).value_or(false);
+}
 
 absl::Status Unavailable(const std::string& why) {
   return absl::UnavailableError(why + std::string(kNothingHappened));
@@ -62,7 +89,6 @@ void InParallel(Fiber& fiber, size_t count, absl::FunctionRef<void(Fiber&, size_
 absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partition& partition,
                                                      const internal::Command& command,
                                                      MonoTime deadline, machine::Purpose purpose) {
-  replica::GroupClient group = Group(partition);
   // As when the command or its answer is slow, or lost.
   if (environment_.fault_points.Fire("ranges.late_command")) {
     fiber.SleepFor(
@@ -73,12 +99,16 @@ absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partiti
     return !command.has_expand() && environment_.fault_points.Fire(site);
   };
   if (is_lost("ranges.lost_command")) return NoAnswer(partition);
-  // Without a leader the command would wait, and its outcome would be unknown at the deadline.
-  if (!AwaitLeaderOf(fiber, group, deadline)) return NoLeader(partition.Name());
   const MonoTime asked = fiber.now();
-  const auto bytes = group.Propose(fiber, command.SerializeAsString(), deadline, purpose);
+  internal::ReplicaRequest request = RequestTo(partition);
+  command.SerializeToString(request.mutable_command());
+  request.set_is_upkeep(purpose != machine::Purpose::kRequest);
+  request.set_adds_values(std::ranges::any_of(command.part().writes(), AddsValue));
+  const auto bytes = router_.Call(fiber, std::move(request), deadline);
   if (absl::IsUnavailable(bytes.status())) return NoLeader(partition.Name());
   if (absl::IsResourceExhausted(bytes.status())) {
+    if (absl::EndsWith(bytes.status().message(), std::string(kNothingHappened)))
+      return bytes.status();
     return absl::ResourceExhaustedError(
         absl::StrCat(partition.Name(), " takes no writes now (", bytes.status().message(),
                      ", or it gets no stamps): try again later", std::string(kNothingHappened)));
@@ -93,29 +123,41 @@ absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partiti
 
 absl::StatusOr<internal::Answer> Partitions::Query(Fiber& fiber, const Partition& partition,
                                                    const internal::Query& query) {
-  const auto bytes =
-      Group(partition).Query(fiber, query.SerializeAsString(), replica::Consistency::kSerializable,
-                             fiber.now() + replica::kLocalTimeout);
-  if (!bytes.ok()) {
-    return Unavailable(absl::StrCat("this node cannot read ", partition.Name(), " (",
-                                    bytes.status().message(), "): ask another node"));
-  }
-  internal::Answer answer;
-  CHECK(answer.ParseFromString(*bytes));
-  return answer;
+  internal::ReplicaRequest request = RequestTo(partition);
+  query.SerializeToString(request.mutable_query());
+  return ParseReply<internal::Answer>(
+      partition, router_.CallAt(fiber, environment_.node, std::move(request), kNoDeadline));
+}
+
+absl::StatusOr<internal::Answer> Partitions::Read(Fiber& fiber, const Partition& partition,
+                                                  const internal::Query& query, Stamp stamp,
+                                                  MonoTime deadline) {
+  internal::ReplicaRequest request = RequestTo(partition, stamp);
+  query.SerializeToString(request.mutable_query());
+  return ParseReply<internal::Answer>(partition, router_.Call(fiber, std::move(request), deadline));
+}
+
+absl::StatusOr<internal::ReplicaDescription> Partitions::Describe(Fiber& fiber,
+                                                                  const Partition& partition,
+                                                                  Stamp stamp, MonoTime deadline,
+                                                                  NodeId node) {
+  internal::ReplicaRequest request = RequestTo(partition, stamp);
+  request.set_describe(true);
+  return ParseReply<internal::ReplicaDescription>(
+      partition, node == NodeId(0) ? router_.Call(fiber, request, deadline)
+                                   : router_.CallAt(fiber, node, request, deadline));
 }
 
 absl::Status Partitions::CatchUp(Fiber& fiber, const Partition& partition, Stamp stamp,
                                  MonoTime deadline) {
-  replica::GroupClient group = Group(partition);
-  absl::Status status = group.CatchUpWithAccepted(fiber, WallTime{stamp}, deadline);
-  if (absl::IsUnavailable(status) && AwaitLeaderOf(fiber, group, deadline)) {
-    status = group.CatchUpWithAccepted(fiber, WallTime{stamp}, deadline);
-  }
+  const absl::Status status =
+      router_.CallAt(fiber, environment_.node, RequestTo(partition, stamp), deadline).status();
   return status.ok() ? status : NoLeader(partition.Name());
 }
 
 bool Partitions::AllowsLargeRanges(Fiber& fiber, const Partition& partition) {
+  // Moves and transfers begin only after the whole cluster has agreed.
+  if (partition.epoch > 1 || !partition.nodes.empty()) return true;
   if (upgraded_.contains(partition.group)) return true;
   const auto status = Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
   if (!status.ok() || status->agreed_version < kLargeRangesVersion) return false;

@@ -12,6 +12,7 @@
 #include "framework/node/group_client.h"
 #include "ranges/partition_map.h"
 #include "ranges/proto/messages.h"
+#include "ranges/router.h"
 
 namespace lockstep::ranges {
 
@@ -20,23 +21,25 @@ inline constexpr uint32_t kLargeRangesVersion = 7;  // of the peer protocol
 // UNAVAILABLE, with a text that tells clients that nothing happened.
 absl::Status Unavailable(const std::string& why);
 
+// For a request whose deadline came during a transfer.
+absl::Status StillMoving(const Partition& partition);
+
 // Runs `work(fiber, i)` for every i below `count` at the same time, and waits for all. Suspends.
 void InParallel(Fiber& fiber, size_t count, absl::FunctionRef<void(Fiber&, size_t)> work);
 
 // Used on shard 0. Methods with a Fiber suspend, and their errors name the partition.
 class Partitions final {
  public:
-  // The map, or why there is none. May suspend.
-  using FindMap =
-      std::function<absl::StatusOr<std::shared_ptr<const PartitionMap>>(Fiber&, MonoTime deadline)>;
+  // Has Router::SetMap called, or says why there is no map. May suspend.
+  using FindMap = std::function<absl::Status(Fiber&, MonoTime deadline)>;
 
   // `clock`: a client of the group whose office hands out stamps.
   Partitions(runtime::Environment& environment, const replica::GroupClient& clock, FindMap find_map)
       : environment_(environment), clock_(clock), find_map_(std::move(find_map)) {}
 
-  absl::StatusOr<std::shared_ptr<const PartitionMap>> Map(Fiber& fiber, MonoTime deadline) {
-    return find_map_(fiber, deadline);
-  }
+  absl::StatusOr<std::shared_ptr<const PartitionMap>> Map(Fiber& fiber, MonoTime deadline);
+  Router& router() { return router_; }
+  bool LeadsHere(Fiber& fiber, const Partition& partition) const;
   replica::GroupClient Group(const Partition& partition) const {
     return clock_.Of(partition.group);
   }
@@ -48,6 +51,14 @@ class Partitions final {
   // Asks this node's replica as it is. UNAVAILABLE.
   absl::StatusOr<internal::Answer> Query(Fiber& fiber, const Partition& partition,
                                          const internal::Query& query);
+  // Asks any replica, after CatchUp unless the stamp is 0. UNAVAILABLE.
+  absl::StatusOr<internal::Answer> Read(Fiber& fiber, const Partition& partition,
+                                        const internal::Query& query, Stamp stamp,
+                                        MonoTime deadline);
+  // Likewise. With `node`, it asks that node's replica.
+  absl::StatusOr<internal::ReplicaDescription> Describe(Fiber& fiber, const Partition& partition,
+                                                        Stamp stamp, MonoTime deadline,
+                                                        NodeId node = NodeId(0));
   // Afterwards this node's replica has all that the partition will ever have up to the stamp.
   // UNAVAILABLE. REQUIRES: the stamp was handed out, or is kNewest.
   absl::Status CatchUp(Fiber& fiber, const Partition& partition, Stamp stamp, MonoTime deadline);
@@ -73,6 +84,7 @@ class Partitions final {
   runtime::Environment& environment_;
   replica::GroupClient clock_;
   FindMap find_map_;
+  Router router_{environment_, clock_};
   std::set<GroupId> upgraded_;
   Stamp known_ = 0;
   MonoTime known_at_;

@@ -55,6 +55,8 @@ class Reader::Run final {
     return absl::OkStatus();
   }
 
+  bool is_map_stale() const { return is_map_stale_; }
+
  private:
   absl::Status SortKeys(const v1::ReadRequest& request) {
     for (const std::string& key :
@@ -75,8 +77,8 @@ class Reader::Run final {
     const Stamp known = partitions_.known();
     query.mutable_read()->set_stamp(kNewest);
     query.mutable_read()->set_bytes_max(kReadBytesMax);
-    RETURN_IF_ERROR(partitions_.CatchUp(fiber, *partition, kNewest, deadline_));
-    ASSIGN_OR_RETURN(internal::Answer answer, partitions_.Query(fiber, *partition, query));
+    ASSIGN_OR_RETURN(internal::Answer answer,
+                     partitions_.Read(fiber, *partition, query, kNewest, deadline_));
     if (answer.result().code() != internal::Result::DONE) return false;
     response.set_read_stamp(std::max(known, answer.result().stamp()));
     response.mutable_rows()->Swap(answer.mutable_result()->mutable_rows());
@@ -84,15 +86,22 @@ class Reader::Run final {
   }
 
   absl::Status ReadKeys(Fiber& fiber, v1::ReadResponse& response) {
-    std::vector<absl::Status> caught_up(by_partition_.size());
-    InParallel(fiber, by_partition_.size(), [&](Fiber& own, size_t i) {
-      caught_up[i] = partitions_.CatchUp(own, *by_partition_[i].first, stamp_, deadline_);
+    std::vector<absl::StatusOr<internal::Answer>> answers(by_partition_.size());
+    InParallel(fiber, answers.size(), [&](Fiber& own, size_t i) {
+      auto& [partition, query] = by_partition_[i];
+      query.mutable_read()->set_stamp(stamp_);
+      query.mutable_read()->set_bytes_max(kReadBytesMax / answers.size());
+      answers[i] = partitions_.Read(own, *partition, query, stamp_, deadline_);
     });
-    for (const absl::Status& status : caught_up) RETURN_IF_ERROR(status);
-    for (auto& [partition, query] : by_partition_) {
-      query.mutable_read()->set_bytes_max(kReadBytesMax - std::min(bytes_, kReadBytesMax));
-      ASSIGN_OR_RETURN(internal::Answer answer, ReadUnlocked(fiber, *partition, query));
+    for (size_t i = 0; i < answers.size(); ++i) {
+      ASSIGN_OR_RETURN(internal::Answer answer, std::move(answers[i]));
+      if (answer.result().code() != internal::Result::DONE) {
+        auto& [partition, query] = by_partition_[i];
+        query.mutable_read()->set_bytes_max(kReadBytesMax - bytes_);
+        ASSIGN_OR_RETURN(answer, ReadUnlocked(fiber, *partition, query));
+      }
       Move(*answer.mutable_result()->mutable_rows(), *response.mutable_rows());
+      if (bytes_ > kReadBytesMax) return AnswerTooLarge();
     }
     return absl::OkStatus();
   }
@@ -118,7 +127,6 @@ class Reader::Run final {
       read.mutable_range()->set_reverse(range.reverse());
       read.mutable_range()->set_limit(range.limit() == 0 ? 0 : range.limit() - rows);
       read.set_bytes_max(bytes_end - bytes_);
-      RETURN_IF_ERROR(partitions_.CatchUp(fiber, *partition, stamp_, deadline_));
       ASSIGN_OR_RETURN(internal::Answer answer, ReadUnlocked(fiber, *partition, query));
       Move(*answer.mutable_result()->mutable_rows(), *out.mutable_rows());
       if (answer.has_rest()) return leave(Span::Of(answer.rest()));
@@ -126,25 +134,25 @@ class Reader::Run final {
     return absl::OkStatus();
   }
 
-  // REQUIRES: this node's replica has caught up with the stamp.
   absl::StatusOr<internal::Answer> ReadUnlocked(Fiber& fiber, const Partition& partition,
                                                 internal::Query& query) {
     query.mutable_read()->set_stamp(stamp_);
     for (std::string awaited;;) {
-      ASSIGN_OR_RETURN(internal::Answer answer, partitions_.Query(fiber, partition, query));
+      ASSIGN_OR_RETURN(internal::Answer answer,
+                       partitions_.Read(fiber, partition, query, stamp_, deadline_));
       const internal::Result& result = answer.result();
       if (result.code() == internal::Result::DONE) return answer;
       if (result.code() != internal::Result::LOCKED) return Refusal(partition, result);
       Settler& settler = reader_.settler_;
       if (mutant::Enabled(mutant::kM449FollowerJudgesLock) &&
-          !settler.HasAllVotes(fiber, map_, partition, result.other())) {
+          !settler.HasAllVotes(fiber, partition, result.other())) {
         query.mutable_read()->set_stamp(
             std::min(query.read().stamp() - 1, StampOfId(result.other())));
         continue;
       }
       if (std::exchange(awaited, result.other()) == result.other())
         fiber.SleepFor(kVisibilityPause);
-      if (settler.AwaitUnlocked(fiber, map_, partition, result.other(), "", deadline_)) continue;
+      if (settler.AwaitUnlocked(fiber, partition, result.other(), "", deadline_)) continue;
       return Unavailable(absl::StrCat(
           "the key ", Shown(result.key()), " in ", partition.Name(),
           " is locked by a transaction that cannot be decided now, because one of its partitions "
@@ -152,7 +160,9 @@ class Reader::Run final {
     }
   }
 
-  absl::Status Refusal(const Partition& partition, const internal::Result& result) const {
+  absl::Status Refusal(const Partition& partition, const internal::Result& result) {
+    is_map_stale_ = result.code() == internal::Result::MOVED;
+    if (is_map_stale_) return StillMoving(partition);
     if (result.code() == internal::Result::TOO_LARGE) return AnswerTooLarge();
     if (result.code() != internal::Result::TOO_OLD) return Misrouted(partition);
     return absl::OutOfRangeError(absl::StrCat("the read stamp ", stamp_, " is older than what ",
@@ -173,15 +183,22 @@ class Reader::Run final {
   const MonoTime deadline_;
   std::vector<std::pair<const Partition*, internal::Query>> by_partition_;  // in key order
   Stamp stamp_ = 0;
+  bool is_map_stale_ = false;
   size_t bytes_ = 0;  // of the answer so far
 };
 
 absl::Status Reader::Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
                           MonoTime deadline, v1::ReadResponse& response) {
   RETURN_IF_ERROR(CheckRead(request));
-  ASSIGN_OR_RETURN(const auto map, partitions_.Map(fiber, deadline));
+  RETURN_IF_ERROR(partitions_.Map(fiber, deadline).status());
   ++counts_.reads;
-  return Run(*this, *map, deadline).Read(fiber, request, page_bytes, response);
+  for (const MonoTime begun = fiber.now();; response.Clear()) {
+    const std::shared_ptr<const PartitionMap> map = partitions_.router().map();
+    Run run(*this, *map, deadline);
+    absl::Status status = run.Read(fiber, request, page_bytes, response);
+    if (!run.is_map_stale() || !partitions_.router().AwaitChange(fiber, begun, deadline))
+      return status;
+  }
 }
 
 }  // namespace lockstep::ranges

@@ -1,6 +1,6 @@
 // Reader: reads keys and ranges of any partitions at one stamp.
 //
-// Each partition is read at this node's replica, once that has all that its leader had accepted.
+// Each partition is read at one replica, once that has all that its leader had accepted.
 // Whatever is accepted later is stamped later. A lock up to the stamp is waited for.
 #ifndef LOCKSTEP_RANGES_READER_H_
 #define LOCKSTEP_RANGES_READER_H_

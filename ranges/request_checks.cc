@@ -41,6 +41,10 @@ absl::Status CheckCommit(const v1::CommitRequest& request) {
   return CheckTransactionBytes(request.ByteSizeLong());
 }
 
+bool AddsValue(const v1::Write& write) {
+  return write.op() != v1::Write::DELETE && write.op() != v1::Write::DELETE_RANGE;
+}
+
 absl::Status Misrouted(const Partition& partition) {
   return absl::InternalError(partition.Name() +
                              " does not have the keys that the system group says");
@@ -60,6 +64,11 @@ absl::Status RefusalOf(const Partition& partition, const internal::Result& resul
     case Result::ABORTED:
       return absl::AbortedError(
           "the transaction was given up before it could commit: try again with a new id");
+    case Result::MOVED:
+    case Result::RESIZED:
+      return absl::AbortedError(
+          "conflict: " + partition.Name() +
+          " was split or merged during the transaction: try again with a new id");
     case Result::EXISTS:
       return absl::AlreadyExistsError("the key " + key + " exists");
     case Result::NOT_A_NUMBER:

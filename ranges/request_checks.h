@@ -15,6 +15,9 @@ absl::Status CheckRead(const v1::ReadRequest& request);
 absl::Status CheckCommit(const v1::CommitRequest& request);
 absl::Status CheckId(const std::string& id);
 
+// Whether it needs space. Deletions do not, because they are how room is made.
+bool AddsValue(const v1::Write& write);
+
 // For a part that was refused.
 absl::Status RefusalOf(const Partition& partition, const internal::Result& result);
 // The partition says that it does not have a key that the map gave it.

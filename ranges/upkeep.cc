@@ -28,20 +28,13 @@ constexpr Duration kExpansionPause = Milliseconds(1);
 constexpr Duration kUpgradePauseMin = Milliseconds(20);
 constexpr Duration kUpgradePauseMax = Seconds(1);
 
-bool LeadsHere(Fiber& fiber, Partitions& partitions, const Partition& partition) {
-  const auto leads = partitions.Group(partition).Ask(
-      fiber, fiber.now() + replica::kLocalTimeout, [](Fiber&, replica::Replica& replica) {
-        return replica.raft().role() == raft::Role::kLeader;
-      });
-  return leads.ok() && *leads;
-}
-
 absl::Status ProposeSweep(Fiber& fiber, Partitions& partitions, const Partition& partition,
                           const internal::Command& command) {
   for (;;) {
     ASSIGN_OR_RETURN(const internal::Result result,
                      partitions.Propose(fiber, partition, command, fiber.now() + kUpkeepTimeout,
                                         machine::Purpose::kUpkeep));
+    if (result.code() == internal::Result::FROZEN) return StillMoving(partition);
     if (result.code() != internal::Result::MORE) return absl::OkStatus();
   }
 }
@@ -78,14 +71,14 @@ absl::StatusOr<internal::Facts> FactsOf(Fiber& fiber, Partitions& partitions,
   return std::move(*answer.mutable_facts());
 }
 
-void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler,
-                          const PartitionMap& map) {
+void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler) {
   std::map<GroupId, std::set<std::string>> seen;
   for (;;) {
     fiber.SleepFor(kVoteLookPause);
-    for (const Partition& partition : map.partitions()) {
+    const std::shared_ptr<const PartitionMap> map = partitions.router().map();
+    for (const Partition& partition : map->partitions()) {
       const std::set<std::string> before = std::exchange(seen[partition.group], {});
-      if (!LeadsHere(fiber, partitions, partition)) continue;
+      if (!partitions.LeadsHere(fiber, partition)) continue;
       const auto facts = FactsOf(fiber, partitions, partition, kVotesPerLook());
       if (!facts.ok()) continue;
       seen[partition.group] = {facts->votes().begin(), facts->votes().end()};
@@ -98,22 +91,22 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
                  [&](Fiber& own, size_t first) {
                    for (size_t i = first; i < forgotten.size() && own.now() < deadline;
                         i += kSettledAtOnce()) {
-                     settler.SettleVote(own, map, partition, forgotten[i], deadline).IgnoreError();
+                     settler.SettleVote(own, partition, forgotten[i], deadline).IgnoreError();
                    }
                  });
     }
   }
 }
 
-void SweepOldRows(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
-                  const UpkeepPolicy& policy) {
+void SweepOldRows(Fiber& fiber, Partitions& partitions, const UpkeepPolicy& policy) {
   for (;;) {
     // In steps, because the history may be set anew.
     for (const MonoTime since = fiber.now(); fiber.now() - since < policy.history() / 2;) {
       fiber.SleepFor(kHistoryLookPause);
     }
-    for (const Partition& partition : map.partitions()) {
-      if (!LeadsHere(fiber, partitions, partition)) continue;
+    const std::shared_ptr<const PartitionMap> map = partitions.router().map();
+    for (const Partition& partition : map->partitions()) {
+      if (!partitions.LeadsHere(fiber, partition)) continue;
       const auto facts = FactsOf(fiber, partitions, partition);
       if (!facts.ok() || !facts->has_unswept()) continue;
       SweepPartition(fiber, partitions, partition, policy).IgnoreError();
@@ -121,14 +114,15 @@ void SweepOldRows(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
   }
 }
 
-void ExpandTombstones(Fiber& fiber, Partitions& partitions, const PartitionMap& map) {
+void ExpandTombstones(Fiber& fiber, Partitions& partitions) {
   internal::Command command;
   command.set_expand(true);
   for (;;) {
     const MonoTime next_look = fiber.now() + kTombstoneLookPause;
     std::vector<const Partition*> due;
-    for (const Partition& partition : map.partitions()) {
-      if (!LeadsHere(fiber, partitions, partition)) continue;
+    const std::shared_ptr<const PartitionMap> map = partitions.router().map();
+    for (const Partition& partition : map->partitions()) {
+      if (!partitions.LeadsHere(fiber, partition)) continue;
       const auto facts = FactsOf(fiber, partitions, partition);
       if (facts.ok() && facts->tombstones() > 0) due.push_back(&partition);
     }
@@ -146,15 +140,15 @@ void ExpandTombstones(Fiber& fiber, Partitions& partitions, const PartitionMap& 
   }
 }
 
-void UpgradePartitions(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
-                       const UpkeepPolicy& policy) {
+void UpgradePartitions(Fiber& fiber, Partitions& partitions, const UpkeepPolicy& policy) {
   while (policy.agreed_version(fiber) < kLargeRangesVersion) fiber.SleepFor(kUpgradePauseMax);
   for (Duration pause = kUpgradePauseMin;; pause = std::min(pause * 5 / 4, kUpgradePauseMax)) {
     bool is_done = true;
-    for (const Partition& partition : map.partitions()) {
+    const std::shared_ptr<const PartitionMap> map = partitions.router().map();
+    for (const Partition& partition : map->partitions()) {
       if (partitions.AllowsLargeRanges(fiber, partition)) continue;
       is_done = false;
-      if (!LeadsHere(fiber, partitions, partition)) continue;
+      if (!partitions.LeadsHere(fiber, partition)) continue;
       partitions.Group(partition)
           .EnsureAgreed(fiber, kLargeRangesVersion, fiber.now() + kUpkeepTimeout)
           .IgnoreError();

@@ -19,20 +19,17 @@ struct UpkeepPolicy final {
 };
 
 // Ends the transactions whose gateways have left them unfinished.
-[[noreturn]] void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler,
-                                       const PartitionMap& map);
+[[noreturn]] void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler);
 
 // Drops versions and records that are older than the history. A partition without new writes is
 // not looked at.
-[[noreturn]] void SweepOldRows(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
-                               const UpkeepPolicy& policy);
+[[noreturn]] void SweepOldRows(Fiber& fiber, Partitions& partitions, const UpkeepPolicy& policy);
 
 // Turns range tombstones into deletions of single keys, which sweeps can drop.
-[[noreturn]] void ExpandTombstones(Fiber& fiber, Partitions& partitions, const PartitionMap& map);
+[[noreturn]] void ExpandTombstones(Fiber& fiber, Partitions& partitions);
 
 // A new partition begins at protocol 6. Returns when all have followed the cluster to protocol 7.
-void UpgradePartitions(Fiber& fiber, Partitions& partitions, const PartitionMap& map,
-                       const UpkeepPolicy& policy);
+void UpgradePartitions(Fiber& fiber, Partitions& partitions, const UpkeepPolicy& policy);
 
 // Of this node's replica; with the ids of so many votes at most. Suspends.
 absl::StatusOr<internal::Facts> FactsOf(Fiber& fiber, Partitions& partitions,

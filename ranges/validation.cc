@@ -9,7 +9,6 @@ absl::StatusOr<internal::Result> ValidateReadRanges(Fiber& fiber, Partitions& pa
                                                     const Partition& partition,
                                                     const internal::Part& part, Stamp locked_at,
                                                     MonoTime deadline) {
-  RETURN_IF_ERROR(partitions.CatchUp(fiber, partition, locked_at, deadline));
   internal::Query query;
   query.mutable_validate()->set_read_stamp(part.read_stamp());
   internal::Answer answer;
@@ -20,7 +19,7 @@ absl::StatusOr<internal::Result> ValidateReadRanges(Fiber& fiber, Partitions& pa
                            " were not validated in time: try again, or read smaller ranges");
       }
       *query.mutable_validate()->mutable_range() = answer.rest();
-      ASSIGN_OR_RETURN(answer, partitions.Query(fiber, partition, query));
+      ASSIGN_OR_RETURN(answer, partitions.Read(fiber, partition, query, locked_at, deadline));
       if (answer.result().code() != internal::Result::DONE) return answer.result();
       if (answer.result().stamp() < locked_at)
         return Unavailable("this node lags in " + partition.Name() + ": ask another node");

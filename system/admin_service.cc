@@ -9,6 +9,7 @@
 #include "system/cluster_status.h"
 #include "system/config.h"
 #include "system/keyspace_auth.h"
+#include "system/placement/layout_service.h"
 #include "system/proto/admin.pb.h"
 
 namespace lockstep::system {
@@ -89,6 +90,7 @@ void AdminService::AwaitLeaders(Fiber& fiber, MonoTime deadline) {
   const MonoTime until = std::min(deadline, fiber.now() + kNewGroupPatience);
   const std::vector<replica::HostedGroup> groups = parts_.follower.catalog().groups;
   for (const replica::HostedGroup& group : groups) {
+    if (!parts_.partitions.router().IsLocal(group.group)) continue;
     replica::GroupClient client = parts_.follower.main().Of(group.group);
     while (!client.AwaitLeader(fiber, until)) {
       if (fiber.now() + kNewGroupPause >= until) return;
@@ -176,15 +178,22 @@ absl::Status AdminService::CreatePartitions(Fiber& fiber, const std::vector<std:
   RETURN_IF_ERROR(CheckBounds(bounds));
   const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>& voters,
                         SystemChange& change) {
+    // An application may have used the keyspace before its operator came to cut it.
+    if (catalog.partitions.size() == 1 && catalog.automatic.size() == 1 &&
+        catalog.layout.split_keys.empty() && bounds.front().empty() && bounds.back().empty()) {
+      return AddSplitKeys(catalog, {bounds.begin() + 1, bounds.end() - 1}, change);
+    }
     if (!catalog.partitions.empty()) {
       return absl::AlreadyExistsError(
           absl::StrCat("the cluster has ", catalog.partitions.size(),
-                       " partitions, and their bounds cannot be changed: see lockstep admin "
-                       "partitions list"));
+                       " partitions: see lockstep admin partitions list, and change their bounds "
+                       "with split and merge"));
     }
     for (size_t i = 0; i + 1 < bounds.size(); ++i) {
       AddPartition(catalog.NextGroup() + i, voters,
                    {{bounds[i], bounds[i + 1]}, 1, parts_.transaction_lifetime}, change);
+      SetRange({catalog.NextGroup() + i, {bounds[i], bounds[i + 1]}}, /*is_automatic=*/false,
+               change);
     }
     return absl::OkStatus();
   };
@@ -202,6 +211,7 @@ absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
   if (!number)
     return absl::InvalidArgumentError(ranges::Shown(value) +
                                       " is no whole number, which every setting is");
+  if (name == kReplicationFactor.name) RETURN_IF_ERROR(CheckCanPlace(fiber, parts_.follower));
   ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
   const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
     for (const auto& [keyspace, group] : catalog.keyspaces) {

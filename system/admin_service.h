@@ -20,10 +20,9 @@ class ListResponse;
 
 namespace lockstep::system {
 
-// Every node has every group, and all of a shard's fit into its file GROUPS.
+// All groups of a shard fit into its file GROUPS.
 inline constexpr size_t kKeyspacesMax = 32;
-inline constexpr size_t kPartitionsMax = 256;
-inline constexpr size_t kBoundBytesMax = 128;
+inline constexpr size_t kPartitionsMax = 256;  // at their creation
 
 inline constexpr size_t kBackupSchedulesMax = 16;
 

@@ -14,6 +14,7 @@
 #include "kv/state/kv_machine.h"
 #include "ranges/state/partition_machine.h"
 #include "system/mutants.h"
+#include "system/row_fields.h"
 #include "system/stamp_clock.h"
 
 namespace lockstep::system {
@@ -28,16 +29,6 @@ constexpr char kSystemSpec = 's';
 constexpr char kKeyspaceSpec = 'k';
 constexpr char kPartitionSpec = 'p';
 
-std::string KeyOf(const char* prefix, GroupId group) {
-  return absl::StrFormat("%s%010d", prefix, group.value());
-}
-
-json::array InHex(const std::vector<NodeId>& ids) {
-  json::array texts;
-  for (const NodeId id : ids) texts.emplace_back(absl::StrCat(absl::Hex(id.value())));
-  return texts;
-}
-
 json::object GroupRow(const char* kind, const std::vector<NodeId>& voters) {
   return {{"kind", kind}, {"first_voters", InHex(voters)}};
 }
@@ -48,64 +39,34 @@ std::vector<replica::ReplicaId> FirstReplicas(GroupId group, std::vector<NodeId>
   return voters;
 }
 
-// The fields of one row. One that is missing or of another type makes the row bad.
-class Fields final {
- public:
-  explicit Fields(const std::string& text) {
-    boost::system::error_code error;
-    json::value value = json::parse(text, error);
-    if (!error && value.is_object()) object_ = std::move(value.as_object());
-  }
-
-  std::string Text(const char* name) { return TextOf(object_[name]); }
-  // JSON holds no bytes, so keys have C escapes.
-  std::string Key(const char* name) {
-    std::string key;
-    is_good_ &= absl::CUnescape(Text(name), &key);
-    return key;
-  }
-  int64_t Positive(const char* name) {
-    const int64_t* number = object_[name].if_int64();
-    is_good_ &= number != nullptr && *number > 0;
-    return is_good_ ? *number : 1;
-  }
-  std::vector<NodeId> Nodes(const char* name) {
-    std::vector<NodeId> nodes;
-    if (const json::array* ids = object_[name].if_array()) {
-      for (const json::value& text : *ids) {
-        uint64_t id = 0;
-        is_good_ &= absl::SimpleHexAtoi(TextOf(text), &id);
-        nodes.emplace_back(id);
-      }
-    }
-    is_good_ &= !nodes.empty();
-    return nodes;
-  }
-  // One id for each of `nodes`. This field may be missing.
-  std::map<NodeId, replica::ReplicaId> Replicas(const char* name,
+// One id for each of `nodes`. The field may be missing.
+std::map<NodeId, replica::ReplicaId> ReplicasIn(RowFields& fields,
                                                 const std::vector<NodeId>& nodes) {
-    if (!object_.contains(name)) return {};
-    const std::vector<NodeId> ids = Nodes(name);
-    is_good_ &= ids.size() == nodes.size();
-    std::map<NodeId, replica::ReplicaId> by_node;
-    for (size_t i = 0; is_good_ && i < ids.size(); ++i) by_node[nodes[i]] = ids[i];
-    is_good_ &= replica::ReplicaIds::AreValid(by_node);
-    return by_node;
-  }
-  bool is_good() const { return is_good_; }
+  if (!fields.Has("first_replicas")) return {};
+  const std::vector<NodeId> ids = fields.Nodes("first_replicas");
+  fields.Require(ids.size() == nodes.size());
+  std::map<NodeId, replica::ReplicaId> by_node;
+  for (size_t i = 0; fields.is_good() && i < ids.size(); ++i) by_node[nodes[i]] = ids[i];
+  fields.Require(replica::ReplicaIds::AreValid(by_node));
+  return by_node;
+}
 
- private:
-  std::string TextOf(const json::value& value) {
-    is_good_ &= value.is_string();
-    return value.is_string() ? std::string(value.as_string()) : "";
+// Tells each partition its nodes, and finds the spares.
+void ApplyLayout(Catalog& catalog) {
+  std::set<GroupId> with_keys;
+  for (ranges::Partition& one : catalog.partitions) {
+    one.nodes = catalog.layout.Of(one.group).Routes();
+    with_keys.insert(one.group);
   }
-
-  json::object object_;
-  bool is_good_ = true;
-};
+  for (const replica::HostedGroup& one : catalog.groups) {
+    if (!one.spec.starts_with(kPartitionSpec) || with_keys.contains(one.group)) continue;
+    catalog.spares.push_back(
+        {one.group, ranges::Span::None(), 1, catalog.layout.Of(one.group).Routes()});
+  }
+}
 
 bool ParseGroup(GroupId id, const std::string& text, Catalog& catalog) {
-  Fields fields(text);
+  RowFields fields(text);
   replica::HostedGroup group{id, fields.Nodes("first_voters"), {}};
   const std::string kind = fields.Text("kind");
   if (kind == "keyspace") {
@@ -115,11 +76,11 @@ bool ParseGroup(GroupId id, const std::string& text, Catalog& catalog) {
     const ranges::Descriptor first{{fields.Key("first_begin"), fields.Key("first_end")},
                                    1,
                                    Nanoseconds(fields.Positive("lifetime_ns")),
-                                   fields.Replicas("first_replicas", group.voters)};
+                                   ReplicasIn(fields, group.voters)};
     group.spec = kPartitionSpec + ranges::EncodeDescriptor(first);
   }
   catalog.groups.push_back(group);
-  return fields.is_good() && !group.spec.empty();
+  return fields.is_good() && !group.spec.empty() && !group.voters.empty();
 }
 
 bool ParseRow(const SystemRow& row, Catalog& catalog) {
@@ -136,10 +97,13 @@ bool ParseRow(const SystemRow& row, Catalog& catalog) {
   if (absl::ConsumePrefix(&name, kGroupsPrefix)) {
     return absl::SimpleAtoi(name, &id) && ParseGroup(GroupId(id), row.value, catalog);
   }
-  if (!absl::ConsumePrefix(&name, kPartitionsPrefix)) return true;
-  Fields fields(row.value);
+  if (!absl::ConsumePrefix(&name, kPartitionsPrefix)) return ParseLayoutRow(row, catalog.layout);
+  RowFields fields(row.value);
   const bool has_id = absl::SimpleAtoi(name, &id);
-  catalog.partitions.push_back({GroupId(id), {fields.Key("begin"), fields.Key("end")}});
+  catalog.partitions.push_back({GroupId(id),
+                                {fields.Key("begin"), fields.Key("end")},
+                                static_cast<uint64_t>(fields.Positive("epoch"))});
+  if (fields.Flag("automatic")) catalog.automatic.insert(GroupId(id));
   return has_id && fields.is_good();
 }
 
@@ -148,6 +112,17 @@ bool ParseRow(const SystemRow& row, Catalog& catalog) {
 int64_t Catalog::Setting(const std::string& name, int64_t otherwise) const {
   const auto found = config.find(name);
   return found == config.end() ? otherwise : found->second;
+}
+
+std::vector<ranges::Partition> Catalog::PartitionsAndSpares() const {
+  std::vector<ranges::Partition> all = partitions;
+  all.insert(all.end(), spares.begin(), spares.end());
+  return all;
+}
+
+const ranges::Partition* Catalog::FindPartition(GroupId group) const {
+  const auto found = std::ranges::find(partitions, group, &ranges::Partition::group);
+  return found == partitions.end() ? nullptr : &*found;
 }
 
 GroupId Catalog::NextGroup() const {
@@ -170,6 +145,7 @@ absl::StatusOr<Catalog> ParseCatalog(const std::vector<SystemRow>& rows) {
   if (std::ranges::adjacent_find(partitions, has_gap) != partitions.end()) {
     return absl::DataLossError("the system group's partitions overlap or leave a gap");
   }
+  ApplyLayout(catalog);
   return catalog;
 }
 
@@ -177,7 +153,7 @@ void AddKeyspace(GroupId group, const std::vector<NodeId>& voters, const std::st
                  SystemChange& change) {
   json::object row = GroupRow("keyspace", voters);
   row["name"] = name;
-  change.puts.emplace_back(KeyOf(kGroupsPrefix, group), json::serialize(row));
+  change.puts.emplace_back(GroupKey(kGroupsPrefix, group), json::serialize(row));
 }
 
 void AddPartition(GroupId group, const std::vector<NodeId>& voters,
@@ -189,9 +165,17 @@ void AddPartition(GroupId group, const std::vector<NodeId>& voters,
   row["first_begin"] = begin;
   row["first_end"] = end;
   row["lifetime_ns"] = descriptor.lifetime.count();
-  change.puts.emplace_back(KeyOf(kGroupsPrefix, group), json::serialize(row));
-  const json::object hint = {{"begin", begin}, {"end", end}, {"epoch", descriptor.epoch}};
-  change.puts.emplace_back(KeyOf(kPartitionsPrefix, group), json::serialize(hint));
+  change.puts.emplace_back(GroupKey(kGroupsPrefix, group), json::serialize(row));
+}
+
+void SetRange(const ranges::Partition& partition, bool is_automatic, SystemChange& change) {
+  const std::string key = GroupKey(kPartitionsPrefix, partition.group);
+  if (partition.range.is_empty()) return change.deletes.push_back(key);
+  json::object row = {{"begin", absl::CEscape(partition.range.begin)},
+                      {"end", absl::CEscape(partition.range.end)},
+                      {"epoch", partition.epoch}};
+  if (is_automatic) row["automatic"] = true;
+  change.puts.emplace_back(key, json::serialize(row));
 }
 
 replica::HostedGroup SystemGroup(std::vector<NodeId> founders) {
@@ -218,7 +202,8 @@ absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup&
     return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),
                                   .clock = kSystemGroup,
                                   .quiesces = true,
-                                  .ids = replica::ReplicaIds(first->replicas)};
+                                  .ids = replica::ReplicaIds(first->replicas),
+                                  .newest_placement = ReadPlacement};
   }
   return absl::FailedPreconditionError(
       absl::StrCat("group ", group.group.value(),

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "framework/runtime/environment.h"
 #include "ranges/partition_map.h"
 #include "ranges/state/partition_state.h"
+#include "system/placement/layout.h"
 #include "system/system_rows.h"
 
 namespace lockstep::system {
@@ -24,6 +26,8 @@ inline constexpr char kRowsPrefix[] = "_/";
 inline constexpr char kCatalogKey[] = "_/catalog";
 inline constexpr char kBackupSchedulesPrefix[] = "_/backups/schedules/";
 inline constexpr char kConfigPrefix[] = "_/config/";
+// Of a bound that an operator chooses.
+inline constexpr size_t kBoundBytesMax = 128;
 // Names that no other keyspace can have.
 inline constexpr char kMainKeyspace[] = "main";
 inline constexpr char kSystemKeyspace[] = "system";
@@ -36,9 +40,15 @@ struct Catalog final {
   std::vector<ranges::Partition> partitions;            // in key order
   std::map<std::string, int64_t> config;                // by name (config.h)
   std::map<std::string, std::string> backup_schedules;  // from name to settings
+  std::vector<ranges::Partition> spares;                // without keys
+  std::set<GroupId> automatic;  // partitions whose first key does not come from `partitions create`
+  Layout layout;
 
   int64_t Setting(const std::string& name, int64_t otherwise = 0) const;
   GroupId NextGroup() const;
+  std::vector<ranges::Partition> PartitionsAndSpares() const;
+  // Null for a spare too.
+  const ranges::Partition* FindPartition(GroupId group) const;
 };
 
 // From all rows of the system group. DATA_LOSS names a row that is malformed.
@@ -49,6 +59,8 @@ void AddKeyspace(GroupId group, const std::vector<NodeId>& voters, const std::st
                  SystemChange& change);
 void AddPartition(GroupId group, const std::vector<NodeId>& voters,
                   const ranges::Descriptor& descriptor, SystemChange& change);
+// Enters the partition into the map. With an empty range it becomes a spare.
+void SetRange(const ranges::Partition& partition, bool is_automatic, SystemChange& change);
 
 replica::HostedGroup SystemGroup(std::vector<NodeId> founders);
 // Nothing if the group is not a partition.

@@ -37,27 +37,38 @@ absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Load(Fiber& fiber) {
   ASSIGN_OR_RETURN(Catalog catalog, ParseCatalog(rows));
   if (catalog.revision > catalog_.revision) {
     catalog_ = std::move(catalog);
+    if (on_change_) on_change_(catalog_);
     changed_.WakeAll();
   }
   return rows;
 }
 
-void CatalogFollower::Follow(Fiber& fiber, replica::GroupHost& host) {
+// Most entries raise the clock's bound, and leave the catalog as it is.
+absl::Status CatalogFollower::LoadIfChanged(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows, Read(fiber, RowQuery(kCatalogKey)));
+  if (rows.empty() || rows.front().revision <= catalog_.revision) return absl::OkStatus();
+  return Load(fiber).status();
+}
+
+void CatalogFollower::Follow(Fiber& fiber, replica::GroupHost& host, NodeId self) {
   int64_t opened = 0;
   for (raft::Index seen;;) {
     const absl::StatusOr<raft::Index> applied =
         system_.AwaitApplied(fiber, seen + 1, fiber.now() + kFollowTimeout);
-    // Most entries raise the clock's bound, and leave the catalog as it is.
-    absl::StatusOr<std::vector<SystemRow>> rows = Read(fiber, RowQuery(kCatalogKey));
-    if (rows.ok() && !rows->empty() && rows->front().revision > catalog_.revision)
-      rows = Load(fiber);
-    if (absl::IsDataLoss(rows.status())) {
+    const absl::Status loaded = LoadIfChanged(fiber);
+    if (absl::IsDataLoss(loaded)) {
       trace_.Emit(runtime::TraceLevel::kError, "system.catalog_unreadable",
-                  {{"status", rows.status().ToString()}});
+                  {{"status", loaded.ToString()}});
       fiber.SleepFor(kFollowTimeout);
     }
-    if (std::exchange(opened, catalog_.revision) != catalog_.revision) host.Open(catalog_.groups);
-    if (applied.ok() && rows.ok()) {
+    if (std::exchange(opened, catalog_.revision) != catalog_.revision) {
+      std::vector<replica::HostedGroup> own = catalog_.groups;
+      std::erase_if(own, [&](const auto& one) {
+        return !catalog_.layout.Of(one.group).placement.Includes(self);
+      });
+      host.Open(own);
+    }
+    if (applied.ok() && loaded.ok()) {
       seen = *applied;
     } else {
       fiber.SleepFor(kSystemRetryPause);
@@ -80,7 +91,7 @@ absl::Status CatalogFollower::Found(Fiber& fiber, MonoTime deadline) {
                                 std::string(refusal.status().message()) + "): try again");
 }
 
-absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Refresh(Fiber& fiber, MonoTime deadline) {
+absl::Status CatalogFollower::CatchUp(Fiber& fiber, MonoTime deadline) {
   if (Founders(fiber).empty()) {
     if (!main_.CatchUp(fiber, deadline).ok())
       return ranges::Unavailable("the main keyspace has no leader that this node can reach");
@@ -93,7 +104,17 @@ absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Refresh(Fiber& fiber, Mo
       return ranges::Unavailable("the system group has no leader that this node can reach");
     fiber.SleepFor(kSystemRetryPause);
   }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<SystemRow>> CatalogFollower::Refresh(Fiber& fiber, MonoTime deadline) {
+  RETURN_IF_ERROR(CatchUp(fiber, deadline));
   return Load(fiber);
+}
+
+absl::Status CatalogFollower::Sync(Fiber& fiber, MonoTime deadline) {
+  RETURN_IF_ERROR(CatchUp(fiber, deadline));
+  return LoadIfChanged(fiber);
 }
 
 absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan) {
@@ -104,13 +125,14 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
   }
   const absl::Cleanup end = [this] { changing_.Release(); };
   for (;;) {
-    RETURN_IF_ERROR(Refresh(fiber, deadline).status());
+    RETURN_IF_ERROR(Sync(fiber, deadline));
+    const int64_t revision = catalog_.revision;
     ASSIGN_OR_RETURN(const replica::ReplicaStatus status, system_.Status(fiber, deadline));
     SystemChange change{{{kCatalogKey, ""}}};
     RETURN_IF_ERROR(plan(catalog_, status.configuration.voters, change));
-    const absl::StatusOr<bool> is_done = TookEffect(
-        system_.Propose(fiber, ChangeIfUnchangedCommand(change, kCatalogKey, catalog_.revision),
-                        deadline, machine::Purpose::kUpkeep));
+    const absl::StatusOr<bool> is_done =
+        TookEffect(system_.Propose(fiber, ChangeIfUnchangedCommand(change, kCatalogKey, revision),
+                                   deadline, machine::Purpose::kUpkeep));
     if (absl::IsResourceExhausted(is_done.status())) return is_done.status();
     if (!is_done.ok()) {
       return absl::DeadlineExceededError(
@@ -118,7 +140,7 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
           "was done");
     }
     if (!*is_done) continue;
-    if (Load(fiber).ok()) return absl::OkStatus();
+    if (LoadIfChanged(fiber).ok()) return absl::OkStatus();
     return absl::DeadlineExceededError("it is done, but this node cannot read the system group");
   }
 }

@@ -13,7 +13,7 @@ class StatusResponse;
 
 namespace lockstep::system {
 
-// Asks no other node. Suspends.
+// Asks other nodes only about partitions that this one does not have. Suspends.
 absl::Status FillClusterStatus(Fiber& fiber, CatalogFollower& follower, const KeyspacePorts& ports,
                                ranges::Partitions& partitions, admin::v1::StatusResponse& response);
 

@@ -85,6 +85,8 @@ std::vector<SettingDescription> DescribeSettings(const Catalog& catalog) {
       {kGatherLeadersSetting, 1, "1: leaders move to the timestamp oracle's node"},
       {kPartitionsQuotaSetting, 0, "0: --quota-backend-bytes, if set; negative: no quota"},
   };
+  for (const NumberSetting& one : kPlannerSettings)
+    settings.push_back({one.name, one.by_default, one.meaning});
   for (const auto& [keyspace, group] : catalog.keyspaces) {
     if (keyspace == kSystemKeyspace) {
       settings.push_back({PortOffsetSetting(keyspace), 0, "read-only port for metadata; 0: none"});
@@ -122,6 +124,16 @@ absl::Status CheckSetting(const Catalog& catalog, const replica::MemberList& mem
     if (value >= least && value <= kHistorySecondsMax) return absl::OkStatus();
     return absl::InvalidArgumentError(
         absl::StrCat(name, " must be from ", least, " to ", kHistorySecondsMax));
+  }
+  if (name == kReplicationFactor.name && value > std::ssize(members.members)) {
+    return absl::InvalidArgumentError(absl::StrCat("a replication factor of ", value,
+                                                   " needs as many members, but the cluster has ",
+                                                   members.members.size(), ": add members first"));
+  }
+  for (const NumberSetting& one : kPlannerSettings) {
+    if (name != one.name || (value >= one.least && value <= one.most)) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat(name, " must be from ", one.least, " to ", one.most));
   }
   if (name == kGatherLeadersSetting) {
     if (value == 0 || value == 1) return absl::OkStatus();

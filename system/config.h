@@ -17,6 +17,37 @@ namespace lockstep::system {
 inline constexpr char kHistorySetting[] = "partitions/history-seconds";
 inline constexpr char kGatherLeadersSetting[] = "partitions/gather-leaders";
 inline constexpr char kPartitionsQuotaSetting[] = "partitions/quota-bytes";
+
+struct NumberSetting final {
+  const char* name;
+  int64_t by_default;
+  int64_t least;
+  int64_t most;
+  const char* meaning;
+
+  int64_t In(const Catalog& catalog) const { return catalog.Setting(name, by_default); }
+};
+inline constexpr NumberSetting kReplicationFactor{
+    "partitions/replication-factor", 0, 0, 15,
+    "replicas of each partition; 0: one on every member"};
+inline constexpr NumberSetting kSplitBytes{
+    "partitions/split-bytes", int64_t{256} << 20, 0, int64_t{1} << 40,
+    "size at which a partition splits; 0: no splits by size, no merges"};
+inline constexpr NumberSetting kSplitRequests{
+    "partitions/split-requests", 2500, 0, 1'000'000'000,
+    "requests per second at which a partition splits; 0: never"};
+inline constexpr NumberSetting kDeadAfterSeconds{
+    "partitions/dead-after-seconds", 600, 1, 31'536'000,
+    "silence after which a node's replicas are replaced"};
+inline constexpr NumberSetting kCooldownSeconds{
+    "partitions/cooldown-seconds", 300, 1, 31'536'000,
+    "rest before a partition merges, or moves again for balance"};
+inline constexpr NumberSetting kRebalance{"partitions/rebalance", 1, 0, 1,
+                                          "0: only repairs, drains and zones move replicas"};
+inline constexpr NumberSetting kPlannerSettings[] = {kReplicationFactor, kSplitBytes,
+                                                     kSplitRequests,     kDeadAfterSeconds,
+                                                     kCooldownSeconds,   kRebalance};
+
 std::string PortOffsetSetting(const std::string& keyspace);
 std::string QuotaSetting(const std::string& keyspace);
 // Of a keyspace that was created closed: a node opens its port once its replica has this auth

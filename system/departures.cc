@@ -5,6 +5,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/raft/configuration.h"
+#include "ranges/proto/partition.pb.h"
 
 namespace lockstep::system {
 namespace {
@@ -40,11 +41,21 @@ absl::Status KeepAbsent(Fiber& fiber, replica::GroupClient group, std::vector<No
 
 // Drops from `nodes` who has a place in a group of the catalog.
 absl::Status KeepAbsentFromCatalog(Fiber& fiber, CatalogFollower& follower,
-                                   std::vector<NodeId>& nodes) {
+                                   ranges::Partitions& partitions, std::vector<NodeId>& nodes) {
   if (nodes.empty()) return absl::OkStatus();
   const auto check_catalog = [&]() -> absl::Status {
-    for (const replica::HostedGroup& one : std::vector(follower.catalog().groups)) {
-      RETURN_IF_ERROR(KeepAbsent(fiber, follower.main().Of(one.group), nodes));
+    const Catalog catalog = follower.catalog();
+    for (const auto& [name, group] : catalog.keyspaces) {
+      if (group != kSystemGroup)
+        RETURN_IF_ERROR(KeepAbsent(fiber, follower.main().Of(group), nodes));
+    }
+    for (const ranges::Partition& one : catalog.PartitionsAndSpares()) {
+      for (const NodeId node : catalog.layout.Of(one.group).placement.voters)
+        std::erase(nodes, node);
+      if (nodes.empty()) break;
+      ASSIGN_OR_RETURN(const auto replica, partitions.Describe(fiber, one, ranges::kNewest,
+                                                               fiber.now() + kDepartureTimeout));
+      for (const uint64_t member : replica.members()) std::erase(nodes, NodeId(member));
     }
     return absl::OkStatus();
   };
@@ -59,10 +70,11 @@ absl::Status KeepAbsentFromCatalog(Fiber& fiber, CatalogFollower& follower,
   return check_catalog();
 }
 
-absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, replica::GroupClient& group) {
+absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, ranges::Partitions& partitions,
+                         replica::GroupClient& group) {
   ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, group));
   if (group.group() != kSystemGroup) RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
-  RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, nodes));
+  RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, partitions, nodes));
   for (const NodeId node : nodes) {
     const auto release = [node](Fiber&, replica::Replica& replica) {
       replica.Release(node);
@@ -75,11 +87,12 @@ absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, replica::Group
 
 }  // namespace
 
-void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower) {
+void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower,
+                           ranges::Partitions& partitions) {
   for (;;) {
     // A group without a leader has its own signs: lockstep admin cluster status, and the metrics.
-    ReleaseOnce(fiber, follower, follower.system()).IgnoreError();
-    ReleaseOnce(fiber, follower, follower.main()).IgnoreError();
+    ReleaseOnce(fiber, follower, partitions, follower.system()).IgnoreError();
+    ReleaseOnce(fiber, follower, partitions, follower.main()).IgnoreError();
     fiber.SleepFor(kDepartureLookPause);
   }
 }

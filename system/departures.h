@@ -12,7 +12,8 @@
 namespace lockstep::system {
 
 // Does that whenever this node leads one of the two. For shard 0, once there is a system group.
-[[noreturn]] void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower);
+[[noreturn]] void ReleaseRemovedMembers(Fiber& fiber, CatalogFollower& follower,
+                                        ranges::Partitions& partitions);
 
 }  // namespace lockstep::system
 

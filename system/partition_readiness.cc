@@ -39,7 +39,7 @@ absl::Status PartitionReadiness::CatchUp(Fiber& fiber) {
   const std::vector<ranges::Partition> all = follower_.catalog().partitions;
   absl::Status status;
   ranges::InParallel(fiber, all.size(), [&](Fiber& own, size_t i) {
-    if (caught_up_.contains(all[i].group)) return;
+    if (caught_up_.contains(all[i].group) || !partitions_.router().IsLocal(all[i].group)) return;
     if (partitions_.CatchUp(own, all[i], ranges::kNewest, deadline).ok()) {
       caught_up_.insert(all[i].group);
     } else {
@@ -52,7 +52,10 @@ absl::Status PartitionReadiness::CatchUp(Fiber& fiber) {
   // Whoever waits for this node before stopping another one relies on its votes.
   ASSIGN_OR_RETURN(const bool is_voter, VotesIn(fiber, follower_.main()));
   for (const ranges::Partition& partition : all) {
-    if (!is_voter || VotesIn(fiber, partitions_.Group(partition)).value_or(false)) continue;
+    // A placed partition is served only where it has voted.
+    if (!is_voter || !partition.nodes.empty() ||
+        VotesIn(fiber, partitions_.Group(partition)).value_or(false))
+      continue;
     return absl::UnavailableError("this node is not yet a voter of " + PublicName(partition));
   }
   has_started_ = has_started_ || is_voter;
@@ -68,7 +71,7 @@ absl::Status PartitionReadiness::Check(Fiber& fiber) {
   for (const ranges::Partition& partition : all) {
     const auto status =
         partitions_.Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
-    if (status.ok() && status->awaits_state)
+    if (status.ok() && status->awaits_state && partitions_.router().IsLocal(partition.group))
       return absl::UnavailableError("this node awaits a snapshot of " + PublicName(partition));
   }
   return all.empty() ? absl::NotFoundError("there are no partitions") : absl::OkStatus();

@@ -29,7 +29,8 @@ uint64_t PartitionSpace::QuotaBytes() const {
 std::vector<GroupId> PartitionSpace::PartitionGroups() const {
   std::vector<GroupId> groups;
   groups.reserve(follower_.catalog().partitions.size());
-  for (const ranges::Partition& one : follower_.catalog().partitions) groups.push_back(one.group);
+  for (const ranges::Partition& one : follower_.catalog().PartitionsAndSpares())
+    groups.push_back(one.group);
   return groups;
 }
 
@@ -64,10 +65,16 @@ uint64_t PartitionSpace::NewlySweptBytes(Fiber& fiber, ranges::Partitions& parti
   ranges::internal::Query query;
   query.set_swept_bytes(true);
   uint64_t bytes = 0;
-  const std::vector<ranges::Partition> all = follower_.catalog().partitions;
+  const std::vector<ranges::Partition> all = follower_.catalog().PartitionsAndSpares();
   for (const ranges::Partition& partition : all) {
     const auto answer = partitions.Query(fiber, partition, query);
-    if (!answer.ok()) continue;
+    if (!answer.ok()) {
+      // A replica that has moved away deletes all its rows.
+      if (!partitions.router().IsLocal(partition.group))
+        bytes += std::exchange(held_[partition.group], 0);
+      continue;
+    }
+    held_[partition.group] = BytesOf(fiber, {partition.group});
     const uint64_t count = answer->swept_bytes();
     const uint64_t before = std::exchange(swept_[partition.group], count);
     // A replica counts from 0 after a snapshot.

@@ -39,6 +39,7 @@ class PartitionSpace final {
   const int64_t default_quota_;
   kv::Quota quota_{-1};
   std::map<GroupId, uint64_t> swept_;  // the replicas' counters
+  std::map<GroupId, uint64_t> held_;   // their sizes on disk
 };
 
 }  // namespace lockstep::system

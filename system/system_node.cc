@@ -21,10 +21,12 @@
 #include "system/departures.h"
 #include "system/history_holds.h"
 #include "system/keyspace_ports.h"
-#include "system/leader_gathering.h"
 #include "system/partition_grants.h"
 #include "system/partition_readiness.h"
 #include "system/partition_space.h"
+#include "system/placement/layout_service.h"
+#include "system/placement/local_replicas.h"
+#include "system/placement/mover.h"
 
 namespace lockstep::system {
 namespace {
@@ -75,11 +77,19 @@ class SystemNode final {
             }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
-                &environment.trace, setup_->node.backup.scheduler.get()}) {}
+                &environment.trace, setup_->node.backup.scheduler.get()}) {
+    follower_.set_on_change([this](const Catalog& catalog) {
+      if (catalog.partitions.empty()) return;
+      gateway_.partitions().router().SetMap(
+          std::make_shared<const ranges::PartitionMap>(catalog.partitions, catalog.spares));
+    });
+  }
 
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
     gateway_.Register(registry, owner);
     admin_.Register(registry, owner);
+    RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
+                                     setup_->kv.service.request_timeout, owner});
   }
 
   void Run(Fiber& fiber, replica::GroupHost& host) {
@@ -90,16 +100,18 @@ class SystemNode final {
     follower_.AwaitFounding(fiber, host);
     work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
     work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
-    work.Spawn("system.departures", [this](Fiber& own) { ReleaseRemovedMembers(own, follower_); });
+    work.Spawn("system.departures", [this](Fiber& own) {
+      ReleaseRemovedMembers(own, follower_, gateway_.partitions());
+    });
     work.Spawn("system.leaders", [this](Fiber& own) {
-      GatherLeaders(own, follower_, setup_->system.gathers_leaders);
+      SteerLocalReplicas(own, follower_, environment_.node, setup_->system.gathers_leaders);
     });
     work.Spawn("system.compact", [this](Fiber& own) {
       kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
       kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept()});
     });
     work.Spawn("system.gateway", [this](Fiber& own) { RunPartitions(own); });
-    follower_.Follow(fiber, host);
+    follower_.Follow(fiber, host, environment_.node);
   }
 
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) {
@@ -120,12 +132,14 @@ class SystemNode final {
   }
 
   void WriteMetrics(Fiber& fiber, edge::MetricText& text) {
-    if (KnownMap() != nullptr) gateway_.WriteMetrics(fiber, *map_, text);
+    if (catalog().partitions.empty()) return;
+    gateway_.WriteMetrics(fiber, text);
+    mover_.WriteMetrics(text);
   }
 
  private:
   void RunPartitions(Fiber& fiber) {
-    while (KnownMap() == nullptr) follower_.changed().Wait(fiber);
+    while (catalog().partitions.empty()) follower_.changed().Wait(fiber);
     const ranges::UpkeepPolicy policy{
         .history = [this] { return History(); },
         .horizon = [this](Fiber& own, ranges::Stamp now) { return Horizon(own, now); },
@@ -138,7 +152,10 @@ class SystemNode final {
     work.Spawn("system.reclaim", [&](Fiber& own) {
       partition_space_.Reclaim(own, gateway_.partitions(), policy.history);
     });
-    gateway_.Run(fiber, *map_, policy);
+    const Duration pause = setup_->system.planner_pause;
+    work.Spawn("system.balancer", [this, pause](Fiber& own) { balancer_.Run(own, pause); });
+    work.Spawn("system.moves", [this, pause](Fiber& own) { mover_.Run(own, 2 * pause); });
+    gateway_.Run(fiber, policy);
   }
 
   Duration History() const {
@@ -158,28 +175,25 @@ class SystemNode final {
     return status.ok() ? status->agreed_version : 0;
   }
 
-  // Partitions are fixed, so the first map is the only one.
-  const std::shared_ptr<const ranges::PartitionMap>& KnownMap() {
-    if (map_ == nullptr && !follower_.catalog().partitions.empty()) {
-      map_ = std::make_shared<const ranges::PartitionMap>(follower_.catalog().partitions);
-    }
-    return map_;
-  }
-
-  absl::StatusOr<std::shared_ptr<const ranges::PartitionMap>> FindMap(Fiber& fiber,
-                                                                      MonoTime deadline) {
-    if (KnownMap() != nullptr) return map_;
-    const absl::Status status = follower_.Refresh(fiber, deadline).status();
-    if (KnownMap() != nullptr) return map_;
+  absl::Status FindMap(Fiber& fiber, MonoTime deadline) {
+    const absl::Status status = follower_.Sync(fiber, deadline);
+    if (!catalog().partitions.empty()) return absl::OkStatus();
     if (!status.ok() && !absl::IsNotFound(status))
       return ranges::Unavailable("this node cannot read the system group: ask another node");
+    if (setup_->system.creates_partitions) {
+      // A new cluster agrees a moment after its start. An upgraded one waits for its operator.
+      if (setup_->node.is_new_cluster)
+        follower_.main().EnsureAgreed(fiber, wire::kNodeCallsVersion, deadline).IgnoreError();
+      if (CheckCanPlace(fiber, follower_).ok())
+        return CreateFirstPartition(fiber, follower_, setup_->system.transaction_lifetime,
+                                    deadline);
+    }
     return absl::FailedPreconditionError(
         "the cluster has no partitions: make them with lockstep admin partitions create");
   }
 
   const std::shared_ptr<const Setup> setup_;
   runtime::Environment& environment_;
-  std::shared_ptr<const ranges::PartitionMap> map_;
   CatalogFollower follower_;
   kv::Caller main_caller_;
   kv::Space space_;
@@ -189,6 +203,9 @@ class SystemNode final {
   KeyspacePorts ports_;
   ranges::Gateway gateway_;
   PartitionReadiness readiness_{follower_, gateway_.partitions()};
+  Balancer balancer_{environment_, follower_, gateway_.partitions(),
+                     setup_->node.disk_reserve_bytes};
+  Mover mover_{follower_, gateway_.partitions(), gateway_.settler(), environment_.trace};
   AdminService admin_;
 };
 

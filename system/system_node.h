@@ -18,6 +18,10 @@ struct SystemOptions final {
   Duration history = ranges::kDefaultHistory;
   // Unless the setting partitions/gather-leaders says.
   bool gathers_leaders = true;
+  // Whether the first call to the partitions creates one.
+  bool creates_partitions = true;
+  // Between two rounds of the planner. An old replica serves on for two of them after a move.
+  Duration planner_pause = Seconds(1);
 };
 
 // As kv::Configure, and adds the services Admin and Ranges to the client port. Until one of them

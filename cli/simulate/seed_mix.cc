@@ -15,9 +15,10 @@ struct Share final {
 
 // The single-feature workloads have oracles that `mixed` lacks, such as those for limits.
 constexpr Share kWorkloadShares[] = {
-    {"mixed", 42},     {"serial", 8},     {"kv-api", 6},    {"kv-machine", 7}, {"kv", 12},
-    {"partitions", 8}, {"service", 2},    {"leases", 2},    {"users", 2},      {"watches", 2},
-    {"keyspaces", 2},  {"kubernetes", 1}, {"documents", 3}, {"sharing", 1},    {"sync", 2}};
+    {"mixed", 37},     {"serial", 8},     {"kv-api", 6},   {"kv-machine", 7},
+    {"kv", 12},        {"partitions", 3}, {"scaling", 10}, {"service", 2},
+    {"leases", 2},     {"users", 2},      {"watches", 2},  {"keyspaces", 2},
+    {"kubernetes", 1}, {"documents", 3},  {"sharing", 1},  {"sync", 2}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},
@@ -50,7 +51,10 @@ SeedChoice ChooseForSeed(uint64_t seed) {
   // Multiples of the golden ratio spread evenly, so a few consecutive seeds already have each
   // workload in its share. Independent draws can miss a workload for a hundred seeds.
   constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
-  const std::string workload = ShareAt(seed * kGoldenRatio, kWorkloadShares);
+  return ChooseFaults(seed, ShareAt(seed * kGoldenRatio, kWorkloadShares));
+}
+
+SeedChoice ChooseFaults(uint64_t seed, const std::string& workload) {
   const uint64_t position = base::KeyedDraw(seed, "all.profile", 0, 0);
   const std::string profile = workload == "kv" ? ShareAt(position, kFrameworkProfileShares)
                                                : ShareAt(position, kServiceProfileShares);

@@ -17,6 +17,7 @@ struct SeedChoice final {
 
 // Depends on the seed alone, so a tape replays the same choice.
 SeedChoice ChooseForSeed(uint64_t seed);
+SeedChoice ChooseFaults(uint64_t seed, const std::string& workload);
 // Whether the run may have them. ChooseForSeed has put that into its profile.
 bool HasOperatorMistakes(uint64_t seed);
 

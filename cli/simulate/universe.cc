@@ -156,6 +156,22 @@ void ConfigureMixed(ChosenRun& run) {
   absl::StrAppend(&run.workload, " with ", features.ToString(), is_traced ? "+tracing" : "");
 }
 
+void ConfigureScaling(ChosenRun& run) {
+  const uint64_t drawn = base::KeyedDraw(run.seed, "scaling.shape", 0, 0);
+  const bool is_calm = run.profile == "calm" || run.profile == "jitter";
+  int64_t least_factor = is_calm ? static_cast<int64_t>(1 + drawn / 4 % 3) : 3;
+  if (run.options.nodes == campaign::UniverseOptions().nodes) {
+    // A minority of four nodes is a minority of every three.
+    if (drawn % 4 == 0) least_factor = 0;
+    if (least_factor > 0) run.options.nodes = is_calm && drawn % 4 == 1 ? 6 : 4;
+  }
+  run.options.make_workload = [least_factor](sim::World& world) {
+    auto workload = std::make_unique<system::RangesSimWorkload>(world.seed());
+    workload->EnableScaling(least_factor);
+    return workload;
+  };
+}
+
 void ConfigureSerial(ChosenRun& run) {
   serial::Configure(run.options);
   run.profile = "calm";
@@ -183,6 +199,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kubernetes", Make<kv::KubeSimWorkload>, {}},
     {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
+    {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},
     {"users", MakeAuthWorkload, {}},
@@ -213,8 +230,9 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
                          sim::RunOptions common, const sim::Tape* replay) {
   ChosenRun run{seed, options.workload == "all", options.workload, options.profile,
                 std::move(common)};
-  if (run.is_default) {
-    const SeedChoice choice = ChooseForSeed(seed);
+  if (run.is_default || run.workload == "scaling") {
+    const SeedChoice choice =
+        run.is_default ? ChooseForSeed(seed) : ChooseFaults(seed, run.workload);
     run.workload = choice.workload;
     if (run.profile == campaign::UniverseOptions().profile) {
       run.profile = choice.profile_name;

@@ -96,6 +96,11 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.admin.v1.Admin/CreateClosedKeyspace", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/CreatePartitions", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/SetConfig", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/Split", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/Merge", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/Move", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/SetNode", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/Explain", {kRootNow, kReads}},
     {"/lockstep.admin.v1.Admin/List", {kRootNow, kReads}},
     {"/lockstep.admin.v1.Admin/Status", {kRoot, kReads}},
 

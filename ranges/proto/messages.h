@@ -15,6 +15,7 @@ class RangeRead;
 class RangeRows;
 class ReadRequest;
 class ReadResponse;
+class Write;
 }  // namespace v1
 
 namespace internal {
@@ -27,9 +28,14 @@ class Query;
 class Query_Garbage;
 class Query_Read;
 class Query_Validate;
+class Query_Export;
+class Query_Written;
+class ReplicaDescription;
+class ReplicaRequest;
 class Result;
 class Settle;
 class Sweep;
+class TransferStep;
 }  // namespace internal
 
 }  // namespace lockstep::ranges

@@ -23,7 +23,7 @@ inline constexpr size_t kValueBytesMax = size_t{1} << 20;
 // Of one transaction: all its bytes, its keys and ranges, and the partitions that it touches.
 inline constexpr size_t kTransactionBytesMax = size_t{3} << 19;
 inline constexpr size_t kTransactionKeysMax = 10'000;
-inline constexpr size_t kPartsMax = 64;
+inline constexpr size_t kPartsMax = 512;
 // Keys that one log entry looks at for the ranges of a transaction.
 inline constexpr size_t kCheckedKeysMax = 100'000;
 inline constexpr size_t kOpenLocksMax = 100'000;  // of one partition
@@ -54,6 +54,8 @@ struct Span final {
   std::string end;  // empty: no end
 
   static Span OfKey(const std::string& key) { return {key, key + '\0'}; }
+  // The range of a spare partition.
+  static Span None() { return {"\1", "\1"}; }
   static Span Of(const v1::KeyRange& range);
   void CopyTo(v1::KeyRange& range) const;
 

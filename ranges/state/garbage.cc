@@ -83,6 +83,11 @@ absl::Status FindGarbage(Fiber& fiber, const machine::StoreView& view,
 
 absl::Status ApplySweep(Fiber& fiber, PartitionState& state, machine::StoreTransaction& store,
                         const internal::Sweep& sweep, internal::Result& result) {
+  // The copy could miss a deletion, and keep the version below it.
+  if (state.is_exporting()) {
+    result.set_code(internal::Result::FROZEN);
+    return absl::OkStatus();
+  }
   Head& head = state.head;
   const Stamp limit = head.time - kLifetimesKept * state.descriptor.lifetime.count();
   const Stamp horizon = std::min(sweep.horizon(), limit);
@@ -96,6 +101,8 @@ absl::Status ApplySweep(Fiber& fiber, PartitionState& state, machine::StoreTrans
   const std::unique_ptr<machine::Iterator> rows = store.NewIterator(kVersions);
   size_t budget = kRowsPerSweep();
   for (const std::string& key : sweep.keys()) {
+    // An imported key may not have all its versions yet.
+    if (!state.descriptor.range.Contains(key)) continue;
     ASSIGN_OR_RETURN(const bool is_done,
                      SweepKey(fiber, store, *rows, key, head.horizon, budget, state.swept_bytes));
     if (!is_done) return absl::OkStatus();

@@ -1,6 +1,7 @@
 #include "ranges/state/invariants.h"
 
 #include "framework/base/status_macros.h"
+#include "ranges/state/transfer.h"
 
 namespace lockstep::ranges {
 namespace {
@@ -10,7 +11,9 @@ absl::Status CheckColumn(Fiber& fiber, const PartitionState& state, const machin
   const std::unique_ptr<machine::Iterator> rows = view.NewIterator(column);
   for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
     ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(rows->key()));
-    if (!state.descriptor.range.Contains(place.key)) {
+    const bool is_in_transfer = column != kOpenRows && HasForeignRows(state.transfer) &&
+                                Span::Of(state.transfer.span()).Contains(place.key);
+    if (!state.descriptor.range.Contains(place.key) && !is_in_transfer) {
       return absl::InternalError("a row of " + Shown(place.key) + " is outside the partition");
     }
     if (column != kVersions) continue;

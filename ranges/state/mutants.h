@@ -26,6 +26,18 @@ inline constexpr Id kM457ResolutionEndsEarly{457};
 inline constexpr Id kM460RangeDeletionIgnoresLocks{460};
 // Reads are checked although the versions that would refute them are swept.
 inline constexpr Id kM461ValidatedBehindHorizon{461};
+// A range is released while a transaction has locks in it.
+inline constexpr Id kM530ReleasedWithVotes{530};
+// A partition says "never" about a key that it has given away.
+inline constexpr Id kM531SettledOutsideRange{531};
+// A transaction that is sent again after a split is taken for a new one.
+inline constexpr Id kM532RepeatedAcrossSplit{532};
+// The source of a split drops the rows that it keeps, too.
+inline constexpr Id kM533DropsBothHalves{533};
+// A split copies the rows of the other half, too.
+inline constexpr Id kM534ExportsBothHalves{534};
+// A range is released before its last writes are copied.
+inline constexpr Id kM535ReleasedBeforeCopied{535};
 
 }  // namespace lockstep::mutant
 

@@ -30,7 +30,7 @@ class PartRun final {
         versions_(store, &state.tombstones) {}
 
   absl::Status Run() {
-    if (!IsWellFormed() || !IsInRange()) return absl::OkStatus();
+    if (!IsWellFormed() || !IsInRange() || !FitsTransfers()) return absl::OkStatus();
     ASSIGN_OR_RETURN(bool goes_on, IsNew());
     if (!goes_on || !IsYoung() || !ReadsAreUnlocked()) return absl::OkStatus();
     ASSIGN_OR_RETURN(goes_on, ReadsHold());
@@ -98,6 +98,22 @@ class PartRun final {
       if (span.is_empty() || !own.Covers(span)) return moved(span.begin);
     }
     return true;
+  }
+
+  // With the epoch, a partition gets all of a transaction's keys in its range as one part. A
+  // transaction that may be sent again is only taken in the ranges that it began with. Otherwise it
+  // could commit once for each way to cut it.
+  bool FitsTransfers() {
+    const Descriptor& own = state_.descriptor;
+    const bool needs_epoch = !is_alone() || !part_.sent_once();
+    if (needs_epoch && std::max<uint64_t>(part_.epoch(), 1) != own.epoch)
+      return Refuse(Result::MOVED);
+    if (!part_.sent_once() && StampOfId(part_.id()) < own.resized_at &&
+        !mutant::Enabled(mutant::kM532RepeatedAcrossSplit))
+      return Refuse(Result::RESIZED);
+    const bool is_frozen =
+        state_.is_exporting() && state_.head.time < state_.transfer.frozen_until();
+    return !is_frozen || Refuse(Result::FROZEN);
   }
 
   // Whether the transaction has neither been here nor been settled.

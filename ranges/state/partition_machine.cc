@@ -8,12 +8,14 @@
 #include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
 #include "ranges/state/expansion.h"
+#include "ranges/state/export.h"
 #include "ranges/state/garbage.h"
 #include "ranges/state/invariants.h"
 #include "ranges/state/marks.h"
 #include "ranges/state/part.h"
 #include "ranges/state/reading.h"
 #include "ranges/state/settlement.h"
+#include "ranges/state/transfer.h"
 
 namespace lockstep::ranges {
 namespace {
@@ -37,6 +39,15 @@ absl::Status LoadOpenRow(const RowPlace& place, std::string_view row, PartitionS
   return state.locks.LoadRow(place, row);
 }
 
+void TellUsage(const PartitionState& state, internal::Usage& usage) {
+  usage.set_loaded_at(state.loaded_at);
+  usage.set_epoch(state.descriptor.epoch);
+  usage.set_requests(state.requests.count());
+  usage.set_written_bytes(state.journal.written_bytes());
+  usage.set_swept_bytes(state.swept_bytes);
+  usage.set_load_key(state.requests.SplitKey(state.descriptor.range));
+}
+
 }  // namespace
 
 PartitionMachine::PartitionMachine(Descriptor first)
@@ -48,6 +59,7 @@ std::string EncodeDescriptor(const Descriptor& descriptor) {
   internal::Descriptor message;
   descriptor.range.CopyTo(*message.mutable_range());
   message.set_epoch(descriptor.epoch);
+  message.set_resized_at(descriptor.resized_at);
   message.set_lifetime_ns(descriptor.lifetime.count());
   for (const auto& [node, replica] : descriptor.replicas) {
     message.add_nodes(node.value());
@@ -67,12 +79,13 @@ std::optional<Descriptor> DecodeDescriptor(std::string_view bytes) {
   for (int i = 0; i < message.nodes_size(); ++i) {
     descriptor.replicas.emplace(message.nodes(i), message.replicas(i));
   }
+  descriptor.resized_at = message.resized_at();
   return descriptor;
 }
 
 absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_view command,
                                                     machine::ApplyContext& context) {
-  machine::StoreTransaction& store = context.store();
+  JournalingTransaction store(context.store(), state_.journal, context.time().ns);
   if (state_.head.index == 0) {
     store.Put(machine::Column::kSystem, kDescriptorKey, EncodeDescriptor(state_.descriptor));
   }
@@ -83,6 +96,8 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   Parse(command, parsed);
   internal::Result result;
   if (parsed.has_part()) {
+    const internal::Part& part = parsed.part();
+    state_.requests.Note(part.writes().empty() ? part.anchor() : part.writes(0).key());
     RETURN_IF_ERROR(ApplyPart(fiber, state_, store, *parsed.mutable_part(), result));
   } else if (parsed.has_settle()) {
     RETURN_IF_ERROR(ApplySettle(fiber, state_, store, parsed.settle(), result));
@@ -92,6 +107,8 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
     RETURN_IF_ERROR(ApplySweep(fiber, state_, store, parsed.sweep(), result));
   } else if (parsed.has_expand()) {
     RETURN_IF_ERROR(ApplyExpand(fiber, state_, store, result));
+  } else if (parsed.has_transfer()) {
+    RETURN_IF_ERROR(ApplyTransferStep(fiber, state_, context.store(), parsed.transfer(), result));
   }
   if (command.size() > kReusedCommandBytesMax()) parsed.Clear();
   store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
@@ -115,6 +132,8 @@ absl::StatusOr<std::string> PartitionMachine::Query(Fiber& fiber, std::string_vi
   internal::Answer answer;
   if (!query.ParseFromArray(request.data(), static_cast<int>(request.size()))) query.Clear();
   if (query.has_read()) {
+    const internal::Query::Read& read = query.read();
+    state_.requests.Note(read.keys().empty() ? read.range().range().begin() : read.keys(0));
     RETURN_IF_ERROR(ReadRows(fiber, state_, view, query.read(), answer));
   } else if (query.has_validate()) {
     RETURN_IF_ERROR(ValidateRange(fiber, state_, view, query.validate(), answer));
@@ -127,7 +146,19 @@ absl::StatusOr<std::string> PartitionMachine::Query(Fiber& fiber, std::string_vi
   } else if (query.has_vote_of()) {
     answer.mutable_result()->set_code(internal::Result::DONE);
     const Vote* vote = state_.votes.Find(query.vote_of());
-    if (vote != nullptr) Describe(*vote, *answer.mutable_result());
+    if (vote != nullptr) {
+      Describe(*vote, *answer.mutable_result());
+      answer.mutable_result()->set_key(vote->anchor);
+    }
+  } else if (query.has_export_page()) {
+    RETURN_IF_ERROR(ExportPage(fiber, view, query.export_page(), answer));
+  } else if (query.has_written()) {
+    RETURN_IF_ERROR(ExportWritten(fiber, state_, view, query.written(), answer));
+  } else if (query.has_measure_from()) {
+    RETURN_IF_ERROR(
+        MeasureRows(fiber, view, state_.descriptor.range, query.measure_from(), answer));
+  } else if (query.has_usage()) {
+    TellUsage(state_, *answer.mutable_usage());
   }
   return answer.SerializeAsString();
 }
@@ -140,6 +171,9 @@ absl::StatusOr<PartitionState> PartitionMachine::StateOf(Fiber& fiber,
   if (!descriptor) return MalformedRow("descriptor");
   state.descriptor = *descriptor;
   ASSIGN_OR_RETURN(state.head, ReadHead(fiber, view));
+  state.loaded_at = state.head.index;
+  ASSIGN_OR_RETURN(const auto transfer, view.Get(fiber, machine::Column::kSystem, kTransferKey));
+  if (transfer && !state.transfer.ParseFromString(*transfer)) return MalformedRow("transfer");
   const std::unique_ptr<machine::Iterator> rows = view.NewIterator(kOpenRows);
   for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
     ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(rows->key()));

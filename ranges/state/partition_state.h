@@ -9,12 +9,15 @@
 #include <string_view>
 
 #include "framework/base/ids.h"
+#include "ranges/proto/partition.pb.h"
 #include "ranges/state/deleted_runs.h"
 #include "ranges/state/lock_table.h"
 #include "ranges/state/optimistic_locks.h"
 #include "ranges/state/rows.h"
 #include "ranges/state/tombstones.h"
+#include "ranges/state/usage.h"
 #include "ranges/state/vote_book.h"
+#include "ranges/state/write_journal.h"
 
 namespace lockstep::ranges {
 
@@ -23,6 +26,7 @@ struct Descriptor final {
   uint64_t epoch = 1;
   Duration lifetime = kTransactionLifetime;
   std::map<NodeId, NodeId> replicas{};  // ids by node (framework/replica/replica_ids.h)
+  Stamp resized_at = 0;
 
   bool operator==(const Descriptor&) const = default;
 };
@@ -39,12 +43,18 @@ struct PartitionState final {
   VoteBook votes;
   Tombstones tombstones;
   OptimisticLocks optimistic_locks;
+  internal::TransferState transfer;
 
   // Not replicated.
   uint64_t released_at = 0;            // the index of the last command that released locks
   uint64_t tombstones_changed_at = 0;  // an index too
   uint64_t swept_bytes = 0;
   DeletedRuns deleted_runs;
+  WriteJournal journal;
+  RequestSampler requests;
+  uint64_t loaded_at = 0;  // an index
+
+  bool is_exporting() const { return transfer.phase() == internal::TransferState::EXPORTING; }
 };
 
 }  // namespace lockstep::ranges

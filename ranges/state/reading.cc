@@ -57,6 +57,8 @@ class ViewReader final {
     return keys;
   }
 
+  // False: the view is older than the range, and may lack its rows.
+  bool has_range() const { return head_.time >= resized_at_; }
   const Head& head() const { return head_; }
   const Tombstones& tombstones() const { return tombstones_; }
   Versions& versions() { return versions_; }
@@ -66,6 +68,7 @@ class ViewReader final {
   const machine::StoreView& view_;
   Tombstones tombstones_;
   Versions versions_;
+  const Stamp resized_at_ = state_.descriptor.resized_at;
   Head head_;
   Stamp at_ = 0;
   DeletedRun run_;
@@ -145,6 +148,10 @@ absl::Status ReadRows(Fiber& fiber, PartitionState& state, const machine::StoreV
   const uint64_t released_at = state.released_at;
   ViewReader reader(state, view);
   RETURN_IF_ERROR(reader.Open(fiber, read.range().range().begin(), read.stamp()));
+  if (!reader.has_range()) {
+    result.set_code(internal::Result::MOVED);
+    return absl::OkStatus();
+  }
   const Head& head = reader.head();
   // A batch that is not visible yet has released locks: the view has them, and not their versions.
   for (size_t i = 0; !lock && head.index < released_at && i < spans.size(); ++i) {
@@ -183,6 +190,10 @@ absl::Status ValidateRange(Fiber& fiber, PartitionState& state, const machine::S
   }
   ViewReader reader(state, view);
   RETURN_IF_ERROR(reader.Open(fiber, span.begin, validate.read_stamp()));
+  if (!reader.has_range()) {
+    result.set_code(internal::Result::MOVED);
+    return absl::OkStatus();
+  }
   result.set_code(internal::Result::DONE);
   result.set_stamp(reader.head().time);
   ASSIGN_OR_RETURN(size_t cost, reader.SkipDeleted(fiber, span));

@@ -34,6 +34,10 @@ std::string RowsBehind(std::string_view key) {
   return out;
 }
 
+Span RowsOfSpan(const Span& span) {
+  return {RowsOf(span.begin), span.end.empty() ? "" : RowsOf(span.end)};
+}
+
 std::string VersionKey(std::string_view key, Stamp stamp) {
   std::string out = RowsOf(key);
   base::AppendBigEndian(~static_cast<uint64_t>(stamp), sizeof(stamp), out);

@@ -10,7 +10,7 @@
 //             escaped(begin) 't' id:16   a range tombstone
 //             escaped(begin) 'o' id:16   an optimistic lock
 //   records   escaped(key) 'v' id:16     a finished vote, or "no, and never"
-//   kSystem   'p' the descriptor, 'g' the Head
+//   kSystem   'p' the descriptor, 'g' the Head, 't' the newest transfer
 //
 // escaped() writes 00 as 00 FF and ends with 00 01, which keeps the order whatever follows.
 #ifndef LOCKSTEP_RANGES_STATE_ROWS_H_
@@ -33,6 +33,7 @@ inline constexpr machine::Column kRecords = machine::Column::kHistory;
 
 inline constexpr std::string_view kDescriptorKey = "p";
 inline constexpr std::string_view kHeadKey = "g";
+inline constexpr std::string_view kTransferKey = "t";
 inline constexpr char kWriteLockTag = 'l';
 inline constexpr char kReadLockTag = 'r';
 inline constexpr char kVoteTag = 'v';
@@ -42,6 +43,8 @@ inline constexpr char kOptimisticLockTag = 'o';
 // Before all rows of the key, and behind them.
 std::string RowsOf(std::string_view key);
 std::string RowsBehind(std::string_view key);
+// The keys of all rows that belong to the span's keys.
+Span RowsOfSpan(const Span& span);
 std::string VersionKey(std::string_view key, Stamp stamp);
 // `id` is empty for a write lock.
 std::string TaggedKey(std::string_view key, char tag, std::string_view id = {});

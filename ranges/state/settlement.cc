@@ -1,5 +1,6 @@
 #include "ranges/state/settlement.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "framework/base/status_macros.h"
@@ -30,12 +31,15 @@ absl::Status ApplySettle(Fiber& fiber, PartitionState& state, machine::StoreTran
   const std::string& id = settle.id();
   const std::string& key = settle.key();
   if (id.size() != kIdBytes) return absl::OkStatus();
-  if (!state.descriptor.range.Contains(key)) {
+  if (!state.descriptor.range.Contains(key) && !mutant::Enabled(mutant::kM531SettledOutsideRange)) {
     result.set_code(internal::Result::MOVED);
     state.descriptor.range.CopyTo(*result.mutable_range());
     return absl::OkStatus();
   }
-  if (const Vote* vote = state.votes.Find(id)) {
+  const Vote* vote = state.votes.Find(id);
+  // After a merge, the key may be the anchor of another part than the one that has voted here.
+  if (vote != nullptr && (state.descriptor.resized_at == 0 || key == vote->anchor ||
+                          std::ranges::count(vote->anchors, key) == 0)) {
     marks::Sometimes(!vote->is_committed, kMarkSettleFoundVote);
     Describe(*vote, result);
     return absl::OkStatus();

@@ -27,7 +27,7 @@ const char* WhyItLeaves(const Host& host) {
 }
 
 bool NeedsRepair(const Draft& draft, const Part& part) {
-  if (!part.has_quorum || part.given->is_resizing) return false;
+  if (!part.has_quorum) return false;
   const bool is_moving = part.given->is_moving;
   for (const size_t at : part.hosts) {
     const Host& host = draft.hosts[at];

@@ -7,12 +7,15 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 #include "kv/proto/rpc.pb.h"
 #include "ranges/proto/partition.pb.h"
 
 namespace lockstep::system {
 namespace {
 
+constexpr marks::Mark kMarkSplit{"ranges.split"};
+constexpr marks::Mark kMarkMerged{"ranges.merged"};
 constexpr char kClockBoundRow[] = "_/clock/bound";
 
 bool AnySpanHas(const std::vector<ranges::Span>& spans, const std::string& key) {
@@ -45,11 +48,18 @@ void LockMonitor::OnPartitionCommand(GroupId group, std::string_view command,
   using ranges::internal::Result;
   Result outcome;
   CHECK(outcome.ParseFromString(std::string(result)));
+  if (outcome.has_transfer()) return OnTransfer(partitions_[group], outcome);
   if (outcome.code() != Result::DONE && outcome.code() != Result::VOTED) return;
   ranges::internal::Command parsed;
   CHECK(parsed.ParseFromString(std::string(command)));
   Partition& partition = partitions_[group];
   if (parsed.has_conclude()) OnConclude(partition, parsed.conclude());
+  if (parsed.has_part() && !partition.seen.contains(parsed.part().id())) {
+    for (const auto& write : parsed.part().writes()) {
+      if (!partition.range.Contains(write.key()))
+        Report("ownership", parsed.part().id(), "writes a key that its partition has released");
+    }
+  }
   // A retry repeats the first result.
   if (parsed.has_part() && partition.seen.insert(parsed.part().id()).second) {
     OnAccepted(partition, parsed.part(), outcome.stamp());
@@ -117,6 +127,28 @@ void LockMonitor::OnConclude(Partition& partition, const ranges::internal::Concl
       if (!other.prepared.contains(id)) continue;
       Report("prepare record", id, "drops a prepare record while a participant is unresolved");
     }
+  }
+}
+
+void LockMonitor::OnTransfer(Partition& partition, const ranges::internal::Result& result) {
+  if (result.epoch() <= partition.epoch) return;
+  partition.epoch = result.epoch();
+  partition.range = ranges::Span::Of(result.range());
+  const std::pair transfer(result.transfer().id(), result.transfer().span().begin());
+  if (result.transfer().phase() == ranges::internal::TransferState::RELEASED) {
+    marks::Reach(partition.range.is_empty() ? kMarkMerged : kMarkSplit);
+    if (!partition.prepared.empty())
+      Report("ownership", partition.prepared.begin()->first,
+             "has locks in a range that is released");
+    auto& keys = released_[transfer];
+    std::erase_if(partition.newest, [&](const auto& one) {
+      return !partition.range.Contains(one.first) && keys.insert(one).second;
+    });
+  } else if (auto keys = released_.extract(transfer)) {
+    partition.newest.merge(keys.mapped());
+  } else {
+    Report("ownership", "",
+           "could write a key in two partitions: a range is activated without its release");
   }
 }
 

@@ -44,15 +44,20 @@ class LockMonitor final {
     std::set<std::string> seen;                 // transaction ids
     std::map<std::string, Footprint> prepared;  // by id, until resolved
     std::map<std::string, Version> newest;      // by key
+    uint64_t epoch = 1;
+    ranges::Span range;  // known after its first transfer
   };
 
   static Footprint FootprintOf(const Partition& partition, const ranges::internal::Part& part);
   void OnAccepted(Partition& partition, const ranges::internal::Part& part, ranges::Stamp stamp);
   void CheckExclusion(const std::string& id, const Footprint& writer, const Footprint& other);
   void OnConclude(Partition& partition, const ranges::internal::Conclude& conclude);
+  void OnTransfer(Partition& partition, const ranges::internal::Result& result);
   void Report(const char* oracle, const std::string& id, const std::string& verdict);
 
   std::map<GroupId, Partition> partitions_;
+  // The keys between a release and its activation, by the transfer's id and first key.
+  std::map<std::pair<ranges::Stamp, std::string>, std::map<std::string, Version>> released_;
   ranges::Stamp bound_ = 0;
   std::optional<checkers::Violation> violation_;
 };

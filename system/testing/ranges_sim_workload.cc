@@ -8,6 +8,7 @@
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
+#include "system/testing/layout_operator.h"
 #include "system/testing/ranges_sim_client.h"
 
 namespace lockstep::system {
@@ -32,6 +33,14 @@ RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
   bounds_.insert(bounds_.end(), cuts.begin(), cuts.end());
   bounds_.emplace_back();
   options_.gathers_leaders = random.Below(2) == 0;
+  options_.creates_partitions = false;
+}
+
+void RangesSimWorkload::EnableScaling(int64_t least_factor) {
+  least_factor_ = least_factor;
+  options_.planner_pause = Milliseconds(250);
+  // Its replication factor would be 3.
+  options_.creates_partitions = least_factor > 0 && bounds_.size() % 2 == 0;
 }
 
 void RangesSimWorkload::Configure(replica::NodeOptions& options) {
@@ -49,12 +58,15 @@ bool RangesSimWorkload::CreatePartitions(Fiber& fiber, runtime::Environment& env
   admin::v1::CreatePartitionsRequest request;
   request.mutable_bounds()->Add(bounds_.begin(), bounds_.end());
   const std::string bytes = request.SerializeAsString();
-  if (!connect_) return InsistOnAdmin(fiber, environment, plan, "CreatePartitions", bytes);
-  const ranges::Endpoints nodes = connect_(environment, plan.endpoints);
+  if (!connect_ && !options_.creates_partitions)
+    return InsistOnAdmin(fiber, environment, plan, "CreatePartitions", bytes);
+  const ranges::Endpoints nodes = EndpointsOf(environment, plan.endpoints);
   for (size_t node = plan.index; plan.go_on(); ++node) {
     const edge::GrpcResult result =
-        nodes.call(fiber, node % nodes.count, "/lockstep.admin.v1.Admin/CreatePartitions", bytes,
-                   fiber.now() + Seconds(2));
+        nodes.call(fiber, node % nodes.count,
+                   options_.creates_partitions ? ranges::kBeginMethod
+                                               : "/lockstep.admin.v1.Admin/CreatePartitions",
+                   bytes, fiber.now() + Seconds(2));
     if (result.ok() || result.code == edge::GrpcCode::kAlreadyExists) return true;
     fiber.SleepFor(Milliseconds(50));
   }
@@ -68,14 +80,20 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
                          EndpointsOf(environment, plan.endpoints));
   base::SequentialRandom random(plan.seed);
   const auto longest = static_cast<uint64_t>(2 * kThinkTimesPerBurst * plan.think_time.count());
-  ++clients_at_work_;
+  LayoutOperator layout(plan, EndpointsOf(environment, plan.endpoints), least_factor_.value_or(0));
+  fiber::Scope operating(fiber.scheduler());
+  if (clients_at_work_++ == 0 && least_factor_)
+    operating.Spawn("ranges.operator", [&](Fiber& own) { layout.Run(own); });
   while (plan.turns->Await(fiber, Nanoseconds(static_cast<int64_t>(random.Below(longest + 1))))) {
     client.RunBurst(fiber);
     random = plan.turns->Random();
   }
+  while (operating.size() > 0) fiber.SleepFor(kRestLookPause);
   if (--clients_at_work_ > 0) return;
   // If these never end, the run fails for its liveness.
   while (plan.go_on()) fiber.SleepFor(kRestLookPause);
+  if (const auto flaw = least_factor_ ? layout.AwaitRest(fiber) : std::nullopt)
+    history_.Report(*flaw);
   AwaitRest(fiber, environment, plan);
   while (!client.ReadAll(fiber)) fiber.SleepFor(kRestLookPause);
   last_contents_ = history_.last_read().reads.back().rows;

@@ -23,11 +23,14 @@ class RangesSimWorkload final : public sim::Workload {
  public:
   // `seed`: of the universe; it decides the partitions, and how short lifetime and history are.
   explicit RangesSimWorkload(uint64_t seed);
+  // The partitions also split, merge and move. `least_factor`: see LayoutOperator.
+  void EnableScaling(int64_t least_factor);
 
   void Configure(replica::NodeOptions& options) override;
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override;
   bool HostsGroups() const override { return true; }
+  bool PlacesGroups() const override { return least_factor_.value_or(0) > 0; }
   void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override;
   bool HasFailed() const override { return history_.HasFailed(); }
   std::optional<checkers::Violation> Check() override;
@@ -57,6 +60,7 @@ class RangesSimWorkload final : public sim::Workload {
 
   Connect connect_;  // null: without credentials
   SystemOptions options_;
+  std::optional<int64_t> least_factor_;
   std::vector<std::string> bounds_;
   RangesHistory history_;
   std::optional<Contents> last_contents_;

@@ -19,8 +19,12 @@ void VoteMonitor::OnApplied(std::string_view command_bytes, std::string_view res
   if (command.has_part() && (result.code() == Result::DONE || result.code() == Result::VOTED)) {
     const ranges::internal::Part& part = command.part();
     Fate& fate = fates_[part.id()];
-    fate.parts = std::max<size_t>(1, part.anchors().size());
-    if (fate.votes.try_emplace(part.anchor(), result.stamp()).first->second != result.stamp()) {
+    // A vote that is found again lists its own anchors.
+    const auto& anchors = result.anchors().empty() ? part.anchors() : result.anchors();
+    auto& votes = fate.votes[{anchors.begin(), anchors.end()}];
+    const bool was_committed = CommitOf(part.id()).has_value();
+    const auto [vote, is_new] = votes.try_emplace(part.anchor(), result.stamp());
+    if (vote->second != result.stamp() || (is_new && was_committed)) {
       Report(part.id(), "has a part that took effect twice");
     }
     for (const ranges::v1::Write& write : part.writes())
@@ -50,13 +54,14 @@ void VoteMonitor::OnAppliedIn(GroupId group, std::string_view command, std::stri
 
 std::optional<ranges::Stamp> VoteMonitor::CommitOf(const std::string& id) const {
   const auto found = fates_.find(id);
-  if (found == fates_.end() || found->second.parts == 0 ||
-      found->second.votes.size() < found->second.parts) {
-    return std::nullopt;
+  if (found == fates_.end()) return std::nullopt;
+  for (const auto& [anchors, votes] : found->second.votes) {
+    if (votes.size() < std::max<size_t>(1, anchors.size())) continue;
+    ranges::Stamp greatest = 0;
+    for (const auto& [anchor, stamp] : votes) greatest = std::max(greatest, stamp);
+    return greatest;
   }
-  ranges::Stamp greatest = 0;
-  for (const auto& [anchor, stamp] : found->second.votes) greatest = std::max(greatest, stamp);
-  return greatest;
+  return std::nullopt;
 }
 
 void VoteMonitor::Judge(const std::string& id) {

@@ -34,10 +34,10 @@ class VoteMonitor final {
 
  private:
   struct Fate final {
-    size_t parts = 0;                            // 0: none has voted
-    std::map<std::string, ranges::Stamp> votes;  // by anchor
-    std::set<ranges::Stamp> decisions;           // that anybody has acted on; 0: aborted
-    bool is_too_old = false;                     // some partition has forgotten it
+    // By the anchors of all parts, and then by their own.
+    std::map<std::vector<std::string>, std::map<std::string, ranges::Stamp>> votes;
+    std::set<ranges::Stamp> decisions;  // that anybody has acted on; 0: aborted
+    bool is_too_old = false;            // some partition has forgotten it
   };
 
   void Judge(const std::string& id);

@@ -163,8 +163,9 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
     kv.cluster = options.cluster;
     kv.service.request_bytes_max += 1024;  // so that the limit of transactions comes first
     kv.service.bcrypt_cost = kv::kBcryptCostMin;
-    system::Configure(options, std::move(kv),
-                      {.transaction_lifetime = kLifetime, .gathers_leaders = false});
+    system::Configure(
+        options, std::move(kv),
+        {.transaction_lifetime = kLifetime, .gathers_leaders = false, .creates_partitions = false});
     options.add_services = [this, add = options.add_services](edge::GrpcRegistry& registry,
                                                               replica::GroupClient& main,
                                                               runtime::Environment& real) {
