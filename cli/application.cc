@@ -30,7 +30,7 @@ Examples:
   lockstep put greeting hello
   lockstep watch greeting
   lockstep status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
-  lockstep admin partitions create --split-at g,n,t && lockstep ranges batch add a -1 add z 1
+  lockstep ranges batch add a -1 add z 1
   lockstep new jobs
   lockstep sim --seeds 200
   lockstep check history.jsonl

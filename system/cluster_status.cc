@@ -70,6 +70,8 @@ void AddPartitions(Fiber& fiber, ranges::Partitions& partitions, const Catalog& 
     out.set_id(partition.group.value());
     out.set_begin(partition.range.begin);
     out.set_end(partition.range.end);
+    const PlacementRow row = catalog.layout.Of(partition.group);
+    for (const NodeId node : row.placement.voters) out.add_nodes(node.value());
     asking.Spawn("system.status", [&, is_local](Fiber& own) {
       if (!is_local) DescribeRemote(own, partitions, partition, deadline, out);
       if (const auto answer = partitions.Read(own, partition, facts, 0, deadline); answer.ok()) {

@@ -75,6 +75,7 @@ class Checks final {
     CheckQuota();
     CheckClocks();
     CheckDivergence();
+    CheckPartitions();
     for (const Probe& probe : survey_.examined) {
       CheckDisk(*probe.report);
       CheckCertificates(*probe.report);
@@ -367,6 +368,31 @@ class Checks final {
                           R"(/shard-*/; do mv "$shard/state" "$shard/diverged-)", report.time_ms,
                           R"("; done)")},
             {"Start it again. Delete the diverged-* directories once it has caught up."}}});
+    }
+  }
+
+  void CheckPartitions() {
+    std::vector<std::string> problems = survey_.planner_problems;
+    for (const LeaderlessPartition& partition : survey_.leaderless_partitions) {
+      const std::string name = absl::StrCat("partition ", partition.id, " ");
+      std::erase_if(problems, [&](const std::string& one) { return one.starts_with(name); });
+      Add({kCritical,
+           "partition_quorum_lost",
+           "",
+           absl::StrCat(name, "on ", absl::StrJoin(partition.voters, ", "),
+                        " has no leader, so its keys are unavailable"),
+           {{"If this outlasts an election, start a majority of these nodes and check their peer "
+             "network. Do not remove them.",
+             Lockstep("admin partitions list")},
+            {"If their data is lost, restore a backup (docs/operations/recovery.md)."}}});
+    }
+    for (const std::string& problem : problems) {
+      Add({kWarning,
+           "partition_planner",
+           "",
+           problem,
+           {{"The planner continues by itself once the cause is removed.",
+             Lockstep("admin partitions explain")}}});
     }
   }
 

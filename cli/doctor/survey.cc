@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "framework/node/admin_service.h"
+#include "system/proto/admin.pb.h"
 
 namespace lockstep::cli::doctor {
 namespace {
@@ -111,6 +113,45 @@ class Surveyor final {
   fiber::Scope scope_;
 };
 
+std::vector<LeaderlessPartition> FindLeaderless(const admin::v1::StatusResponse& status) {
+  std::vector<LeaderlessPartition> found;
+  for (const admin::v1::StatusResponse::Group& group : status.groups()) {
+    if (!group.keyspace().empty() || group.leader() != 0) continue;
+    LeaderlessPartition& partition = found.emplace_back();
+    partition.id = group.id();
+    for (const uint64_t id : group.voters()) {
+      const auto node = std::ranges::find(status.nodes(), id, &admin::v1::StatusResponse::Node::id);
+      partition.voters.push_back(node == status.nodes().end() ? absl::StrCat(absl::Hex(id))
+                                                              : node->name());
+    }
+    std::ranges::sort(partition.voters);
+  }
+  return found;
+}
+
+void SurveyPartitions(Fiber& fiber, Client& given, Survey& survey) {
+  const Probe* const leader = survey.Leader();
+  if (leader == nullptr) return;
+  ClientOptions options = given.options();
+  options.endpoints = {leader->endpoint};
+  const auto client = Client::Open(fiber, given.loop(), options);
+  if (!client.ok()) return;
+  const auto ask = [&](const std::string& method, google::protobuf::MessageLite& response) {
+    const Client::Answer answer = (*client)->Ask(fiber, "/lockstep.admin.v1.Admin/" + method,
+                                                 admin::v1::Empty(), Client::Retry::kUntilAnswer);
+    // Other services refuse these methods, and so does a cluster that has no planner yet.
+    if (!answer.ok() && answer.may_pass())
+      survey.planner_problems.push_back("the partitions were not examined: " + answer.failures);
+    return answer.ok() && response.ParseFromString(answer.last.response);
+  };
+  admin::v1::StatusResponse status;
+  const auto is_partition = [](const auto& group) { return group.keyspace().empty(); };
+  if (!ask("Status", status) || std::ranges::none_of(status.groups(), is_partition)) return;
+  survey.leaderless_partitions = FindLeaderless(status);
+  if (admin::v1::ExplainResponse layout; ask("Explain", layout))
+    survey.planner_problems.assign(layout.problems().begin(), layout.problems().end());
+}
+
 }  // namespace
 
 std::string WithoutScheme(const std::string& endpoint) {
@@ -167,6 +208,7 @@ Survey TakeSurvey(Fiber& fiber, Client& client) {
     std::vector<Probe>& list = probe.report ? survey.examined : survey.failed;
     list.push_back(std::move(probe));
   }
+  SurveyPartitions(fiber, client, survey);
   return survey;
 }
 

@@ -27,10 +27,18 @@ struct Probe final {
   std::optional<int64_t> Metric(const std::string& name) const;
 };
 
+struct LeaderlessPartition final {
+  uint64_t id = 0;
+  std::vector<std::string> voters;  // names
+};
+
 struct Survey final {
   std::vector<Probe> examined;  // with a report, one for each member
   std::vector<Probe> failed;
   std::vector<Report::Member> members;  // the most recent list
+  // As the leader of the main group sees them.
+  std::vector<LeaderlessPartition> leaderless_partitions;
+  std::vector<std::string> planner_problems;
 
   // Each returns null if there is none.
   const Probe* Find(const std::string& id) const;

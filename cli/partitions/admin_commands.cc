@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <boost/json.hpp>
+#include <iterator>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -21,7 +22,9 @@ namespace {
 constexpr char kAdminFooter[] = R"(
 Examples:
   lockstep admin keyspace create events --port-offset 100 --quota-bytes 1000000000
-  lockstep admin partitions create --split-at g,n,t
+  lockstep admin partitions explain
+  lockstep admin partitions split g n t
+  lockstep admin node drain n4
   lockstep admin cluster status
   lockstep admin config list
   lockstep admin config set partitions/history-seconds 3600
@@ -112,8 +115,7 @@ int RunKeyspaceCreate(const AdminCommand& command) {
 
 int RunPartitionsCreate(const AdminCommand& command) {
   if ((command.count == 0) == command.split_at.empty()) {
-    PrintError(command.what,
-               "give either --split-at or --count; the bounds cannot be changed later");
+    PrintError(command.what, "give either --split-at or --count");
     return kExitUsage;
   }
   admin::v1::CreatePartitionsRequest request;
@@ -302,11 +304,14 @@ std::vector<Command> AddAdmin(CLI::App& root) {
   add(keyspace, "create", "Create a keyspace on all members; it cannot be removed",
       AddKeyspaceFlags, RunKeyspaceCreate);
   add(keyspace, "list", "List the keyspaces", AddFormFlag, RunAdminStatus<StatusPart::kKeyspaces>);
-  CLI::App* const partitions = group(*admin, "partitions", "Create and list partitions");
-  add(partitions, "create", "Create the partitions, once; their bounds cannot change",
+  CLI::App* const partitions =
+      group(*admin, "partitions", "Show, split, merge and move partitions");
+  add(partitions, "create", "Choose the first partitions; otherwise the first use creates one",
       AddPartitionFlags, RunPartitionsCreate);
   add(partitions, "list", "List the partitions", AddFormFlag,
       RunAdminStatus<StatusPart::kPartitions>);
+  CLI::App* const node = group(*admin, "node", "Drain nodes and set their zones");
+  std::ranges::move(AddLayoutCommands(*partitions, *node), std::back_inserter(commands));
   CLI::App* const config = group(*admin, "config", "Manage runtime settings");
   add(config, "list", "List all settings with their values and defaults", AddFormFlag,
       RunConfigList);

@@ -14,7 +14,6 @@ namespace {
 
 constexpr char kRangesFooter[] = R"(
 Examples:
-  lockstep admin partitions create --split-at g,n,t
   lockstep ranges put alice 100
   lockstep ranges batch add alice -30 add zoe 30
   lockstep ranges get alice zoe

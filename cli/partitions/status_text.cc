@@ -1,6 +1,7 @@
 #include "cli/partitions/status_text.h"
 
 #include <boost/json.hpp>
+#include <set>
 #include <vector>
 
 #include "absl/strings/escaping.h"
@@ -23,6 +24,12 @@ std::string NameOfNode(const StatusResponse& status, uint64_t id) {
     if (node.id() == id && !node.name().empty()) return node.name();
   }
   return id == 0 ? "none" : HexOf(id);
+}
+
+std::string NodesOfPartition(const StatusResponse& status, const StatusResponse::Group& group) {
+  std::multiset<std::string> names;
+  for (const uint64_t node : group.nodes()) names.insert(NameOfNode(status, node));
+  return names.empty() ? "all" : absl::StrJoin(names, ",");
 }
 
 boost::json::object GroupAsJson(const StatusResponse::Group& group) {
@@ -67,6 +74,7 @@ std::string StatusAsTables(const StatusResponse& status, StatusPart part) {
     }
     row.insert(row.end(), {NameOfNode(status, group.leader()), absl::StrCat(group.voters_size()),
                            FormatBytes(static_cast<int64_t>(group.bytes())), group.problem()});
+    if (is_partition) row.push_back(NodesOfPartition(status, group));
     (is_partition ? partitions : keyspaces).push_back(std::move(row));
   }
   std::string text;
@@ -78,7 +86,8 @@ std::string StatusAsTables(const StatusResponse& status, StatusPart part) {
   }
   if (part == StatusPart::kPartitions || (part == StatusPart::kAll && !partitions.empty())) {
     text += FormatTable(
-        {"PARTITION", "FROM", "UP TO", "LOCKS", "LEADER", "VOTERS", "SIZE", "PROBLEM"}, partitions);
+        {"PARTITION", "FROM", "UP TO", "LOCKS", "LEADER", "VOTERS", "SIZE", "PROBLEM", "NODES"},
+        partitions);
   }
   return text;
 }

@@ -92,6 +92,8 @@ export interface Group {
   end?: string;
   leader?: string;
   voters?: string[];
+  /** Where a partition is or will be. Absent: on every member. */
+  nodes?: string[];
   bytes?: string;
   port_offset?: string;
   locks?: string;

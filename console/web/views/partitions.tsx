@@ -7,9 +7,13 @@ import { Await, Badge, Card, Empty, Table } from "../widgets";
 
 function Replica({ group, node }: { group: Group; node: Catalog["nodes"][number] }) {
   const member = useApp().cluster?.members.find(({ ID }) => ID === node.id);
+  const votes = group.voters?.includes(node.id);
+  const belongs = group.nodes?.includes(node.id) ?? true;
+  if (!votes && !belongs) return <span class="muted">–</span>;
   if (member && !member.status) return <Badge tone="bad">Unreachable</Badge>;
   if (group.leader === node.id) return <Badge tone="accent">Leader</Badge>;
-  return <Badge>{group.voters?.includes(node.id) ? "Follower" : node.is_learner ? "Learner" : "Joining"}</Badge>;
+  if (votes) return <Badge>{belongs ? "Follower" : "Leaving"}</Badge>;
+  return <Badge>{node.is_learner && !group.nodes ? "Learner" : "Joining"}</Badge>;
 }
 
 function GroupName({ group: { keyspace, port_offset, begin, end } }: { group: Group }) {
@@ -39,7 +43,7 @@ function Placement({ catalog, ofKeyspaces }: { catalog: Catalog; ofKeyspaces: bo
   if (groups.length === 0) {
     return (
       <Empty title="No partitions">
-        Partitions spread a transactional keyspace over Raft groups.<code>lockstep admin partitions create --split-at g,n,t</code>
+        Partitions spread a transactional keyspace over Raft groups. The first use creates one.<code>lockstep ranges put alice 100</code>
       </Empty>
     );
   }

@@ -15,7 +15,7 @@ export class ResourceExhausted extends LockstepError {}
 export class InvalidArgument extends LockstepError {}
 /** The key of an insert exists. */
 export class AlreadyExists extends LockstepError {}
-/** For example: a counter is not a number, or the cluster has no partitions. */
+/** For example: a counter is not a number. */
 export class FailedPrecondition extends LockstepError {}
 /** The user name or the password is missing or wrong. */
 export class Unauthenticated extends LockstepError {}

@@ -30,7 +30,7 @@ class AlreadyExists(LockstepError):
 
 
 class FailedPrecondition(LockstepError):
-    """For example: a counter is not a number, or the cluster has no partitions."""
+    """For example: a counter is not a number."""
 
 
 class Unauthenticated(LockstepError):

@@ -1,0 +1,250 @@
+// The commands of `lockstep admin` that show and change the bounds and the nodes of partitions.
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <functional>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "cli/client_command.h"
+#include "cli/partitions/commands.h"
+#include "cli/partitions/layout_progress.h"
+#include "cli/partitions/layout_text.h"
+#include "cli/printed_text.h"
+#include "system/proto/admin.pb.h"
+
+namespace lockstep::cli {
+namespace {
+
+using admin::v1::ExplainResponse;
+
+constexpr char kExplainMethod[] = "/lockstep.admin.v1.Admin/Explain";
+constexpr Duration kLayoutPollPause = Milliseconds(200);
+// Longer than an election and the new leader's first report.
+constexpr Duration kObstacleTimeout = Seconds(10);
+// The planner learns of a new member or a new size only at its next polls.
+constexpr Duration kRestConfirmation = Milliseconds(2500);
+
+struct LayoutCommand final {
+  std::string what;  // "admin node drain"
+  ClientOptions client;
+  std::string form = "table";
+  bool waits = true;
+  int wait_seconds = 3600;
+  std::vector<std::string> keys;
+  uint64_t partition = 0;
+  std::string from;
+  std::string node;
+  std::string zone;
+};
+
+struct LayoutGoal final {
+  std::function<LayoutProgress(const ExplainResponse&)> progress;
+  Duration holds_for{0};
+};
+
+int FailWithProblems(const LayoutCommand& command, const std::string& cause,
+                     const ExplainResponse& layout) {
+  PrintError(command.what, cause);
+  for (const std::string& problem : layout.problems()) PrintError(command.what, problem);
+  return kExitFailed;
+}
+
+LayoutProgress PollLayout(Fiber& fiber, Client& client, const LayoutGoal& goal,
+                          ExplainResponse& layout) {
+  const Client::Answer answer =
+      client.Ask(fiber, kExplainMethod, admin::v1::Empty(), Client::Retry::kUntilAnswer);
+  // Nodes can be labeled and drained before the first partition exists.
+  if (answer.last.code == edge::GrpcCode::kFailedPrecondition) return {.is_done = true};
+  if (answer.ok() && layout.ParseFromString(answer.last.response)) return goal.progress(layout);
+  layout.clear_problems();
+  layout.add_problems(answer.ok() ? "the answer is malformed" : answer.failures);
+  return {.obstacle = "the planner does not answer"};
+}
+
+// Returns the exit code, and leaves the last answer in `layout`.
+int AwaitLayout(Fiber& fiber, Client& client, const LayoutCommand& command, const LayoutGoal& goal,
+                ExplainResponse& layout) {
+  const MonoTime deadline = fiber.now() + Seconds(command.wait_seconds);
+  LayoutProgress last;
+  for (MonoTime since = fiber.now();; fiber.SleepFor(kLayoutPollPause)) {
+    const LayoutProgress now = PollLayout(fiber, client, goal, layout);
+    if (now.is_done != last.is_done || now.obstacle != last.obstacle) since = fiber.now();
+    if (now.partitions_left > 0 && now.partitions_left != last.partitions_left &&
+        isatty(STDERR_FILENO) != 0)
+      PrintError(command.what, absl::StrCat("partitions to wait for: ", now.partitions_left));
+    last = now;
+    if (now.is_done && fiber.now() - since >= goal.holds_for) return kExitOk;
+    const bool is_stuck = !now.obstacle.empty() && fiber.now() - since >= kObstacleTimeout;
+    if (now.is_done || (!is_stuck && fiber.now() < deadline)) continue;
+    return FailWithProblems(
+        command,
+        absl::StrCat("not finished: ", is_stuck ? now.obstacle : "--wait-seconds have passed",
+                     ". Nothing is undone: see lockstep admin partitions explain"),
+        layout);
+  }
+}
+
+int ChangeLayout(const LayoutCommand& command, const char* method,
+                 const google::protobuf::MessageLite& request, const LayoutGoal& goal,
+                 const std::string& done) {
+  const int code = RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
+    admin::v1::Empty response;
+    const int asked =
+        CallOrReport(fiber, client, command.what, absl::StrCat("/lockstep.admin.v1.Admin/", method),
+                     request, Client::Retry::kIfUnseen, response);
+    if (asked != kExitOk || !command.waits) return asked;
+    ExplainResponse layout;
+    return AwaitLayout(fiber, client, command, goal, layout);
+  });
+  if (code != kExitOk) return code;
+  if (command.form == "json") {
+    WriteOutput(absl::StrCat(R"({"state":")", command.waits ? "done" : "requested", "\"}\n"));
+  } else {
+    WriteOutput(command.waits ? done + "\n" : "requested: see lockstep admin partitions explain\n");
+  }
+  return kExitOk;
+}
+
+int RunSplit(const LayoutCommand& command) {
+  admin::v1::SplitRequest request;
+  request.mutable_keys()->Add(command.keys.begin(), command.keys.end());
+  const auto progress = [&](const auto& layout) { return SplitProgress(layout, command.keys); };
+  return ChangeLayout(command, "Split", request, {progress},
+                      command.keys.size() == 1
+                          ? "split at " + GoQuote(command.keys.front())
+                          : absl::StrCat("split at ", command.keys.size(), " keys"));
+}
+
+int RunMerge(const LayoutCommand& command) {
+  admin::v1::MergeRequest request;
+  request.set_key(command.from);
+  const auto progress = [&](const auto& layout) { return MergeProgress(layout, request.key()); };
+  return ChangeLayout(command, "Merge", request, {progress}, "merged at " + GoQuote(request.key()));
+}
+
+int RunMove(const LayoutCommand& command) {
+  admin::v1::MoveRequest request;
+  request.set_partition(command.partition);
+  request.set_from(command.from);
+  request.set_to(command.node);
+  const auto progress = [&](const auto& layout) {
+    return MoveProgress(layout, command.partition, command.node);
+  };
+  return ChangeLayout(command, "Move", request, {progress},
+                      absl::StrCat("moved partition ", command.partition, " from ",
+                                   GoQuote(command.from), " to ", GoQuote(command.node)));
+}
+
+int RunDrain(const LayoutCommand& command) {
+  admin::v1::SetNodeRequest request;
+  request.set_node(command.node);
+  request.set_drain(true);
+  const auto progress = [&](const auto& layout) { return DrainProgress(layout, command.node); };
+  return ChangeLayout(command, "SetNode", request, {progress},
+                      GoQuote(command.node) + " is drained: it has no replica of any partition");
+}
+
+int RunUndrain(const LayoutCommand& command) {
+  admin::v1::SetNodeRequest request;
+  request.set_node(command.node);
+  request.set_drain(false);
+  return ChangeLayout(command, "SetNode", request, {RestProgress},
+                      GoQuote(command.node) + " takes replicas again");
+}
+
+int RunZone(const LayoutCommand& command) {
+  admin::v1::SetNodeRequest request;
+  request.set_node(command.node);
+  request.set_zone(command.zone);
+  return ChangeLayout(command, "SetNode", request, {RestProgress},
+                      GoQuote(command.node) +
+                          (command.zone.empty() ? " has no zone" : " is in zone " + command.zone));
+}
+
+int RunExplain(const LayoutCommand& command) {
+  return RunClient(command.what, command.client, [&](Fiber& fiber, Client& client) {
+    ExplainResponse layout;
+    int code = CallOrReport(fiber, client, command.what, kExplainMethod, admin::v1::Empty(),
+                            Client::Retry::kUntilAnswer, layout);
+    if (code != kExitOk) return code;
+    if (command.waits)
+      code = AwaitLayout(fiber, client, command, {RestProgress, kRestConfirmation}, layout);
+    WriteOutput(command.form == "json" ? LayoutAsJson(layout) : LayoutAsTables(layout));
+    if (!command.waits || code != kExitOk || layout.problems().empty()) return code;
+    return FailWithProblems(command, "at rest, but problems remain", layout);
+  });
+}
+
+void AddSplitWords(CLI::App& app, LayoutCommand& command) {
+  app.add_option("KEY", command.keys, "First keys of the new partitions")->required();
+}
+
+void AddMergeWords(CLI::App& app, LayoutCommand& command) {
+  app.add_option("KEY", command.from, "First key of the second partition")->required();
+}
+
+void AddMoveWords(CLI::App& app, LayoutCommand& command) {
+  app.add_option("ID", command.partition, "Partition id")->required();
+  app.add_option("--from", command.from, "Name or member id of a node with a replica")->required();
+  app.add_option("--to", command.node, "Name or member id of a node without one")->required();
+}
+
+void AddNodeWord(CLI::App& app, LayoutCommand& command) {
+  app.add_option("NODE", command.node, "Name or member id")->required();
+}
+
+void AddZoneWords(CLI::App& app, LayoutCommand& command) {
+  AddNodeWord(app, command);
+  app.add_option("ZONE", command.zone, "Zone name; an empty one removes the zone")->required();
+}
+
+void AddExplainFlags(CLI::App& app, LayoutCommand& command) {
+  command.waits = false;
+  app.add_flag("--wait", command.waits,
+               "Wait until the planner is at rest; exit with 1 if problems remain");
+}
+
+Command DefineLayoutCommand(CLI::App& parent, const char* name, const char* help,
+                            void (*add_words)(CLI::App&, LayoutCommand&),
+                            int (*run)(const LayoutCommand&)) {
+  const auto command = std::make_shared<LayoutCommand>();
+  command->what = absl::StrCat("admin ", parent.get_name(), " ", name);
+  CLI::App* const app = parent.add_subcommand(name, help);
+  add_words(*app, *command);
+  if (command->waits) {
+    app->add_flag_callback(
+        "--no-wait", [command] { command->waits = false; },
+        "Return as soon as the request is accepted");
+  }
+  app->add_option("--wait-seconds", command->wait_seconds, "Longest wait for the result")
+      ->check(CLI::Range(1, 31'536'000))
+      ->option_text("N (3600)");
+  app->add_option("-w,--write-out", command->form, "Output format")
+      ->check(CLI::IsMember({"table", "json"}))
+      ->option_text("table|json (table)");
+  AddClientFlags(*app, command->client);
+  return {app, [command, run] { return run(*command); }};
+}
+
+}  // namespace
+
+std::vector<Command> AddLayoutCommands(CLI::App& partitions, CLI::App& node) {
+  return {
+      DefineLayoutCommand(partitions, "explain", "Show where partitions are, why, and what is next",
+                          AddExplainFlags, RunExplain),
+      DefineLayoutCommand(partitions, "split", "Split at keys; no automatic merge undoes that",
+                          AddSplitWords, RunSplit),
+      DefineLayoutCommand(partitions, "merge", "Merge the two partitions that meet at a key",
+                          AddMergeWords, RunMerge),
+      DefineLayoutCommand(partitions, "move", "Move one replica to another node", AddMoveWords,
+                          RunMove),
+      DefineLayoutCommand(node, "drain", "Move all replicas of partitions off a node", AddNodeWord,
+                          RunDrain),
+      DefineLayoutCommand(node, "undrain", "Let a node take replicas again", AddNodeWord,
+                          RunUndrain),
+      DefineLayoutCommand(node, "zone", "Set a node's zone; replicas are spread over zones",
+                          AddZoneWords, RunZone)};
+}
+
+}  // namespace lockstep::cli
