@@ -67,6 +67,8 @@ class Bench:
             return len(leaders) == 1 and "" not in leaders
 
         count = self.options.partitions
+        for setting in ("split-bytes", "split-requests"):
+            admin("config", "set", "partitions/" + setting, "0")
         if self.options.scattered:
             admin("config", "set", "partitions/gather-leaders", "0")
         admin("partitions", "create", "--split-at", ",".join("%016d" % (KEYS * i // count) for i in range(1, count)))
