@@ -172,11 +172,11 @@ def keyspaces_are_apart(tools, directory):
 
 def partitions_take_what_fits(tools, directory):
     with running(tools, directory) as cluster:
-        cluster.refused("admin partitions create", "ranges", "get", "a")
+        cluster.refused("first use creates one", "admin", "partitions", "explain")
         cluster.refused("does not come after", "admin", "partitions", "create", "--split-at", "n,g")
         cluster.refused("--split-at or --count", "admin", "partitions", "create", code=2)
         cluster.ok("admin", "partitions", "create", "--count", "70", "--prefix", "k", "--from", "a", "--to", "x")
-        cluster.refused("cannot be changed", "admin", "partitions", "create", "--count", "2")
+        cluster.refused("with split and merge", "admin", "partitions", "create", "--count", "2")
         before = cluster.ok("ranges", "batch", "put", "a", "1", "put", "k40", "2", "put", "k80", "3", "add", "w", "5").split()[2]
         check(cluster.ok("ranges", "batch", "add", "w", "-7", "delete", "k40").endswith("\nw\n-2\n"), "the result of an addition")
         check(cluster.ok("ranges", "scan") == "a\n1\nk80\n3\nw\n-2\n", "a scan over all partitions")
@@ -195,7 +195,6 @@ def partitions_take_what_fits(tools, directory):
 
         cluster.refused("outside every partition", "ranges", "batch", "put", "a", "9", "put", "z", "9")
         cluster.refused("outside every partition", "ranges", "get", "0")
-        cluster.refused("touches 70 partitions, and the limit is 64", "ranges", "delete", "a", "x")
         cluster.refused("the limit is 1048576", "ranges", "put", "a", stdin="v" * 1100000)
         cluster.refused("the limit is 1572864", "ranges", "put", "a", stdin="v" * 3000000)
         cluster.refused("the limit is 4096", "ranges", "put", "a" * 5000, "v")
@@ -205,6 +204,8 @@ def partitions_take_what_fits(tools, directory):
         cluster.refused("would delete all keys", "ranges", "delete", "--prefix", "", code=2)
         cluster.refused("has handed out", "ranges", "get", "a", "--at", "2200-01-01T00:00:00Z")
         check(cluster.ok("ranges", "scan") == "a\n1\nk80\n3\nw\n-2\n", "something that was refused has had an effect")
+        cluster.ok("ranges", "delete", "b", "x")
+        check(cluster.ok("ranges", "scan") == "a\n1\n", "a transaction over all 70 partitions")
         check(cluster.ok("get", "--prefix", "") == "", "etcd's keyspace sees the partitions")
         check(cluster.metrics(cluster.nodes[0])["lockstep_ranges_partitions"] == "70", "the metrics do not count the partitions")
 

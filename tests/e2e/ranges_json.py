@@ -36,8 +36,8 @@ class Routes:
 def routes_serve_transactions(tools, directory):
     with running(tools, directory) as cluster:
         routes = Routes(cluster.nodes[0])
-        routes.commit_fails(412, "FAILED_PRECONDITION", "no partitions", writes=WRITES)
-        cluster.ok("admin", "partitions", "create", "--split-at", "m")
+        routes.commit_fails(412, "FAILED_PRECONDITION", '"a"', writes=[{"key": A, "value": Z}, *WRITES])
+        cluster.ok("admin", "partitions", "split", "m")
         first, second = routes.ok("begin"), routes.ok("begin")
         stamp = routes.ok("commit", **first, writes=WRITES)["stamp"]
         check(routes.ok("commit", **first, writes=WRITES)["stamp"] == stamp, "one id committed twice")

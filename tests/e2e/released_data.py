@@ -319,6 +319,30 @@ def nodes_open_their_data(tools, directory):
             must_run(tools, "audit", "verify", audit_log)
 
 
+def partitions_split_after_the_upgrade(tools, directory):
+    questions = unpack("ff9ab335", directory)["kv-format-6"]
+    for start in range(3):
+        with open_cluster(tools.serve, directory, "kv-format-6", is_upgraded=start > 0) as cluster:
+            cluster.start()
+            tools.await_leader(cluster.nodes)
+            compare(tools, directory, questions)
+            at = ["--endpoints", cluster.endpoints()]
+            # Both stored rows go to new partitions.
+            split = ["admin", "partitions", "split", "a", "z", *at]
+            if start == 0:
+                refused = run([tools.lockstep, *split])
+                check(refused.returncode == 1 and "upgrade finish" in refused.stderr, "a split before the upgrade: " + refused.stderr)
+            elif start == 1:
+                wait_until("the end of the upgrade", lambda: run([tools.lockstep, "upgrade", "finish", *at]).returncode == 0)
+                must_run(tools, *split)
+                compare(tools, directory, questions)
+            else:
+                listed = json.loads(must_run(tools, "admin", "partitions", "list", "-w", "json", *at))["partitions"]
+                check(len(listed) == 4, listed)
+                must_run(tools, "ranges", "batch", "add", "alice", "-5", "add", "zoe", "5", *at)
+                check(must_run(tools, "ranges", "scan", *at) == "alice\n65\nzoe\n35\n", "the rows differ after the split")
+
+
 def an_encrypted_snapshot_is_restored(tools, directory):
     questions = json.dumps(unpack("ff9ab335", directory)["kv-format-5"])
     with open_cluster(tools.serve, directory, "restored") as cluster:
@@ -386,4 +410,4 @@ if __name__ == "__main__":
         make(Tools(os.path.abspath(sys.argv[1])), sys.argv[3])
     else:
         main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data,
-              hub_and_store_sync_on])
+              hub_and_store_sync_on, partitions_split_after_the_upgrade])
