@@ -12,6 +12,7 @@ namespace {
 
 constexpr Duration kMeterScanPause = Milliseconds(5);
 constexpr uint64_t kLoadSmoothing = 4;  // in looks
+constexpr uint64_t kRateMillisecondsMin = 200;
 
 }  // namespace
 
@@ -21,7 +22,7 @@ void Meter::Count(Fiber& fiber, const Partition& partition) {
   absl::StatusOr<internal::Answer> answer;
   if (partitions_.LeadsHere(fiber, partition)) answer = partitions_.Query(fiber, partition, query);
   Metered& metered = metered_[partition.group];
-  const bool has_led = std::exchange(metered.leads, answer.ok());
+  bool has_led = std::exchange(metered.leads, answer.ok());
   if (!answer.ok()) return;
   const internal::Usage& usage = answer->usage();
   const Counters now{usage.loaded_at(),     usage.epoch(),       usage.requests(),
@@ -31,14 +32,22 @@ void Meter::Count(Fiber& fiber, const Partition& partition) {
       now.requests < before.requests || now.written < before.written || now.swept < before.swept) {
     metered.scanned.reset();
     metered.reading = {now.epoch};
-    return;
+    has_led = false;
+  }
+  if (!has_led) {
+    metered.rated = now;
+    metered.has_rate = false;
   }
   metered.reading.load_key = usage.load_key();
-  const auto ms =
-      static_cast<uint64_t>(std::max<int64_t>(1, (now.at - before.at) / Milliseconds(1)));
-  const uint64_t rate = (now.requests - before.requests) * 1000 / ms;
+  // A scan counts too, which may be a moment after the last look.
+  const auto ms = static_cast<uint64_t>((now.at - metered.rated.at) / Milliseconds(1));
+  if (ms < kRateMillisecondsMin) return;
+  const uint64_t rate = (now.requests - std::exchange(metered.rated, now).requests) * 1000 / ms;
   uint64_t& load = metered.reading.load;
-  load = has_led && load > 0 ? (load * (kLoadSmoothing - 1) + rate) / kLoadSmoothing : rate;
+  // It rises slowly and falls fast, so that a burst moves nothing.
+  load = std::exchange(metered.has_rate, true)
+             ? std::min((load * (kLoadSmoothing - 1) + rate) / kLoadSmoothing, load / 4 + 2 * rate)
+             : rate;
 }
 
 absl::Status Meter::ScanIfDue(Fiber& fiber, GroupId group, Metered& metered) {
@@ -63,6 +72,7 @@ absl::Status Meter::ScanIfDue(Fiber& fiber, GroupId group, Metered& metered) {
     if (answer.next().empty()) break;
     query.set_measure_from(answer.next());
   }
+  Count(fiber, {group, Span::None()});
   const Counters& now = metered.last;
   if (now.loaded_at != begun.loaded_at || now.epoch != begun.epoch || now.written < begun.written ||
       now.swept < begun.swept)
@@ -97,7 +107,7 @@ std::map<GroupId, Reading> Meter::Readings() const {
   std::map<GroupId, Reading> readings;
   for (const auto& [group, metered] : metered_) {
     const std::optional<Counters>& scanned = metered.scanned;
-    if (!metered.leads || !scanned) continue;
+    if (!metered.leads || !metered.has_rate || !scanned) continue;
     Reading& reading = readings[group] = metered.reading;
     reading.bytes += metered.last.written - scanned->written;
     reading.bytes -= std::min(reading.bytes, metered.last.swept - scanned->swept);

@@ -44,7 +44,9 @@ class Meter final {
   };
   struct Metered final {
     bool leads = false;
+    bool has_rate = false;
     Counters last;
+    Counters rated;                   // when the load was last computed
     std::optional<Counters> scanned;  // when the scan ended
     Reading reading;                  // with the size by that scan
   };

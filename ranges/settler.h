@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "google/protobuf/repeated_field.h"
+#include "google/protobuf/repeated_field.h"  // lint: allow(heavy) anchors are such a field
 #include "ranges/concluder.h"
 #include "ranges/counts.h"
 #include "ranges/partitions.h"

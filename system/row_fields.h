@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_SYSTEM_ROW_FIELDS_H_
 #define LOCKSTEP_SYSTEM_ROW_FIELDS_H_
 
-#include <boost/json/object.hpp>
+#include <boost/json/object.hpp>  // lint: allow(heavy) only for sources that read or write rows
 #include <string>
 #include <vector>
 

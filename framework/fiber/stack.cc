@@ -3,6 +3,8 @@
 #include <sys/mman.h>
 #include <unistd.h>  // lint: allow(file) only for the page size
 
+#include <atomic>
+
 #include "framework/base/check.h"
 #include "framework/fiber/sanitizers.h"
 
@@ -17,12 +19,18 @@ namespace lockstep::fiber {
 namespace {
 // Kernels for arm64 have pages of 4, 16 or 64 kB.
 size_t PageBytes() { return static_cast<size_t>(sysconf(_SC_PAGESIZE)); }
+
+// A guard page costs two mappings, and Linux gives a process 65,530 by default. A simulation of a
+// hundred nodes needs more stacks than that, so those beyond this number have none.
+constexpr size_t kGuardedStacksMax = 24'000;
+std::atomic<size_t> mapped_stacks = 0;
 }  // namespace
 
 StackPool::StackPool(size_t bytes) : stack_bytes_((bytes + PageBytes() - 1) & ~(PageBytes() - 1)) {}
 
 StackPool::~StackPool() {
   CHECK_EQ(in_use_, 0u) << "a scheduler was destroyed before its fibers";
+  mapped_stacks -= free_.size();
   for (const Stack& stack : free_) {
     munmap(stack.base - PageBytes(), stack_bytes_ + PageBytes());
 #if defined(LOCKSTEP_THREAD_SANITIZER)
@@ -41,7 +49,7 @@ Stack StackPool::Acquire() {
   void* memory = mmap(nullptr, stack_bytes_ + PageBytes(), PROT_READ | PROT_WRITE,
                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
   CHECK(memory != MAP_FAILED) << "no address space for a fiber stack";
-  CHECK_EQ(mprotect(memory, PageBytes(), PROT_NONE), 0);
+  if (++mapped_stacks <= kGuardedStacksMax) CHECK_EQ(mprotect(memory, PageBytes(), PROT_NONE), 0);
   Stack stack{static_cast<char*>(memory) + PageBytes(), nullptr};
 #if defined(LOCKSTEP_THREAD_SANITIZER)
   stack.sanitizer_fiber = __tsan_create_fiber(0);

@@ -34,7 +34,8 @@ planner::Policy PolicyOf(const Catalog& catalog, const replica::MemberList& memb
           .partitions_max = kPartitionGroupsMax + catalog.spares.size(),
           .dead_after = Seconds(kDeadAfterSeconds.In(catalog)),
           .cooldown = Seconds(kCooldownSeconds.In(catalog)),
-          .rebalances = setting(kRebalance) != 0};
+          .rebalances = setting(kRebalance) != 0,
+          .gathers_leaders = catalog.Setting(kGatherLeadersSetting, 1) != 0};
 }
 
 // The planner knows only partitions that have replicas of their own, or none that have.
@@ -132,7 +133,7 @@ Balancer::Round Balancer::PlanRound(const Catalog& catalog,
     if (requested.size() + catalog.layout.transfers.size() >= kRequestedSplitsAtOnce) break;
     planner::Partition& view = round.cluster.partitions[i];
     std::string key = RequestedSplit(catalog.layout, catalog.partitions[i].range);
-    if (key.empty() || std::exchange(view.is_resizing, true)) continue;
+    if (key.empty() || !view.is_measured || std::exchange(view.is_resizing, true)) continue;
     round.split_keys[view.group] = std::move(key);
     requested.push_back({StepKind::kSplitBySize,
                          view.group,
@@ -148,7 +149,8 @@ Balancer::Round Balancer::PlanRound(const Catalog& catalog,
         step.group, step.kind == StepKind::kSplitByLoad ? reading.load_key : reading.size_key);
   }
   round.plan.steps.insert(round.plan.steps.end(), requested.begin(), requested.end());
-  if (std::cmp_greater(kReplicationFactor.In(catalog), members.members.size())) {
+  if (members.members.size() > 1 &&
+      std::cmp_greater(kReplicationFactor.In(catalog), members.members.size())) {
     round.plan.problems.emplace_back(
         "the cluster has fewer members than the replication factor: add members, or lower "
         "partitions/replication-factor");

@@ -54,7 +54,8 @@ void Survey::Poll(Fiber& fiber, replica::NodeCalls& calls, const replica::Member
   for (const replica::Member& member : members.members) wanted.insert(member.id);
   for (const auto& [group, row] : catalog.layout.placements) {
     wanted.insert(row.placement.voters.begin(), row.placement.voters.end());
-    if (!row.Joining().empty()) heard_[group].moved_at = fiber.now();
+    if (!row.Joining().empty() || !row.placement.leaving.empty())
+      heard_[group].moved_at = fiber.now();
   }
   const std::vector<NodeId> nodes(wanted.begin(), wanted.end());
   std::vector<absl::StatusOr<std::string>> replies(nodes.size());

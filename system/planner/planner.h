@@ -22,6 +22,8 @@ struct Policy final {
   // before it moves for balance.
   Duration cooldown{0};
   bool rebalances = true;  // false: only repairs, drains and the zone rule move replicas
+  // Partitions with the same replicas get one leader, so that they share messages and fsyncs.
+  bool gathers_leaders = false;
 };
 
 struct Node final {

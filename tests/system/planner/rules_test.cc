@@ -281,6 +281,9 @@ TEST_F(PlannerRules, SpreadsLeadersUnlessAllNodesHaveEverything) {
   Nodes(4);
   Add("123", 500, 100, 3);
   for (Partition& partition : cluster_.partitions) partition.leader = NodeId(1);
+  policy_.gathers_leaders = true;
+  EXPECT_EQ(Leaders(), "111");
+  policy_.gathers_leaders = false;
   EXPECT_EQ(Leaders(), "231");
   cluster_.nodes.pop_back();
   EXPECT_EQ(Leaders(), "000");
