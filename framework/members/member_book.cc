@@ -21,9 +21,10 @@ absl::Status MemberBook::Load(Fiber& fiber, const machine::StoreView& view) {
   return absl::OkStatus();
 }
 
-std::string MemberBook::Apply(std::string_view change, const raft::Configuration& configuration) {
+std::string MemberBook::Apply(std::string_view change, const raft::Configuration& configuration,
+                              uint32_t agreed_version) {
   MemberList list = *list_;
-  const MemberRefusal refusal = Grant(change, configuration, list);
+  const MemberRefusal refusal = Grant(change, configuration, list, agreed_version);
   if (list.version != list_->version) {
     list_ = std::make_shared<const MemberList>(std::move(list));
     is_stored_ = false;

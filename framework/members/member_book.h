@@ -27,7 +27,8 @@ class MemberBook final {
   // Replaces the list by what the view holds.
   absl::Status Load(Fiber& fiber, const machine::StoreView& view);
   // Grants or refuses an encoded MemberChange; its result.
-  std::string Apply(std::string_view change, const raft::Configuration& configuration);
+  std::string Apply(std::string_view change, const raft::Configuration& configuration,
+                    uint32_t agreed_version = 0);
   // Writes what changed. Once per batch, before its commit.
   void FinishBatch(machine::StoreTransaction& store);
 

@@ -6,6 +6,7 @@
 #include "framework/members/member_codec.h"
 #include "framework/members/peer_address.h"
 #include "framework/raft/configuration.h"
+#include "framework/wire/frames.h"
 
 namespace lockstep::replica {
 namespace {
@@ -71,8 +72,13 @@ std::optional<Decoded> Decode(std::string_view bytes) {
 // One change at work on a copy of the list.
 class Granting final {
  public:
-  Granting(const Decoded& decoded, const raft::Configuration& configuration, MemberList list)
-      : decoded_(decoded), configuration_(configuration), list_(std::move(list)) {}
+  Granting(const Decoded& decoded, const raft::Configuration& configuration, MemberList list,
+           bool is_large)
+      : decoded_(decoded),
+        configuration_(configuration),
+        list_(std::move(list)),
+        members_max_(is_large ? kHostingMembersMax : kMembersMax),
+        learners_max_(is_large ? kHostingMembersMax : kLearnersMax) {}
 
   MemberRefusal Run() {
     for (const MemberStep& step : decoded_.change.steps) {
@@ -146,8 +152,9 @@ class Granting final {
     if (member.id == NodeId(0)) return MemberRefusal::kMalformed;
     if (list_.FindAny(member.id) != nullptr) return MemberRefusal::kIdExists;
     if (const auto refusal = CheckPeers(member); refusal != MemberRefusal::kNone) return refusal;
-    if (list_.members.size() >= kMembersMax) return MemberRefusal::kTooManyMembers;
-    if (member.is_learner && LearnerCount() >= kLearnersMax) return MemberRefusal::kTooManyLearners;
+    if (list_.members.size() >= members_max_) return MemberRefusal::kTooManyMembers;
+    if (member.is_learner && LearnerCount() >= learners_max_)
+      return MemberRefusal::kTooManyLearners;
     Member fresh = member;
     fresh.directories.clear();
     const auto at = std::lower_bound(list_.members.begin(), list_.members.end(), fresh.id,
@@ -183,7 +190,7 @@ class Granting final {
   MemberRefusal Demote(NodeId id) {
     Member* member = list_.Find(id);
     if (member == nullptr) return MemberRefusal::kNotFound;
-    if (!member->is_learner && LearnerCount() >= kLearnersMax) {
+    if (!member->is_learner && LearnerCount() >= learners_max_) {
       return MemberRefusal::kTooManyLearners;
     }
     changes_voters_ |= raft::IsVoter(configuration_, id);
@@ -261,6 +268,8 @@ class Granting final {
   const Decoded& decoded_;
   const raft::Configuration& configuration_;
   MemberList list_;
+  const size_t members_max_;
+  const size_t learners_max_;
   Nodes added_voters_;
   Nodes removed_;
   bool changes_voters_ = false;  // of the configuration that is in force
@@ -286,10 +295,11 @@ std::optional<std::string> WithSights(std::string_view change,
 }
 
 MemberRefusal Grant(std::string_view change, const raft::Configuration& configuration,
-                    MemberList& list) {
+                    MemberList& list, uint32_t agreed_version) {
   const std::optional<Decoded> decoded = Decode(change);
   if (!decoded) return MemberRefusal::kMalformed;
-  Granting granting(*decoded, configuration, list);
+  Granting granting(*decoded, configuration, list,
+                    agreed_version >= wire::kNodeCallsVersion && !list.founders.empty());
   const MemberRefusal refusal = granting.Run();
   if (refusal != MemberRefusal::kNone) return refusal;
   MemberList granted = std::move(granting).list();

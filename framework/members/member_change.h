@@ -69,6 +69,9 @@ enum class MemberRefusal : uint8_t {
 
 inline constexpr size_t kMembersMax = 63;
 inline constexpr size_t kLearnersMax = 15;
+// From protocol 7 on, a cluster with hosted groups may have so many, and any of them may be
+// learners.
+inline constexpr size_t kHostingMembersMax = 127;
 
 std::string EncodeMemberChange(const MemberChange& change);
 // Nothing if it is malformed.
@@ -80,7 +83,7 @@ std::optional<std::string> WithSights(std::string_view change,
 // Grants an encoded change, `list` is the new one then, or refuses it and leaves the list.
 // `configuration`: Raft's, as applied before the change.
 MemberRefusal Grant(std::string_view change, const raft::Configuration& configuration,
-                    MemberList& list);
+                    MemberList& list, uint32_t agreed_version = 0);
 
 // For somebody who is added: an id that nobody has or had.
 NodeId DrawMemberId(runtime::Random& random);

@@ -380,7 +380,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   if (request.admission == Admission::kDuplicate) request.result = *known;
   if (request.admission != Admission::kNew) return request;
   if (envelope->kind == EnvelopeKind::kMembers) {
-    request.result = members_.Apply(envelope->command, configuration);
+    request.result = members_.Apply(envelope->command, configuration, agreed_version());
   } else if (envelope->kind == EnvelopeKind::kAgree && !DecodeMachineVersion(envelope->command)) {
     // The directory's format follows an agreement only within a second.
     const uint32_t version = DecodeVersion(envelope->command).value_or(0);

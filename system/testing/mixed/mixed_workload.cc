@@ -115,6 +115,7 @@ class MixedWorkload final : public sim::Workload {
       }
     }
     upgrades_ = world.rates().upgrades != 0 && random.Below(2) == 0;
+    if (random.Below(2) == 0) stage_.partitions.EnableScaling(/*least_factor=*/0);
   }
 
   void EnableTracing() { tracing_.emplace(seed_, stage_.referee); }

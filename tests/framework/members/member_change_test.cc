@@ -282,6 +282,15 @@ TEST_F(MemberChangeTest, MembersAndLearnersHaveLimits) {
   EXPECT_EQ(Change(Kind::kDemote, 4), MemberRefusal::kNone) << "it is one already";
   while (id <= kMembersMax) ASSERT_EQ(Change(Kind::kAdd, id++), MemberRefusal::kNone);
   EXPECT_EQ(Change(Kind::kAdd, id), MemberRefusal::kTooManyMembers);
+  const auto add_learner = [&](uint32_t agreed_version) {
+    return Grant(EncodeMemberChange({{{Kind::kAdd, MemberOf(id++, true)}}}), configuration_, list_,
+                 agreed_version);
+  };
+  EXPECT_EQ(add_learner(7), MemberRefusal::kTooManyMembers);
+  list_.founders = Nodes({1, 2, 3});
+  EXPECT_EQ(add_learner(6), MemberRefusal::kTooManyMembers) << "an older member would refuse it";
+  while (list_.members.size() < kHostingMembersMax) ASSERT_EQ(add_learner(7), MemberRefusal::kNone);
+  EXPECT_EQ(add_learner(7), MemberRefusal::kTooManyMembers);
 }
 
 TEST_F(MemberChangeTest, AMemberKeepsAnAddressForEachShard) {
