@@ -131,7 +131,7 @@ std::vector<LeaderlessPartition> FindLeaderless(const admin::v1::StatusResponse&
 
 void SurveyPartitions(Fiber& fiber, Client& given, Survey& survey) {
   const Probe* const leader = survey.Leader();
-  if (leader == nullptr) return;
+  if (leader == nullptr || leader->Metric("lockstep_ranges_partitions").value_or(0) == 0) return;
   ClientOptions options = given.options();
   options.endpoints = {leader->endpoint};
   const auto client = Client::Open(fiber, given.loop(), options);
@@ -139,17 +139,16 @@ void SurveyPartitions(Fiber& fiber, Client& given, Survey& survey) {
   const auto ask = [&](const std::string& method, google::protobuf::MessageLite& response) {
     const Client::Answer answer = (*client)->Ask(fiber, "/lockstep.admin.v1.Admin/" + method,
                                                  admin::v1::Empty(), Client::Retry::kUntilAnswer);
-    // Other services refuse these methods, and so does a cluster that has no planner yet.
+    // A refusal is no fault: there is no planner before the upgrade is finished.
     if (!answer.ok() && answer.may_pass())
       survey.planner_problems.push_back("the partitions were not examined: " + answer.failures);
     return answer.ok() && response.ParseFromString(answer.last.response);
   };
-  admin::v1::StatusResponse status;
-  const auto is_partition = [](const auto& group) { return group.keyspace().empty(); };
-  if (!ask("Status", status) || std::ranges::none_of(status.groups(), is_partition)) return;
-  survey.leaderless_partitions = FindLeaderless(status);
+  if (admin::v1::StatusResponse status; ask("Status", status))
+    survey.leaderless_partitions = FindLeaderless(status);
   if (admin::v1::ExplainResponse layout; ask("Explain", layout))
-    survey.planner_problems.assign(layout.problems().begin(), layout.problems().end());
+    survey.planner_problems.insert(survey.planner_problems.end(), layout.problems().begin(),
+                                   layout.problems().end());
 }
 
 }  // namespace
