@@ -19,7 +19,7 @@ from contenders import Figures, Goal, cpu_seconds, number, positive, with_spread
 from cpu_quota import CpuQuota, QuotaUnavailable
 from elastic_cluster import ElasticCluster, metric
 from partition_load import Load, even_bounds
-from support import SKIPPED, Failure, Tools
+from support import SKIPPED, Failure, Tools, wait_until
 
 FACTOR = 3
 VALUE_BYTES = 256
@@ -41,7 +41,11 @@ def prepare(options: argparse.Namespace, cluster: ElasticCluster, size: int, fac
     cluster.configure(split_bytes=0, split_requests=0, cooldown_seconds=1)
     cluster.ok("admin", "partitions", "create", "--split-at", ",".join(even_bounds(size * options.keys, size * options.partitions)))
     cluster.configure(replication_factor=factor)
-    nodes = cluster.await_rest()["nodes"]
+    cluster.await_rest()
+    if factor in (0, size):
+        wait_until("the leaders to gather at the oracle",
+                   lambda: cluster.layout()["nodes"][cluster.oracle().name]["leaders"] == size * options.partitions, cluster.timeout)
+    nodes = cluster.layout()["nodes"]
     cluster.configure(rebalance=0)
     shares = [f"{one.name} (pid {one.process.pid}) {nodes[one.name]['replicas']}/{nodes[one.name]['leaders']}" for one in cluster.nodes]
     print(f"oracle on {cluster.oracle().name}; replicas/leaders: {', '.join(shares)}", file=sys.stderr)
