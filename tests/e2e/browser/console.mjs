@@ -192,6 +192,9 @@ await step("partitions and keyspaces", async () => {
   await go("partitions");
   await see("Leader", page.getByRole("row", { name: "g → n" }));
   await shoot("partitions");
+  root("admin", "config", "set", "partitions/replication-factor", "2");
+  root("admin", "partitions", "explain", "--wait");
+  await see("–", page.getByRole("row", { name: "g → n" }));
   await follow("events");
   await see("No keys yet");
   await click("New key");
