@@ -83,7 +83,7 @@ foreach(folder
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     ranges/proto ranges/state ranges/client ranges system/proto system/planner system
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
-    server kv/migration
+    server kv/migration ranges/backup
     docs-memory/memory docs-memory/mcp
     framework/backups framework/calls framework/diagnostics framework/gateway framework/service client kv/cache
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command

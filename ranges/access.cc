@@ -55,6 +55,10 @@ absl::Status CheckAccess(const Grants* grants, const v1::OutcomeRequest& request
   return grants == nullptr ? absl::OkStatus() : NeedWrite(*grants, Span::OfKey(request.key()));
 }
 
+absl::Status CheckAccess(const Grants* grants, const v1::ChangesRequest& request) {
+  return grants == nullptr ? absl::OkStatus() : NeedRead(*grants, Span::Of(request.range()));
+}
+
 absl::Status WithoutForeignId(const absl::Status& status) {
   absl::string_view text = status.message();
   if (!absl::ConsumePrefix(&text, "conflict: transaction ")) return status;

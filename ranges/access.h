@@ -28,6 +28,7 @@ struct Login final {
 absl::Status CheckAccess(const Grants* grants, const v1::ReadRequest& request);
 absl::Status CheckAccess(const Grants* grants, const v1::CommitRequest& request);
 absl::Status CheckAccess(const Grants* grants, const v1::OutcomeRequest& request);
+absl::Status CheckAccess(const Grants* grants, const v1::ChangesRequest& request);
 
 // Removes the other transaction's id from a conflict. With it, a user could abort that transaction
 // or vote in its name.

@@ -17,6 +17,11 @@ namespace {
 
 constexpr limits::Tunable<size_t> kReadPageBytes{"ranges.page_bytes", kPageBytesMax, 1, 512};
 
+absl::Status ReserveRoom(Fiber& fiber, const edge::GrpcRequest& call, size_t bytes) {
+  if (call.room.Reserve(fiber, bytes)) return absl::OkStatus();
+  return absl::ResourceExhaustedError("this node has too many answers waiting: try again later");
+}
+
 }  // namespace
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
@@ -58,9 +63,7 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
         RETURN_IF_ERROR(CheckAccess(grants.get(), request));
         RETURN_IF_ERROR(
             reader_.Read(fiber, request, kReadPageBytes(), DeadlineOf(fiber, call), response));
-        if (call.room.Reserve(fiber, response.ByteSizeLong())) return absl::OkStatus();
-        return absl::ResourceExhaustedError(
-            "this node has too many answers waiting: try again later");
+        return ReserveRoom(fiber, call, response.ByteSizeLong());
       });
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
@@ -73,6 +76,11 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
         ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
         RETURN_IF_ERROR(CheckAccess(grants.get(), request));
         return Outcome(fiber, request, DeadlineOf(fiber, call), response);
+      });
+  edge::AddMethod<v1::ChangesRequest, v1::ChangesResponse>(
+      registry, kChangesMethod,
+      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+        return PollChanges(fiber, call, request, response);
       });
   registry.AddStreaming(
       kScanMethod,
@@ -130,6 +138,20 @@ absl::Status Gateway::Outcome(Fiber& fiber, const v1::OutcomeRequest& request, M
     response.set_outcome(v1::OutcomeResponse::COMMITTED);
   if (decision.kind == Decision::Kind::kAborted) response.set_outcome(v1::OutcomeResponse::NEVER);
   return absl::OkStatus();
+}
+
+absl::Status Gateway::PollChanges(Fiber& fiber, const edge::GrpcRequest& call,
+                                  const v1::ChangesRequest& request,
+                                  v1::ChangesResponse& response) {
+  runtime::NoteKeys(fiber, request.range().begin(), request.range().end());
+  Login login;
+  ASSIGN_OR_RETURN(auto grants, find_grants_(fiber, call, login));
+  RETURN_IF_ERROR(CheckAccess(grants.get(), request));
+  RETURN_IF_ERROR(feed_.Poll(fiber, request, DeadlineOf(fiber, call), response));
+  // The wait may have outlasted the permission.
+  ASSIGN_OR_RETURN(grants, find_grants_(fiber, call, login));
+  RETURN_IF_ERROR(CheckAccess(grants.get(), request));
+  return ReserveRoom(fiber, call, response.ByteSizeLong());
 }
 
 absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,

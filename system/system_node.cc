@@ -21,6 +21,7 @@
 #include "system/departures.h"
 #include "system/history_holds.h"
 #include "system/keyspace_ports.h"
+#include "system/named_holds.h"
 #include "system/partition_grants.h"
 #include "system/partition_readiness.h"
 #include "system/partition_space.h"
@@ -87,6 +88,8 @@ class SystemNode final {
 
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
     gateway_.Register(registry, owner);
+    RegisterNamedHolds(registry, {follower_.system(), gateway_.partitions(), grants_,
+                                  setup_->kv.cluster, setup_->kv.service.request_timeout, owner});
     admin_.Register(registry, owner);
     RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
                                      setup_->kv.service.request_timeout, owner});

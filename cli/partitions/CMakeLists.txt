@@ -7,3 +7,5 @@ lockstep_library(partition_commands
   DEPS lockstep_cli lockstep_base lockstep_disk lockstep_kv_proto lockstep_net lockstep_node lockstep_ranges_client
     lockstep_system lockstep_system_proto
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json)
+target_sources(lockstep_partition_commands PRIVATE feed_commands.cc PUBLIC FILE_SET HEADERS FILES feed_commands.h)
+target_link_libraries(lockstep_partition_commands PRIVATE lockstep_ranges_backup)

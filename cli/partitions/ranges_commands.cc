@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/time.h"
 #include "cli/partitions/commands.h"
+#include "cli/partitions/feed_commands.h"
 #include "cli/partitions/ranges_session.h"
 #include "framework/base/status_macros.h"
 
@@ -36,16 +36,6 @@ struct RangesCommand final {
 int Misused(const RangesCommand& command, const absl::Status& status) {
   PrintError(command.name, std::string(status.message()));
   return kExitUsage;
-}
-
-absl::StatusOr<ranges::Stamp> StampOf(const std::string& text) {
-  if (text.empty()) return 0;
-  if (const std::optional<int64_t> stamp = ranges::ParseNumber(text); stamp > 0) return *stamp;
-  absl::Time time;
-  if (absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) && absl::ToUnixNanos(time) > 0)
-    return absl::ToUnixNanos(time);
-  return absl::InvalidArgumentError("--at " + ranges::Shown(text) +
-                                    " is neither a stamp nor a time such as 2026-01-31T12:00:00Z");
 }
 
 int RunRangesPut(const RangesCommand& command) {
@@ -85,7 +75,7 @@ int RunRangesBatch(const RangesCommand& command) {
 }
 
 int RunRangesGet(const RangesCommand& command) {
-  const absl::StatusOr<ranges::Stamp> stamp = StampOf(command.at);
+  const absl::StatusOr<ranges::Stamp> stamp = StampOf("--at", command.at);
   if (!stamp.ok()) return Misused(command, stamp.status());
   return RunRanges(command.name, command.flags.client,
                    [&](Fiber& fiber, ranges::Client& client) -> absl::Status {
@@ -97,7 +87,7 @@ int RunRangesGet(const RangesCommand& command) {
 }
 
 int RunRangesScan(const RangesCommand& command) {
-  const absl::StatusOr<ranges::Stamp> stamp = StampOf(command.at);
+  const absl::StatusOr<ranges::Stamp> stamp = StampOf("--at", command.at);
   const absl::StatusOr<ranges::Span> span = SpanOf(command.flags);
   if (!stamp.ok() || !span.ok())
     return Misused(command, stamp.ok() ? span.status() : stamp.status());
@@ -152,6 +142,7 @@ std::vector<Command> AddRanges(CLI::App& root) {
   app->add_flag("--prefix", command->flags.is_prefix, "All keys that begin with KEY");
   add("batch", "Several writes in one transaction: put, insert, add or max KEY VALUE; delete KEY",
       "OP KEY [VALUE]...", 2, kManyWords, RunRangesBatch);
+  AddFeedCommands(*group, commands);
   return commands;
 }
 

@@ -7,6 +7,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "cli/command.h"
 #include "cli/keyspace.h"
 #include "cli/kv/kv_requests.h"
@@ -74,6 +75,16 @@ absl::StatusOr<ranges::Span> SpanOf(const RangesFlags& flags) {
   return ranges::Span{words[0], EndOfPrefix(words[0])};
 }
 
+absl::StatusOr<ranges::Stamp> StampOf(const std::string& flag, const std::string& text) {
+  if (text.empty()) return 0;
+  if (const std::optional<int64_t> stamp = ranges::ParseNumber(text); stamp > 0) return *stamp;
+  absl::Time time;
+  if (absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) && absl::ToUnixNanos(time) > 0)
+    return absl::ToUnixNanos(time);
+  return absl::InvalidArgumentError(flag + " " + ranges::Shown(text) +
+                                    " is neither a stamp nor a time such as 2026-01-31T12:00:00Z");
+}
+
 ranges::Write PutOf(const RangesFlags& flags) {
   if (flags.words.size() == 2) return {ranges::Write::Op::kPut, flags.words[0], flags.words[1]};
   return {ranges::Write::Op::kPut,
@@ -95,6 +106,15 @@ absl::StatusOr<ranges::Write> DeletionOf(const RangesFlags& flags) {
 
 int RunRanges(const std::string& what, const ClientOptions& options,
               const std::function<absl::Status(Fiber&, ranges::Client&)>& work) {
+  return RunRangesOnLoop(what, options,
+                         [&](Fiber& fiber, ranges::Client& client, server::CommandLoop&) {
+                           return work(fiber, client);
+                         });
+}
+
+int RunRangesOnLoop(
+    const std::string& what, const ClientOptions& options,
+    const std::function<absl::Status(Fiber&, ranges::Client&, server::CommandLoop&)>& work) {
   return RunClient(what, options, [&](Fiber& fiber, Client& nodes) {
     bool was_asked = false;
     bool is_seen = false;
@@ -108,7 +128,7 @@ int RunRanges(const std::string& what, const ClientOptions& options,
     net::SystemRandom random;
     ranges::Client client({nodes.endpoints().size(), call}, random,
                           {nodes.command_timeout(), nodes.command_timeout()});
-    const absl::Status status = work(fiber, client);
+    const absl::Status status = work(fiber, client, nodes.loop());
     if (status.ok()) return kExitOk;
     PrintError(what, std::string(status.message()));
     if (absl::IsDeadlineExceeded(status)) return kExitUndecided;

@@ -35,6 +35,8 @@ absl::Status CheckIsForPartitions(const RangesFlags& flags);
 
 // The words are [BEGIN [END]], or a prefix. INVALID_ARGUMENT.
 absl::StatusOr<ranges::Span> SpanOf(const RangesFlags& flags);
+// A stamp or an RFC 3339 time; 0 if the text is empty. INVALID_ARGUMENT names the flag.
+absl::StatusOr<ranges::Stamp> StampOf(const std::string& flag, const std::string& text);
 // For `put`: the words are KEY [VALUE], and a missing value is standard input. Blocks.
 ranges::Write PutOf(const RangesFlags& flags);
 // For `delete`: the words are KEY [END], or a prefix. INVALID_ARGUMENT.
@@ -43,6 +45,9 @@ absl::StatusOr<ranges::Write> DeletionOf(const RangesFlags& flags);
 // Runs `work`, says on standard error what has failed, and returns the exit code. Blocks.
 int RunRanges(const std::string& what, const ClientOptions& options,
               const std::function<absl::Status(Fiber&, ranges::Client&)>& work);
+int RunRangesOnLoop(
+    const std::string& what, const ClientOptions& options,
+    const std::function<absl::Status(Fiber&, ranges::Client&, server::CommandLoop&)>& work);
 // The same for one transaction of `writes`, whose result it prints.
 int RunWrites(const std::string& what, const RangesFlags& flags,
               const std::vector<ranges::Write>& writes);

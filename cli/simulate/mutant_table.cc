@@ -192,6 +192,10 @@ const std::vector<campaign::MutantInfo>& AllMutants() {
        "partitions", false, "scaling"},
       {mutant::kM535ReleasedBeforeCopied, "M535", "a split takes effect half done", "partitions",
        false, "scaling"},
+      {mutant::kM540FeedTrustsJournal, "M540", "the change feed misses imported rows", "partitions",
+       false, "scaling"},
+      {mutant::kM541FeedIgnoresTombstones, "M541", "the change feed misses a large deletion",
+       "partitions", false, "partitions"},
       {mutant::kM482UpkeepCrowdedOut, "M482", "uncommitted requests keep leases from ending",
        "overload", false, "leases"},
   };

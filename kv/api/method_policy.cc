@@ -110,6 +110,8 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.ranges.v1.Ranges/Scan", {kPermission, kOneRequest}},
     {"/lockstep.ranges.v1.Ranges/Commit", {kPermission, kWrites}},
     {"/lockstep.ranges.v1.Ranges/Outcome", {kPermission, kWrites}},
+    {"/lockstep.ranges.v1.Ranges/Changes", {kPermission, kReads}},
+    {"/lockstep.ranges.v1.Ranges/Hold", {kPermission, kWrites}},
 };
 
 }  // namespace

@@ -16,7 +16,8 @@ namespace {
 constexpr Route kRangesRoutes[] = {
     {"/ranges/begin", ranges::kBeginMethod},     {"/ranges/read", ranges::kReadMethod},
     {"/ranges/scan", ranges::kScanMethod},       {"/ranges/commit", ranges::kCommitMethod},
-    {"/ranges/outcome", ranges::kOutcomeMethod},
+    {"/ranges/outcome", ranges::kOutcomeMethod}, {"/ranges/changes", ranges::kChangesMethod},
+    {"/ranges/hold", ranges::kHoldMethod},
 };
 
 // A write is four JSON values, and a range read is six.

@@ -55,6 +55,14 @@ std::map<std::string, Row> ByKey(std::vector<Row> rows) {
   return by_key;
 }
 
+absl::StatusOr<Holds> HoldsFrom(const absl::StatusOr<std::string>& bytes) {
+  ASSIGN_OR_RETURN(const auto response, Parsed<v1::HoldResponse>(bytes));
+  Holds holds{response.cluster_id()};
+  for (const auto& one : response.holds())
+    holds.all.push_back({one.name(), one.stamp(), one.expires()});
+  return holds;
+}
+
 bool IsTransient(const absl::Status& status) {
   return absl::IsAborted(status) || absl::IsOutOfRange(status) || absl::IsUnavailable(status) ||
          absl::IsResourceExhausted(status);
@@ -287,6 +295,52 @@ absl::StatusOr<Committed> Client::Apply(Fiber& fiber, const std::vector<Write>& 
     for (const Write& write : writes) transaction.Append(write);
     return Commit(fiber, transaction);
   });
+}
+
+absl::StatusOr<std::vector<Change>> Client::ReadChanges(Fiber& fiber, ChangeCursor& cursor,
+                                                        const ChangeOptions& options) {
+  v1::ChangesRequest request;
+  cursor.range.CopyTo(*request.mutable_range());
+  request.set_after(cursor.after);
+  request.set_resume(cursor.resume);
+  request.set_until(options.until);
+  request.set_page_bytes(options.page_bytes);
+  request.set_wait_ms(
+      static_cast<uint32_t>(std::min(options.wait, options_.call_timeout) / Milliseconds(1)));
+  // As in Scan: the caller may have blocked the thread with the last page.
+  fiber.SleepFor(Microseconds(1));
+  ASSIGN_OR_RETURN(auto response, Parsed<v1::ChangesResponse>(
+                                      Ask(fiber, kChangesMethod, request.SerializeAsString())));
+  if (response.complete_up_to() < cursor.after)
+    return absl::InternalError("the answer is malformed");
+  std::vector<Change> changes;
+  for (v1::Change& one : *response.mutable_changes()) {
+    changes.push_back({std::move(*one.mutable_key()), std::nullopt, one.stamp()});
+    if (!one.deleted()) changes.back().value = std::move(*one.mutable_value());
+  }
+  cursor.after = response.complete_up_to();
+  cursor.resume = response.resume();
+  return changes;
+}
+
+absl::StatusOr<Holds> Client::SetHold(Fiber& fiber, const std::string& name, Stamp stamp,
+                                      Duration ttl) {
+  v1::HoldRequest request;
+  request.set_name(name);
+  request.set_stamp(stamp);
+  request.set_ttl_seconds(ttl / Seconds(1));
+  return HoldsFrom(Ask(fiber, kHoldMethod, request.SerializeAsString()));
+}
+
+absl::StatusOr<Holds> Client::ReleaseHold(Fiber& fiber, const std::string& name) {
+  v1::HoldRequest request;
+  request.set_name(name);
+  request.set_release(true);
+  return HoldsFrom(Ask(fiber, kHoldMethod, request.SerializeAsString()));
+}
+
+absl::StatusOr<Holds> Client::ListHolds(Fiber& fiber) {
+  return HoldsFrom(Ask(fiber, kHoldMethod, ""));
 }
 
 }  // namespace lockstep::ranges

@@ -58,6 +58,39 @@ struct Committed final {
   std::vector<Row> results{};
 };
 
+// What one transaction left at one key.
+struct Change final {
+  std::string key;
+  std::optional<std::string> value;  // nothing: it was deleted
+  Stamp stamp = 0;
+
+  bool operator==(const Change&) const = default;
+};
+
+// A position in the change feed (docs/change-feed.md). Valid on any node.
+struct ChangeCursor final {
+  Span range;
+  Stamp after = 0;       // all changes up to here have been read; 0: start at the present
+  std::string resume{};  // not empty: some later changes have been read too
+};
+
+struct ChangeOptions final {
+  Stamp until = 0;        // 0: the present
+  Duration wait{};        // for a change, if there is no `until`
+  size_t page_bytes = 0;  // 0: 1 MiB
+};
+
+struct Hold final {
+  std::string name;
+  Stamp stamp = 0;
+  Stamp expires = 0;
+};
+
+struct Holds final {
+  uint64_t cluster_id = 0;
+  std::vector<Hold> all{};  // by name
+};
+
 // For the fibers of one scheduler; several may use it at a time. All methods with a Fiber suspend.
 // Errors are those of docs/partitions.md.
 class Client final {
@@ -97,21 +130,31 @@ class Client final {
   // `take` gets page after page, all of one stamp, and one at least. It may suspend.
   absl::Status Scan(Fiber& fiber, const Span& span, const RangeOptions& options, Stamp stamp,
                     absl::FunctionRef<void(Rows)> take);
+  struct Page final {
+    Rows found;
+    std::optional<Span> rest;
+  };
+  // One step of Scan. Continue with `rest` at the same stamp, also after an empty page.
+  absl::StatusOr<Page> ReadPage(Fiber& fiber, const Span& span, const RangeOptions& options,
+                                Stamp stamp);
+
+  // ---- The change feed.
+  // Reads one page, which may be empty, and advances the cursor. An error leaves it unchanged.
+  // OUT_OF_RANGE: the changes have left the history.
+  absl::StatusOr<std::vector<Change>> ReadChanges(Fiber& fiber, ChangeCursor& cursor,
+                                                  const ChangeOptions& options = {});
+  // Keeps the history from the stamp on (0: the present), or moves and renews that hold.
+  absl::StatusOr<Holds> SetHold(Fiber& fiber, const std::string& name, Stamp stamp, Duration ttl);
+  absl::StatusOr<Holds> ReleaseHold(Fiber& fiber, const std::string& name);
+  absl::StatusOr<Holds> ListHolds(Fiber& fiber);
 
   // The next call goes to that endpoint first.
   void Prefer(size_t endpoint) { current_ = endpoint % endpoints_.count; }
 
  private:
-  struct Page final {
-    Rows found;
-    std::optional<Span> rest;
-  };
-
   // For calls that may be repeated: asks node after node until one gives a final answer.
   absl::StatusOr<std::string> Ask(Fiber& fiber, std::string_view method,
                                   const std::string& request);
-  absl::StatusOr<Page> ReadPage(Fiber& fiber, const Span& span, const RangeOptions& options,
-                                Stamp stamp);
   absl::StatusOr<Committed> Repeat(Fiber& fiber, bool (*may_pass)(const absl::Status&),
                                    absl::FunctionRef<absl::StatusOr<Committed>()> attempt);
   void Note(Fiber& fiber, Stamp stamp);

@@ -6,6 +6,8 @@ namespace lockstep::ranges {
 
 namespace v1 {
 class BeginResponse;
+class ChangesRequest;
+class ChangesResponse;
 class CommitRequest;
 class CommitResponse;
 class KeyRange;

@@ -5,3 +5,4 @@ lockstep_library(ranges_state
     versions.h vote_book.h deleted_runs.h expansion.h optimistic_locks.h tombstones.h export.h transfer.h usage.h write_journal.h
   DEPS lockstep_base lockstep_machine lockstep_ranges_proto
   LIBS absl::status absl::statusor absl::strings absl::function_ref)
+target_sources(lockstep_ranges_state PRIVATE changes.cc PUBLIC FILE_SET HEADERS FILES changes.h)

@@ -38,6 +38,10 @@ inline constexpr Id kM533DropsBothHalves{533};
 inline constexpr Id kM534ExportsBothHalves{534};
 // A range is released before its last writes are copied.
 inline constexpr Id kM535ReleasedBeforeCopied{535};
+// The change feed trusts a journal that lacks the rows of a split or merge.
+inline constexpr Id kM540FeedTrustsJournal{540};
+// The change feed overlooks range tombstones that are not expanded yet.
+inline constexpr Id kM541FeedIgnoresTombstones{541};
 
 }  // namespace lockstep::mutant
 

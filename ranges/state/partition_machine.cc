@@ -133,7 +133,9 @@ absl::StatusOr<std::string> PartitionMachine::Query(Fiber& fiber, std::string_vi
   if (!query.ParseFromArray(request.data(), static_cast<int>(request.size()))) query.Clear();
   if (query.has_read()) {
     const internal::Query::Read& read = query.read();
-    state_.requests.Note(read.keys().empty() ? read.range().range().begin() : read.keys(0));
+    // A split would not divide the polls of a change feed.
+    if (read.changes_after() == 0)
+      state_.requests.Note(read.keys().empty() ? read.range().range().begin() : read.keys(0));
     RETURN_IF_ERROR(ReadRows(fiber, state_, view, query.read(), answer));
   } else if (query.has_validate()) {
     RETURN_IF_ERROR(ValidateRange(fiber, state_, view, query.validate(), answer));

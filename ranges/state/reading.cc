@@ -3,6 +3,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "ranges/proto/partition.pb.h"
+#include "ranges/state/changes.h"
 #include "ranges/state/marks.h"
 #include "ranges/state/versions.h"
 
@@ -145,6 +146,11 @@ absl::Status ReadRows(Fiber& fiber, PartitionState& state, const machine::StoreV
     }
     if (!lock) lock = state.locks.FindWriter(span, read.stamp());
   }
+  const bool is_feed = read.has_range() && read.changes_after() > 0;
+  ChangedKeys changed;
+  if (is_feed && !lock) {
+    ASSIGN_OR_RETURN(changed, FindChangedKeys(state, read));
+  }
   const uint64_t released_at = state.released_at;
   ViewReader reader(state, view);
   RETURN_IF_ERROR(reader.Open(fiber, read.range().range().begin(), read.stamp()));
@@ -175,6 +181,7 @@ absl::Status ReadRows(Fiber& fiber, PartitionState& state, const machine::StoreV
   }
   result.set_code(internal::Result::DONE);
   result.set_stamp(head.time);
+  if (is_feed) return ReadChanges(fiber, view, head, reader.tombstones(), changed, read, answer);
   return read.has_range() ? ReadRange(fiber, reader, read, answer)
                           : ReadKeys(fiber, reader.versions(), read, result);
 }

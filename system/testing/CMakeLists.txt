@@ -7,6 +7,9 @@ lockstep_library(system_sim
 
 target_sources(lockstep_system_sim PRIVATE layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES layout_operator.h lock_monitor.h)
 
+target_sources(lockstep_system_sim PRIVATE feed_consumer.cc feed_oracle.cc PUBLIC FILE_SET HEADERS FILES feed_consumer.h feed_oracle.h)
+target_link_libraries(lockstep_system_sim PRIVATE lockstep_ranges_backup lockstep_sim_backups)
+
 lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
     partition/large_ranges_model.cc partition/restore_episode.cc

@@ -72,7 +72,8 @@ std::optional<checkers::Violation> RangesHistory::Check() {
     return checkers::Violation{"list append", lists.anomalies.front().text,
                                lists.anomalies.front().name};
   }
-  return checkers::CheckStamps(operations);
+  if (auto violation = checkers::CheckStamps(operations)) return violation;
+  return CheckFeed(std::move(operations), windows_);
 }
 
 }  // namespace lockstep::system

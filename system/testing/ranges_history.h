@@ -9,6 +9,7 @@
 
 #include "checkers/stamp_certificate.h"
 #include "checkers/transactions/txn_history.h"
+#include "system/testing/feed_oracle.h"
 #include "system/testing/vote_monitor.h"
 
 namespace lockstep::system {
@@ -31,6 +32,7 @@ class RangesHistory final {
  public:
   void AddRead(checkers::StampedOperation read) { reads_.push_back(std::move(read)); }
   void AddCommit(CommitRecord commit) { commits_.push_back(std::move(commit)); }
+  void AddWindow(FeedWindow window) { windows_.push_back(std::move(window)); }
   // For the checker that knows no stamps.
   void AddListTransaction(uint64_t client, int64_t call, int64_t returned,
                           checkers::Outcome outcome, const std::vector<ListStep>& steps);
@@ -54,6 +56,7 @@ class RangesHistory final {
 
   std::vector<checkers::StampedOperation> reads_;
   std::vector<CommitRecord> commits_;
+  std::vector<FeedWindow> windows_;
   checkers::TxnHistory lists_;
   VoteMonitor votes_;
   std::optional<checkers::Violation> violation_;

@@ -33,6 +33,22 @@ test("single operations", async () => {
   assert.deepEqual([await db.add("n", large), await db.add("n", 1), await db.max("n", 5)], [large, large + 1n, large + 1n]);
 });
 
+test("changes and holds", async () => {
+  const after = await db.now();
+  await db.hold("node", { at: after, ttlSeconds: 600 });
+  const expected = [];
+  for (const value of [Buffer.alloc(2 ** 20), Buffer.of(), undefined]) {
+    expected.push({ key: Buffer.from("feed"), value, stamp: await (value ? db.put("feed", value) : db.delete("feed")) });
+  }
+  const pages = [];
+  for await (const page of db.changes({ prefix: "feed", after })) pages.push(page);
+  assert.deepEqual(pages.flatMap((page) => page.changes), expected);
+  assert.deepEqual(pages.map((page) => page.isCheckpoint), [false, true]);
+  assert.deepEqual((await db.holds()).map((hold) => [hold.name, hold.stamp]), [["node", after]]);
+  await db.releaseHold("node");
+  assert.deepEqual(await db.holds(), []);
+});
+
 test("more concurrent calls than connections", async () => {
   assert.equal(new Set(await Promise.all(Array.from({ length: 400 }, () => db.add("many", 1)))).size, 400);
   assert.equal(Number(await db.get("many")), 400);

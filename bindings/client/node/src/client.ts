@@ -1,5 +1,6 @@
 import { backoff, Cluster, type Committed } from "./cluster";
 import { Conflict, InvalidArgument, ResourceExhausted, TooOld, Unavailable, UnknownOutcome } from "./errors";
+import { callHold, type ChangeOptions, type ChangePage, changePages, type Hold } from "./feed";
 import { checkLimit, type Data, type KeyRange, type RangeOptions, type Row, Span, toBytes, valuesOf } from "./keys";
 import { Node, type TlsOptions } from "./node";
 import { Transaction } from "./transaction";
@@ -96,6 +97,30 @@ export class Client {
     const rows = [];
     for await (const row of this.scan(options)) rows.push(row);
     return rows;
+  }
+
+  /**
+   * Yields the puts and deletions after a timestamp, those of each key in order. Throws TooOld if they have left the history.
+   *
+   * It ends at `until` or at the present, or never with `follow`. Pages may be empty.
+   */
+  changes(options: ChangeOptions): AsyncGenerator<ChangePage, void> {
+    return changePages(this.#cluster, options);
+  }
+
+  /** Keeps the history from `at` on. Calling it again moves and renews the hold. */
+  async hold(name: string, { at, ttlSeconds }: { at: bigint; ttlSeconds: number }): Promise<void> {
+    await callHold(this.#cluster, { name, stamp: `${at}`, ttl_seconds: `${ttlSeconds}` });
+  }
+
+  /** Succeeds also if there is no such hold. */
+  async releaseHold(name: string): Promise<void> {
+    await callHold(this.#cluster, { name, release: true });
+  }
+
+  /** Returns the holds that have not expired. */
+  holds(): Promise<Hold[]> {
+    return callHold(this.#cluster, {});
   }
 
   /** Returns the commit timestamp. */

@@ -42,7 +42,7 @@ export class Cluster {
   constructor(readonly nodes: Node[], readonly timeoutMs: number) {}
 
   async now(): Promise<bigint> {
-    const stamp = BigInt((await this.#ask<{ read_stamp: string }>("begin", {})).read_stamp);
+    const stamp = BigInt((await this.ask<{ read_stamp: string }>("begin", {})).read_stamp);
     this.#recent = { stamp, arrived: performance.now() };
     return stamp;
   }
@@ -52,14 +52,14 @@ export class Cluster {
   }
 
   async read(keys: Buffer[], stamp: bigint): Promise<Row[]> {
-    return parseRows((await this.#ask<ReadResponse>("read", { keys: keys.map(encode), read_stamp: String(stamp) })).rows);
+    return parseRows((await this.ask<ReadResponse>("read", { keys: keys.map(encode), read_stamp: String(stamp) })).rows);
   }
 
   /** Yields the rows of each page with the range that it covers. All are read at one timestamp. */
   async *pages(span: Span, pageRows: number, reverse: boolean, stamp: bigint): AsyncGenerator<{ covered: Span; rows: Row[] }> {
     for (;;) {
       const wanted = { range: span, limit: String(pageRows), reverse };
-      const answer = await this.#ask<ReadResponse>("read", { ranges: [wanted], read_stamp: String(stamp) });
+      const answer = await this.ask<ReadResponse>("read", { ranges: [wanted], read_stamp: String(stamp) });
       const [page] = answer.ranges;
       const rows = parseRows(page.rows);
       if (!page.rest) return yield { covered: span, rows };
@@ -90,7 +90,7 @@ export class Cluster {
 
   async outcome(transactionId: Buffer, key: Buffer): Promise<bigint | undefined> {
     const request = { transaction_id: encode(transactionId), key: encode(key) };
-    const answer = await this.#ask<{ outcome?: string; stamp: string }>("outcome", request).catch((error: Error) => {
+    const answer = await this.ask<{ outcome?: string; stamp: string }>("outcome", request).catch((error: Error) => {
       // The node's assurance is about this call, not about the commit.
       throw new UnknownOutcome(error.message.replaceAll("; nothing happened", ""), transactionId, key);
     });
@@ -109,7 +109,7 @@ export class Cluster {
   }
 
   /** For calls that may be repeated: tries every node, until one gives a final answer. */
-  async #ask<T>(method: string, request: object): Promise<T> {
+  async ask<T>(method: string, request: object): Promise<T> {
     const reasons: string[] = [];
     const mayRetry = backoff(this.timeoutMs);
     do {

@@ -40,7 +40,7 @@ class Cluster:
         self._recent = (0, float("-inf"))  # a timestamp, and when it arrived
 
     def now(self) -> int:
-        stamp = int(self._ask("begin", {})["read_stamp"])
+        stamp = int(self.ask("begin", {})["read_stamp"])
         self._recent = (stamp, time.monotonic())
         return stamp
 
@@ -49,14 +49,14 @@ class Cluster:
         return stamp if time.monotonic() - arrived < STAMP_REUSE_SECONDS else self.now()
 
     def read(self, keys: list[bytes], stamp: int) -> dict[bytes, Row]:
-        answer = self._ask("read", {"keys": [encode(key) for key in keys], "read_stamp": str(stamp)})
+        answer = self.ask("read", {"keys": [encode(key) for key in keys], "read_stamp": str(stamp)})
         return {row.key: row for row in rows_field(answer, "rows")}
 
     def pages(self, span: Span, page_rows: int, reverse: bool, stamp: int) -> Iterator[tuple[Span, list[Row]]]:
         """Yields the rows of each page with the range that it covers. All are read at one timestamp."""
         while True:
             wanted = {"range": span.to_json(), "limit": str(page_rows), "reverse": reverse}
-            answer = self._ask("read", {"ranges": [wanted], "read_stamp": str(stamp)})
+            answer = self.ask("read", {"ranges": [wanted], "read_stamp": str(stamp)})
             stamp, page = int(answer["read_stamp"]), answer["ranges"][0]
             if "rest" not in page:
                 yield span, rows_field(page, "rows")
@@ -84,7 +84,7 @@ class Cluster:
 
     def outcome(self, transaction_id: bytes, key: bytes) -> int | None:
         try:
-            answer = self._ask("outcome", {"transaction_id": encode(transaction_id), "key": encode(key)})
+            answer = self.ask("outcome", {"transaction_id": encode(transaction_id), "key": encode(key)})
         except LockstepError as error:
             # The node's assurance is about this call, not about the commit.
             raise UnknownOutcome(str(error).replace("; nothing happened", ""), transaction_id, key) from None
@@ -102,7 +102,7 @@ class Cluster:
                 self._current = (index + 1) % len(self.nodes)
             raise
 
-    def _ask(self, method: str, request: Json) -> Json:
+    def ask(self, method: str, request: Json) -> Json:
         """For calls that may be repeated: tries every node, until one gives a final answer."""
         reasons = {}
         for _ in attempts(self.timeout):

@@ -6,6 +6,7 @@ import ssl
 from typing import Callable, Iterable, Iterator, TypeVar
 
 from ._cluster import Cluster, Committed, attempts
+from ._feed import ChangePage, Hold, call_hold, change_pages
 from ._keys import Data, Row, check_limit, key_list, span_of, to_bytes
 from ._node import Node
 from .errors import Conflict, InvalidArgument, LockstepError, ResourceExhausted, TooOld, Unavailable, UnknownOutcome
@@ -82,6 +83,30 @@ class Client:
               at: int = 0) -> list[Row]:
         """As scan, in a list."""
         return list(self.scan(begin, end, prefix=prefix, limit=limit, reverse=reverse, at=at))
+
+    def changes(self, begin: Data = b"", end: Data = b"", *, prefix: Data | None = None, after: int, until: int = 0,
+                follow: bool = False) -> Iterator[ChangePage]:
+        """Yields the puts and deletions after a timestamp, those of each key in order. Raises TooOld if they have left the history.
+
+        It ends at `until` or at the present, or never with `follow`. Pages may be empty.
+        """
+        if after <= 0:
+            raise InvalidArgument("after must be a timestamp, such as now()")
+        if follow and until:
+            raise InvalidArgument("give either until or follow")
+        return change_pages(self._cluster, span_of(begin, end, prefix), after, until, follow)
+
+    def hold(self, name: str, *, at: int, ttl_seconds: int) -> None:
+        """Keeps the history from `at` on. Calling it again moves and renews the hold."""
+        call_hold(self._cluster, {"name": name, "stamp": str(at), "ttl_seconds": str(ttl_seconds)})
+
+    def release_hold(self, name: str) -> None:
+        """Succeeds also if there is no such hold."""
+        call_hold(self._cluster, {"name": name, "release": True})
+
+    def holds(self) -> list[Hold]:
+        """Returns the holds that have not expired."""
+        return call_hold(self._cluster, {})
 
     def put(self, key: Data, value: Data) -> int:
         """Returns the commit timestamp."""
