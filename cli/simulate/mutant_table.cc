@@ -194,7 +194,7 @@ const std::vector<campaign::MutantInfo>& AllMutants() {
        false, "scaling"},
       {mutant::kM540FeedTrustsJournal, "M540", "the change feed misses imported rows", "partitions",
        false, "scaling"},
-      {mutant::kM541FeedIgnoresTombstones, "M541", "the change feed misses a large deletion",
+      {mutant::kM541FeedSkipsOverwritten, "M541", "the change feed skips overwritten values",
        "partitions", false, "partitions"},
       {mutant::kM482UpkeepCrowdedOut, "M482", "uncommitted requests keep leases from ending",
        "overload", false, "leases"},

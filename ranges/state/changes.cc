@@ -30,7 +30,6 @@ class ChangeCollector final {
  private:
   // The journal learns of its keys only as it is expanded.
   bool HasTombstoneInWindow() const {
-    if (mutant::Enabled(mutant::kM541FeedIgnoresTombstones)) return false;
     return std::ranges::any_of(tombstones_.all(), [&](const Tombstone& one) {
       return one.stamp > read_.changes_after() && one.stamp <= read_.stamp() &&
              one.span.Overlaps(span_);
@@ -86,6 +85,10 @@ class ChangeCollector final {
   }
 
   void Add(const std::string& key, const Version& version) {
+    if (mutant::Enabled(mutant::kM541FeedSkipsOverwritten) && !answer_.changes().empty() &&
+        answer_.changes().rbegin()->key() == key) {
+      answer_.mutable_changes()->RemoveLast();
+    }
     v1::Change& change = *answer_.add_changes();
     change.set_key(key);
     change.set_value(std::string(version.value));

@@ -40,8 +40,8 @@ inline constexpr Id kM534ExportsBothHalves{534};
 inline constexpr Id kM535ReleasedBeforeCopied{535};
 // The change feed trusts a journal that lacks the rows of a split or merge.
 inline constexpr Id kM540FeedTrustsJournal{540};
-// The change feed overlooks range tombstones that are not expanded yet.
-inline constexpr Id kM541FeedIgnoresTombstones{541};
+// The change feed has only the last change of a key in each page.
+inline constexpr Id kM541FeedSkipsOverwritten{541};
 
 }  // namespace lockstep::mutant
 

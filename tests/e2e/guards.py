@@ -120,6 +120,8 @@ SERVICES = {
     },
     "lockstep.ranges.v1.Ranges": {
         "Begin": Row(PERMITTED, READS, {}),
+        "Changes": Row(PERMITTED, READS, {}),
+        "Hold": Row(PERMITTED, WRITES, {"name": "gone", "release": True}),
         "Read": Row(PERMITTED, READS, {"keys": [b64("k")]}),
         "Scan": Row(PERMITTED, READS, {}),
         "Commit": Row(PERMITTED, GROWS, {"writes": [{**KEY, "value": b64("secret")}]}),
