@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/node/backup/seed.h"
@@ -74,6 +75,11 @@ class Reconciliation final {
 
  private:
   struct Loaded final {
+    bool MayHave(const std::string& key) const {
+      return state.descriptor.range.Contains(key) ||
+             (state.transfer.has_leftover() && Span::Of(state.transfer.span()).Contains(key));
+    }
+
     machine::GroupStore& rows;
     PartitionState state;
   };
@@ -81,7 +87,8 @@ class Reconciliation final {
   struct Finished final {
     Stamp commit = 0;
     std::string anchor;  // of one participant, as shown
-    size_t participants = 0;
+    uint64_t anchor_hash = 0;
+    bool has_others = false;
   };
 
   absl::Status Decide(Fiber& fiber, const std::string& id, const Vote& any) {
@@ -90,19 +97,25 @@ class Reconciliation final {
     bool is_aborted = false;
     std::string missing;
     for (const std::string& anchor : any.anchors) {
-      const auto owner = std::ranges::find_if(
-          loaded_, [&](const Loaded& one) { return one.state.descriptor.range.Contains(anchor); });
-      if (owner == loaded_.end()) return MalformedRow("vote");
-      if (const Vote* vote = owner->state.votes.Find(id)) {
-        last_vote = std::max(last_vote, vote->stamp);
-        if (vote->is_committed) committed = vote->stamp;
-        continue;
+      bool is_known = false;
+      // Around a transfer, several copies may know the anchor.
+      for (const Loaded& one : loaded_) {
+        if (!one.MayHave(anchor)) continue;
+        // After a merge, the vote may be that of another anchor.
+        const Vote* const vote = one.state.votes.Find(id);
+        if (vote != nullptr && vote->anchor == anchor) {
+          last_vote = std::max(last_vote, vote->stamp);
+          if (vote->is_committed) committed = vote->stamp;
+          is_known = true;
+          continue;
+        }
+        ASSIGN_OR_RETURN(const std::optional<Stamp> record,
+                         ReadRecord(fiber, *one.rows.Snapshot(), anchor, id));
+        committed = std::max(committed, record.value_or(0));
+        is_aborted |= record == 0;
+        is_known |= record.has_value();
       }
-      ASSIGN_OR_RETURN(const std::optional<Stamp> record,
-                       ReadRecord(fiber, *owner->rows.Snapshot(), anchor, id));
-      committed = std::max(committed, record.value_or(0));
-      is_aborted |= record == 0;
-      if (!record) absl::StrAppend(&missing, " ", Shown(anchor));
+      if (!is_known) absl::StrAppend(&missing, " ", Shown(anchor));
     }
     if (committed == 0 && !is_aborted && missing.empty()) committed = last_vote;
     outcomes_[id] = committed <= cut_ ? committed : 0;
@@ -150,7 +163,10 @@ class Reconciliation final {
   void CountFinished(const std::string& id, Stamp commit, const std::string& anchor) {
     if (is_complete_ || commit <= complete_until_ || StampOfId(id) <= horizon_) return;
     if (outcomes_.contains(id)) return;
-    ++finished_.try_emplace(id, Finished{commit, Shown(anchor)}).first->second.participants;
+    // A transfer leaves the same record in two partitions.
+    const uint64_t hash = base::Checksum64(anchor);
+    Finished& one = finished_.try_emplace(id, Finished{commit, Shown(anchor), hash}).first->second;
+    one.has_others |= one.anchor_hash != hash;
     if (finished_.size() > kRecordsComparedMax) finished_.erase(finished_.begin());
   }
 
@@ -184,7 +200,7 @@ class Reconciliation final {
   void ReportMissing() {
     // A record does not list the other participants, but there is at least one.
     for (const auto& [id, one] : finished_) {
-      if (one.participants > 1) continue;
+      if (one.has_others) continue;
       NamePartial(id, one.commit, "only the partition of " + one.anchor + " has its writes");
     }
     if (named_ > kTransactionsNamedMax) {

@@ -1,6 +1,5 @@
 #include "system/backup.h"
 
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -10,9 +9,9 @@
 #include "framework/base/status_macros.h"
 #include "framework/recovery/restored_groups.h"
 #include "kv/state/kv_machine.h"
-#include "ranges/restored_partitions.h"
+#include "ranges/coverage.h"
 #include "system/cluster_rows.h"
-#include "system/stamp_clock.h"
+#include "system/partition_restore.h"
 
 namespace lockstep::system {
 namespace {
@@ -24,27 +23,6 @@ absl::Status BumpKeyspace(Fiber& fiber, machine::GroupStore& rows, const Restore
   RETURN_IF_ERROR(kv::BumpRevision(fiber, *transaction, restore.revision_bump));
   if (restore.skips_to_clock) RETURN_IF_ERROR(kv::OpenRevisionGap(fiber, *transaction));
   return replica::CommitWaiting(fiber, rows, std::move(transaction));
-}
-
-absl::Status RestorePartitions(Fiber& fiber, replica::RestoredGroups& groups,
-                               const Catalog& catalog, const RestoreOptions& restore) {
-  std::vector<ranges::RestoredPartition> partitions;
-  for (const replica::HostedGroup& one : catalog.groups) {
-    const std::optional<ranges::Descriptor> descriptor = DescriptorOf(one);
-    if (!descriptor) continue;
-    partitions.push_back({*descriptor, &groups.Rows(one.group), groups.LastTime(one.group).ns});
-  }
-  const replica::BackupManifest& manifest = groups.manifest();
-  ranges::RestoreCut cut{restore.partitions_at, !manifest.is_offline};
-  if (cut.is_complete)
-    cut.stamp = std::min(manifest.timestamp, cut.stamp.value_or(ranges::kNewest));
-  ASSIGN_OR_RETURN(
-      const ranges::Stamp newest,
-      ranges::ReconcilePartitions(fiber, partitions, cut,
-                                  [&](const std::string& text) { groups.Report(text); }));
-  if (newest == 0) return absl::OkStatus();
-  // The member's system group may lag behind its partitions.
-  return TookEffect(groups.Apply(fiber, kSystemGroup, RaiseBoundCommand(newest + 1))).status();
 }
 
 absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupId main,
@@ -83,14 +61,31 @@ void ConfigureRestore(replica::NodeOptions& options, const RestoreOptions& resto
   };
 }
 
-absl::Status CheckPinnedHistory(Fiber& fiber, const replica::BackupGroup& group,
-                                const machine::StoreView& view, int64_t timestamp) {
-  if (!group.hosted || !DescriptorOf(*group.hosted)) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const ranges::Head head, ranges::ReadHead(fiber, view));
-  if (head.horizon <= timestamp) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(
-      "group ", group.id.value(),
-      " dropped the history that this backup needs, perhaps after a clock jump; try again"));
+std::vector<replica::PlacedGroup> LocatePartitions(const Catalog& catalog) {
+  std::vector<replica::PlacedGroup> groups;
+  for (const replica::HostedGroup& one : catalog.groups) {
+    if (DescriptorOf(one)) groups.push_back({one, catalog.layout.Of(one.group).Routes()});
+  }
+  return groups;
+}
+
+absl::StatusOr<std::string> DescribePinnedPartition(Fiber& fiber, const replica::HostedGroup& group,
+                                                    const machine::StoreView& view) {
+  const std::optional<ranges::Descriptor> first = DescriptorOf(group);
+  if (!first) return absl::InvalidArgumentError("the group is not a partition");
+  ASSIGN_OR_RETURN(const ranges::PartitionCopy copy,
+                   ranges::ReadCopy(fiber, group.group, *first, view));
+  return ranges::EncodeCopy(copy);
+}
+
+absl::Status CheckPinnedPartitions(const Catalog& catalog,
+                                   const std::map<GroupId, std::string>& descriptions,
+                                   int64_t timestamp) {
+  std::vector<ranges::PartitionCopy> copies;
+  for (const auto& [group, bytes] : descriptions) {
+    ASSIGN_OR_RETURN(copies.emplace_back(), ranges::DecodeCopy(group, bytes));
+  }
+  return ranges::CheckCoverage(catalog.partitions, copies, timestamp);
 }
 
 absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
@@ -100,6 +95,7 @@ absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
   RETURN_IF_ERROR(refreshed);
   const Catalog catalog = follower.catalog();
   for (const replica::HostedGroup& one : catalog.groups) {
+    if (DescriptorOf(one)) continue;
     while (!follower.main().Of(one.group).Term(fiber, deadline).ok()) {
       if (fiber.now() >= deadline) {
         return absl::UnavailableError(absl::StrCat("group ", one.group.value(), " is not open"));
@@ -108,13 +104,7 @@ absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
     }
   }
   if (catalog.partitions.empty()) return 0;
-  ASSIGN_OR_RETURN(const ranges::Stamp stamp, partitions.Draw(fiber, deadline));
-  absl::Status status;
-  ranges::InParallel(fiber, catalog.partitions.size(), [&](Fiber& own, size_t i) {
-    status.Update(partitions.CatchUp(own, catalog.partitions[i], stamp, deadline));
-  });
-  RETURN_IF_ERROR(status);
-  return stamp;
+  return partitions.Draw(fiber, deadline);
 }
 
 }  // namespace lockstep::system

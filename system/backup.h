@@ -3,9 +3,13 @@
 #define LOCKSTEP_SYSTEM_BACKUP_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "framework/node/backup/placed_backup.h"
 #include "framework/node/node_options.h"
 #include "kv/backup/revision_bump.h"
 #include "ranges/partitions.h"
@@ -23,19 +27,26 @@ struct RestoreOptions final {
   std::optional<ranges::Stamp> partitions_at{};
   // After the bump, revisions continue from the clock (kv/state/mvcc/revision_gap.h).
   bool skips_to_clock = true;
+  // Key ranges without a current copy do not fail the restore. They get an outdated one, or start
+  // empty.
+  bool allows_missing_ranges = false;
 };
 
 // Sets all that a restore needs to know about the service.
 void ConfigureRestore(replica::NodeOptions& options, const RestoreOptions& restore = {});
 
-// For BackupOptions::prepare. Waits until this node has opened all groups, and has all entries of
-// the partitions up to a new stamp. Returns that stamp, or 0 without partitions. Suspends.
+// For PlacedBackup::prepare. Waits until this node has the newest catalog and has opened all
+// keyspaces. Returns a new stamp, or 0 without partitions. Suspends.
 absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
                                       ranges::Partitions& partitions, MonoTime deadline);
 
-// For BackupOptions::check_pinned. UNAVAILABLE: a partition's history starts after the timestamp.
-absl::Status CheckPinnedHistory(Fiber& fiber, const replica::BackupGroup& group,
-                                const machine::StoreView& view, int64_t timestamp);
+// For PlacedBackup::locate, ServePins and PlacedBackup::check.
+std::vector<replica::PlacedGroup> LocatePartitions(const Catalog& catalog);
+absl::StatusOr<std::string> DescribePinnedPartition(Fiber& fiber, const replica::HostedGroup& group,
+                                                    const machine::StoreView& view);
+absl::Status CheckPinnedPartitions(const Catalog& catalog,
+                                   const std::map<GroupId, std::string>& descriptions,
+                                   int64_t timestamp);
 
 }  // namespace lockstep::system
 

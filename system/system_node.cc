@@ -98,6 +98,9 @@ class SystemNode final {
     work.Spawn("system.clock",
                [this](Fiber& own) { AnswerClockPolls(own, follower_.system(), environment_); });
     follower_.AwaitFounding(fiber, host);
+    work.Spawn("system.pins", [this](Fiber& own) {
+      replica::ServePins(own, follower_.main(), DescribePinnedPartition);
+    });
     work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
     work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
     work.Spawn("system.departures", [this](Fiber& own) {
@@ -255,10 +258,16 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
     return service;
   };
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
-  options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
-    return setup->running.lock()->PrepareBackup(fiber, deadline);
-  };
-  options.backup.check_pinned = CheckPinnedHistory;
+  options.backup.prepare = replica::PlacedBackup{
+      .prepare =
+          [setup](Fiber& fiber, MonoTime deadline) {
+            return setup->running.lock()->PrepareBackup(fiber, deadline);
+          },
+      .locate = [setup] { return LocatePartitions(setup->running.lock()->catalog()); },
+      .check =
+          [setup](const auto& descriptions, int64_t timestamp) {
+            return CheckPinnedPartitions(setup->running.lock()->catalog(), descriptions, timestamp);
+          }};
   options.backup.stored_schedules = [setup] {
     return setup->running.lock()->catalog().backup_schedules;
   };

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <boost/json.hpp>
 #include <filesystem>
+#include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +16,7 @@
 #include "cli/table.h"
 #include "framework/backups/archive.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/envelope.h"
 #include "framework/node/admin_service.h"
 #include "framework/recovery/restore.h"
 #include "server/admin/command_loop.h"
@@ -24,7 +27,7 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kBackupFooter[] = R"(
-A backup has every group of a node: all keyspaces, the catalog and the partitions, or a hub, or your
+A backup has every group of a cluster: all keyspaces, the catalog and the partitions, or a hub, or your
 own service. docs/operations/recovery.md has the procedures. A location is a path or s3://BUCKET/PATH.
 S3 needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.
 
@@ -52,15 +55,52 @@ std::string ServiceOf(const replica::BackupManifest& manifest) {
   return manifest.service.empty() ? replica::kUnnamedService : manifest.service;
 }
 
-std::string KindOfGroup(const replica::BackupManifest& manifest,
-                        const replica::BackupGroup& group) {
+// Nothing: the range is known only once the log is applied.
+using RangesByGroup = std::map<GroupId, std::optional<ranges::Span>>;
+
+void FollowRange(const replica::BackupChunk& chunk, std::optional<ranges::Span>& range) {
+  using ranges::internal::TransferStep;
+  for (const wire::SnapshotRow& row : chunk.rows) {
+    if (machine::Column{row.column} != machine::Column::kSystem ||
+        row.key != ranges::kDescriptorKey)
+      continue;
+    if (const auto stored = ranges::DecodeDescriptor(row.value)) range = stored->range;
+  }
+  for (const raft::Entry& entry : chunk.entries) {
+    const auto envelope = entry.payload ? replica::DecodeEnvelope(*entry.payload) : std::nullopt;
+    ranges::internal::Command command;
+    if (!envelope || envelope->kind != replica::EnvelopeKind::kCommand ||
+        !command.ParseFromString(std::string(envelope->command)))
+      continue;
+    const TransferStep::Kind kind = command.transfer().kind();
+    if (kind == TransferStep::RELEASE || kind == TransferStep::ACTIVATE) range.reset();
+  }
+}
+
+// Reads the backup to its end.
+absl::StatusOr<RangesByGroup> ReadPartitionRanges(Fiber& fiber, replica::BackupReader& backup) {
+  RangesByGroup partitions;
+  for (const replica::BackupGroup& group : backup.manifest().groups) {
+    if (!group.hosted || backup.manifest().service != system::kServiceName) continue;
+    if (const auto first = system::DescriptorOf(*group.hosted)) partitions[group.id] = first->range;
+  }
+  for (;;) {
+    ASSIGN_OR_RETURN(const std::optional<replica::BackupChunk> chunk, backup.Next(fiber));
+    if (!chunk) return partitions;
+    if (partitions.contains(chunk->group)) FollowRange(*chunk, partitions[chunk->group]);
+  }
+}
+
+std::string KindOfGroup(const replica::BackupManifest& manifest, const replica::BackupGroup& group,
+                        const RangesByGroup& partitions) {
   if (manifest.service != system::kServiceName) return ServiceOf(manifest);
   if (!group.hosted) return "keyspace main";
   if (group.id == system::kSystemGroup) return "catalog";
-  const auto partition = system::DescriptorOf(*group.hosted);
-  return partition
-             ? absl::StrCat("partition [", partition->range.begin, ", ", partition->range.end, ")")
-             : "keyspace";
+  if (!partitions.contains(group.id)) return "keyspace";
+  const std::optional<ranges::Span>& range = partitions.at(group.id);
+  if (!range) return "partition, resized in its log";
+  if (range->is_empty()) return "spare partition";
+  return absl::StrCat("partition [", range->begin, ", ", range->end, ")");
 }
 
 absl::Status WithBackupDevices(
@@ -181,9 +221,10 @@ absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
   const auto verify = [&](Fiber& fiber, const server::BackupDevices& devices) {
     ProgressBar progress("verified");
     return server::WithBackup(fiber, devices, path, key, progress.OnBytes(),
-                              [&](replica::BackupReader& backup) {
-                                RETURN_IF_ERROR(backup.Verify(fiber));
-                                verified = {backup.manifest(), DescribeBackup(backup)};
+                              [&](replica::BackupReader& backup) -> absl::Status {
+                                verified.manifest = backup.manifest();
+                                ASSIGN_OR_RETURN(verified.description,
+                                                 DescribeBackup(fiber, backup));
                                 return absl::OkStatus();
                               });
   };
@@ -191,16 +232,19 @@ absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
   return verified;
 }
 
-std::string DescribeBackup(const replica::BackupReader& backup) {
+absl::StatusOr<std::string> DescribeBackup(Fiber& fiber, replica::BackupReader& backup) {
+  ASSIGN_OR_RETURN(const RangesByGroup partitions, ReadPartitionRanges(fiber, backup));
   const replica::BackupManifest& manifest = backup.manifest();
   std::vector<std::vector<std::string>> rows;
   for (size_t i = 0; i < manifest.groups.size(); ++i) {
     const replica::BackupGroupSummary& summary = backup.summaries()[i];
-    rows.push_back(
-        {absl::StrCat(manifest.groups[i].id.value()), KindOfGroup(manifest, manifest.groups[i]),
-         absl::StrCat(summary.last_index.value()), replica::FormatBackupTime(summary.last_time),
-         FormatBytes(static_cast<int64_t>(summary.bytes))});
+    rows.push_back({absl::StrCat(manifest.groups[i].id.value()),
+                    KindOfGroup(manifest, manifest.groups[i], partitions),
+                    absl::StrCat(summary.last_index.value()),
+                    replica::FormatBackupTime(summary.last_time),
+                    FormatBytes(static_cast<int64_t>(summary.bytes))});
   }
+  std::ranges::sort(rows, {}, [](const auto& row) { return std::pair(row[0].size(), row[0]); });
   return absl::StrCat(
       manifest.is_offline ? "offline" : "online", " backup of member ",
       absl::Hex(manifest.node.value()), " of cluster ", absl::Hex(manifest.cluster.value()),

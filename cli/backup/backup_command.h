@@ -21,8 +21,8 @@ struct VerifiedBackup final {
 // Reads the whole file or S3 object. Errors name it. Blocks.
 absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
                                                     const backups::Key& key);
-// A line about the backup and a table of its groups. REQUIRES: the reader is at its end.
-std::string DescribeBackup(const replica::BackupReader& backup);
+// Verifies the backup, and returns a line about it and a table of its groups. Suspends.
+absl::StatusOr<std::string> DescribeBackup(Fiber& fiber, replica::BackupReader& backup);
 // Prints an error, and returns the exit code.
 int EndBackupCommand(const std::string& what, const absl::Status& status);
 

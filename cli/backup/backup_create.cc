@@ -1,5 +1,6 @@
 // `lockstep backup create`: online from a running node, or offline from a data directory.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,6 +21,7 @@
 #include "server/backups/locations.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
+#include "system/backup.h"
 
 namespace lockstep::cli {
 namespace {
@@ -71,6 +73,7 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
   }
   replica::NodeOptions options;
   if (service != replica::kUnnamedService) options.backup.service = service;
+  if (service == system::kServiceName) options.describe_hosted = system::DescribeGroup;
   server::UseRocksStores([&] { return flags.data_dir; }, options);
   ASSIGN_OR_RETURN(const auto member, replica::StoppedMember::Open(fiber, environment, options));
   return SaveBackup(fiber, server::BackupDevices::Of(environment), flags.file, key,
@@ -92,6 +95,13 @@ absl::Status CreateOffline(const BackupCreateFlags& flags,
   WriteOutput("saved " + flags.file + ": " + backup.description);
   PrintError(kBackupCreate,
              "warning: this member may have lagged; writes after a group's last entry are missing");
+  if (backup.manifest.service == system::kServiceName &&
+      std::ranges::count(backup.manifest.groups, system::kSystemGroup, &replica::BackupGroup::id) >
+          0) {
+    PrintError(kBackupCreate,
+               "warning: partitions that are only on other members are not included; back up every "
+               "survivor, and restore the files together");
+  }
   return absl::OkStatus();
 }
 
@@ -105,8 +115,7 @@ absl::StatusOr<std::string> CopyDownload(Fiber& fiber, const replica::BackupInpu
     return bytes;
   };
   ASSIGN_OR_RETURN(replica::BackupReader backup, replica::BackupReader::Open(fiber, copy));
-  RETURN_IF_ERROR(backup.Verify(fiber));
-  return DescribeBackup(backup);
+  return DescribeBackup(fiber, backup);
 }
 
 int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber, Client& client) {

@@ -15,6 +15,7 @@
 #include "cli/progress_bar.h"
 #include "docs-memory/hub/hub_node.h"
 #include "framework/base/status_macros.h"
+#include "framework/recovery/combined_backup.h"
 #include "framework/recovery/restore.h"
 #include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
@@ -26,11 +27,12 @@ namespace {
 constexpr char kBackupRestore[] = "backup restore";
 
 struct BackupRestoreFlags final {
-  std::string file;
+  std::vector<std::string> files;
   std::string key_file;
   server::RestoreTarget target;
   std::optional<int64_t> revision_bump;
   int64_t partitions_at = 0;
+  bool allows_missing_ranges = false;
   bool has_numbered_members = false;
   std::vector<std::string> skip_entries;
 };
@@ -68,7 +70,8 @@ absl::Status ConfigureService(const BackupRestoreFlags& flags,
   }
   system::RestoreOptions restore{
       .revision_bump = flags.revision_bump.value_or(kv::kDefaultRevisionBump),
-      .skips_to_clock = !flags.revision_bump};
+      .skips_to_clock = !flags.revision_bump,
+      .allows_missing_ranges = flags.allows_missing_ranges};
   if (flags.partitions_at > 0) restore.partitions_at = flags.partitions_at;
   system::ConfigureRestore(node, restore);
   // Members that were restored with other flags have other rows, and must refuse each other.
@@ -81,8 +84,13 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
   server::RestoreTarget target = flags.target;
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
   ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(flags.key_file));
-  ASSIGN_OR_RETURN(const auto verified, VerifyBackupBlocking(flags.file, key));
-  const replica::BackupManifest& manifest = verified.manifest;
+  replica::BackupManifest manifest;
+  std::string descriptions;
+  for (const std::string& file : flags.files) {
+    ASSIGN_OR_RETURN(const auto verified, VerifyBackupBlocking(file, key));
+    manifest = verified.manifest;
+    absl::StrAppend(&descriptions, descriptions.empty() ? "" : "and an ", verified.description);
+  }
   if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
   config.node.skip_entries = flags.skip_entries;
   RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
@@ -96,15 +104,21 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
       progress.Clear();
       PrintError(kBackupRestore, "warning: " + text);
     };
-    return server::WithBackup(
-        fiber, server::BackupDevices::Of(environment), flags.file, key, progress.OnBytes(),
-        [&](replica::BackupReader& backup) {
-          return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
-        });
+    std::vector<replica::BackupSource> sources;
+    sources.reserve(flags.files.size());
+    for (const std::string& file : flags.files) {
+      sources.emplace_back([&](Fiber& own, const replica::BackupUse& use) {
+        return server::WithBackup(own, server::BackupDevices::Of(environment), file, key,
+                                  progress.OnBytes(), use);
+      });
+    }
+    return replica::CombineBackups(fiber, sources, [&](replica::BackupReader& backup) {
+      return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
+    });
   };
   RETURN_IF_ERROR(server::RestoreIntoBlocking(target, config, restore));
   WriteOutput(absl::StrCat("restored member ", target.node.name, " of ", config.node.members.size(),
-                           " to ", target.data_dir, " from an ", verified.description));
+                           " to ", target.data_dir, " from an ", descriptions));
   return absl::OkStatus();
 }
 
@@ -114,7 +128,10 @@ Command AddBackupRestore(CLI::App& backup) {
   const auto flags = std::make_shared<BackupRestoreFlags>();
   CLI::App* const app =
       backup.add_subcommand("restore", "Create the data directory of one member of a new cluster");
-  app->add_option("FILE", flags->file, "Path or S3 URL, the same for all members")->required();
+  app->add_option("FILE", flags->files,
+                  "Path or S3 URL, the same for all members. Backups of several stopped members "
+                  "are combined")
+      ->required();
   server::AddRestoreTargetFlags(*app, flags->target);
   AddKeyFlag(*app, flags->key_file);
   app->add_option("--bump-revision", flags->revision_bump,
@@ -123,6 +140,9 @@ Command AddBackupRestore(CLI::App& backup) {
                   "from the clock)");
   app->add_option("--partitions-at", flags->partitions_at,
                   "Drop partition transactions after this timestamp (default: the backup's)");
+  app->add_flag("--allow-missing-ranges", flags->allows_missing_ranges,
+                "Accept the loss of key ranges that no backup has a current copy of; they get an "
+                "outdated copy, or start empty");
   app->add_option("--skip-entry", flags->skip_entries,
                   "GROUP:INDEX:CHECKSUM of a log entry to refuse instead of applying it")
       ->delimiter(',');

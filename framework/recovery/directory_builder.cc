@@ -10,6 +10,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/log/log_names.h"
 #include "framework/node/directory/group_records.h"
+#include "framework/recovery/trial_restore.h"
 #include "framework/replica/store_space.h"
 
 namespace lockstep::replica {
@@ -127,6 +128,22 @@ absl::Status ClearUnfinishedDirectory(Fiber& fiber, runtime::Disk& disk, const N
     RETURN_IF_ERROR(shard < shards ? disk.SyncDirectory(fiber, path)
                                    : disk.RemoveDirectory(fiber, path));
   }
+}
+
+absl::Status FillTemporaryStore(Fiber& fiber, runtime::Environment& environment,
+                                const NodeOptions& options, const FillStores& fill) {
+  const std::string path = PathIn(ShardPath(ShardId(0)), "trial");
+  const auto run = [&]() -> absl::Status {
+    RETURN_IF_ERROR(environment.disk.CreateDirectory(fiber, path));
+    ShardStores shards;
+    ASSIGN_OR_RETURN(shards.stores.emplace_back(), options.open_store(fiber, environment, path));
+    return RunWhileThereIsSpace(fiber, shards,
+                                [&](Fiber& own) { return fill(own, shards).status(); });
+  };
+  RETURN_IF_ERROR(environment.disk.RemoveDirectory(fiber, path));
+  absl::Status status = run();
+  status.Update(environment.disk.RemoveDirectory(fiber, path));
+  return status;
 }
 
 absl::Status BuildDirectory(Fiber& fiber, runtime::Environment& environment,

@@ -1,5 +1,6 @@
 #include "framework/recovery/force_new_cluster.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -7,8 +8,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/recovery/backup_pipe.h"
 #include "framework/recovery/offline_backup.h"
 #include "framework/recovery/restore.h"
+#include "framework/recovery/trial_restore.h"
 
 namespace lockstep::replica {
 namespace {
@@ -62,6 +65,25 @@ absl::StatusOr<Identity> SurvivorIdentity(const BackupManifest& manifest) {
   return identity;
 }
 
+// A service with hosted groups may refuse a member that lacks some. That shows only once the logs
+// are applied, and must show before the directory changes.
+absl::Status TryRestore(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
+                        StoppedMember& member) {
+  const BackupManifest& manifest = member.manifest();
+  if (std::ranges::none_of(manifest.groups,
+                           [](const BackupGroup& one) { return one.hosted.has_value(); }))
+    return absl::OkStatus();
+  const RecoveryReport ignore = [](const std::string&) {};
+  return PipeBackup(
+      fiber, std::bind_front(&StoppedMember::WriteBackup, &member), [&](BackupReader& backup) {
+        return FillTemporaryStore(
+            fiber, environment, options, [&](Fiber& own, const ShardStores& stores) {
+              return RestoredGroups::Restore(own, {environment, options, stores, backup,
+                                                   manifest.cluster, manifest.members, ignore});
+            });
+      });
+}
+
 // Returns false if the member needs no recovery.
 absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environment,
                                   const NodeOptions& options) {
@@ -70,7 +92,8 @@ absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environmen
   if (member->is_alone()) return false;
   RETURN_IF_ERROR(SurvivorIdentity(member->manifest()).status());
   RETURN_IF_ERROR(CheckCanRestore(environment, options, member->manifest()));
-  const absl::Status written = WriteRescueFile(fiber, environment.disk, *member);
+  absl::Status written = TryRestore(fiber, environment, options, *member);
+  if (written.ok()) written = WriteRescueFile(fiber, environment.disk, *member);
   if (written.ok()) return true;
   RemoveRescueFile(fiber, environment.disk).IgnoreError();
   const char* const advice = absl::IsResourceExhausted(written)

@@ -10,6 +10,7 @@
 #include "framework/log/log_recovery.h"
 #include "framework/members/keys.h"
 #include "framework/node/backup/online_backup.h"
+#include "framework/node/backup/placed_backup.h"
 #include "framework/node/directory/group_records.h"
 #include "framework/raft/configuration.h"
 #include "framework/recovery/log_tail.h"
@@ -93,6 +94,15 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
     Group& group = groups_[id];
     group.shard_path = path;
     RETURN_IF_ERROR(OpenGroup(fiber, id, stores_.back().get(), std::move(log.groups[id]), group));
+    if (hosted && group.rows == nullptr && IsPlacedGroup(options, environment_, *hosted)) {
+      // A replica that has moved away or is arriving has no state, and must not pass for an empty
+      // one.
+      SnapshotStore snapshots(disk, PathIn(path, "snapshots"));
+      if (group.is_staged
+              ? absl::IsNotFound(snapshots.Read(fiber, id, group.applied.index).status())
+              : group.entries.empty())
+        continue;
+    }
     if (group.applied.index == raft::Index(0)) {
       if (!hosted && group.entries.empty()) continue;
       std::vector<NodeId>& voters = group.applied.configuration.voters;

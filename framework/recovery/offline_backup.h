@@ -23,6 +23,7 @@ class StoppedMember final {
  public:
   // Uses `store_name`, `backup.service` and `store_reader.open` of the options. Without a reader it
   // uses `open_store`, which may write. The environment must outlive the result.
+  // With `describe_hosted`, it leaves out the placed groups that have no state here.
   // NOT_FOUND: the directory has no member. DATA_LOSS: a log or a state is corrupt or missing.
   static absl::StatusOr<std::unique_ptr<StoppedMember>> Open(Fiber& fiber,
                                                              runtime::Environment& environment,

@@ -8,6 +8,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/members/agreement.h"
 #include "framework/members/keys.h"
+#include "framework/node/backup/placed_backup.h"
+#include "framework/recovery/combined_backup.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/row_segments.h"
@@ -59,6 +61,9 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
   std::vector<GroupSeed> seeds;
   for (auto& [id, group] : restored.groups_) {
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
+    auto transaction = group.rows->Begin();
+    transaction->Delete(Column::kSystem, kCopiesKey);
+    RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
     seeds.push_back(std::move(group.seed));
   }
   return seeds;
@@ -182,8 +187,11 @@ absl::Status RestoredGroups::SetHostedGroups(Fiber& fiber, const std::vector<Hos
   }
   for (const HostedGroup& one : hosted) {
     if (Has(one.group)) continue;
-    Report(
-        absl::StrCat("group ", one.group.value(), " is empty: the member had not opened it yet"));
+    // Only the service can tell whether a placed group is missed.
+    if (!IsPlacedGroup(parts_.options, parts_.environment, one)) {
+      Report(
+          absl::StrCat("group ", one.group.value(), " is empty: the member had not opened it yet"));
+    }
     RETURN_IF_ERROR(Add(fiber, {one.group, one}));
     RETURN_IF_ERROR(ApplyTail(fiber, groups_.at(one.group)));
   }

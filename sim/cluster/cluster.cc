@@ -223,7 +223,6 @@ void Cluster::Start() {
 }
 
 std::optional<checkers::Violation> Cluster::CheckRecovery() {
-  if (workloads_.front()->PlacesGroups()) return std::nullopt;
   if (!HasDrills() || !world_.draws().Chance("drill.recovery", 0, kMillion / 4))
     return std::nullopt;
   if (!RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
@@ -236,6 +235,11 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
   // A store in memory leaves nothing to recover from.
   if (survivor.disk().Find("shard-0/db/CURRENT") == nullptr) return std::nullopt;
   recovery_ = std::make_unique<RecoveryDrill>(survivor, *members_[target]->options);
+  if (workloads_.front()->PlacesGroups()) {
+    for (const size_t other : core) {
+      if (other != target) recovery_->AddSurvivor(*nodes_[other]);
+    }
+  }
   absl::Status status = recovery_->Prepare(members_[target]->shared->directory);
   if (operator_node_) operator_node_->Kill();
   for (auto& member : members_) member->may_boot = false;

@@ -1,13 +1,16 @@
 #include "sim/cluster/recovery_drill.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/directory/inspect.h"
+#include "framework/recovery/combined_backup.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/log_tail.h"
+#include "framework/recovery/offline_backup.h"
 #include "framework/recovery/restore.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/cluster/view_hash.h"
@@ -104,6 +107,7 @@ absl::Status RecoveryDrill::Prepare(replica::ShardDirectory& directory) {
     replica::Shard* const shard = directory.slot(environment.shard).shard;
     if (shard == nullptr) return absl::UnavailableError("a shard of the survivor is not up");
     for (const GroupId id : shard->group_ids()) {
+      if (shard->group(id)->is_dormant()) continue;
       states_[id].applied = shard->group(id)->status().applied;
       ASSIGN_OR_RETURN(states_[id].hash,
                        HashView(fiber, *shard->group(id)->Snapshot(), machine::Column::kPrimary));
@@ -113,11 +117,15 @@ absl::Status RecoveryDrill::Prepare(replica::ShardDirectory& directory) {
   for (uint32_t shard = 0; shard < survivor_.shard_count(); ++shard) {
     RETURN_IF_ERROR(RunOnShard(survivor_, ShardId(shard), note_states));
   }
-  if (!world_.draws().Chance("drill.backup", 0, kMillion / 2)) return absl::OkStatus();
+  const bool have_stores = std::ranges::all_of(
+      others_, [](SimNode* other) { return other->disk().Find("shard-0/db/CURRENT") != nullptr; });
+  if (have_stores && !world_.draws().Chance("drill.backup", 0, kMillion / 2))
+    return absl::OkStatus();
+  backups_.emplace_back();
   return RunOnShard(survivor_, ShardId(0), [&](Fiber& fiber, runtime::Environment& environment) {
     return replica::WriteOnlineBackup(fiber, environment, directory, options_,
                                       [&](Fiber&, std::string_view bytes) {
-                                        backup_ += bytes;
+                                        backups_.back() += bytes;
                                         return absl::OkStatus();
                                       });
   });
@@ -142,18 +150,47 @@ absl::Status RecoveryDrill::CompareStates(Fiber& fiber, replica::RestoredGroups&
 
 absl::Status RecoveryDrill::Attempt(Fiber& fiber, runtime::Environment& environment) {
   const replica::RecoveryReport ignore = [](const std::string&) {};
-  if (backup_.empty())
+  if (backups_.empty())
     return replica::ForceNewCluster(fiber, environment, options_, ignore).status();
   // An earlier attempt may have crashed after its last step.
   if (replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0))).ok()) {
     return environment.disk.SyncDirectory(fiber, replica::ShardPath(ShardId(0)));
   }
-  ASSIGN_OR_RETURN(replica::BackupReader backup, OpenBackupBytes(fiber, backup_));
-  return replica::RestoreBackup(fiber, environment, options_, backup, ignore).status();
+  std::vector<replica::BackupSource> sources;
+  sources.reserve(backups_.size());
+  for (const std::string& bytes : backups_) {
+    sources.emplace_back([&](Fiber& own, const replica::BackupUse& use) -> absl::Status {
+      ASSIGN_OR_RETURN(replica::BackupReader backup, OpenBackupBytes(own, bytes));
+      return use(backup);
+    });
+  }
+  return replica::CombineBackups(fiber, sources, [&](replica::BackupReader& backup) {
+    return replica::RestoreBackup(fiber, environment, options_, backup, ignore).status();
+  });
 }
 
-absl::Status RecoveryDrill::Recover(Workload& workload) {
-  if (backup_.empty()) node_.disk().CopyContents(survivor_.disk());
+absl::Status RecoveryDrill::BackUpSurvivors() {
+  const auto back_up = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+    ASSIGN_OR_RETURN(const auto member, replica::StoppedMember::Open(fiber, environment, options_));
+    backups_.emplace_back();
+    return member->WriteBackup(fiber, [&](Fiber&, std::string_view bytes) {
+      backups_.back() += bytes;
+      return absl::OkStatus();
+    });
+  };
+  // This shows that the refusal has left the first survivor's data.
+  RETURN_IF_ERROR(RunUntilCrash(node_, 0, false, back_up).value());
+  for (SimNode* const other : others_) {
+    node_.PowerLoss();
+    node_.disk().CopyContents(other->disk());
+    RETURN_IF_ERROR(RunUntilCrash(node_, 0, false, back_up).value());
+  }
+  node_.PowerLoss();
+  node_.disk().Wipe();
+  return absl::OkStatus();
+}
+
+absl::Status RecoveryDrill::AttemptWithCrashes() {
   Draws& draws = world_.draws();
   const uint64_t syncs = kRecoverySyncsPerShard * node_.shard_count();
   std::optional<absl::Status> result;
@@ -163,7 +200,17 @@ absl::Status RecoveryDrill::Recover(Workload& workload) {
     result = RunUntilCrash(node_, crash_at, draws.Chance("drill.power", attempt, kMillion / 2),
                            std::bind_front(&RecoveryDrill::Attempt, this));
   }
-  RETURN_IF_ERROR(*result);
+  return *result;
+}
+
+absl::Status RecoveryDrill::Recover(Workload& workload) {
+  if (backups_.empty()) node_.disk().CopyContents(survivor_.disk());
+  absl::Status recovered = AttemptWithCrashes();
+  if (absl::IsFailedPrecondition(recovered) && backups_.empty() && !others_.empty()) {
+    RETURN_IF_ERROR(BackUpSurvivors());
+    recovered = AttemptWithCrashes();
+  }
+  RETURN_IF_ERROR(recovered);
   node_.PowerLoss();
   RETURN_IF_ERROR(CheckServes(workload));
   return RunUntilCrash(node_, 0, false,

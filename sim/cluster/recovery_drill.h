@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "framework/node/node.h"
@@ -32,12 +33,14 @@ std::optional<absl::Status> RunUntilCrash(SimNode& node, uint64_t crash_at, bool
 // Reads a backup that is in memory. `bytes` must outlive the reader.
 absl::StatusOr<replica::BackupReader> OpenBackupBytes(Fiber& fiber, const std::string& bytes);
 
-// Both methods run the world, and return what went wrong.
+// Prepare and Recover run the world, and return what went wrong.
 class RecoveryDrill final {
  public:
   // `options` are the survivor's.
   RecoveryDrill(SimNode& survivor, replica::NodeOptions options);
 
+  // Its disk is used too if the first survivor lacks groups.
+  void AddSurvivor(SimNode& other) { others_.push_back(&other); }
   // Notes each group's state, and may take a backup. REQUIRES: the cluster is healthy.
   absl::Status Prepare(replica::ShardDirectory& directory);
   // Checks that the recovered node has those states, keeps the services' invariants, leads all
@@ -51,14 +54,17 @@ class RecoveryDrill final {
   };
 
   absl::Status Attempt(Fiber& fiber, runtime::Environment& environment);
+  absl::Status AttemptWithCrashes();
+  absl::Status BackUpSurvivors();
   absl::Status CompareStates(Fiber& fiber, replica::RestoredGroups& groups);
   absl::Status CheckServes(Workload& workload);
 
   SimNode& survivor_;
+  std::vector<SimNode*> others_;
   World& world_;
   replica::NodeOptions options_;
   std::map<GroupId, GroupState> states_;
-  std::string backup_;  // empty: the drill forces a new cluster
+  std::vector<std::string> backups_;  // empty: the drill forces a new cluster
   // Apart from the nemesis and the oracles of the old cluster.
   SimNetwork network_;
   SimNode node_;

@@ -5,7 +5,7 @@ lockstep_library(system_sim
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
   LIBS absl::strings)
 
-target_sources(lockstep_system_sim PRIVATE layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES layout_operator.h lock_monitor.h)
+target_sources(lockstep_system_sim PRIVATE backup_auditor.cc layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES backup_auditor.h layout_operator.h lock_monitor.h)
 
 lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc

@@ -8,6 +8,7 @@
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
+#include "system/testing/backup_auditor.h"
 #include "system/testing/layout_operator.h"
 #include "system/testing/ranges_sim_client.h"
 
@@ -82,8 +83,11 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
   const auto longest = static_cast<uint64_t>(2 * kThinkTimesPerBurst * plan.think_time.count());
   LayoutOperator layout(plan, EndpointsOf(environment, plan.endpoints), least_factor_.value_or(0));
   fiber::Scope operating(fiber.scheduler());
-  if (clients_at_work_++ == 0 && least_factor_)
+  if (clients_at_work_++ == 0 && least_factor_) {
     operating.Spawn("ranges.operator", [&](Fiber& own) { layout.Run(own); });
+    operating.Spawn("ranges.backups",
+                    [&](Fiber& own) { AuditBackups(own, environment, plan, history_); });
+  }
   while (plan.turns->Await(fiber, Nanoseconds(static_cast<int64_t>(random.Below(longest + 1))))) {
     client.RunBurst(fiber);
     random = plan.turns->Random();

@@ -11,6 +11,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
+#include "framework/node/backup/placed_backup.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/snapshots/snapshot_rows.h"
 
@@ -19,8 +20,9 @@ namespace {
 
 constexpr limits::Tunable<size_t> kBackupChunkBytes{"backup.chunk_bytes", kBackupRecordBytes, 1,
                                                     4096};
-// For all groups together. It bounds the time between the service's timestamp and the last pin.
+// For all placed groups together, and then for all others.
 constexpr Duration kBackupCatchUpTimeout = Seconds(10);
+constexpr Duration kBackupRetryPause = Milliseconds(50);
 
 // The groups of one shard, and their chunks on the way to shard 0.
 struct ShardBackup final {
@@ -81,9 +83,36 @@ absl::StatusOr<raft::Index> CatchUpForBackup(Fiber& fiber, GroupClient group, Mo
       absl::StrCat("group ", group.group().value(), " has no leader that this member can reach"));
 }
 
+// Sets the manifest's timestamp, and returns the placed groups that are pinned at it.
+absl::StatusOr<std::vector<BackupGroup>> PrepareAndPin(Fiber& fiber, const BackupOptions& options,
+                                                       BackupPins& pins, BackupManifest& manifest,
+                                                       MonoTime deadline) {
+  std::vector<BackupGroup> pinned;
+  if (!options.prepare) return pinned;
+  const auto* const placed = options.prepare.target<PlacedBackup>();
+  for (Duration pause = kBackupRetryPause;; pause += kBackupRetryPause) {
+    ASSIGN_OR_RETURN(manifest.timestamp, options.prepare(fiber, deadline));
+    if (placed == nullptr || manifest.timestamp == 0) return pinned;
+    const std::vector<PlacedGroup> groups = placed->locate();
+    const absl::Status reached = pins.Pin(fiber, groups, manifest.timestamp, deadline);
+    const absl::Status complete = placed->check(pins.descriptions(), manifest.timestamp);
+    if (complete.ok()) {
+      for (const PlacedGroup& one : groups) {
+        if (pins.descriptions().contains(one.hosted.group))
+          pinned.push_back({one.hosted.group, one.hosted});
+      }
+      return pinned;
+    }
+    if (fiber.now() + 2 * pause >= deadline) return reached.ok() ? complete : reached;
+    fiber.SleepFor(pause);
+  }
+}
+
+// The placed groups come first, so that the other nodes are needed for the shortest time.
 absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environment& environment,
                                                 GroupClient& client, const NodeOptions& options,
-                                                MonoTime deadline) {
+                                                const ShardDirectory& directory, BackupPins& pins) {
+  MonoTime deadline = fiber.now() + kBackupCatchUpTimeout;
   ASSIGN_OR_RETURN(const Identity identity,
                    ReadIdentity(fiber, environment.disk, ShardPath(environment.shard)));
   BackupManifest manifest;
@@ -94,44 +123,38 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   manifest.shards = identity.shard_count;
   manifest.created = environment.clock.Wall();
   RETURN_IF_ERROR(CatchUpForBackup(fiber, client, deadline).status());
-  if (options.backup.prepare) {
-    const absl::StatusOr<int64_t> timestamp = options.backup.prepare(fiber, deadline);
-    if (!timestamp.ok()) return BackupUnavailable(std::string(timestamp.status().message()));
-    manifest.timestamp = *timestamp;
-  }
+  const auto pinned = PrepareAndPin(fiber, options.backup, pins, manifest, deadline);
+  if (!pinned.ok()) return BackupUnavailable(std::string(pinned.status().message()));
+  deadline = fiber.now() + kBackupCatchUpTimeout;
   ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(options));
   for (const GroupOptions& one : fixed) manifest.groups.push_back({one.group, std::nullopt});
   ASSIGN_OR_RETURN(const std::vector<HostedGroup> hosted, client.Hosted(fiber, deadline));
-  for (const HostedGroup& one : hosted) manifest.groups.push_back({one.group, one});
+  for (const HostedGroup& one : hosted) {
+    if (!IsPlacedGroup(options, environment, one)) {
+      manifest.groups.push_back({one.group, one});
+    } else if (options.backup.prepare.target<PlacedBackup>() == nullptr) {
+      return absl::FailedPreconditionError(
+          "the service places groups, so its BackupOptions::prepare must be a PlacedBackup");
+    }
+  }
+  std::ranges::sort(manifest.groups, {}, [&](const BackupGroup& group) {
+    return std::pair(directory.ShardOf(group.id), group.id);
+  });
+  manifest.groups.insert(manifest.groups.begin(), pinned->begin(), pinned->end());
   ASSIGN_OR_RETURN(const auto members, client.Members(fiber, deadline));
   manifest.members = *members;
   return manifest;
 }
 
-}  // namespace
-
-absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreView& view,
-                            const GivePiece& give) {
-  for (RowPlace place;; fiber.Yield()) {
-    BackupChunk chunk{group};
-    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupChunkBytes(), place));
-    if (chunk.rows.empty()) return absl::OkStatus();
-    RETURN_IF_ERROR(give(fiber, EncodeBackupChunk(chunk)));
-  }
-}
-
-absl::Status WriteOnlineBackup(Fiber& fiber, runtime::Environment& environment,
-                               ShardDirectory& directory, const NodeOptions& options,
-                               const BackupOutput& output) {
-  const MonoTime deadline = fiber.now() + kBackupCatchUpTimeout;
+absl::Status PinAndWrite(Fiber& fiber, runtime::Environment& environment, ShardDirectory& directory,
+                         const NodeOptions& options, BackupPins& pins, const BackupOutput& output) {
   GroupClient client(environment, directory, options.group);
-  ASSIGN_OR_RETURN(BackupManifest manifest,
-                   PlanOnlineBackup(fiber, environment, client, options, deadline));
-  std::ranges::sort(manifest.groups, {}, [&](const BackupGroup& group) {
-    return std::pair(directory.ShardOf(group.id), group.id);
-  });
+  ASSIGN_OR_RETURN(const BackupManifest manifest,
+                   PlanOnlineBackup(fiber, environment, client, options, directory, pins));
+  const MonoTime deadline = fiber.now() + kBackupCatchUpTimeout;
   std::map<ShardId, ShardBackup> shards;
   for (const BackupGroup& group : manifest.groups) {
+    if (pins.descriptions().contains(group.id)) continue;
     ASSIGN_OR_RETURN(shards[directory.ShardOf(group.id)].caught_up[group.id],
                      CatchUpForBackup(fiber, client.Of(group.id), deadline));
   }
@@ -156,11 +179,37 @@ absl::Status WriteOnlineBackup(Fiber& fiber, runtime::Environment& environment,
   if (fiber.now() > deadline) return BackupUnavailable("this member did not catch up in time");
   BackupWriter writer(output);
   RETURN_IF_ERROR(writer.Begin(fiber, manifest));
+  for (const BackupGroup& group : manifest.groups) {
+    if (pins.descriptions().contains(group.id)) RETURN_IF_ERROR(pins.Copy(fiber, group.id, writer));
+  }
   for (auto& [id, shard] : shards) {
     while (const auto chunk = shard.chunks.Pop(fiber)) RETURN_IF_ERROR(writer.Add(fiber, *chunk));
     RETURN_IF_ERROR(shard.status);
   }
   return writer.Finish(fiber);
+}
+
+}  // namespace
+
+absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreView& view,
+                            const GivePiece& give) {
+  for (RowPlace place;; fiber.Yield()) {
+    BackupChunk chunk{group};
+    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupChunkBytes(), place));
+    if (chunk.rows.empty()) return absl::OkStatus();
+    RETURN_IF_ERROR(give(fiber, EncodeBackupChunk(chunk)));
+  }
+}
+
+absl::Status WriteOnlineBackup(Fiber& fiber, runtime::Environment& environment,
+                               ShardDirectory& directory, const NodeOptions& options,
+                               const BackupOutput& output) {
+  Shard* const shard = directory.slot(environment.shard).shard;
+  if (shard == nullptr) return BackupUnavailable("this member is starting");
+  BackupPins pins(environment, shard->calls());
+  absl::Status status = PinAndWrite(fiber, environment, directory, options, pins, output);
+  pins.Release(fiber);
+  return status;
 }
 
 }  // namespace lockstep::replica

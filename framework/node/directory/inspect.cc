@@ -161,6 +161,13 @@ class Inspection final {
     ClientSessions sessions;
     RETURN_IF_ERROR(sessions.Load(fiber_, *view));
     if (applied.index < group.log_start && !IsStaged(group.log_start)) {
+      ASSIGN_OR_RETURN(const bool was_replaced, WasReplaced(*view));
+      if (!row && was_replaced) {
+        Say(false, PathIn(options_.directory, "state"),
+            absl::StrCat("group ", group.group.value(),
+                         " has no state here: it has moved to other nodes, or awaits a snapshot"));
+        return absl::OkStatus();
+      }
       return absl::DataLossError(absl::StrCat("the state ends at ", applied.index.value(),
                                               " and the log starts after ",
                                               group.log_start.value()));
@@ -172,6 +179,14 @@ class Inspection final {
     }
     if (options_.machine == nullptr || group.rows == 0) return absl::OkStatus();
     return options_.machine->CheckInvariants(fiber_, *view);
+  }
+
+  // Whether the replica itself has deleted an earlier state, as a dormant one does.
+  absl::StatusOr<bool> WasReplaced(const machine::StoreView& view) {
+    ASSIGN_OR_RETURN(const auto row, view.Get(fiber_, machine::Column::kSystem, kSegmentsKey));
+    if (!row) return false;
+    ASSIGN_OR_RETURN(const RowSegmentTable table, DecodeSegments(*row));
+    return table.generation > 1;
   }
 
   bool IsStaged(raft::Index index) const {

@@ -1,0 +1,41 @@
+// What an online backup needs from a service whose groups are on some nodes only.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_BACKUP_PLACED_BACKUP_H_
+#define LOCKSTEP_FRAMEWORK_NODE_BACKUP_PLACED_BACKUP_H_
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "framework/node/backup/pins.h"
+#include "framework/node/node_options.h"
+
+namespace lockstep::replica {
+
+// Assign it to BackupOptions::prepare, and run ServePins on every node. The callbacks run on shard
+// 0.
+struct PlacedBackup final {
+  absl::StatusOr<int64_t> operator()(Fiber& fiber, MonoTime deadline) const {
+    return prepare(fiber, deadline);
+  }
+
+  // Returns a timestamp of the placed groups' clock; 0 leaves them out. May suspend.
+  std::function<absl::StatusOr<int64_t>(Fiber&, MonoTime deadline)> prepare;
+  // Lists the placed groups.
+  std::function<std::vector<PlacedGroup>()> locate;
+  // Checks that the groups which could be pinned have all data up to the timestamp. It gets the
+  // results of DescribePinned. After an error, the backup starts again with `prepare`.
+  std::function<absl::Status(const std::map<GroupId, std::string>&, int64_t timestamp)> check;
+};
+
+// Whether the group may be on some nodes only.
+inline bool IsPlacedGroup(const NodeOptions& options, runtime::Environment& environment,
+                          const HostedGroup& group) {
+  if (!options.describe_hosted) return false;
+  const absl::StatusOr<HostedService> service = options.describe_hosted(group, environment);
+  return service.ok() && service->newest_placement;
+}
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_BACKUP_PLACED_BACKUP_H_
