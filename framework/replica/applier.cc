@@ -224,6 +224,9 @@ absl::Status Applier::Run(Fiber& fiber) {
   for (;;) {
     if (std::exchange(discards_, false)) {
       RETURN_IF_ERROR(Forget(fiber));
+      // Until the flush, a restart would report the old state as lost.
+      if (segments_ != nullptr)
+        RETURN_IF_ERROR(StartFlushIfThereIsSpace(*parts_.store_with_segments));
     } else if (install_) {
       const raft::SnapshotMeta meta = *std::exchange(install_, std::nullopt);
       if (mutant::Enabled(mutant::kM39SnapshotNotLoaded)) {

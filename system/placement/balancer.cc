@@ -43,7 +43,7 @@ std::vector<planner::Step> StepsToMode(const Catalog& catalog, const replica::Me
   planner::Step step;
   step.reason = places ? "it stays on the voters it had" : "the replication factor is 0";
   for (const replica::Member& member : members.members) {
-    if (places && !member.is_learner && member.has_started()) step.replicas.push_back(member.id);
+    if (places && !member.is_learner) step.replicas.push_back(member.id);
   }
   std::vector<planner::Step> steps;
   for (const ranges::Partition& partition : catalog.PartitionsAndSpares()) {

@@ -18,12 +18,26 @@ constexpr Duration kOperatorPause = Milliseconds(100);
 
 std::string NameOf(uint64_t node) { return absl::StrCat(absl::Hex(node)); }
 
+bool IsIdle(const LayoutView& view) {
+  const auto is_silent = [](const LayoutView::Node& node) { return node.silent_ms() > 0; };
+  const auto is_dying = [](const LayoutView::Node& node) {
+    return node.silent_ms() > 0 && node.silent_ms() < 2000;
+  };
+  if (view.is_at_rest())
+    return view.replication_factor() == 0 || std::ranges::none_of(view.nodes(), is_dying);
+  // A move to all members waits for all of them.
+  return view.replication_factor() == 0 && std::ranges::any_of(view.nodes(), is_silent) &&
+         view.next_steps().empty() && std::ranges::none_of(view.partitions(), [](const auto& one) {
+           return one.activity().starts_with("the keys");
+         });
+}
+
 // Empty: nothing.
 std::string FlawOf(const LayoutView& view, const LayoutView::Partition& partition) {
   std::map<uint64_t, std::string> usable;  // zones by node
   std::set<std::string> all_zones;
   for (const LayoutView::Node& node : view.nodes()) {
-    if (node.is_draining()) continue;
+    if (node.is_draining() || node.silent_ms() > 0) continue;
     all_zones.insert(usable[node.id()] = node.zone().empty() ? NameOf(node.id()) : node.zone());
   }
   const uint64_t factor = view.replication_factor();
@@ -34,7 +48,7 @@ std::string FlawOf(const LayoutView& view, const LayoutView::Partition& partitio
     return absl::StrCat("has ", partition.replicas_size(), " of ", factor, " replicas");
   std::set<std::string> zones;
   for (const uint64_t node : partition.replicas()) {
-    if (!usable.contains(node)) return "stays on a draining or removed node";
+    if (!usable.contains(node)) return "stays on a dead, draining or removed node";
     zones.insert(usable.at(node));
   }
   return zones.size() < std::min<size_t>(factor, all_zones.size()) ? "is not spread over the zones"
@@ -76,7 +90,9 @@ void LayoutOperator::Act(Fiber& fiber, const LayoutView& view) {
   };
   const LayoutView::Partition partition = any(view.partitions());
   const auto used = std::ranges::count(view.partitions(), false, &LayoutView::Partition::is_spare);
-  const int64_t dice = Between(0, least_factor_ == 0 ? 9 : 19);
+  // Without a replication factor, moves and drains are refused.
+  const int64_t dice =
+      Between(0, least_factor_ > 0 ? 19 : 9) + (least_factor_ == 0 && Between(0, 9) == 0 ? 9 : 0);
   if (dice < 5 && used < kOperatorPartitionsMax) {
     constexpr std::array kSuffixes = {"", "a", "l", "r", "3", "6"};
     admin::v1::SplitRequest request;
@@ -128,29 +144,35 @@ void LayoutOperator::Run(Fiber& fiber) {
 }
 
 std::optional<checkers::Violation> LayoutOperator::AwaitRest(Fiber& fiber) {
+  const auto insist = [&](const NumberSetting& setting, int64_t value) {
+    while (!Set(fiber, setting.name, value)) fiber.SleepFor(kOperatorPause);
+  };
+  insist(kDeadAfterSeconds, 1);
+  if (!AwaitIdle(fiber)) return std::nullopt;
   // The last sweeps, and the drills that follow, would give the planner new work.
-  for (const NumberSetting& one :
-       {kSplitBytes, kSplitRequests, kCooldownSeconds, kDeadAfterSeconds}) {
-    while (!Set(fiber, one.name, one.most)) fiber.SleepFor(kOperatorPause);
+  insist(kRebalance, 0);
+  for (const NumberSetting& one : {kSplitBytes, kSplitRequests, kCooldownSeconds})
+    insist(one, one.most);
+  const std::optional<LayoutView> view = AwaitIdle(fiber);
+  insist(kDeadAfterSeconds, kDeadAfterSeconds.most);
+  if (!view) return std::nullopt;
+  for (const LayoutView::Partition& partition : view->partitions()) {
+    const std::string flaw = FlawOf(*view, partition);
+    if (flaw.empty()) continue;
+    return checkers::Violation{"layout", "the planner rests, but a partition " + flaw,
+                               absl::StrCat("group ", partition.id())};
   }
-  const auto is_well = [](const LayoutView::Node& node) { return node.silent_ms() == 0; };
-  for (bool rebalances = true;; fiber.SleepFor(2 * kOperatorPause)) {
-    const std::optional<LayoutView> view = Explain(fiber);
-    if (!view || !view->is_at_rest() ||
-        (view->replication_factor() > 0 && !std::ranges::all_of(view->nodes(), is_well)))
-      continue;
-    if (rebalances) {
-      rebalances = !Set(fiber, kRebalance.name, 0);
-      continue;
-    }
-    for (const LayoutView::Partition& partition : view->partitions()) {
-      const std::string flaw = FlawOf(*view, partition);
-      if (flaw.empty()) continue;
-      return checkers::Violation{"layout", "the planner rests, but a partition " + flaw,
-                                 absl::StrCat("group ", partition.id())};
-    }
-    return std::nullopt;
+  return std::nullopt;
+}
+
+std::optional<LayoutView> LayoutOperator::AwaitIdle(Fiber& fiber) {
+  for (int refusals = 0; refusals < 10; fiber.SleepFor(2 * kOperatorPause)) {
+    const edge::GrpcResult result = Call(fiber, "Explain", "");
+    if (result.code == edge::GrpcCode::kFailedPrecondition) ++refusals;
+    LayoutView view;
+    if (result.ok() && view.ParseFromString(result.response) && IsIdle(view)) return view;
   }
+  return std::nullopt;
 }
 
 }  // namespace lockstep::system

@@ -32,6 +32,8 @@ class LayoutOperator final {
   edge::GrpcResult Call(Fiber& fiber, const std::string& method, const std::string& request);
   bool Set(Fiber& fiber, const std::string& name, int64_t value);
   std::optional<admin::v1::ExplainResponse> Explain(Fiber& fiber);
+  // Nothing: the members have not agreed on the protocol, so there is no planner.
+  std::optional<admin::v1::ExplainResponse> AwaitIdle(Fiber& fiber);
   void Act(Fiber& fiber, const admin::v1::ExplainResponse& view);
   int64_t Between(int64_t least, int64_t most);
 
