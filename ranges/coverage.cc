@@ -4,12 +4,18 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_codec.h"
 #include "ranges/state/partition_machine.h"
 
 namespace lockstep::ranges {
 namespace {
+
+constexpr marks::Mark kMarkUnlistedSupplier{"ranges.backup_differs_from_map"};
+constexpr marks::Mark kMarkReleaseUndone{"ranges.backup_uses_released_rows"};
+constexpr marks::Mark kMarkPinsLeaveGap{"ranges.backup_pins_leave_gap"};
+constexpr marks::Mark kMarkSurvivorLacksKeys{"ranges.backup_of_survivor_lacks_keys"};
 
 // The copy has all versions that the span had at `copy->descriptor.resized_at`.
 struct SpanClaim final {
@@ -99,7 +105,12 @@ std::vector<CoveredSpan> Cover(const std::vector<Partition>& map,
       if (claim != claims.end()) {
         one.group = claim->copy->group;
         one.state = claim->is_current && has_owner ? State::kCurrent : State::kOutdated;
+        marks::Sometimes(one.group != one.listed, kMarkUnlistedSupplier);
+        marks::Sometimes(claim->is_current && claim->span != claim->copy->descriptor.range,
+                         kMarkReleaseUndone);
       }
+      marks::Sometimes(one.state != State::kCurrent,
+                       is_complete ? kMarkPinsLeaveGap : kMarkSurvivorLacksKeys);
       spans.push_back(std::move(one));
       begin = end;
     } while (begin != listed.range.end);

@@ -2,6 +2,7 @@
 """Backup and recovery when partitions split, and each is on one of three members."""
 
 import os
+import pathlib
 import re
 import shutil
 from typing import Any
@@ -44,18 +45,20 @@ def no_member_has_all_partitions(tools: Any, directory: str) -> None:
         first = old.nodes[0]
         must(tools, first, "admin", "partitions", "create", "--split-at", "g,n,t")
         must(tools, first, "ranges", "batch", *[word for key in KEYS for word in ("put", key, "v" * 8000)])
-        for name, value in ("replication-factor", "1"), ("split-bytes", "100000"):
+        for name, value in ("replication-factor", "1"), ("split-bytes", "100000"), ("rebalance", "0"):
             must(tools, first, "admin", "config", "set", "partitions/" + name, value)
 
         def backs_up_until_spread() -> bool:
-            is_done = is_spread(tools, first)
+            logs = "".join(log.read_text() for log in pathlib.Path(directory, "old").glob("*.log"))
+            is_done = logs.count("replica.discarded") >= 8 and is_spread(tools, first)
             backup(tools, "create", online, "--endpoints", first.client)
             return is_done
 
         wait_until("the partitions have split and moved", backs_up_until_spread, timeout=60)
         must(tools, first, "ranges", "put", "z-key99", "after the online backup")
         for node in old.nodes:
-            node.stop()
+            node.process.terminate()
+            node.process.wait(30)
     bounds = sorted(re.findall(r"partition \[(.*), (.*)\)", backup(tools, "verify", online)))
     check(len({begin for begin, _ in bounds}) > 4, "the listing lacks the splits: %s" % bounds)
     check(restored_keys(tools, below(directory, "a"), online) == KEYS, "the online backup lacks keys")
@@ -76,7 +79,7 @@ def no_member_has_all_partitions(tools: Any, directory: str) -> None:
 
     check(restored_keys(tools, below(directory, "b"), *files) == KEYS + ["z-key99"], "the combined backups lack keys")
     rest = restored_keys(tools, below(directory, "c"), files[0], "--allow-missing-ranges", says="may be partial")
-    check(set(rest) <= set(KEYS + ["z-key99"]), rest)
+    check(set(rest) < set(KEYS + ["z-key99"]), rest)
     filled = restored_keys(tools, below(directory, "d"), files[0], online, "--allow-missing-ranges", says="outdated copy")
     check(set(filled) == set(KEYS + rest), "the online backup does not fill the lost ranges")
 
