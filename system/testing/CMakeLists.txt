@@ -5,7 +5,7 @@ lockstep_library(system_sim
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
   LIBS absl::strings)
 
-target_sources(lockstep_system_sim PRIVATE layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES layout_operator.h lock_monitor.h)
+target_sources(lockstep_system_sim PRIVATE backup_auditor.cc layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES backup_auditor.h layout_operator.h lock_monitor.h)
 
 target_sources(lockstep_system_sim PRIVATE feed_consumer.cc feed_oracle.cc PUBLIC FILE_SET HEADERS FILES feed_consumer.h feed_oracle.h)
 target_link_libraries(lockstep_system_sim PRIVATE lockstep_ranges_backup lockstep_sim_backups)
