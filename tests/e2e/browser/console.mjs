@@ -195,6 +195,8 @@ await step("partitions and keyspaces", async () => {
   root("admin", "config", "set", "partitions/replication-factor", "2");
   root("admin", "partitions", "explain", "--wait");
   await see("–", page.getByRole("row", { name: "g → n" }));
+  root("admin", "config", "set", "partitions/replication-factor", "0");
+  root("admin", "partitions", "explain", "--wait");
   await follow("events");
   await see("No keys yet");
   await click("New key");
