@@ -3,12 +3,12 @@ lockstep_library(system_sim
   HEADERS admin_calls.h keyspaces_sim_workload.h memory_restore.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h vote_monitor.h
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
+    lockstep_ranges_backup lockstep_sim_backups
   LIBS absl::strings)
 
 target_sources(lockstep_system_sim PRIVATE layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES layout_operator.h lock_monitor.h)
 
 target_sources(lockstep_system_sim PRIVATE feed_consumer.cc feed_oracle.cc PUBLIC FILE_SET HEADERS FILES feed_consumer.h feed_oracle.h)
-target_link_libraries(lockstep_system_sim PRIVATE lockstep_ranges_backup lockstep_sim_backups)
 
 lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
