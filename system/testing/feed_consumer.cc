@@ -35,6 +35,7 @@ class FeedConsumer final {
   void Run(Fiber& fiber) {
     // Most runs have no hold, so that sweeps stay frequent.
     const uint64_t mode = random_.Below(4);
+    if (mode == 3) return;  // polls would keep the groups from quiescing in every run
     holds_ = mode == 0;
     fiber::Scope backing_up(fiber.scheduler());
     if (mode == 1) backing_up.Spawn("feed.backup", [this](Fiber& own) { BackUp(own); });
