@@ -160,9 +160,10 @@ class Inspection final {
     group.applied = applied.index;
     ClientSessions sessions;
     RETURN_IF_ERROR(sessions.Load(fiber_, *view));
+    ASSIGN_OR_RETURN(const RowSegmentTable table, SegmentsIn(*view));
     if (applied.index < group.log_start && !IsStaged(group.log_start)) {
-      ASSIGN_OR_RETURN(const bool was_replaced, WasReplaced(*view));
-      if (!row && was_replaced) {
+      // The replica itself has deleted an earlier state, as a dormant one does.
+      if (!row && table.generation > 1) {
         Say(false, PathIn(options_.directory, "state"),
             absl::StrCat("group ", group.group.value(),
                          " has no state here: it has moved to other nodes, or awaits a snapshot"));
@@ -178,15 +179,14 @@ class Inspection final {
                                               group.log_end.value()));
     }
     if (options_.machine == nullptr || group.rows == 0) return absl::OkStatus();
+    // A partition has another state machine than the node's first group.
+    if (!table.segments.empty()) return absl::OkStatus();
     return options_.machine->CheckInvariants(fiber_, *view);
   }
 
-  // Whether the replica itself has deleted an earlier state, as a dormant one does.
-  absl::StatusOr<bool> WasReplaced(const machine::StoreView& view) {
+  absl::StatusOr<RowSegmentTable> SegmentsIn(const machine::StoreView& view) {
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber_, machine::Column::kSystem, kSegmentsKey));
-    if (!row) return false;
-    ASSIGN_OR_RETURN(const RowSegmentTable table, DecodeSegments(*row));
-    return table.generation > 1;
+    return row ? DecodeSegments(*row) : RowSegmentTable();
   }
 
   bool IsStaged(raft::Index index) const {
