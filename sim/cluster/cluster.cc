@@ -223,7 +223,9 @@ void Cluster::Start() {
 }
 
 std::optional<checkers::Violation> Cluster::CheckRecovery() {
-  if (!HasDrills() || !world_.draws().Chance("drill.recovery", 0, kMillion / 4))
+  if (!HasDrills() ||
+      !world_.draws().Chance("drill.recovery", 0,
+                             workloads_.front()->PlacesGroups() ? kMillion : kMillion / 4))
     return std::nullopt;
   if (!RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
     return checkers::Violation{"liveness", "not converged after a drill: " + DescribeProgress(),
