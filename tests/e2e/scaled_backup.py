@@ -57,8 +57,7 @@ def no_member_has_all_partitions(tools: Any, directory: str) -> None:
         wait_until("the partitions have split and moved", backs_up_until_spread, timeout=60)
         must(tools, first, "ranges", "put", "z-key99", "after the online backup")
         for node in old.nodes:
-            node.process.terminate()
-            node.process.wait(30)
+            node.terminate()
     bounds = sorted(re.findall(r"partition \[(.*), (.*)\)", backup(tools, "verify", online)))
     check(len({begin for begin, _ in bounds}) > 4, "the listing lacks the splits: %s" % bounds)
     check(restored_keys(tools, below(directory, "a"), online) == KEYS, "the online backup lacks keys")
