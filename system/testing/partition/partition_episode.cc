@@ -22,7 +22,7 @@ class PartitionEpisode final : private limits::Tuner {
       : source_(seed),
         range_{source_.Chance(50) ? "" : "b", source_.Chance(50) ? "" : "e"},
         lifetime_(4 << source_.Below(3)),
-        partition_(fiber, {range_, 7, Nanoseconds(lifetime_), {{NodeId(1), NodeId(11)}}}) {
+        partition_(fiber, {range_, 1, Nanoseconds(lifetime_), {{NodeId(1), NodeId(11)}}}) {
     model_.keys_per_read = size_t{1} << source_.Below(6);
     model_.rows_per_sweep = size_t{1} << source_.Below(4);
     model_.keys_per_entry = size_t{1} << source_.Below(3);

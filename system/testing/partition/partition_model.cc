@@ -302,6 +302,8 @@ ranges::internal::Answer PartitionModel::Query(const ranges::internal::Query& qu
   ranges::internal::Answer answer;
   if (query.has_vote_of())
     *answer.mutable_result() = VoteOf(query.vote_of()).value_or(Coded(Result::DONE));
+  if (query.has_vote_of() && prepared_.contains(query.vote_of()))
+    answer.mutable_result()->set_key(prepared_.at(query.vote_of()).vote.anchor);
   if (!query.has_facts()) return answer;
   ranges::internal::Facts& facts = *answer.mutable_facts();
   facts.set_locks(locks());
