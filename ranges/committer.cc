@@ -230,12 +230,17 @@ class Committer::Attempt final {
       if (silent_.empty() && !answers_[i].ok()) silent_ = pieces_[i].partition->Name();
       has_vote |= answers_[i].ok() && answers_[i]->code() == internal::Result::VOTED;
     }
+    std::optional<Decision> aborted;
     // Another sending may have had other anchors. A written key tells the outcome of any of them.
     if (!request_.sent_once() && !has_vote) {
       for (const auto& answer : answers_) {
         if (IsYes(answer)) return Decide({answer});
       }
-      return gateway_.settler.Settle(fiber, id_, request_.writes(0).key(), deadline_);
+      auto decision = gateway_.settler.Settle(fiber, id_, request_.writes(0).key(), deadline_);
+      if (!decision.ok() || decision->kind != Decision::Kind::kAborted || pieces_.size() == 1)
+        return decision;
+      // The other parts refuse it from now on too, and take no locks for it.
+      aborted = *decision;
     }
     InParallel(fiber, pieces_.size(), [&](Fiber& own, size_t i) {
       if (IsYes(answers_[i])) return;
@@ -245,6 +250,7 @@ class Committer::Attempt final {
       answers_[i] = gateway_.settler.SettlePart(own, id_, SettledAt(part), deadline_, asked);
       RefuseOtherCut(part.anchors(), answers_[i]);
     });
+    if (aborted) return *aborted;
     return Decide(answers_);
   }
 

@@ -78,8 +78,10 @@ absl::StatusOr<std::string> ChangeFileReader::ReadFrame(Fiber& fiber) {
 absl::StatusOr<ChangeFileHeader> ChangeFileReader::ReadHeader(Fiber& fiber) {
   ASSIGN_OR_RETURN(const std::string magic, ReadBytes(fiber, kChangeFileMagic.size()));
   if (magic != kChangeFileMagic) return Corrupt("not a file of lockstep ranges backup");
-  ASSIGN_OR_RETURN(const std::string body, ReadFrame(fiber));
-  if (!body.empty() && body[0] != kChangeFileVersion)
+  const absl::StatusOr<std::string> frame = ReadFrame(fiber);
+  RETURN_IF_ERROR(frame.status());
+  const std::string& body = *frame;
+  if (!body.empty() && !body.starts_with(kChangeFileVersion))
     return absl::FailedPreconditionError("unknown format version: use a newer lockstep");
   if (body.size() != 1 + 4 * kWordBytes) return Corrupt("malformed header");
   const auto word = [&](size_t i) {
