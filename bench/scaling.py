@@ -2,7 +2,8 @@
 """Measures how the partitioned keyspace scales. Every node has the same CPU quota and the same number of clients and partitions.
 
 "placed" is one cluster with replication factor 3. The controls are "everywhere" (factor 0) and "separate" (clusters of three nodes,
-each with its own keys). Members beyond five are learners of main. Clients use all nodes. A "pair" writes to two partitions.
+each with its own keys). A cluster starts with three nodes and rebalances once all have joined.
+Members beyond five are learners of main. Clients use all nodes. A "pair" writes to two partitions.
 """
 
 import argparse
@@ -37,10 +38,12 @@ Results = dict[tuple[str, int, str], list[Figures]]
 
 def prepare(options: argparse.Namespace, cluster: ElasticCluster, size: int, factor: int) -> None:
     cluster.start()
-    cluster.grow(size)
     cluster.configure(split_bytes=0, split_requests=0, cooldown_seconds=1)
     cluster.ok("admin", "partitions", "create", "--split-at", ",".join(even_bounds(size * options.keys, size * options.partitions)))
-    cluster.configure(replication_factor=factor)
+    cluster.configure(replication_factor=factor, rebalance=0)
+    cluster.await_rest()
+    cluster.grow(size)
+    cluster.configure(rebalance=1)
     cluster.await_rest()
     if factor in (0, size):
         wait_until("the leaders to gather at the oracle",
