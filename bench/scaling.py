@@ -43,6 +43,8 @@ def prepare(options: argparse.Namespace, cluster: ElasticCluster, size: int, fac
     cluster.configure(replication_factor=factor, rebalance=0)
     cluster.await_rest()
     cluster.grow(size)
+    while [node["state"] for node in cluster.await_rest()["nodes"].values()] != ["up"] * size:
+        time.sleep(1)
     cluster.configure(rebalance=1)
     cluster.await_rest()
     if factor in (0, size):

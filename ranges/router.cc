@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
 #include "ranges/proto/partition.pb.h"
@@ -17,6 +19,7 @@ constexpr Duration kChangePauseMax = Milliseconds(100);
 // Another replica may know a leader.
 constexpr Duration kRemotePatience = Milliseconds(300);
 constexpr Duration kFirstQueryTimeout = Seconds(1);
+constexpr limits::Tunable<size_t> kBusyCalls{"ranges.busy_remote_calls", 8, 1, 2};
 constexpr Duration kPingPause = Milliseconds(500);
 
 // A group that was made a moment ago may not be open on this node yet.
@@ -44,6 +47,10 @@ absl::StatusOr<std::string> DescribeReplica(Fiber& /*fiber*/, replica::Replica& 
 
 void Router::SetMap(std::shared_ptr<const PartitionMap> map) {
   map_ = std::move(map);
+  leaders_.clear();
+  for (const Partition& one : map_->partitions()) {
+    if (!one.nodes.empty()) leaders_.insert(one.nodes.front());
+  }
   changed_.WakeAll();
 }
 
@@ -85,7 +92,13 @@ absl::StatusOr<std::string> Router::Execute(Fiber& fiber, internal::ReplicaReque
   return reply;
 }
 
-NodeId Router::Choose(const std::vector<NodeId>& nodes) const {
+NodeId Router::Choose(const std::vector<NodeId>& nodes, bool is_command) const {
+  // A follower that leads nothing has CPU to spare, and forwards many nodes' commands in one batch.
+  // Without load, that would only add a hop.
+  if (is_command && open_calls_ >= kBusyCalls() && nodes.size() > 1) {
+    const NodeId follower = nodes[1 + environment_.node.value() % (nodes.size() - 1)];
+    if (!leaders_.contains(follower) && !suspects_.contains(follower)) return follower;
+  }
   const auto trusted =
       std::ranges::find_if(nodes, [&](NodeId node) { return !suspects_.contains(node); });
   if (trusted != nodes.end()) return *trusted;
@@ -97,7 +110,9 @@ absl::StatusOr<std::string> Router::Call(Fiber& fiber, internal::ReplicaRequest 
   const GroupId group(request.group());
   const MonoTime begun = fiber.now();
   while (!IsLocal(group)) {
-    const NodeId node = Choose(*map_->NodesOf(group));
+    const NodeId node = Choose(*map_->NodesOf(group), request.has_command());
+    ++open_calls_;
+    const absl::Cleanup close = [this] { --open_calls_; };
     const MonoTime now = fiber.now();
     const MonoTime until = request.has_command()
                                ? deadline

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -54,7 +55,7 @@ class Router final {
  private:
   absl::StatusOr<std::string> Execute(Fiber& fiber, internal::ReplicaRequest& request,
                                       Duration patience, MonoTime deadline);
-  NodeId Choose(const std::vector<NodeId>& nodes) const;
+  NodeId Choose(const std::vector<NodeId>& nodes, bool is_command) const;
 
   runtime::Environment& environment_;
   const replica::GroupClient any_;
@@ -62,6 +63,8 @@ class Router final {
   fiber::WaitQueue changed_;
   // When they last failed. They are chosen last until they answer a ping.
   std::map<NodeId, MonoTime> suspects_;
+  std::set<NodeId> leaders_;  // the preferred ones
+  size_t open_calls_ = 0;
   uint64_t remote_calls_ = 0;
 };
 

@@ -22,8 +22,10 @@ constexpr Duration kTransferPause = Milliseconds(1);
 // Each freeze that ends before the release doubles the next one.
 constexpr Duration kFirstFreeze = Milliseconds(80);
 constexpr int kFreezes = 7;
-// Writes may outrun the copy. After so many pages the source is frozen anyway.
-constexpr int kCatchUpPagesMax = 32;
+// Writers that outrun the copy are held up for a moment after each further page.
+constexpr int kUnthrottledPages = 3;
+constexpr Duration kThrottle = Milliseconds(50);
+constexpr int kCatchUpPagesMax = 1000;
 constexpr uint32_t kDrainedVotesMax = 2000;
 constexpr size_t kDrainersMax = 64;
 // Then a transaction that still lacks a vote is aborted.
@@ -145,8 +147,15 @@ class TransferRun final {
       ASSIGN_OR_RETURN(const internal::Answer answer, CopyRows(written_));
       *written_.mutable_written() = answer.written();
       if (answer.result().code() == internal::Result::DONE) break;
+      if (page >= kUnthrottledPages) RETURN_IF_ERROR(Freeze(kThrottle));
     }
     return absl::OkStatus();
+  }
+
+  absl::Status Freeze(Duration length) {
+    TransferStep freeze = StepOf(transfer_, TransferStep::FREEZE);
+    freeze.set_freeze_ns(length.count());
+    return TellSource(freeze);
   }
 
   absl::Status KeepUpFor(Duration length) {
@@ -158,11 +167,9 @@ class TransferRun final {
   }
 
   absl::Status TryToRelease(Duration length) {
-    TransferStep freeze = StepOf(transfer_, TransferStep::FREEZE);
-    freeze.set_freeze_ns(length.count());
     const MonoTime begun = fiber_.now();
     handover_.frozen_at = begun;
-    RETURN_IF_ERROR(TellSource(freeze));
+    RETURN_IF_ERROR(Freeze(length));
     const MonoTime end = fiber_.now() + length;
     std::set<std::string> ending;
     while (is_exporting() && fiber_.now() < end) {

@@ -85,6 +85,7 @@ std::optional<Descriptor> DecodeDescriptor(std::string_view bytes) {
 
 absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_view command,
                                                     machine::ApplyContext& context) {
+  state_.journal.set_is_exporting(state_.is_exporting());
   JournalingTransaction store(context.store(), state_.journal, context.time().ns);
   if (state_.head.index == 0) {
     store.Put(machine::Column::kSystem, kDescriptorKey, EncodeDescriptor(state_.descriptor));

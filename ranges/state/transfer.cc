@@ -61,8 +61,9 @@ void ApplyToSource(PartitionState& state, machine::StoreTransaction& store,
   TransferState& transfer = state.transfer;
   if (step.kind() == TransferStep::CANCEL) transfer.set_phase(TransferState::CANCELLED);
   if (step.kind() == TransferStep::FREEZE) {
-    transfer.set_frozen_until(state.head.time +
-                              std::clamp<int64_t>(step.freeze_ns(), 0, kFreezeMax.count()));
+    const Stamp until =
+        state.head.time + std::clamp<int64_t>(step.freeze_ns(), 0, kFreezeMax.count());
+    transfer.set_frozen_until(std::max(until, transfer.frozen_until()));
   }
   if (step.kind() != TransferStep::RELEASE || !MayRelease(state, step.copied_until())) return;
   transfer.set_phase(TransferState::RELEASED);

@@ -8,6 +8,7 @@
 namespace lockstep::ranges {
 namespace {
 
+constexpr size_t kExportRoom = 16;
 constexpr Duration kJournalKeptFor = Seconds(30);
 constexpr limits::Tunable<size_t> kJournalBytesMax{"ranges.journal_bytes", size_t{2} << 20, 1024,
                                                    16'384};
@@ -28,8 +29,9 @@ void WriteJournal::Note(Stamp time, machine::Column column, std::string_view row
   if (time > kept_until_) kept_until_ = 0;
   writes_.push_back({time, column == kRecords, std::string(row_key)});
   bytes_ += sizeof(Write) + row_key.size();
-  while (!writes_.empty() && (kept_until_ == 0 || bytes_ > kJournalBytesMax() ||
-                              time - writes_.front().time > kJournalKeptFor.count())) {
+  while (!writes_.empty() &&
+         (kept_until_ == 0 || bytes_ > kJournalBytesMax() * (is_exporting_ ? kExportRoom : 1) ||
+          time - writes_.front().time > kJournalKeptFor.count())) {
     since_ = writes_.front().time;
     bytes_ -= sizeof(Write) + writes_.front().row_key.size();
     writes_.pop_front();

@@ -25,6 +25,8 @@ class WriteJournal final {
 
   // Starts recording, or prolongs it. `now`: of the last command.
   void Keep(Stamp now);
+  // An export fails if the journal overflows, so it gets more room.
+  void set_is_exporting(bool is_exporting) { is_exporting_ = is_exporting; }
   void Note(Stamp time, machine::Column column, std::string_view row_key, size_t value_bytes);
 
   // All writes of later entries are here. REQUIRES: Keep was called since the last suspension.
@@ -38,6 +40,7 @@ class WriteJournal final {
  private:
   std::deque<Write> writes_;
   size_t bytes_ = 0;
+  bool is_exporting_ = false;
   Stamp since_ = 0;
   Stamp kept_until_ = 0;  // 0: it does not record
   uint64_t written_bytes_ = 0;
