@@ -68,6 +68,8 @@ bool PlannerModel::HasQuorum(const std::vector<NodeId>& replicas) const {
 void PlannerModel::Start(const Step& step, std::map<NodeId, size_t>& incoming) {
   Partition& partition = Find(step.group);
   const bool is_move = step.kind == Step::Kind::kMove;
+  // This model runs one step per partition, so a repair waits for the split or merge.
+  if (is_move && partition.is_resizing) return;
   const std::vector<NodeId> holders =
       partition.is_moving ? running_.at(step.group).holders : partition.replicas;
   CHECK(!step.reason.empty() && HasQuorum(holders));

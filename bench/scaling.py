@@ -70,7 +70,7 @@ def measure(options: argparse.Namespace, clusters: list[ElasticCluster], workloa
     def total(name: str) -> float:
         return sum(metric(node, f"lockstep_ranges_{name}_total") for node in nodes)
 
-    calls, commits = total("remote_calls"), total("commits")
+    calls, batches, commits = total("remote_calls"), total("oracle_batches"), total("commits")
     with contextlib.ExitStack() as stack:
         quotas = {node: stack.enter_context(CpuQuota(options.cores, 1000 * options.period_ms)) for node in nodes}
         for node, quota in quotas.items():
@@ -89,6 +89,7 @@ def measure(options: argparse.Namespace, clusters: list[ElasticCluster], workloa
     return {RATE: sum(report["operations_per_second"] for report in reports),
             "Failed": sum(report["failed"] for report in reports),
             "Remote calls per op": (total("remote_calls") - calls) / max(1, total("commits") - commits),
+            "Ops per oracle batch": (total("commits") - commits) / max(1, total("oracle_batches") - batches),
             MOST_THROTTLED: max(throttled.values()),
             "Throttled %: oracle": statistics.mean(throttled[node] for node in oracles),
             "Throttled %: others": statistics.mean(throttled[node] for node in others),

@@ -52,6 +52,7 @@ for kind in "${kinds[@]}"; do
   if [ "$kind" = address ]; then
     "$tree/bin/lockstep-sim" --short --seed 1 --seeds 10
     "$tree/bin/lockstep-sim" --workload partitions --profile partitions --short --seed 1 --seeds 3
+    "$tree/bin/lockstep-sim" --workload scaling --short --seed 1 --seeds 6
     for workload in keyspaces kubernetes leases users watches; do
       "$tree/bin/lockstep-sim" --workload "$workload" --profile storm --short --seed 1 --seeds 6
     done

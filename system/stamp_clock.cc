@@ -110,6 +110,7 @@ void StampClock::Hold(Fiber& fiber, replica::Replica& replica) {
 absl::StatusOr<uint64_t> StampClock::Answer(Fiber& fiber, replica::Replica& replica, uint64_t count,
                                             MonoTime deadline) {
   const raft::Term term = replica.raft().term();
+  if (batches_ != nullptr) ++*batches_;
   for (;;) {
     if (term_ == term) Advance();
     const int64_t left = term_ == term ? bound_ - next_ - static_cast<int64_t>(count) : -1;

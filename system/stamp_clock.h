@@ -25,6 +25,9 @@ class StampClock final : public replica::LeaderOffice {
  public:
   explicit StampClock(runtime::Clock& clock) : clock_(clock) {}
 
+  // Borrows the counter, and raises it on the group's shard for each batch of timestamps.
+  void CountBatches(uint64_t& counter) { batches_ = &counter; }
+
   void Hold(Fiber& fiber, replica::Replica& replica) override;
   absl::StatusOr<uint64_t> Answer(Fiber& fiber, replica::Replica& replica, uint64_t count,
                                   MonoTime deadline) override;
@@ -39,6 +42,7 @@ class StampClock final : public replica::LeaderOffice {
   absl::Status JumpToWallTime(Fiber& fiber, replica::Replica& replica);
 
   runtime::Clock& clock_;
+  uint64_t* batches_ = nullptr;
   raft::Term term_;      // for which the next three hold; 0: none
   int64_t next_ = 0;     // no stamp from here on was handed out
   MonoTime next_at_;     // when it was last advanced

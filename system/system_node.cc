@@ -28,6 +28,7 @@
 #include "system/placement/layout_service.h"
 #include "system/placement/local_replicas.h"
 #include "system/placement/mover.h"
+#include "system/stamp_clock.h"
 
 namespace lockstep::system {
 namespace {
@@ -45,6 +46,7 @@ struct Setup final {
   kv::KvNodeOptions kv;
   SystemOptions system;
   std::weak_ptr<SystemNode> running;
+  uint64_t oracle_batches = 0;  // only for the system group's shard
 };
 
 kv::ServiceOptions WithDiskReserve(const replica::NodeOptions& node) {
@@ -141,6 +143,12 @@ class SystemNode final {
     if (catalog().partitions.empty()) return;
     gateway_.WriteMetrics(fiber, text);
     mover_.WriteMetrics(text);
+    const auto batches = follower_.system().Ask(
+        fiber, kv::Caller::LocalDeadline(fiber),
+        [setup = setup_](Fiber&, replica::Replica&) { return setup->oracle_batches; });
+    if (batches.ok())
+      text.Counter("lockstep_ranges_oracle_batches_total",
+                   "Batches of timestamps that this node has issued", *batches);
   }
 
  private:
@@ -258,6 +266,8 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
       service->machine =
           std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4);
     }
+    if (auto* clock = service.ok() ? dynamic_cast<StampClock*>(service->office.get()) : nullptr)
+      clock->CountBatches(setup->oracle_batches);
     return service;
   };
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/partitions/commands.h"
@@ -32,7 +33,7 @@ struct LayoutCommand final {
   bool waits = true;
   int wait_seconds = 3600;
   std::vector<std::string> keys;
-  uint64_t partition = 0;
+  std::string partition;
   std::string from;
   std::string node;
   std::string zone;
@@ -124,16 +125,20 @@ int RunMerge(const LayoutCommand& command) {
 }
 
 int RunMove(const LayoutCommand& command) {
+  uint64_t id = 0;
+  if (!absl::SimpleAtoi(command.partition, &id)) {
+    PrintError(command.what, GoQuote(command.partition) +
+                                 " is not a partition id: see lockstep admin partitions list");
+    return kExitUsage;
+  }
   admin::v1::MoveRequest request;
-  request.set_partition(command.partition);
+  request.set_partition(id);
   request.set_from(command.from);
   request.set_to(command.node);
-  const auto progress = [&](const auto& layout) {
-    return MoveProgress(layout, command.partition, command.node);
-  };
+  const auto progress = [&](const auto& layout) { return MoveProgress(layout, id, command.node); };
   return ChangeLayout(command, "Move", request, {progress},
-                      absl::StrCat("moved partition ", command.partition, " from ",
-                                   GoQuote(command.from), " to ", GoQuote(command.node)));
+                      absl::StrCat("moved partition ", id, " from ", GoQuote(command.from), " to ",
+                                   GoQuote(command.node)));
 }
 
 int RunDrain(const LayoutCommand& command) {

@@ -74,7 +74,8 @@ void Compare(sim::RunResult& result, std::unique_ptr<sim::Twin>& twin,
   std::unique_ptr<sim::Twin> twin;
   for (uint64_t seed = range.first; seed < range.end; seed += range.step) {
     WriteAll(results, "S " + std::to_string(seed) + "\n");
-    sim::LimitProcessorTime(kProcessorTimeMax);
+    // The connections grow with the square of the nodes.
+    sim::LimitProcessorTime(kProcessorTimeMax * (1 + options.nodes * options.nodes / 200));
     const Duration before = CpuOfThis();
     sim::RunResult result = sim::RunSeed(seed, options);
     if (sim::IsDoubled(seed, doubling.percent)) Compare(result, twin, doubling.arguments);

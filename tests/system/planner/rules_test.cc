@@ -78,6 +78,8 @@ TEST_F(PlannerRules, FactorAboveTheNumberOfNodes) {
   EXPECT_TRUE(OnlyReports("lower the factor"));
   Nodes(4);
   EXPECT_EQ(Steps(), "move 1>123");
+  Group(1).is_resizing = true;
+  EXPECT_EQ(Steps(), "move 1>123") << "a stuck split must not hold up a repair";
 }
 
 TEST_F(PlannerRules, LowerFactorDropsSilentReplicasFirst) {
