@@ -77,11 +77,16 @@ absl::StatusOr<Decision> Settler::SettleAll(Fiber& fiber, const std::string& id,
   std::vector<Partition> asked(static_cast<size_t>(vote.anchors_size()));
   std::vector<absl::StatusOr<internal::Result>> answers(asked.size());
   std::vector<const Partition*> parts;
-  InParallel(fiber, asked.size(), [&](Fiber& own, size_t i) {
+  const auto ask = [&](Fiber& own, size_t i) {
     answers[i] = SettlePart(own, id, vote.anchors(static_cast<int>(i)), deadline, asked[i]);
     RefuseOtherCut(vote.anchors(), answers[i]);
     if (answers[i].ok()) parts.push_back(&asked[i]);
-  });
+  };
+  InParallel(fiber, asked.size(), ask);
+  // After a merge, one partition has several anchors, and it may admit only one request at a time.
+  for (size_t i = 0; i < asked.size(); ++i) {
+    if (absl::IsResourceExhausted(answers[i].status()) && fiber.now() < deadline) ask(fiber, i);
+  }
   answers.emplace_back(vote);
   ASSIGN_OR_RETURN(const Decision decision, Decide(answers));
   // Votes of a committed transaction are kept until all its parts are resolved. So a vote that is

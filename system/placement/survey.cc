@@ -73,17 +73,19 @@ Survey::Heard Survey::Of(GroupId group) const {
 }
 
 planner::Partition Survey::ViewOf(const ranges::Partition& partition, const Catalog& catalog,
-                                  const std::vector<planner::Node>& nodes, MonoTime now) const {
+                                  const replica::MemberList& members, MonoTime now) const {
   const PlacementRow row = catalog.layout.Of(partition.group);
   planner::Partition view{partition.group, row.placement.voters, row.Joining(), row.leader,
                           row.is_moving()};
   if (view.replicas.empty()) {
-    for (const planner::Node& node : nodes) view.replicas.push_back(node.id);
-  } else if (row.serving.empty()) {
-    // A member that is away may never have become a voter of this partition.
-    std::ranges::copy_if(view.replicas, std::back_inserter(view.joining), [&](NodeId node) {
-      return !contacts_.contains(node) || !contacts_.at(node).answers;
-    });
+    for (const replica::Member& member : members.members) view.replicas.push_back(member.id);
+  }
+  // A node that is away or removed may not be a voter yet, and would hold up the move for ever.
+  for (const NodeId node : row.placement.voters) {
+    const bool is_there =
+        members.Find(node) != nullptr && contacts_.contains(node) && contacts_.at(node).answers;
+    if (view.is_moving && !is_there && std::ranges::count(view.joining, node) == 0)
+      view.joining.push_back(node);
   }
   view.is_resizing = catalog.layout.TransferOf(partition.group) != nullptr;
   view.is_pinned = !catalog.automatic.contains(partition.group) ||
@@ -123,7 +125,7 @@ planner::Cluster Survey::View(const replica::MemberList& members, const Catalog&
          contact.free_bytes});
   }
   for (const ranges::Partition& partition : catalog.PartitionsAndSpares())
-    cluster.partitions.push_back(ViewOf(partition, catalog, cluster.nodes, now));
+    cluster.partitions.push_back(ViewOf(partition, catalog, members, now));
   return cluster;
 }
 

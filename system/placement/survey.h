@@ -45,7 +45,7 @@ class Survey final {
 
   void Note(NodeId node, const absl::StatusOr<std::string>& reply, MonoTime now, Duration cooldown);
   planner::Partition ViewOf(const ranges::Partition& partition, const Catalog& catalog,
-                            const std::vector<planner::Node>& nodes, MonoTime now) const;
+                            const replica::MemberList& members, MonoTime now) const;
 
   std::map<NodeId, Contact> contacts_;
   std::map<GroupId, Heard> heard_;

@@ -19,7 +19,8 @@ void ExpectMetrics(Rig& rig, Series changes, absl::FunctionRef<void()> work) {
   Series before = rig.Metrics();
   work();
   for (const auto& [name, value] : rig.Metrics()) {
-    if (!name.starts_with(prefix)) continue;
+    // How timestamps are batched depends on timing.
+    if (!name.starts_with(prefix) || name.ends_with("oracle_batches_total")) continue;
     const auto change = changes.extract(name.substr(prefix.size()));
     rig.Require(value - before[name] == (change ? change.mapped() : 0), "a metric is wrong: ", name,
                 " changed by ", value - before[name]);
