@@ -154,8 +154,20 @@ std::optional<checkers::Violation> LayoutOperator::AwaitRest(Fiber& fiber) {
   for (const NumberSetting& one : {kSplitBytes, kSplitRequests, kCooldownSeconds})
     insist(one, one.most);
   const std::optional<LayoutView> view = AwaitIdle(fiber);
-  insist(kDeadAfterSeconds, kDeadAfterSeconds.most);
   if (!view) return std::nullopt;
+  // A removed member keeps its replicas while only a drained node could take them.
+  for (const LayoutView::Node& node : view->nodes()) {
+    if (!node.is_draining()) continue;
+    admin::v1::SetNodeRequest request;
+    request.set_node(NameOf(node.id()));
+    request.set_drain(false);
+    for (;; fiber.SleepFor(kOperatorPause)) {
+      const edge::GrpcResult result = Call(fiber, "SetNode", request.SerializeAsString());
+      if (result.ok() || result.code == edge::GrpcCode::kNotFound) break;
+    }
+    AwaitIdle(fiber);
+  }
+  insist(kDeadAfterSeconds, kDeadAfterSeconds.most);
   for (const LayoutView::Partition& partition : view->partitions()) {
     const std::string flaw = FlawOf(*view, partition);
     if (flaw.empty()) continue;

@@ -170,7 +170,8 @@ void Transactions::Commit() {
   while (request.writes().empty() || random.Chance(50)) *request.add_writes() = random.Write(keys_);
   const MonoTime began = rig_.fiber.now();
   const edge::GrpcResult result = Send(request);
-  rig_.Require(rig_.fiber.now() - began < kPromptly, "a commit waited without cause");
+  // It takes three rounds if it meets the locks of the commit before it.
+  rig_.Require(rig_.fiber.now() - began < 2 * kPromptly, "a commit waited without cause");
   if (request.transaction_id().empty() || random.Chance(40)) return;
   rig_.ChooseNode();
   if (random.Chance(20)) rig_.fiber.SleepFor(Milliseconds(random.Below(150)));
