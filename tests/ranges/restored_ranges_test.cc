@@ -53,6 +53,7 @@ class SkewedCopies final {
 
   std::vector<PartitionCopy> Copies() {
     std::vector<PartitionCopy> copies;
+    copies.reserve(restored_.size());
     for (const auto& [group, one] : restored_)
       copies.push_back(ReadCopy(fiber_, group, one.descriptor, *one.rows->Snapshot()).value());
     return copies;
