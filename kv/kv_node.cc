@@ -10,6 +10,7 @@
 
 #include "framework/base/limits.h"
 #include "framework/node/group_client.h"
+#include "framework/node/machine_upgrade.h"
 #include "kv/api/errors.h"
 #include "kv/api/quota/raised_alarms.h"
 #include "kv/api/request_size.h"
@@ -18,7 +19,6 @@
 #include "kv/auto_compaction.h"
 #include "kv/etcd_metrics.h"
 #include "kv/http_side.h"
-#include "kv/layout_upgrade.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/kv_machine.h"
 
@@ -90,7 +90,7 @@ void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
       RunAutoCompaction(fiber, caller, kv.compaction);
     };
   }
-  AddLayoutUpgrade(options);
+  replica::AddFirstMachineUpgrade(options);
   options.add_pages = [kv](edge::HttpRegistry& pages, replica::GroupClient&,
                            runtime::Environment&) { AddPages(pages, kv.service.version); };
   options.make_http_beside = [kv](edge::GrpcServer& server, edge::HttpHandler& pages) {

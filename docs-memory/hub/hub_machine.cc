@@ -18,6 +18,7 @@
 #include "docs-memory/hub/hub_lineage.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
+#include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
@@ -449,7 +450,7 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   if (call.what == "push") return Push(fiber, call, context);
   if (call.what == "commit" || call.what == "catalog")
     return ExecuteApi(fiber, call, store, now_ms);
-  if (call.what == "retention") return Retain(fiber, context);
+  if (call.what == "retention") return Retain(fiber, call, context);
   if (call.what == "token") return PutToken(fiber, call, now_ms, store);
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
   if (call.what == "epoch") {
@@ -518,11 +519,18 @@ absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& cal
   return ApiReply(answer);
 }
 
-absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, machine::ApplyContext& context) {
+absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
+                                            machine::ApplyContext& context) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, context.store()));
+  int64_t horizon_ms = kNeverMs;
+  if (context.machine_version() >= kHubReceiptClockVersion) {
+    const uint64_t elapsed_ms = Fields(call.body.view()).NumberOr("elapsed_ms", 0);
+    ASSIGN_OR_RETURN(horizon_ms,
+                     AdvanceHubReceiptClock(fiber, context.store(), now_ms, elapsed_ms));
+  }
   HubRetention retention(context.store(), policy, now_ms);
-  ASSIGN_OR_RETURN(const RetentionOutcome outcome, retention.Run(fiber));
+  ASSIGN_OR_RETURN(const RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
   due_ms_ = outcome.due_ms;
   const int64_t wait_ms = outcome.due_ms == kNeverMs ? kRetentionMsMax : outcome.due_ms - now_ms;
   return HubReply{200, Document{{"expired", Value(static_cast<int64_t>(outcome.expired))},
@@ -541,9 +549,11 @@ void HubMachine::NoteDue(int64_t due_ms) {
 void HubMachine::LeaderDuty(Fiber& fiber, machine::Proposer& proposer) {
   HubCall call;
   call.what = "retention";
-  for (;;) {
+  for (MonoTime reported = fiber.now();;) {
     sooner_.Reset();
+    call.body = Document{{"elapsed_ms", Value((fiber.now() - reported) / Milliseconds(1))}};
     const auto outcome = proposer.Propose(fiber, Encode(call), fiber.now() + kRetentionTimeout);
+    reported = fiber.now();
     const auto reply = outcome.ok() ? DecodeReply(*outcome) : outcome.status();
     const auto wait = reply.ok() ? reply->body.Find("wait_ms") : std::nullopt;
     const auto more = reply.ok() ? reply->body.Find("more") : std::nullopt;
@@ -600,6 +610,8 @@ absl::Status HubMachine::Load(Fiber&, const machine::StoreView&) {
   NoteDue(0);
   return absl::OkStatus();
 }
+
+uint32_t HubMachine::HighestMachineVersion() const { return kHubReceiptClockVersion; }
 
 absl::Status HubMachine::CheckInvariants(Fiber& fiber, const machine::StoreView& view) {
   return VerifyHub(fiber, view);

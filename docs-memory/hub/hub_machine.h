@@ -50,7 +50,8 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   filter     {tenant, ns, filter}; one that may administer there. The result: {id}
 //   erase      {tenant, ns, coll, id}; the same. The result: {seq}
 //   schema     {tenant, ns, coll, schema?}; the same. {}: none; nothing: it stays. The result:
-//   {schema} retention  {}: one step of what goes by itself; by the leader's duty
+//              {schema}
+//   retention  {elapsed_ms}: one step of it, with the leader's monotonic time since its last
 // Queries:
 //   pull       PullRequest; a token that may pull there
 //   lineage    PullRequest; refused if the hub may lack something that this store has pulled
@@ -76,6 +77,7 @@ class HubMachine final : public machine::StateMachine {
   // Proposes retention when something falls due.
   void LeaderDuty(Fiber& fiber, machine::Proposer& proposer) override;
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override;
+  uint32_t HighestMachineVersion() const override;
 
  private:
   absl::StatusOr<HubReply> Execute(Fiber& fiber, const HubCall& call,
@@ -83,7 +85,8 @@ class HubMachine final : public machine::StateMachine {
   absl::StatusOr<HubReply> Push(Fiber& fiber, const HubCall& call, machine::ApplyContext& context);
   absl::StatusOr<HubReply> ExecuteApi(Fiber& fiber, const HubCall& call,
                                       machine::StoreTransaction& store, int64_t now_ms);
-  absl::StatusOr<HubReply> Retain(Fiber& fiber, machine::ApplyContext& context);
+  absl::StatusOr<HubReply> Retain(Fiber& fiber, const HubCall& call,
+                                  machine::ApplyContext& context);
   absl::StatusOr<std::string> Read(Fiber& fiber, std::string_view request,
                                    const machine::StoreView& view);
   absl::StatusOr<HubReply> Answer(Fiber& fiber, const HubCall& call,

@@ -7,6 +7,7 @@
 #include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/token.h"
+#include "framework/node/machine_upgrade.h"
 #include "framework/recovery/restored_groups.h"
 
 namespace lockstep::docs {
@@ -16,6 +17,7 @@ void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& servic
   options.make_http = [service](replica::GroupClient& client, runtime::Environment& environment) {
     return std::make_unique<HubService>(client, environment, service);
   };
+  replica::AddFirstMachineUpgrade(options);
   options.backup.service = kHubServiceName;
   options.backup.authorize_http =
       [admin = service.admin_token_hash](

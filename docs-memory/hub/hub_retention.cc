@@ -26,13 +26,14 @@ int64_t TimeIn(std::string_view bytes) { return static_cast<int64_t>(FromBigEndi
 
 }  // namespace
 
-absl::StatusOr<RetentionOutcome> HubRetention::Run(Fiber& fiber) {
+absl::StatusOr<RetentionOutcome> HubRetention::Run(Fiber& fiber, int64_t receipt_horizon_ms) {
   RETURN_IF_ERROR(Expire(fiber));
   RETURN_IF_ERROR(TrimVersions(fiber));
   RETURN_IF_ERROR(Purge(fiber));
   RETURN_IF_ERROR(Finish(fiber));
   NoteDue(changes_.due_ms());
-  ASSIGN_OR_RETURN(const int64_t receipts_due_ms, DropOldHubReceipts(fiber, store_, now_ms_));
+  ASSIGN_OR_RETURN(const int64_t receipts_due_ms,
+                   DropOldHubReceipts(fiber, store_, now_ms_, receipt_horizon_ms));
   NoteDue(receipts_due_ms);
   return outcome_;
 }

@@ -40,7 +40,8 @@ class HubRetention final {
   HubRetention(machine::StoreTransaction& store, const HubPolicy& policy, int64_t now_ms)
       : store_(store), policy_(policy), now_ms_(now_ms), changes_(store, policy, now_ms) {}
 
-  absl::StatusOr<RetentionOutcome> Run(Fiber& fiber);
+  // Receipts that were written at or after `receipt_horizon_ms` stay.
+  absl::StatusOr<RetentionOutcome> Run(Fiber& fiber, int64_t receipt_horizon_ms = kNeverMs);
 
  private:
   absl::Status Expire(Fiber& fiber);

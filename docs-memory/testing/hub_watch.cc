@@ -129,6 +129,7 @@ class HubWatch::Machine final : public machine::StateMachine {
   void LeaderDuty(Fiber& fiber, machine::Proposer& proposer) override {
     hub_.LeaderDuty(fiber, proposer);
   }
+  uint32_t HighestMachineVersion() const override { return hub_.HighestMachineVersion(); }
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override {
     ASSIGN_OR_RETURN(const std::string mark, FindMark(fiber, view, watch_.erased_marks_));
     if (!mark.empty())

@@ -55,6 +55,7 @@ class ApiHub final : private machine::ApplyContext {
   }
 
   int64_t now_ms = 1'000'000;
+  uint32_t version = machine::kFirstMachineVersion;
   int pauses = 0;  // times that the machine has let other fibers run
   Duration pause_length = Milliseconds(1);
 
@@ -62,6 +63,7 @@ class ApiHub final : private machine::ApplyContext {
   machine::StoreTransaction& store() override { return *transaction_; }
   uint64_t index() const override { return 1; }
   uint64_t term() const override { return 1; }
+  uint32_t machine_version() const override { return version; }
   WallTime time() const override { return {now_ms * 1'000'000}; }
   void Publish(std::string /*event*/) override {}
 

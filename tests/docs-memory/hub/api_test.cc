@@ -124,6 +124,25 @@ TEST_F(HubApi, AReceiptLastsADay) {
   });
 }
 
+TEST_F(HubApi, AReceiptLastsADayOfElapsedTimeIfTheClockJumps) {
+  hub_.version = kHubReceiptClockVersion;
+  hub_.Run([&] {
+    const Document put = Body(R"("doc": {}, "request_id": "r")");
+    const auto minutes_remembered = [&](int64_t wall_ms_per_step) {
+      int minutes = 0;
+      do {
+        minutes += 10;
+        hub_.now_ms += wall_ms_per_step;
+        hub_.Apply("retention", {{"elapsed_ms", Value(int64_t{600'000})}});
+      } while (hub_.Call("put", put).body.Find("replayed")->boolean() && minutes < 3000);
+      return minutes;
+    };
+    hub_.Call("put", put);
+    EXPECT_EQ(minutes_remembered(7 * kHubReceiptLifeMs), 26 * 60);
+    EXPECT_EQ(minutes_remembered(600'000), 26 * 60);
+  });
+}
+
 TEST_F(HubApi, ADelayedAttemptFailsIfItsRetryWasRefused) {
   hub_.Run([&] {
     const std::string put = R"("doc": {"_id": 1}, "expect_rev": null, "request_id": "r")";
