@@ -20,7 +20,7 @@ namespace {
 
 constexpr limits::Tunable<size_t> kBackupChunkBytes{"backup.chunk_bytes", kBackupRecordBytes, 1,
                                                     4096};
-// For all placed groups together, and then for all others.
+// For each of three steps: pinning the placed groups, listing the others, and pinning those.
 constexpr Duration kBackupCatchUpTimeout = Seconds(10);
 constexpr Duration kBackupRetryPause = Milliseconds(50);
 
@@ -192,10 +192,11 @@ absl::Status PinAndWrite(Fiber& fiber, runtime::Environment& environment, ShardD
 }  // namespace
 
 absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreView& view,
-                            const GivePiece& give) {
+                            const GivePiece& give, std::optional<size_t> chunk_bytes) {
+  const size_t bytes = chunk_bytes.value_or(kBackupChunkBytes());
   for (RowPlace place;; fiber.Yield()) {
     BackupChunk chunk{group};
-    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kBackupChunkBytes(), place));
+    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, bytes, place));
     if (chunk.rows.empty()) return absl::OkStatus();
     RETURN_IF_ERROR(give(fiber, EncodeBackupChunk(chunk)));
   }

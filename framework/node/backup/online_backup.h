@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_BACKUP_ONLINE_BACKUP_H_
 #define LOCKSTEP_FRAMEWORK_NODE_BACKUP_ONLINE_BACKUP_H_
 
+#include <optional>
+
 #include "absl/status/status.h"
 #include "framework/node/backup/backup_file.h"
 #include "framework/node/group_client.h"
@@ -11,7 +13,7 @@ namespace lockstep::replica {
 
 // Adds all rows of the view to a backup, as encoded chunks of the group. Suspends.
 absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreView& view,
-                            const GivePiece& give);
+                            const GivePiece& give, std::optional<size_t> chunk_bytes = {});
 
 // Writes a backup with every write that was acknowledged before the call. The node keeps serving,
 // and holds a few records per shard in memory. Call it on shard 0. Suspends.

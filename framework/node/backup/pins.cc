@@ -11,7 +11,7 @@
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
 #include "framework/members/member_codec.h"
-#include "framework/node/snapshots/snapshot_rows.h"
+#include "framework/node/backup/online_backup.h"
 
 namespace lockstep::replica {
 namespace {
@@ -46,15 +46,12 @@ absl::Status GivePinnedRows(Fiber& fiber, GroupId group, const machine::StoreVie
                             fiber::Event& wanted, const GivePiece& give) {
   // Only a piece tells whether the pin still exists.
   while (!wanted.Wait(fiber, fiber.now() + kPinRenewalPause)) RETURN_IF_ERROR(give(fiber, ""));
-  for (RowPlace place;; fiber.Yield()) {
-    BackupChunk chunk{group};
-    ASSIGN_OR_RETURN(chunk.rows, ReadSnapshotRows(fiber, view, kPinnedChunkBytes(), place));
-    if (chunk.rows.empty()) return absl::OkStatus();
-    std::string bytes = EncodeBackupChunk(chunk);
-    if (bytes.size() > kNodeCallBytesMax)
+  const auto give_bounded = [&](Fiber& reading, std::string chunk) {
+    if (chunk.size() > kNodeCallBytesMax)
       return absl::OutOfRangeError("a row is too large to send");
-    RETURN_IF_ERROR(give(fiber, std::move(bytes)));
-  }
+    return give(reading, std::move(chunk));
+  };
+  return ReadBackupRows(fiber, group, view, give_bounded, kPinnedChunkBytes());
 }
 
 // Piece 0 is the description. The chunks follow, and then an empty piece.
