@@ -100,6 +100,19 @@ def commands_take_urls(tools, node, key):
     check(all(tools.get(node, name) == value for name, value in values.items()), "the restore differs")
 
 
+def incremental_backups_take_urls(tools, node, key):
+    def ranges(*words):
+        return expect(admin_command(tools, [node], "ranges", *words))
+    place = ["s3://backups/chain ü", "--encrypt-key-file", key]
+    ranges("batch", "put", "a", "1", "put", "b", "2")
+    check("saved 2 keys" in ranges("backup", *place), "the full scan")
+    ranges("batch", "delete", "a", "put", "c", "3")
+    check("saved 2 changes" in ranges("backup", *place), "the increment")
+    ranges("delete", "a", "z")
+    ranges("restore", *place)
+    check(ranges("scan").split() == ["b", "2", "c", "3"], "the restore differs")
+
+
 def a_schedule_rotates(tools, node, send):
     send("PUT", "/prod/often_notes").check_returncode()
     expect(admin_command(tools, [node], "backup", "schedule", "set", "often", "--every=3s", "--keep=1"))
@@ -120,6 +133,7 @@ def seaweedfs_holds_backups(tools, directory):
     with seaweedfs(tools, directory) as (server, send), Cluster(tools.serve, 1, directory, extra=flags) as cluster:
         node = start(tools, cluster)
         commands_take_urls(tools, node, key)
+        incremental_backups_take_urls(tools, node, key)
         # The peers' TLS must not apply to S3.
         node.terminate()
         node.command = [word.replace("http://" + node.peer, "https://" + node.peer) for word in node.command] + ["--peer-auto-tls"]

@@ -4,6 +4,7 @@
 Each node has a small file system of its own, in memory, which needs a mount namespace; where that is forbidden the test is skipped.
 """
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -13,6 +14,7 @@ import time
 import urllib.error
 import urllib.request
 
+from elastic_cluster import ElasticCluster
 from namespaces import enter_namespace
 from support import SKIPPED, Cluster, check, free_ports, main, run, wait_until
 
@@ -237,6 +239,35 @@ def fill_partitions(tools, cluster, disks):
     check(call("ranges", "get", "a0").stdout == "", "a deleted key is back")
 
 
+def a_split_and_an_incremental_backup_outlive_full_disks(tools, directory):
+    with contextlib.ExitStack() as stack:
+        data, target = SmallDisk(directory + "/data", 1024), SmallDisk(directory + "/backup", 64)
+        stack.callback(data.unmount)
+        stack.callback(target.unmount)
+        cluster = stack.enter_context(ElasticCluster(tools, directory))
+        for node in cluster.nodes:
+            node.command[node.command.index(node.data_dir)] = os.path.join(data.directory, node.name)
+        cluster.start()
+        cluster.ok("ranges", "put", "a", "1")
+        cluster.ok("ranges", "backup", target.directory)
+        for batch in range(30):
+            cluster.ok("ranges", "batch", *(word for i in range(9) for word in ("put", f"k{batch}/{i}", os.urandom(50_000).hex())))
+        rows = cluster.ok("ranges", "scan")
+        target.fill()
+        cluster.refused("No space left", "ranges", "backup", target.directory)
+        target.empty()
+        data.fill()
+        cluster.call("admin", "partitions", "split", "b", "--wait-seconds", "15")
+        check(all(node.alive() for node in cluster.nodes), "a node has stopped")
+        data.empty()
+        wait_until("the split", lambda: cluster.call("admin", "partitions", "split", "b").returncode == 0, 120)
+        check(cluster.ok("ranges", "scan") == rows, "the split has changed rows")
+        cluster.ok("ranges", "backup", target.directory)
+        cluster.ok("ranges", "delete", "a", "z")
+        cluster.ok("ranges", "restore", target.directory)
+        check(cluster.ok("ranges", "scan") == rows, "the restore differs")
+
+
 if __name__ == "__main__":
     if shutil.which("etcdctl") is None:
         print("skipped: there is no etcdctl")
@@ -244,4 +275,5 @@ if __name__ == "__main__":
     enter_mount_namespace()
     main([three_nodes_with_default_flags_on_small_disks_lose_nothing,
           three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing,
-          partitions_leave_the_reserve_and_outlive_full_disks])
+          partitions_leave_the_reserve_and_outlive_full_disks,
+          a_split_and_an_incremental_backup_outlive_full_disks])

@@ -6,6 +6,7 @@ import copy
 import http.client
 import json
 import signal
+from pathlib import Path
 
 from bank_history import encode
 from elastic_cluster import ElasticCluster
@@ -92,6 +93,23 @@ def impossible_requests_lose_nothing(tools: Tools, directory: str) -> None:
         wait_until("the rows", lambda: cluster.call("ranges", "scan").stdout == ROWS)
 
 
+def a_removed_node_hands_over_its_last_copy(tools: Tools, directory: str) -> None:
+    with ElasticCluster(tools, directory, lambda _: ["--audit-log"]) as cluster:
+        first = start_with_rows(cluster)
+        cluster.configure(replication_factor=1)
+        (holder,) = cluster.await_rest()["partitions"][0]["nodes"]
+        cluster.ok(*PARTITIONS, "move", first, "--from", holder, "--to", "n4")
+        last = cluster.nodes[3]
+        last.kill()
+        cluster.ok("member", "remove", cluster.member_ids()["n4"])
+        wait_until("the doctor's finding", lambda: findings(cluster, "partition_quorum_lost"))
+        last.start()
+        wait_until("the removed node's exit", lambda: not last.alive(), 60)
+        check(cluster.ok("ranges", "scan") == ROWS, "rows are lost")
+        audit = "".join(Path(node.data_dir, "audit.log").read_text() for node in cluster.nodes)
+        check("Admin/Move" in audit, "the move is not audited")
+
+
 def a_node_with_an_old_map_serves_new_rows(tools: Tools, directory: str) -> None:
     with ElasticCluster(tools, directory) as cluster:
         start_with_rows(cluster)
@@ -127,4 +145,4 @@ def load_splits_a_range_but_not_a_hot_key(tools: Tools, directory: str) -> None:
 
 if __name__ == "__main__":
     main([commands_work_with_two_shards_and_tls, impossible_requests_lose_nothing, a_node_with_an_old_map_serves_new_rows,
-          load_splits_a_range_but_not_a_hot_key])
+          load_splits_a_range_but_not_a_hot_key, a_removed_node_hands_over_its_last_copy])
