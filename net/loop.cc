@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -22,6 +23,15 @@ constexpr int kResumesPerRound = 256;
 constexpr Duration kRoundLimit = Milliseconds(1);
 constexpr int kResumesPerLook = 8;
 constexpr Duration kForever = Duration::max();
+
+int EpollPwait2(int epoll, epoll_event* events, int count, const timespec* timeout) {
+#if __GLIBC_PREREQ(2, 35)
+  return epoll_pwait2(epoll, events, count, timeout, nullptr);
+#else
+  constexpr long kEpollPwait2 = 441;  // on x86-64 and arm64; old kernel headers lack the name
+  return static_cast<int>(syscall(kEpollPwait2, epoll, events, count, timeout, nullptr, 0L));
+#endif
+}
 
 timespec ToTimespec(Duration d) {
   const int64_t ns = d.count();
@@ -137,8 +147,8 @@ int Loop::Wait(Duration limit) {
   int count = -1;
   if (has_pwait2_) {
     const timespec timeout = limit == kForever ? timespec{} : ToTimespec(limit);
-    count = epoll_pwait2(epoll_fd_.get(), events_.data(), kCountMax,
-                         limit == kForever ? nullptr : &timeout, nullptr);
+    count = EpollPwait2(epoll_fd_.get(), events_.data(), kCountMax,
+                        limit == kForever ? nullptr : &timeout);
     // An older kernel does not know the call (ENOSYS); a container's filter that does not know it
     // forbids it, mostly by EPERM.
     has_pwait2_ = count >= 0 || errno == EINTR;

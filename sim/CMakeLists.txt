@@ -23,7 +23,7 @@ target_link_libraries(lockstep_sim PRIVATE RocksDB::rocksdb-shared)
 find_library(JEMALLOC jemalloc REQUIRED)
 add_library(lockstep_sim_interpose OBJECT interpose.cc)
 find_package(OpenSSL REQUIRED)
-target_link_libraries(lockstep_sim_interpose PUBLIC lockstep_sim OpenSSL::SSL PRIVATE RocksDB::rocksdb-shared)
+target_link_libraries(lockstep_sim_interpose PUBLIC lockstep_sim OpenSSL::SSL ${CMAKE_DL_LIBS} PRIVATE RocksDB::rocksdb-shared)
 target_link_options(lockstep_sim_interpose INTERFACE -rdynamic)
 if(NOT LOCKSTEP_SANITIZE)
   # Its usable sizes depend on the request alone, glibc's on the history of the heap.

@@ -330,7 +330,12 @@ extern "C" int clock_gettime(clockid_t clock, timespec* out) noexcept {
   return real(clock, out);
 }
 
-extern "C" int gettimeofday(timeval* __restrict out, void* __restrict zone) noexcept {
+#if __GLIBC_PREREQ(2, 31)
+using LockstepTimeZone = void;
+#else
+using LockstepTimeZone = struct timezone;
+#endif
+extern "C" int gettimeofday(timeval* __restrict out, LockstepTimeZone* __restrict zone) noexcept {
   static const auto real = sim::Real(&gettimeofday, "gettimeofday");
   if (sim::AnswersStore(__builtin_return_address(0))) {
     *out = {sim::kStoreTimeSeconds, 0};

@@ -1,6 +1,9 @@
 #include "framework/store/block_cache.h"
 
 #include <rocksdb/cache.h>
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>  // defines Cache since RocksDB 8
+#endif
 
 #include <algorithm>
 

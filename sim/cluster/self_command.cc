@@ -1,5 +1,6 @@
 #include "sim/cluster/self_command.h"
 
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -44,7 +45,11 @@ void SelfCommand::Exec() const {
 
 void SelfCommand::Run() const {
   // fork() would take the allocator's locks, which a crashed thread may hold.
+#if __GLIBC_PREREQ(2, 34)
   const pid_t child = _Fork();
+#else
+  const auto child = static_cast<pid_t>(syscall(SYS_clone, long{SIGCHLD}, 0L, 0L, 0L, 0L));
+#endif
   if (child == 0) {
     Exec();
     _exit(127);

@@ -1,0 +1,36 @@
+# The toolchain and libraries from conda-forge, for systems without apt (docs/platforms.md).
+name: lockstep
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - gxx_linux-64 =14
+  - sysroot_linux-64 =2.28
+  - cmake >=3.25
+  - ninja
+  - nodejs >=20
+  - pkg-config
+  - python >=3.10
+  # For ci/install_conda_extras.sh
+  - curl
+  - make
+  - perl
+  # The simulator and the memtable depend on internals of this version.
+  - rocksdb =9.10
+  - capnproto
+  - cli11
+  - jemalloc
+  - libabseil
+  - libboost-devel
+  - libbson =1
+  - libnghttp2
+  - libprotobuf
+  - libsqlite
+  - libutf8proc
+  - libxcrypt
+  - openssl =3
+  - re2
+  - tzdata
+  - xxhash
+  - yaml-cpp
+  - zlib
