@@ -46,12 +46,12 @@ def disk_mib(node: Any) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("build", type=os.path.abspath)
+    parser.add_argument("build")
     parser.add_argument("--minutes", type=int, default=60)
     parser.add_argument("--rate", type=int, default=200, help="items per second")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="lockstep-queue-") as directory:
-        with elastic_cluster.ElasticCluster(support.Tools(options.build), directory) as cluster:
+        with elastic_cluster.ElasticCluster(support.Tools(os.path.abspath(options.build)), directory) as cluster:
             cluster.start()
             with lockstep_client.Client([node.client for node in cluster.nodes], timeout=60) as db:
                 begun = time.monotonic()

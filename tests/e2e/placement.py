@@ -106,7 +106,7 @@ def a_removed_node_hands_over_its_last_copy(tools: Tools, directory: str) -> Non
         last.start()
         wait_until("the removed node's exit", lambda: not last.alive(), 60)
         check(cluster.ok("ranges", "scan") == ROWS, "rows are lost")
-        audit = "".join(Path(node.data_dir, "audit.log").read_text() for node in cluster.nodes)
+        audit = "".join(path.read_text() for path in Path(directory).glob("*/audit.log"))
         check("Admin/Move" in audit, "the move is not audited")
 
 

@@ -120,8 +120,11 @@ TEST(SyncUniverse, IsTheSameForTheSameSeed) {
 std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint64_t step = 1) {
   mutant::Plant(id);
   std::string failure;
+  // A change of the timing can hide the bug from a single seed, so its variants run too.
+  const uint64_t variants = first == seeds ? 200 : 1;
   for (uint64_t seed = first; seed <= seeds && failure.empty(); seed += step) {
-    failure = RunSyncUniverse({.seed = seed}).failure;
+    for (uint64_t variant = 0; variant < variants && failure.empty(); ++variant)
+      failure = RunSyncUniverse({.seed = seed, .variant = variant}).failure;
   }
   mutant::Plant(mutant::Id::kNone);
   return failure;
