@@ -15,7 +15,6 @@ namespace {
 
 constexpr int kSlowLinesPerWindow = 10;
 constexpr Duration kSlowLineWindow = Seconds(10);
-constexpr size_t kSmallResponseBytes = 16'384;
 // nginx's status for a request whose client left before the response.
 constexpr int kClientClosedRequest = 499;
 
@@ -166,7 +165,8 @@ class RequestMonitor::Call final {
     fiber_.set_timeline(outer_);
     if (code_ == static_cast<int>(edge::kForwardToShard)) return;  // shard 0 reports it
     if (is_stream_ && !timeline_.subject().has_keys) return;
-    const MonoTime end = EndTime();
+    // The scheduler's time stands still while a handler computes.
+    const MonoTime end = reporter_.clock().Monotonic();
     const bool is_slow = reporter_.Count(end - begin_, timeline_);
     if (is_slow || timeline_.is_sampled()) Report(end, is_slow);
   }
@@ -192,18 +192,6 @@ class RequestMonitor::Call final {
         is_stream_(is_stream),
         timeline_(reporter.clock(), sampling_ != nullptr && sampling_->context.is_sampled) {
     fiber.set_timeline(&timeline_);
-  }
-
-  // The scheduler's time stands still while a handler computes. But a query or an apply has just
-  // read the clock, and a small response about keys takes no time after that.
-  MonoTime EndTime() const {
-    const auto has_passed = [this](runtime::Stage stage) {
-      return timeline_.totals()[static_cast<size_t>(stage)] > Duration();
-    };
-    const bool is_known =
-        !is_stream_ && timeline_.subject().has_keys && response_bytes_ <= kSmallResponseBytes &&
-        (has_passed(runtime::Stage::kQuery) || has_passed(runtime::Stage::kApply));
-    return is_known ? timeline_.Now(fiber_) : reporter_.clock().Monotonic();
   }
 
   int CancelledCode(MonoTime end) const {
