@@ -211,7 +211,8 @@ absl::Status AdminService::SetConfig(Fiber& fiber, const std::string& name,
   if (!number)
     return absl::InvalidArgumentError(ranges::Shown(value) +
                                       " is no whole number, which every setting is");
-  if (name == kReplicationFactor.name) RETURN_IF_ERROR(CheckCanPlace(fiber, parts_.follower));
+  if (name == kReplicationFactor.name)
+    RETURN_IF_ERROR(AwaitCanPlace(fiber, parts_.follower, deadline));
   ASSIGN_OR_RETURN(const auto members, parts_.follower.main().Members(fiber, deadline));
   const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
     for (const auto& [keyspace, group] : catalog.keyspaces) {

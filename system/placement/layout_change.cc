@@ -18,6 +18,16 @@ absl::Status CheckCanPlace(Fiber& fiber, CatalogFollower& follower) {
       "finish");
 }
 
+absl::Status AwaitCanPlace(Fiber& fiber, CatalogFollower& follower, MonoTime deadline) {
+  // Half of the time remains for the request itself, or for the refusal to reach the client.
+  const MonoTime until = fiber.now() + std::min(Seconds(2), (deadline - fiber.now()) / 2);
+  for (;;) {
+    absl::Status status = CheckCanPlace(fiber, follower);
+    if (!absl::IsFailedPrecondition(status) || fiber.now() >= until) return status;
+    fiber.SleepFor(Milliseconds(20));
+  }
+}
+
 absl::Status LayoutChange::Make(Fiber& fiber, CatalogFollower& follower,
                                 ranges::Partitions& partitions, MonoTime deadline,
                                 absl::FunctionRef<absl::Status(LayoutChange&)> plan) {

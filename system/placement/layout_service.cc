@@ -118,7 +118,7 @@ absl::Status AskPlanner(Fiber& fiber, const LayoutService& service, MonoTime dea
   if (service.follower.catalog().partitions.empty())
     return absl::FailedPreconditionError(
         "the cluster has no partitions yet: their first use creates one");
-  RETURN_IF_ERROR(CheckCanPlace(fiber, service.follower));
+  RETURN_IF_ERROR(AwaitCanPlace(fiber, service.follower, deadline));
   ASSIGN_OR_RETURN(const std::string bytes, service.balancer.Explain(fiber, deadline));
   return response.ParseFromString(bytes) ? absl::OkStatus()
                                          : absl::InternalError("the planner's answer is malformed");
@@ -164,7 +164,7 @@ void AddChange(edge::GrpcRegistry& registry, const LayoutService& service, const
       registry, "/lockstep.admin.v1.Admin/" + name,
       [service, plan](Fiber& fiber, const auto& call, const Request& request, auto&) {
         const MonoTime deadline = edge::AnswerDeadline(fiber.now(), call, service.request_timeout);
-        RETURN_IF_ERROR(CheckCanPlace(fiber, service.follower));
+        RETURN_IF_ERROR(AwaitCanPlace(fiber, service.follower, deadline));
         RETURN_IF_ERROR(Prepare(fiber, service, request, deadline));
         return LayoutChange::Make(fiber, service.follower, service.partitions, deadline,
                                   [&](LayoutChange& change) { return plan(request, change); });
