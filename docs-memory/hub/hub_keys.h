@@ -31,6 +31,8 @@ std::string TokenKey(std::string_view hash);                 // Claims, as BSON
 std::string ScopeKey(std::string_view scope);                // HubScope
 inline constexpr std::string_view kPolicyKey = "p";          // HubPolicy
 std::string FilterKey(std::string_view scope, uint64_t id);  // a filter, as BSON
+// The elapsed time since the last sample, then hourly samples of the hub's time.
+inline constexpr std::string_view kReceiptClockKey = "l";
 std::string HubAuditHeadKey(std::string_view tenant);
 inline constexpr std::string_view kHubAuditHeadPrefix = "u";
 std::string HubDocumentKey(std::string_view scope, std::string_view collection,

@@ -51,7 +51,8 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   erase      {tenant, ns, coll, id}; the same. The result: {seq}
 //   schema     {tenant, ns, coll, schema?}; the same. {}: none; nothing: it stays. The result:
 //              {schema}
-//   retention  {elapsed_ms}: one step of it, with the leader's monotonic time since its last
+//   retention  {elapsed_ms}: runs one step. elapsed_ms is the leader's monotonic time since it
+//              proposed the previous step
 // Queries:
 //   pull       PullRequest; a token that may pull there
 //   lineage    PullRequest; refused if the hub may lack something that this store has pulled

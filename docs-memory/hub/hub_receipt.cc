@@ -4,6 +4,7 @@
 
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_change.h"
+#include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -16,8 +17,6 @@ constexpr std::string_view kReceiptDuePrefix = "y";
 constexpr int64_t kReceiptRoundingMs = 60'000;
 constexpr limits::Tunable<int> kReceiptsPerStep{"hub.dropped_receipts_step", 4000, 1, 4};
 
-// The row has the elapsed time since its last sample, then hourly samples of the hub's time.
-constexpr std::string_view kReceiptClockKey = "l";
 constexpr uint64_t kReceiptSampleMs = 3'600'000;
 // One hour more than a day, because the reports of an old and a new leader may overlap.
 constexpr size_t kReceiptSamples = kHubReceiptLifeMs / kReceiptSampleMs + 2;
