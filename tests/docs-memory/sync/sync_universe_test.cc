@@ -117,11 +117,10 @@ TEST(SyncUniverse, IsTheSameForTheSameSeed) {
 }
 
 // The first failure that universes of a planted bug show.
-std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint64_t step = 1) {
+std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint64_t step = 1,
+                         uint64_t variants = 1) {
   mutant::Plant(id);
   std::string failure;
-  // A change of the timing can hide the bug from a single seed, so its variants run too.
-  const uint64_t variants = first == seeds ? 200 : 1;
   for (uint64_t seed = first; seed <= seeds && failure.empty(); seed += step) {
     for (uint64_t variant = 0; variant < variants && failure.empty(); ++variant)
       failure = RunSyncUniverse({.seed = seed, .variant = variant}).failure;
@@ -165,7 +164,8 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 286, 286), HasSubstr("converge"));
+  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 286, 286, 1, /*variants=*/200),
+              HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
