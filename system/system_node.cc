@@ -271,16 +271,15 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
     return service;
   };
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
-  options.backup.prepare = replica::PlacedBackup{
-      .prepare =
-          [setup](Fiber& fiber, MonoTime deadline) {
-            return setup->running.lock()->PrepareBackup(fiber, deadline);
-          },
+  options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
+    return setup->running.lock()->PrepareBackup(fiber, deadline);
+  };
+  options.backup.placed = std::make_shared<replica::PlacedBackup>(replica::PlacedBackup{
       .locate = [setup] { return LocatePartitions(setup->running.lock()->catalog()); },
       .check =
           [setup](const auto& descriptions, int64_t timestamp) {
             return CheckPinnedPartitions(setup->running.lock()->catalog(), descriptions, timestamp);
-          }};
+          }});
   options.backup.stored_schedules = [setup] {
     return setup->running.lock()->catalog().backup_schedules;
   };

@@ -86,8 +86,7 @@ TEST_F(Recovery, AnOnlineBackupFailsIfItsStampHasLeftTheHistory) {
   BankCluster bank(1, 2, /*history=*/Seconds(10));
   // As if the clock had jumped by an hour since the stamp was drawn.
   const ranges::Stamp stamp = bank.Write(1) - Seconds(3600).count();
-  bank.options(1).backup.prepare.target<replica::PlacedBackup>()->prepare =
-      [stamp](Fiber&, MonoTime) { return stamp; };
+  bank.options(1).backup.prepare = [stamp](Fiber&, MonoTime) { return stamp; };
   EXPECT_EQ(bank.BackUp(1).status(), absl::OkStatus());
   bank.Write(1);
   bank.world().RunFor(Seconds(30));

@@ -18,6 +18,7 @@ namespace lockstep::replica {
 
 struct BackupGroup;     // backup_file.h
 class BackupScheduler;  // backup_scheduler.h
+struct PlacedBackup;    // placed_backup.h
 class RestoredGroups;   // framework/recovery/restored_groups.h
 
 struct BackupOptions final {
@@ -45,6 +46,9 @@ struct BackupOptions final {
   std::function<absl::Status(Fiber&, const BackupGroup&, const machine::StoreView&,
                              int64_t timestamp)>
       check_pinned{};
+  // Required, with `prepare`, if some groups are on some nodes only. A timestamp of 0 from
+  // `prepare` leaves those groups out.
+  std::shared_ptr<const PlacedBackup> placed{};
 };
 
 }  // namespace lockstep::replica

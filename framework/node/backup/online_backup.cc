@@ -89,7 +89,7 @@ absl::StatusOr<std::vector<BackupGroup>> PrepareAndPin(Fiber& fiber, const Backu
                                                        MonoTime deadline) {
   std::vector<BackupGroup> pinned;
   if (!options.prepare) return pinned;
-  const auto* const placed = options.prepare.target<PlacedBackup>();
+  const PlacedBackup* const placed = options.placed.get();
   for (Duration pause = kBackupRetryPause;; pause += kBackupRetryPause) {
     ASSIGN_OR_RETURN(manifest.timestamp, options.prepare(fiber, deadline));
     if (placed == nullptr || manifest.timestamp == 0) return pinned;
@@ -132,9 +132,9 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   for (const HostedGroup& one : hosted) {
     if (!IsPlacedGroup(options, environment, one)) {
       manifest.groups.push_back({one.group, one});
-    } else if (options.backup.prepare.target<PlacedBackup>() == nullptr) {
+    } else if (options.backup.placed == nullptr || !options.backup.prepare) {
       return absl::FailedPreconditionError(
-          "the service places groups, so its BackupOptions::prepare must be a PlacedBackup");
+          "the service places groups, so its BackupOptions need `prepare` and `placed`");
     }
   }
   std::ranges::sort(manifest.groups, {}, [&](const BackupGroup& group) {

@@ -12,19 +12,12 @@
 
 namespace lockstep::replica {
 
-// Assign it to BackupOptions::prepare, and run ServePins on every node. The callbacks run on shard
-// 0.
+// Set BackupOptions::placed, and run ServePins on every node. The callbacks run on shard 0.
 struct PlacedBackup final {
-  absl::StatusOr<int64_t> operator()(Fiber& fiber, MonoTime deadline) const {
-    return prepare(fiber, deadline);
-  }
-
-  // Returns a timestamp of the placed groups' clock; 0 leaves them out. May suspend.
-  std::function<absl::StatusOr<int64_t>(Fiber&, MonoTime deadline)> prepare;
   // Lists the placed groups.
   std::function<std::vector<PlacedGroup>()> locate;
   // Checks that the groups which could be pinned have all data up to the timestamp. It gets the
-  // results of DescribePinned. After an error, the backup starts again with `prepare`.
+  // results of DescribePinned. After an error, the backup starts again with BackupOptions::prepare.
   std::function<absl::Status(const std::map<GroupId, std::string>&, int64_t timestamp)> check;
 };
 
