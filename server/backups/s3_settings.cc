@@ -68,6 +68,13 @@ absl::Status SetS3Endpoint(absl::string_view url, S3Settings& settings) {
   return absl::OkStatus();
 }
 
+// A value that was pasted from a shell's `export` line keeps its quotes.
+absl::string_view WithoutQuotes(absl::string_view value) {
+  const bool is_quoted = value.size() >= 2 && value.front() == value.back() &&
+                         (value.front() == '"' || value.front() == '\'');
+  return is_quoted ? value.substr(1, value.size() - 2) : value;
+}
+
 }  // namespace
 
 void ParseS3Credentials(const std::string& text, const std::string& profile,
@@ -80,7 +87,7 @@ void ParseS3Credentials(const std::string& text, const std::string& profile,
     if (key.starts_with('[')) is_in_profile = key.starts_with("[" + profile + "]");
     if (!is_in_profile) continue;
     absl::AsciiStrToLower(&key);
-    const std::string value(absl::StripAsciiWhitespace(pair.second));
+    const std::string value(WithoutQuotes(absl::StripAsciiWhitespace(pair.second)));
     if (key == "aws_access_key_id") config.access_key = value;
     if (key == "aws_secret_access_key") config.secret_key = value;
     if (key == "aws_session_token") config.session_token = value;

@@ -48,7 +48,7 @@ def seaweedfs(tools, directory):
     expect([tools.lockstep, "cert", "issue", "s3", "--hosts", "127.0.0.1", "--out", str(root)])
     identity = {"name": "test", "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}], "actions": ["Admin"]}
     (root / "s3.json").write_text(json.dumps({"identities": [identity]}))
-    (root / "keys").write_text("[other]\naws_access_key_id = no\n[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n" %
+    (root / "keys").write_text("[other]\naws_access_key_id = no\n[default]\naws_access_key_id = %s\naws_secret_access_key = '%s'\n" %
                                (ACCESS_KEY, SECRET_KEY))
     names = [part + ".port" + kind for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")] + ["s3.port.https"]
     ports = dict(zip(names, free_ports(len(names))))
