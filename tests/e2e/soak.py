@@ -4,7 +4,8 @@
   soak.py BUILD [--seconds N] [--bound-mb N]
 
 Three loads at once, each more than the machine can do: thousands of small puts under way, large values, and reads of large answers.
-The resident memory of every node is looked at all the time; its maximum is printed and must stay below the bound. Refusals must be
+The resident memory of every node is looked at all the time; its maximum is printed and must stay below the bound. The block cache
+counts only with its minimum size, because it grows into whatever --memory-limit leaves (memory_limit.py tests that). Refusals must be
 etcd's RESOURCE_EXHAUSTED or a timeout, and as soon as the loads end, every node answers reads that are not old. Of the small puts, most that
 are not answered are to be refused at once: apart from a first wave, when nobody knows yet how much is too much, few may wait until
 their deadline. What was overwritten is compacted away meanwhile, with etcdctl: upkeep has to get through whatever else is refused, or the store grows until it is full.
@@ -19,6 +20,7 @@ import tempfile
 import threading
 import time
 
+from elastic_cluster import metric
 from support import FIXED_MEMORY, Cluster, Failure, Tools, check, run, wait_until
 
 # More under way than a node admits (framework/base/limits.h: 64 MiB of requests held, 64 MiB of proposals pending).
@@ -37,6 +39,9 @@ SAMPLE_PAUSE = 0.1
 COMPACTION_PAUSE = 5.0
 COMPACTIONS_LOST = 0.2
 BOUND_MB = 500
+# With FIXED_MEMORY.
+LIMIT = 1536 << 20
+CACHE_MIN = LIMIT // 16
 RECOVERY = 5.0
 
 
@@ -75,6 +80,7 @@ def is_compacted(tools, node, revision):
 def watch(tools, cluster, loads, bound):
     """Until all loads have ended; the most that each node held."""
     most = {}
+    cached = dict.fromkeys(cluster.nodes, CACHE_MIN)
     running = True
     outcomes = []
     compactor = threading.Thread(target=keep_compacting, args=(tools, cluster, lambda: running, outcomes))
@@ -83,12 +89,16 @@ def watch(tools, cluster, loads, bound):
         while any(load.poll() is None for load in loads.values()):
             for node in cluster.nodes:
                 check(node.alive(), "%s ended: %s" % (node.name, node.log()[-1000:] if not node.alive() else ""))
-                most[node.name] = max(most.get(node.name, 0), node.resident_bytes())
+                resident = node.resident_bytes("VmHWM")
+                check(resident <= LIMIT, "%s holds %d MB with its cache" % (node.name, resident >> 20))
+                cached[node] = max(cached[node], int(metric(node, "lockstep_block_cache_bytes")))
+                most[node.name] = max(most.get(node.name, 0), resident - (cached[node] - CACHE_MIN))
                 check(most[node.name] <= bound, "%s holds %d MB" % (node.name, most[node.name] >> 20))
             time.sleep(SAMPLE_PAUSE)
     finally:
         running = False
         compactor.join()
+    print("block caches: at most %s MB" % [size >> 20 for size in cached.values()])
     failed = [why for why in outcomes if why]
     print("%d compactions, %d failed %s" % (len(outcomes), len(failed), failed[-1:]))
     check(len(failed) <= COMPACTIONS_LOST * len(outcomes), "compactions are refused like any other request")
