@@ -257,7 +257,7 @@ def a_split_and_an_incremental_backup_outlive_full_disks(tools, directory):
         cluster.refused("No space left", "ranges", "backup", target.directory)
         target.empty()
         data.fill()
-        cluster.call("admin", "partitions", "split", "b", "--wait-seconds", "15")
+        cluster.refused("not finished", "admin", "partitions", "split", "b", "--wait-seconds", "15")
         check(all(node.alive() for node in cluster.nodes), "a node has stopped")
         data.empty()
         wait_until("the split", lambda: cluster.call("admin", "partitions", "split", "b").returncode == 0, 120)

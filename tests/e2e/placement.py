@@ -64,6 +64,17 @@ def commands_work_with_two_shards_and_tls(tools: Tools, directory: str) -> None:
         cluster.ok(*PARTITIONS, "split", "k", "--user", "root:secret")
 
 
+def a_new_cluster_needs_no_upgrade(tools: Tools, directory: str) -> None:
+    with ElasticCluster(tools, directory) as cluster:
+        *early, late = cluster.nodes
+        for node in early:
+            node.start()
+        tools.await_leader(early)
+        # The members agree on the protocol only after the last one has connected.
+        late.start()
+        cluster.ok("admin", "config", "set", "partitions/replication-factor", "1", at=early)
+
+
 def impossible_requests_lose_nothing(tools: Tools, directory: str) -> None:
     with ElasticCluster(tools, directory, lambda name: ["--disk-reserve-bytes", str(1 << 50)] if name == "n4" else []) as cluster:
         first = start_with_rows(cluster)
@@ -145,4 +156,4 @@ def load_splits_a_range_but_not_a_hot_key(tools: Tools, directory: str) -> None:
 
 if __name__ == "__main__":
     main([commands_work_with_two_shards_and_tls, impossible_requests_lose_nothing, a_node_with_an_old_map_serves_new_rows,
-          load_splits_a_range_but_not_a_hot_key, a_removed_node_hands_over_its_last_copy])
+          load_splits_a_range_but_not_a_hot_key, a_removed_node_hands_over_its_last_copy, a_new_cluster_needs_no_upgrade])
