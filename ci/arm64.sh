@@ -23,6 +23,8 @@ make_sysroot() {
   # So would the absolute paths in Snappy's CMake package.
   # shellcheck disable=SC2016
   sed -i 's|"/usr|"${CMAKE_SYSROOT}/usr|' "$sysroot"/usr/lib/*/cmake/Snappy/*.cmake
+  # Linux maps the whole last page of a file, but qemu 7.2 only up to the host's page size. yaml-cpp has variables in the rest.
+  find "$sysroot" -type f -name '*.so.*' -exec truncate --size=%64K {} +
 }
 
 # Starts a node, reads what its predecessor wrote, and writes a key of its own.
