@@ -82,8 +82,13 @@ target_link_libraries(peer_bench PRIVATE lockstep_flags lockstep_bench lockstep_
 add_executable(lockstep_counter counter/lockstep_counter_main.cc)
 target_link_libraries(lockstep_counter PRIVATE
   lockstep_flags lockstep_bench lockstep_server lockstep_service counter_example_schema lockstep_mutants_off)
-add_executable(libraft_counter counter/libraft_counter_main.cc)
-target_link_libraries(libraft_counter PRIVATE lockstep_flags lockstep_bench counter_example_schema lockstep_mutants_off raft uv)
+# The header of libraft 0.22 is not valid C++.
+include(CheckIncludeFileCXX)
+check_include_file_cxx(raft.h LOCKSTEP_HAS_LIBRAFT)
+if(LOCKSTEP_HAS_LIBRAFT)
+  add_executable(libraft_counter counter/libraft_counter_main.cc)
+  target_link_libraries(libraft_counter PRIVATE lockstep_flags lockstep_bench counter_example_schema lockstep_mutants_off raft uv)
+endif()
 
 # The planner on a model of 1,000 nodes.
 add_executable(planner_bench planner_bench.cc planner_model.cc)
