@@ -54,27 +54,32 @@ class SpilledChanges::Run final {
                                   /*invalidate_page_cache=*/false);
     rocksdb::Status status = writer.Open(file_.path());
     std::string tagged;
+    bool is_first = true;
     const auto add = [&](const WriteOverlay::Change& change) {
       if (!status.ok()) return;
+      largest_key_ = change.key.substr(kPrefixBytes);
+      if (std::exchange(is_first, false)) smallest_key_ = largest_key_;
       tagged.assign(1, change.value ? kRunPut : kRunDeletion).append(change.value.value_or(""));
-      status = writer.Put(ToSlice(change.key.substr(kPrefixBytes)), tagged);
+      status = writer.Put(largest_key_, tagged);
     };
     overlay.ForEach([](const WriteOverlay::Range&) {}, add);
-    if (status.ok()) status = writer.Finish(&info_);
+    // Finish could report the bounds, but RocksDB 9.10 then asserts that the first key is not
+    // empty.
+    if (status.ok()) status = writer.Finish();
     if (status.ok()) status = reader_.Open(file_.path());
     if (status.ok()) at_.reset(reader_.NewIterator({}));
     return status;
   }
 
   void DeleteRange(std::string_view begin, std::string_view end) {
-    if (begin <= info_.largest_key && end > info_.smallest_key) deleted_.emplace_back(begin, end);
+    if (begin <= largest_key_ && end > smallest_key_) deleted_.emplace_back(begin, end);
   }
 
   bool SeekTo(std::string_view wanted) {
-    return wanted >= info_.smallest_key && Seek(wanted) && key() == wanted;
+    return wanted >= smallest_key_ && Seek(wanted) && key() == wanted;
   }
   bool Seek(std::string_view from) {
-    if (from > info_.largest_key) return false;
+    if (from > largest_key_) return false;
     // A walk asks every run at every step. Most runs are in place already, or one row before it.
     const bool is_forward = sought_ && *sought_ <= from && at_->Valid();
     if (is_forward && key() >= from) return true;
@@ -84,7 +89,7 @@ class SpilledChanges::Run final {
     return at_->Valid();
   }
   bool SeekBefore(std::string_view end) {
-    if (end <= info_.smallest_key) return false;
+    if (end <= smallest_key_) return false;
     sought_.reset();
     at_->SeekForPrev(ToSlice(end));
     if (at_->Valid() && key() == end) at_->Prev();
@@ -110,7 +115,8 @@ class SpilledChanges::Run final {
 
  private:
   const SpillFile file_;
-  rocksdb::ExternalSstFileInfo info_;
+  std::string smallest_key_;
+  std::string largest_key_;
   rocksdb::SstFileReader reader_;
   std::unique_ptr<rocksdb::Iterator> at_;
   std::optional<std::string> sought_;  // at_ is on the first row from this key on
