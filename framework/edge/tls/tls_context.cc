@@ -70,8 +70,14 @@ int ChooseProtocol(SSL*, const unsigned char** out, unsigned char* size,
 }  // namespace
 
 std::string TakeTlsError() {
-  const unsigned long error = ERR_peek_last_error();
-  ERR_clear_error();
+  unsigned long error = ERR_get_error();
+  while (const unsigned long later = ERR_get_error()) {
+#ifdef SSL_R_RECORD_LAYER_FAILURE
+    // OpenSSL 3.2 and later add this general error after the one that names the cause.
+    if (later == ERR_PACK(ERR_LIB_SSL, 0, SSL_R_RECORD_LAYER_FAILURE)) continue;
+#endif
+    error = later;
+  }
   if (error == 0) return "no reason given";
   const char* reason = ERR_reason_error_string(error);
   return reason != nullptr ? reason : absl::StrCat("error ", error);
