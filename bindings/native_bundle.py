@@ -13,7 +13,7 @@ from typing import Iterator
 ROOT = Path(__file__).resolve().parent.parent
 # Every system that runs Python or Node has these, except that Python does not need libstdc++.
 SYSTEM_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|z|stdc\+\+))\.so")
-REQUIREMENTS = "Building Lockstep needs Debian 12 and the packages in ci/packages.txt; `./dev install` in a clone installs them."
+REQUIREMENTS = "Building Lockstep needs Debian 12 or 13 and the packages in ci/packages.txt; `./dev install` in a clone installs them."
 
 
 def run(*command: str | Path) -> str:
@@ -86,8 +86,9 @@ def copy_relinked(source: Path, target: Path, search_path: str, private: dict[st
 
 def copy_licenses(libraries: list[Path], folder: Path) -> None:
     """Copies the copyright files of the Debian packages whose code is carried, and the licence texts that they refer to."""
-    owners = run("dpkg-query", "--search", *(f"*/{library.parent.name}/{library.name}" for library in libraries))
-    linked_in = ["libbson-dev", "libssl-dev", "libboost1.81-dev", "libxxhash-dev", "libhnswlib-dev", "libstemmer-dev", "libutf8proc-dev"]
+    boost = "/usr/include/boost/version.hpp"  # its package has the version in its name
+    owners = run("dpkg-query", "--search", boost, *(f"*/{library.parent.name}/{library.name}" for library in libraries))
+    linked_in = ["libbson-dev", "libssl-dev", "libxxhash-dev", "libhnswlib-dev", "libstemmer-dev", "libutf8proc-dev"]
     folder.mkdir()
     shutil.copy(ROOT / "LICENSE", folder / "lockstep.txt")
     for package in {line.split(":")[0] for line in owners.splitlines()}.union(linked_in):

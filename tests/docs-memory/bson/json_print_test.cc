@@ -1,5 +1,6 @@
 #include <bson/bson.h>
 
+#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/parse.h"
 #include "tests/docs-memory/bson/arbitrary.h"
@@ -41,7 +42,15 @@ RC_GTEST_PROP(Json, LooksAsLibbsonWritesIt, (const Value& value)) {
   RC_ASSERT(theirs != nullptr);
   const std::string text = theirs;
   bson_free(theirs);
-  RC_ASSERT(canonical == text);
+  // Newer versions of libbson put one space into an empty array.
+  const auto narrowed = [](const std::string& json) {
+    return absl::StrReplaceAll(json, {{"[  ]", "[ ]"}});
+  };
+  RC_ASSERT(narrowed(canonical) == narrowed(text));
+}
+
+TEST(Json, PrintsAnEmptyArrayWithTwoSpaces) {
+  EXPECT_EQ(ToCanonicalJson(*FromJson(R"({"a":[]})")), R"({ "a" : [  ] })");
 }
 
 TEST(Json, ShowsTypesThatValuesAreRarelyOf) {

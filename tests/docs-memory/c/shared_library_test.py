@@ -17,8 +17,8 @@ import time
 
 FUNCTIONS = {"lockstep_docs_" + name for name in ("version", "open", "run", "open_json", "run_json", "wait", "close", "free")}
 # Beside the archives that are inside.
-NEEDED = (r"(libc|libm|libstdc\+\+|libgcc_s|ld-linux-x86-64|librocksdb|libre2|libboost_(json|container)|libcapnp-0\.9\.2|"
-          r"libkj-0\.9\.2|libnghttp2|libz|libabsl_\w+)\.so")
+NEEDED = (r"(libc|libm|libstdc\+\+|libgcc_s|ld-linux-x86-64|librocksdb|libre2|libboost_(json|container)|libcapnp-[\d.]+|"
+          r"libkj-[\d.]+|libnghttp2|libz|libzstd|libabsl_\w+)\.so")
 
 
 class Library:
