@@ -5,6 +5,7 @@
 
 #include <cstring>
 #include <memory>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/crc32c.h"
@@ -62,7 +63,37 @@ absl::StatusOr<uint64_t> CheckOnce(rocksdb::Env& env, const std::string& path, b
   return absl::DataLossError(absl::StrCat("the file ", manifest, " is damaged"));
 }
 
+class ManifestWithoutRecycledRecords final : public rocksdb::FSSequentialFileOwnerWrapper {
+ public:
+  using FSSequentialFileOwnerWrapper::FSSequentialFileOwnerWrapper;
+
+  rocksdb::IOStatus Read(size_t size, const rocksdb::IOOptions& options, rocksdb::Slice* result,
+                         char* scratch, rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->Read(size, options, result, scratch, debug);
+    // RocksDB's log reader takes one block at a time.
+    if (!status.ok() || size != kBlockBytes || result->empty()) return status;
+    std::memmove(scratch, result->data(), result->size());
+    *result = {scratch, result->size()};
+    uint16_t length = 0;
+    for (size_t at = 0; at + kHeaderBytes <= result->size(); at += kHeaderBytes + length) {
+      std::memcpy(&length, scratch + at + kLengthAt, sizeof(length));
+      char& type = scratch[at + kPartAt];
+      if (type > kLastManifestType) type = kUnknownType;
+    }
+    return status;
+  }
+
+ private:
+  static constexpr char kLastManifestType = 4;
+  static constexpr char kUnknownType = 127;
+};
+
 }  // namespace
+
+std::unique_ptr<rocksdb::FSSequentialFile> WithoutRecycledRecords(
+    std::unique_ptr<rocksdb::FSSequentialFile> manifest) {
+  return std::make_unique<ManifestWithoutRecycledRecords>(std::move(manifest));
+}
 
 bool IsManifestIntact(std::string_view bytes) {
   size_t at = 0;

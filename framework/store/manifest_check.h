@@ -4,6 +4,7 @@
 #define LOCKSTEP_FRAMEWORK_STORE_MANIFEST_CHECK_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -11,7 +12,8 @@
 
 namespace rocksdb {
 class Env;
-}
+class FSSequentialFile;
+}  // namespace rocksdb
 
 namespace lockstep::store {
 
@@ -24,6 +26,13 @@ bool IsManifestIntact(std::string_view bytes);
 // that can be had; how many bytes. DATA_LOSS: one of them is damaged, whatever the database in
 // memory says. Changes nothing, blocks. `env`: as RocksDB sees the files.
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
+
+// Wraps a manifest that RocksDB recovers from. One flipped bit gives a record the type of a
+// recycled log: RocksDB 7.8 then ignores the rest of the file, and 9.10 loops forever
+// (db/log_reader.cc). The wrapper shows an unknown type instead, for which RocksDB compares the
+// checksum.
+std::unique_ptr<rocksdb::FSSequentialFile> WithoutRecycledRecords(
+    std::unique_ptr<rocksdb::FSSequentialFile> manifest);
 
 }  // namespace lockstep::store
 

@@ -12,6 +12,7 @@
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
 #include "framework/base/varint.h"
+#include "framework/store/manifest_check.h"
 #include "framework/store/rocks_env.h"
 
 namespace lockstep::store {
@@ -127,6 +128,14 @@ class FilesWithCheckedTables final : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "FilesWithCheckedTables"; }
+  IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
+                             std::unique_ptr<rocksdb::FSSequentialFile>* file,
+                             IODebugContext* debug) override {
+    IOStatus opened = target()->NewSequentialFile(name, options, file, debug);
+    if (opened.ok() && name.substr(name.rfind('/') + 1).starts_with("MANIFEST-"))
+      *file = WithoutRecycledRecords(std::move(*file));
+    return opened;
+  }
   IOStatus NewRandomAccessFile(const std::string& name, const FileOptions& options,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext* debug) override {

@@ -28,8 +28,8 @@ bool IsTableFooter(std::string_view footer, uint64_t file_bytes);
 // The same world, in which a table reads as damaged if its footer cannot be right or its properties
 // are not what was written. Until format 6 a footer has no checksum of its own: one flipped bit and
 // RocksDB compares no checksum of the whole table. Properties have one, but RocksDB 7.8 interprets
-// them before it compares it. With a foreign sector in either the process aborts. `base` outlives
-// the result.
+// them before it compares it. With a foreign sector in either the process aborts. A manifest is
+// read through WithoutRecycledRecords. `base` outlives the result.
 std::unique_ptr<rocksdb::Env> WithCheckedTables(rocksdb::Env& base);
 
 }  // namespace lockstep::store

@@ -7,8 +7,10 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/sst_file_reader.h>
+#include <rocksdb/table.h>
 
 #include <atomic>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -199,8 +201,11 @@ TEST(RocksStore, WhatARangeTombstoneOfAnEarlyBuildHidesStaysHidden) {
       std::vector<std::string> names;
       CHECK(rocksdb::DB::ListColumnFamilies({}, options.path, &names).ok());
       std::vector<rocksdb::ColumnFamilyDescriptor> columns;
-      for (const std::string& name : names)
-        columns.emplace_back(name, rocksdb::ColumnFamilyOptions());
+      rocksdb::BlockBasedTableOptions table;
+      table.format_version = kTableFormat;
+      rocksdb::ColumnFamilyOptions column;
+      column.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+      for (const std::string& name : names) columns.emplace_back(name, column);
       std::vector<rocksdb::ColumnFamilyHandle*> handles;
       rocksdb::DB* raw = nullptr;
       CHECK(rocksdb::DB::Open({}, options.path, columns, &handles, &raw).ok());
@@ -302,6 +307,30 @@ TEST(RocksStore, ADamagedCurrentIsNamedAndNothingIsLost) {
           EXPECT_THAT(std::string(opened.message()),
                       HasSubstr("write the line `" + whole.substr(0, whole.size() - 1) + "`"));
         }
+      }
+      Write(path, whole);
+      const auto store = MustOpen(fiber, options);
+      EXPECT_EQ(Read(fiber, *store->Group(GroupId(1))->Snapshot(), Column::kPrimary, "k"), "v");
+    }
+  });
+}
+
+TEST(RocksStore, AManifestRecordWithTheTypeOfARecycledLogIsCorruption) {
+  RunInFiber([](Fiber& fiber) {
+    for (const RocksProfile profile : {RocksProfile::kProduction, RocksProfile::kLight}) {
+      const RocksStoreOptions options = Flushed(fiber, profile);
+      const std::string current = ContentOf(options.path + "/CURRENT");
+      const std::string path = options.path + "/" + current.substr(0, current.size() - 1);
+      const std::string whole = ContentOf(path);
+      // A record has 4 bytes of checksum, 2 of length and 1 of type.
+      uint16_t length = 0;
+      for (size_t at = 0; at < whole.size(); at += 7 + length) {
+        std::memcpy(&length, &whole[at + 4], sizeof(length));
+        std::string flipped = whole;
+        flipped[at + 6] ^= 4;
+        Write(path, flipped);
+        EXPECT_TRUE(absl::IsDataLoss(RocksStore::OpenReadOnly(options).status())) << at;
+        EXPECT_TRUE(absl::IsDataLoss(RocksStore::Open(fiber, options).status())) << at;
       }
       Write(path, whole);
       const auto store = MustOpen(fiber, options);
@@ -734,7 +763,7 @@ TEST(RocksStore, RowsOfFilesThatAreNotOpenAreRead) {
       EXPECT_EQ(Read(fiber, *view, Column::kPrimary, Numbered(7)), std::string(100, 'v'));
     }
     mutant::Plant(mutant::kM188ClosedFileHoldsNothing);
-    {
+    if (ROCKSDB_MAJOR == 7) {  // 9.10 reports a closed file itself
       const auto store = MustOpen(fiber, options);
       const auto view = store->Group(GroupId(1))->Snapshot();
       EXPECT_EQ(Read(fiber, *view, Column::kPrimary, "a"), "") << "or nothing is proved here";
