@@ -104,7 +104,7 @@ def on_files(files: Files, config: Any) -> Files:
     orphans = {str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/*.md")} - paths
     if orphans:
         raise PluginError(f"no link leads to {', '.join(sorted(orphans))}: add one to {INDEX} or to a related page")
-    site = [file for file in files if not Path(file.abs_src_path).is_relative_to(ROOT)]  # the theme
+    site = [file for file in files if not Path(str(file.abs_src_path)).is_relative_to(ROOT)]  # the theme
     for path in sorted(paths.union(config["extra_css"])):
         site.append(site_file(path if path.endswith(DISPLAYABLE) else path + ".txt", ROOT / path, config))
     # Debian 12's theme refers to two scripts that its package lacks.

@@ -42,15 +42,15 @@ RC_GTEST_PROP(Json, LooksAsLibbsonWritesIt, (const Value& value)) {
   RC_ASSERT(theirs != nullptr);
   const std::string text = theirs;
   bson_free(theirs);
-  // Newer versions of libbson put one space into an empty array.
+  // Newer versions of libbson put one space into an empty array or document.
   const auto narrowed = [](const std::string& json) {
-    return absl::StrReplaceAll(json, {{"[  ]", "[ ]"}});
+    return absl::StrReplaceAll(json, {{"[  ]", "[ ]"}, {"{  }", "{ }"}});
   };
   RC_ASSERT(narrowed(canonical) == narrowed(text));
 }
 
-TEST(Json, PrintsAnEmptyArrayWithTwoSpaces) {
-  EXPECT_EQ(ToCanonicalJson(*FromJson(R"({"a":[]})")), R"({ "a" : [  ] })");
+TEST(Json, PrintsEmptyArraysAndDocumentsWithTwoSpaces) {
+  EXPECT_EQ(ToCanonicalJson(*FromJson(R"({"a":[],"b":{}})")), R"({ "a" : [  ], "b" : {  } })");
 }
 
 TEST(Json, ShowsTypesThatValuesAreRarelyOf) {

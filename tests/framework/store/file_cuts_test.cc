@@ -22,6 +22,7 @@ std::set<std::string> FilesOfKinds(const std::string& letters) {
   rocksdb::Options options;
   options.env = env.get();
   options.create_if_missing = true;
+  options.level_compaction_dynamic_level_bytes = false;  // as in the store
   options.sst_partitioner_factory = CutsBetweenKindsOfRows();
   rocksdb::DB* opened = nullptr;
   CHECK(rocksdb::DB::Open(options, "/db", &opened).ok());
