@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/version.h>
 
 #include <atomic>
 #include <cerrno>
@@ -302,11 +303,15 @@ TEST_P(EachError, ADirectoryThatFindsNoSpaceIsTheSame) {
     ASSERT_TRUE(Put(fiber, "later").ok());
     files_->directories = GetParam();
     EXPECT_FALSE(store_->Flush(fiber).ok());
-    while (store_->StartFlush().ok()) fiber.Yield();
+    // RocksDB 9.10 also syncs the directory before it picks the memtables, so it can try again.
+    const bool can_repeat = ROCKSDB_MAJOR > 7;
+    while (!can_repeat && store_->StartFlush().ok()) fiber.Yield();
     EXPECT_TRUE(LacksSpace()) << store_->health();
     EXPECT_TRUE(Has(fiber, "flushed") && Has(fiber, "later"));
     files_->directories = 0;
+    while (can_repeat && absl::IsResourceExhausted(store_->Flush(fiber))) fiber.Yield();
     Open(fiber);
+    EXPECT_TRUE(!can_repeat || Has(fiber, "later"));
     EXPECT_TRUE(Has(fiber, "flushed"));
     Close();
   });
