@@ -68,7 +68,7 @@ absl::Status SetS3Endpoint(absl::string_view url, S3Settings& settings) {
   return absl::OkStatus();
 }
 
-// A value that was pasted from a shell's `export` line keeps its quotes.
+// Users paste values from a shell's `export` line, quotes included.
 absl::string_view WithoutQuotes(absl::string_view value) {
   const bool is_quoted = value.size() >= 2 && value.front() == value.back() &&
                          (value.front() == '"' || value.front() == '\'');
