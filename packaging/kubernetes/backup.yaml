@@ -31,7 +31,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           initContainers:
             - name: backup
-              image: lockstep:0.4.0
+              image: lockstep:0.5.0
               command: [lockstep, backup, create, /backups/$(POD), "--endpoints=$(SCHEME)://lockstep.$(NAMESPACE).svc:2379"]
               envFrom:
                 - configMapRef: {name: lockstep}

@@ -103,7 +103,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: lockstep}
       containers:
         - name: lockstep
-          image: lockstep:0.4.0
+          image: lockstep:0.5.0
           command:
             - lockstep
             - serve

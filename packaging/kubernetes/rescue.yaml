@@ -19,7 +19,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: rescue
-          image: lockstep:0.4.0
+          image: lockstep:0.5.0
           command: [lockstep, backup, create, /backups/rescue, --data-dir=/var/lib/lockstep/data]
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:

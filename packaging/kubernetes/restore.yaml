@@ -27,7 +27,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: restore
-          image: lockstep:0.4.0
+          image: lockstep:0.5.0
           command:
             - lockstep
             - backup

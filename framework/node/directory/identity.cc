@@ -107,8 +107,7 @@ std::string ShardPath(ShardId shard) { return absl::StrCat("shard-", shard.value
 uint32_t FormatOf(uint32_t protocol_version) {
   if (protocol_version < wire::kAgreeingVersion) return Identity::kFormatVersionMin;
   if (protocol_version < wire::kLeasesAndUsersVersion) return 4;
-  if (protocol_version < wire::kHostedGroupsVersion) return 5;
-  return protocol_version < wire::kSmallResultsVersion ? 6 : 7;
+  return protocol_version;
 }
 
 std::string EncodeIdentity(const Identity& identity) { return WithSum(BodyFor(identity)); }

@@ -49,7 +49,7 @@ struct Identity final {
 //   4: the log and the state hold an agreement, and what came with protocol version 3.
 //   5: leases and users.
 //   6: hosted groups, with the file GROUPS.
-//   7: what came with protocol version 7.
+//   7 and later: what came with the protocol version of the same number.
 uint32_t FormatOf(uint32_t protocol_version);
 
 // The file's content, one line of text with a checksum (docs/formats.md), and back. DATA_LOSS: it
