@@ -56,10 +56,11 @@ Report ReportOf(JsonFields fields) {
                                    one.Text("error")});
   }
   for (const JsonFields one : fields.List("backups")) {
-    report.schedules.push_back({one.Text("name"), one.Text("source"), one.Number("every_seconds"),
-                                one.Number("keep"), one.Number("kept"), one.Text("url"),
-                                one.Number("last_success"), one.Flag("encrypted"),
-                                one.Flag("running"), one.Flag("stale"), one.Text("error")});
+    report.schedules.push_back(
+        {one.Text("name"), one.Text("source"), one.Number("every_seconds"), one.Number("keep"),
+         one.Number("kept"), one.Text("url"), one.Number("last_success"), one.Flag("encrypted"),
+         one.Flag("running"), one.Flag("stale"), one.Text("error"),
+         one.object.as_object().contains("others") ? one.Number("others") : 0});
   }
   report.schedules_json = boost::json::serialize(fields.object.at("backups"));
   return report;

@@ -43,6 +43,7 @@ struct Report final {
     bool is_running = false;
     bool is_stale = false;
     std::string error;
+    int64_t others = 0;  // backups of a copy of the cluster, or with another key
   };
 
   std::string id;

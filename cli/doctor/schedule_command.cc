@@ -81,7 +81,13 @@ int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
     return survey.is_reached() ? kExitFailed : kExitUnreachable;
   }
   std::vector<std::vector<std::string>> rows;
+  std::string notes;
   for (const Report::Schedule& one : leader->report->schedules) {
+    if (one.others > 0) {
+      absl::StrAppend(&notes, one.name, ": ", one.others,
+                      " more backups need another key or come from a copy of this cluster. "
+                      "Retention leaves them alone.\n");
+    }
     rows.push_back({one.name, one.source, absl::FormatDuration(absl::Seconds(one.every_seconds)),
                     one.url, absl::StrCat(one.kept, " of ", one.keep),
                     one.last_success == 0 ? "none" : FormatUnixTime(one.last_success),
@@ -90,7 +96,8 @@ int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
   WriteOutput(format == "json" ? leader->report->schedules_json + "\n"
                                : FormatTable({"NAME", "SOURCE", "EVERY", "TARGET", "KEPT",
                                               "LAST BACKUP", "STATUS"},
-                                             rows));
+                                             rows) +
+                                     notes);
   return kExitOk;
 }
 

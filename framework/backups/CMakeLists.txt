@@ -1,5 +1,5 @@
 lockstep_library(backups
-  SOURCES archive.cc schedule.cc scheduler.cc sealed_snapshot.cc transfer.cc s3/s3_client.cc s3/s3_target.cc s3/xml.cc
-  HEADERS archive.h schedule.h scheduler.h sealed_snapshot.h target.h transfer.h s3/s3_client.h s3/s3_target.h s3/xml.h
-  DEPS lockstep_base lockstep_runtime lockstep_edge lockstep_node lockstep_ciphers
+  SOURCES archive.cc receipts.cc schedule.cc scheduler.cc sealed_snapshot.cc transfer.cc s3/s3_client.cc s3/s3_target.cc s3/xml.cc
+  HEADERS archive.h receipts.h schedule.h scheduler.h sealed_snapshot.h target.h transfer.h s3/s3_client.h s3/s3_target.h s3/xml.h
+  DEPS lockstep_base lockstep_runtime lockstep_edge lockstep_fiber lockstep_members lockstep_node lockstep_ciphers
   LIBS absl::cleanup absl::status absl::statusor absl::str_format absl::strings absl::time)

@@ -19,6 +19,9 @@ namespace {
 
 constexpr char kNameTimeFormat[] = "%E4Y%m%dT%H%M%SZ";
 constexpr uint64_t kMarkerBytesMax = 65'536;
+constexpr size_t kReceiptBytes = 16;
+// In the marker of a backup whose writer has stored a receipt.
+constexpr char kReceiptLine[] = "receipt\n";
 
 std::string MarkerLine(uint64_t fingerprint) { return absl::StrFormat("%016x\n", fingerprint); }
 
@@ -47,98 +50,160 @@ std::string BackupName::ToString() const {
       sequence, series, nonce);
 }
 
-// An unreadable marker makes its series foreign, which deletes nothing.
-bool Archive::MarkerNamesAMember(Fiber& fiber, const BackupName& backup) {
-  const auto marker = target_.Open(fiber, backup.ToString() + kVerifiedSuffix);
-  if (!marker.ok()) return false;
-  std::string text(std::min((*marker)->size(), kMarkerBytesMax), '\0');
-  return (*marker)->Read(fiber, 0, absl::MakeSpan(text)).ok() &&
-         std::ranges::any_of(owner_.members, [&](uint64_t member) {
-           return absl::StrContains(text, MarkerLine(member));
-         });
+absl::StatusOr<std::string> Archive::ReadMarker(Fiber& fiber, const BackupName& backup) {
+  ASSIGN_OR_RETURN(const auto marker, target_.Open(fiber, backup.ToString() + kVerifiedSuffix));
+  std::string text(std::min(marker->size(), kMarkerBytesMax), '\0');
+  RETURN_IF_ERROR(marker->Read(fiber, 0, absl::MakeSpan(text)));
+  return text;
+}
+
+void Archive::DropForeignSeries(Fiber& fiber) {
+  std::set<uint64_t> known = owner_.members;
+  known.insert(owner_.removed.begin(), owner_.removed.end());
+  own_series_ = known;
+  std::map<uint64_t, BackupName> newest;
+  for (const Entry& entry : entries_) {
+    if (entry.kind != Kind::kUnverified) newest[entry.name.series] = entry.name;
+    if (entry.kind == Kind::kOwn) own_series_.insert(entry.name.series);
+  }
+  // The member that began a series may have been forgotten since.
+  for (const auto& [series, backup] : newest) {
+    if (own_series_.contains(series)) continue;
+    // An unreadable marker makes its series foreign, which deletes nothing.
+    const std::string marker = ReadMarker(fiber, backup).value_or("");
+    const auto is_named = [&](uint64_t one) { return absl::StrContains(marker, MarkerLine(one)); };
+    if (std::ranges::any_of(known, is_named)) own_series_.insert(series);
+  }
+  std::erase_if(entries_,
+                [&](const Entry& entry) { return !own_series_.contains(entry.name.series); });
+}
+
+// A member with another key finds no receipt. Neither does a restored cluster, which has the rows
+// but another id.
+std::string Archive::ReceiptOf(const BackupName& backup) const {
+  const std::string text = absl::StrCat("receipt ", owner_.cluster.value(), " ", backup.ToString());
+  const std::string digest =
+      key_ ? std::string(docs::HmacSha256(*key_, text).bytes()) : docs::Sha256(text);
+  return digest.substr(0, kReceiptBytes);
+}
+
+bool Archive::IsOwnWithoutReceipt(Fiber& fiber, const BackupName& backup) {
+  const absl::StatusOr<std::string> marker = ReadMarker(fiber, backup);
+  if (!marker.ok() || absl::StrContains(*marker, kReceiptLine)) return false;
+  auto file = target_.Open(fiber, backup.ToString());
+  return file.ok() && Decrypt(fiber, *std::move(file), backup.ToString(), key_).ok();
 }
 
 absl::Status Archive::Load(Fiber& fiber) {
   ASSIGN_OR_RETURN(const std::vector<std::string> files, target_.List(fiber, schedule_ + "_"));
   entries_.clear();
+  std::set<std::string> wanted;
   for (const std::string& file : files) {
     const std::optional<BackupName> name = BackupName::Parse(file);
-    if (name)
-      entries_.push_back({*name, std::ranges::binary_search(files, file + kVerifiedSuffix)});
+    if (!name) continue;
+    const bool is_verified = std::ranges::binary_search(files, file + kVerifiedSuffix);
+    entries_.push_back({*name, is_verified ? Kind::kOther : Kind::kUnverified});
+    if (is_verified) wanted.insert(ReceiptOf(*name));
+    last_sequence_ = std::max(last_sequence_, name->sequence);
   }
   std::ranges::sort(entries_, {}, [](const Entry& entry) {
     return std::tuple(entry.name.sequence, entry.name.time, entry.name.nonce);
   });
-  std::map<uint64_t, BackupName> newest;
-  for (const Entry& entry : entries_) {
-    last_sequence_ = entry.name.sequence;
-    if (entry.is_verified) newest[entry.name.series] = entry.name;
+  ASSIGN_OR_RETURN(const std::set<std::string> stored, receipts_.Find(fiber, wanted));
+  for (Entry& entry : entries_) {
+    if (stored.contains(ReceiptOf(entry.name))) entry.kind = Kind::kOwn;
   }
-  own_series_ = owner_.members;
-  // The member that began a series may have been replaced since.
-  for (const auto& [series, backup] : newest) {
-    if (!own_series_.contains(series) && MarkerNamesAMember(fiber, backup))
-      own_series_.insert(series);
+  DropForeignSeries(fiber);
+  for (Entry& entry : entries_) {
+    if (entry.kind == Kind::kOther && IsOwnWithoutReceipt(fiber, entry.name))
+      entry.kind = Kind::kOwn;
   }
-  std::erase_if(entries_,
-                [&](const Entry& entry) { return !own_series_.contains(entry.name.series); });
   return absl::OkStatus();
 }
 
-absl::Status Archive::AbortUploads(Fiber& fiber) {
+absl::Status Archive::AbortUploads(Fiber& fiber,
+                                   const std::function<bool(WallTime)>& is_abandoned) {
   return target_.AbortUploads(fiber, [&](const std::string& file) {
     const auto name = BackupName::Parse(std::string(absl::StripSuffix(file, kVerifiedSuffix)));
-    return name && name->schedule == schedule_ && own_series_.contains(name->series);
+    return name && name->schedule == schedule_ && own_series_.contains(name->series) &&
+           is_abandoned(name->time);
   });
 }
 
-absl::Status Archive::ReadBack(Fiber& fiber, const std::string& name, const Key& key) {
+absl::Status Archive::ReadBack(Fiber& fiber, const std::string& name) {
   ASSIGN_OR_RETURN(auto file, target_.Open(fiber, name));
-  ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, std::move(file), name, key));
+  ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, std::move(file), name, key_));
   return backup.Verify(fiber);
 }
 
-absl::Status Archive::Add(Fiber& fiber, WallTime now, const Key& key, runtime::Random& random,
+absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,
                           const Producer& produce) {
   const BackupName name{
       schedule_, WallTime() + Seconds(std::max<int64_t>(0, (now - WallTime()) / Seconds(1))),
       ++last_sequence_, entries_.empty() ? owner_.self : entries_.back().name.series,
       static_cast<uint32_t>(random.Draw("backup.nonce"))};
   const std::string file = name.ToString();
-  RETURN_IF_ERROR(Store(fiber, target_, file, key, random, produce));
-  if (const absl::Status read = ReadBack(fiber, file, key); !read.ok()) {
+  RETURN_IF_ERROR(Store(fiber, target_, file, key_, random, produce));
+  if (const absl::Status read = ReadBack(fiber, file); !read.ok()) {
     target_.Remove(fiber, file).IgnoreError();
     return {read.code(), absl::StrCat("the backup failed verification: ", read.message())};
   }
-  std::string members;
-  for (const uint64_t member : owner_.members) members += MarkerLine(member);
+  std::string marker;
+  for (const uint64_t member : owner_.members) marker += MarkerLine(member);
+  // A cluster that cannot write, for example on full disks, needs its backups all the more.
+  if (receipts_.Set(fiber, ReceiptOf(name), true).ok()) marker += kReceiptLine;
   // The backup stays if this fails: the marker may exist, and another leader may have counted it.
   RETURN_IF_ERROR(
       Store(fiber, target_, file + kVerifiedSuffix, std::nullopt, random,
-            [&](Fiber& own, const replica::BackupOutput& output) { return output(own, members); }));
-  entries_.push_back({name, true});
+            [&](Fiber& own, const replica::BackupOutput& output) { return output(own, marker); }));
+  entries_.push_back({name, Kind::kOwn});
   return absl::OkStatus();
+}
+
+std::vector<size_t> Archive::Expired(size_t keep) const {
+  // Until a copy of the cluster has `keep` backups itself, it relies on those from before the fork.
+  const auto fork = std::ranges::find(entries_, Kind::kOther, &Entry::kind);
+  size_t shared = fork == entries_.end() ? 0 : keep - std::min(keep, CountOthers());
+  size_t newer = 0;
+  std::vector<size_t> expired;
+  for (size_t at = entries_.size(); at-- > 0;) {
+    const Entry& entry = entries_[at];
+    // An unverified file stays for one more interval, because a copy may be reading it back.
+    if (entry.kind == Kind::kUnverified && newer > keep) expired.push_back(at);
+    if (entry.kind != Kind::kOwn) continue;
+    const bool is_shared = shared > 0 && entry.name.sequence < fork->name.sequence;
+    if (is_shared) --shared;
+    if (++newer > keep && !is_shared) expired.push_back(at);
+  }
+  std::ranges::reverse(expired);
+  return expired;
 }
 
 absl::Status Archive::Prune(Fiber& fiber, size_t keep) {
   CHECK_GT(keep, 0u);
-  size_t expired = entries_.size();
-  for (; expired > 0 && keep > 0; --expired) {
-    if (entries_[expired - 1].is_verified) --keep;
-  }
-  for (; expired > 0; --expired) {
-    const std::string file = entries_.front().name.ToString();
+  size_t removed = 0;
+  absl::Status forgotten;
+  for (const size_t position : Expired(keep)) {
+    const auto entry = entries_.begin() + static_cast<ptrdiff_t>(position - removed);
+    const std::string file = entry->name.ToString();
     RETURN_IF_ERROR(target_.Remove(fiber, file + kVerifiedSuffix));
     RETURN_IF_ERROR(target_.Remove(fiber, file));
-    entries_.erase(entries_.begin());
+    // A receipt without its file does no harm, so one timeout is enough.
+    if (forgotten.ok()) forgotten = receipts_.Set(fiber, ReceiptOf(entry->name), false);
+    entries_.erase(entry);
+    ++removed;
   }
   return absl::OkStatus();
+}
+
+size_t Archive::CountOthers() const {
+  return static_cast<size_t>(std::ranges::count(entries_, Kind::kOther, &Entry::kind));
 }
 
 std::vector<BackupName> Archive::Verified() const {
   std::vector<BackupName> names;
   for (const Entry& entry : entries_) {
-    if (entry.is_verified) names.push_back(entry.name);
+    if (entry.kind == Kind::kOwn) names.push_back(entry.name);
   }
   return names;
 }

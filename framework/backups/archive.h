@@ -1,15 +1,17 @@
 // Archive: the backups of one schedule of one cluster in a target (docs/formats.md, "Scheduled
-// backups"). The target is the only record of them, so any leader can continue.
+// backups"). The target says which exist, so any leader can continue.
 #ifndef LOCKSTEP_FRAMEWORK_BACKUPS_ARCHIVE_H_
 #define LOCKSTEP_FRAMEWORK_BACKUPS_ARCHIVE_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "framework/backups/receipts.h"
 #include "framework/backups/transfer.h"
 
 namespace lockstep::backups {
@@ -34,40 +36,59 @@ struct BackupName final {
 struct Fingerprints final {
   uint64_t self = 0;
   std::set<uint64_t> members;  // including `self`
+  std::set<uint64_t> removed{};
+  ClusterId cluster{};
 };
 
+// A backup is the archive's own if it comes from this history and opens with this key. Only own
+// backups count and are deleted.
+//
 // Several leaders may use one target at once: a backup is deleted only after `keep` later ones were
 // seen verified, so the newest verified ones always remain. Methods with a Fiber suspend.
 class Archive final {
  public:
-  // Borrows the target. Call Load first.
-  Archive(Target& target, std::string schedule, Fingerprints owner)
-      : target_(target), schedule_(std::move(schedule)), owner_(std::move(owner)) {}
+  // Borrows the target and the receipts. Call Load first.
+  Archive(Target& target, Receipts& receipts, std::string schedule, Fingerprints owner, Key key)
+      : target_(target),
+        receipts_(receipts),
+        schedule_(std::move(schedule)),
+        owner_(std::move(owner)),
+        key_(std::move(key)) {}
 
   absl::Status Load(Fiber& fiber);
-  // Frees the space that crashed writers took.
-  absl::Status AbortUploads(Fiber& fiber);
+  // Frees the space that crashed writers took. `is_abandoned` gets the time at which an upload
+  // began.
+  absl::Status AbortUploads(Fiber& fiber, const std::function<bool(WallTime)>& is_abandoned);
   // Writes a backup, reads it back, and marks it as verified.
-  absl::Status Add(Fiber& fiber, WallTime now, const Key& key, runtime::Random& random,
-                   const Producer& produce);
-  // Deletes what is older than the newest `keep` verified backups. REQUIRES: keep > 0.
+  absl::Status Add(Fiber& fiber, WallTime now, runtime::Random& random, const Producer& produce);
+  // Deletes what is older than the newest `keep` own backups. REQUIRES: keep > 0.
   absl::Status Prune(Fiber& fiber, size_t keep);
 
-  // The oldest comes first.
+  // The own backups. The oldest comes first.
   std::vector<BackupName> Verified() const;
+  // The number of verified backups that a copy of this cluster wrote, or that need another key.
+  size_t CountOthers() const;
 
  private:
+  enum class Kind { kUnverified, kOwn, kOther };
   struct Entry final {
     BackupName name;
-    bool is_verified = false;
+    Kind kind = Kind::kUnverified;
   };
 
-  bool MarkerNamesAMember(Fiber& fiber, const BackupName& backup);
-  absl::Status ReadBack(Fiber& fiber, const std::string& name, const Key& key);
+  absl::StatusOr<std::string> ReadMarker(Fiber& fiber, const BackupName& backup);
+  void DropForeignSeries(Fiber& fiber);
+  std::string ReceiptOf(const BackupName& backup) const;
+  bool IsOwnWithoutReceipt(Fiber& fiber, const BackupName& backup);
+  absl::Status ReadBack(Fiber& fiber, const std::string& name);
+  // Positions in entries_, in rising order.
+  std::vector<size_t> Expired(size_t keep) const;
 
   Target& target_;
+  Receipts& receipts_;
   const std::string schedule_;
   const Fingerprints owner_;
+  const Key key_;
   std::set<uint64_t> own_series_;
   std::vector<Entry> entries_;  // of own_series_, the oldest first
   uint64_t last_sequence_ = 0;  // of any series

@@ -31,12 +31,18 @@ absl::StatusOr<Fingerprints> ReadFingerprints(Fiber& fiber, runtime::Environment
     if (const uint64_t id = member.directory(ShardId(0)); id != 0)
       fingerprints.members.insert(of(id));
   }
+  for (const replica::RemovedMember& removed : list->removed) {
+    if (const uint64_t id = removed.member.directory(ShardId(0)); id != 0)
+      fingerprints.removed.insert(of(id));
+  }
+  fingerprints.cluster = identity.cluster;
   return fingerprints;
 }
 
 void NoteArchive(Fiber& fiber, Target& target, const Archive& archive, ScheduleState& state) {
   const std::vector<BackupName> verified = archive.Verified();
   state.kept = verified.size();
+  state.others = archive.CountOthers();
   state.last = verified.empty() ? std::nullopt : std::optional(verified.back());
   if (!state.last) return;
   const auto file = target.Open(fiber, state.last->ToString());
@@ -127,17 +133,23 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   const absl::Cleanup end = [&state] { state.is_running = false; };
   ASSIGN_OR_RETURN(const Fingerprints owner, ReadFingerprints(fiber, environment, host.group));
   ASSIGN_OR_RETURN(const auto target, options_.open(fiber, environment, state.url));
-  Archive archive(*target, name, owner);
+  const std::unique_ptr<Receipts> receipts = MakeReplicatedReceipts(host.group);
+  Archive archive(*target, *receipts, name, owner, options_.key);
   RETURN_IF_ERROR(archive.Load(fiber));
   NoteArchive(fiber, *target, archive, state);
   const WallTime now = environment.clock.Wall();
   if (!NeedsBackup(state, now)) return absl::OkStatus();
-  absl::Status cleaned = archive.AbortUploads(fiber);
-  RETURN_IF_ERROR(archive.Add(fiber, now, options_.key, environment.random,
-                              [&](Fiber& own, const replica::BackupOutput& output) {
-                                return replica::WriteOnlineBackup(own, environment, host.directory,
-                                                                  host.options, output);
-                              }));
+  // An upload of this period may come from a running copy of the cluster. If each aborted the
+  // other's, neither would finish.
+  absl::Status cleaned =
+      archive.AbortUploads(fiber, [&](WallTime began) { return state.schedule.IsDue(began, now); });
+  const absl::Status added = archive.Add(
+      fiber, now, environment.random, [&](Fiber& own, const replica::BackupOutput& output) {
+        return replica::WriteOnlineBackup(own, environment, host.directory, host.options, output);
+      });
+  if (absl::IsResourceExhausted(added))
+    archive.AbortUploads(fiber, [](WallTime) { return true; }).IgnoreError();
+  RETURN_IF_ERROR(added);
   // This node may have started with an outdated schedule that keeps fewer backups.
   const auto current = Refresh(host.options.backup).find(name);
   if (current != states_.end() && current->second.get() == &state)

@@ -35,6 +35,7 @@ struct ScheduleState final {
   std::optional<BackupName> last;
   uint64_t last_bytes = 0;
   size_t kept = 0;
+  size_t others = 0;  // Archive::CountOthers
   uint64_t failures = 0;
   std::string error;  // of the last attempt
   bool is_running = false;
@@ -49,7 +50,7 @@ struct ScheduleState final {
   }
 };
 
-// Takes one backup at a time, and writes nothing to the replicated state.
+// Takes one backup at a time.
 class Scheduler final : public replica::BackupScheduler {
  public:
   // A changed schedule gets a new state, while a running backup holds on to the old one.

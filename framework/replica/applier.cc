@@ -11,6 +11,7 @@
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/members/backup_receipt.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/replica/apply_failure.h"
@@ -387,6 +388,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     if (version > parts_.protocol_version_max)
       return TooOldFor(version, parts_.protocol_version_max);
     agreement_.Apply(envelope->command, context.unhashed_store());
+    ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
   } else {
     ASSIGN_OR_RETURN(request.result, Execute(fiber, *envelope, context));

@@ -284,6 +284,9 @@ class Replica final : private ApplySink, private EffectListener {
   // wire::kStateReportsVersion. Any member may call it. FAILED_PRECONDITION: a member is older than
   // another, or is not connected. Else as Propose.
   absl::Status FinishUpgrade(Fiber& fiber, MonoTime deadline);
+  // Proposes one of the framework's own commands (EnvelopeKind::kAgree). Errors: as Propose.
+  // REQUIRES: the members have agreed on a protocol version that has the command.
+  absl::Status ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline);
   // As applied here.
   uint32_t agreed_version() const {
     return std::max(applier_->agreed_version(),
@@ -390,7 +393,6 @@ class Replica final : private ApplySink, private EffectListener {
   // Before a command of that size is proposed: has the members agree that they read it, if need be.
   // INVALID_ARGUMENT: it is too large, for all or for older members. Suspends.
   absl::Status AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline);
-  absl::Status ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline);
   absl::Status CheckVersionOf(Fiber& fiber, std::string_view command, MonoTime deadline);
   // Returns the highest state machine version of each member; 0 if it did not answer.
   std::map<NodeId, uint32_t> PollMachineVersions(Fiber& fiber, MonoTime deadline);

@@ -40,6 +40,7 @@ boost::json::array SchedulesAsJson(backups::Scheduler& scheduler,
         {"last_backup", state->last ? AsUtf8(state->url + state->last->ToString()) : ""},
         {"last_bytes", state->last_bytes},
         {"kept", state->kept},
+        {"others", state->others},
         {"failures", state->failures},
         {"error", AsUtf8(state->error)}});
   }

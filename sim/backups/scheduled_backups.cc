@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "framework/backups/s3/s3_target.h"
 #include "framework/backups/scheduler.h"
+#include "framework/backups/sealed_snapshot.h"
 #include "framework/edge/http/http_server.h"
 #include "sim/backups/backup_bucket.h"
 #include "sim/backups/s3_server.h"
@@ -31,6 +33,30 @@ void ServeS3(Fiber& fiber, runtime::Environment& environment, BackupBucket& buck
   edge::HttpServer(environment.scheduler, environment.trace, handler).Serve(fiber, *listener);
 }
 
+// Adds two backups to the cluster's own series that it must not delete: one from a copy of its
+// disks, and one from a member of 0.4.0 with another key. False: there is no series yet.
+bool AddBackupsOfRelatives(BackupBucket& bucket) {
+  for (const auto& [file, backup] : bucket.files) {
+    std::optional<backups::BackupName> name = backups::BackupName::Parse(file);
+    const auto marker = bucket.files.find(file + backups::kVerifiedSuffix);
+    if (!name || backup.owner != kOwnCluster || marker == bucket.files.end()) continue;
+    const std::string members(absl::StripSuffix(marker->second.bytes, "receipt\n"));
+    const auto add = [&](const std::string& content, const std::string& marker_text) {
+      ++name->nonce;
+      bucket.files[name->ToString()] = {content, kOtherCluster};
+      bucket.files[name->ToString() + backups::kVerifiedSuffix] = {marker_text, kOtherCluster};
+    };
+    add(backup.bytes, members + "receipt\n");
+    std::string encrypted;
+    backups::SnapshotSealer(docs::SecretKey(std::string(docs::kKeyBytes, 'o')),
+                            std::string(backups::kSnapshotSaltBytes, 's'))
+        .Finish(&encrypted);
+    add(encrypted, members);
+    return true;
+  }
+  return false;
+}
+
 class BackedUpWorkload final : public Workload {
  public:
   BackedUpWorkload(std::unique_ptr<Workload> workload, uint64_t seed)
@@ -48,6 +74,7 @@ class BackedUpWorkload final : public Workload {
     schedule_.open = [this](Fiber& fiber, runtime::Environment& environment, const std::string&) {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);
+      if (!has_relatives_) has_relatives_ = AddBackupsOfRelatives(bucket_);
       return uses_s3_ ? ConnectToS3(environment) : bucket_.Connect(kOwnCluster);
     };
   }
@@ -102,6 +129,7 @@ class BackedUpWorkload final : public Workload {
   BackupBucket bucket_;
   backups::SchedulerOptions schedule_;
   bool uses_s3_ = false;
+  bool has_relatives_ = false;
   bool is_finished_ = false;
 };
 

@@ -13,7 +13,7 @@ import subprocess
 from any_service import admin, admin_command, expect, journal, page, start, use_token
 from full_disk import SmallDisk, enter_mount_namespace
 from large_results import encode, must
-from support import Cluster, check, main, wait_until
+from support import Cluster, check, main, run, wait_until
 
 
 def put(node, key, value):
@@ -147,6 +147,37 @@ def a_crash_leaves_no_half_backup_and_a_wiped_cluster_deletes_nothing(tools, dir
         check(set(old) < set(verified(target)), "empty backups have replaced those of the lost cluster")
 
 
+def run_for_backups(tools, cluster, target):
+    """Returns the verified backups after a run that is long enough to rotate out all earlier ones."""
+    start(tools, cluster)
+    wait_until("the agreement", lambda: run(admin_command(tools, cluster.nodes, "upgrade", "finish")).returncode == 0)
+    await_backups(target, 4)
+    for node in cluster.nodes:
+        node.kill()
+    return verified(target)
+
+
+def copied_disks_and_another_key_delete_nothing(tools, directory):
+    target = make_target(directory)
+    tools.client_flags = []
+    flags = ["--backup-target", str(target), "--backup-key-file", make_key(directory), "--backup-schedule", "often:every=1s:keep=2"]
+    with Cluster(tools.serve, 3, directory, extra=flags) as cluster:
+        run_for_backups(tools, cluster, target)
+        for node in cluster.nodes:
+            shutil.copytree(node.data_dir, node.data_dir + ".copy")
+        original = set(run_for_backups(tools, cluster, target))
+        for node in cluster.nodes:
+            shutil.rmtree(node.data_dir)
+            os.rename(node.data_dir + ".copy", node.data_dir)
+        both = set(run_for_backups(tools, cluster, target))
+        check(original < both, "the copy deleted backups of the original")
+        make_key(directory)
+        check(both < set(run_for_backups(tools, cluster, target)), "backups with the earlier key were deleted")
+        start(tools, cluster)
+        await_schedule(tools, cluster.nodes, "the counts", lambda one: (one["kept"], one["others"]) == (2, len(both)))
+        check("another key" in admin(tools, cluster.nodes, "backup", "schedule", "list"), "the list is silent about them")
+
+
 def a_full_target_costs_neither_old_backups_nor_writes(tools, directory):
     tools.client_flags = []
     for shares_the_disk, error in ((False, "No space left"), (True, "the disk of --data-dir")):
@@ -219,4 +250,4 @@ if __name__ == "__main__":
     enter_mount_namespace()
     main([a_stored_schedule_outlives_its_leader_and_restores, a_hub_and_another_service_take_flags,
           a_crash_leaves_no_half_backup_and_a_wiped_cluster_deletes_nothing, a_full_target_costs_neither_old_backups_nor_writes,
-          bad_flags_are_refused, progress_shows_only_on_a_terminal])
+          copied_disks_and_another_key_delete_nothing, bad_flags_are_refused, progress_shows_only_on_a_terminal])

@@ -38,6 +38,23 @@ absl::Status WriteEmptyBackup(Fiber& fiber, const replica::BackupOutput& output)
   return writer.Finish(fiber);
 }
 
+struct MemoryReceipts final : Receipts {
+  absl::StatusOr<std::set<std::string>> Find(Fiber&, const std::set<std::string>& wanted) override {
+    std::set<std::string> found;
+    std::ranges::set_intersection(stored, wanted, std::inserter(found, found.end()));
+    return found;
+  }
+  absl::Status Set(Fiber&, const std::string& receipt, bool is_stored) override {
+    if (!is_writable) return absl::FailedPreconditionError("not agreed");
+    stored.erase(receipt);
+    if (is_stored) stored.insert(receipt);
+    return absl::OkStatus();
+  }
+
+  std::set<std::string> stored;
+  bool is_writable = true;
+};
+
 class ArchiveTest : public testing::Test, public runtime::Random {
  protected:
   uint64_t Draw(std::string_view) override { return bucket_.random.Next(); }
@@ -45,9 +62,9 @@ class ArchiveTest : public testing::Test, public runtime::Random {
 
   absl::Status Rotate(Fiber& fiber, uint64_t cluster, const Fingerprints& owner, int hour) {
     const auto target = bucket_.Connect(cluster);
-    Archive archive(*target, "hourly", owner);
+    Archive archive(*target, receipts_[cluster], "hourly", owner, key_);
     RETURN_IF_ERROR(archive.Load(fiber));
-    RETURN_IF_ERROR(archive.Add(fiber, AtHour(hour), std::nullopt, *this, WriteEmptyBackup));
+    RETURN_IF_ERROR(archive.Add(fiber, AtHour(hour), *this, WriteEmptyBackup));
     return archive.Prune(fiber, bucket_.keep);
   }
   void RotateAt(uint64_t cluster, const Fingerprints& owner, const std::vector<int>& hours) {
@@ -64,6 +81,8 @@ class ArchiveTest : public testing::Test, public runtime::Random {
   }
 
   sim::BackupBucket bucket_{.keep = 2};
+  std::map<uint64_t, MemoryReceipts> receipts_;  // by cluster
+  Key key_;
 };
 
 TEST_F(ArchiveTest, KeepsTheLastWrittenWhateverTheClockSaid) {
@@ -73,6 +92,7 @@ TEST_F(ArchiveTest, KeepsTheLastWrittenWhateverTheClockSaid) {
 }
 
 TEST_F(ArchiveTest, ASeriesOutlivesAllOfItsFirstMembers) {
+  receipts_[1].is_writable = false;
   RotateAt(1, {1, {1, 2}}, {1, 2});
   RotateAt(1, {3, {2, 3}}, {3});
   RotateAt(1, {4, {3, 4}}, {4});
@@ -83,6 +103,47 @@ TEST_F(ArchiveTest, LeavesTheBackupsOfAnotherCluster) {
   RotateAt(1, {1, {1, 2}}, {1, 2});
   RotateAt(2, {3, {3, 4}}, {3, 4, 5});
   EXPECT_EQ(Hours(), (std::vector<int64_t>{1, 2, 4, 5}));
+}
+
+TEST_F(ArchiveTest, AllMembersAreReplacedBetweenTwoBackups) {
+  receipts_[1].is_writable = false;
+  RotateAt(1, {1, {1, 2}}, {1, 2});
+  receipts_[1].is_writable = true;
+  RotateAt(1, {3, {3, 4}, {1, 2}}, {3});
+  RotateAt(1, {5, {5, 6}}, {4, 5});
+  EXPECT_EQ(Hours(), (std::vector<int64_t>{4, 5}));
+  EXPECT_EQ(receipts_[1].stored.size(), 2u);
+}
+
+TEST_F(ArchiveTest, ACopyOfTheDisksLeavesAllThatTheOriginalKeeps) {
+  RotateAt(1, {1, {1, 2}}, {1, 2});
+  receipts_[2] = receipts_[1];
+  RotateAt(1, {1, {1, 2}}, {3});
+  RotateAt(2, {2, {1, 2}}, {4, 5, 6});
+  EXPECT_EQ(Hours(), (std::vector<int64_t>{2, 3, 5, 6}));
+  RotateAt(1, {1, {1, 2}}, {7, 8});
+  EXPECT_EQ(Hours(), (std::vector<int64_t>{5, 6, 7, 8}));
+}
+
+TEST_F(ArchiveTest, ARestoredClusterDoesNotUseTheReceiptsInItsBackup) {
+  RotateAt(1, {1, {1}, {}, ClusterId(1)}, {1, 2});
+  receipts_[2] = receipts_[1];
+  RotateAt(2, {2, {2}, {}, ClusterId(2)}, {3, 4, 5});
+  EXPECT_EQ(Hours(), (std::vector<int64_t>{1, 2, 4, 5}));
+}
+
+TEST_F(ArchiveTest, EachKeyKeepsItsBackups) {
+  for (const bool has_receipts : {false, true}) {
+    receipts_[1].is_writable = has_receipts;
+    bucket_.files.clear();
+    key_.reset();
+    RotateAt(1, {1, {1}}, {1, 2});
+    key_.emplace(std::string(docs::kKeyBytes, 'a'));
+    RotateAt(1, {1, {1}}, {3, 4, 5});
+    key_.emplace(std::string(docs::kKeyBytes, 'b'));
+    RotateAt(1, {1, {1}}, {6, 7, 8});
+    EXPECT_EQ(Hours(), (std::vector<int64_t>{1, 2, 4, 5, 7, 8}));
+  }
 }
 
 TEST_F(ArchiveTest, ThreeLeadersThatCrashLoseNothingOnAFaultyTarget) {
@@ -100,7 +161,7 @@ TEST_F(ArchiveTest, ThreeLeadersThatCrashLoseNothingOnAFaultyTarget) {
   });
   EXPECT_GT(bucket_.verified, 200u);
   bucket_.fault_percent = 0;
-  RotateAt(1, {1, {1, 2, 3}}, {400, 401});
+  RotateAt(1, {1, {1, 2, 3}}, {399, 400, 401});
   EXPECT_EQ(Hours(), (std::vector<int64_t>{400, 401}));
 }
 
