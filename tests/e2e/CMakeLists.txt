@@ -25,6 +25,12 @@ add_executable(kv-server kv_server_main.cc)
 target_link_libraries(kv-server PRIVATE lockstep_flags lockstep_kv lockstep_server lockstep_mutants_off)
 set_target_properties(kv-server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
+include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
+lockstep_schema(ledger_schema ledger.proto)
+add_executable(ledger-server ledger_main.cc)
+target_link_libraries(ledger-server PRIVATE lockstep_flags ledger_schema lockstep_service lockstep_server lockstep_mutants_off)
+set_target_properties(ledger-server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
 add_executable(lockstep-key-cache key_cache_main.cc)
 target_link_libraries(lockstep-key-cache PRIVATE lockstep_flags lockstep_kv_cache lockstep_mutants_off)
 set_target_properties(lockstep-key-cache PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
