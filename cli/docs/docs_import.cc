@@ -39,6 +39,7 @@ struct ImportFlags final {
   bool upsert = false;
   bool resume = false;
   bool skip_bad = false;
+  bool ignores_expiry = false;
 };
 
 // Invariant: documents are written in the order of the file, so that what is there when it stops is
@@ -71,8 +72,14 @@ class DocumentImport final {
         ++deleted_;
         continue;
       }
-      batch_bytes_ += (*next)->bytes().size();
-      batch_.push_back({docs::WithoutMeta(**next), documents_.line(), read_});
+      auto [document, expires_ms] = docs::TakeExpiryField(docs::WithoutMeta(**next));
+      if (flags_.ignores_expiry) expires_ms = 0;
+      if (expires_ms != 0 && expires_ms <= store_.now_ms()) {
+        ++expired_;
+        continue;
+      }
+      batch_bytes_ += document.bytes().size();
+      batch_.push_back({std::move(document), expires_ms, documents_.line(), read_});
       if (batch_.size() < static_cast<size_t>(flags_.batch) && batch_bytes_ < kBatchBytesMax)
         continue;
       RETURN_IF_ERROR(Write());
@@ -90,6 +97,10 @@ class DocumentImport final {
     if (deleted_ > 0) {
       std::printf("%llu left out: they say that a document was deleted (_deleted)\n",
                   static_cast<unsigned long long>(deleted_));
+    }
+    if (expired_ > 0) {
+      std::printf("%llu left out: they have expired (--no-expiry imports them)\n",
+                  static_cast<unsigned long long>(expired_));
     }
     if (read_ == 1 && refused_ == 0)
       PrintError("docs import", "there is nothing in " + flags_.input);
@@ -114,6 +125,7 @@ class DocumentImport final {
  private:
   struct Waiting final {
     Document document;
+    int64_t expires_ms = 0;
     uint64_t line = 0;
     uint64_t number = 0;  // of the file's documents, from 1
   };
@@ -146,9 +158,11 @@ class DocumentImport final {
   }
 
   // Replaces the document with its _id, if that is wanted.
-  docs::Operation OperationOf(const Document& document) const {
+  docs::Operation OperationOf(const Waiting& one) const {
+    const Document& document = one.document;
     const auto id = document.Find("_id");
     docs::WriteOptions options = Options();
+    options.expires_at_ms = one.expires_ms;
     if (!flags_.upsert || !id) return docs::InsertOp(flags_.collection, {document}, options);
     options.upsert = true;
     return docs::ReplaceOp(flags_.collection, Document{{"_id", Value(*id)}}, document, options);
@@ -184,19 +198,18 @@ class DocumentImport final {
 
   absl::Status WriteTogether(const std::vector<Waiting>& batch) {
     std::vector<docs::Operation> operations;
-    std::vector<Document> inserted;
+    size_t written = 0;
     for (const Waiting& one : batch) {
       ASSIGN_OR_RETURN(const bool is_there, IsThere(one.document));
       if (is_there) continue;
-      if (flags_.upsert) {
-        operations.push_back(OperationOf(one.document));
+      ++written;
+      if (flags_.upsert || operations.empty() ||
+          operations.back().options.expires_at_ms != one.expires_ms) {
+        operations.push_back(OperationOf(one));
       } else {
-        inserted.push_back(one.document);
+        operations.back().documents.push_back(one.document);
       }
     }
-    const size_t written = operations.size() + inserted.size();
-    if (!inserted.empty())
-      operations.push_back(docs::InsertOp(flags_.collection, std::move(inserted), Options()));
     if (!operations.empty()) {
       RETURN_IF_ERROR(store_.WriteBatch(std::move(operations), docs::Durability::kSync).status());
     }
@@ -209,7 +222,7 @@ class DocumentImport final {
   absl::Status WriteAlone(const Waiting& one) {
     const absl::StatusOr<bool> is_there = IsThere(one.document);
     absl::Status written = is_there.status();
-    if (written.ok() && !*is_there) written = store_.Write(OperationOf(one.document)).status();
+    if (written.ok() && !*is_there) written = store_.Write(OperationOf(one)).status();
     if (docs::Is(written, docs::ErrorCode::kReadOnly)) return written;
     if (!written.ok()) return Refuse(one.line, written, flags_.skip_bad);
     ++(*is_there ? there_ : done_);
@@ -230,6 +243,7 @@ class DocumentImport final {
   uint64_t there_ = 0;
   uint64_t refused_ = 0;
   uint64_t deleted_ = 0;  // tombstones of CouchDB
+  uint64_t expired_ = 0;
   uint64_t inexact_ = 0;
   uint64_t inexact_line_ = 0;
 };
@@ -270,6 +284,8 @@ Command AddDocsImport(CLI::App& docs) {
                 "Resume an interrupted import: skip documents that are already stored unchanged")
       ->excludes(upsert);
   app->add_option("--skip", flags->skip, "Number of documents to skip at the start of the file");
+  app->add_flag("--no-expiry", flags->ignores_expiry,
+                "Ignore the expiry times in the file, and also import expired documents");
   app->add_flag("--skip-bad", flags->skip_bad,
                 "Continue after a rejected document or a line of invalid JSON");
   return {app, [=] { return FinishDocs("import", RunImport(*flags)); }};

@@ -16,6 +16,7 @@
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/store/meta_fields.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
@@ -48,6 +49,7 @@ struct FindFlags final {
   bool expired = false;
   bool meta = false;
   bool explain = false;
+  bool omits_expiry = false;
   bool relaxed = false;
 };
 
@@ -207,6 +209,15 @@ absl::Status Find(const FindFlags& flags) {
       });
 }
 
+void WarnOfTtlIndexes(const docs::CollectionInfo* collection) {
+  if (collection == nullptr) return;
+  for (const docs::IndexDefinition& index : collection->indexes) {
+    if (!index.options.expire_after_seconds) continue;
+    PrintError("docs export", absl::StrCat("warning: the TTL index ", index.options.name,
+                                           " is not exported; create it again after an import"));
+  }
+}
+
 absl::Status Export(const FindFlags& flags) {
   ASSIGN_OR_RETURN(const Document filter, ParseJsonFlag("--filter", flags.filter));
   ASSIGN_OR_RETURN(docs::FindOptions options, OptionsOf(flags));
@@ -221,6 +232,7 @@ absl::Status Export(const FindFlags& flags) {
   uint64_t changed_count = 0;
   const absl::Status read = Read(
       flags.docs, AfterTakeover::kFail, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
+        if (!flags.omits_expiry) WarnOfTtlIndexes(store.state->catalog->Find(flags.collection));
         ProgressBar progress("exported");
         ASSIGN_OR_RETURN(auto cursor,
                          docs::share::ResumingCursor::Open(
@@ -235,9 +247,10 @@ absl::Status Export(const FindFlags& flags) {
           ASSIGN_OR_RETURN(const auto found, cursor.Next(fiber));
           if (!found) return absl::OkStatus();
           progress.Show(count, all == 0 ? -1 : static_cast<int>(count * 100 / all));
-          const std::string line = (flags.relaxed ? docs::ToJson(found->document)
-                                                  : docs::ToCanonicalJson(found->document)) +
-                                   "\n";
+          const Document exported = docs::WithExpiryField(
+              found->document, flags.omits_expiry ? 0 : found->meta.expires_ms);
+          const std::string line =
+              (flags.relaxed ? docs::ToJson(exported) : docs::ToCanonicalJson(exported)) + "\n";
           if (std::fwrite(line.data(), 1, line.size(), out) != line.size())
             return absl::UnavailableError(flags.out + ": writing failed");
           const std::string changed = docs::FieldThatJsonChanges(found->document);
@@ -428,6 +441,8 @@ std::vector<Command> AddDocsReaders(CLI::App& docs) {
   AddFindOptions(*out, *out_flags);
   out->add_option("-o,--output", out_flags->out, "Output file (default: standard output)");
   AddJson(*out, "--filter", out_flags->filter, "Filter in Extended JSON (default: all documents)");
+  out->add_flag("--no-expiry", out_flags->omits_expiry,
+                "Leave out the field _lockstep_expires_at, from which import restores the expiry");
   out->add_flag("--relaxed", out_flags->relaxed,
                 "Write relaxed Extended JSON: easier to read, but loses some type information");
   commands.push_back({out, [=] { return FinishDocs("export", Export(*out_flags)); }});

@@ -314,6 +314,7 @@ absl::StatusOr<docs::WriteResult> Resolve(Fiber& fiber, docs::Store& store,
     return store.Write(fiber, std::move(remove));
   }
   options.upsert = true;
+  if (chosen->expires_ms > store.now_ms()) options.expires_at_ms = chosen->expires_ms;
   return store.Write(fiber, docs::ReplaceOp(flags.collection, std::move(by_id),
                                             docs::Document::FromBytes(chosen->document), options));
 }
@@ -357,10 +358,10 @@ int RunRejected(const DocsSyncFlags& flags) {
 }
 
 constexpr char kSyncFooter[] = R"(
-The first sync pushes the store's existing documents and binds it permanently to this tenant and
-namespace. The store keeps working offline and queues its changes. If two stores change the same
-document, the later change wins in both and the other is kept: see `lockstep docs conflicts` and
-`resolve`.
+The first sync that the hub accepts pushes the store's existing documents and binds it permanently
+to this tenant and namespace. The store keeps working offline and queues its changes. If two stores
+change the same document, the later change wins in both and the other is kept: see
+`lockstep docs conflicts` and `resolve`.
 
 Examples:
   lockstep docs sync memory --hub http://10.0.0.1:2379,http://10.0.0.2:2379 --token-file laptop.token \

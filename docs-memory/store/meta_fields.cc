@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "docs-memory/bson/document_builder.h"
+
 namespace lockstep::docs {
 namespace {
 
@@ -15,6 +17,7 @@ constexpr std::string_view kScore = "_score";
 constexpr std::string_view kConflicts = "_conflicts";
 constexpr std::string_view kNames[] = {kRev, kUpdated, kSource, kScore, kConflicts};
 constexpr std::string_view kTogether = "_lockstep";
+constexpr std::string_view kExpiryField = "_lockstep_expires_at";
 
 bool IsOurs(std::string_view name) {
   return std::find(std::begin(kNames), std::end(kNames), name) != std::end(kNames);
@@ -43,6 +46,13 @@ bool HasMeta(std::string_view document) {
   if (!rev || !source || !rev->is(Type::kString) || !source->is(Type::kString)) return false;
   const auto parsed = Revision::FromText(rev->string());
   return parsed && source->string() == NodeOf(*parsed);
+}
+
+void AddAllButExpiry(const Document& document, DocumentBuilder& fields) {
+  ElementReader reader(document.view());
+  for (Element field; reader.Next(&field);) {
+    if (field.name != kExpiryField) fields.Add(field.name, field.value);
+  }
 }
 
 }  // namespace
@@ -83,6 +93,22 @@ Document WithoutMeta(const Document& document) {
   }
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
+}
+
+Document WithExpiryField(const Document& document, int64_t expires_ms) {
+  if (expires_ms == 0) return document;
+  DocumentBuilder fields;
+  AddAllButExpiry(document, fields);
+  fields.Add(kExpiryField, Value::Date(expires_ms));
+  return fields.Build();
+}
+
+ExpiringDocument TakeExpiryField(Document document) {
+  const auto expiry = document.Find(kExpiryField);
+  if (!expiry || !expiry->is(Type::kDate)) return {std::move(document), 0};
+  DocumentBuilder fields;
+  AddAllButExpiry(document, fields);
+  return {fields.Build(), expiry->int64()};
 }
 
 bool IsForeignTombstone(const Document& document) {
