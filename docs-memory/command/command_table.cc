@@ -23,6 +23,7 @@ constexpr FieldRule kUpdateStatement[] = {
     {"q", kDocument, true},   {"u", kUpdate, true},         {"multi", kBool},
     {"upsert", kBool},        {"arrayFilters", kDocuments}, {"expectRev", kRevision},
     {"resolves", kRevisions}, {"expiresAt", kDate},         {"sort", kDocument},
+    {"bookkeeping", kBool},
 };
 constexpr FieldRule kUpdateFields[] = {
     {"update", kString, true},

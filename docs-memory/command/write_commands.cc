@@ -29,6 +29,7 @@ WriteOptions WriteOptionsOf(const CommandContext& context, const Fields& command
   options.upsert = statement.Bool("upsert");
   options.resolves = statement.Revisions("resolves");
   options.array_filters = statement.Documents("arrayFilters");
+  options.is_bookkeeping = statement.Bool("bookkeeping");
   return options;
 }
 

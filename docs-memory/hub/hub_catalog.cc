@@ -78,6 +78,10 @@ Document CatalogAnswer(const ApiContext& context, const Definitions& definitions
 absl::StatusOr<Document> ReadHubCatalog(Fiber& fiber, const machine::StoreView& view,
                                         const ApiContext& context, const Document& body) {
   ASSIGN_OR_RETURN(const CatalogRequest request, AdmitCatalogRequest(context.claims, body));
+  // Definitions apply to everybody's documents. Apply relies on this query for the check.
+  if (!request.changes.empty() && !context.claims.filters.empty())
+    return ApiError("E_FORBIDDEN",
+                    "a token with registered filters cannot change shared definitions");
   for (const auto& [name, spec] : request.changes)
     RETURN_IF_ERROR(NormalizeSpec(name, spec).status());
   ASSIGN_OR_RETURN(const Definitions definitions, LoadDefinitions(fiber, view, request.scope));

@@ -214,12 +214,11 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   if (auto refusal = CheckScope(claims, kMayPull, request->tenant, request->space, request->node)) {
     return *std::move(refusal);
   }
-  if (!claims.filters.empty() && std::find(claims.filters.begin(), claims.filters.end(),
-                                           request->filter_id) == claims.filters.end()) {
-    return Refuse(403, "E_FORBIDDEN", "the token is not good for this filter");
-  }
+  const std::string scope = ScopeOf(request->tenant, request->space);
+  ASSIGN_OR_RETURN(const TokenFilters filters, TokenFilters::Load(fiber, view, claims, scope));
+  if (const auto why = filters.RefusalOf(*request)) return Refuse(403, "E_FORBIDDEN", *why);
   if (request->filter_id != 0) {
-    const std::string key = FilterKey(ScopeOf(request->tenant, request->space), request->filter_id);
+    const std::string key = FilterKey(scope, request->filter_id);
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
     if (!row) return Refuse(404, "E_FILTER", "there is no such filter");
     ASSIGN_OR_RETURN(request->filter, ParseDocument(*row));
@@ -228,7 +227,32 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   ASSIGN_OR_RETURN(PullOutcome outcome, Pull(fiber, view, epoch, *request));
   outcome.answer.server_ms = call.now_ms;
   if (!outcome.refusal.code.empty()) return Refuse(outcome.refusal);
+  filters.HideOthers(outcome.answer);
   return HubReply{200, Encode(outcome.answer)};
+}
+
+// Until Apply may reject single changes for a token's filters, a push with one is refused whole.
+absl::StatusOr<HubReply> ScreenPush(Fiber& fiber, const HubCall& call, const Claims& claims,
+                                    const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+  if (version >= kHubPushRulesVersion) return HubReply();
+  const auto push = DecodePushRequest(call.body.view());
+  // Apply refuses and audits these.
+  if (!push.ok() || CheckScope(claims, kMayPush, push->tenant, push->space, push->node))
+    return HubReply();
+  const std::string scope = ScopeOf(push->tenant, push->space);
+  ASSIGN_OR_RETURN(const TokenFilters filters, TokenFilters::Load(fiber, view, claims, scope));
+  for (const PushChange& change : push->changes) {
+    ASSIGN_OR_RETURN(const Heads heads,
+                     ReadHubHeads(fiber, view, scope, change.collection, change.id));
+    if (const auto why = filters.RefusalOf(change.edit, heads)) {
+      return Refuse(
+          403, "E_FORBIDDEN",
+          absl::StrCat("change ", change.number, ": ", *why,
+                       ". The hub accepts the other changes after `lockstep upgrade finish`"));
+    }
+  }
+  return HubReply();
 }
 
 absl::StatusOr<HubReply> ReadLineage(Fiber& fiber, const HubCall& call, const Claims& claims,
@@ -462,6 +486,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
     ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, store, call, now_ms));
     if (admission.is_refused) return admission.refusal;
     if (call.what == "filter") return PutFilter(fiber, call, admission.claims, now_ms, store);
+    if (!admission.claims.filters.empty() && context.machine_version() >= kHubPushRulesVersion)
+      return Refuse(403, "E_FORBIDDEN", "a token with registered filters is for sync only");
     if (call.what == "schema") return PutSchema(fiber, call, admission.claims, now_ms, store);
     // (The tombstone falls due like any other.)
     NoteDue(0);
@@ -494,7 +520,12 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   }
   ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, store));
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, store));
-  HubPush push(store, policy, epoch, now_ms);
+  std::optional<TokenFilters> filters;
+  if (context.machine_version() >= kHubPushRulesVersion) {
+    ASSIGN_OR_RETURN(filters, TokenFilters::Load(fiber, store, admission.claims,
+                                                 ScopeOf(request->tenant, request->space)));
+  }
+  HubPush push(store, policy, epoch, now_ms, std::move(filters));
   ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request));
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));
   NoteDue(outcome.due_ms);
@@ -598,6 +629,7 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
   if (admission.is_refused) return admission.refusal;
   if (call.what == "claims") return HubReply{200, Encode(admission.claims)};
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
+  if (call.what == "screen") return ScreenPush(fiber, call, admission.claims, view);
   if (call.what == "lineage") return ReadLineage(fiber, call, admission.claims, view);
   if (call.what == "audit") return ReadTrail(fiber, call, admission.claims, view);
   if (call.what == "catalog" || ApiVerbNamed(call.what))
@@ -611,7 +643,7 @@ absl::Status HubMachine::Load(Fiber&, const machine::StoreView&) {
   return absl::OkStatus();
 }
 
-uint32_t HubMachine::HighestMachineVersion() const { return kHubReceiptClockVersion; }
+uint32_t HubMachine::HighestMachineVersion() const { return kHubPushRulesVersion; }
 
 absl::Status HubMachine::CheckInvariants(Fiber& fiber, const machine::StoreView& view) {
   return VerifyHub(fiber, view);

@@ -55,6 +55,7 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //              proposed the previous step
 // Queries:
 //   pull       PullRequest; a token that may pull there
+//   screen     PushRequest; refused if Apply would accept a change outside the token's filters
 //   lineage    PullRequest; refused if the hub may lack something that this store has pulled
 //   find, aggregate, put, update, delete: see api_queries.h
 //   heads      {tenant, ns, coll, id, as_of?}; one that may read there, as the next two

@@ -8,6 +8,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/store/portable.h"
 #include "framework/base/check.h"
@@ -23,6 +24,7 @@ constexpr size_t kAuditedMax = 100;
 
 constexpr std::string_view kDeleted = "E_DELETED";
 constexpr std::string_view kForgotten = "E_FORGOTTEN";
+constexpr std::string_view kDependsOnRejected = "E_DEPENDS_ON_REJECTED";
 
 WireError Refusal(int status, std::string_view code, std::string_view message) {
   WireError error;
@@ -151,7 +153,8 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
   verdict.number = change.number;
   const Revision& rev = change.edit.head.rev;
   const uint64_t author = StoreOf(rev.node);
-  if (author != StoreOf(node_id_)) store_.Put(Column::kPrimary, CopiedKey(scope_, author), "");
+  if (author != StoreOf(node_id_) && !IsBookkeeping(change.edit))
+    store_.Put(Column::kPrimary, CopiedKey(scope_, author), "");
   const std::string key = KeyOfDocument(change);
   ASSIGN_OR_RETURN(HubDocument document, Load(fiber, key));
   ASSIGN_OR_RETURN(verdict.code, RefusalOf(fiber, change, &verdict.detail));
@@ -162,7 +165,10 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
   }
   // (What comes too late is no reason to refuse what was made of it later.)
   const bool is_late = verdict.code == kDeleted || verdict.code == kForgotten;
-  if (verdict.verdict == Verdict::kRejected && !is_late) {
+  // Nor is bookkeeping, unless the write under it was refused.
+  const bool is_dispensable = verdict.code == kSuperseded ||
+                              (IsBookkeeping(change.edit) && verdict.code != kDependsOnRejected);
+  if (verdict.verdict == Verdict::kRejected && !is_late && !is_dispensable) {
     store_.Put(Column::kPrimary, RefusedKey(scope_, node_id_, rev), "");
     ++node_.refused;
   }
@@ -171,6 +177,10 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
   store_.Put(Column::kPrimary, VerdictKey(scope_, node_id_, change.number),
              EncodeHubVerdict({rev, verdict}));
   return absl::OkStatus();
+}
+
+bool HubPush::IsBookkeeping(const Edit& edit) const {
+  return filters_ && IsSameWrite(edit.head.rev, edit.base);
 }
 
 std::string HubPush::KeyOfDocument(const PushChange& change) const {
@@ -210,7 +220,7 @@ absl::StatusOr<std::string> HubPush::RefusalOf(Fiber& fiber, const PushChange& c
   for (const Revision& rev : needed) {
     ASSIGN_OR_RETURN(const auto refused,
                      store_.Get(fiber, Column::kPrimary, RefusedKey(scope_, node_id_, rev)));
-    if (refused) return refuse("E_DEPENDS_ON_REJECTED", rev.ToText());
+    if (refused) return refuse(kDependsOnRejected, rev.ToText());
   }
   return std::string();
 }
@@ -246,6 +256,7 @@ absl::StatusOr<bool> HubPush::HasCopies(Fiber& fiber, const Revision& rev) {
 // long ago. It knows the greatest revisions among them: what is later is new.
 absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& change,
                                                 const HubDocument& document, bool is_base_unknown) {
+  if (IsBookkeeping(change.edit)) return std::string();  // its version is still a head
   const Revision& rev = change.edit.head.rev;
   const bool is_new = document.heads.all.empty();
   const bool is_first = change.edit.base.none();
@@ -263,9 +274,19 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
 
 absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::string& key,
                             HubDocument& document, ChangeVerdict& verdict) {
-  const Edit& edit = change.edit;
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
   if (known) return absl::OkStatus();
+  Edit edit = change.edit;
+  if (filters_) {
+    const bool is_current = FollowBookkeeping(document.heads, edit);
+    const auto forbidden = filters_->RefusalOf(edit, document.heads);
+    if (forbidden || !is_current) {
+      verdict.verdict = Verdict::kRejected;
+      verdict.code = forbidden ? "E_FORBIDDEN" : kSuperseded;
+      verdict.detail = forbidden.value_or("this is bookkeeping for a version that was replaced");
+      return absl::OkStatus();
+    }
+  }
   const bool is_new = document.heads.all.empty();
   if (!edit.base.none() && document.heads.Find(edit.base) == nullptr) {
     ASSIGN_OR_RETURN(const auto base,

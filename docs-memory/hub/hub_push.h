@@ -4,7 +4,9 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_HUB_PUSH_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -12,10 +14,15 @@
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/token_filters.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::docs {
+
+// The machine version from which a push obeys its token's filters, and bookkeeping leaves no
+// conflicts (docs-memory/store/bookkeeping.h).
+inline constexpr uint32_t kHubPushRulesVersion = 3;
 
 // A refusal that changed nothing, or what was processed.
 struct PushOutcome final {
@@ -35,9 +42,14 @@ struct PushOutcome final {
 //      that sequence and under no earlier one.
 class HubPush final {
  public:
-  // `now_ms`: the leader's, from the entry.
-  HubPush(machine::StoreTransaction& store, const HubPolicy& policy, uint64_t epoch, int64_t now_ms)
-      : store_(store), epoch_(epoch), now_ms_(now_ms), changes_(store, policy, now_ms) {}
+  // `now_ms`: the leader's, from the entry. `filters`: nothing before kHubPushRulesVersion.
+  HubPush(machine::StoreTransaction& store, const HubPolicy& policy, uint64_t epoch, int64_t now_ms,
+          std::optional<TokenFilters> filters)
+      : store_(store),
+        epoch_(epoch),
+        now_ms_(now_ms),
+        filters_(std::move(filters)),
+        changes_(store, policy, now_ms) {}
 
   absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request);
 
@@ -58,12 +70,14 @@ class HubPush final {
   absl::StatusOr<std::string> LatenessOf(Fiber& fiber, const PushChange& change,
                                          const HubDocument& document, bool is_base_unknown);
   absl::StatusOr<bool> HasCopies(Fiber& fiber, const Revision& rev);
+  bool IsBookkeeping(const Edit& edit) const;
   std::string KeyOfDocument(const PushChange& change) const;
   absl::StatusOr<HubDocument> Load(Fiber& fiber, const std::string& key);
 
   machine::StoreTransaction& store_;
   const uint64_t epoch_;
   const int64_t now_ms_;
+  const std::optional<TokenFilters> filters_;
   std::string scope_;
   uint64_t node_id_ = 0;
   HubNode node_;

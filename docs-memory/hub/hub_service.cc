@@ -171,7 +171,9 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
   call.what = "push";
   call.token_hash = TokenHash(TokenOf(request));
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
-  if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
+  HubReply claims = AskClaims(fiber, call.token_hash);
+  if (claims.status >= 500) return claims;
+  if (auto too_fast = Throttle(fiber, call.token_hash, claims)) return *std::move(too_fast);
   // Checked here and not in Apply, where older members would decide differently.
   const PullRequest pulled = PulledBySenderOf(*envelope);
   if (!pulled.lineage.value_or("").empty()) {
@@ -179,6 +181,11 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
     if (CodeIn(checked) == "E_EPOCH" || checked.status >= 500) return checked;
   }
   call.body = FirstOf(*envelope);
+  if (const auto filters = claims.body.Find("filters"); filters && CountElements(*filters) > 0) {
+    HubReply screened =
+        AskFreshly(fiber, {.what = "screen", .token_hash = call.token_hash, .body = call.body});
+    if (screened.status != 200) return screened;
+  }
   return ProtectOlderStore(fiber, request, pulled, Propose(fiber, call));
 }
 
@@ -315,13 +322,21 @@ HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& req
   return reply;
 }
 
-std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& token_hash) {
+HubReply HubService::AskClaims(Fiber& fiber, const std::string& token_hash) {
   HubCall call;
   call.what = "claims";
   call.token_hash = token_hash;
-  const HubReply reply = Ask(fiber, std::move(call));
-  const auto rate = reply.body.Find("rate");
-  if (reply.status != 200 || !rate || rate->int64() <= 0) return std::nullopt;
+  return Ask(fiber, std::move(call));
+}
+
+std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& token_hash) {
+  return Throttle(fiber, token_hash, AskClaims(fiber, token_hash));
+}
+
+std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& token_hash,
+                                             const HubReply& claims) {
+  const auto rate = claims.body.Find("rate");
+  if (claims.status != 200 || !rate || rate->int64() <= 0) return std::nullopt;
   const int64_t per_second = std::min(rate->int64(), kRateMax);
   const int64_t full = per_second * 1000;
   auto found = buckets_.find(token_hash);

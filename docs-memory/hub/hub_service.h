@@ -103,6 +103,10 @@ class HubService final : public edge::HttpHandler {
   HubReply AskFreshly(Fiber& fiber, const HubCall& call);
   // Nothing, or why not now: the token's own limit.
   std::optional<HubReply> Throttle(Fiber& fiber, const std::string& token_hash);
+  // `claims`: the reply of AskClaims.
+  std::optional<HubReply> Throttle(Fiber& fiber, const std::string& token_hash,
+                                   const HubReply& claims);
+  HubReply AskClaims(Fiber& fiber, const std::string& token_hash);
   void Count(const HubReply& reply);
 
   replica::GroupClient& client_;

@@ -175,8 +175,6 @@ absl::Status Embedder::SaveVector(const Document& memory, const Value& vector) {
                  {"vector", vector},
                  {"vectorModel", model_},
                  {"durability", "async"}});
-  // A memory without `at` is as old as its revision, and must not become new.
-  if (!memory.Find("at")) revise.Add("at", *memory.Find("_updated_at"));
   const Document reply = run_(revise.Build());
   const auto code = StringIn(reply, "code");
   if (!code) return absl::OkStatus();

@@ -73,6 +73,11 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
   return memory;
 }
 
+bool SetsOnlyVector(const Draft& draft) {
+  return !draft.expires_at_ms &&
+         Overlay(draft.content, {{"vector", Value()}, {"vectorModel", Value()}}).empty();
+}
+
 // A filter for a memory's detected links, and for the markers of its removed links.
 Document DetectedLinksOf(ValueRef id) {
   const Document detected{{"reason", Document{{"$exists", true}}}};
@@ -138,6 +143,7 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
     batch.push_back(
         UpdateOp(MetaCollection(collection_), MetaFilter(id), update, /*many=*/true, options));
   }
+  options.is_bookkeeping = SetsOnlyVector(draft);
   options.expect_rev = expect_rev.value_or(before.stored.meta.rev);
   ASSIGN_OR_RETURN(Written written,
                    Save(fiber, view, after, draft.detect && has_new_meaning, std::move(batch),

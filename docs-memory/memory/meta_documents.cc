@@ -70,9 +70,11 @@ Operation CountUseOp(const std::string& collection, const Memory& memory, uint64
   DocumentBuilder fields;
   fields.AddAll({{"of", Value::Array({memory.id()})}, {"usedAt", Value::Date(now_ms)}});
   CopyScope(memory, fields);
+  WriteOptions options = UpsertUntil(memory.stored.meta.expires_ms);
+  options.is_bookkeeping = true;
   return UpdateOp(MetaCollection(collection), IdFilter(id.ref()),
                   {{"$set", fields.Build()}, {"$inc", Document{{"uses", 1}}}}, /*many=*/false,
-                  UpsertUntil(memory.stored.meta.expires_ms));
+                  options);
 }
 
 void AddUses(const Document& meta, Memory& memory) {

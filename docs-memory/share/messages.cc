@@ -30,8 +30,10 @@ auto MembersOf(PickOptions& all) {
   auto& [returns, sort, projection] = all;
   return std::tie(returns, sort, projection);
 }
+// See kBookkeepingMark for the last member.
 auto MembersOf(WriteOptions& all) {
-  auto& [durability, expect_rev, expires_at_ms, upsert, resolves, actor, pick, array_filters] = all;
+  auto& [durability, expect_rev, expires_at_ms, upsert, resolves, actor, pick, array_filters,
+         is_bookkeeping] = all;
   return std::tie(durability, expect_rev, expires_at_ms, upsert, resolves, actor, pick,
                   array_filters);
 }

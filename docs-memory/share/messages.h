@@ -77,6 +77,9 @@ struct SearchVectors final {
   size_t breadth = 0;
 };
 
+// Stands for WriteOptions::is_bookkeeping in Operation::index, which writes of documents do not
+// use. An older host ignores it there, but would refuse a new field.
+inline constexpr std::string_view kBookkeepingMark = "$bookkeeping";
 struct ApplyWrite final {
   using Reply = WriteResult;
   ForwardedWrite write;

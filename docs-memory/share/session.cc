@@ -41,7 +41,8 @@ std::string Session::Answer(Fiber& fiber, Request request) {
 }
 
 absl::StatusOr<std::string> Session::Write(Fiber& fiber, ForwardedWrite write) {
-  for (const Operation& operation : write.operations) {
+  for (Operation& operation : write.operations) {
+    operation.options.is_bookkeeping = operation.index == kBookkeepingMark;
     if (operation.kind == Operation::Kind::kReplace && operation.documents.size() != 1)
       return Error(ErrorCode::kBatch, "", "", "a replacement needs exactly one document");
   }

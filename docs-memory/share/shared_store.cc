@@ -200,6 +200,10 @@ uint32_t SharedStore::TakeSlot() {
 }
 
 absl::StatusOr<WriteResult> SharedStore::Forward(Fiber& fiber, ForwardedWrite unsent) {
+  for (Operation& operation : unsent.operations) {
+    if (operation.options.is_bookkeeping && operation.index.empty())
+      operation.index = kBookkeepingMark;
+  }
   Request request = ApplyWrite{std::move(unsent)};
   absl::StatusOr<std::string> reply = Call(fiber, request);
   if (Is(reply.status(), ErrorCode::kBatch)) return reply.status();  // too large to be sent

@@ -51,7 +51,8 @@ absl::StatusOr<SyncReport> SyncService::Once(Fiber& fiber, const SyncTarget& tar
   while (is_busy_) changed_.Wait(fiber);
   SyncReport last;
   RETURN_IF_ERROR(WithSyncer(fiber, target, [&](Syncer& syncer) {
-    absl::Status synced = syncer.Once(fiber);
+    absl::Status synced = syncer.CheckFirstAccess(fiber);
+    if (synced.ok()) synced = syncer.Once(fiber);
     last = report();
     return synced;
   }));

@@ -7,6 +7,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/index/keys.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/retention.h"
 #include "docs-memory/store/text_rows.h"
@@ -591,9 +592,11 @@ void Applier::Commit(const Change& change, machine::StoreTransaction& transactio
   }
   ++state_.sequence;
   // (A clock that was far ahead of the hub's goes back.)
-  CHECK(change.mutation.rev > state_.last_rev || change.mutation.op == MutationOp::kSyncRestamp ||
-        mutant::Enabled(mutant::kM82RevisionsForgotten));
-  state_.last_rev = change.mutation.rev;
+  if (!KeepsTimeOfBase(change.mutation)) {
+    CHECK(change.mutation.rev > state_.last_rev || change.mutation.op == MutationOp::kSyncRestamp ||
+          mutant::Enabled(mutant::kM82RevisionsForgotten));
+    state_.last_rev = change.mutation.rev;
+  }
   if (change.history_from) state_.history_from = *change.history_from;
   if (change.sync) state_.sync = *change.sync;
   if (change.mutation.op == MutationOp::kSyncRejoin) state_.node = change.mutation.rev.node;

@@ -5,6 +5,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog_writer.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
@@ -29,6 +30,14 @@ Document WithId(const Document& document, ValueRef id) {
   }
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
+}
+
+Revision BookkeepingRevisionOn(const Meta& base, std::string_view collection, UnitOfWork& work) {
+  const SyncState& sync = work.state().sync;
+  const uint64_t drawn = work.random().Draw("docs.bookkeeping");
+  if (!sync.Covers(collection)) return UnsharedBookkeepingRevision(base.rev, drawn);
+  const int64_t elapsed_ms = work.now_ms() > base.updated_ms ? work.now_ms() - base.updated_ms : 0;
+  return BookkeepingRevision(base.rev, elapsed_ms, drawn);
 }
 
 }  // namespace
@@ -146,6 +155,10 @@ absl::Status DocumentWriter::ChangeOne(Fiber& fiber, const Operation& operation,
   put.collection = info.id;
   put.base = found.meta.rev;
   put.expires_ms = ExpiryOfWrite(options, info, found.meta.expires_ms);
+  if (options.is_bookkeeping) {
+    put.rev = BookkeepingRevisionOn(found.meta, info.name, work_);
+    if (options.expires_at_ms == 0) put.expires_ms = found.meta.expires_ms;
+  }
   put.id = *found.document.Find("_id");
   put.document = changed.bytes();
   put.resolves = options.resolves;

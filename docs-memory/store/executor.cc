@@ -91,6 +91,10 @@ Executor::Outcome Executor::RunOne(Fiber& fiber, const Operation& operation) {
         Error(ErrorCode::kBatch, "resolves", "", "a document has at most 10 conflicts");
     return outcome;
   }
+  if (operation.options.is_bookkeeping && !operation.options.resolves.empty()) {
+    outcome.status = Error(ErrorCode::kBatch, "resolves", "", "bookkeeping resolves no conflicts");
+    return outcome;
+  }
   outcome.status = CheckPick(operation);
   if (outcome.status.ok()) outcome.status = Dispatch(fiber, operation, outcome.result);
   return outcome;

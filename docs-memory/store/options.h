@@ -74,6 +74,9 @@ struct WriteOptions final {
   PickOptions pick = {};
   // Of an update: which elements of arrays `$[name]` stands for, {"name.field": condition}.
   std::vector<Document> array_filters = {};
+  // Of an update or a replacement that only adds derived data. In a sync it loses against every
+  // other write, without a conflict. It does not restart a policy's expiry.
+  bool is_bookkeeping = false;
 };
 
 struct FindOptions final {

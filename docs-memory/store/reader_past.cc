@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/reader.h"
 #include "docs-memory/store/retention.h"
 #include "framework/base/status_macros.h"
@@ -44,7 +45,7 @@ absl::StatusOr<std::optional<OwnChange>> NextOwn(Fiber& fiber, const ReadState& 
   for (iterator->Seek(fiber, OplogKey(from)); iterator->Valid() && iterator->key() < end_key;
        iterator->Next(fiber)) {
     ASSIGN_OR_RETURN(const Mutation mutation, DecodeOplogRow(iterator->value()));
-    if (mutation.is_remote) continue;
+    if (mutation.is_remote || KeepsTimeOfBase(mutation)) continue;
     return std::optional(OwnChange{FromBigEndian(iterator->key().substr(1)),
                                    static_cast<int64_t>(mutation.rev.ms), mutation.time_ms});
   }

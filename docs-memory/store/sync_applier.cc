@@ -6,6 +6,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/applier.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -292,6 +293,7 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
   ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, base_key));
   Heads heads = base;
   size_t left = 0;
+  bool has_bookkeeping = false;
   if (old_base) {
     const std::string prefix = QueuedOfPrefix(info.id, key);
     const auto iterator = view.NewIterator(Column::kHistory);
@@ -300,6 +302,7 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
       const uint64_t number = FromBigEndian(iterator->key().substr(prefix.size()));
       ASSIGN_OR_RETURN(auto mutation, QueuedAt(fiber, view, number));
       if (!mutation) return absl::DataLossError("documents: a queued change is missing");
+      has_bookkeeping = has_bookkeeping || KeepsTimeOfBase(*mutation);
       if (std::find(dropped.begin(), dropped.end(), number) != dropped.end()) {
         DropQueued(number, *mutation, change);
         --change.sync->queued;
@@ -307,7 +310,8 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (!mutant::Enabled(mutant::kM255MendedClockRepeats))
           change.sync->seen = std::max(change.sync->seen, mutation->rev);
       } else {
-        heads.Apply(EditOf(*std::move(mutation)));
+        Edit edit = EditOf(*std::move(mutation));
+        if (FollowBookkeeping(heads, edit)) heads.Apply(edit);
         ++left;
       }
     }
@@ -327,7 +331,9 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
     return old_row ? RemoveDocument(fiber, view, info, id, *old_row, change) : absl::OkStatus();
   if (old_row) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
-    if (old.meta.rev == winner->rev) return absl::OkStatus();
+    // Another store's bookkeeping may have drawn the same revision.
+    if (has_bookkeeping ? HeadOf(old) == *winner : old.meta.rev == winner->rev)
+      return absl::OkStatus();
   }
   Mutation told;
   told.op = winner->deleted ? MutationOp::kDelete : MutationOp::kPut;

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/status_macros.h"
 
@@ -31,7 +32,8 @@ absl::StatusOr<Heads> WithQueue(Fiber& fiber, const machine::StoreView& view, ui
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, QueueKey(number)));
     if (!row) return absl::DataLossError("documents: a queued change is missing");
     ASSIGN_OR_RETURN(const Mutation mutation, DecodeMutation(*row));
-    heads.Apply(EditOf(mutation));
+    Edit edit = EditOf(mutation);
+    if (FollowBookkeeping(heads, edit)) heads.Apply(edit);
   }
   RETURN_IF_ERROR(iterator->status());
   return heads;

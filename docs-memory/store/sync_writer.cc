@@ -63,6 +63,16 @@ Document DescribeRestamp(uint64_t limit_ms, const std::vector<uint64_t>& numbers
   return Document::FromBytes(std::move(bytes));
 }
 
+// Until a hub has accepted the store, the queue is all that it has, and that depends only on the
+// collections. A filter concerns only what has been pulled.
+bool MayCorrectScope(const SyncState& sync, const SyncScope& scope) {
+  const SyncScope& current = *sync.scope;
+  const bool has_pulled = sync.epoch != 0 || !sync.lineage.mark.empty() || sync.lineage.is_broken;
+  if (has_pulled || current.collections != scope.collections) return false;
+  const bool is_accepted = sync.lineage.epoch != 0 || !sync.seen.none();
+  return !is_accepted || (current.tenant == scope.tenant && current.space == scope.space);
+}
+
 }  // namespace
 
 absl::Status SyncWriter::CheckIsSynced() const {
@@ -82,7 +92,7 @@ absl::Status SyncWriter::Enable(Fiber& fiber, const SyncScope& scope, WriteResul
   const auto& current = work_.state().sync.scope;
   if (current != nullptr && *current == scope) return absl::OkStatus();
   // (Queue and checkpoint are those of one scope.)
-  if (current != nullptr) {
+  if (current != nullptr && !MayCorrectScope(work_.state().sync, scope)) {
     return Error(ErrorCode::kSynced, "", current->tenant + "/" + current->space,
                  "the store is synced in this scope, and keeps it");
   }

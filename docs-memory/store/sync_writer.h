@@ -20,7 +20,8 @@ class SyncWriter final {
   explicit SyncWriter(UnitOfWork& work) : work_(work) {}
 
   // From now on what is in the scope is synced. Changes nothing if it is already. E_SYNCED: the
-  // store is synced in another scope, and keeps it. E_DOC_TOO_LARGE: a hub would refuse a document.
+  // store has synced in another scope, and keeps it. E_DOC_TOO_LARGE: a hub would refuse a
+  // document.
   absl::Status Enable(Fiber& fiber, const SyncScope& scope, WriteResult& result);
   // The next documents that were there before go into the queue, until all have.
   absl::Status Enqueue(Fiber& fiber, WriteResult& result);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -19,7 +20,7 @@ absl::Status UnitOfWork::Apply(Fiber& fiber, Mutation mutation) {
     return Error(ErrorCode::kBatch, "", "",
                  "more than 448 MiB would change together; write less at a time");
   }
-  mutation.rev = clock_.Next(hub_now_ms());
+  if (!KeepsTimeOfBase(mutation)) mutation.rev = clock_.Next(hub_now_ms());
   mutation.time_ms = now_ms_;
   ASSIGN_OR_RETURN(Change change, applier_.Prepare(fiber, transaction_, std::move(mutation)));
   if (savepoint_) RETURN_IF_ERROR(NoteOverwritten(fiber, change));

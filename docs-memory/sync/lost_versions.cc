@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/document_past.h"
 #include "framework/base/status_macros.h"
 
@@ -53,6 +54,10 @@ class VersionComparison final {
     });
     for (const Head& head : past_.confirmed.all) {
       if (!IsMissing(head)) continue;
+      if (HubKnowsWriteOf(head)) {
+        PlanBookkeeping(head);
+        continue;
+      }
       Edit edit = UploadOf(head, seen);
       const bool is_visible = &head == past_.confirmed.winner() && past_.queued.empty();
       const bool expires_early = is_visible && HubExpiredAnOlderVersion(head);
@@ -62,6 +67,7 @@ class VersionComparison final {
       }
       const bool is_loss = expires_early || (is_visible && WouldGoBack(head));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
+      if (IsUseCount(pulled_.collection, pulled_.id)) continue;
       if (rules_.missing == MissingAtHub::kRefuse || !rules_.may_push) return false;
       Reissue(std::move(edit));
     }
@@ -69,6 +75,17 @@ class VersionComparison final {
   }
 
  private:
+  bool HubKnowsWriteOf(const Head& head) const {
+    return absl::c_any_of(at_hub_, [&](const Revision& rev) { return IsSameWrite(rev, head.rev); });
+  }
+
+  // The hub lacks at most bookkeeping, which is never worth a failed sync.
+  void PlanBookkeeping(const Head& head) {
+    const Head* const theirs = HeadOfWrite(pulled_.heads, head.rev);
+    if (rules_.may_push && theirs != nullptr && theirs->rev < head.rev)
+      pulled_.lost.push_back({head, theirs->rev, {}});
+  }
+
   bool IsQueued(const Revision& rev) const {
     return absl::c_any_of(past_.queued,
                           [&](const QueuedChange& change) { return change.mutation.rev == rev; });

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/marks.h"
@@ -61,6 +62,14 @@ PulledDocument DocumentOf(const PulledChange& change) {
   const bool forgets = mutant::Enabled(mutant::kM281NamesStayAsOnTheWire);
   document.heads = forgets ? change.heads : FromPortable(change.heads);
   return document;
+}
+
+// Rejected bookkeeping is dropped. But an older hub answers E_FORGOTTEN to all bookkeeping on an
+// old version, and somebody has to notice that.
+bool IsDeadLetter(const ReadState& state, const Mutation& queued, const ChangeVerdict& verdict) {
+  if (verdict.verdict != Verdict::kRejected || verdict.code == kSuperseded) return false;
+  if (IsUseCount(state.catalog->Find(queued.collection)->name, queued.id)) return false;
+  return !KeepsTimeOfBase(queued) || verdict.code == "E_FORGOTTEN";
 }
 
 SyncOptions Sorted(SyncOptions options) {
@@ -129,6 +138,7 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
       ASSIGN_OR_RETURN(more, PullPage(fiber, PullWait::kLinear));
     }
   } while (std::exchange(must_push_, false));
+  if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
   if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
   return Report(fiber);
 }
@@ -147,6 +157,8 @@ void Syncer::Run(Fiber& fiber) {
         continue;
       }
       failed = 0;
+      // Otherwise every read would cost the hub a refusal in its audit trail.
+      if (is_push_forbidden_) pushing.SleepFor(options_.retry_max);
       if (ReportDue() <= pushing.now()) (void)Report(pushing);
       store_.WaitForChange(pushing, sequence, ReportDue());
       // (It has no news any more.)
@@ -208,10 +220,12 @@ absl::Status Syncer::FollowClock(Fiber& fiber, int64_t server_ms) {
 }
 
 absl::Status Syncer::PushAll(Fiber& fiber) {
-  for (;;) {
-    ASSIGN_OR_RETURN(const bool more, PushSome(fiber));
-    if (!more) return absl::OkStatus();
-  }
+  is_push_forbidden_ = false;
+  absl::StatusOr<bool> more = true;
+  while (more.ok() && *more) more = PushSome(fiber);
+  if (!is_push_forbidden_) return more.status();
+  ASSIGN_OR_RETURN(const bool is_held, HoldBookkeeping(fiber));
+  return is_held ? absl::OkStatus() : more.status();
 }
 
 MonoTime Syncer::ReportDue() const {
@@ -338,6 +352,7 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
 }
 
 absl::Status Syncer::FailPush(const WireError& refusal) {
+  is_push_forbidden_ = refusal.code == "E_FORBIDDEN";
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
   return Refused(refusal, by);
@@ -470,15 +485,16 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
     marks::Sometimes(verdict.code == "E_DELETED" || verdict.code == "E_FORGOTTEN",
                      kMarkChangeTooLate);
     const bool is_queued = queued.has_value();
-    if (is_queued && verdict.verdict == Verdict::kRejected)
-      input.rejections.push_back({verdict.number, verdict.code, verdict.detail});
-    if (!is_queued || verdict.verdict == Verdict::kRejected) {
+    const bool is_dead_letter = is_queued && IsDeadLetter(*read, *queued, verdict);
+    if (is_dead_letter) input.rejections.push_back({verdict.number, verdict.code, verdict.detail});
+    if (!is_queued || is_dead_letter) {
       settled.push_back(verdict.number);
       continue;
     }
     const Mutation& mutation = *queued;
     const std::string& name = read->catalog->Find(mutation.collection)->name;
     ASSIGN_OR_RETURN(auto document, ReadQueuedDocument(fiber, *read, name, mutation.id));
+    // (A rejection has the sequence 0.)
     const bool covered = document.base && document.base->sequence >= verdict.sequence;
     // Planted bugs M100 and M101: the two rules that look right and are not.
     const bool drops = covered || mutant::Enabled(mutant::kM100DroppedWhenProcessed) ||

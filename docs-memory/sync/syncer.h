@@ -72,6 +72,9 @@ class Syncer final {
   Syncer(const Syncer&) = delete;
   Syncer& operator=(const Syncer&) = delete;
 
+  // For a store that is not synced yet: fails if the hub refuses the token or the scope, and leaves
+  // the store as it is. A hub that does not answer is no failure.
+  absl::Status CheckFirstAccess(Fiber& fiber);
   // Makes the store a synced one, if it is not, pushes all that is queued and pulls all there is.
   // A HubFailure: no node of the hub answered, or (DATA_LOSS) none but damaged ones did. E_SYNCED:
   // the store is synced in another scope, or see MissingAtHub. Others: what the hub refused; what
@@ -93,6 +96,9 @@ class Syncer final {
   // After each local change of a definition, and every `live_wait`. Never returns.
   void KeepSharingCatalog(Fiber& fiber);
   absl::Status PushAll(Fiber& fiber);
+  // For a token that cannot push. False if a user's write is queued. Otherwise drops the queued
+  // changes that no longer show in their documents, so that reads do not grow the queue.
+  absl::StatusOr<bool> HoldBookkeeping(Fiber& fiber);
   // Whether there may be more to push.
   absl::StatusOr<bool> PushSome(Fiber& fiber);
   PushRequest EmptyPush(uint64_t node) const;
@@ -188,6 +194,7 @@ class Syncer final {
     std::set<std::string> undecided;    // names of documents, for the user
   };
   Reconciled reconciled_;
+  bool is_push_forbidden_ = false;  // by the last answer in PushAll
   int64_t retry_after_ms_ = 0;
   bool must_push_ = false;  // a pull has queued changes
   uint64_t reported_ = 0;   // checkpoint, to the hub

@@ -211,9 +211,9 @@ void SyncEdge::ChangeFlags(SyncOptions& sync) {
   if (random_.Below(2) == 0) std::ranges::reverse(sync.hub.addresses);
 }
 
-// The queue and the checkpoint belong to the first scope, so nothing may be sent in another one.
+// The queue and the checkpoint belong to the accepted scope, so nothing may be sent in another one.
 void SyncEdge::SyncInWrongScope(Fiber& fiber, Store& store, SyncOptions sync) {
-  if (store.state()->state.sync.scope == nullptr) return;
+  if (store.state()->state.sync.epoch == 0) return;
   const uint64_t flag = random_.Below(4);
   if (flag == 0) sync.scope.tenant = "mistyped";
   if (flag == 1) sync.scope.space = "mistyped";

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "checkers/violation.h"
 #include "docs-memory/hub/hub_node.h"
-#include "docs-memory/hub/hub_receipt.h"
+#include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/token.h"
 #include "docs-memory/testing/edge_disks.h"
 #include "docs-memory/testing/event_listener.h"
@@ -59,7 +59,7 @@ class HubWorkload final : public sim::Workload {
     HubServiceOptions service;
     service.admin_token_hash = TokenHash(HubOperator::kToken);
     watch_.Configure(options, service);
-    if (agrees_at_once_) options.initial_machine_version = kHubReceiptClockVersion;
+    if (agrees_at_once_) options.initial_machine_version = kHubPushRulesVersion;
   }
   void RunClient(Fiber&, runtime::Environment&, const sim::ClientPlan&) override {}
   std::optional<checkers::Violation> Check() override { return std::nullopt; }

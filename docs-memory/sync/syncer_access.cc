@@ -1,0 +1,103 @@
+// What the Syncer does about a token that does not allow everything.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/syncer.h"
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+namespace {
+
+constexpr Duration kAccessTimeout = Seconds(3);
+// Of one read of the queue, and of one write.
+constexpr size_t kHeldPerStep = 200;
+
+// By collection and key of the id, without their documents.
+using HeldChanges = std::map<std::pair<std::string, std::string>, std::vector<QueuedChange>>;
+
+// Nothing if a user's write is queued.
+absl::StatusOr<std::optional<HeldChanges>> ReadHeld(Fiber& fiber, const ReadState& state) {
+  HeldChanges held;
+  for (uint64_t from = 0;;) {
+    ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, state, from, kHeldPerStep, kPushBytesMax));
+    if (queued.empty()) return std::optional(std::move(held));
+    from = queued.back().number + 1;
+    for (QueuedChange& change : queued) {
+      const std::string& name = state.catalog->Find(change.mutation.collection)->name;
+      if (!IsDispensable(name, change.mutation)) return std::optional<HeldChanges>();
+      change.mutation.document.clear();
+      held[{name, KeyOf(change.mutation.id)}].push_back(change);
+    }
+  }
+}
+
+// The numbers of the changes that the hub's `heads`, or a later one of `changes`, have superseded.
+std::vector<uint64_t> SupersededAmong(const std::vector<QueuedChange>& changes, Heads heads) {
+  std::vector<uint64_t> numbers;
+  std::vector<const QueuedChange*> applied;
+  for (const QueuedChange& change : changes) {
+    Edit edit = EditOf(change.mutation);
+    const bool is_renewed =
+        change.mutation.op == MutationOp::kExpire && heads.Find(edit.base) == nullptr;
+    if (is_renewed || !FollowBookkeeping(heads, edit) || !heads.Apply(edit)) {
+      numbers.push_back(change.number);
+    } else if (IsSameWrite(edit.head.rev, edit.base)) {
+      applied.push_back(&change);
+    }
+  }
+  for (size_t i = 1; i < applied.size(); ++i) {
+    if (IsSameWrite(applied[i - 1]->mutation.rev, applied[i]->mutation.rev))
+      numbers.push_back(applied[i - 1]->number);
+  }
+  return numbers;
+}
+
+}  // namespace
+
+absl::Status Syncer::CheckFirstAccess(Fiber& fiber) {
+  if (state().scope != nullptr) return absl::OkStatus();
+  PullRequest request;
+  request.tenant = options_.scope.tenant;
+  request.space = options_.scope.space;
+  request.filter = options_.scope.filter;
+  request.filter_id = options_.scope.filter_id;
+  request.node = store_.state()->state.node;
+  request.count_max = 1;
+  ++status_.requests;
+  const auto answer =
+      pull_client_.Pull(fiber, request, fiber.now() + std::min(options_.timeout, kAccessTimeout));
+  if (!answer.ok()) return absl::OkStatus();
+  const WireError& refusal = answer->refusal;
+  const bool is_final = !refusal.code.empty() && !refusal.retryable && refusal.status < 500;
+  return is_final ? FailPull(refusal) : absl::OkStatus();
+}
+
+absl::StatusOr<bool> Syncer::HoldBookkeeping(Fiber& fiber) {
+  CHECK(applying_.Acquire(fiber));
+  const absl::Cleanup release = [this] { applying_.Release(); };
+  const ReadStateRef read = store_.state();
+  ASSIGN_OR_RETURN(const auto held, ReadHeld(fiber, *read));
+  if (!held) return false;
+  SyncInput input;
+  for (const auto& [name, changes] : *held) {
+    const Value& id = changes[0].mutation.id;
+    ASSIGN_OR_RETURN(auto document, ReadQueuedDocument(fiber, *read, name.first, id));
+    if (!document.base) continue;
+    std::vector<uint64_t> dropped = SupersededAmong(changes, *document.base);
+    if (dropped.empty()) continue;
+    input.documents.push_back({PulledDocument::Kind::kState, name.first, id,
+                               *std::move(document.base), std::move(dropped)});
+    if (input.documents.size() == kHeldPerStep)
+      RETURN_IF_ERROR(ApplyPulled(fiber, std::exchange(input, {})));
+  }
+  if (!input.documents.empty()) RETURN_IF_ERROR(ApplyPulled(fiber, std::move(input)));
+  return true;
+}
+
+}  // namespace lockstep::docs

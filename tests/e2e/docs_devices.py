@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Reads, restricted tokens, a mistyped first sync and an export lose nobody's writes."""
+
+import json
+import os
+import pathlib
+
+from docs_lost_hub import Site
+from support import check, main, wait_until
+
+
+def equal(found, expected):
+    check(found == expected, "%r is not %r" % (found, expected))
+
+
+def lines(done):
+    check(done.returncode == 0, done.stderr)
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def annotate(store, **fields):
+    store.must({"update": "c", "updates": [{"q": {}, "u": {"$set": fields}, "multi": True, "bookkeeping": True}]})
+
+
+def token_of(site, **claims):
+    return site.post("/v1/tokens", site.hub.admin, **{"ns": ["default"], "perms": ["push", "pull"], **claims})["token"]
+
+
+def bookkeeping_loses_in_either_order(tools, directory):
+    with Site(tools, directory) as site:
+        writer, reader = site.store("writer"), site.store("reader")
+        guest = site.store("reader")
+        for turn, order in enumerate([(writer, reader), (reader, writer)]):
+            writer.put(changed=1, deleted=1, kept=1)
+            writer.sync()
+            reader.sync()
+            writer.put(changed=2)
+            writer.delete("deleted")
+            annotate(reader, seen=-1)
+            annotate(guest, seen=turn)
+            order[0].sync()
+            for store in reversed(order):
+                store.sync().expect(changed=2, kept=1)
+            equal([one.get("seen") for one in lines(writer.docs("find", "c", "{}"))], [None, turn])
+
+
+def refused_bookkeeping_takes_no_write_with_it(tools, directory):
+    with Site(tools, directory) as site:
+        store, reader = site.store("store"), site.store("reader", perms="pull")
+        store.put(a=1, b=1)
+        store.sync()
+        site.post("/v1/schemas", coll="c", schema={"properties": {"seen": {"maximum": 1}}})
+        annotate(store, seen=2)
+        store.put(a=2)
+        store.sync().expect(a=2, b=1)
+        backup = site.hub.back_up(site.node)
+        annotate(store, seen=1)
+        store.sync()
+        reader.sync()
+        site.hub.restore(site.node, backup)
+        for one in reader, store, reader:
+            one.sync().expect(a=2, b=1)
+        equal(len(lines(reader.docs("find", "c", '{"seen": 1}'))), 2)
+
+
+def reads_do_not_stop_a_store_that_cannot_push(tools, directory):
+    with Site(tools, directory) as site:
+        writer, reader = site.store("writer"), site.store("reader", perms="pull")
+        writer.must({"remember": "memories", "text": "Ann drinks tea", "id": "tea"})
+        for turn in range(5):
+            writer.put(a=turn)
+            writer.sync()
+            reader.sync().expect(a=turn)
+            annotate(reader, seen=1)
+            reader.must({"recall": "memories", "query": "tea", "touch": True})
+            reader.must({"revise": "memories", "id": "tea", "vector": [1, turn]})
+        equal(reader.sync().must({"syncStatus": 1})["queued"], 4)
+        reader.put(b=1)
+        reader.sync(refusal="E_FORBIDDEN")
+        reader.perms = "push,pull"
+        for store in reader, writer:
+            store.sync().expect(a=4, b=1)
+        equal([one["uses"] for one in lines(writer.docs("find", "memories.meta", "{}"))], [5])
+
+
+def a_filtered_token_syncs_only_its_documents(tools, directory):
+    with Site(tools, directory) as site:
+        server, rival, device = site.store("server"), site.store("rival"), site.store("device")
+        token = token_of(site, filters=[site.post("/v1/filters", filter={"v": "bob"})["id"]])
+        sync = {"sync": site.hub.urls(), "token": token, "tenant": "acme"}
+        rival.put(contested="ann")
+        rival.sync()
+        server.put(taken="ann", moved="bob", given="bob", contested="bob")
+        server.sync()
+        device.put(taken="bob", forged="ann", own="bob")
+        check("sync with the filter" in device.ask(sync)["message"], "no advice")
+        device.must({**sync, "filter": {"v": "bob"}})
+        server.put(moved="ann")
+        server.sync()
+        device.delete("moved")
+        device.put(given="ann")
+        device.must({"createIndexes": "c", "indexes": [{"key": {"v": 1}}]})
+        check("registered filters" in device.must(sync)["notSynced"][0], "the index is shared")
+        server.sync().expect(conflicts=1, taken="ann", moved="ann", given="bob", contested="bob", own="bob")
+        equal([one["_id"] for one in lines(device.docs("find", "c", "{}"))], ["contested", "given", "own"])
+        equal(device.docs("conflicts").stdout, "")
+        equal({one["id"]: one["code"] for one in lines(device.docs("rejected"))},
+              dict.fromkeys(["taken", "forged", "moved", "given"], "E_FORBIDDEN"))
+
+
+def a_refused_first_sync_can_be_corrected(tools, directory):
+    with Site(tools, directory) as site:
+        right = {"sync": site.hub.urls(), "token": token_of(site), "tenant": "acme", "ns": "default"}
+        single, live = site.store("single"), site.store("live")
+        single.put(a=1)
+        live.put(b=1)
+        for wrong in {"tenant": "acmee"}, {"ns": "other", "collections": ["d"]}, {"token": "unknown"}, {"filter": {"$no": 1}}:
+            check("code" in single.ask({**right, **wrong}), "%s was accepted" % wrong)
+            equal(single.must({"syncStatus": 1})["queued"], 0)
+        live.must({**right, "tenant": "acmee", "live": True})
+        wait_until("the refusal", lambda: "lastFailure" in live.must({"syncStatus": 1}))
+        live.must({"stopSync": 1})
+        single.must(right)
+        live.must(right)
+        live.expect(a=1, b=1)
+        equal(live.ask({**right, "ns": "other"})["code"], "E_SYNCED")
+
+
+def an_import_restores_the_expiry(tools, directory):
+    with Site(tools, directory) as site:
+        store, file = site.store("store"), os.path.join(directory, "c.jsonl")
+        store.put(a=1, c=1)
+        store.must({"insert": "c", "documents": [{"_id": "b"}], "expiresAt": {"$date": "2200-01-01T00:00:00Z"}})
+
+        def content(collection):
+            found = [store.must({"get": collection, "id": key}) for key in "abcd"]
+            return [(one.get("document"), one.get("expiresAt")) for one in found]
+
+        expired = '{"_id": "d", "_lockstep_expires_at": {"$date": "2001-01-01T00:00:00Z"}}'
+        for name, exporting, importing in ("x", [], []), ("x", [], ["--resume"]), ("y", ["--relaxed"], ["--upsert"]):
+            pathlib.Path(file).write_text(store.docs("export", "c", *exporting).stdout + expired)
+            check("1 left out" in store.docs("import", name, file, *importing).stdout, "the expired document is not reported")
+            equal(content(name), content("c"))
+        store.docs("import", "z", file, "--no-expiry")
+        equal(content("z")[1::2], [({"_id": "b"}, None), ({"_id": "d"}, None)])
+        check("expires" not in store.docs("export", "c", "--no-expiry").stdout, "--no-expiry is ignored")
+
+
+if __name__ == "__main__":
+    main([bookkeeping_loses_in_either_order, refused_bookkeeping_takes_no_write_with_it, reads_do_not_stop_a_store_that_cannot_push,
+          a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry])
