@@ -90,6 +90,59 @@ class Saver(StoreCase):
         self.assertEqual(self.store.checkpoints.count_documents({}), 0)
 
 
+class Devices(StoreCase):
+    def setUp(self):
+        super().setUp()
+        self.laptop, self.phone, self.tablet = self.store, Store(self.directory + "2"), Store(self.directory + "3")
+        self.addCleanup(self.phone.close)
+        self.addCleanup(self.tablet.close)
+
+    def sync(self, *stores):
+        for store in stores:
+            store.sync(os.environ["LOCKSTEP_HUB"], os.environ["LOCKSTEP_TOKEN"], tenant="acme", ns=self._testMethodName[:60])
+
+    def test_a_search_undoes_no_write(self):
+        here = LockstepStore(self.laptop, ttl={"default_ttl": 600}, index={"embed": topics, "dims": 3})
+        there = LockstepStore(self.phone, ttl={"default_ttl": 600}, index={"embed": wider, "dims": 4})
+        for order in (self.laptop, self.phone), (self.phone, self.laptop):
+            for key in "changed", "deleted", "kept":
+                here.put(("ann",), key, {"v": "old"})
+            self.sync(self.laptop, self.phone)
+            here.put(("ann",), "changed", {"v": "new"})
+            here.delete(("ann",), "deleted")
+            there.search(("ann",), query="tea")
+            refreshed = self.phone.langgraph_items.find_one({"key": "kept"})
+            self.sync(*order, *order)
+            self.assertEqual(self.laptop.langgraph_items.find_one({"key": "kept"}), refreshed)
+            for items in here, there:
+                self.assertEqual({item.key: item.value["v"] for item in items.search(("ann",))}, {"changed": "new", "kept": "old"})
+
+    def states_after_pruning_beside(self, offline):
+        builder = StateGraph(State).add_node("step", lambda _: {}).add_edge(START, "step")
+        savers = LockstepSaver(self.laptop), offline, LockstepSaver(self.tablet)
+        here, there, _ = graphs = [builder.compile(checkpointer=saver) for saver in savers]
+        threads = thread("pruned"), thread("deleted")
+        for config in threads:
+            here.invoke({"log": [1], "note": "a"}, config)
+        self.sync(self.laptop, self.phone)
+        here.invoke({"log": [2], "note": "b"}, threads[0])
+        savers[0].prune(["pruned"])
+        savers[0].delete_thread("deleted")
+        for config in threads:
+            there.invoke({"log": [3]}, config)
+        self.sync(self.laptop, self.phone, self.laptop, self.tablet)
+        self.assertTrue(all(list(saver.list(None)) for saver in savers))
+        return [graph.get_state(config).values for graph in graphs for config in threads]
+
+    def test_pruning_spares_the_branch_of_an_offline_store(self):
+        self.assertEqual(self.states_after_pruning_beside(LockstepSaver(self.phone)), [{"log": [1, 3], "note": "a"}] * 6)
+
+    def test_the_branch_of_an_older_package_is_readable_or_gone(self):
+        older = LockstepSaver(self.phone)
+        older._begin_run = lambda *_: None
+        self.assertEqual(self.states_after_pruning_beside(older), [{"log": [1, 3], "note": "a"}] * 4 + [{"log": [1, 2], "note": "b"}, {}])
+
+
 class Items(StoreCase):
     def test_reads_equal_those_of_the_in_memory_store(self):
         def story(store):

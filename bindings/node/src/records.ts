@@ -20,6 +20,9 @@ export function incomplete(thread: string): LockstepError {
   return new LockstepError({ code: "E_INCOMPLETE", message, advice: "let the sync of both stores finish, or delete the thread" });
 }
 
+/** A record was deleted, and this store's history lacks its content. */
+export class Pruned extends Error {}
+
 /** Returns a function that resolves to the collection. Its first successful call creates the index. */
 export function indexed(store: Store, name: string, fields: string[]): () => Promise<Collection> {
   if (!(store instanceof Store)) throw new TypeError("expected the store that `await open(directory)` returns");
@@ -51,8 +54,24 @@ export class Records {
 
   async require(thread: string, key: string): Promise<Document> {
     const record = await this.get(thread, key);
-    if (!record) throw incomplete(thread);
-    return record;
+    if (record) return record;
+    // One store may have pruned the record while another wrote a checkpoint that uses it.
+    const versions = await (await this.collection()).history(digest(thread, key));
+    if (!versions.length || !(await this.wasPruned(thread))) throw incomplete(thread);
+    const kept = versions.reverse().find(({ document }) => document)?.document;
+    if (!kept) throw new Pruned();
+    return kept;
+  }
+
+  private async wasPruned(thread: string): Promise<boolean> {
+    const checkpoints = await this.newest({ thread, kind: "checkpoint" }, 0, { position: 1, parent: 1 });
+    const positions = new Set(checkpoints.map(({ position }) => position));
+    return checkpoints.some(({ parent }) => parent && !positions.has(parent));
+  }
+
+  async isSynced(): Promise<boolean> {
+    const { checkpoint, queued } = await this.store.syncStatus();
+    return checkpoint > 0 || queued > 0;
   }
 
   /** The highest position comes first. A limit of 0 means all. */

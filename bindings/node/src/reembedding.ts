@@ -87,7 +87,7 @@ export class Reembedding {
     const vectors = await this.embedder.documents(texts.flat(), this.length);
     // The filter skips a document whose text has changed meanwhile.
     const updates = batch.map((document, at) =>
-      this.collection.updateOne(document, { $set: { ...this.fieldsOf(vectors.splice(0, texts[at].length)), vectorModel } }));
+      this.collection.updateOne(document, { $set: { ...this.fieldsOf(vectors.splice(0, texts[at].length)), vectorModel } }, { bookkeeping: true }));
     return (await Promise.all(updates)).filter((result) => result.matchedCount).length;
   }
 }

@@ -45,6 +45,8 @@ export interface DeleteOptions extends WriteOptions {
 export interface UpdateOptions extends InsertOptions, DeleteOptions {
   upsert?: boolean;
   arrayFilters?: Document[];
+  /** For derived data: in a sync, the change loses against every other write. */
+  bookkeeping?: boolean;
 }
 
 export interface PickOptions {

@@ -31,6 +31,10 @@ def incomplete(thread: str) -> LockstepError:
                           "advice": "let the sync of both stores finish, or delete the thread"})
 
 
+class Pruned(Exception):
+    """A record was deleted, and this store's history lacks its content."""
+
+
 class Records:
     def __init__(self, store: Store, collection: str) -> None:
         self._connection = store._connection
@@ -43,7 +47,21 @@ class Records:
     def require(self, thread: str, key: str) -> Document:
         if record := self.get(thread, key):
             return record
-        raise incomplete(thread)
+        # One store may have pruned the record while another wrote a checkpoint that uses it.
+        versions = self.collection.history(digest(thread, key))
+        if not versions or not self._was_pruned(thread):
+            raise incomplete(thread)
+        if kept := [version["document"] for version in versions if "document" in version]:
+            return dict(kept[-1])
+        raise Pruned()
+
+    def _was_pruned(self, thread: str) -> bool:
+        checkpoints = self.collection.find({"thread": thread, "kind": "checkpoint"}, ["position", "parent"]).to_list()
+        return bool({one["parent"] for one in checkpoints if one["parent"]} - {one["position"] for one in checkpoints})
+
+    def is_synced(self) -> bool:
+        status = self._connection.run({"syncStatus": 1})
+        return bool(status["checkpoint"] or status["queued"])
 
     def has(self, thread: str, key: str) -> bool:
         return self.collection.count_documents({"_id": digest(thread, key)}) > 0

@@ -89,6 +89,6 @@ class Reembedding:
         texts = [[source] if isinstance(source := document[self.source], str) else source for document in batch]
         vectors = iter(self.embedder.documents([text for some in texts for text in some], self.length))
         # The filter skips a document whose text has changed meanwhile.
-        updates = [{"q": document, "u": {"$set": {**self.fields_of([next(vectors) for _ in some]), "vectorModel": self.embedder.model}}}
-                   for document, some in zip(batch, texts)]
+        updates = [{"q": document, "u": {"$set": {**self.fields_of([next(vectors) for _ in some]), "vectorModel": self.embedder.model}},
+                    "bookkeeping": True} for document, some in zip(batch, texts)]
         return int(self.connection.run({"update": self.collection, "updates": updates})["n"])

@@ -16,7 +16,7 @@ async function fresh(context) {
   context.after(() => store.close());
   return store;
 }
-const sync = (store) => store.sync(process.env.LOCKSTEP_HUB, { token: process.env.LOCKSTEP_TOKEN, tenant: "acme" });
+const sync = (store, ns) => store.sync(process.env.LOCKSTEP_HUB, { token: process.env.LOCKSTEP_TOKEN, tenant: "acme", ns });
 const topics = (texts) => texts.map((text) => [+/tea|beverage/.test(text), +/Oslo/.test(text), 0.1]);
 const wider = (texts) => topics(texts).map((vector) => [0, ...vector]);
 const embedderOf = (embed, options) => new Embedder({ model: "a", embed, timeoutMs: 600_000, ...options });
@@ -91,6 +91,36 @@ test("a large state and a session continue on another store", async (t) => {
   assert.deepEqual(await finish(graphOn(new LockstepSaver(there)), config), { note, log: ["a", "b", 1, 2] });
   await there.collection("checkpoints").deleteMany({ kind: "chunk" });
   await assert.rejects(new LockstepSaver(there).getTuple(config), { code: "E_INCOMPLETE" });
+});
+
+test("a recall that embeds undoes no write of another store", async (t) => {
+  const [here, there] = [await fresh(t), await fresh(t)];
+  const memory = here.memory({ user: "ann" });
+  for (const id of ["changed", "forgotten", "kept"]) await memory.remember(id, { id });
+  for (const store of [here, there]) await sync(store, "recall");
+  await memory.revise("changed", { text: "new" });
+  await memory.forget("forgotten");
+  await memoryOf(there, topics).recall("tea");
+  for (const store of [there, here]) await sync(store, "recall");
+  const left = await here.collection("memories").find({}, { sort: { _id: 1 } }).toArray();
+  assert.deepEqual(left.map(({ text, vectorModel }) => [text, vectorModel]), [["new", undefined], ["kept", "a"]]);
+});
+
+test("a thread that one store deletes and another continues is readable or gone", async (t) => {
+  for (const version of ["current", "older"]) {
+    const [here, there, later] = [await fresh(t), await fresh(t), await fresh(t)];
+    const savers = [here, there, later].map((store) => new LockstepSaver(store));
+    if (version === "older") savers[1].beginRun = async () => {};
+    const config = { configurable: { thread_id: "deleted" } };
+    await graphOn(savers[0]).invoke({ note: "kept" }, config);
+    await finish(graphOn(savers[0]), config);
+    for (const store of [here, there]) await sync(store, version);
+    await savers[0].deleteThread("deleted");
+    await graphOn(savers[1]).invoke({ log: ["again"] }, config);
+    for (const store of [here, there, here, later]) await sync(store, version);
+    const notes = await Promise.all(savers.map(async (saver) => (await graphOn(saver).getState(config)).values.note));
+    assert.deepEqual(notes, ["kept", "kept", version === "older" ? undefined : "kept"]);
+  }
 });
 
 test("import and require each get their own copy of LangGraph", () => {

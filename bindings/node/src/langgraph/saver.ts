@@ -1,13 +1,21 @@
 // LangGraph's checkpointer. A channel's value is stored once for each of its versions, and checkpoints refer to it.
-import { randomInt } from "node:crypto";
+// In a synced store each run keeps its own copy, because another store may be deleting the values of earlier runs.
+import { randomInt, randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { BaseCheckpointSaver, maxChannelVersion, TASKS, WRITES_IDX_MAP } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
 import type { Document } from "bson";
-import { digest, incomplete, Records } from "../records.js";
+import { digest, incomplete, Pruned, Records } from "../records.js";
 import type { Store } from "../store.js";
 
 type Config = graph.CheckpointTuple["config"];
+
+const RUNS_MAX = 100_000;
+
+function ignorePruned(error: unknown): undefined {
+  if (error instanceof Pruned) return undefined;
+  throw error;
+}
 
 /** Ids often come from a request. An object must not become a query operator. */
 function idOf(name: string, value: unknown): string {
@@ -27,6 +35,8 @@ function configOf(thread_id: string, checkpoint_ns: string, checkpoint_id: strin
 /** Keeps the checkpoints of graphs in one collection. The caller closes the store. */
 export class LockstepSaver extends BaseCheckpointSaver {
   private readonly records: Records;
+  /** By thread and namespace. The id is a part of the keys of the current run's values. */
+  private readonly runs = new Map<string, { id: string; puts: number }>();
 
   constructor(store: Store, { collection = "checkpoints", serde }: { collection?: string; serde?: graph.SerializerProtocol } = {}) {
     super(serde);
@@ -43,9 +53,11 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
     const records: Document[] = [];
+    const run = this.runs.get(digest(thread, ns));
+    const copiesAll = run && run.puts++ === 0 && parent;
     const keepValue = async ([channel, value]: [string, unknown]) => {
-      const key = digest("value", ns, channel, checkpoint.channel_versions[channel] ?? position);
-      if (newVersions && !Object.hasOwn(newVersions, channel)) {
+      const key = digest(`value${run?.id ?? ""}`, ns, channel, checkpoint.channel_versions[channel] ?? position);
+      if (!copiesAll && newVersions && !Object.hasOwn(newVersions, channel)) {
         if (await this.records.get(thread, key)) return [key];
         if (!parent) return []; // LangGraph's contract: a first checkpoint has only the channels of newVersions
       }
@@ -80,7 +92,10 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, ns, id } = placeOf(config);
     const [record] = await this.records.newest({ thread, kind: "checkpoint", ns, ...(id && { position: id }) }, 1);
-    return record && this.tupleOf(record);
+    await this.beginRun(thread, ns); // every run begins with this call
+    if (!record) return undefined;
+    const tuple = await this.tupleOf(record).catch(ignorePruned);
+    return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
   }
 
   async *list(config: Config, { before, filter = {}, limit = Infinity }: graph.CheckpointListOptions = {}): AsyncGenerator<graph.CheckpointTuple> {
@@ -98,13 +113,20 @@ export class LockstepSaver extends BaseCheckpointSaver {
       if (!record) continue;
       const metadata = wanted.length ? await this.load<Document>(record, "metadata") : {};
       if (!wanted.every(([name, value]) => isDeepStrictEqual(metadata[name], value))) continue;
-      yield await this.tupleOf(record);
+      const tuple = await this.tupleOf(record).catch(ignorePruned);
+      if (!tuple) continue;
+      yield tuple;
       if (--limit <= 0) return;
     }
   }
 
   async deleteThread(threadId: string): Promise<void> {
     await this.records.deleteThread(idOf("thread_id", threadId), "checkpoint");
+  }
+
+  private async beginRun(thread: string, ns: string): Promise<void> {
+    if (this.runs.size >= RUNS_MAX) this.runs.clear();
+    if (await this.records.isSynced()) this.runs.set(digest(thread, ns), { id: randomUUID(), puts: 0 });
   }
 
   private async dump(thread: string, key: string, value: unknown): Promise<Document> {

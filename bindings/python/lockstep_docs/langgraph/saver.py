@@ -1,8 +1,12 @@
-"""LangGraph's checkpointer. A channel's value is stored once for each of its versions, and checkpoints refer to it."""
+"""LangGraph's checkpointer. A channel's value is stored once for each of its versions, and checkpoints refer to it.
+
+In a synced store each run keeps its own copy, because another store may be pruning the values of earlier runs.
+"""
 
 import secrets
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, List
 
 from langchain_core.runnables import RunnableConfig
@@ -11,12 +15,13 @@ from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, Chan
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._connection import Document
-from .._records import Records, blocking, digest, incomplete
+from .._records import Pruned, Records, blocking, digest, incomplete
 from ..aio import AsyncStore
 from ..aio._threads import in_thread
 from ..store import Store
 
 _DELETES_PER_COMMAND = 1000
+_RUNS_MAX = 100_000
 
 
 def _place(config: RunnableConfig) -> tuple[str, str, str | None]:
@@ -38,6 +43,13 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         super().__init__(serde=serde)
         self._records = Records(blocking(store), collection)
         self._collection = self._records.collection
+        self._runs: dict[tuple[str, str], str] = {}  # by thread and namespace: a part of the keys of the current run's values
+
+    def _begin_run(self, thread: str, ns: str) -> None:
+        if len(self._runs) >= _RUNS_MAX:
+            self._runs.clear()
+        if self._records.is_synced():
+            self._runs[thread, ns] = secrets.token_hex(8)
 
     def _dump(self, thread: str, key: str, value: Any) -> Document:
         return self._records.pack(thread, key, self.serde.dumps_typed(value))
@@ -53,9 +65,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             new_versions: ChannelVersions) -> RunnableConfig:
         thread, ns, parent = _place(config)
         records: List[Document] = []
-        values = []
+        values, run = [], self._runs.get((thread, ns), "")
         for channel, value in checkpoint["channel_values"].items():
-            key = digest("value", ns, channel, checkpoint["channel_versions"].get(channel, checkpoint["id"]))
+            key = digest("value" + run, ns, channel, checkpoint["channel_versions"].get(channel, checkpoint["id"]))
             values.append(key)
             if channel in new_versions or not self._records.has(thread, key):
                 records.append({"thread": thread, "kind": "value", "key": key, "channel": channel,
@@ -97,11 +109,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, ns, id = _place(config)
+        self._begin_run(thread, ns)  # every run begins with this call
         if id:
             record = self._records.get(thread, digest("checkpoint", ns, id))
         else:
             record = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, sort={"position": -1})
-        return self._tuple(record) if record else None
+        try:
+            return self._tuple(record) if record else None
+        except Pruned:
+            return None if id else next(self.list(_config(thread, ns, "")), None)
 
     def list(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None, before: RunnableConfig | None = None,
              limit: int | None = None) -> Iterator[CheckpointTuple]:
@@ -121,8 +137,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             if record := self._collection.get(one["_id"]):
                 metadata = self._load(record, "metadata") if filter else {}
                 if all(metadata.get(name) == value for name, value in (filter or {}).items()):
-                    left -= 1
-                    yield self._tuple(record)
+                    with suppress(Pruned):
+                        yield self._tuple(record)
+                        left -= 1
 
     def delete_thread(self, thread_id: str) -> None:
         # Checkpoints go first, so that a crash leaves none without its values.
@@ -130,12 +147,13 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         self._collection.delete_many({"thread": str(thread_id)})
 
     def _delete_checkpoints(self, thread: str, keys: set[str]) -> None:
-        """Also deletes their writes, and the values that no other checkpoint uses."""
+        """Also deletes their writes, and those of their values that no other checkpoint uses."""
         records = self._collection.find({"thread": thread}, ["kind", "ns", "position", "key", "values", "owner"]).to_list()
         places = {(record["ns"], record["position"]) for record in records if record["key"] in keys}
         used = {key for record in records if record["key"] not in keys for key in record.get("values", ())}
-        unused = {record["key"] for record in records
-                  if (record.get("ns"), record.get("position")) in places or (record["kind"] == "value" and record["key"] not in used)}
+        # A value that no checkpoint here has ever used stays: sync may still deliver its checkpoint.
+        unused = {key for record in records if record["key"] in keys for key in record["values"]} - used
+        unused |= {record["key"] for record in records if (record.get("ns"), record.get("position")) in places}
         records.sort(key=lambda record: (record["kind"] != "checkpoint", record["kind"] == "chunk"))
         ids = [record["_id"] for record in records if record.get("owner", record["key"]) in unused]
         for start in range(0, len(ids), _DELETES_PER_COMMAND):

@@ -105,7 +105,7 @@ class LockstepStore(BaseStore):
     def _refresh(self, documents: list[Document]) -> None:
         for document in documents:
             if (ttl := document.get("ttl")) is not None:
-                self._items.update_one({"_id": document["_id"], "ttl": ttl}, {"$set": {"expires": _expiry(ttl)}})
+                self._items.update_one({"_id": document["_id"], "ttl": ttl}, {"$set": {"expires": _expiry(ttl)}}, bookkeeping=True)
 
     def _namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         conditions = op.match_conditions or ()
