@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -11,6 +12,19 @@ namespace lockstep::edge {
 namespace {
 
 constexpr limits::Tunable<size_t> kReadBytes{"http.client_read_bytes", 16 * 1024, 1, 512};
+constexpr Duration kIgnoredBodyTimeout = Milliseconds(250);
+constexpr size_t kIgnoredBodyBytesMax = size_t{4} << 20;
+
+// Closing with unread bytes would reset the connection while the server is writing.
+void DrainIgnoredBody(Fiber& fiber, runtime::Stream& stream) {
+  stream.SetReadDeadline(fiber.now() + kIgnoredBodyTimeout);
+  char buffer[kReadBytes.usual()];
+  for (size_t total = 0; total < kIgnoredBodyBytesMax;) {
+    const size_t count = stream.Read(fiber, absl::MakeSpan(buffer)).value_or(0);
+    if (count == 0) return;
+    total += count;
+  }
+}
 
 }  // namespace
 
@@ -26,18 +40,17 @@ absl::Status HttpClient::Connect(Fiber& fiber, MonoTime deadline) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<HttpResponse> HttpClient::Exchange(Fiber& fiber, const std::string& bytes,
-                                                  MonoTime deadline) {
-  stream_->SetWriteDeadline(deadline);
-  stream_->SetReadDeadline(deadline);
-  // (An error may mean that the server has refused already; then its answer is there.)
-  const absl::Status written = stream_->Write(fiber, bytes);
+absl::Status HttpClient::Receive(Fiber& fiber, MonoTime deadline) {
   while (!reader_->is_done()) {
     char buffer[kReadBytes.usual()];
     ASSIGN_OR_RETURN(const size_t count,
                      stream_->Read(fiber, absl::MakeSpan(buffer, kReadBytes())));
     if (count > 0) {
       reader_->Feed({buffer, count});
+      if (const Duration late = fiber.now() + options_.overtime_silence - deadline;
+          options_.overtime_max > Duration(0) && late > Duration(0)) {
+        stream_->SetReadDeadline(deadline + std::min(late, options_.overtime_max));
+      }
     } else {
       if (!reader_->has_begun()) return absl::UnavailableError("the server closed the connection");
       reader_->FeedEnd();
@@ -47,6 +60,16 @@ absl::StatusOr<HttpResponse> HttpClient::Exchange(Fiber& fiber, const std::strin
     return reader_->refusal()->status == 413 ? absl::ResourceExhaustedError(text)
                                              : absl::UnavailableError(text);
   }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<HttpResponse> HttpClient::Exchange(Fiber& fiber, const std::string& bytes,
+                                                  MonoTime deadline) {
+  stream_->SetWriteDeadline(deadline);
+  stream_->SetReadDeadline(deadline);
+  // (An error may mean that the server has refused already; then its answer is there.)
+  const absl::Status written = stream_->Write(fiber, bytes);
+  RETURN_IF_ERROR(Receive(fiber, deadline));
   bool keep_alive = false;
   HttpResponse response = reader_->TakeResponse(&keep_alive);
   if (!keep_alive || !written.ok()) Disconnect();
@@ -74,6 +97,25 @@ absl::StatusOr<HttpResponse> HttpClient::Send(Fiber& fiber, const HttpRequest& r
     Disconnect();
     if (!again) return response;
   }
+}
+
+absl::StatusOr<HttpResponse> HttpClient::SendIgnoringBody(Fiber& fiber, HttpRequest request,
+                                                          MonoTime deadline) {
+  const absl::Cleanup end = [this] { Disconnect(); };
+  RETURN_IF_ERROR(Connect(fiber, deadline));
+  reader_->ExpectNoBody();
+  if (!request.headers.Find("Connection")) request.headers.Add("Connection", "close");
+  stream_->SetWriteDeadline(deadline);
+  stream_->SetReadDeadline(deadline);
+  stream_->Write(fiber, EncodeRequest(request, address_)).IgnoreError();  // as in Exchange
+  RETURN_IF_ERROR(Receive(fiber, deadline));
+  bool keep_alive = false;
+  HttpResponse response = reader_->TakeResponse(&keep_alive);
+  // A failure returns at once, so that the caller stops its other requests in time.
+  if (response.status / 100 == 2 && HasBody(response) &&
+      response.headers.Find("Content-Length") != "0")
+    DrainIgnoredBody(fiber, *stream_);
+  return response;
 }
 
 }  // namespace lockstep::edge

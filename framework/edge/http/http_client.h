@@ -15,6 +15,10 @@ namespace lockstep::edge {
 struct HttpClientOptions final {
   HttpLimits limits{.body_bytes_max = size_t{16} << 20};
   Duration dial_timeout = Seconds(3);
+  // A response that is still arriving may exceed the deadline by `overtime_max`, as long as it is
+  // never silent for `overtime_silence`.
+  Duration overtime_max{0};
+  Duration overtime_silence{0};
 };
 
 // Used by one fiber at a time. Requests must be idempotent: one whose kept connection turned out to
@@ -31,12 +35,17 @@ class HttpClient final {
   // RESOURCE_EXHAUSTED: its answer is larger than the limits.
   // Suspends.
   absl::StatusOr<HttpResponse> Send(Fiber& fiber, const HttpRequest& request, MonoTime deadline);
+  // The same over a connection of its own, for the status and the headers alone. The response's
+  // body may have any size, be cut off or never end.
+  absl::StatusOr<HttpResponse> SendIgnoringBody(Fiber& fiber, HttpRequest request,
+                                                MonoTime deadline);
   // The connection, if there is one, is closed.
   void Disconnect();
   const runtime::Address& address() const { return address_; }
 
  private:
   absl::Status Connect(Fiber& fiber, MonoTime deadline);
+  absl::Status Receive(Fiber& fiber, MonoTime deadline);
   absl::StatusOr<HttpResponse> Exchange(Fiber& fiber, const std::string& bytes, MonoTime deadline);
 
   runtime::Network& network_;
