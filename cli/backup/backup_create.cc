@@ -27,6 +27,9 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kBackupCreate[] = "backup create";
+// A node drops a download that is not read for 30 s, and a throttled target can take longer.
+constexpr Duration kTargetStall = Seconds(20);
+constexpr int kRestartsAfterStallMax = 2;
 
 struct BackupCreateFlags final {
   std::string file;
@@ -120,12 +123,17 @@ absl::StatusOr<std::string> CopyDownload(Fiber& fiber, const replica::BackupInpu
 
 int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber, Client& client) {
   bool is_reached = false;
-  for (size_t endpoint = 0; endpoint < client.endpoints().size(); ++endpoint) {
+  int restarts = 0;
+  for (size_t endpoint = 0; endpoint < client.endpoints().size();) {
+    bool has_stalled = false;
     absl::StatusOr<std::string> received = std::string();
     absl::Status written;
     const auto receive = [&](Fiber& own, const replica::BackupOutput& output) {
       const auto write = [&](Fiber& writing, std::string_view bytes) {
-        return written = output(writing, bytes);
+        const MonoTime began = writing.now();
+        written = output(writing, bytes);
+        has_stalled = has_stalled || writing.now() - began > kTargetStall;
+        return written;
       };
       const auto download = server::RequestBackup(own, client, endpoint, is_reached);
       received = download.ok() ? CopyDownload(own, *download, write) : download.status();
@@ -137,6 +145,7 @@ int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber,
     // Another endpoint does not help if the target has failed.
     if (received.ok() || !written.ok()) return EndBackupCommand(kBackupCreate, saved);
     PrintError(kBackupCreate, absl::StrCat(client.endpoints()[endpoint], ": ", saved.message()));
+    if (!has_stalled || ++restarts > kRestartsAfterStallMax) ++endpoint;
   }
   return is_reached ? kExitFailed : kExitUnreachable;
 }

@@ -19,6 +19,7 @@ namespace {
 
 constexpr char kNameTimeFormat[] = "%E4Y%m%dT%H%M%SZ";
 constexpr uint64_t kMarkerBytesMax = 65'536;
+constexpr int kUnverifiedInARowMax = 3;
 constexpr size_t kReceiptBytes = 16;
 // In the marker of a backup whose writer has stored a receipt.
 constexpr char kReceiptLine[] = "receipt\n";
@@ -145,6 +146,14 @@ absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,
   const std::string file = name.ToString();
   RETURN_IF_ERROR(Store(fiber, target_, file, key_, random, produce));
   if (const absl::Status read = ReadBack(fiber, file); !read.ok()) {
+    // The backup is probably good, but a target that is never readable must not fill up.
+    const auto verified = std::find_if(entries_.rbegin(), entries_.rend(), [](const Entry& entry) {
+      return entry.kind != Kind::kUnverified;
+    });
+    if (absl::IsUnavailable(read) && verified - entries_.rbegin() < kUnverifiedInARowMax) {
+      return absl::UnavailableError(
+          absl::StrCat(file, " is stored, but could not be read back: ", read.message()));
+    }
     target_.Remove(fiber, file).IgnoreError();
     return {read.code(), absl::StrCat("the backup failed verification: ", read.message())};
   }
@@ -183,17 +192,22 @@ absl::Status Archive::Prune(Fiber& fiber, size_t keep) {
   CHECK_GT(keep, 0u);
   size_t removed = 0;
   absl::Status forgotten;
+  absl::Status refused;
   for (const size_t position : Expired(keep)) {
     const auto entry = entries_.begin() + static_cast<ptrdiff_t>(position - removed);
     const std::string file = entry->name.ToString();
-    RETURN_IF_ERROR(target_.Remove(fiber, file + kVerifiedSuffix));
-    RETURN_IF_ERROR(target_.Remove(fiber, file));
+    absl::Status deleted = target_.Remove(fiber, file + kVerifiedSuffix);
+    if (deleted.ok()) deleted = target_.Remove(fiber, file);
+    if (absl::IsUnavailable(deleted)) return deleted;
+    // A backup that the target refuses to delete, such as a locked one, must not keep the others.
+    refused.Update(deleted);
+    if (!deleted.ok()) continue;
     // A receipt without its file does no harm, so one timeout is enough.
     if (forgotten.ok()) forgotten = receipts_.Set(fiber, ReceiptOf(entry->name), false);
     entries_.erase(entry);
     ++removed;
   }
-  return absl::OkStatus();
+  return refused;
 }
 
 size_t Archive::CountOthers() const {

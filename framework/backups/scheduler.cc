@@ -1,12 +1,14 @@
 #include "framework/backups/scheduler.h"
 
 #include <algorithm>
+#include <set>
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/http/retry_policy.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/timeouts.h"
@@ -97,12 +99,25 @@ const Scheduler::States& Scheduler::Refresh(const replica::BackupOptions& servic
 void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
                     replica::ShardDirectory& directory, const replica::NodeOptions& options) {
   if (options_.schedules.empty() && !options.backup.stored_schedules) return;
-  Host host{environment, directory, options, {environment, directory, options.group}};
-  for (;; fiber.SleepFor(kSchedulePollPause)) {
-    // A copy, because the schedules can change during an attempt.
-    for (const auto& [name, state] : States(Refresh(options.backup)))
-      Attempt(fiber, host, name, *state);
+  const auto serve = [&](Fiber& own, const std::set<std::string>& urls) {
+    Host host{environment, directory, options, {environment, directory, options.group}};
+    for (;; own.SleepFor(kSchedulePollPause)) {
+      // A copy, because the schedules can change during an attempt.
+      for (const auto& [name, state] : States(Refresh(options.backup))) {
+        if (urls.contains(state->url)) Attempt(own, host, name, *state);
+      }
+    }
+  };
+  // One fiber per target, so that a slow one delays no other. This fiber takes the first target,
+  // and the schedules that have none.
+  const std::string first = options_.targets.empty() ? "" : options_.targets.begin()->second;
+  std::set<std::string> served = {first};
+  fiber::Scope others(fiber.scheduler());
+  for (const auto& target : options_.targets) {
+    if (!served.insert(target.second).second) continue;
+    others.Spawn("backup.target", [&serve, url = target.second](Fiber& own) { serve(own, {url}); });
   }
+  serve(fiber, {first, std::string()});
 }
 
 void Scheduler::Attempt(Fiber& fiber, Host& host, const std::string& name, ScheduleState& state) {
@@ -120,7 +135,7 @@ void Scheduler::Attempt(Fiber& fiber, Host& host, const std::string& name, Sched
   ++state.failures;
   state.retry_pause = std::clamp(std::min(2 * state.retry_pause, state.schedule.every),
                                  kBackupRetryPauseMin, kBackupRetryPauseMax);
-  state.retry_at = fiber.now() + state.retry_pause;
+  state.retry_at = fiber.now() + std::max(state.retry_pause, edge::RetryAfter(result));
   host.environment.trace.Emit(runtime::TraceLevel::kWarning, "backup.schedule_failed",
                               {{"schedule", name}, {"target", state.url}, {"reason", state.error}});
 }

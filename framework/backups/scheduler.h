@@ -50,7 +50,7 @@ struct ScheduleState final {
   }
 };
 
-// Takes one backup at a time.
+// Takes one backup at a time for each target.
 class Scheduler final : public replica::BackupScheduler {
  public:
   // A changed schedule gets a new state, while a running backup holds on to the old one.

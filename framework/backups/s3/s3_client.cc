@@ -8,14 +8,22 @@
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "framework/backups/s3/xml.h"
+#include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/digest.h"
+#include "framework/edge/tls/md5.h"
 
 namespace lockstep::backups {
 namespace {
 
-constexpr int kS3Attempts = 3;
-constexpr Duration kS3RetryPause = Milliseconds(200);
-// Three of them stay within the 15 minutes for which a signature is valid.
+constexpr int kS3AttemptsMin = 3;
+constexpr Duration kS3RetryPeriod = Seconds(60);
+// For an address that has never answered and may be wrong, and for cleaning up after a failure.
+constexpr Duration kS3ShortRetryPeriod = Seconds(4);
+constexpr Duration kS3BackoffMax = Seconds(5);
+// A waiting backup keeps the store from dropping overwritten rows.
+constexpr Duration kS3RetryAfterMax = Seconds(300);
+// CompleteMultipartUpload may take minutes, and sends white space meanwhile.
+constexpr Duration kS3OvertimeMax = Seconds(1800);
 constexpr Duration kS3TransferTimeout = Seconds(240);
 constexpr Duration kS3RequestTimeout = Seconds(20);
 constexpr size_t kS3BytesPerSecondMin = size_t{32} << 10;
@@ -47,23 +55,48 @@ std::string Authorization(const S3Config& config, const std::string& time,
                       ",Signature=", absl::BytesToHexString(edge::HmacSha256(key, text)));
 }
 
-absl::Status StatusOfS3(const std::string& method, const edge::HttpResponse& response) {
+// These come with status 400 or 409, or in the body of a 200.
+bool IsTransientS3Code(std::string_view code) {
+  constexpr std::string_view kCodes[] = {"BadDigest",
+                                         "ConditionalRequestConflict",
+                                         "IncompleteBody",
+                                         "InternalError",
+                                         "KMS.ThrottlingException",
+                                         "OperationAborted",
+                                         "PriorRequestNotComplete",
+                                         "RequestLimitExceeded",
+                                         "RequestThrottled",
+                                         "RequestTimeout",
+                                         "ServiceUnavailable",
+                                         "SlowDown",
+                                         "Throttling",
+                                         "ThrottlingException",
+                                         "XAmzContentSHA256Mismatch"};
+  return std::ranges::count(kCodes, code) > 0;
+}
+
+absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& response) {
   const bool is_success = response.status / 100 == 2;
-  // CompleteMultipartUpload can fail after it has sent status 200.
-  if (is_success && (method != "POST" || XmlElements(response.body, "Code").empty()))
-    return absl::OkStatus();
+  if (is_success && request.method != "POST") return absl::OkStatus();
+  // CompleteMultipartUpload can fail or break off after it has sent status 200.
+  const std::string code = XmlText(response.body, "Code");
+  if (is_success && code.empty()) {
+    return request.query.contains("uploadId") && XmlText(response.body, "ETag").empty()
+               ? absl::UnavailableError("the response ends without an ETag")
+               : absl::OkStatus();
+  }
   // The rest of the body may repeat the request with its session token.
-  const std::string cause =
-      XmlText(response.body, "Code") + " " + XmlText(response.body, "Message");
+  const std::string cause = code + " " + XmlText(response.body, "Message");
   const std::string text = absl::StrCat("HTTP ", response.status, " ",
                                         absl::CHexEscape(cause.substr(0, kS3MessageBytesMax)));
-  if (is_success || response.status >= 500 || response.status == 429)
+  if (edge::IsTransientHttpStatus(response.status) || IsTransientS3Code(code))
     return absl::UnavailableError(text);
   if (response.status == 403)
     return absl::PermissionDeniedError(text +
                                        " (check the credentials, their permissions and the clock)");
-  if (response.status == 404) return absl::NotFoundError(text);
+  if (response.status == 404 || code == "NoSuchUpload") return absl::NotFoundError(text);
   if (response.status == 416) return absl::OutOfRangeError(text);
+  if (is_success || response.status >= 500) return absl::UnknownError(text);
   return absl::FailedPreconditionError(text + " (check AWS_REGION and AWS_ENDPOINT_URL)");
 }
 
@@ -79,9 +112,9 @@ edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime n
     absl::StrAppend(&query, query.empty() ? "" : "&", name, "=", edge::PercentEncoded(value));
   const std::string time =
       absl::FormatTime("%Y%m%dT%H%M%SZ", absl::FromUnixNanos(now.ns), absl::UTCTimeZone());
-  const std::string payload = HashPayload(fiber, request.body);
-  request.headers.insert(
-      {{"host", config.host}, {"x-amz-content-sha256", payload}, {"x-amz-date", time}});
+  std::string& payload = request.headers["x-amz-content-sha256"];
+  if (payload.empty()) payload = HashPayload(fiber, request.body);
+  request.headers.insert({{"host", config.host}, {"x-amz-date", time}});
   if (!config.session_token.empty()) request.headers["x-amz-security-token"] = config.session_token;
 
   edge::HttpRequest http{
@@ -99,24 +132,61 @@ edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime n
 }
 
 S3Client::S3Client(runtime::Network& network, runtime::Clock& clock, S3Config config)
-    : network_(network), clock_(clock), config_(std::move(config)), http_(*this, config_.host) {}
+    : network_(network),
+      clock_(clock),
+      config_(std::move(config)),
+      http_(*this, config_.host,
+            {.overtime_max = kS3OvertimeMax, .overtime_silence = kS3RequestTimeout}) {}
 
-absl::StatusOr<edge::HttpResponse> S3Client::Send(Fiber& fiber, S3Request request) {
-  const std::string what = absl::StrCat(request.method, " s3://", config_.bucket, "/", request.key,
-                                        " at ", config_.address, ": ");
+absl::StatusOr<edge::HttpResponse> S3Client::SendOnce(Fiber& fiber, S3Request& request) {
   // A small request must not wait for minutes on a dead connection.
   const size_t seconds = (request.body.size() + request.response_bytes) / kS3BytesPerSecondMin;
   const Duration timeout =
       std::min(kS3TransferTimeout, kS3RequestTimeout + Seconds(static_cast<int64_t>(seconds)));
-  const edge::HttpRequest http = SignS3Request(fiber, config_, clock_.Wall(), std::move(request));
-  for (int attempt = 1;; ++attempt) {
-    absl::StatusOr<edge::HttpResponse> response = http_.Send(fiber, http, fiber.now() + timeout);
-    const absl::Status status = response.ok() ? StatusOfS3(http.method, *response)
-                                              : absl::UnavailableError(response.status().message());
-    if (status.ok()) return response;
-    if (attempt == kS3Attempts || !absl::IsUnavailable(status))
-      return absl::Status(status.code(), absl::StrCat(what, status.message()));
-    fiber.SleepFor(attempt * attempt * kS3RetryPause);
+  edge::HttpRequest http = SignS3Request(fiber, config_, clock_.Wall() + clock_offset_,
+                                         {request.method, request.key, request.query,
+                                          request.headers, std::exchange(request.body, {})});
+  absl::StatusOr<edge::HttpResponse> response = http_.Send(fiber, http, fiber.now() + timeout);
+  request.body = std::move(http.body);
+  if (!response.ok()) return absl::UnavailableError(response.status().message());
+  absl::Status status = StatusOfS3(request, *response);
+  if (status.ok() || contact_ == Contact::kNone) contact_ = Contact::kAnswered;
+  if (status.ok()) return response;
+  // The server may not have read the whole request, and another connection may reach a better one.
+  if (absl::IsUnavailable(status)) http_.Disconnect();
+  const auto date = edge::ParseHttpDate(response->headers.Find("Date").value_or(""));
+  if (date && XmlText(response->body, "Code") == "RequestTimeTooSkewed" &&
+      std::chrono::abs(*date - clock_.Wall() - clock_offset_) > kS3RequestTimeout) {
+    clock_offset_ = *date - clock_.Wall();
+    status = absl::UnavailableError(status.message());
+  }
+  return edge::WithRetryAfter(status, edge::RetryAfter(response->headers, clock_.Wall()));
+}
+
+absl::StatusOr<edge::HttpResponse> S3Client::Send(Fiber& fiber, S3Request request) {
+  request.headers["x-amz-content-sha256"] = HashPayload(fiber, request.body);
+  // Object Lock demands a checksum, and this is the one that compatible servers know too.
+  if (const auto md5 = request.method == "PUT" ? edge::Md5(fiber, request.body) : std::nullopt)
+    request.headers["content-md5"] = absl::Base64Escape(*md5);
+  edge::Backoff backoff(kS3BackoffMax, static_cast<uint64_t>(clock_.Wall().ns));
+  for (MonoTime first_failure;;) {
+    absl::StatusOr<edge::HttpResponse> response = SendOnce(fiber, request);
+    if (response.ok()) return response;
+    const absl::Status& error = response.status();
+    if (backoff.failures() == 0) first_failure = fiber.now();
+    const Duration pause = backoff.After(error);
+    const Duration period = contact_ == Contact::kAnswered ? kS3RetryPeriod : kS3ShortRetryPeriod;
+    const bool owes_attempts = backoff.failures() < kS3AttemptsMin && contact_ != Contact::kGivenUp;
+    if (absl::IsUnavailable(error) && pause <= kS3RetryAfterMax &&
+        (owes_attempts || fiber.now() + edge::RetryAfter(error) - first_failure < period)) {
+      fiber.SleepFor(pause);
+      continue;
+    }
+    if (absl::IsUnavailable(error)) contact_ = Contact::kGivenUp;
+    std::string text = absl::StrCat(request.method, " s3://", config_.bucket, "/", request.key,
+                                    " at ", config_.address, ": ", error.message());
+    if (pause > kS3BackoffMax) absl::StrAppend(&text, " (try again in ", pause / Seconds(1), " s)");
+    return edge::WithRetryAfter({error.code(), text}, edge::RetryAfter(error));
   }
 }
 

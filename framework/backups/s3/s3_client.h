@@ -32,7 +32,7 @@ struct S3Request final {
   size_t response_bytes = 0;  // at most; it extends the timeout
 };
 
-// Yields while it hashes the body.
+// Yields while it hashes the body, unless the request has x-amz-content-sha256 already.
 edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime now,
                                 S3Request request);
 
@@ -42,11 +42,16 @@ class S3Client final : private runtime::Network {
   // Borrows the network, which adds TLS if necessary, and the clock.
   S3Client(runtime::Network& network, runtime::Clock& clock, S3Config config);
 
-  // Tries three times. NOT_FOUND, PERMISSION_DENIED, OUT_OF_RANGE and others quote the server.
-  // Suspends.
+  // Retries transient failures for a minute, and then returns UNAVAILABLE. NOT_FOUND,
+  // PERMISSION_DENIED, OUT_OF_RANGE and others quote the server. Suspends.
   absl::StatusOr<edge::HttpResponse> Send(Fiber& fiber, S3Request request);
 
  private:
+  enum class Contact { kNone, kAnswered, kGivenUp };
+
+  // Leaves the request as it was.
+  absl::StatusOr<edge::HttpResponse> SendOnce(Fiber& fiber, S3Request& request);
+
   // HttpClient dials its Host header, which must not have a default port.
   absl::StatusOr<std::unique_ptr<runtime::Stream>> Dial(Fiber& fiber, const runtime::Address&,
                                                         MonoTime deadline) override {
@@ -61,6 +66,8 @@ class S3Client final : private runtime::Network {
   runtime::Clock& clock_;
   const S3Config config_;
   edge::HttpClient http_;
+  Contact contact_ = Contact::kNone;
+  Duration clock_offset_{0};  // of the server's clock, once it has refused a signature's time
 };
 
 }  // namespace lockstep::backups

@@ -11,6 +11,7 @@
 #include "framework/backups/s3/xml.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/edge/http/retry_policy.h"
 
 namespace lockstep::backups {
 namespace {
@@ -23,6 +24,9 @@ constexpr limits::Tunable<uint64_t> kFirstReadBytes{"s3.first_read_bytes", uint6
                                                     4096};
 constexpr uint64_t kRangeReadBytes = uint64_t{4} << 20;
 constexpr int kListPagesMax = 200;
+constexpr size_t kComparedEndBytes = 4096;
+constexpr int kCompletionChecks = 8;
+constexpr Duration kCompletionCheckPauseMax = Seconds(4);
 
 absl::Status BadS3Response(const std::string& key, const char* lacking) {
   return absl::UnknownError(
@@ -34,70 +38,6 @@ absl::Status SendDelete(Fiber& fiber, S3Client& client, const std::string& key,
   const absl::Status status = client.Send(fiber, {"DELETE", key, std::move(query)}).status();
   return absl::IsNotFound(status) ? absl::OkStatus() : status;
 }
-
-class S3Upload final : public Upload {
- public:
-  S3Upload(S3Client& client, std::string key) : client_(client), key_(std::move(key)) {}
-
-  absl::Status Append(Fiber& fiber, std::string_view bytes) override {
-    while (!bytes.empty()) {
-      if (part_.size() == part_bytes()) RETURN_IF_ERROR(SendPart(fiber));
-      part_.reserve(part_bytes());
-      const std::string_view taken = bytes.substr(0, part_bytes() - part_.size());
-      part_ += taken;
-      bytes.remove_prefix(taken.size());
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status Commit(Fiber& fiber) override {
-    if (id_.empty()) return client_.Send(fiber, {"PUT", key_, {}, {}, std::move(part_)}).status();
-    RETURN_IF_ERROR(SendPart(fiber));
-    const std::string body =
-        "<CompleteMultipartUpload>" + part_list_ + "</CompleteMultipartUpload>";
-    ASSIGN_OR_RETURN(
-        const auto response,
-        client_.Send(
-            fiber,
-            {"POST", key_, {{"uploadId", id_}}, {{"content-type", "application/xml"}}, body}));
-    return XmlText(response.body, "ETag").empty() ? BadS3Response(key_, "an ETag")
-                                                  : absl::OkStatus();
-  }
-
-  void Abort(Fiber& fiber) override {
-    if (!id_.empty()) SendDelete(fiber, client_, key_, {{"uploadId", id_}}).IgnoreError();
-  }
-
- private:
-  size_t part_bytes() const { return kPartBytes() * (1 + parts_ / kPartsPerSize); }
-
-  absl::Status SendPart(Fiber& fiber) {
-    if (id_.empty()) {
-      ASSIGN_OR_RETURN(const auto created, client_.Send(fiber, {"POST", key_, {{"uploads", ""}}}));
-      id_ = XmlText(created.body, "UploadId");
-      if (id_.empty()) return BadS3Response(key_, "an UploadId");
-    }
-    const std::string number = absl::StrCat(++parts_);
-    ASSIGN_OR_RETURN(const auto response,
-                     client_.Send(fiber, {"PUT",
-                                          key_,
-                                          {{"partNumber", number}, {"uploadId", id_}},
-                                          {},
-                                          std::exchange(part_, {})}));
-    const std::string tag(response.headers.Find("ETag").value_or(""));
-    if (tag.empty()) return BadS3Response(key_, "an ETag");
-    absl::StrAppend(&part_list_, "<Part><PartNumber>", number, "</PartNumber><ETag>",
-                    absl::StrReplaceAll(tag, {{"&", "&amp;"}, {"<", "&lt;"}}), "</ETag></Part>");
-    return absl::OkStatus();
-  }
-
-  S3Client& client_;
-  const std::string key_;
-  std::string id_;  // empty until there is more than one part
-  std::string part_;
-  size_t parts_ = 0;
-  std::string part_list_;
-};
 
 class S3Source final : public runtime::ByteSource {
  public:
@@ -155,6 +95,100 @@ class S3Source final : public runtime::ByteSource {
   uint64_t size_ = 0;
   std::string window_;
   uint64_t window_at_ = 0;
+};
+
+class S3Upload final : public Upload {
+ public:
+  S3Upload(S3Client& client, std::string key) : client_(client), key_(std::move(key)) {}
+
+  absl::Status Append(Fiber& fiber, std::string_view bytes) override {
+    while (!bytes.empty()) {
+      if (part_.size() == part_bytes()) RETURN_IF_ERROR(SendPart(fiber));
+      part_.reserve(part_bytes());
+      const std::string_view taken = bytes.substr(0, part_bytes() - part_.size());
+      part_ += taken;
+      bytes.remove_prefix(taken.size());
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Commit(Fiber& fiber) override {
+    if (id_.empty()) return client_.Send(fiber, {"PUT", key_, {}, {}, std::move(part_)}).status();
+    RETURN_IF_ERROR(SendPart(fiber));
+    const std::string body =
+        "<CompleteMultipartUpload>" + part_list_ + "</CompleteMultipartUpload>";
+    absl::Status completed =
+        client_
+            .Send(fiber,
+                  {"POST", key_, {{"uploadId", id_}}, {{"content-type", "application/xml"}}, body})
+            .status();
+    if (completed.ok()) return completed;
+    // If a response was lost, the retry finds no upload, and the object exists or is about to.
+    for (edge::Backoff backoff(kCompletionCheckPauseMax, size_);;) {
+      const absl::StatusOr<bool> is_stored = IsStored(fiber);
+      if (is_stored.value_or(false)) return absl::OkStatus();
+      if (!absl::IsNotFound(completed) || backoff.failures() == kCompletionChecks) return completed;
+      if (!is_stored.ok() && !absl::IsNotFound(is_stored.status())) {
+        return absl::UnknownError(absl::StrCat(
+            completed.message(),
+            "; the upload may be complete, but reading it failed: ", is_stored.status().message()));
+      }
+      fiber.SleepFor(backoff.After(completed));
+    }
+  }
+
+  void Abort(Fiber& fiber) override {
+    if (!id_.empty()) SendDelete(fiber, client_, key_, {{"uploadId", id_}}).IgnoreError();
+  }
+
+ private:
+  size_t part_bytes() const { return kPartBytes() * (1 + parts_ / kPartsPerSize); }
+
+  // An older object may have the same name and size. The ends tell them apart, because a backup
+  // starts with an id, a timestamp or a salt. ETags do not, because encryption makes them opaque.
+  absl::StatusOr<bool> IsStored(Fiber& fiber) {
+    S3Source object(client_, key_);
+    RETURN_IF_ERROR(object.Open(fiber));
+    if (object.size() != size_) return false;
+    std::string head(head_.size(), '\0');
+    std::string tail(tail_.size(), '\0');
+    RETURN_IF_ERROR(object.Read(fiber, 0, absl::MakeSpan(head)));
+    RETURN_IF_ERROR(object.Read(fiber, size_ - tail.size(), absl::MakeSpan(tail)));
+    return head == head_ && tail == tail_;
+  }
+
+  absl::Status SendPart(Fiber& fiber) {
+    if (size_ == 0) head_ = part_.substr(0, kComparedEndBytes);
+    tail_ = part_.substr(part_.size() - std::min(part_.size(), kComparedEndBytes));
+    size_ += part_.size();
+    if (id_.empty()) {
+      ASSIGN_OR_RETURN(const auto created, client_.Send(fiber, {"POST", key_, {{"uploads", ""}}}));
+      id_ = XmlText(created.body, "UploadId");
+      if (id_.empty()) return BadS3Response(key_, "an UploadId");
+    }
+    const std::string number = absl::StrCat(++parts_);
+    ASSIGN_OR_RETURN(const auto response,
+                     client_.Send(fiber, {"PUT",
+                                          key_,
+                                          {{"partNumber", number}, {"uploadId", id_}},
+                                          {},
+                                          std::exchange(part_, {})}));
+    const std::string tag(response.headers.Find("ETag").value_or(""));
+    if (tag.empty()) return BadS3Response(key_, "an ETag");
+    absl::StrAppend(&part_list_, "<Part><PartNumber>", number, "</PartNumber><ETag>",
+                    absl::StrReplaceAll(tag, {{"&", "&amp;"}, {"<", "&lt;"}}), "</ETag></Part>");
+    return absl::OkStatus();
+  }
+
+  S3Client& client_;
+  const std::string key_;
+  std::string id_;  // empty until there is more than one part
+  std::string part_;
+  size_t parts_ = 0;
+  std::string part_list_;
+  uint64_t size_ = 0;  // of the parts that were sent
+  std::string head_;
+  std::string tail_;
 };
 
 class S3Target final : public Target {
