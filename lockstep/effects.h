@@ -14,6 +14,9 @@
 #include "lockstep/table.h"
 
 namespace lockstep {
+namespace service {
+class PostGate;
+}
 
 // One timer per key. Its handler runs once, like a command, and never before the delay has elapsed
 // on the leaders' monotonic clocks. Wall clocks play no part. Time without a leader does not count,
@@ -32,8 +35,9 @@ struct Timer final {
 };
 
 // Messages for the outside world. After the command has committed, the leader calls the outbox's
-// handler until it returns OK: at least once, in no fixed order, for 16 messages at a time. The
-// pause after a failure doubles from 0.1 s to 60 s.
+// handler until it returns OK: at least once, in no fixed order, for 16 messages of each outbox at
+// a time. The pause after a failure doubles from 0.1 s to 60 s. A slow Delivery::Post does not
+// count towards the 16, so that one receiver does not hold up the others.
 template <typename Message>
 struct Outbox final {
   std::string_view name;
@@ -50,12 +54,14 @@ struct Delivery final {
   struct PostOptions {
     std::string content_type = "application/json";
     std::vector<std::pair<std::string, std::string>> headers{};
-    Duration timeout = Seconds(5);
+    Duration timeout = Seconds(20);
     std::string trusted_pem{};  // the CA certificates, required for https://
   };
 
   // Sends an HTTP POST with the headers Idempotency-Key (id) and Lockstep-Fencing-Token. Returns OK
-  // for a 2xx status. Does not follow redirects. Suspends.
+  // for a 2xx status, whatever its body. Does not follow redirects. Suspends.
+  // If the URL has 16 requests in flight, its host 64, or a Retry-After has not elapsed, the
+  // handler is unwound in its first Post and called again later. That does not count as a failure.
   absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
   absl::Status Post(std::string_view url, std::string body) const;
 
@@ -67,6 +73,7 @@ struct Delivery final {
   uint64_t failures;
   Fiber& fiber;
   runtime::Environment& environment;
+  service::PostGate* gate = nullptr;  // for the framework
 };
 
 }  // namespace lockstep

@@ -7,13 +7,15 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/tls_network.h"
+#include "framework/service/post_gate.h"
 #include "lockstep/effects.h"
 
 namespace lockstep {
 namespace {
 
-constexpr size_t kPostAnswerBytesMax = size_t{1} << 20;
+constexpr size_t kPostAnswerHeaderBytesMax = 60'000;
 
 struct PostTarget {
   bool is_https = false;
@@ -81,16 +83,22 @@ absl::Status Delivery::Post(std::string_view url, std::string body,
   request.headers.Add("Lockstep-Fencing-Token", absl::StrCat(fencing_token));
   for (const auto& [name, value] : options.headers) request.headers.Add(name, value);
   RETURN_IF_ERROR(CheckPostHeaders(request.headers));
+  if (gate != nullptr) gate->Enter(fiber, target.address, url);
   std::unique_ptr<edge::TlsNetwork> tls;
   if (target.is_https) {
     ASSIGN_OR_RETURN(tls, OpenPostTls(*this, options.trusted_pem));
   }
   edge::HttpClient client(tls ? *tls : environment.network, target.address,
-                          {.limits = {.body_bytes_max = kPostAnswerBytesMax}});
+                          {.limits = {.header_bytes_max = kPostAnswerHeaderBytesMax}});
   const MonoTime deadline = fiber.now() + std::min(options.timeout, Seconds(60));
-  ASSIGN_OR_RETURN(const edge::HttpResponse response, client.Send(fiber, request, deadline));
+  ASSIGN_OR_RETURN(const edge::HttpResponse response,
+                   client.SendIgnoringBody(fiber, std::move(request), deadline));
   if (response.status / 100 == 2) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(target.address, " answered HTTP ", response.status));
+  const Duration pause = edge::RetryAfter(response.headers, environment.clock.Wall());
+  if (gate != nullptr) gate->NoteRetryAfter(url, pause);
+  std::string text = absl::StrCat(target.address, " answered HTTP ", response.status);
+  if (pause >= Seconds(1)) absl::StrAppend(&text, " and asks to wait ", pause / Seconds(1), " s");
+  return absl::UnavailableError(text);
 }
 
 }  // namespace lockstep

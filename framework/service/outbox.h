@@ -6,6 +6,7 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_OUTBOX_H_
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "framework/machine/state_machine.h"
@@ -16,6 +17,20 @@ namespace lockstep::service {
 
 // The name of those timers. No timer of a service can have it.
 inline constexpr char kRedeliveryTimer[] = "";
+
+struct StoredMessage {
+  static StoredMessage Decode(std::string_view row) {
+    StoredMessage message;
+    Unpack(row, message.id, message.failures, message.outbox, message.bytes);
+    return message;
+  }
+  std::string Encode() const { return Pack(id, failures, outbox, bytes); }
+
+  uint64_t id = 0;
+  uint64_t failures = 0;
+  std::string outbox;
+  std::string bytes;
+};
 
 // Returns the message's id.
 uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message);

@@ -1,0 +1,294 @@
+// RunCourier: the leader's side of the outboxes.
+#include <algorithm>
+#include <list>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/fiber/sync.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/service/outbox.h"
+#include "framework/service/post_gate.h"
+#include "framework/service/receivers.h"
+#include "framework/service/service_format.h"
+
+namespace lockstep::service {
+namespace {
+
+// The limits are per outbox. This one is both the number of its slots and of requests to one URL.
+constexpr limits::Tunable<size_t> kDeliveriesMax{"outbox.deliveries", 16, 1, 3};
+constexpr size_t kBusyUrlsPerHost = 4;
+// A Post that takes longer gives its slot to the next message, which may have another receiver.
+constexpr Duration kSlowPost = Milliseconds(500);
+// Bounds memory and sockets, because each message in flight counts as at least kDeliveryBytesMin.
+constexpr size_t kBytesInFlightMax = size_t{16} << 20;
+constexpr size_t kDeliveryBytesMin = size_t{64} << 10;
+constexpr size_t kWaitingMessagesMax = 250'000;
+constexpr size_t kQueuedRowsPerPause = 1024;
+
+constexpr limits::Tunable<size_t> kUnreportedMax{"outbox.unreported", 256, 1, 4};
+constexpr Duration kDeliveryTimeout = Seconds(60);
+constexpr Duration kReportTimeout = Seconds(5);
+constexpr Duration kReportPause = Milliseconds(100);
+constexpr Duration kCourierPause = Milliseconds(5);
+constexpr Duration kWarningInterval = Seconds(1);
+
+// One call of a handler, and the places that it holds at receivers.
+class DeliveryAttempt final : public PostGate {
+ public:
+  // `place` is that which Receivers::Resume has acquired.
+  DeliveryAttempt(Receivers& receivers, uint64_t id, std::optional<Receivers::Key> place)
+      : receivers_(receivers), own_key_{id, SIZE_MAX} {
+    if (place) places_.push_back(*place);
+  }
+
+  void Enter(Fiber& fiber, std::string_view host, std::string_view url) override {
+    // Unwinding the handler at a later request would repeat the earlier ones.
+    if (has_posted_) return;
+    const bool has_waited = !places_.empty();
+    ReleasePlaces();
+    const std::vector<Receivers::Key> keys = {
+        own_key_, UrlKey(url), Receivers::Key::Of(host, kBusyUrlsPerHost * kDeliveriesMax())};
+    for (const Receivers::Key key : keys) {
+      if (receivers_.HasRoom(key) && (has_waited || !receivers_.HasWaiting(key))) continue;
+      waits_for_ = key;
+      ended_.Set();
+      fiber::Event().Wait(fiber);
+    }
+    has_posted_ = true;
+    places_ = keys;
+    for (const Receivers::Key key : keys) receivers_.Acquire(key);
+  }
+
+  void NoteRetryAfter(std::string_view url, Duration pause) override {
+    if (pause <= pause_) return;
+    pause_ = pause;
+    paused_url_ = UrlKey(url);
+  }
+
+  // Only for a failed attempt: a handler that falls back on another receiver must go on running.
+  void PauseAsAsked(MonoTime now) {
+    if (pause_ == Duration(0)) return;
+    receivers_.Pause(paused_url_, now + pause_);
+    receivers_.Pause(own_key_, now + pause_);
+  }
+
+  void ReleasePlaces() {
+    for (const Receivers::Key key : std::exchange(places_, {})) receivers_.Release(key);
+  }
+
+  fiber::Event& ended() { return ended_; }
+  bool has_posted() const { return has_posted_; }
+  const std::optional<Receivers::Key>& waits_for() const { return waits_for_; }
+
+ private:
+  static Receivers::Key UrlKey(std::string_view url) {
+    return Receivers::Key::Of(url, kDeliveriesMax());
+  }
+
+  Receivers& receivers_;
+  // Pauses the message itself, because a signed URL differs from one attempt to the next.
+  const Receivers::Key own_key_;
+  std::vector<Receivers::Key> places_;
+  bool has_posted_ = false;
+  std::optional<Receivers::Key> waits_for_;
+  Duration pause_{0};
+  Receivers::Key paused_url_;
+  fiber::Event ended_;
+};
+
+// Delivers the messages of one outbox. Each courier reads the common queue at its own pace.
+class Courier final {
+ public:
+  Courier(machine::LeaderContext& leader, Handlers handlers, std::string outbox,
+          fiber::Queue<std::string>& outcomes)
+      : leader_(leader),
+        handlers_(handlers),
+        outbox_(std::move(outbox)),
+        outcomes_(outcomes),
+        fibers_(leader.environment().scheduler) {
+    fibers_.Spawn("outbox.read", [this](Fiber& fiber) { ReadQueue(fiber); });
+    fibers_.Spawn("outbox.resume", [this](Fiber& fiber) { ResumeWaiting(fiber); });
+  }
+
+ private:
+  void ReadQueue(Fiber& fiber) {
+    for (;;) {
+      const auto has_read = CatchStoreFailure([&] { return Step(fiber); });
+      if (!has_read.value_or(false)) fiber.SleepFor(kCourierPause);
+    }
+  }
+
+  // Starts deliveries, or waits for the state to change. Returns whether it read any message.
+  absl::StatusOr<bool> Step(Fiber& fiber) {
+    const uint64_t seen_index = leader_.applied_index();
+    ASSIGN_OR_RETURN(const std::vector<machine::Row> queued, ReadNext(fiber));
+    if (queued.empty()) leader_.AwaitApplied(fiber, seen_index + 1, kNoDeadline);
+    for (const machine::Row& row : queued) {
+      // Lets the loop serve its sockets while this courier passes a long backlog.
+      if (++rows_read_ % kQueuedRowsPerPause == 0) fiber.SleepFor(Duration(1));
+      Unpack(row.key.substr(1), last_read_);
+      StoredMessage message = StoredMessage::Decode(row.value);
+      if (!IsOwn(message)) continue;
+      while (slots_taken_ == kDeliveriesMax() || bytes_in_flight_ >= kBytesInFlightMax ||
+             receivers_.size() >= kWaitingMessagesMax) {
+        changed_.Wait(fiber);
+      }
+      Start(last_read_, std::move(message), std::nullopt);
+    }
+    return !queued.empty();
+  }
+
+  absl::StatusOr<std::vector<machine::Row>> ReadNext(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const auto view, leader_.View());
+    const Rows rows(fiber, *view);
+    const uint64_t last = rows.GetNumber(kLastMessageKey);
+    if (last <= last_read_) return std::vector<machine::Row>();
+    auto queued = rows.Scan({.prefix = kQueuedMessages,
+                             .from = kQueuedMessages + Pack(last_read_ + 1),
+                             .limit = kDeliveriesMax()});
+    if (queued.empty()) last_read_ = last;
+    return queued;
+  }
+
+  // The first courier also reports the messages that have no handler.
+  bool IsOwn(const StoredMessage& message) const {
+    return message.outbox == outbox_ ||
+           (outbox_ == handlers_.all(Handlers::Kind::kOutbox).begin()->first &&
+            handlers_.Find(Handlers::Kind::kOutbox, message.outbox) == nullptr);
+  }
+
+  // These messages take no slot and only half of the bytes, so new ones always get their turn.
+  void ResumeWaiting(Fiber& fiber) {
+    for (;;) {
+      const MonoTime next_end = receivers_.EndPauses(fiber.now());
+      const auto next = resumed_bytes_ < kBytesInFlightMax / 2 ? receivers_.Resume() : std::nullopt;
+      if (!next) {
+        changed_.WakeAll();
+        changed_.Wait(fiber, next_end);
+        continue;
+      }
+      while (!CatchStoreFailure([&] { return Restart(fiber, *next); }).ok()) {
+        fiber.SleepFor(kCourierPause);
+      }
+    }
+  }
+
+  absl::Status Restart(Fiber& fiber, const Receivers::Resumed& resumed) {
+    ASSIGN_OR_RETURN(const auto view, leader_.View());
+    if (const auto row = Rows(fiber, *view).Get(kQueuedMessages + Pack(resumed.position))) {
+      Start(resumed.position, StoredMessage::Decode(*row), resumed.key);
+    } else {
+      receivers_.Release(resumed.key);  // an earlier leader's outcome has arrived
+    }
+    return absl::OkStatus();
+  }
+
+  void Start(uint64_t position, StoredMessage message, std::optional<Receivers::Key> place) {
+    const size_t bytes = std::max(message.bytes.size(), kDeliveryBytesMin);
+    bytes_in_flight_ += bytes;
+    if (place) {
+      resumed_bytes_ += bytes;
+    } else {
+      ++slots_taken_;
+    }
+    fibers_.Spawn("outbox.deliver",
+                  [this, position, place, bytes, message = std::move(message)](Fiber& own) {
+                    Deliver(own, position, message, place);
+                    bytes_in_flight_ -= bytes;
+                    if (place) resumed_bytes_ -= bytes;
+                    changed_.WakeAll();
+                  });
+  }
+
+  void Deliver(Fiber& fiber, uint64_t position, const StoredMessage& message,
+               std::optional<Receivers::Key> place) {
+    DeliveryAttempt attempt(receivers_, message.id, place);
+    absl::Status status = absl::DeadlineExceededError("the handler did not return in time");
+    fiber::Scope handler(fiber.scheduler());
+    handler.Spawn("outbox.handler", [&](Fiber& own) {
+      status = CallHandler(own, message, attempt);
+      if (!status.ok()) attempt.PauseAsAsked(own.now());
+      attempt.ended().Set();
+    });
+    bool has_slot = !place;
+    const MonoTime deadline = fiber.now() + kDeliveryTimeout;
+    while (fiber.now() < deadline &&
+           !attempt.ended().Wait(fiber, has_slot ? fiber.now() + kSlowPost : deadline)) {
+      if (attempt.has_posted() && std::exchange(has_slot, false)) FreeSlot();
+    }
+    handler.Cancel();
+    attempt.ReleasePlaces();
+    if (attempt.waits_for()) {
+      receivers_.AddWaiting(*attempt.waits_for(), position);
+    } else {
+      if (!status.ok()) Warn(fiber.now(), message, status);
+      outcomes_.Push(fiber, Pack(position, status.ok()));
+    }
+    if (has_slot) FreeSlot();
+  }
+
+  void FreeSlot() {
+    --slots_taken_;
+    changed_.WakeAll();
+  }
+
+  absl::Status CallHandler(Fiber& fiber, const StoredMessage& message, PostGate& gate) {
+    const auto* handler = handlers_.Find(Handlers::Kind::kOutbox, message.outbox);
+    if (handler == nullptr) return absl::UnimplementedError("this program has no handler for it");
+    Delivery delivery{message.id, leader_.term(), message.failures, fiber, leader_.environment()};
+    delivery.gate = &gate;
+    absl::Status status;
+    const auto thrown = replica::ExceptionOf(
+        [&] { status = handler->deliver(handlers_.service(), delivery, message.bytes); });
+    return thrown ? absl::InternalError(*thrown) : status;
+  }
+
+  void Warn(MonoTime now, const StoredMessage& message, const absl::Status& error) {
+    if (now < next_warning_) return;
+    next_warning_ = now + kWarningInterval;
+    leader_.environment().trace.Emit(runtime::TraceLevel::kWarning, "outbox.failed",
+                                     {{"outbox", message.outbox},
+                                      {"id", message.id},
+                                      {"failures", message.failures + 1},
+                                      {"error", error.message()}});
+  }
+
+  machine::LeaderContext& leader_;
+  const Handlers handlers_;
+  const std::string outbox_;
+  fiber::Queue<std::string>& outcomes_;
+  Receivers receivers_;
+  uint64_t last_read_ = 0;  // a position in the queue
+  size_t rows_read_ = 0;
+  size_t slots_taken_ = 0;
+  size_t bytes_in_flight_ = 0;
+  size_t resumed_bytes_ = 0;  // of those
+  MonoTime next_warning_;
+  fiber::WaitQueue changed_;
+  fiber::Scope fibers_;
+};
+
+}  // namespace
+
+void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers) {
+  // An older state would have messages that were delivered long ago.
+  while (!leader.CatchUp(fiber, fiber.now() + kReportTimeout).ok()) fiber.SleepFor(kReportPause);
+  fiber::Queue<std::string> outcomes(kUnreportedMax());
+  std::list<Courier> couriers;
+  for (const auto& [outbox, versions] : handlers.all(Handlers::Kind::kOutbox)) {
+    couriers.emplace_back(leader, handlers, outbox, outcomes);
+  }
+  for (;;) {
+    std::string command = internal::EncodeRequest(kDeliveredCommand, *outcomes.Pop(fiber));
+    while (const std::optional<std::string> next = outcomes.TryPop()) command += *next;
+    while (!leader.Propose(fiber, command, fiber.now() + kReportTimeout).ok()) {
+      fiber.SleepFor(kReportPause);
+    }
+  }
+}
+
+}  // namespace lockstep::service
