@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/json.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/mcp/json_rpc.h"
 #include "framework/base/status_macros.h"
@@ -16,9 +17,17 @@ namespace {
 constexpr size_t kEmbeddedBytesMax = 8000;
 constexpr size_t kEmbeddedBytesMin = 128;
 constexpr size_t kEmbeddingBatch = 32;
-constexpr std::chrono::milliseconds kEmbeddingRetryMin{500};
+constexpr int kSmallBatchesAfterTimeout = 16;
+constexpr Duration kCallPatience = Seconds(2);
+constexpr Duration kThrottlingBackoffMax = Seconds(30);
 // Also the interval at which the memories of other processes and of sync are noticed.
-constexpr std::chrono::milliseconds kEmbeddingRetryMax{120'000};
+constexpr Duration kEmbeddingRetryMax = Seconds(120);
+
+uint64_t JitterSeed() {
+  return static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+}
+
+std::string IdAsJson(const Document& memory) { return ToJson({{"_id", *memory.Find("_id")}}); }
 
 std::string TextToEmbed(const Document& fields, std::string_view name,
                         size_t bytes = kEmbeddedBytesMax) {
@@ -39,7 +48,9 @@ Embedder::Embedder(RunCommand run, EmbedTexts embed, const EmbeddingOptions& emb
       model_(embedding.model),
       timeout_(embedding.timeout_ms),
       tools_(std::move(tools)),
-      report_(std::move(report)) {
+      report_(std::move(report)),
+      throttling_(kThrottlingBackoffMax, JitterSeed()),
+      batch_size_(kEmbeddingBatch) {
   if (!tools_.is_read_only) thread_ = std::jthread(std::bind_front(&Embedder::RunBackground, this));
 }
 
@@ -67,12 +78,46 @@ Document Embedder::Run(const Document& command) {
   return WithFields(reply, {{"warning", warning}});
 }
 
+Embedder::Vectors Embedder::Request(const std::vector<std::string>& texts, Duration patience,
+                                    const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  if (const auto until = throttled_until_; until > std::chrono::steady_clock::now()) {
+    if (until > std::chrono::steady_clock::now() + patience) return throttled_;
+    wake_.wait_until(lock, stop, until, [] { return false; });
+  }
+  lock.unlock();
+  if (stop.stop_requested()) return absl::CancelledError("the server is stopping");
+  Vectors vectors = embed_(texts, stop);
+  if (const Duration pause = edge::RetryAfter(vectors.status()); pause > Duration(0)) {
+    lock.lock();
+    throttled_ = vectors.status();
+    throttled_until_ = std::max(throttled_until_, std::chrono::steady_clock::now() + pause);
+  }
+  return vectors;
+}
+
+Embedder::Vectors Embedder::RequestPatiently(const std::vector<std::string>& texts,
+                                             const std::stop_token& stop) {
+  for (;;) {
+    Vectors vectors = Request(texts, edge::kRetryAfterMax, stop);
+    if (vectors.ok()) throttling_.Reset();
+    if (!absl::IsResourceExhausted(vectors.status())) return vectors;
+    batches_until_growth_ = 1;
+    NoteProblem(vectors.status());
+    std::unique_lock lock(mutex_);
+    wake_.wait_for(lock, stop, throttling_.After(vectors.status()), [] { return false; });
+    if (throttling_.failures() > 1) return vectors;
+  }
+}
+
 absl::StatusOr<Value> Embedder::EmbedForCall(const std::string& text) {
   std::unique_lock lock(mutex_);
   if (text == last_text_) return last_vector_;
   if (std::chrono::steady_clock::now() < paused_until_) return timed_out_;
   lock.unlock();
-  const auto vectors = embed_({text}, {});
+  const Duration patience = std::min<Duration>(kCallPatience, timeout_);
+  Vectors vectors = Request({text}, patience, {});
+  if (edge::RetryAfter(vectors.status()) > Duration(0)) vectors = Request({text}, patience, {});
   lock.lock();
   if (absl::IsDeadlineExceeded(vectors.status())) {
     timed_out_ = vectors.status();
@@ -107,15 +152,16 @@ Document Embedder::PendingFilter(bool with_other_models) const {
 // different models would rewrite each other's vectors forever.
 void Embedder::RunBackground(const std::stop_token& stop) {
   bool with_other_models = true;
-  for (auto retry = kEmbeddingRetryMin; !stop.stop_requested();) {
+  for (edge::Backoff backoff(kEmbeddingRetryMax, JitterSeed()); !stop.stop_requested();) {
     const absl::Status status = EmbedPending(with_other_models, stop);
     if (!status.ok() && !stop.stop_requested()) NoteProblem(status);
     if (status.ok()) with_other_models = false;
+    const bool is_done = status.ok() && postponed_.empty();
+    if (is_done) backoff.Reset();
     std::unique_lock lock(mutex_);
-    wake_.wait_for(lock, stop, status.ok() ? kEmbeddingRetryMax : retry,
+    wake_.wait_for(lock, stop, is_done ? kEmbeddingRetryMax : backoff.After(status),
                    [&] { return status.ok() && has_new_work_; });
     has_new_work_ = false;
-    retry = status.ok() ? kEmbeddingRetryMin : std::min(2 * retry, kEmbeddingRetryMax);
   }
 }
 
@@ -124,16 +170,22 @@ absl::Status Embedder::EmbedPending(bool with_other_models, const std::stop_toke
   ASSIGN_OR_RETURN(const auto pending, RunToEnd(run_, {{"find", tools_.collection},
                                                        {"filter", PendingFilter(with_other_models)},
                                                        {"projection", Document{{"_id", 1}}}}));
+  failed_in_pass_.clear();
   std::vector<Value> ids;
   for (const Document& memory : pending) {
-    ids.emplace_back(*memory.Find("_id"));
-    if (ids.size() == kEmbeddingBatch || &memory == &pending.back())
-      RETURN_IF_ERROR(EmbedBatch(std::exchange(ids, {}), stop));
+    if (!postponed_.contains(IdAsJson(memory))) ids.emplace_back(*memory.Find("_id"));
   }
+  for (const auto& [json, id] : postponed_) ids.push_back(id);
+  for (std::span<const Value> rest = ids; !rest.empty();) {
+    const size_t count = std::min(batch_size_, rest.size());
+    ASSIGN_OR_RETURN(const bool is_done, EmbedBatch(rest.first(count), stop));
+    if (is_done) rest = rest.subspan(count);
+  }
+  postponed_ = std::exchange(failed_in_pass_, {});
   return absl::OkStatus();
 }
 
-absl::Status Embedder::EmbedBatch(std::span<const Value> ids, const std::stop_token& stop) {
+absl::StatusOr<bool> Embedder::EmbedBatch(std::span<const Value> ids, const std::stop_token& stop) {
   const Document filter =
       WithFields(PendingFilter(true), {{"_id", Document{{"$in", BuildArray(ids)}}}});
   ASSIGN_OR_RETURN(auto memories, RunToEnd(run_, {{"find", tools_.collection},
@@ -141,30 +193,59 @@ absl::Status Embedder::EmbedBatch(std::span<const Value> ids, const std::stop_to
                                                   {"projection", Document{{"text", 1}, {"at", 1}}},
                                                   {"withMeta", true}}));
   std::erase_if(memories, [](const Document& memory) { return !StringIn(memory, "text"); });
-  if (memories.empty()) return absl::OkStatus();
+  if (memories.empty()) return true;
   std::vector<std::string> texts(memories.size());
   for (size_t i = 0; i < memories.size(); ++i) texts[i] = TextToEmbed(memories[i], "text");
-  const auto vectors = embed_(texts, stop);
-  for (size_t i = 0; i < memories.size(); ++i)
-    RETURN_IF_ERROR(vectors.ok() ? SaveVector(memories[i], (*vectors)[i])
-                                 : EmbedAlone(memories[i], stop));
+  const Vectors vectors = RequestPatiently(texts, stop);
+  if (vectors.ok()) {
+    for (size_t i = 0; i < memories.size(); ++i)
+      RETURN_IF_ERROR(SaveVector(memories[i], (*vectors)[i]));
+    if (batches_until_growth_ == 0) batch_size_ = std::min(2 * batch_size_, kEmbeddingBatch);
+    batches_until_growth_ = std::max(0, batches_until_growth_ - 1);
+    return true;
+  }
+  // However long it waits, a batch may exceed a limit on tokens, time or the size of a response.
+  batch_size_ = (memories.size() + 1) / 2;
+  if (absl::IsDeadlineExceeded(vectors.status())) batches_until_growth_ = kSmallBatchesAfterTimeout;
+  // A probe tells an outage from a text that the model never takes, which must not hold up others.
+  if (!absl::IsResourceExhausted(vectors.status()))
+    RETURN_IF_ERROR(RequestPatiently({"probe"}, stop).status());
+  if (memories.size() > 1) return false;
+  if (absl::IsInvalidArgument(vectors.status())) {
+    RETURN_IF_ERROR(EmbedRefused(memories.front(), stop));
+  } else {
+    Postpone(memories.front(), vectors.status());
+  }
+  return true;
+}
+
+// Starts with the whole text again, so that a single wrong answer cuts nothing.
+absl::Status Embedder::EmbedRefused(const Document& memory, const std::stop_token& stop) {
+  absl::Status refusal;
+  for (size_t bytes = kEmbeddedBytesMax; bytes >= kEmbeddedBytesMin;) {
+    const std::string text = TextToEmbed(memory, "text", bytes);
+    const Vectors vectors = RequestPatiently({text}, stop);
+    if (vectors.ok() && !refusal.ok()) {
+      NoteProblem(absl::OutOfRangeError(absl::StrCat("only the first ", text.size(), " bytes of ",
+                                                     IdAsJson(memory),
+                                                     " have a vector: ", refusal.message())));
+    }
+    if (vectors.ok()) return SaveVector(memory, vectors->front());
+    if (!absl::IsInvalidArgument(vectors.status())) {
+      Postpone(memory, vectors.status());
+      return absl::OkStatus();
+    }
+    RETURN_IF_ERROR(RequestPatiently({"probe"}, stop).status());
+    refusal = vectors.status();
+    bytes = text.size() / 2;
+  }
+  NoteProblem(refusal);
   return absl::OkStatus();
 }
 
-// Servers refuse a text that is too long with all kinds of statuses, so a probe tells that from an
-// outage. A text that the model never takes does not hold up the others.
-absl::Status Embedder::EmbedAlone(const Document& memory, const std::stop_token& stop) {
-  RETURN_IF_ERROR(embed_({"probe"}, stop).status());
-  for (size_t bytes = kEmbeddedBytesMax;;) {
-    const std::string text = TextToEmbed(memory, "text", bytes);
-    const auto vectors = embed_({text}, stop);
-    if (vectors.ok()) return SaveVector(memory, vectors->front());
-    RETURN_IF_ERROR(embed_({"probe"}, stop).status());
-    bytes = text.size() / 2;
-    if (bytes >= kEmbeddedBytesMin) continue;
-    NoteProblem(vectors.status());
-    return absl::OkStatus();
-  }
+void Embedder::Postpone(const Document& memory, const absl::Status& why) {
+  failed_in_pass_.emplace(IdAsJson(memory), *memory.Find("_id"));
+  NoteProblem(why);
 }
 
 absl::Status Embedder::SaveVector(const Document& memory, const Value& vector) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <span>
 #include <string>
@@ -13,6 +14,7 @@
 
 #include "docs-memory/mcp/embedding_endpoint.h"
 #include "docs-memory/mcp/tools.h"
+#include "framework/edge/http/retry_policy.h"
 
 namespace lockstep::docs::mcp {
 
@@ -31,13 +33,23 @@ class Embedder final {
   Document Run(const Document& command);
 
  private:
+  using Vectors = absl::StatusOr<std::vector<Value>>;
+
+  // Waits up to `patience` for the end of a Retry-After, and fails at once if that is too short.
+  Vectors Request(const std::vector<std::string>& texts, Duration patience,
+                  const std::stop_token& stop);
+  // For the background thread: backs off after each throttled request, and repeats the first in a
+  // row.
+  Vectors RequestPatiently(const std::vector<std::string>& texts, const std::stop_token& stop);
   absl::StatusOr<Value> EmbedForCall(const std::string& text);
   Document Summarize(const Document& command);
   Document PendingFilter(bool with_other_models) const;
   void RunBackground(const std::stop_token& stop);
   absl::Status EmbedPending(bool with_other_models, const std::stop_token& stop);
-  absl::Status EmbedBatch(std::span<const Value> ids, const std::stop_token& stop);
-  absl::Status EmbedAlone(const Document& memory, const std::stop_token& stop);
+  // False: nothing was done, and batch_size_ is smaller now.
+  absl::StatusOr<bool> EmbedBatch(std::span<const Value> ids, const std::stop_token& stop);
+  absl::Status EmbedRefused(const Document& memory, const std::stop_token& stop);
+  void Postpone(const Document& memory, const absl::Status& why);
   absl::Status SaveVector(const Document& memory, const Value& vector);
   void NoteProblem(const absl::Status& status);
 
@@ -47,6 +59,12 @@ class Embedder final {
   const std::chrono::milliseconds timeout_;
   const ToolOptions tools_;
   const Report report_;
+  // Only the background thread uses the next five.
+  edge::Backoff throttling_;
+  size_t batch_size_;
+  int batches_until_growth_ = 0;
+  std::map<std::string, Value> postponed_;  // ids, by their JSON, that the next pass tries last
+  std::map<std::string, Value> failed_in_pass_;
   std::mutex mutex_;  // guards what follows, except the thread
   std::condition_variable_any wake_;
   bool has_new_work_ = false;
@@ -54,6 +72,8 @@ class Embedder final {
   // After a timeout, calls fail at once for a while, so that a hung model does not stall each one.
   absl::Status timed_out_;
   std::chrono::steady_clock::time_point paused_until_;
+  absl::Status throttled_;
+  std::chrono::steady_clock::time_point throttled_until_;
   std::string last_text_;  // a tool may run its command twice
   Value last_vector_;
   std::jthread thread_;

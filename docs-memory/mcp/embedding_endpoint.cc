@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "docs-memory/bson/document_builder.h"
@@ -21,6 +22,7 @@
 #include "docs-memory/query/near.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/tls_network.h"
 #include "net/environment.h"
 
@@ -69,6 +71,26 @@ std::optional<Value> EmbeddingIn(ValueRef item) {
   return VectorOf({found[0].begin(), found[0].end()});
 }
 
+// llama.cpp and Ollama refuse a long text with status 500.
+bool BlamesTextLength(const std::string& body) {
+  constexpr const char* kPhrases[] = {"too large",      "is too long",  "input too long",
+                                      "context length", "context size", "input length",
+                                      "sequence length"};
+  const std::string text = absl::AsciiStrToLower(body);
+  return std::ranges::any_of(kPhrases,
+                             [&](const char* one) { return absl::StrContains(text, one); });
+}
+
+absl::StatusCode CodeOfEmbeddingRefusal(const edge::HttpResponse& response, Duration retry_after) {
+  const int status = response.status;
+  if (status == 429 || retry_after > Duration(0)) return absl::StatusCode::kResourceExhausted;
+  if (status == 400 || status == 413 || status == 422 ||
+      (status == 500 && BlamesTextLength(response.body)))
+    return absl::StatusCode::kInvalidArgument;
+  return edge::IsTransientHttpStatus(status) ? absl::StatusCode::kUnavailable
+                                             : absl::StatusCode::kFailedPrecondition;
+}
+
 // Sends requests from a loop on a thread of its own, each over a kept connection.
 class EmbeddingClient final {
  public:
@@ -87,14 +109,17 @@ class EmbeddingClient final {
     if (absl::IsDeadlineExceeded(response.status()))
       return absl::DeadlineExceededError(
           absl::StrCat(url_.address, " did not answer within ", options_.timeout_ms, " ms"));
-    RETURN_IF_ERROR(response.status());
+    if (!response.ok()) return absl::UnavailableError(response.status().message());
     if (response->status == 200) return ParseEmbeddings(response->body, texts.size());
     // The message reaches the model, and some servers repeat the key in it.
     std::string why =
         absl::StrReplaceAll(response->body, {{options_.key, "***"}, {"\n", " "}, {"\r", ""}});
     why.resize(Utf8PrefixBytes(std::string_view(why).substr(0, kRefusalBytesShown)));
-    return absl::UnavailableError(
-        absl::StrCat(url_.address, " answered HTTP ", response->status, ": ", why));
+    const Duration pause = edge::RetryAfter(response->headers, net::SystemClock().Wall());
+    return edge::WithRetryAfter(
+        {CodeOfEmbeddingRefusal(*response, pause),
+         absl::StrCat(url_.address, " answered HTTP ", response->status, ": ", why)},
+        pause);
   }
 
  private:

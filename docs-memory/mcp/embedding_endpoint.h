@@ -16,6 +16,8 @@ namespace lockstep::docs::mcp {
 
 // Returns one vector for each text. Blocks until then, or until it is stopped or times out
 // (DEADLINE_EXCEEDED). Any thread may call it.
+// RESOURCE_EXHAUSTED: the server throttles, and edge::RetryAfter may say for how long.
+// INVALID_ARGUMENT: it refuses these texts, perhaps for their length.
 using EmbedTexts = std::function<absl::StatusOr<std::vector<Value>>(
     const std::vector<std::string>& texts, const std::stop_token& stop)>;
 
