@@ -34,6 +34,7 @@ Command AddStatus(CLI::App& root);
 Command AddInspect(CLI::App& root);
 std::vector<Command> AddMember(CLI::App& root);
 Command AddLeader(CLI::App& root);
+Command AddClock(CLI::App& root);
 Command AddLogLevel(CLI::App& root);
 Command AddUpgrade(CLI::App& root);
 Command AddVersion(CLI::App& root);

@@ -60,8 +60,8 @@ class Transaction : public View {
  public:
   // The command's position in the log. Timers that fire together share one.
   virtual uint64_t index() const = 0;
-  // The leader's wall clock, for display. It never goes back, so it stands still after a leader
-  // whose clock was ahead. Use a Timer for timeouts.
+  // The time of day by a majority of the members, for display. It goes back only after their clocks
+  // were far ahead and have been corrected. Use a Timer for timeouts.
   virtual WallTime time() const = 0;
   // Wakes the calls that wait for `event`, on all nodes.
   virtual void Notify(std::string_view event) = 0;

@@ -22,6 +22,7 @@ constexpr int64_t kPullDivisor = 10;
 // Clocks that differ by less than this agree.
 constexpr Duration kClockTolerance = Milliseconds(250);
 constexpr Duration kPollPause = Seconds(10);
+constexpr Duration kSoleJumpMax = Seconds(int64_t{7} * 86'400);
 
 }  // namespace
 
@@ -29,32 +30,53 @@ std::string RaiseBoundCommand(int64_t bound) {
   return ChangeIfGreaterCommand({{{kBoundKey, SortableNumber(static_cast<uint64_t>(bound))}}});
 }
 
-bool StampClock::IsPollDue() const {
+bool StampClock::DelaysJump(replica::Replica& replica, WallTime clock) {
+  const WallTime trusted = std::max(WallTime{next_}, replica.clock_accepted_at());
+  if (clock - trusted <= kSoleJumpMax || replica.raft().configuration().voters.size() > 1) {
+    delayed_since_.reset();
+    return false;
+  }
+  if (!delayed_since_) delayed_since_ = next_at_;
+  return next_at_ - *delayed_since_ < replica::kProvisionalTimeMax;
+}
+
+Duration StampClock::LeadOverClocks(replica::Replica& replica) {
+  if (term_ != replica.raft().term()) return Duration(0);
+  const WallTime clock = replica.ReadTime().clock;
+  const Duration lead = WallTime{next_} + (clock_.Monotonic() - next_at_) - clock;
+  // Any other lag ends with the next bound.
+  return lead > Duration(0) || DelaysJump(replica, clock) ? lead : Duration(0);
+}
+
+bool StampClock::IsPollDue(replica::Replica& replica) {
+  const WallTime clock = replica.ReadTime().clock;
   // A new leader has no bound yet, and removes any lag before its first stamp.
   const int64_t tolerance = bound_ == 0 ? 0 : kClockTolerance.count();
-  return next_at_ >= poll_after_ && clock_.Wall().ns - next_ > tolerance;
+  return next_at_ >= poll_after_ && clock.ns - next_ > tolerance && !DelaysJump(replica, clock);
 }
 
 absl::Status StampClock::JumpToWallTime(Fiber& fiber, replica::Replica& replica) {
-  const WallTime own = clock_.Wall();
+  const WallTime own = replica.ReadTime().clock;
   const MonoTime asked = clock_.Monotonic();
   const WallTime wanted{own.ns - kClockTolerance.count()};
   WallTime reached{next_};
   if (next_ < wanted.ns) {
     ASSIGN_OR_RETURN(reached, PollClocks(fiber, replica, wanted));
   }
-  Advance();
+  Advance(replica);
   const bool is_confirmed = reached.ns >= wanted.ns;
   next_ = std::max(next_, is_confirmed ? own.ns + (next_at_ - asked).count() : reached.ns);
   if (!is_confirmed) poll_after_ = next_at_ + kPollPause;
   return absl::OkStatus();
 }
 
-void StampClock::Advance() {
+void StampClock::Advance(replica::Replica& replica) {
   const MonoTime now = clock_.Monotonic();
   const int64_t passed = (now - std::exchange(next_at_, now)).count();
   next_ += passed;
-  next_ += std::clamp(clock_.Wall().ns - next_, -passed / kPullDivisor, passed / kPullDivisor);
+  const WallTime clock = replica.ReadTime().clock;
+  if (DelaysJump(replica, clock)) return;
+  next_ += std::clamp(clock.ns - next_, -passed / kPullDivisor, passed / kPullDivisor);
 }
 
 absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, raft::Term term) {
@@ -63,7 +85,7 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
       RowsOfAnswer(replica.Query(fiber, RowsQuery(kBoundKey), replica::Consistency::kLinearizable,
                                  fiber.now() + kRaiseTimeout)));
   if (rows.empty() && !wanted_.is_set()) return false;
-  int64_t first = std::max<int64_t>(1, clock_.Wall().ns);
+  int64_t first = std::max<int64_t>(1, replica.ReadTime().clock.ns);
   if (!rows.empty() && !absl::SimpleAtoi(rows.front().value, &first)) {
     return absl::DataLossError("the clock's bound is malformed");
   }
@@ -76,8 +98,8 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
 }
 
 absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term) {
-  Advance();
-  if (IsPollDue()) RETURN_IF_ERROR(JumpToWallTime(fiber, replica));
+  Advance(replica);
+  if (IsPollDue(replica)) RETURN_IF_ERROR(JumpToWallTime(fiber, replica));
   const int64_t bound = next_ + kBoundAhead.count();
   // The command may reach a later leader, whose bound it must not lower.
   const std::string command = RaiseBoundCommand(bound);
@@ -112,7 +134,7 @@ absl::StatusOr<uint64_t> StampClock::Answer(Fiber& fiber, replica::Replica& repl
   const raft::Term term = replica.raft().term();
   if (batches_ != nullptr) ++*batches_;
   for (;;) {
-    if (term_ == term) Advance();
+    if (term_ == term) Advance(replica);
     const int64_t left = term_ == term ? bound_ - next_ - static_cast<int64_t>(count) : -1;
     // Early enough that nobody waits for it under load.
     if (left < kBoundAhead.count() / 2) wanted_.Set();

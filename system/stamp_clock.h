@@ -2,13 +2,14 @@
 // partitions.
 //
 // Stamps come from memory and stay below a bound that is a row of the group. A new leader begins
-// above that bound. They advance with the leader's monotonic clock and are pulled towards its wall
-// clock by a tenth at most, so a wrong clock makes their time of day wrong and nothing else. After
-// a stop of the cluster they jump forward, to a time that a majority of the voters' clocks confirm.
+// above that bound. They advance with the leader's monotonic clock and are pulled towards the
+// voters' clocks by a tenth at most. After a stop of the cluster they jump forward, to a time that
+// a majority of those clocks confirm. A jump cannot be undone, so a sole voter delays a wide one.
 #ifndef LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
 #define LOCKSTEP_SYSTEM_STAMP_CLOCK_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "framework/fiber/sync.h"
@@ -31,14 +32,16 @@ class StampClock final : public replica::LeaderOffice {
   void Hold(Fiber& fiber, replica::Replica& replica) override;
   absl::StatusOr<uint64_t> Answer(Fiber& fiber, replica::Replica& replica, uint64_t count,
                                   MonoTime deadline) override;
+  Duration LeadOverClocks(replica::Replica& replica) override;
 
  private:
   // Starts the clock for this term. False: nobody has ever asked for a stamp.
   absl::StatusOr<bool> Begin(Fiber& fiber, replica::Replica& replica, raft::Term term);
   absl::Status RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term);
-  void Advance();
-  // Whether the stamps lag behind this node's wall clock, and the voters should be asked.
-  bool IsPollDue() const;
+  void Advance(replica::Replica& replica);
+  bool DelaysJump(replica::Replica& replica, WallTime clock);
+  // Whether the stamps lag behind the voters' clocks, and the voters should be asked.
+  bool IsPollDue(replica::Replica& replica);
   absl::Status JumpToWallTime(Fiber& fiber, replica::Replica& replica);
 
   runtime::Clock& clock_;
@@ -48,6 +51,7 @@ class StampClock final : public replica::LeaderOffice {
   MonoTime next_at_;     // when it was last advanced
   int64_t bound_ = 0;    // applied in this term; stamps stay below it
   MonoTime poll_after_;  // limits the polls of a leader whose clock is ahead
+  std::optional<MonoTime> delayed_since_;
   fiber::Event wanted_;  // a higher bound
   fiber::WaitQueue raised_;
 };

@@ -11,6 +11,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "cli/table.h"
+#include "framework/replica/time_jumps.h"
 
 namespace lockstep::cli::doctor {
 namespace {
@@ -18,6 +19,7 @@ namespace {
 using enum Severity;
 
 constexpr int64_t kClockSkewMsMax = 1000;
+constexpr int64_t kTimeStepMsMax = replica::kTimeStepMax / Milliseconds(1);
 constexpr int64_t kRoundTripMsMax = 500;
 constexpr int64_t kLagEntriesMax = 5000;
 constexpr int64_t kQuotaPercentMax = 90;
@@ -29,6 +31,11 @@ std::string ShellWord(const std::string& text) {
   };
   if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
   return "'" + absl::StrReplaceAll(text, {{"'", "'\\''"}}) + "'";
+}
+
+std::string AheadOrBehind(int64_t ms) {
+  return absl::StrCat(absl::FormatDuration(absl::Seconds(std::abs(ms) / 1000)),
+                      ms > 0 ? " ahead of " : " behind ");
 }
 
 bool HasAlarm(const Report& report, const std::string& alarm) {
@@ -78,6 +85,7 @@ class Checks final {
     CheckPartitions();
     for (const Probe& probe : survey_.examined) {
       CheckDisk(*probe.report);
+      CheckTime(*probe.report);
       CheckCertificates(*probe.report);
       CheckSpeed(probe);
       CheckBackups(probe);
@@ -304,6 +312,40 @@ class Checks final {
                         skew > 0 ? " ahead of " : " behind ", median.report->name, "'s"),
            {{"On its host, turn on time synchronization.", "timedatectl set-ntp true"}}});
     }
+    if (std::abs(median.clock_offset_ms) <= kTimeStepMsMax) return;
+    Add({kWarning,
+         "clock_skew",
+         "",
+         "the members' clocks are " + AheadOrBehind(median.clock_offset_ms) + "this machine's",
+         {{"Where the clock is wrong, turn on time synchronization.",
+           "timedatectl set-ntp true"}}});
+  }
+
+  void CheckTime(const Report& report) {
+    const RepairStep compare{
+        "Check the clock on each member's host, and correct it if it is wrong.", "date -u"};
+    const RepairStep take{"If the clocks are right, make the cluster follow them.",
+                          Lockstep("clock accept")};
+    if (report.time_lead_ms > kTimeStepMsMax) {
+      Add({kWarning,
+           "time_ahead",
+           "",
+           "the cluster's time stands still, " + AheadOrBehind(report.time_lead_ms) +
+               "the members' clocks",
+           {compare,
+            {"If an upgrade is under way, finish it. There is no downgrade afterwards.",
+             Lockstep("upgrade finish")},
+            take}});
+    }
+    if (std::abs(report.timestamp_lead_ms) <= kTimeStepMsMax) return;
+    const RepairStep wait{
+        "Timestamps cannot go back, but transactions stay correct. See docs/operations/clocks.md."};
+    Add({kWarning,
+         "timestamp_skew",
+         "",
+         "the partitions' timestamps are " + AheadOrBehind(report.timestamp_lead_ms) +
+             "the members' clocks",
+         {compare, report.timestamp_lead_ms > 0 ? wait : take}});
   }
 
   void CheckSpeed(const Probe& probe) {

@@ -34,6 +34,10 @@ Report ReportOf(JsonFields fields) {
   report.leader = fields.Text("leader");
   report.data_dir = fields.Text("data_dir");
   report.time_ms = fields.Number("time_ms");
+  if (fields.object.as_object().contains("time_lead_ms")) {
+    report.time_lead_ms = fields.Number("time_lead_ms");
+    report.timestamp_lead_ms = fields.Number("timestamp_lead_ms");
+  }
   report.commit_index = fields.Number("commit_index");
   report.applied_index = fields.Number("applied_index");
   report.last_index = fields.Number("last_index");

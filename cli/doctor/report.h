@@ -51,6 +51,9 @@ struct Report final {
   std::string leader;  // empty: none is known
   std::string data_dir;
   int64_t time_ms = 0;
+  // Over the members' clocks. Only a leader reports them.
+  int64_t time_lead_ms = 0;
+  int64_t timestamp_lead_ms = 0;
   int64_t commit_index = 0;
   int64_t applied_index = 0;
   int64_t last_index = 0;

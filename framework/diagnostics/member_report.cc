@@ -70,6 +70,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"name", AsUtf8(options.name)},
       {"leader", ShownId(status.leader)},
       {"time_ms", (now - WallTime()) / Milliseconds(1)},
+      {"time_lead_ms", counts.time_lead / Milliseconds(1)},
+      {"timestamp_lead_ms", counts.stamp_lead / Milliseconds(1)},
       {"commit_index", status.commit.value()},
       {"applied_index", status.applied.value()},
       {"last_index", status.last_index.value()},

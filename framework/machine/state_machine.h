@@ -35,7 +35,8 @@ class ApplyContext {
   virtual StoreTransaction& store() = 0;
   virtual uint64_t index() const = 0;
   virtual uint64_t term() const = 0;
-  // The leader's clock when it accepted the entry; non-decreasing per group.
+  // When the leader accepted the entry, by the clocks of a majority of the voters. It goes back
+  // only to undo a jump after those clocks were corrected (docs/operations/clocks.md).
   virtual WallTime time() const = 0;
   // Tells GroupOptions::on_event of this node, after the batch is visible, in index order. Also on
   // replay after a restart.
@@ -57,6 +58,8 @@ class ApplyContext {
 
   // The state machine version that the group had agreed on at this entry. A replay sees the same.
   virtual uint32_t machine_version() const { return kFirstMachineVersion; }
+  // time(), less the jumps of the last day that may still be undone. Delete expired data by this.
+  virtual WallTime settled_time() const { return time(); }
 };
 
 // What a command is for. Upkeep is what keeps a service going: compactions, alarms, changes of
@@ -83,6 +86,8 @@ class Proposer {
   // have been or be applied.
   virtual absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                               MonoTime deadline) = 0;
+  // Whether a command would get a time that is far ahead of the voters' clocks.
+  virtual bool IsTimeAhead() { return false; }
 };
 
 // What a leader's duty may use. It is valid until the duty is unwound.

@@ -25,7 +25,7 @@ lockstep_library(node
     directory/start_records.h directory/twin_file.h
     monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/shard_counts.h
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
-    peers/node_calls.h peers/pulse.h
+    peers/node_calls.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
     group_calls.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h

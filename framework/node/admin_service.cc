@@ -47,6 +47,7 @@ class AdminMethods final {
     Add(registry, kStatusMethod, &AdminMethods::Status);
     Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
+    Add(registry, kAcceptClockMethod, &AdminMethods::AcceptClock);
     if (options_.telemetry == nullptr || !options_.telemetry->log_level) return;
     registry.AddUnary(kLogLevelMethod,
                       telemetry::LogLevelHandler(*options_.telemetry, environment_.trace));
@@ -151,6 +152,10 @@ class AdminMethods final {
     return client_.TransferLeadership(fiber, NodeId(target), deadline);
   }
 
+  absl::Status AcceptClock(Fiber& fiber, uint64_t, MonoTime deadline, AdminMessage&) const {
+    return client_.AcceptClock(fiber, deadline);
+  }
+
   const NodeOptions& options_;
   const ClusterId cluster_;
   GroupClient& client_;
@@ -209,8 +214,8 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
 // that guards methods one by one may not know these.
 void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
-  for (const char* const method :
-       {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod}) {
+  for (const char* const method : {kStatusMethod, kDiagnoseMethod, kMemberListMethod,
+                                   kMoveLeaderMethod, kLogLevelMethod, kAcceptClockMethod}) {
     if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(

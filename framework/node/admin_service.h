@@ -18,10 +18,12 @@ inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
 // The request is the name of a level, or empty to change nothing. The response names this member's
 // level. Only a node with telemetry::Options::log_level has this method.
 inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
+// GroupClient::AcceptClock. The request is empty, and the response has only the header.
+inline constexpr char kAcceptClockMethod[] = "/lockstep.Group/AcceptClock";
 // All unary methods for operators. The only other one is kBackupMethod.
 inline constexpr const char* kUnaryAdminMethods[] = {
     kStatusMethod,           kMemberListMethod, kMoveLeaderMethod, kChangeMembersMethod,
-    "/lockstep.Group/Agree", kLogLevelMethod,   kDiagnoseMethod};
+    "/lockstep.Group/Agree", kLogLevelMethod,   kDiagnoseMethod,   kAcceptClockMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

@@ -271,14 +271,35 @@ absl::StatusOr<std::vector<HostedGroup>> GroupClient::Hosted(Fiber& fiber, MonoT
 }
 
 absl::Status GroupClient::FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline) {
+  const auto finish = [deadline](Fiber& serving, Replica& replica) {
+    return replica.FinishUpgrade(serving, deadline);
+  };
+  return AskOthers(fiber, deadline, finish);
+}
+
+absl::Status GroupClient::AcceptClock(Fiber& fiber, MonoTime deadline) {
+  RETURN_IF_ERROR(CatchUp(fiber, deadline));
+  ASSIGN_OR_RETURN(const ReplicaStatus status, Status(fiber, deadline));
+  if (status.agreed_version < kGroupTimeVersion ||
+      status.machine_version < status.highest_machine_version) {
+    return absl::FailedPreconditionError(
+        "older programs cannot follow a time that goes back: upgrade all members and run "
+        "`lockstep upgrade finish` first");
+  }
+  const auto take = [deadline](Fiber& serving, Replica& replica) {
+    return replica.AcceptClock(serving, deadline);
+  };
+  RETURN_IF_ERROR(Ask(fiber, deadline, take));
+  return AskOthers(fiber, deadline, take);
+}
+
+absl::Status GroupClient::AskOthers(Fiber& fiber, MonoTime deadline,
+                                    const std::function<absl::Status(Fiber&, Replica&)>& question) {
   constexpr limits::Tunable<size_t> kGroupsAtOnce{"node.upgraded_groups_at_once", 64, 1, 3};
   using Ids = std::vector<GroupId>;
   if (directory_.slot(environment_.shard).shard == nullptr) return NotUp(group_);
   const auto list = [](ShardDirectory& all, ShardId id) { return all.slot(id).shard->group_ids(); };
   ASSIGN_OR_RETURN(const std::vector<Ids> shards, FromAllShards<Ids>(fiber, deadline, list));
-  const auto finish = [deadline](Fiber& serving, Replica& replica) {
-    return replica.FinishUpgrade(serving, deadline);
-  };
   absl::Status failure;
   fiber::WaitQueue ended;
   fiber::Scope scope(environment_.scheduler);
@@ -287,7 +308,7 @@ absl::Status GroupClient::FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline)
       if (id == group_) continue;
       while (scope.size() >= kGroupsAtOnce()) ended.Wait(fiber);
       scope.Spawn("group.upgrade", [&, id](Fiber& asking) {
-        const absl::Status status = Of(id).Ask(asking, deadline, finish);
+        const absl::Status status = Of(id).Ask(asking, deadline, question);
         failure.Update({status.code(), absl::StrCat("group ", id.value(), ": ", status.message())});
         ended.WakeAll();
       });

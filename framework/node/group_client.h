@@ -162,6 +162,9 @@ class GroupClient {
   virtual absl::Status AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline);
   virtual absl::Status EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline);
   virtual absl::Status TransferLeadership(Fiber& fiber, NodeId target, MonoTime deadline);
+  // Replica::AcceptClock for all groups of this node. FAILED_PRECONDITION: an upgrade is
+  // unfinished.
+  absl::Status AcceptClock(Fiber& fiber, MonoTime deadline);
   // The list as applied here; never null.
   virtual absl::StatusOr<std::shared_ptr<const MemberList>> Members(Fiber& fiber,
                                                                     MonoTime deadline);
@@ -194,6 +197,9 @@ class GroupClient {
   absl::StatusOr<std::vector<T>> FromAllShards(Fiber& fiber, MonoTime deadline,
                                                T (*read)(ShardDirectory&, ShardId));
   absl::Status FinishUpgradeOfOthers(Fiber& fiber, MonoTime deadline);
+  // Asks the node's other groups, several at a time.
+  absl::Status AskOthers(Fiber& fiber, MonoTime deadline,
+                         const std::function<absl::Status(Fiber&, Replica&)>& question);
   bool IsOnThisShard() const { return directory_.ShardOf(group_) == environment_.shard; }
   // REQUIRES: IsOnThisShard(). Null while it is not up.
   Replica* ReplicaHere() const;

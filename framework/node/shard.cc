@@ -401,6 +401,12 @@ ShardCounts Shard::counts() const {
   counts.peers = transport_.counts();
   for (const auto& [id, replica] : groups_) {
     if (const auto& divergence = replica->divergence()) counts.diverged[id] = *divergence;
+    if (replica->leader() != environment_.node) continue;
+    if (replica->office() != nullptr)
+      counts.stamp_lead = replica->office()->LeadOverClocks(*replica);
+    if (replica->is_hosted()) continue;
+    const GroupTime time = replica->ReadTime();
+    counts.time_lead = std::max(counts.time_lead, time.next_entry - time.clock);
   }
   return counts;
 }
@@ -466,6 +472,24 @@ void Shard::OnAnswer(const wire::Answer& answer) {
 
 void Shard::OnStateReport(NodeId from, const wire::StateReport& report) {
   if (Replica* replica = group(report.group)) replica->ReceiveStateReport(from, report);
+}
+
+void Shard::OnProgress(NodeId peer, const wire::Progress& progress) {
+  admission_.starts().Heard(peer, progress.batch);
+  // Leaves a year for arithmetic before nanoseconds overflow.
+  constexpr int64_t kWallNsMax = INT64_MAX - Seconds(int64_t{366} * 86'400).count();
+  if (progress.wall_ns == 0) {
+    peer_clocks_.erase(peer);
+  } else {
+    peer_clocks_[peer] = {{std::clamp<int64_t>(progress.wall_ns, 1, kWallNsMax)},
+                          environment_.scheduler.now()};
+  }
+}
+
+std::optional<WallTime> Shard::ClockOf(NodeId peer, MonoTime now) const {
+  const auto report = peer_clocks_.find(peer);
+  if (report == peer_clocks_.end()) return std::nullopt;
+  return report->second.Extrapolated(now);
 }
 
 void Shard::OnVersionPoll(NodeId from, const wire::VersionPoll& poll) {

@@ -17,6 +17,7 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/node/directory/twin_file.h"
 #include "framework/node/monitoring/shard_counts.h"
+#include "framework/node/peers/clock_report.h"
 #include "framework/node/peers/node_calls.h"
 #include "framework/node/peers/peer_admission.h"
 #include "framework/node/peers/peer_transport.h"
@@ -134,6 +135,7 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnMembersChanged(GroupId group) override;
   void OnConfigurationChanged(GroupId group) override;
   uint32_t VersionOf(NodeId peer) const override { return transport_.VersionOf(peer); }
+  std::optional<WallTime> ClockOf(NodeId peer, MonoTime now) const override;
   void OnAwake(GroupId group) override { pulse_.Awake(group); }
   void OnLogGrown() override { log_grown_.Set(); }
   // PeerHandler
@@ -146,9 +148,7 @@ class Shard final : private PeerHandler, public PeerLink {
   void OnRefused(NodeId peer, const wire::HelloAnswer& answer) override;
   void OnConnected(NodeId peer) override { pulse_.Tell(peer); }
   void OnHeard(NodeId peer) override { pulse_.Heard(peer); }
-  void OnProgress(NodeId peer, const wire::Progress& progress) override {
-    admission_.starts().Heard(peer, progress.batch);
-  }
+  void OnProgress(NodeId peer, const wire::Progress& progress) override;
   NodeId NodeOf(GroupId group, ReplicaId replica) override;
   void OnMessage(GroupId group, raft::Message message) override;
   void OnForward(NodeId from, wire::Forward forward) override;
@@ -208,6 +208,7 @@ class Shard final : private PeerHandler, public PeerLink {
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;
   uint64_t late_heartbeats_ = 0;
+  std::map<NodeId, ClockReport> peer_clocks_;  // a peer that is down still counts
   std::map<GroupId, RecoveredGroup> recovered_;
   Pulse::Groups groups_;
   // A cache of groups_, in which each message is looked up three times. No group is ever removed.

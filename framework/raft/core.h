@@ -223,7 +223,7 @@ class Raft::Core final {
   AppendReply RefuseAppend(Index prev_index, Term prev_term) const;
   void OnRejected(NodeId from, Progress& progress, const AppendReply& reply);
   // Stamps and appends; the caller sends.
-  void AppendAsLeader(Leader& leader, std::vector<Entry> entries);
+  void AppendAsLeader(Leader& leader, std::vector<Entry> entries, bool may_go_back = false);
   // Appends and sends it.
   void AppendNoop(Leader& leader);
   // As many appends as flow control admits; then the news of commit if nothing else carries it.

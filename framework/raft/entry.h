@@ -19,8 +19,8 @@ enum class EntryKind : uint8_t {
 // Payloads are immutable and shared between the log, messages in flight and the apply queue.
 using Payload = std::shared_ptr<const std::string>;
 
-// One log entry. `timestamp_ns` is the leader's wall clock when it appended the entry, made
-// non-decreasing within the group: the only time that the state machine ever sees.
+// One log entry. `timestamp_ns` is when the leader appended it: the only time that the state
+// machine ever sees. It does not decrease within the group, except by Proposal::may_go_back.
 struct Entry final {
   Term term;
   Index index;

@@ -131,7 +131,6 @@ void Log::AppendOwn(std::vector<Entry> entries) {
   for (Entry& entry : entries) {
     CHECK_EQ(entry.index, last_index() + 1);
     CHECK_GE(entry.term, last_term());
-    CHECK_GE(entry.timestamp_ns, last_timestamp_ns());
     PushBack(std::move(entry));
   }
 }
@@ -185,7 +184,7 @@ std::deque<Entry> Log::Compact(const SnapshotMeta& snapshot) {
 std::deque<Entry> Log::DropThrough(const SnapshotMeta& snapshot) {
   CHECK_EQ(snapshot.term, TermAt(snapshot.index));
   if (snapshot.index == snapshot_.index) return {};
-  const int64_t timestamp_ns = std::max(snapshot.timestamp_ns, At(snapshot.index).timestamp_ns);
+  const int64_t timestamp_ns = At(snapshot.index).timestamp_ns;
   const auto count = static_cast<ptrdiff_t>(snapshot.index - snapshot_.index);
   start_ = EndOf(snapshot.index);
   ends_.erase(ends_.begin(), ends_.begin() + count);
@@ -266,15 +265,12 @@ void Log::CheckContent() const {
 void Log::CheckEntries(Index after) const {
   CHECK_GE(after, snapshot_.index);
   Term term = TermAt(after);
-  int64_t timestamp_ns = after == snapshot_.index ? snapshot_.timestamp_ns : At(after).timestamp_ns;
   for (Index index = after + 1; index <= last_index(); ++index) {
     const Entry& entry = At(index);
     CHECK_EQ(entry.index, index);
     CHECK_GE(entry.term, term);
-    CHECK_GE(entry.timestamp_ns, timestamp_ns);
     CHECK_EQ(entry.kind == EntryKind::kCommand, entry.payload != nullptr);
     term = entry.term;
-    timestamp_ns = entry.timestamp_ns;
   }
 }
 

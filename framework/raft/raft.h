@@ -77,6 +77,8 @@ struct Proposal final {
   // A call that has only such proposals may exceed Options::uncommitted_bytes_max, so that clients
   // cannot crowd them out. The caller bounds them.
   bool is_upkeep = false;
+  // The entry keeps `timestamp_ns` even if the log has a later time. Counts in a call's first one.
+  bool may_go_back = false;
 };
 
 // One peer, as the leader sees it. For status pages and oracles.

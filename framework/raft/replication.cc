@@ -134,7 +134,7 @@ bool Raft::Core::Append(std::vector<Proposal> proposals) {
   auto& leader = std::get<Leader>(role_);
   effects_.proposed.first_index = log_.last_index() + 1;
   effects_.proposed.term = hard_.term;
-  AppendAsLeader(leader, std::move(entries));
+  AppendAsLeader(leader, std::move(entries), proposals.front().may_go_back);
   return true;
 }
 
@@ -142,10 +142,10 @@ void Raft::Core::Replicate() {
   if (auto* leader = std::get_if<Leader>(&role_)) SendAppendsToAll(*leader);
 }
 
-void Raft::Core::AppendAsLeader(Leader& leader, std::vector<Entry> entries) {
+void Raft::Core::AppendAsLeader(Leader& leader, std::vector<Entry> entries, bool may_go_back) {
   CHECK(!entries.empty());
   Index index = log_.last_index();
-  int64_t timestamp_ns = log_.last_timestamp_ns();
+  int64_t timestamp_ns = may_go_back ? 0 : log_.last_timestamp_ns();
   for (Entry& entry : entries) {
     ++index;
     timestamp_ns = std::max(timestamp_ns, entry.timestamp_ns);

@@ -108,6 +108,7 @@ class Applier::Context final : public machine::ApplyContext {
   uint64_t index() const override { return entry_->index.value(); }
   uint64_t term() const override { return entry_->term.value(); }
   WallTime time() const override { return WallTime{entry_->timestamp_ns}; }
+  WallTime settled_time() const override { return applier_.time_jumps_.settled(); }
   void Publish(std::string event) override {
     published_.emplace_back(entry_->index, std::move(event));
   }
@@ -190,6 +191,7 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(sessions_.Load(fiber, *view));
   RETURN_IF_ERROR(members_.Load(fiber, *view));
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));
+  RETURN_IF_ERROR(time_jumps_.Load(fiber, *view, {reached.timestamp_ns}));
   ASSIGN_OR_RETURN(machine_version_, machine::ReadMachineVersion(fiber, *view));
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
@@ -260,6 +262,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     CHECK_EQ(entry.index, reached.index + 1) << "entries must be applied in order";
     bytes += entry.bytes();
     context.MoveTo(entry);
+    AdvanceTime(context);
     std::string_view result;
     if (entry.kind == raft::EntryKind::kCommand) {
       ASSIGN_OR_RETURN(AppliedRequest request,
@@ -390,6 +393,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     agreement_.Apply(envelope->command, context.unhashed_store());
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
+    if (envelope->command == kAcceptClockCommand) AcceptClock(context);
   } else {
     ASSIGN_OR_RETURN(request.result, Execute(fiber, *envelope, context));
   }
@@ -493,6 +497,17 @@ absl::StatusOr<std::string> Applier::ApplyMeasured(Fiber& fiber, std::string_vie
   if (took > parts_.slow_apply)
     parts_.sink.OnSlowApply(raft::Index(context.index()), command, took);
   return result;
+}
+
+void Applier::AdvanceTime(Context& context) {
+  if (agreed_version() < kGroupTimeVersion) return time_jumps_.SettleAt(context.time());
+  if (time_jumps_.Advance(context.time())) time_jumps_.Save(context.unhashed_store());
+}
+
+void Applier::AcceptClock(Context& context) {
+  clock_accepted_at_ = context.time();
+  time_jumps_.SettleAt(context.time());
+  time_jumps_.Save(context.unhashed_store());
 }
 
 void Applier::ShowMembers() {

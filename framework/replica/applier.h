@@ -31,6 +31,7 @@
 #include "framework/replica/observer.h"
 #include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
+#include "framework/replica/time_jumps.h"
 #include "framework/runtime/clock.h"
 #include "framework/runtime/fault_points.h"
 
@@ -132,6 +133,8 @@ class Applier final {
   const std::shared_ptr<const MemberList>& members() const { return visible_members_; }
   uint32_t agreed_version() const { return agreement_.version(); }
   uint32_t machine_version() const { return machine_version_; }
+  const TimeJumps& time_jumps() const { return time_jumps_; }
+  WallTime clock_accepted_at() const { return clock_accepted_at_; }
   // Null without Parts::hashes_state.
   HashHistory* hashes() { return hashes_.get(); }
   // What it took to hand a batch to the store, waiting for it included.
@@ -159,6 +162,8 @@ class Applier final {
   absl::Status Guarded(const raft::Entry& entry, const Code& code);
   void HashEntry(const Context& context, std::string_view result);
   void ShowMembers();
+  void AdvanceTime(Context& context);
+  void AcceptClock(Context& context);
   absl::Status InstallSnapshot(Fiber& fiber, const raft::SnapshotMeta& meta);
   absl::Status Commit(Fiber& fiber, std::unique_ptr<machine::StoreTransaction> store) {
     return CommitTo(fiber, parts_.store, std::move(store));
@@ -179,6 +184,8 @@ class Applier final {
   ClientSessions sessions_;
   MemberBook members_;
   Agreement agreement_;
+  TimeJumps time_jumps_;
+  WallTime clock_accepted_at_;
   uint32_t machine_version_ = machine::kFirstMachineVersion;
   std::unique_ptr<DigestingTransaction> digesting_;  // null: neither hashes_ nor an observer
   std::unique_ptr<HashHistory> hashes_;

@@ -22,6 +22,8 @@ class LeaderOffice {
   // was asked. The answer is dropped if the term ends meanwhile. May suspend.
   virtual absl::StatusOr<uint64_t> Answer(Fiber& fiber, Replica& replica, uint64_t count,
                                           MonoTime deadline) = 0;
+  // If its values are timestamps: how far they are ahead of the voters' clocks, in this term.
+  virtual Duration LeadOverClocks(Replica& /*replica*/) { return Duration(0); }
 };
 
 }  // namespace lockstep::replica

@@ -80,6 +80,7 @@ class Replica::DutyContext final : public machine::LeaderContext {
                                       MonoTime deadline) override {
     return replica_.Propose(fiber, std::move(command), deadline, machine::Purpose::kUpkeep);
   }
+  bool IsTimeAhead() override { return replica_.ReadTime().is_ahead(); }
   runtime::Environment& environment() override { return environment_; }
   uint64_t term() const override { return term_.value(); }
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
@@ -490,13 +491,13 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   }
   std::vector<raft::Proposal> proposals;
   proposals.reserve(items.size());
-  const int64_t now = environment_.clock.Wall().ns;
   const bool is_upkeep = forward.is_upkeep && !mutant::Enabled(mutant::kM482UpkeepCrowdedOut);
   for (wire::ForwardItem& item : items) {
     proposals.push_back({WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
                                         options_.group, environment_.trace),
-                         stamp ? (*stamp)++ : now, is_upkeep});
+                         stamp ? (*stamp)++ : 0, is_upkeep});
   }
+  if (leads && !stamp) SetEntryTimes(proposals);
   // Stamping has all that shared a draw replicated at once.
   raft::Effects effects =
       stamp ? Core().Append(std::move(proposals)) : Core().Propose(std::move(proposals));
@@ -609,6 +610,8 @@ void Replica::LeaveIfFull() {
 void Replica::Tick(uint64_t number) {
   if (is_dormant()) return;
   Step(Core().Tick(number));
+  // Gives it a time to continue from if the voters' clocks part.
+  if (stamping_ == nullptr && number % options_.raft.election_ticks == 0) ReadMajorityClock();
   LeaveIfFull();
   ApproachWanted();
   const bool leads = raft_->leader() == id();
@@ -714,7 +717,7 @@ void Replica::ApproachWanted(bool is_newest) {
     Step(Core().TransferLeadership(next.hand_over_to));
   } else if (next.propose) {
     // Among stamps, the entry gets the time of the one before it.
-    const int64_t time = stamping_ != nullptr ? 0 : environment_.clock.Wall().ns;
+    const int64_t time = stamping_ != nullptr ? 0 : ReadTime().clock.ns;
     Step(Core().ProposeConfiguration(*std::move(next.propose), time));
   }
 }

@@ -27,12 +27,14 @@
 #include "framework/replica/leader_calls.h"
 #include "framework/replica/leader_office.h"
 #include "framework/replica/log_backlog.h"
+#include "framework/replica/majority_clock.h"
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
 #include "framework/replica/reconfiguration.h"
 #include "framework/replica/replica_ids.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/replica/stamping.h"
+#include "framework/replica/time_jumps.h"
 #include "framework/runtime/environment.h"
 #include "framework/wire/frames.h"
 
@@ -63,6 +65,8 @@ class PeerLink : public MessageSink {
   virtual void OnLogGrown() = 0;
   // A wire::Question, Answer, StateReport or VersionPoll.
   virtual void SendFrame(NodeId /*to*/, wire::Frame /*frame*/) {}
+  // The peer's wall clock at `now`, extrapolated from its last report. Nothing: it has sent none.
+  virtual std::optional<WallTime> ClockOf(NodeId /*peer*/, MonoTime /*now*/) const { return {}; }
 };
 
 // How much the logs of all groups of a shard together may hold in memory, unless a node says more.
@@ -100,7 +104,7 @@ struct ReplicaOptions final {
   bool has_segments = false;
   // Null, or what its leader answers to AskLeader.
   std::shared_ptr<LeaderOffice> office{};
-  // Null: an entry's time is the leader's wall clock. Excludes `office`.
+  // Null: an entry's time comes from the voters' clocks. Excludes `office`.
   DrawStamps draw_stamps{};
   // Only a hosted group may have others than those of the nodes. `bootstrap` holds these ids.
   ReplicaIds ids{};
@@ -140,6 +144,16 @@ struct Divergence final {
   bool is_serving = true;       // false: this replica refuses commands and queries
 
   bool operator==(const Divergence&) const = default;
+};
+
+// The time of a group without stamps, as one replica sees it.
+struct GroupTime final {
+  WallTime clock;       // by a majority of the voters; this node's while too few are known
+  WallTime next_entry;  // what this replica would give an entry now
+  WallTime settled;     // `clock`, less the provisional jumps
+
+  // The group's time stands still until the clocks reach it, or until Replica::AcceptClock.
+  bool is_ahead() const { return next_entry - clock > kTimeStepMax; }
 };
 
 struct ReplicaStatus final {
@@ -293,6 +307,14 @@ class Replica final : private ApplySink, private EffectListener {
                     options_.is_hosted ? wire::kHostedGroupsVersion : 0);
   }
 
+  GroupTime ReadTime();
+  // Sets the group's time to GroupTime::clock, even backwards, and makes all jumps final. Does
+  // nothing in a group with stamps. Any member may call it. Errors as EnsureAgreed and Propose.
+  absl::Status AcceptClock(Fiber& fiber, MonoTime deadline);
+  // The time of the last AcceptClock that this process has applied.
+  WallTime clock_accepted_at() const { return applier_->clock_accepted_at(); }
+  const std::shared_ptr<LeaderOffice>& office() const { return options_.office; }
+
   // From peers, by the Shard.
   void Receive(raft::Message message);
   void ReceiveForward(NodeId from, wire::Forward forward);
@@ -382,6 +404,8 @@ class Replica final : private ApplySink, private EffectListener {
   void TakeForward(NodeId from, wire::Forward forward, std::optional<int64_t> stamp);
   // Has the core append what is not in the log already. Nothing of it was, if that is refused.
   raft::ProposeRefusal AppendRequests(wire::Forward forward, std::optional<int64_t> stamp);
+  std::optional<WallTime> ReadMajorityClock();
+  void SetEntryTimes(std::vector<raft::Proposal>& proposals);
   void OpenLeaderCalls();
   // At a leader: the last index of its log, once the stamps that it has asked for are in it.
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
@@ -445,6 +469,7 @@ class Replica final : private ApplySink, private EffectListener {
   SessionTerm session_term_;
   AppendedRequests appended_;  // while this replica leads
   Reads reads_;
+  MajorityClock majority_clock_;
   Reconfiguration reconfiguration_;
   std::unique_ptr<Stamping> stamping_;      // null: the group has no stamps
   std::unique_ptr<LeaderCalls> calls_;      // null: nor has it an office

@@ -331,7 +331,7 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
     case schema::Frame::SNAPSHOT_BEGIN:
       return Read(r.getSnapshotBegin());
     case schema::Frame::PROGRESS:
-      return Progress{r.getProgress().getBatch()};
+      return Progress{r.getProgress().getBatch(), r.getProgress().getWallNs()};
     case schema::Frame::QUESTION: {
       const auto call = r.getQuestion();
       return Question{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),

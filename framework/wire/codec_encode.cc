@@ -80,7 +80,7 @@ struct FrameWords final {
   size_t operator()(const SnapshotBegin& f) const { return 5 + Words(f.meta); }
   size_t operator()(const SnapshotResume&) const { return 3; }
   size_t operator()(const SnapshotChunk& f) const { return 2 + WordsOfAll(f.rows); }
-  size_t operator()(const Progress&) const { return 1; }
+  size_t operator()(const Progress&) const { return 2; }
   size_t operator()(const Echo&) const { return 2; }
   size_t operator()(const Question&) const { return 5; }
   size_t operator()(const Answer&) const { return 5; }
@@ -317,7 +317,11 @@ struct FillFrame final {
     b.setRows(f.rows);
     b.setChecksum(f.checksum);
   }
-  void operator()(const Progress& f) { out.initProgress().setBatch(f.batch); }
+  void operator()(const Progress& f) {
+    auto b = out.initProgress();
+    b.setBatch(f.batch);
+    b.setWallNs(f.wall_ns);
+  }
   template <typename Call>
   static void WriteCall(schema::Frame::Call::Builder b, const Call& f, uint64_t number) {
     b.setGroup(f.group.value());

@@ -141,6 +141,7 @@ struct ForwardRefused final {
 // All of the sender's log up to this batch is durable; said before whatever relies on it.
 struct Progress final {
   uint64_t batch = 0;
+  int64_t wall_ns = 0;  // the sender's wall clock; 0: it speaks a version before 8
 };
 
 // The receiver sends it back at once, as an answer: that takes a round trip.

@@ -148,6 +148,7 @@ struct Frame {
   }
   struct Progress {
     batch @0 :UInt64;
+    wallNs @1 :Int64;
   }
   struct Echo {
     sentNs @0 :Int64;

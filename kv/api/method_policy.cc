@@ -78,6 +78,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Propose", {kRootNow, kGrows | kRawBytes}},
     {"/lockstep.Group/ProposeOnce", {kRootNow, kGrows | kRawBytes}},
     {"/lockstep.Group/Query", {kRootNow, kRawBytes}},
+    {"/lockstep.Group/AcceptClock", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Backup", {kRootNow, kAudited}},

@@ -19,6 +19,7 @@ class ReplayContext final : public machine::ApplyContext {
   uint64_t index() const override { return entry_.index(); }
   uint64_t term() const override { return entry_.term(); }
   WallTime time() const override { return entry_.time(); }
+  WallTime settled_time() const override { return entry_.settled_time(); }
   uint32_t machine_version() const override { return entry_.machine_version(); }
   size_t result_bytes_max() const override { return entry_.result_bytes_max(); }
   void Publish(std::string /*event*/) override {}

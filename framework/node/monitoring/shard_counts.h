@@ -22,6 +22,10 @@ struct ShardCounts final {
   uint64_t late_heartbeats = 0;  // times that a leader here sent them two intervals late or more
   std::map<NodeId, PeerCounts> peers;
   std::map<GroupId, Divergence> diverged{};  // now
+  // How far the fixed groups that this node leads, and its timestamp oracle, are ahead of the
+  // clocks.
+  Duration time_lead{0};
+  Duration stamp_lead{0};
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -29,6 +33,8 @@ struct ShardCounts final {
     log_bytes += other.log_bytes;
     slow_sync_until = std::max(slow_sync_until, other.slow_sync_until);
     late_heartbeats += other.late_heartbeats;
+    time_lead = std::max(time_lead, other.time_lead);
+    stamp_lead += other.stamp_lead;
     diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);

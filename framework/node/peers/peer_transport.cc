@@ -12,6 +12,8 @@
 #include "framework/base/tunable.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/marks.h"
+#include "framework/node/peers/clock_report.h"
+#include "framework/replica/time_jumps.h"
 
 namespace lockstep::replica {
 namespace {
@@ -276,6 +278,8 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
   runtime::Stream& stream = *dialed.stream;
   std::string buffer;
   uint64_t told = 0;
+  ClockReport told_clock;
+  const bool tells_clock = options_.protocol_version_max >= kGroupTimeVersion;
   MonoTime next_echo = NextEcho(dialed, fiber.now());
   while (peer.connected) {
     const bool echoes = fiber.now() >= next_echo;
@@ -286,8 +290,13 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
     if (buffer.capacity() > 2 * kPeerWriteBytes()) std::string().swap(buffer);
     buffer.clear();
     const uint64_t batch = handler_.DurableBatch();
-    if (batch != told && dialed.version >= wire::kProgressVersion) {
-      wire::EncodeFrame(wire::Progress{batch}, &buffer);
+    // The clock precedes any vote, so a leader knows the clocks of a majority.
+    const ClockReport clock =
+        tells_clock ? ClockReport{environment_.clock.Wall(), fiber.now()} : ClockReport();
+    if ((batch != told || told_clock.IsOutdatedBy(clock)) &&
+        dialed.version >= wire::kProgressVersion) {
+      wire::EncodeFrame(wire::Progress{batch, clock.wall.ns}, &buffer);
+      told_clock = clock;
       told = batch;
     }
     if (echoes) {

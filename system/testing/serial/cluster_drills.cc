@@ -295,13 +295,13 @@ void StepClocks(Stage stage) {
     lead = StampLead(stage);
     rig.Require(rig.fiber.now() - asked < kPromptly, "a timestamp waits for a poll of the clocks");
   }
-  // Timestamps jump only forward, and only with a majority. Otherwise they drift by a tenth.
-  const bool is_ahead = step > Duration(0);
-  const Duration drift = (rig.fiber.now() - began) / (is_ahead ? 10 : -10);
-  const Duration error = lead - (is_ahead && is_majority ? Duration(0) : before + drift);
+  // Timestamps follow only a majority: forward by a jump, and back by drifting a tenth.
+  const bool jumps = is_majority && step > Duration(0);
+  const Duration drift = is_majority ? (rig.fiber.now() - began) / -10 : Duration(0);
+  const Duration error = lead - (jumps ? Duration(0) : before + drift);
   rig.Require(std::chrono::abs(error) < kPromptly, "timestamps follow the clocks wrongly: by ns ",
               error.count());
-  rig.Require(rig.probes.clock_polls - polls == (is_ahead ? 1 : 0),
+  rig.Require(rig.probes.clock_polls - polls == (jumps ? 1 : 0),
               "the leader polls the clocks too often or never");
 }
 
