@@ -19,8 +19,9 @@ struct ApiContext final {
   Claims claims;
   std::string token_hint;  // for the audit trail
   uint64_t epoch = 0;
-  int64_t now_ms = 0;  // the leader's clock in a command, the node's in a query
-  uint64_t salt = 0;   // random; new ids are derived from it
+  int64_t now_ms = 0;            // the entry's time in a command, the voters' clocks in a query
+  uint64_t salt = 0;             // random; new ids are derived from it
+  int64_t revision_lead_ms = 0;  // of a command; see RevisionClock
 };
 
 // An error for the client. Any status whose message begins with a code ("E_...: ") is one; other

@@ -204,7 +204,8 @@ absl::Status Committer::Write(Fiber& fiber, Target& target) {
   // Planted bug M416: the hub's clock alone decides.
   const bool by_clock = mutant::Enabled(mutant::kM416RevisionFromClockAlone);
   const Revision floor = target.edit.base.none() ? counts_.grave : target.edit.base;
-  head.rev = RevisionAfter(by_clock ? Revision() : floor, context_.now_ms);
+  head.rev =
+      RevisionAfter(by_clock ? Revision() : floor, context_.now_ms + context_.revision_lead_ms);
   // The hub writes as store 0. The epoch keeps a restored hub from repeating a lost revision.
   head.rev.node = WriterOf(1, context_.epoch + sequence);
   audited_.push_back({commit_.collection, target.stored.id, head.rev,

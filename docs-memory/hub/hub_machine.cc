@@ -22,10 +22,12 @@
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/replica/time_jumps.h"
 
 namespace lockstep::docs {
 namespace {
@@ -37,7 +39,9 @@ constexpr int64_t kRetentionMsMax = int64_t{100} * 366 * 24 * 3600 * 1000;
 // Between two steps; and how long the leader believes that nothing falls due.
 constexpr Duration kRetentionPause = Milliseconds(250);
 constexpr Duration kRetentionTimeout = Seconds(5);
-constexpr int64_t kRetentionWaitMsMax = int64_t{3600} * 1000;
+constexpr int64_t kRetentionWaitMsMax = 600'000;
+static_assert(Milliseconds(kRetentionWaitMsMax) < replica::kTimeStepMax,
+              "idleness must be no jump");
 
 HubReply Refuse(int status, std::string_view code, std::string_view message) {
   WireError error;
@@ -62,6 +66,8 @@ absl::StatusOr<HubCall> DecodeCall(std::string_view bytes) {
   const auto now = document.Find("now");
   if (salt && salt->is(Type::kInt64)) call.salt = static_cast<uint64_t>(salt->int64());
   if (now && now->is(Type::kInt64)) call.now_ms = now->int64();
+  const auto provisional = document.Find("provisional");
+  if (provisional && provisional->is(Type::kInt64)) call.provisional_ms = provisional->int64();
   call.body = fields.DocumentOr("body", {});
   RETURN_IF_ERROR(fields.status());
   return call;
@@ -111,6 +117,26 @@ AuditedAct ActOf(int64_t now_ms, std::string_view actor, std::string_view action
 
 // Enough to tell tokens apart, and of no use to anybody.
 std::string Hint(std::string_view token_hash) { return std::string(token_hash.substr(0, 6)); }
+
+absl::StatusOr<HubReply> RaiseRevisionClock(Fiber& fiber, const HubCall& call,
+                                            machine::ApplyContext& context) {
+  Fields fields(call.body.view());
+  const uint64_t wanted_ms = fields.Number("at_least_ms");
+  if (!fields.status().ok()) return Malformed(fields.status());
+  if (wanted_ms > INT64_MAX / kNanosecondsPerMs)
+    return Malformed(ParseError("at_least_ms", absl::StrCat(wanted_ms), "is after the year 2262"));
+  ASSIGN_OR_RETURN(RevisionClock revisions, RevisionClock::Open(fiber, context));
+  revisions.Note(static_cast<int64_t>(wanted_ms));
+  const AuditedAct act = ActOf(context.time().ns / kNanosecondsPerMs, "administrator", call.what);
+  RETURN_IF_ERROR(AppendAudit(fiber, context.store(), "", act));
+  return HubReply{200, Document{{"revision_ms", Value(revisions.now_ms())}}};
+}
+
+absl::Status NoteOwnRevision(Fiber& fiber, machine::ApplyContext& context, int64_t revision_ms) {
+  ASSIGN_OR_RETURN(RevisionClock revisions, RevisionClock::Open(fiber, context));
+  revisions.Note(revision_ms);
+  return absl::OkStatus();
+}
 
 absl::StatusOr<HubReply> PutToken(Fiber& fiber, const HubCall& call, int64_t now_ms,
                                   machine::StoreTransaction& store) {
@@ -225,7 +251,8 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   }
   ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, view));
   ASSIGN_OR_RETURN(PullOutcome outcome, Pull(fiber, view, epoch, *request));
-  outcome.answer.server_ms = call.now_ms;
+  // Stores delete by this time.
+  outcome.answer.server_ms = call.now_ms - call.provisional_ms;
   if (!outcome.refusal.code.empty()) return Refuse(outcome.refusal);
   filters.HideOthers(outcome.answer);
   return HubReply{200, Encode(outcome.answer)};
@@ -443,6 +470,7 @@ std::string Encode(const HubCall& call) {
   }
   writer.AppendInt64("salt", static_cast<int64_t>(call.salt));
   writer.AppendInt64("now", call.now_ms);
+  if (call.provisional_ms != 0) writer.AppendInt64("provisional", call.provisional_ms);
   writer.Append("body", call.body.ref());
   writer.Finish();
   return bytes;
@@ -472,11 +500,12 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   machine::StoreTransaction& store = context.store();
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   if (call.what == "push") return Push(fiber, call, context);
-  if (call.what == "commit" || call.what == "catalog")
-    return ExecuteApi(fiber, call, store, now_ms);
+  if (call.what == "commit" || call.what == "catalog") return ExecuteApi(fiber, call, context);
   if (call.what == "retention") return Retain(fiber, call, context);
   if (call.what == "token") return PutToken(fiber, call, now_ms, store);
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
+  if (call.what == "revision-clock" && context.machine_version() >= kHubRevisionClockVersion)
+    return RaiseRevisionClock(fiber, call, context);
   if (call.what == "epoch") {
     // (There may be another state altogether.)
     NoteDue(0);
@@ -491,6 +520,7 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
     if (call.what == "schema") return PutSchema(fiber, call, admission.claims, now_ms, store);
     // (The tombstone falls due like any other.)
     NoteDue(0);
+    RETURN_IF_ERROR(NoteOwnRevision(fiber, context, now_ms));
     return EraseDocument(fiber, call, admission.claims, now_ms, store);
   }
   if (call.what != "policy") return Refuse(404, "E_NOT_FOUND", "there is no such command");
@@ -520,13 +550,14 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   }
   ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, store));
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, store));
+  ASSIGN_OR_RETURN(RevisionClock revisions, RevisionClock::Open(fiber, context));
   std::optional<TokenFilters> filters;
   if (context.machine_version() >= kHubPushRulesVersion) {
     ASSIGN_OR_RETURN(filters, TokenFilters::Load(fiber, store, admission.claims,
                                                  ScopeOf(request->tenant, request->space)));
   }
   HubPush push(store, policy, epoch, now_ms, std::move(filters));
-  ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request));
+  ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request, revisions));
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));
   NoteDue(outcome.due_ms);
   act.count = outcome.processed;
@@ -536,16 +567,21 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
 }
 
 absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& call,
-                                                machine::StoreTransaction& store, int64_t now_ms) {
+                                                machine::ApplyContext& context) {
+  machine::StoreTransaction& store = context.store();
+  const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, store, call, now_ms));
   if (admission.is_refused) return admission.refusal;
-  ASSIGN_OR_RETURN(const ApiContext api, ContextOf(fiber, store, call, admission.claims, now_ms));
+  ASSIGN_OR_RETURN(ApiContext api, ContextOf(fiber, store, call, admission.claims, now_ms));
   if (call.what == "catalog") return ApiReply(ChangeHubCatalog(fiber, store, api, call.body));
   const auto commit = DecodeHubCommit(call.body);
   if (!commit.ok()) return Malformed(commit.status());
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, store));
   HubChanges changes(store, policy, now_ms);
+  ASSIGN_OR_RETURN(RevisionClock revisions, RevisionClock::Open(fiber, context));
+  api.revision_lead_ms = revisions.lead_ms();
   const auto answer = ApplyCommit(fiber, store, changes, api, *commit);
+  if (answer.ok()) revisions.Note(revisions.now_ms());
   NoteDue(changes.due_ms());
   return ApiReply(answer);
 }
@@ -560,10 +596,14 @@ absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
     ASSIGN_OR_RETURN(horizon_ms,
                      AdvanceHubReceiptClock(fiber, context.store(), now_ms, elapsed_ms));
   }
-  HubRetention retention(context.store(), policy, now_ms);
+  const int64_t settled_ms = context.settled_time().ns / kNanosecondsPerMs;
+  HubRetention retention(context.store(), policy, settled_ms);
+  if (context.machine_version() >= kHubRevisionClockVersion) retention.CorrectTimesAfter(now_ms);
   ASSIGN_OR_RETURN(const RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
+  if (outcome.expired > 0) RETURN_IF_ERROR(NoteOwnRevision(fiber, context, settled_ms));
   due_ms_ = outcome.due_ms;
-  const int64_t wait_ms = outcome.due_ms == kNeverMs ? kRetentionMsMax : outcome.due_ms - now_ms;
+  const int64_t wait_ms =
+      outcome.due_ms == kNeverMs ? kRetentionMsMax : outcome.due_ms - settled_ms;
   return HubReply{200, Document{{"expired", Value(static_cast<int64_t>(outcome.expired))},
                                 {"trimmed", Value(static_cast<int64_t>(outcome.trimmed))},
                                 {"purged", Value(static_cast<int64_t>(outcome.purged))},
@@ -581,6 +621,8 @@ void HubMachine::LeaderDuty(Fiber& fiber, machine::Proposer& proposer) {
   HubCall call;
   call.what = "retention";
   for (MonoTime reported = fiber.now();;) {
+    // Documents that are new by the clocks would count as expired.
+    while (proposer.IsTimeAhead()) fiber.SleepFor(kRetentionPause);
     sooner_.Reset();
     call.body = Document{{"elapsed_ms", Value((fiber.now() - reported) / Milliseconds(1))}};
     const auto outcome = proposer.Propose(fiber, Encode(call), fiber.now() + kRetentionTimeout);
@@ -644,6 +686,12 @@ absl::Status HubMachine::Load(Fiber&, const machine::StoreView&) {
 }
 
 uint32_t HubMachine::HighestMachineVersion() const { return kHubPushRulesVersion; }
+
+absl::Status HubMachine::MigrateToMachineVersion(Fiber& fiber, uint32_t version,
+                                                 machine::ApplyContext& context) {
+  return version == kHubRevisionClockVersion ? RevisionClock::Migrate(fiber, context)
+                                             : absl::OkStatus();
+}
 
 absl::Status HubMachine::CheckInvariants(Fiber& fiber, const machine::StoreView& view) {
   return VerifyHub(fiber, view);

@@ -24,8 +24,9 @@ struct HubCall final {
   std::string what;
   std::string token_hash;  // empty: the service vouches for it
   uint64_t salt = 0;       // a push's: the epoch, if there is none yet
-  int64_t now_ms = 0;      // a query's: the node's clock
+  int64_t now_ms = 0;      // a query's: the voters' clocks
   Document body;
+  int64_t provisional_ms = 0;  // a query's: how much of `now_ms` may still be undone
 };
 std::string Encode(const HubCall& call);
 
@@ -47,6 +48,7 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   revoke     {hash: binary}
 //   policy     {tombstones_ms?, node_ttl_ms?, history_ms?, versions_max?}
 //   epoch      {}: the hub was restored from a backup: checkpoints of before mean nothing
+//   revision-clock  {at_least_ms}: see RevisionClock::Note. The result: {revision_ms}
 //   filter     {tenant, ns, filter}; one that may administer there. The result: {id}
 //   erase      {tenant, ns, coll, id}; the same. The result: {seq}
 //   schema     {tenant, ns, coll, schema?}; the same. {}: none; nothing: it stays. The result:
@@ -80,13 +82,15 @@ class HubMachine final : public machine::StateMachine {
   void LeaderDuty(Fiber& fiber, machine::Proposer& proposer) override;
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override;
   uint32_t HighestMachineVersion() const override;
+  absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
+                                       machine::ApplyContext& context) override;
 
  private:
   absl::StatusOr<HubReply> Execute(Fiber& fiber, const HubCall& call,
                                    machine::ApplyContext& context);
   absl::StatusOr<HubReply> Push(Fiber& fiber, const HubCall& call, machine::ApplyContext& context);
   absl::StatusOr<HubReply> ExecuteApi(Fiber& fiber, const HubCall& call,
-                                      machine::StoreTransaction& store, int64_t now_ms);
+                                      machine::ApplyContext& context);
   absl::StatusOr<HubReply> Retain(Fiber& fiber, const HubCall& call,
                                   machine::ApplyContext& context);
   absl::StatusOr<std::string> Read(Fiber& fiber, std::string_view request,

@@ -62,7 +62,8 @@ void Audit(const PushChange& change, const ChangeVerdict& verdict, PushOutcome& 
 
 }  // namespace
 
-absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& request) {
+absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& request,
+                                         RevisionClock& revisions) {
   RETURN_IF_ERROR(LoadNode(fiber, request));
   PushOutcome outcome;
   // What the node believes to be with the hub may not be there.
@@ -71,18 +72,18 @@ absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& reques
     return outcome;
   }
   // All or nothing, and no number is used up: the node mends its clock and pushes again.
-  const uint64_t limit = RevisionMsLimit(now_ms_);
+  const uint64_t limit = RevisionMsLimit(revisions.now_ms());
   for (const PushChange& change : request.changes) {
     if (change.number <= node_.last || change.edit.head.rev.ms <= limit) continue;
     outcome.refusal = Refusal(409, "E_CLOCK_SKEW",
                               absl::StrCat("field 'rev', value ", change.edit.head.rev.ToText(),
                                            ": more than 120 s ahead of the hub"));
     outcome.refusal.retryable = true;
-    outcome.refusal.server_ms = now_ms_;
+    outcome.refusal.server_ms = revisions.now_ms();
     return outcome;
   }
   outcome.answer.epoch = epoch_;
-  outcome.answer.server_ms = now_ms_;
+  outcome.answer.server_ms = revisions.now_ms();
   for (const PushChange& change : request.changes) {
     ASSIGN_OR_RETURN(const bool known, Recall(fiber, change, outcome));
     if (!outcome.refusal.code.empty()) {
@@ -94,6 +95,7 @@ absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& reques
     ChangeVerdict& verdict = outcome.answer.verdicts.emplace_back();
     RETURN_IF_ERROR(Process(fiber, change, verdict));
     ++outcome.processed;
+    revisions.Note(static_cast<int64_t>(change.edit.head.rev.ms));
     Audit(change, verdict, outcome);
   }
   if (!outcome.refusal.code.empty()) return outcome;

@@ -14,6 +14,7 @@
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/hub/token_filters.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/machine/ordered_store.h"
@@ -51,7 +52,8 @@ class HubPush final {
         filters_(std::move(filters)),
         changes_(store, policy, now_ms) {}
 
-  absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request);
+  absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request,
+                                  RevisionClock& revisions);
 
  private:
   absl::Status LoadNode(Fiber& fiber, const PushRequest& request);

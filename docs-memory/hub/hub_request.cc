@@ -114,8 +114,9 @@ std::string_view MethodsOf(std::string_view path) {
   for (const std::string_view both : {"/v1/pull", "/pull", "/v1/changes", "/v1/retention", "*"}) {
     if (path == both) return kBoth;
   }
-  for (const std::string_view write : {"/v1/push", "/push", "/v1/filters", "/v1/schemas",
-                                       "/v1/erase", "/v1/epoch", "/v1/upgrade", "/v1/tokens"}) {
+  for (const std::string_view write :
+       {"/v1/push", "/push", "/v1/filters", "/v1/schemas", "/v1/erase", "/v1/epoch", "/v1/upgrade",
+        "/v1/revision-clock", "/v1/tokens"}) {
     if (path.substr(0, write.size()) == write) return kWrite;
   }
   return ApiCallOf(path).empty() ? kRead : kWrite;

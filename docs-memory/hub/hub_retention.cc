@@ -121,7 +121,11 @@ absl::StatusOr<uint64_t> HubRetention::PulledByAll(Fiber& fiber, std::string_vie
   const std::string prefix = NodePrefix(scope);
   const auto iterator = store_.NewIterator(Column::kPrimary);
   for (iterator->Seek(fiber, prefix); IsWithin(*iterator, prefix); iterator->Next(fiber)) {
-    ASSIGN_OR_RETURN(const HubNode node, DecodeHubNode(iterator->value()));
+    ASSIGN_OR_RETURN(HubNode node, DecodeHubNode(iterator->value()));
+    if (node.seen_ms > latest_ms_) {
+      node.seen_ms = latest_ms_;
+      store_.Put(Column::kPrimary, std::string(iterator->key()), EncodeHubNode(node));
+    }
     if (now_ms_ - node.seen_ms <= policy_.node_ttl_ms) pulled = std::min(pulled, node.checkpoint);
   }
   RETURN_IF_ERROR(iterator->status());
@@ -134,6 +138,7 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
   const std::string prefix = GravePrefixOf(scope);
   const auto iterator = store_.NewIterator(Column::kIndex);
   for (iterator->Seek(fiber, prefix); IsWithin(*iterator, prefix); iterator->Next(fiber)) {
+    if (TimeIn(iterator->value()) > latest_ms_) return CorrectGraves(fiber, *iterator, prefix);
     const uint64_t sequence = FromBigEndian(iterator->key().substr(prefix.size()));
     const int64_t due = TimeIn(iterator->value()) + policy_.tombstones_ms;
     if (due > now_ms_) {
@@ -160,6 +165,16 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
     ++outcome_.purged;
   }
   return iterator->status();
+}
+
+absl::Status HubRetention::CorrectGraves(Fiber& fiber, machine::Iterator& grave,
+                                         std::string_view prefix) {
+  for (; IsWithin(grave, prefix) && TimeIn(grave.value()) > latest_ms_; grave.Next(fiber)) {
+    store_.Put(Column::kIndex, std::string(grave.key()),
+               BigEndian64(static_cast<uint64_t>(latest_ms_)));
+  }
+  NoteDue(latest_ms_ + policy_.tombstones_ms);
+  return grave.status();
 }
 
 absl::Status HubRetention::Finish(Fiber& fiber) {

@@ -36,10 +36,12 @@ struct RetentionOutcome final {
 //   3. Versions that are heads stay.
 class HubRetention final {
  public:
-  // `now_ms`: the leader's, from the entry.
+  // `now_ms`: the entry's settled time.
   HubRetention(machine::StoreTransaction& store, const HubPolicy& policy, int64_t now_ms)
       : store_(store), policy_(policy), now_ms_(now_ms), changes_(store, policy, now_ms) {}
 
+  // Tombstones and stores with a later time get this one, or they would hold up all purges.
+  void CorrectTimesAfter(int64_t entry_ms) { latest_ms_ = entry_ms; }
   // Receipts that were written at or after `receipt_horizon_ms` stay.
   absl::StatusOr<RetentionOutcome> Run(Fiber& fiber, int64_t receipt_horizon_ms = kNeverMs);
 
@@ -52,12 +54,14 @@ class HubRetention final {
   absl::Status PurgeScope(Fiber& fiber, const std::string& scope);
   absl::StatusOr<uint64_t> PulledByAll(Fiber& fiber, std::string_view scope);
   absl::StatusOr<HubScope*> ScopeAt(Fiber& fiber, const std::string& scope);
+  absl::Status CorrectGraves(Fiber& fiber, machine::Iterator& grave, std::string_view prefix);
   absl::Status Finish(Fiber& fiber);
   void NoteDue(int64_t ms) { outcome_.due_ms = std::min(outcome_.due_ms, ms); }
 
   machine::StoreTransaction& store_;
   const HubPolicy policy_;
   const int64_t now_ms_;
+  int64_t latest_ms_ = kNeverMs;
   HubChanges changes_;
   RetentionOutcome outcome_;
   std::map<std::string, HubScope> scopes_;                     // that were read

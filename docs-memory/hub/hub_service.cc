@@ -133,8 +133,8 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
   if (is_post && path == "/v1/filters") return Register(fiber, request, "filter");
   if (is_post && path == "/v1/schemas") return Register(fiber, request, "schema");
   if (is_post && path == "/v1/erase") return Register(fiber, request, "erase");
-  const bool is_admin =
-      absl::StartsWith(path, "/v1/tokens") || path == "/v1/epoch" || path == "/v1/upgrade";
+  const bool is_admin = absl::StartsWith(path, "/v1/tokens") || path == "/v1/epoch" ||
+                        path == "/v1/upgrade" || path == "/v1/revision-clock";
   if ((is_post && is_admin) || path == "/v1/retention") return Administer(fiber, request);
   if (is_push || is_pull) return Fail(405, "E_METHOD", "not with this method");
   return Fail(404, "E_NOT_FOUND", "there is nothing under this path");
@@ -148,7 +148,10 @@ HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
 }
 
 HubReply HubService::Ask(Fiber& fiber, HubCall call, Duration extra_time) {
-  call.now_ms = environment_.clock.Wall().ns / 1'000'000;
+  const auto time = client_.Ask(fiber, fiber.now() + options_.read_timeout,
+                                [](Fiber&, replica::Replica& one) { return one.ReadTime(); });
+  call.now_ms = (time.ok() ? time->clock : environment_.clock.Wall()).ns / 1'000'000;
+  if (time.ok()) call.provisional_ms = (time->clock - time->settled) / Milliseconds(1);
   for (bool is_fresh = false;; is_fresh = true) {
     const MonoTime deadline = fiber.now() + options_.read_timeout + extra_time;
     const auto result =
@@ -293,6 +296,12 @@ HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) 
   call.what = request.path() == "/v1/epoch" ? "epoch" : "policy";
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
   call.body = *std::move(envelope);
+  if (request.path() == "/v1/revision-clock") {
+    call.what = "revision-clock";
+    HubReply reply = Propose(fiber, call);
+    if (reply.status != 404) return reply;
+    return Fail(409, "E_UPGRADE", "upgrade all members and run `lockstep upgrade finish` first");
+  }
   if (request.method == "POST") return Propose(fiber, call);
   if (request.method != "GET") return Fail(405, "E_METHOD", "not with this method");
   const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);

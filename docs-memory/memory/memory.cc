@@ -94,7 +94,7 @@ Fraction Memory::trust() const { return FractionField(stored.document, "trust");
 int64_t Memory::at_ms() const {
   const auto at = DateMsOf(stored.document.Find("at").value_or(ValueRef()));
   // The revision is the same in every store that has this version.
-  return at ? ClampDate(*at) : static_cast<int64_t>(stored.meta.rev.ms);
+  return at ? ClampDate(*at) : TimeOfChange(stored.meta.rev, stored.meta.updated_ms);
 }
 
 Moment Memory::moment() const {

@@ -551,7 +551,8 @@ absl::Status Applier::PrepareTrim(Fiber& fiber, const machine::StoreView& view,
     }
     if (mutation.of_document() && mutation.op != MutationOp::kPut && !mutation.is_remote) {
       change.writes.push_back(
-          {Column::kSystem, TrimmedDeletionKey(mutation.collection), BigEndian64(mutation.rev.ms)});
+          {Column::kSystem, TrimmedDeletionKey(mutation.collection),
+           BigEndian64(static_cast<uint64_t>(TimeOfChange(mutation.rev, mutation.time_ms)))});
     }
     const auto drop = [&](Sequence version) {
       change.writes.push_back({Column::kHistory, OplogKey(version), std::nullopt});

@@ -24,7 +24,7 @@ constexpr limits::Tunable<size_t> kLookedAtMax{"docs.expiry_scanned_rows", 10'00
 absl::Status ExpirySweeper::SweepLocal(Fiber& fiber, WriteResult& result) {
   const CatalogRef catalog = work_.catalog();
   RETURN_IF_ERROR(SweepTimes(fiber, *catalog, result));
-  return SweepIndexes(fiber, *catalog, false, work_.now_ms(), result);
+  return SweepIndexes(fiber, *catalog, false, work_.deletion_ms(), result);
 }
 
 absl::Status ExpirySweeper::SweepSynced(Fiber& fiber, int64_t hub_ms, WriteResult& result) {
@@ -39,7 +39,7 @@ absl::Status ExpirySweeper::SweepSynced(Fiber& fiber, int64_t hub_ms, WriteResul
 absl::Status ExpirySweeper::SweepTimes(Fiber& fiber, const Catalog& catalog, WriteResult& result) {
   std::vector<std::pair<uint32_t, std::string>> ended;
   const std::string from = position_ && !position_->empty() ? *position_ : BigEndian32(0);
-  const std::string end = ExpiryKey(work_.now_ms() + 1, 0, "");
+  const std::string end = ExpiryKey(work_.deletion_ms() + 1, 0, "");
   const auto iterator = work_.rows().NewIterator(Column::kIndex);
   size_t looked_at = 0;
   std::string next;
@@ -57,7 +57,7 @@ absl::Status ExpirySweeper::SweepTimes(Fiber& fiber, const Catalog& catalog, Wri
   }
   RETURN_IF_ERROR(iterator->status());
   for (const auto& [collection, id] : ended)
-    RETURN_IF_ERROR(Expire(fiber, collection, id, work_.now_ms(), result));
+    RETURN_IF_ERROR(Expire(fiber, collection, id, work_.deletion_ms(), result));
   if (position_ != nullptr) *position_ = std::move(next);
   return absl::OkStatus();
 }

@@ -4,9 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/reader.h"
 #include "docs-memory/store/retention.h"
+#include "docs-memory/store/store_time.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -27,46 +27,6 @@ absl::Status CheckUnit(int64_t ms, int64_t now_ms) {
                absl::StrCat("needs milliseconds since 1970",
                             is_seconds ? absl::StrCat(", and looks like seconds: ", ms * 1000)
                                        : absl::StrCat(", and now is ", now_ms)));
-}
-
-// A change of the oplog that was made here. What was pulled has the times of others: it came before
-// the next one that was made here.
-struct OwnChange final {
-  Sequence sequence = 0;
-  int64_t rev_ms = 0;
-  int64_t time_ms = 0;
-};
-
-// The first from `from` on and before `end`.
-absl::StatusOr<std::optional<OwnChange>> NextOwn(Fiber& fiber, const ReadState& state,
-                                                 Sequence from, Sequence end) {
-  const auto iterator = state.view->NewIterator(Column::kHistory);
-  const std::string end_key = OplogKey(end);
-  for (iterator->Seek(fiber, OplogKey(from)); iterator->Valid() && iterator->key() < end_key;
-       iterator->Next(fiber)) {
-    ASSIGN_OR_RETURN(const Mutation mutation, DecodeOplogRow(iterator->value()));
-    if (mutation.is_remote || KeepsTimeOfBase(mutation)) continue;
-    return std::optional(OwnChange{FromBigEndian(iterator->key().substr(1)),
-                                   static_cast<int64_t>(mutation.rev.ms), mutation.time_ms});
-  }
-  RETURN_IF_ERROR(iterator->status());
-  return std::optional<OwnChange>();
-}
-
-// The last sequence whose revision is not later than that time.
-absl::StatusOr<Sequence> SequenceAt(Fiber& fiber, const ReadState& state, int64_t ms) {
-  Sequence low = state.state.history_from;  // everything before is known to be earlier
-  Sequence high = state.state.sequence + 1;
-  while (low < high) {
-    const Sequence middle = low + (high - low) / 2;
-    ASSIGN_OR_RETURN(const auto own, NextOwn(fiber, state, middle, high));
-    if (own && own->rev_ms <= ms) {
-      low = own->sequence + 1;
-    } else {
-      high = middle;
-    }
-  }
-  return low - 1;
 }
 
 absl::Status VersionGone(Sequence sequence) {
@@ -159,7 +119,7 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
   } else {
     then_ms = *options_.as_of_ms;
     RETURN_IF_ERROR(CheckUnit(then_ms, now_ms));
-    ASSIGN_OR_RETURN(sequence, SequenceAt(fiber, *state_, then_ms));
+    ASSIGN_OR_RETURN(sequence, SequenceAt(fiber, *state_, then_ms, now_ms));
   }
   RETURN_IF_ERROR(CheckFloor(*state_, sequence));
   // (The time may be one of changes that are not kept any more.)
@@ -178,9 +138,10 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
     std::optional<Found> found;
     if (record.meta.sequence > sequence) {
       ASSIGN_OR_RETURN(found, PastVersion(fiber, *state_, info_->id, id, sequence));
-      if (may_be_earlier && found && static_cast<int64_t>(found->meta.rev.ms) > then_ms)
+      if (may_be_earlier && found &&
+          TimeOfChange(found->meta.rev, found->meta.updated_ms) > then_ms)
         return VersionGone(sequence);
-    } else if (may_be_earlier && static_cast<int64_t>(record.meta.rev.ms) > then_ms) {
+    } else if (may_be_earlier && TimeOfChange(record.meta.rev, record.meta.updated_ms) > then_ms) {
       return VersionGone(sequence);
     } else if (!record.meta.deleted) {
       found = Found{id, record.meta, Document::FromBytes(std::string(record.document))};

@@ -88,13 +88,13 @@ absl::Status Retention::Trim(Fiber& fiber, WriteResult& result) {
   int64_t longest = work_.options().history_ms;
   for (const auto& [name, info] : catalog->collections)
     longest = std::max(longest, HistoryOf(*info, work_.options()));
-  RETURN_IF_ERROR(TrimOplog(fiber, work_.now_ms() - longest, result));
+  RETURN_IF_ERROR(TrimOplog(fiber, work_.deletion_ms() - longest, result));
   for (const auto& [name, info] : catalog->collections) {
     const int64_t history = HistoryOf(*info, work_.options());
     if (history == longest) continue;
     // Planted bug M195: versions go however young they are.
     const bool hurries = mutant::Enabled(mutant::kM195YoungVersionsGo);
-    const int64_t until_ms = work_.now_ms() - (hurries ? 0 : history);
+    const int64_t until_ms = work_.deletion_ms() - (hurries ? 0 : history);
     RETURN_IF_ERROR(TrimCollection(fiber, info->id, until_ms, result));
   }
   return absl::OkStatus();

@@ -37,6 +37,15 @@ constexpr uint64_t RevisionMsLimit(int64_t hub_ms) {
   return (hub_ms < 0 ? 0 : static_cast<uint64_t>(hub_ms)) + kClockSkewMsMax;
 }
 
+// Clocks that differ by more do not tell the same time of day.
+inline constexpr int64_t kClockErrorMsMax = 900'000;
+// When a change was made. Revisions keep their order if a clock steps back, but stay ahead once a
+// clock was far ahead. Then the writer's clock, `written_ms`, is the better guide.
+constexpr int64_t TimeOfChange(const Revision& rev, int64_t written_ms) {
+  const auto rev_ms = static_cast<int64_t>(rev.ms);
+  return written_ms > 0 && written_ms < rev_ms - kClockErrorMsMax ? written_ms : rev_ms;
+}
+
 // What a store's revisions say of their node: the store, with ten of its digits, and which of its
 // openings made them. (When its clock goes back, that counts as another opening.) A copy of a
 // store, and one that comes back from a backup, are opened by themselves: so they never make a

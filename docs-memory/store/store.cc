@@ -14,6 +14,7 @@
 #include "docs-memory/store/published_state.h"
 #include "docs-memory/store/store_log.h"
 #include "docs-memory/store/store_rows.h"
+#include "docs-memory/store/store_time.h"
 #include "docs-memory/store/text_migration.h"
 #include "docs-memory/store/unit_of_work.h"
 #include "framework/base/status_macros.h"
@@ -123,6 +124,7 @@ class Store::Core final {
   HybridClock clock_;     // of revisions
   TrimProgress trimmed_;  // of the oplog
   std::string sweep_position_;
+  int64_t deletion_horizon_ms_ = INT64_MAX;  // during maintenance
   GroupCommit writes_;
   PublishedState published_;
   IndexBuilder builder_;
@@ -306,6 +308,7 @@ void Store::Core::RunLog() {
 WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   std::unique_ptr<machine::StoreTransaction> transaction = rows_.Begin();
   UnitOfWork work(environment_, request_options_, rows_.applier(), clock_, *transaction);
+  work.set_deletion_horizon(deletion_horizon_ms_);
   Executor executor(work, trimmed_, &sweep_position_);
   Receipts receipts(*transaction);
   WriteGroup group;
@@ -432,18 +435,23 @@ void Store::Core::Fail(const absl::Status& status) {
 }
 
 void Store::Core::RunMaintenance(Fiber& fiber) {
-  for (;;) {
+  for (DeletionHorizon horizon;;) {
     fiber.SleepFor(options_.maintenance_interval);
     if (!writes_.failure().ok()) return;
     if (is_rewriting_) continue;
     absl::Status status = CutLog(fiber);
     if (status.ok()) status = rows_.StartFileWork(log_->bytes());
     if (!status.ok()) return Fail(status);
+    const int64_t now_ms = environment_.clock.Wall().ns / 1'000'000;
+    const auto horizon_ms = horizon.Find(fiber, *ReadStateRef(published_.state()), now_ms);
+    // The clock may jump while the writes wait.
+    deletion_horizon_ms_ = std::min(horizon_ms.value_or(now_ms), now_ms);
     for (const Kind kind : {Kind::kSweep, Kind::kTrim}) {
       Operation operation;
       operation.kind = kind;
       (void)Write(fiber, std::move(operation));  // what is refused now is done the next time
     }
+    deletion_horizon_ms_ = INT64_MAX;
   }
 }
 

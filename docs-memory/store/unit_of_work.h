@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_STORE_UNIT_OF_WORK_H_
 #define LOCKSTEP_DOCS_MEMORY_STORE_UNIT_OF_WORK_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -65,6 +66,9 @@ class UnitOfWork final {
   int64_t now_ms() const { return now_ms_; }
   // ... by the hub's clock, as far as that is known. Revisions are made of it.
   int64_t hub_now_ms() const { return now_ms_ + state().sync.clock_offset_ms; }
+  // The time by which expired documents and old versions are deleted (store_time.h).
+  int64_t deletion_ms() const { return std::min(now_ms_, horizon_ms_); }
+  void set_deletion_horizon(int64_t ms) { horizon_ms_ = ms; }
 
   const std::vector<Mutation>& mutations() const { return mutations_; }
   // Of their documents.
@@ -89,6 +93,7 @@ class UnitOfWork final {
   HybridClock& clock_;
   ReusingTransaction transaction_;
   const int64_t now_ms_;
+  int64_t horizon_ms_ = INT64_MAX;
   std::vector<Mutation> mutations_;
   size_t bytes_ = 0;
   std::optional<Savepoint> savepoint_;

@@ -12,6 +12,7 @@
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/mutants.h"
+#include "docs-memory/sync/progress_check.h"
 #include "docs-memory/sync/tunables.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -132,11 +133,11 @@ absl::Status Syncer::Once(Fiber& fiber) {
 }
 
 absl::Status Syncer::OnceThrough(Fiber& fiber) {
+  ProgressCheck progress;
   do {
+    RETURN_IF_ERROR(progress.Visit({state().checkpoint}));
     RETURN_IF_ERROR(PushAll(fiber));
-    for (bool more = true; more;) {
-      ASSIGN_OR_RETURN(more, PullPage(fiber, PullWait::kLinear));
-    }
+    RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
   } while (std::exchange(must_push_, false));
   if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
   if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
@@ -169,11 +170,10 @@ void Syncer::Run(Fiber& fiber) {
     halves.Spawn("sync.catalog", [this](Fiber& sharing) { KeepSharingCatalog(sharing); });
   int failed = 0;
   for (;;) {
-    if (const auto pulled = PullPage(fiber, PullWait::kForNews); pulled.ok()) {
-      failed = 0;
-    } else {
-      BackOff(fiber, pulled.status(), &failed);
-    }
+    const uint64_t before = status_.pulled;
+    const absl::Status pulled = PullAll(fiber, PullWait::kForNews);
+    if (pulled.ok() || status_.pulled > before) failed = 0;
+    if (!pulled.ok()) BackOff(fiber, pulled, &failed);
   }
 }
 
@@ -222,10 +222,20 @@ absl::Status Syncer::FollowClock(Fiber& fiber, int64_t server_ms) {
 absl::Status Syncer::PushAll(Fiber& fiber) {
   is_push_forbidden_ = false;
   absl::StatusOr<bool> more = true;
-  while (more.ok() && *more) more = PushSome(fiber);
+  for (ProgressCheck progress; more.ok() && *more; more = PushSome(fiber))
+    RETURN_IF_ERROR(progress.Visit({first_, LastVerdict(), skipped_from_}));
   if (!is_push_forbidden_) return more.status();
   ASSIGN_OR_RETURN(const bool is_held, HoldBookkeeping(fiber));
   return is_held ? absl::OkStatus() : more.status();
+}
+
+absl::Status Syncer::PullAll(Fiber& fiber, PullWait wait) {
+  for (ProgressCheck progress;;) {
+    ASSIGN_OR_RETURN(const bool more, PullPage(fiber, wait));
+    if (!more) return absl::OkStatus();
+    RETURN_IF_ERROR(progress.Visit({state().checkpoint, reconciled_.since, first_,
+                                    std::max(next_verdict_page_, LastVerdict()), ended_}));
+  }
 }
 
 MonoTime Syncer::ReportDue() const {
@@ -384,6 +394,15 @@ absl::Status Syncer::AskHubTime(Fiber& fiber, const Revision& next) {
 
 // Nobody has seen the changes whose revisions are ahead of time, so they may get others.
 absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
+  // Other stores hold that revision too, so only the hub can give way.
+  if (const uint64_t seen_ms = state().seen.ms; seen_ms > RevisionMsLimit(server_ms)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "E_CLOCK_SKEW: this store has synced revisions that are ",
+        (static_cast<int64_t>(seen_ms) - server_ms) / 1000,
+        " s ahead of the hub; its changes stay queued. If the hub's clock is right, its "
+        "administrator must ",
+        R"(POST /v1/revision-clock {"at_least_ms": )", seen_ms, "} (docs/operations/clocks.md)"));
+  }
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.clock",
                           {{"error", "E_CLOCK_SKEW"}, {"ahead_ms", store_.now_ms() - server_ms}});
   marks::Reach(kMarkClockRepaired);
@@ -557,7 +576,7 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   request.count_max = options_.pull_count;
   request.floor = floor_;
   request.lineage = sync.lineage.mark;
-  request.acknowledged = verdicts_.empty() ? 0 : verdicts_.rbegin()->first;
+  request.acknowledged = LastVerdict();
   request.wants_versions = reconciled_.refill.has_value();
   // (That something is absent is only known if no page is older than the one before.)
   request.is_linear = wait == PullWait::kLinear || sync.reconciling;

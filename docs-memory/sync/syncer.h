@@ -120,6 +120,8 @@ class Syncer final {
   // Tells a hub that was restored that there are no changes any more from that number on, up to
   // the next that is queued.
   absl::Status Skip(Fiber& fiber, uint64_t life, uint64_t from);
+  absl::Status PullAll(Fiber& fiber, PullWait wait);
+  uint64_t LastVerdict() const { return verdicts_.empty() ? 0 : verdicts_.rbegin()->first; }
   // Whether there is more.
   absl::StatusOr<bool> PullPage(Fiber& fiber, PullWait wait);
   absl::Status StartReconciling(Fiber& fiber, uint64_t life,
@@ -196,9 +198,11 @@ class Syncer final {
   Reconciled reconciled_;
   bool is_push_forbidden_ = false;  // by the last answer in PushAll
   int64_t retry_after_ms_ = 0;
-  bool must_push_ = false;  // a pull has queued changes
-  uint64_t reported_ = 0;   // checkpoint, to the hub
-  uint64_t floor_ = 0;      // of the hub, when everything was begun to be pulled
+  uint64_t skipped_from_ = 0;  // in the last Skip
+  uint64_t ended_ = 0;         // documents that EndDocuments has deleted
+  bool must_push_ = false;     // a pull has queued changes
+  uint64_t reported_ = 0;      // checkpoint, to the hub
+  uint64_t floor_ = 0;         // of the hub, when everything was begun to be pulled
   MonoTime reported_at_;
   std::optional<int64_t> hub_ms_;  // the hub's time in its last answer to a push
   bool is_throttled_ = false;      // the last refusal was for the token's rate

@@ -19,6 +19,7 @@ constexpr limits::Tunable<size_t> kChunkBytes{"sync.requeue_chunk_bytes", size_t
 }  // namespace
 
 absl::Status Syncer::Skip(Fiber& fiber, uint64_t life, uint64_t from) {
+  skipped_from_ = from;
   const ReadStateRef read = store_.state();
   ASSIGN_OR_RETURN(const auto queued, ReadQueue(fiber, *read, from, 1, 1));
   const uint64_t next = queued.empty() ? read->state.sync.next_number : queued[0].number;

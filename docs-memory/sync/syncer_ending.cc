@@ -22,6 +22,7 @@ absl::StatusOr<bool> Syncer::EndDocuments(Fiber& fiber, int64_t server_ms) {
   sweep.kind = Operation::Kind::kSweep;
   sweep.hub_ms = std::max<int64_t>(server_ms, 1);
   ASSIGN_OR_RETURN(const WriteResult ended, store_.Write(fiber, std::move(sweep)));
+  ended_ += ended.deleted;
   must_push_ = must_push_ || ended.deleted > 0;
   return ended.deleted > 0;
 }

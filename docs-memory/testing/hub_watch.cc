@@ -130,6 +130,10 @@ class HubWatch::Machine final : public machine::StateMachine {
     hub_.LeaderDuty(fiber, proposer);
   }
   uint32_t HighestMachineVersion() const override { return hub_.HighestMachineVersion(); }
+  absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
+                                       machine::ApplyContext& context) override {
+    return hub_.MigrateToMachineVersion(fiber, version, context);
+  }
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override {
     ASSIGN_OR_RETURN(const std::string mark, FindMark(fiber, view, watch_.erased_marks_));
     if (!mark.empty())

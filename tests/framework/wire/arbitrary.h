@@ -148,7 +148,7 @@ class Arbitrary final {
       case 9:
         return SnapshotResume{Number(), Number(), Number()};
       case 10:
-        return Progress{Number()};
+        return Progress{Number(), static_cast<int64_t>(Number())};
       case 12:
         return Question{GroupId(Number()), Number(), raft::Term(Number()), Number(),
                         NodeId(Number())};

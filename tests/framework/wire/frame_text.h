@@ -25,7 +25,7 @@ class FrameText final {
          f.directory, f.expected_directory, f.address);
     for (const Start& one : f.starts) Line("start", one.number, one.id, one.batch);
   }
-  void operator()(const Progress& f) { Line("progress", f.batch); }
+  void operator()(const Progress& f) { Line("progress", f.batch, f.wall_ns); }
   void operator()(const Question& f) {
     Line("question", f.group, f.id, f.term, f.count, f.replica);
   }
