@@ -90,6 +90,8 @@ VirtualTime NodeClock::ToVirtual(MonoTime instant) const {
 void NodeClock::StepWall(Duration delta) {
   if (delta == Duration::zero()) return;
   wall_minus_monotonic_ns_ += delta.count();
+  const WallTime unfrozen{MonotonicAt(world_.now()) + wall_minus_monotonic_ns_};
+  greatest_lead_ = std::max(greatest_lead_, unfrozen - TrueWallTime(world_));
   world_.CountFault(FaultClass::kClockStep);
   world_.Note({node_, EventKind::kNemesis, StreamId("clock.step")},
               static_cast<uint64_t>(delta.count()));

@@ -38,6 +38,8 @@ class NodeClock final : public runtime::Clock {
   // (nemesis) From now on the clocks gain `ppm` (lose, if negative). REQUIRES: |ppm| <= 500,000.
   // Timers that were converted before must be converted again.
   void SetDrift(int64_t ppm);
+  // The most that steps have ever put the wall clock ahead of the true time.
+  Duration greatest_lead() const { return greatest_lead_; }
   int64_t drift_ppm() const { return drift_ppm_; }
 
  private:
@@ -52,6 +54,7 @@ class NodeClock final : public runtime::Clock {
   int64_t wall_minus_monotonic_ns_ = 0;
   VirtualTime frozen_until_;
   WallTime frozen_at_;
+  Duration greatest_lead_{0};
 };
 
 // What an honest wall clock shows.
