@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "cli/simulate/seed_mix.h"
+#include "docs-memory/testing/devices_universe.h"
 #include "docs-memory/testing/memory_universe.h"
 #include "docs-memory/testing/names_universe.h"
 #include "docs-memory/testing/reference/hub_universe.h"
@@ -62,6 +63,11 @@ sim::RunResult RunSharing(uint64_t seed, const sim::Tape* replay) {
 
 sim::RunResult RunSync(uint64_t seed, const sim::Tape* replay) {
   sim::SmallLimitsScope limits(seed, replay);
+  if (base::KeyedDraw(seed, "sync.devices", 0, 0) % 4 == 0) {
+    const docs::DevicesReport report = docs::RunDevicesUniverse({.seed = seed});
+    return ResultOf(limits.tape(), "devices", report.failure, base::Checksum64(report.documents, 0),
+                    report.writes);
+  }
   const docs::SyncUniverseReport report =
       docs::RunSyncUniverse({.seed = docs::kFirstSeedWithHubWriters + seed,
                              .operator_mistakes = HasOperatorMistakes(seed)});
