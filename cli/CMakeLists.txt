@@ -41,7 +41,7 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/cli/counter_files.inc CONT
 
 # All subcommands together.
 lockstep_library(application
-  SOURCES application.cc kv/kv_command.cc clock_command.cc log_level_command.cc new_command.cc ui_command.cc HEADERS application.h ui_command.h
+  SOURCES application.cc backup/outbox_command.cc kv/kv_command.cc clock_command.cc log_level_command.cc new_command.cc ui_command.cc HEADERS application.h ui_command.h
   DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_partition_commands LIBS CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.

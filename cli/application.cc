@@ -50,7 +50,8 @@ void GroupCommandsInHelp(CLI::App& root) {
         "lease", "lock", "elect", "ranges", "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
-        "move-leader", "alarm", "downgrade", "log-level", "clock", "admin", "doctor", "ui"}},
+        "move-leader", "alarm", "downgrade", "log-level", "clock", "outbox", "admin", "doctor",
+        "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
       {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
@@ -109,7 +110,7 @@ void Application::AddAll(std::string_view first_word) {
   if (!is_client) Add({AddServe(*app_, manner_->environment)});
   Add({AddStatus(*app_), AddInspect(*app_)});
   Add(AddMember(*app_));
-  Add({AddLogLevel(*app_), AddClock(*app_)});
+  Add({AddLogLevel(*app_), AddClock(*app_), AddOutboxRelease(*app_)});
   Add({AddLeader(*app_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));

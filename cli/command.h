@@ -36,6 +36,7 @@ std::vector<Command> AddMember(CLI::App& root);
 Command AddLeader(CLI::App& root);
 Command AddClock(CLI::App& root);
 Command AddLogLevel(CLI::App& root);
+Command AddOutboxRelease(CLI::App& root);
 Command AddUpgrade(CLI::App& root);
 Command AddVersion(CLI::App& root);
 // The same in etcdctl's words.

@@ -58,22 +58,27 @@ struct Delivery final {
     std::string trusted_pem{};  // the CA certificates, required for https://
   };
 
-  // Sends an HTTP POST with the headers Idempotency-Key (id) and Lockstep-Fencing-Token. Returns OK
-  // for a 2xx status, whatever its body. Does not follow redirects. Suspends.
-  // If the URL has 16 requests in flight, its host 64, or a Retry-After has not elapsed, the
-  // handler is unwound in its first Post and called again later. That does not count as a failure.
+  // Sends an HTTP POST with the headers Idempotency-Key (key) and Lockstep-Fencing-Token. Returns
+  // OK for a 2xx status, whatever its body. Does not follow redirects. Suspends. If the URL has 16
+  // requests in flight, its host 64, or a Retry-After has not elapsed, the handler is unwound in
+  // its first Post and called again later. That does not count as a failure.
   absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
   absl::Status Post(std::string_view url, std::string body) const;
 
-  // The same in all attempts, and higher for later messages. A receiver drops repeats by it.
+  // The same in all attempts, and higher for later messages. Other clusters use the same ids, and
+  // so does this one after a restore.
   uint64_t id;
-  // Higher for each new leader. A receiver that rejects lower tokens shuts out a deposed leader.
+  // Higher for each new leader, also after a restore. A receiver that rejects lower tokens shuts
+  // out a deposed leader.
   uint64_t fencing_token;
   // How many failed attempts were recorded. Return OK to give a message up.
   uint64_t failures;
   Fiber& fiber;
   runtime::Environment& environment;
   service::PostGate* gate = nullptr;  // for the framework
+  // A receiver drops repeats by it. The same in all attempts, also after a restore, and used by no
+  // other message of any cluster. Before the members have agreed on protocol version 8, it is `id`.
+  std::string key = std::to_string(id);
 };
 
 }  // namespace lockstep

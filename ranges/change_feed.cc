@@ -188,17 +188,22 @@ absl::Status ChangeFeed::Poll(Fiber& fiber, const v1::ChangesRequest& request, M
                               v1::ChangesResponse& response) {
   ASSIGN_OR_RETURN(FeedPosition position, PositionOf(request));
   RETURN_IF_ERROR(partitions_.Map(fiber, deadline).status());
+  ASSIGN_OR_RETURN(const uint64_t history,
+                   partitions_.history().Id(fiber, request.history(), deadline));
+  response.set_history(history);
   if (position.after == 0) {
     ASSIGN_OR_RETURN(const Stamp now, partitions_.Draw(fiber, deadline));
     response.set_complete_up_to(now);
     return absl::OkStatus();
   }
-  RETURN_IF_ERROR(partitions_.CheckIsPast(fiber, position.after, "the 'after' stamp", deadline));
+  RETURN_IF_ERROR(
+      partitions_.CheckIsOfHistory(fiber, position.after, "the 'after' stamp", deadline));
   const size_t bytes = request.page_bytes() == 0
                            ? kPageBytesMax
                            : std::min<size_t>(request.page_bytes(), kPageBytesMax);
   if (position.until != 0) {
-    RETURN_IF_ERROR(partitions_.CheckIsPast(fiber, position.until, "the 'until' stamp", deadline));
+    RETURN_IF_ERROR(
+        partitions_.CheckIsOfHistory(fiber, position.until, "the 'until' stamp", deadline));
     return Page(*this, position, bytes, deadline, response).Fill(fiber);
   }
   const MonoTime wait_end =

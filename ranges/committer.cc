@@ -332,7 +332,7 @@ absl::Status Committer::Commit(Fiber& fiber, v1::CommitRequest request, MonoTime
   RETURN_IF_ERROR(partitions.Map(fiber, deadline).status());
   if (request.read_stamp() != 0) {
     RETURN_IF_ERROR(
-        partitions.CheckIsPast(fiber, request.read_stamp(), "the read stamp", deadline));
+        partitions.CheckIsOfHistory(fiber, request.read_stamp(), "the read stamp", deadline));
   }
   if (request.writes().empty()) {
     // All its reads were at one stamp, which is its place in the order.

@@ -119,7 +119,8 @@ absl::Status Gateway::CheckSpace(Fiber& fiber, size_t bytes) const {
   }
   if (!is_disk_short_(fiber)) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      "this node's disk has too little space left: delete keys, or enlarge the disk" +
+      "this node's disk has too little space left: delete keys and release holds, or enlarge the "
+      "disk" +
       std::string(kNothingHappened));
 }
 

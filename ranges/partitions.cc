@@ -192,4 +192,10 @@ absl::Status Partitions::CheckIsPast(Fiber& fiber, Stamp stamp, const char* what
       what, " ", stamp, " is not one that this cluster has handed out: take it from Begin"));
 }
 
+absl::Status Partitions::CheckIsOfHistory(Fiber& fiber, Stamp stamp, const char* what,
+                                          MonoTime deadline) {
+  RETURN_IF_ERROR(CheckIsPast(fiber, stamp, what, deadline));
+  return history_->CheckNotLost(fiber, stamp, what, deadline);
+}
+
 }  // namespace lockstep::ranges

@@ -13,6 +13,7 @@
 #include "ranges/partition_map.h"
 #include "ranges/proto/messages.h"
 #include "ranges/router.h"
+#include "ranges/stamp_history.h"
 
 namespace lockstep::ranges {
 
@@ -72,6 +73,11 @@ class Partitions final {
   absl::StatusOr<Stamp> Recent(Fiber& fiber, MonoTime deadline);
   // INVALID_ARGUMENT: the clock has not handed out that stamp yet. `what` names it.
   absl::Status CheckIsPast(Fiber& fiber, Stamp stamp, const char* what, MonoTime deadline);
+  // Likewise, and OUT_OF_RANGE if a restore has lost the state at that stamp.
+  absl::Status CheckIsOfHistory(Fiber& fiber, Stamp stamp, const char* what, MonoTime deadline);
+  // Borrows it. Call it before the first request.
+  void set_history(StampHistory& history) { history_ = &history; }
+  StampHistory& history() { return *history_; }
   // The greatest that this node has seen; 0 at first.
   Stamp known() const { return known_; }
   // Roughly the present stamp, once this node has seen any.
@@ -84,6 +90,7 @@ class Partitions final {
   runtime::Environment& environment_;
   replica::GroupClient clock_;
   FindMap find_map_;
+  StampHistory* history_ = nullptr;
   Router router_{environment_, clock_};
   std::set<GroupId> upgraded_;
   Stamp known_ = 0;

@@ -34,7 +34,7 @@ class Reader::Run final {
     RETURN_IF_ERROR(SortKeys(request));
     stamp_ = request.read_stamp();
     if (stamp_ != 0) {
-      RETURN_IF_ERROR(partitions_.CheckIsPast(fiber, stamp_, "the read stamp", deadline_));
+      RETURN_IF_ERROR(partitions_.CheckIsOfHistory(fiber, stamp_, "the read stamp", deadline_));
     } else if (by_partition_.size() == 1 && request.ranges().empty()) {
       ASSIGN_OR_RETURN(const bool is_read, ReadNewest(fiber, response));
       if (is_read) return absl::OkStatus();
@@ -80,7 +80,10 @@ class Reader::Run final {
     ASSIGN_OR_RETURN(internal::Answer answer,
                      partitions_.Read(fiber, *partition, query, kNewest, deadline_));
     if (answer.result().code() != internal::Result::DONE) return false;
-    response.set_read_stamp(std::max(known, answer.result().stamp()));
+    const Stamp stamp = std::max(known, answer.result().stamp());
+    // The client may commit with this stamp.
+    if (partitions_.history().MayBeLost(stamp)) return false;
+    response.set_read_stamp(stamp);
     response.mutable_rows()->Swap(answer.mutable_result()->mutable_rows());
     return true;
   }

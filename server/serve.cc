@@ -286,6 +286,7 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   options.backup.scheduler = scheduler;  // the service may have replaced all of `backup`
   AddDiagnostics(plan, scheduler, options);
   options.backup.service = service.name();
+  options.backup.holds_outbox = plan.holds_outbox;
   if (options.make_http && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
   if (plan.fiber_stack_bytes != 0) options.fiber_stack_bytes = plan.fiber_stack_bytes;
   if (plan.divergence_check_interval)

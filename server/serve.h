@@ -43,6 +43,7 @@ struct ServePlan {
   backups::SchedulerOptions backup_schedules;
   uint32_t client_threads = 0;
   bool forces_new_cluster = false;
+  bool holds_outbox = false;  // BackupOptions
   bool fences_out_etcd = false;
   bool only_checks = false;  // --check-config
 };

@@ -92,6 +92,10 @@ class ServiceCommand final {
                 {"admin-cert-cn", &admin_.common_names, false,
                  "Common names of client certificates that may make admin calls"}},
                "initial-cluster-token");
+    flags_.Add({{"hold-outbox", &flags_.settings().hold_outbox, true,
+                 "With --restore-from or --force-new-cluster: deliver no message until `lockstep "
+                 "outbox release`"}},
+               "force-new-cluster");
     flags_.Find("advertise-client-urls")->help =
         "Client URLs to advertise (default: --listen-client-urls)";
     flags_.Find("initial-advertise-peer-urls")->help =
@@ -135,6 +139,11 @@ class ServiceCommand final {
     }
     if (is_restore() && !flags_.settings().join.empty()) {
       return absl::InvalidArgumentError("--restore-from starts a new cluster: leave out --join");
+    }
+    if (flags_.settings().hold_outbox && !is_restore() && !flags_.settings().force_new_cluster) {
+      return absl::InvalidArgumentError(
+          "--hold-outbox needs --restore-from or --force-new-cluster; the hold then lasts without "
+          "the flag");
     }
     if (options_.check) RETURN_IF_ERROR(options_.check());
     return server::ServicePlanOf(service_.name(), flags_.settings(), admin_);

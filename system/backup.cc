@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/history_keeper.h"
 #include "framework/recovery/restored_groups.h"
 #include "kv/state/kv_machine.h"
 #include "ranges/coverage.h"
@@ -28,7 +29,7 @@ absl::Status BumpKeyspace(Fiber& fiber, machine::GroupStore& rows, const Restore
 absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupId main,
                            RestoreOptions restore) {
   restore.skips_to_clock &=
-      restore.revision_bump > 0 && groups.AgreedVersion(main) >= wire::kSmallResultsVersion;
+      restore.revision_bump > 0 && groups.AgreedVersion(main) >= replica::kHistoriesVersion;
   RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(main), restore));
   if (!groups.Has(kSystemGroup)) return groups.SetHostedGroups(fiber, {});
   ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,

@@ -94,6 +94,11 @@ bool ParseRow(const SystemRow& row, Catalog& catalog) {
     catalog.backup_schedules[std::string(name)] = row.value;
     return true;
   }
+  if (absl::ConsumePrefix(&name, kLostStampsPrefix)) {
+    ranges::Stamp after = 0;
+    return absl::SimpleAtoi(name, &after) &&
+           absl::SimpleAtoi(row.value, &catalog.lost_stamps[after]);
+  }
   if (absl::ConsumePrefix(&name, kGroupsPrefix)) {
     return absl::SimpleAtoi(name, &id) && ParseGroup(GroupId(id), row.value, catalog);
   }

@@ -25,6 +25,7 @@ inline constexpr char kRowsPrefix[] = "_/";
 // Every change of the catalog writes it, and is guarded by its revision.
 inline constexpr char kCatalogKey[] = "_/catalog";
 inline constexpr char kBackupSchedulesPrefix[] = "_/backups/schedules/";
+inline constexpr char kLostStampsPrefix[] = "_/clock/lost/";
 inline constexpr char kConfigPrefix[] = "_/config/";
 // Of a bound that an operator chooses.
 inline constexpr size_t kBoundBytesMax = 128;
@@ -43,6 +44,7 @@ struct Catalog final {
   std::vector<ranges::Partition> spares;                // without keys
   std::set<GroupId> automatic;  // partitions whose first key does not come from `partitions create`
   Layout layout;
+  std::map<ranges::Stamp, ranges::Stamp> lost_stamps;  // lost_stamps.h
 
   int64_t Setting(const std::string& name, int64_t otherwise = 0) const;
   GroupId NextGroup() const;

@@ -4,8 +4,10 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/backup/history_calls.h"
 #include "framework/node/timeouts.h"
 #include "ranges/partitions.h"
+#include "system/lost_stamps.h"
 
 namespace lockstep::system {
 namespace {
@@ -130,6 +132,11 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
     ASSIGN_OR_RETURN(const replica::ReplicaStatus status, system_.Status(fiber, deadline));
     SystemChange change{{{kCatalogKey, ""}}};
     RETURN_IF_ERROR(plan(catalog_, status.configuration.voters, change));
+    if (revision == 0) {
+      // A snapshot, or a backup from before the system group, has no place for this row.
+      ASSIGN_OR_RETURN(const machine::History history, replica::HistoryOf(fiber, main_, deadline));
+      if (history.is_restored()) AddLostStamps(kFirstStamp, ranges::kNewest, change);
+    }
     const absl::StatusOr<bool> is_done =
         TookEffect(system_.Propose(fiber, ChangeIfUnchangedCommand(change, kCatalogKey, revision),
                                    deadline, machine::Purpose::kUpkeep));

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "system/named_holds.h"
+#include "system/placement/survey.h"
+#include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 
 namespace lockstep::system {
@@ -43,22 +44,37 @@ void PublishHolds(Fiber& fiber, replica::GroupClient& system, NodeId self,
 }
 
 absl::StatusOr<ranges::Stamp> LowerToHolds(Fiber& fiber, replica::GroupClient& system,
-                                           ranges::Stamp horizon) {
+                                           ranges::Stamp horizon, KeptHolds kept) {
   ASSIGN_OR_RETURN(
       const std::vector<SystemRow> rows,
       RowsOfAnswer(system.Query(fiber, RowsQuery(kHoldsPrefix), replica::Consistency::kLinearizable,
                                 fiber.now() + kHoldsTimeout)));
   ranges::Stamp oldest = horizon;
+  std::optional<ranges::Stamp> of_writers;
   for (const SystemRow& row : rows) {
-    const std::pair<std::string, std::string> words = absl::StrSplit(row.value, ' ');
-    ranges::Stamp held = 0;
-    ranges::Stamp renewed = 0;
-    if (absl::SimpleAtoi(words.first, &held) && absl::SimpleAtoi(words.second, &renewed) &&
-        renewed >= horizon) {
-      oldest = std::min(oldest, held);
-    }
+    const HoldRow hold = HoldRow::Of(row);
+    if (hold.expires < horizon || (kept == KeptHolds::kOfBackups && !hold.is_of_backup)) continue;
+    oldest = std::min(oldest, hold.stamp);
+    if (hold.owner == HoldRow::kWriters)
+      of_writers = std::min(of_writers.value_or(horizon), hold.stamp);
   }
-  return oldest;
+  return kept == KeptHolds::kOfWriters ? of_writers.value_or(oldest) : oldest;
+}
+
+std::optional<bool> IsAnotherDiskShort(Fiber& fiber, replica::GroupClient& main, NodeId self) {
+  const MonoTime deadline = fiber.now() + kHoldsTimeout;
+  const auto list = main.Members(fiber, deadline);
+  if (!list.ok()) return false;
+  const std::vector<replica::Member>& members = (*list)->members;
+  if (members.size() == 1) return std::nullopt;
+  bool is_short = false;
+  ranges::InParallel(fiber, members.size(), [&](Fiber& own, size_t i) {
+    if (members[i].id == self) return;
+    const auto reply = main.node_calls().Call(own, members[i].id, kReportMethod, "", deadline);
+    admin::v1::NodeReport report;
+    is_short |= reply.ok() && report.ParseFromString(*reply) && report.free_bytes() == 0;
+  });
+  return is_short;
 }
 
 }  // namespace lockstep::system

@@ -4,6 +4,7 @@
 #define LOCKSTEP_SYSTEM_HISTORY_HOLDS_H_
 
 #include <functional>
+#include <optional>
 
 #include "ranges/partitions.h"
 #include "ranges/scan_holds.h"
@@ -14,9 +15,20 @@ namespace lockstep::system {
                                ranges::Partitions& partitions, ranges::ScanHolds& holds,
                                const std::function<Duration()>& history);
 
-// `horizon`, or the oldest stamp that a node has held since then. Suspends.
+// What a shortage of space leaves of the holds.
+enum class KeptHolds {
+  kAll,
+  kOfWriters,  // if users who may write all keys have named holds, only those
+  kOfBackups,
+};
+
+// Whether another member reports that its disk is short of space; nothing if there is no other
+// member. Suspends.
+std::optional<bool> IsAnotherDiskShort(Fiber& fiber, replica::GroupClient& main, NodeId self);
+
+// `horizon`, or the oldest stamp that was held since then. Suspends.
 absl::StatusOr<ranges::Stamp> LowerToHolds(Fiber& fiber, replica::GroupClient& system,
-                                           ranges::Stamp horizon);
+                                           ranges::Stamp horizon, KeptHolds kept);
 
 }  // namespace lockstep::system
 

@@ -3,11 +3,13 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "ranges/proto/ranges.pb.h"
+#include "system/lost_stamps.h"
 #include "system/system_rows.h"
 
 namespace lockstep::system {
@@ -48,9 +50,8 @@ absl::Status ListHolds(Fiber& fiber, replica::GroupClient& system, ranges::Stamp
   if (!rows.ok()) return HoldsUnavailable();
   response.clear_holds();
   for (const SystemRow& row : *rows) {
-    const std::pair<std::string, std::string> words = absl::StrSplit(row.value, ' ');
-    const ranges::Stamp expires = ranges::ParseNumber(words.second).value_or(0);
-    if (expires < now) {
+    const HoldRow stored = HoldRow::Of(row);
+    if (stored.expires < now) {
       system
           .Propose(fiber, ChangeIfUnchangedCommand({{}, {row.key}}, row.key, row.revision),
                    deadline)
@@ -59,42 +60,105 @@ absl::Status ListHolds(Fiber& fiber, replica::GroupClient& system, ranges::Stamp
     }
     HoldResponse::Hold& hold = *response.add_holds();
     hold.set_name(row.key.substr(sizeof(kNamedHoldsPrefix) - 1));
-    hold.set_stamp(ranges::ParseNumber(words.first).value_or(0));
-    hold.set_expires(expires);
+    hold.set_stamp(stored.stamp);
+    hold.set_expires(stored.expires);
   }
   return absl::OkStatus();
 }
 
-absl::Status ServeHold(Fiber& fiber, const NamedHoldParts& parts, const HoldRequest& request,
-                       MonoTime deadline, HoldResponse& response) {
+// A reader changes only its own holds. It may take over one without an owner, and so continue its
+// chain of backups after an upgrade.
+bool MayChange(const std::string& caller, const HoldRow& hold, const HoldRequest& request) {
+  if (caller == HoldRow::kWriters || caller == hold.owner) return true;
+  return hold.owner.empty() && !(hold.is_of_backup && request.release());
+}
+
+// `times` is the start of the new row.
+absl::Status ChangeHold(Fiber& fiber, replica::GroupClient& system, const std::string& caller,
+                        const HoldRequest& request, const std::string& times, MonoTime deadline) {
+  const std::string key = kNamedHoldsPrefix + request.name();
+  for (;;) {
+    // If the row is out of date, the command has no effect.
+    const auto rows = RowsOfAnswer(
+        system.Query(fiber, RowQuery(key), replica::Consistency::kSerializable, deadline));
+    if (!rows.ok()) return HoldsUnavailable();
+    const SystemRow row = rows->empty() ? SystemRow() : rows->front();
+    const HoldRow hold = HoldRow::Of(row);
+    if (!MayChange(caller, hold, request)) {
+      return absl::PermissionDeniedError(
+          "etcdserver: permission denied: changing another user's hold needs write permission on "
+          "all keys of the partitions");
+    }
+    SystemChange change;
+    if (request.release()) {
+      change.deletes.push_back(key);
+    } else {
+      change.puts.emplace_back(key, absl::StrCat(times, " ", caller));
+    }
+    const auto is_done = TookEffect(
+        system.Propose(fiber, ChangeIfUnchangedCommand(change, key, row.revision), deadline));
+    if (!is_done.ok()) return HoldsUnavailable();
+    if (*is_done) return absl::OkStatus();
+  }
+}
+
+absl::Status ServeNoteRestore(Fiber& fiber, const NamedHoldParts& parts,
+                              const edge::GrpcRequest& call) {
+  ranges::Login login;
+  ASSIGN_OR_RETURN(const auto grants, parts.grants.Find(fiber, call, login));
+  if (grants != nullptr && !grants->MayWrite({})) {
+    return absl::PermissionDeniedError(
+        "etcdserver: permission denied: a restore needs write permission on all keys of the "
+        "partitions");
+  }
+  const MonoTime deadline = edge::AnswerDeadline(fiber.now(), call, parts.request_timeout);
+  RETURN_IF_ERROR(parts.partitions.Map(fiber, deadline).status());
+  ASSIGN_OR_RETURN(ranges::Stamp end, parts.partitions.Draw(fiber, deadline));
+  HoldResponse holds;
+  RETURN_IF_ERROR(ListHolds(fiber, parts.follower.system(), end, deadline, holds));
+  for (const HoldResponse::Hold& hold : holds.holds()) end = std::min(end, hold.stamp());
+  return parts.follower.Change(
+      fiber, deadline,
+      [&](const Catalog& catalog, const std::vector<NodeId>&, SystemChange& change) {
+        const auto known = catalog.lost_stamps.find(kFirstStamp);
+        if (known == catalog.lost_stamps.end() || known->second < end)
+          AddLostStamps(kFirstStamp, end, change);
+        return absl::OkStatus();
+      });
+}
+
+absl::Status ServeHold(Fiber& fiber, const NamedHoldParts& parts, const std::string& caller,
+                       const HoldRequest& request, MonoTime deadline, HoldResponse& response) {
   RETURN_IF_ERROR(CheckHold(request));
   RETURN_IF_ERROR(parts.partitions.Map(fiber, deadline).status());
   ASSIGN_OR_RETURN(const ranges::Stamp now, parts.partitions.Draw(fiber, deadline));
   response.set_cluster_id(parts.cluster.value());
-  RETURN_IF_ERROR(ListHolds(fiber, parts.system, now, deadline, response));
+  RETURN_IF_ERROR(ListHolds(fiber, parts.follower.system(), now, deadline, response));
   if (request.name().empty()) return absl::OkStatus();
-  SystemChange change;
-  if (request.release()) {
-    change.deletes.push_back(kNamedHoldsPrefix + request.name());
-  } else {
+  std::string times;
+  if (!request.release()) {
     const ranges::Stamp stamp = request.stamp() == 0 ? now : request.stamp();
-    RETURN_IF_ERROR(parts.partitions.CheckIsPast(fiber, stamp, "the hold's stamp", deadline));
+    RETURN_IF_ERROR(parts.partitions.CheckIsOfHistory(fiber, stamp, "the hold's stamp", deadline));
     if (response.holds_size() >= kNamedHoldsMax &&
         std::ranges::count(response.holds(), request.name(), &HoldResponse::Hold::name) == 0) {
       return absl::FailedPreconditionError(
           absl::StrCat("the limit of ", kNamedHoldsMax,
                        " holds is reached: use lockstep ranges hold NAME --release"));
     }
-    change.puts.emplace_back(
-        kNamedHoldsPrefix + request.name(),
-        absl::StrCat(stamp, " ", now + Seconds(request.ttl_seconds()).count()));
+    times = absl::StrCat(stamp, " ", now + Seconds(request.ttl_seconds()).count());
   }
-  if (!TookEffect(parts.system.Propose(fiber, ChangeCommand(change), deadline)).ok())
-    return HoldsUnavailable();
-  return ListHolds(fiber, parts.system, now, deadline, response);
+  RETURN_IF_ERROR(ChangeHold(fiber, parts.follower.system(), caller, request, times, deadline));
+  return ListHolds(fiber, parts.follower.system(), now, deadline, response);
 }
 
 }  // namespace
+
+HoldRow HoldRow::Of(const SystemRow& row) {
+  std::vector<std::string> words = absl::StrSplit(row.value, ' ');
+  words.resize(3);
+  return {ranges::ParseNumber(words[0]).value_or(0), ranges::ParseNumber(words[1]).value_or(0),
+          words[2], row.key.starts_with(absl::StrCat(kNamedHoldsPrefix, "backup-"))};
+}
 
 void RegisterNamedHolds(edge::GrpcRegistry& registry, const NamedHoldParts& parts) {
   const auto serve = [parts](Fiber& fiber, const edge::GrpcRequest& call,
@@ -106,10 +170,17 @@ void RegisterNamedHolds(edge::GrpcRegistry& registry, const NamedHoldParts& part
           "etcdserver: permission denied: holds need read permission on all keys of the "
           "partitions");
     }
-    return ServeHold(fiber, parts, request,
+    const std::string caller = grants == nullptr || grants->MayWrite({})
+                                   ? HoldRow::kWriters
+                                   : absl::BytesToHexString(login.user);
+    return ServeHold(fiber, parts, caller, request,
                      edge::AnswerDeadline(fiber.now(), call, parts.request_timeout), response);
   };
   edge::AddMethod<HoldRequest, HoldResponse>(registry, ranges::kHoldMethod, serve);
+  edge::AddMethod<ranges::v1::NoteRestoreRequest, ranges::v1::NoteRestoreResponse>(
+      registry, ranges::kNoteRestoreMethod, [parts](Fiber& fiber, const auto& call, auto&, auto&) {
+        return ServeNoteRestore(fiber, parts, call);
+      });
 }
 
 }  // namespace lockstep::system

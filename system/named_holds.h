@@ -4,15 +4,30 @@
 #define LOCKSTEP_SYSTEM_NAMED_HOLDS_H_
 
 #include <memory>
+#include <string>
 
 #include "framework/edge/grpc/grpc_service.h"
 #include "ranges/partitions.h"
+#include "system/catalog_follower.h"
 #include "system/partition_grants.h"
 
 namespace lockstep::system {
 
+// The value is "STAMP EXPIRES OWNER". A node's hold has no owner, nor has one from before 0.5.
+struct HoldRow final {
+  // The owner for all who may write every key. Any other is a user's name in hexadecimal.
+  static constexpr char kWriters[] = "*";
+
+  static HoldRow Of(const SystemRow& row);
+
+  ranges::Stamp stamp = 0;
+  ranges::Stamp expires = 0;
+  std::string owner;
+  bool is_of_backup = false;
+};
+
 struct NamedHoldParts final {
-  replica::GroupClient& system;
+  CatalogFollower& follower;
   ranges::Partitions& partitions;
   PartitionGrants& grants;
   ClusterId cluster;
@@ -20,6 +35,7 @@ struct NamedHoldParts final {
   std::shared_ptr<const void> owner;  // of the references
 };
 
+// Also registers Ranges/NoteRestore, which spares the stamps that are held.
 void RegisterNamedHolds(edge::GrpcRegistry& registry, const NamedHoldParts& parts);
 
 }  // namespace lockstep::system

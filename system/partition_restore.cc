@@ -12,6 +12,7 @@
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/restore.h"
 #include "ranges/restored_ranges.h"
+#include "system/lost_stamps.h"
 #include "system/stamp_clock.h"
 
 namespace lockstep::system {
@@ -104,6 +105,18 @@ SystemChange RewriteLayout(const Catalog& catalog, const std::vector<ranges::Par
   return change;
 }
 
+// Up to here the restored partitions have every change that the old cluster had.
+ranges::Stamp LastCompleteStamp(const RestoredByGroup& partitions,
+                                const std::vector<ranges::CoveredSpan>& spans,
+                                const ranges::RestoreCut& cut) {
+  ranges::Stamp last = spans.empty() ? kFirstStamp : cut.stamp.value_or(ranges::kNewest);
+  for (const ranges::CoveredSpan& one : spans) {
+    if (one.state != SpanState::kCurrent) return kFirstStamp;
+    if (!cut.is_complete) last = std::min(last, partitions.at(one.group).end);
+  }
+  return last;
+}
+
 }  // namespace
 
 absl::Status RestorePartitions(Fiber& fiber, replica::RestoredGroups& groups,
@@ -137,11 +150,10 @@ absl::Status RestorePartitions(Fiber& fiber, replica::RestoredGroups& groups,
   RETURN_IF_ERROR(ranges::ReconcilePartitions(fiber, suppliers, cut, report).status());
   ASSIGN_OR_RETURN(const auto assigned, ranges::AssignRanges(fiber, partitions, spans, newest));
 
-  if (SystemChange change = RewriteLayout(catalog, assigned);
-      !change.puts.empty() || !change.deletes.empty()) {
-    change.puts.emplace_back(kCatalogKey, "");
-    RETURN_IF_ERROR(TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand(change))).status());
-  }
+  SystemChange change = RewriteLayout(catalog, assigned);
+  AddLostStamps(LastCompleteStamp(partitions, spans, cut), ranges::kNewest, change);
+  change.puts.emplace_back(kCatalogKey, "");
+  RETURN_IF_ERROR(TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand(change))).status());
   if (newest == 0) return absl::OkStatus();
   // The member's system group may lag behind its partitions.
   return TookEffect(groups.Apply(fiber, kSystemGroup, RaiseBoundCommand(newest + 1))).status();

@@ -56,9 +56,9 @@ bool PartitionSpace::Admit(Fiber& fiber, size_t bytes) {
   return quota_.Admit(bytes);
 }
 
-bool PartitionSpace::IsNearlyFull(Fiber& fiber) {
+bool PartitionSpace::IsNearlyFull(Fiber& fiber, uint64_t sixteenths) {
   const uint64_t quota = QuotaBytes();
-  return quota > 0 && BytesOf(fiber, PartitionGroups()) >= quota - quota / kQuotaShare;
+  return quota > 0 && BytesOf(fiber, PartitionGroups()) >= quota - quota / 16 * sixteenths;
 }
 
 uint64_t PartitionSpace::NewlySweptBytes(Fiber& fiber, ranges::Partitions& partitions) {

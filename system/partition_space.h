@@ -21,7 +21,8 @@ class PartitionSpace final {
 
   // Whether the partitions may grow by so many bytes.
   bool Admit(Fiber& fiber, size_t bytes);
-  bool IsNearlyFull(Fiber& fiber);
+  // Whether at most so much of the quota is free.
+  bool IsNearlyFull(Fiber& fiber, uint64_t sixteenths = 1);
   // Starts compactions after sweeps. A store compacts by itself only when it is written to, which a
   // full or idle keyspace is not.
   [[noreturn]] void Reclaim(Fiber& fiber, ranges::Partitions& partitions,

@@ -6,6 +6,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/replica/replica.h"
 #include "system/clock_poll.h"
+#include "system/lost_stamps.h"
 #include "system/system_rows.h"
 
 namespace lockstep::system {
@@ -100,6 +101,10 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
 absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term) {
   Advance(replica);
   if (IsPollDue(replica)) RETURN_IF_ERROR(JumpToWallTime(fiber, replica));
+  if (bound_ == 0) {
+    ASSIGN_OR_RETURN(const int64_t first, SkipLostStamps(fiber, replica, next_));
+    next_ = std::max(next_, first);
+  }
   const int64_t bound = next_ + kBoundAhead.count();
   // The command may reach a later leader, whose bound it must not lower.
   const std::string command = RaiseBoundCommand(bound);

@@ -21,6 +21,7 @@
 #include "system/departures.h"
 #include "system/history_holds.h"
 #include "system/keyspace_ports.h"
+#include "system/lost_stamps.h"
 #include "system/named_holds.h"
 #include "system/partition_grants.h"
 #include "system/partition_readiness.h"
@@ -81,6 +82,7 @@ class SystemNode final {
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
                 &environment.trace, setup_->node.backup.scheduler.get()}) {
+    gateway_.partitions().set_history(lost_stamps_);
     follower_.set_on_change([this](const Catalog& catalog) {
       if (catalog.partitions.empty()) return;
       gateway_.partitions().router().SetMap(
@@ -90,8 +92,8 @@ class SystemNode final {
 
   void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
     gateway_.Register(registry, owner);
-    RegisterNamedHolds(registry, {follower_.system(), gateway_.partitions(), grants_,
-                                  setup_->kv.cluster, setup_->kv.service.request_timeout, owner});
+    RegisterNamedHolds(registry, {follower_, gateway_.partitions(), grants_, setup_->kv.cluster,
+                                  setup_->kv.service.request_timeout, owner});
     admin_.Register(registry, owner);
     RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
                                      setup_->kv.service.request_timeout, owner});
@@ -180,8 +182,19 @@ class SystemNode final {
   absl::StatusOr<ranges::Stamp> Horizon(Fiber& fiber, ranges::Stamp now) {
     const ranges::Stamp horizon = now - History().count();
     // A reader must not be able to keep the keyspace full.
-    if (partition_space_.IsNearlyFull(fiber) || space_.IsShort(fiber)) return horizon;
-    return LowerToHolds(fiber, follower_.system(), horizon);
+    if (partition_space_.IsNearlyFull(fiber)) return horizon;
+    // Nor to fill it until the writers' holds go too.
+    KeptHolds kept =
+        partition_space_.IsNearlyFull(fiber, 2) ? KeptHolds::kOfWriters : KeptHolds::kAll;
+    if (space_.IsShort(fiber)) {
+      // A sweep takes the history from every replica, and one short disk leaves a quorum with
+      // space.
+      const std::optional<bool> is_another =
+          IsAnotherDiskShort(fiber, follower_.main(), environment_.node);
+      if (is_another == true) return horizon;
+      if (!is_another) kept = KeptHolds::kOfBackups;
+    }
+    return LowerToHolds(fiber, follower_.system(), horizon, kept);
   }
 
   uint32_t AgreedVersion(Fiber& fiber) {
@@ -213,6 +226,7 @@ class SystemNode final {
   kv::Space space_;
   PartitionSpace partition_space_{follower_, setup_->kv.service.quota_bytes};
   PartitionGrants grants_{main_caller_};
+  LostStamps lost_stamps_{follower_};
   ClusterRows rows_;
   KeyspacePorts ports_;
   ranges::Gateway gateway_;

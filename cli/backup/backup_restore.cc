@@ -34,6 +34,8 @@ struct BackupRestoreFlags final {
   int64_t partitions_at = 0;
   bool allows_missing_ranges = false;
   bool has_numbered_members = false;
+  bool holds_outbox = false;
+  bool keeps_tokens = false;
   std::vector<std::string> skip_entries;
 };
 
@@ -56,13 +58,20 @@ absl::Status UseNamesAsIds(ClusterId cluster, replica::NodeConfig& config) {
 
 absl::Status ConfigureService(const BackupRestoreFlags& flags,
                               const replica::BackupManifest& manifest, replica::NodeOptions& node) {
+  const bool is_hub = manifest.service == docs::kHubServiceName;
+  if (flags.keeps_tokens && !is_hub)
+    return absl::InvalidArgumentError("--keep-tokens applies only to backups of a hub");
+  if (flags.holds_outbox && (is_hub || manifest.service == system::kServiceName))
+    return absl::InvalidArgumentError("--hold-outbox: the backup's service has no outbox");
+  node.backup.holds_outbox = flags.holds_outbox;
   if (manifest.service != system::kServiceName) {
     if (flags.revision_bump || flags.partitions_at != 0) {
       return absl::InvalidArgumentError(
           "--bump-revision and --partitions-at apply only to backups of `lockstep serve`");
     }
     node.backup.service = manifest.service;
-    if (manifest.service == docs::kHubServiceName) docs::ConfigureHub(node, {});
+    if (is_hub) docs::ConfigureHub(node, {});
+    if (flags.keeps_tokens) docs::KeepTokensAtRestore(node);
     return absl::OkStatus();
   }
   if (flags.revision_bump.value_or(0) < 0 || flags.partitions_at < 0) {
@@ -146,6 +155,10 @@ Command AddBackupRestore(CLI::App& backup) {
   app->add_option("--skip-entry", flags->skip_entries,
                   "GROUP:INDEX:CHECKSUM of a log entry to refuse instead of applying it")
       ->delimiter(',');
+  app->add_flag("--hold-outbox", flags->holds_outbox,
+                "Deliver no message of the service's outbox until `lockstep outbox release`");
+  app->add_flag("--keep-tokens", flags->keeps_tokens,
+                "Do not suspend a hub's tokens; those revoked after the backup work again");
   app->add_flag("--numbered-members", flags->has_numbered_members,
                 "Member names are node ids, for a service that sets its ids itself");
   return {app, [flags] { return EndBackupCommand(kBackupRestore, RunBackupRestore(*flags)); }};

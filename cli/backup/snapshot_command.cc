@@ -300,6 +300,10 @@ Command AddRestore(CLI::App& parent) {
   auto* const mark =
       app->add_flag("--mark-compacted", flags->marks_compacted,
                     "Mark all earlier revisions as compacted (with --bump-revision)");
+  app->add_flag("--renumber-revisions", settings.renumbers,
+                "Replace revisions of more than 14 digits by lower ones, in the same order; "
+                "restart all clients afterwards")
+      ->excludes(bump, mark);
   AddKeyFlag(*app, settings.key_file);
   AcceptClientFlags(*app, flags->unused);
   app->footer(kSnapshotFooter);

@@ -46,9 +46,13 @@ absl::StatusOr<kv::Imported> Import(Fiber& fiber, const RestoreSettings& setting
   ASSIGN_OR_RETURN(const auto file,
                    OpenSnapshotFile(fiber, settings.file, settings.key_file, progress.OnBytes()));
   ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, *file));
+  kv::Renumbering renumber;
+  if (settings.renumbers) {
+    ASSIGN_OR_RETURN(renumber, kv::Renumbering::Of(fiber, snapshot, facts));
+  }
   const auto rows = store.Group(kKeys);
   ASSIGN_OR_RETURN(const kv::Imported imported,
-                   kv::ImportSnapshot(fiber, snapshot, facts, settings.bump, *rows));
+                   kv::ImportSnapshot(fiber, snapshot, facts, settings.bump, *rows, renumber));
   if (!settings.skips_to_clock) return imported;
   auto transaction = rows->Begin();
   RETURN_IF_ERROR(kv::OpenRevisionGap(fiber, *transaction));
@@ -74,7 +78,8 @@ absl::Status Restore(const RestoreSettings& settings) {
     // Members that were restored from other files, or not at all, are strangers.
     identity.cluster = replica::SeededCluster(
         config.node.cluster,
-        absl::StrCat(*digest, " ", settings.bump, settings.skips_to_clock ? " clock" : ""));
+        absl::StrCat(*digest, " ", settings.bump, settings.skips_to_clock ? " ticks" : " counted",
+                     settings.renumbers ? " renumbered" : ""));
     return absl::OkStatus();
   }));
   absl::StatusOr<kv::Imported> imported;
@@ -95,6 +100,11 @@ absl::Status Restore(const RestoreSettings& settings) {
               settings.file.c_str(), target.data_dir.c_str(), target.node.name.c_str(),
               config.node.members.size(), static_cast<long long>(imported->head.revision),
               static_cast<unsigned long long>(imported->versions));
+  if (imported->head.revision >= kv::kFirstLongRevision) {
+    PrintError(kWhat,
+               "warning: revisions have more than 14 digits, which Lua clients round; "
+               "--renumber-revisions shortens them");
+  }
   if (!facts.alarms.empty()) {
     PrintError(
         kWhat,

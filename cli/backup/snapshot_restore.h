@@ -17,6 +17,7 @@ struct RestoreSettings final {
   bool skips_hash = false;
   int64_t bump = 0;
   bool skips_to_clock = false;  // kv/state/mvcc/revision_gap.h
+  bool renumbers = false;       // kv/backup/renumbering.h
 };
 
 // Makes the directory (RestoreIntoBlocking). Says on standard output what it made.

@@ -23,10 +23,13 @@ struct DocsTokenFlags final {
   docs::Claims claims;
   std::vector<std::string> permissions = {"push", "pull", "read"};
   std::string revoked_file;
+  std::string reinstated_file;
+  bool reinstates_all = false;
 };
 
-docs::Document RequestOf(const DocsTokenFlags& flags, const std::string& revoked) {
-  if (!revoked.empty()) return docs::Document{{"token", docs::Value(revoked)}};
+docs::Document RequestOf(const DocsTokenFlags& flags, const std::string& named) {
+  if (flags.reinstates_all) return docs::Document{{"all", docs::Value(true)}};
+  if (!named.empty()) return docs::Document{{"token", docs::Value(named)}};
   std::string bytes;
   docs::Writer writer(bytes);
   writer.AppendString("tenant", flags.claims.tenant);
@@ -71,18 +74,21 @@ int Run(const DocsTokenFlags& flags) {
   bool is_tls = false;
   const auto hub = HubAddresses(flags.hub, &is_tls);
   const auto admin = server::ReadToken(flags.hub.token_file);
-  auto revoked = absl::StatusOr<std::string>(std::string());
-  if (!flags.revoked_file.empty()) revoked = server::ReadToken(flags.revoked_file);
-  for (const absl::Status& status : {hub.status(), admin.status(), revoked.status()}) {
+  auto named = absl::StatusOr<std::string>(std::string());
+  if (!flags.revoked_file.empty()) named = server::ReadToken(flags.revoked_file);
+  if (!flags.reinstated_file.empty()) named = server::ReadToken(flags.reinstated_file);
+  for (const absl::Status& status : {hub.status(), admin.status(), named.status()}) {
     if (!status.ok()) return FailDocs("token", status);
   }
   edge::HttpRequest request;
   request.method = "POST";
-  request.target = revoked->empty() ? "/v1/tokens" : "/v1/tokens/revoke";
+  request.target = named->empty() ? "/v1/tokens" : "/v1/tokens/revoke";
+  if (flags.reinstates_all || !flags.reinstated_file.empty())
+    request.target = "/v1/tokens/reinstate";
   request.headers.Add(docs::kProtocolHeader, docs::kProtocolVersion);
   request.headers.Add("Authorization", absl::StrCat("Bearer ", *admin));
   request.headers.Add("Content-Type", docs::kBsonType);
-  request.body = RequestOf(flags, *revoked).bytes();
+  request.body = RequestOf(flags, *named).bytes();
   server::CommandLoop loop;
   std::unique_ptr<edge::TlsNetwork> tls;
   absl::StatusOr<std::string> token;
@@ -130,6 +136,13 @@ The token is shown only once; the hub stores only its hash.)");
   app->add_option("--rate", flags->claims.rate, "Rate limit in requests per second (0: no limit)");
   app->add_option("--revoke", flags->revoked_file,
                   "Revoke the token in the first line of this file");
+  app->add_option("--reinstate", flags->reinstated_file,
+                  "After a restore: accept the token in this file again")
+      ->excludes("--revoke");
+  app->add_flag(
+         "--reinstate-all", flags->reinstates_all,
+         "After a restore: accept all tokens again; first repeat the revocations since the backup")
+      ->excludes("--revoke", "--reinstate");
   return {app, [flags] { return Run(*flags); }};
 }
 

@@ -23,6 +23,7 @@ constexpr int64_t kTimeStepMsMax = replica::kTimeStepMax / Milliseconds(1);
 constexpr int64_t kRoundTripMsMax = 500;
 constexpr int64_t kLagEntriesMax = 5000;
 constexpr int64_t kQuotaPercentMax = 90;
+constexpr int64_t kLongRevision = 100'000'000'000'000;
 constexpr int64_t kDaySeconds = 86'400;
 
 std::string ShellWord(const std::string& text) {
@@ -80,6 +81,7 @@ class Checks final {
     CheckMembers();
     CheckEndpoints();
     CheckQuota();
+    CheckRestore();
     CheckClocks();
     CheckDivergence();
     CheckPartitions();
@@ -435,6 +437,27 @@ class Checks final {
            problem,
            {{"The planner continues by itself once the cause is removed.",
              Lockstep("admin partitions explain")}}});
+    }
+  }
+
+  void CheckRestore() {
+    const Probe* const leader = survey_.Leader();
+    if (leader == nullptr) return;
+    if (leader->report->holds_outbox) {
+      Add({kWarning,
+           "outbox_held",
+           "",
+           "the cluster was restored with --hold-outbox, and delivers no messages",
+           {{"If it replaces the original cluster, release them.", Lockstep("outbox release")}}});
+    }
+    if (leader->Metric("etcd_debugging_mvcc_current_revision") >= kLongRevision) {
+      Add({kWarning,
+           "long_revisions",
+           "",
+           "revisions have more than 14 digits, which Lua clients such as APISIX round",
+           {{"If you have such clients, stop all clients, save a snapshot, and restore it with "
+             "`lockstep snapshot restore --renumber-revisions`. A snapshot has only one keyspace "
+             "and no partitions."}}});
     }
   }
 

@@ -46,6 +46,8 @@ Report ReportOf(JsonFields fields) {
   report.is_disk_full = fields.Flag("disk_full");
   report.has_slow_fsync = fields.Flag("slow_fsync");
   report.awaits_state = fields.Flag("awaits_state");
+  report.holds_outbox =
+      fields.object.as_object().contains("outbox_held") && fields.Flag("outbox_held");
   report.alarms = fields.Texts("alarms");
   for (const JsonFields one : fields.List("members")) {
     report.members.push_back({one.Text("id"), one.Text("name"), one.Texts("client_urls"),

@@ -32,6 +32,7 @@ struct FeedCommand final {
   std::string ttl = "72h";
   std::string interval = "10s";
   std::string key_file;
+  uint64_t history = 0;
   bool follows = false;
   bool releases = false;
 };
@@ -76,6 +77,7 @@ void PrintChanges(const FeedCommand& command, const std::vector<ranges::Change>&
     return PrintEither(command, "",
                        {{"changes", std::move(array)},
                         {"complete_up_to", absl::StrCat(cursor.after)},
+                        {"history", absl::StrCat(cursor.history)},
                         {"is_checkpoint", cursor.resume.empty()}});
   }
   std::string text;
@@ -89,6 +91,7 @@ void PrintChanges(const FeedCommand& command, const std::vector<ranges::Change>&
 
 FeedExit RunChanges(const FeedCommand& command) {
   ranges::ChangeCursor cursor;
+  cursor.history = command.history;
   ranges::ChangeOptions options{.wait = command.follows ? kFollowWait : Duration()};
   ASSIGN_OR_RETURN(cursor.range, SpanOf(command.flags));
   ASSIGN_OR_RETURN(cursor.after, StampOf("--after", command.after));
@@ -242,6 +245,9 @@ void AddFeedCommands(CLI::App& ranges, std::vector<Command>& commands) {
   app->add_flag("--prefix", command->flags.is_prefix, "All keys that begin with BEGIN");
   app->add_option("--after", command->after,
                   "Start after this timestamp or RFC 3339 time (default: now)");
+  app->add_option("--history", command->history,
+                  "The history that --after belongs to, as -w json prints it; any other refuses")
+      ->needs("--after");
   app->add_option("--until", command->at, "End at this timestamp or time (default: now)")
       ->needs("--after");
   app->add_flag("--follow", command->follows, "Keep printing new changes")->excludes("--until");

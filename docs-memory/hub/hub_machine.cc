@@ -23,10 +23,12 @@
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/hub/revision_clock.h"
+#include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/history.h"
 #include "framework/replica/time_jumps.h"
 
 namespace lockstep::docs {
@@ -88,6 +90,11 @@ absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, co
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, TokenKey(call.token_hash)));
   if (!row) return Refused(401, "E_AUTH", "the token is not known");
   ASSIGN_OR_RETURN(const Document document, ParseDocument(*row));
+  if (IsSuspended(document)) {
+    return Refused(401, "E_AUTH",
+                   "the token is suspended, because the hub was restored and cannot know whether "
+                   "it was revoked: the administrator runs `lockstep docs token --reinstate`");
+  }
   ASSIGN_OR_RETURN(Claims claims, DecodeClaims(document.view()));
   if (claims.not_after_ms != 0 && now_ms > claims.not_after_ms)
     return Refused(401, "E_AUTH", "the token has expired");
@@ -96,7 +103,10 @@ absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, co
 
 absl::StatusOr<uint64_t> EpochOf(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, kHubKey));
-  return row ? FromBigEndian(*row) : 0;
+  if (!row) return 0;
+  // Two restores of one backup store the same number.
+  ASSIGN_OR_RETURN(const machine::History history, machine::ReadHistory(fiber, view));
+  return FromBigEndian(*row) ^ (history.is_restored() ? history.id >> 1 : 0);
 }
 
 // The hub's first, with its first command that has something to make it of.
@@ -170,6 +180,19 @@ absl::StatusOr<HubReply> RevokeToken(Fiber& fiber, const HubCall& call, int64_t 
   return HubReply{200, Document()};
 }
 
+absl::StatusOr<HubReply> SuspendOrReinstate(Fiber& fiber, const HubCall& call, int64_t now_ms,
+                                            machine::StoreTransaction& store) {
+  const auto given = call.body.Find("hash");
+  if (given && !given->is(Type::kBinary)) return Malformed(ParseError("hash", "", "is not binary"));
+  const std::string_view hash = given ? given->bytes.substr(5) : "";
+  ASSIGN_OR_RETURN(const int64_t count, SetSuspended(fiber, hash, call.what == "suspend", store));
+  if (given && count == 0) return Refuse(404, "E_NOT_FOUND", "there is no such token");
+  AuditedAct act = ActOf(now_ms, "administrator", call.what);
+  act.token = Hint(hash);
+  RETURN_IF_ERROR(AppendAudit(fiber, store, "", act));
+  return HubReply{200, Document()};
+}
+
 absl::StatusOr<HubPolicy> ReadPolicy(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, kPolicyKey));
   if (!row) return HubPolicy();
@@ -213,8 +236,8 @@ absl::StatusOr<HubReply> PutPolicy(Fiber& fiber, const HubCall& call, int64_t no
 // Sequences go on; but nobody may compare one from before with one from now.
 absl::StatusOr<HubReply> ChangeEpoch(Fiber& fiber, const HubCall& call, int64_t now_ms,
                                      machine::StoreTransaction& store) {
-  const uint64_t epoch = std::max<uint64_t>(call.salt, 1);
-  SetHubEpoch(epoch, store);
+  SetHubEpoch(call.salt, store);
+  ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, store));
   RETURN_IF_ERROR(AppendAudit(fiber, store, "", ActOf(now_ms, "administrator", "epoch")));
   return HubReply{200, Document{{"epoch", Value(HexOf(epoch))}}};
 }
@@ -506,6 +529,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
   if (call.what == "revision-clock" && context.machine_version() >= kHubRevisionClockVersion)
     return RaiseRevisionClock(fiber, call, context);
+  if (call.what == "suspend" || call.what == "reinstate")
+    return SuspendOrReinstate(fiber, call, now_ms, store);
   if (call.what == "epoch") {
     // (There may be another state altogether.)
     NoteDue(0);

@@ -46,6 +46,7 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   catalog    see hub_catalog.h; also a query
 //   token      {hash: binary, claims: {...}}; by the service, as those that follow
 //   revoke     {hash: binary}
+//   suspend, reinstate  {hash?: binary}; only once protocol version 8 is agreed
 //   policy     {tombstones_ms?, node_ttl_ms?, history_ms?, versions_max?}
 //   epoch      {}: the hub was restored from a backup: checkpoints of before mean nothing
 //   revision-clock  {at_least_ms}: see RevisionClock::Note. The result: {revision_ms}

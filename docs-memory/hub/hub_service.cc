@@ -12,6 +12,7 @@
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/history_keeper.h"
 #include "framework/runtime/timeline.h"
 
 namespace lockstep::docs {
@@ -319,6 +320,20 @@ HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& req
       return Malformed(ParseError("token", "", "is missing"));
     call.what = "revoke";
     call.body = Document{{"hash", Value::Binary(0, TokenHash(token->string()))}};
+    return Propose(fiber, call);
+  }
+  if (request.path() == "/v1/tokens/suspend" || request.path() == "/v1/tokens/reinstate") {
+    const auto token = envelope->Find("token");
+    const auto all = envelope->Find("all");
+    if (token ? all || !token->is(Type::kString) : !all || !all->is(Type::kBool) || !all->boolean())
+      return Malformed(ParseError("token", "", "or all: true must be given, but not both"));
+    const auto status = client_.Status(fiber, fiber.now() + options_.read_timeout);
+    if (!status.ok()) return Unavailable(status.status());
+    if (status->agreed_version < replica::kHistoriesVersion)
+      return Fail(409, "E_UPGRADE",
+                  "the upgrade of the hub is not finished: run `lockstep upgrade finish`");
+    call.what = request.path() == "/v1/tokens/suspend" ? "suspend" : "reinstate";
+    if (token) call.body = Document{{"hash", Value::Binary(0, TokenHash(token->string()))}};
     return Propose(fiber, call);
   }
   if (request.path() != "/v1/tokens") return Fail(404, "E_NOT_FOUND", "there is nothing there");

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
+#include "framework/node/backup/history_calls.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::diagnostics {
@@ -62,6 +63,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, group.Status(fiber, deadline));
   ASSIGN_OR_RETURN(const replica::ShardCounts counts, group.Counts(fiber, deadline));
   ASSIGN_OR_RETURN(const auto list, group.Members(fiber, deadline));
+  const machine::History history =
+      replica::HistoryOf(fiber, group, deadline).value_or(machine::History());
   const auto space = environment.disk.FreeSpace(fiber);
   const auto alarms =
       options.alarms ? options.alarms(fiber, group, environment) : std::vector<std::string>();
@@ -75,6 +78,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"commit_index", status.commit.value()},
       {"applied_index", status.applied.value()},
       {"last_index", status.last_index.value()},
+      {"history", history.has_begun() ? absl::StrCat(history.id) : ""},
+      {"outbox_held", history.holds_outbox},
       {"awaits_state", status.awaits_state},
       {"slow_fsync", counts.slow_sync_until > MonoTime() &&
                          fiber.now() - counts.slow_sync_until < kSlowSyncMemory},

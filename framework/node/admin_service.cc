@@ -12,6 +12,7 @@
 #include "framework/base/varint.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/edge/grpc/proto_writer.h"
+#include "framework/node/backup/history_calls.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/group_service.h"
 #include "framework/node/timeouts.h"
@@ -48,6 +49,7 @@ class AdminMethods final {
     Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
     Add(registry, kAcceptClockMethod, &AdminMethods::AcceptClock);
+    Add(registry, kReleaseOutboxMethod, &AdminMethods::Release);
     if (options_.telemetry == nullptr || !options_.telemetry->log_level) return;
     registry.AddUnary(kLogLevelMethod,
                       telemetry::LogLevelHandler(*options_.telemetry, environment_.trace));
@@ -148,6 +150,10 @@ class AdminMethods final {
     return absl::OkStatus();
   }
 
+  absl::Status Release(Fiber& fiber, uint64_t, MonoTime deadline, AdminMessage&) const {
+    return ReleaseOutbox(fiber, client_, deadline);
+  }
+
   absl::Status MoveLeader(Fiber& fiber, uint64_t target, MonoTime deadline, AdminMessage&) const {
     return client_.TransferLeadership(fiber, NodeId(target), deadline);
   }
@@ -214,8 +220,9 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
 // that guards methods one by one may not know these.
 void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
-  for (const char* const method : {kStatusMethod, kDiagnoseMethod, kMemberListMethod,
-                                   kMoveLeaderMethod, kLogLevelMethod, kAcceptClockMethod}) {
+  for (const char* const method :
+       {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod,
+        kAcceptClockMethod, kReleaseOutboxMethod}) {
     if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(

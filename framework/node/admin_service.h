@@ -20,10 +20,13 @@ inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
 inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
 // GroupClient::AcceptClock. The request is empty, and the response has only the header.
 inline constexpr char kAcceptClockMethod[] = "/lockstep.Group/AcceptClock";
+// The request is empty. Ends machine::History::holds_outbox.
+inline constexpr char kReleaseOutboxMethod[] = "/lockstep.Group/ReleaseOutbox";
 // All unary methods for operators. The only other one is kBackupMethod.
 inline constexpr const char* kUnaryAdminMethods[] = {
-    kStatusMethod,           kMemberListMethod, kMoveLeaderMethod, kChangeMembersMethod,
-    "/lockstep.Group/Agree", kLogLevelMethod,   kDiagnoseMethod,   kAcceptClockMethod};
+    kStatusMethod,        kMemberListMethod,       kMoveLeaderMethod,
+    kChangeMembersMethod, "/lockstep.Group/Agree", kLogLevelMethod,
+    kDiagnoseMethod,      kAcceptClockMethod,      kReleaseOutboxMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

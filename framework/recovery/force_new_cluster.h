@@ -11,10 +11,10 @@ namespace lockstep::replica {
 // have. The member keeps its id and peer addresses. The cluster gets a new id, and an old member
 // that connects is told that it was removed.
 //
-// Returns false and changes nothing if the directory has no member, or the member is alone already.
-// Needs free space for an uncompressed copy of the data. After an error or a crash, call it again.
-// Call it once for all shards, before RunNode. Suspends. Errors as StoppedMember::Open and
-// RestoreBackup.
+// Returns false and changes nothing if the directory has no member, or the member is alone already
+// and no outbox is to be held. Needs free space for an uncompressed copy of the data. After an
+// error or a crash, call it again. Call it once for all shards, before RunNode. Suspends. Errors as
+// StoppedMember::Open and RestoreBackup.
 absl::StatusOr<bool> ForceNewCluster(Fiber& fiber, runtime::Environment& environment,
                                      const NodeOptions& options, const RecoveryReport& report);
 

@@ -85,8 +85,9 @@ absl::StatusOr<Identity> RestoreBackup(Fiber& fiber, runtime::Environment& envir
   identity.initial = InitialMembers(options.members, options.names);
   // Members that start with different states must refuse each other.
   identity.cluster = RestoredCluster(
-      options.cluster, absl::StrCat(backup.manifest().id, options.make_machine ? "+" : "-",
-                                    EncodeMembers(identity.initial)));
+      options.cluster,
+      absl::StrCat(backup.manifest().id, options.make_machine ? "+" : "-",
+                   options.backup.holds_outbox ? "held" : "live", EncodeMembers(identity.initial)));
   RETURN_IF_ERROR(ReplaceWithBackup(fiber, environment, options, identity, {}, backup, report));
   return ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0)));
 }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/agreement.h"
+#include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
 #include "framework/node/backup/placed_backup.h"
 #include "framework/recovery/combined_backup.h"
@@ -50,12 +51,30 @@ absl::StatusOr<uint32_t> ReadAgreedVersion(Fiber& fiber, machine::GroupStore& ro
   return version;
 }
 
+absl::Status MarkRestored(Fiber& fiber, const GroupSeed& seed, const BackupOptions& options,
+                          machine::StoreTransaction& rows) {
+  // Entries must be applied at the version at which the old cluster applied them.
+  if (seed.entries.empty() && seed.agreed_version >= kHistoriesVersion)
+    rows.Put(Column::kSystem, kAgreedKey, EncodeVersion(seed.agreed_version));
+  const raft::Index last = seed.entries.empty() ? seed.applied.index : seed.entries.back().index;
+  return EndHistory(fiber, last, options.holds_outbox, rows);
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, const Parts& parts) {
   RestoredGroups restored(parts);
   RETURN_IF_ERROR(restored.Load(fiber));
-  for (auto& [id, group] : restored.groups_) RETURN_IF_ERROR(restored.ApplyTail(fiber, group));
+  for (auto& [id, group] : restored.groups_) {
+    RETURN_IF_ERROR(restored.ApplyTail(fiber, group));
+    // Without the machine, the service's program may be older than this one. It would ignore a
+    // hold.
+    const bool excludes_older = group.machine != nullptr || parts.options.backup.holds_outbox;
+    if (!group.seed.hosted && excludes_older &&
+        parts.options.protocol_version_max >= kHistoriesVersion) {
+      group.seed.agreed_version = std::max(group.seed.agreed_version, kHistoriesVersion);
+    }
+  }
   const auto& finish = parts.options.backup.finish_restore;
   if (finish) RETURN_IF_ERROR(finish(fiber, restored));
   std::vector<GroupSeed> seeds;
@@ -63,6 +82,8 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
     auto transaction = group.rows->Begin();
     transaction->Delete(Column::kSystem, kCopiesKey);
+    if (!group.seed.hosted)
+      RETURN_IF_ERROR(MarkRestored(fiber, group.seed, parts.options.backup, *transaction));
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
     seeds.push_back(std::move(group.seed));
   }

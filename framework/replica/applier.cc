@@ -192,6 +192,7 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(members_.Load(fiber, *view));
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));
   RETURN_IF_ERROR(time_jumps_.Load(fiber, *view, {reached.timestamp_ns}));
+  RETURN_IF_ERROR(history_.Load(fiber, *view));
   ASSIGN_OR_RETURN(machine_version_, machine::ReadMachineVersion(fiber, *view));
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
@@ -375,6 +376,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   }
   request.session = envelope->session;
   request.number = envelope->number;
+  history_.BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
   if (envelope->kind == EnvelopeKind::kRegister) {
     RETURN_IF_ERROR(Register(fiber, *envelope, context));
     return request;
@@ -391,6 +393,8 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     if (version > parts_.protocol_version_max)
       return TooOldFor(version, parts_.protocol_version_max);
     agreement_.Apply(envelope->command, context.unhashed_store());
+    history_.BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
+    history_.ApplyRelease(envelope->command, context.unhashed_store());
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
     if (envelope->command == kAcceptClockCommand) AcceptClock(context);

@@ -24,6 +24,7 @@
 #include "framework/machine/ordered_store.h"
 #include "framework/machine/state_machine.h"
 #include "framework/members/agreement.h"
+#include "framework/members/history_keeper.h"
 #include "framework/members/member_book.h"
 #include "framework/raft/entry.h"
 #include "framework/raft/types.h"
@@ -186,6 +187,7 @@ class Applier final {
   Agreement agreement_;
   TimeJumps time_jumps_;
   WallTime clock_accepted_at_;
+  HistoryKeeper history_;
   uint32_t machine_version_ = machine::kFirstMachineVersion;
   std::unique_ptr<DigestingTransaction> digesting_;  // null: neither hashes_ nor an observer
   std::unique_ptr<HashHistory> hashes_;

@@ -11,6 +11,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/outbox.h"
+#include "framework/service/outbox_history.h"
 #include "framework/service/post_gate.h"
 #include "framework/service/receivers.h"
 #include "framework/service/service_format.h"
@@ -147,6 +148,8 @@ class Courier final {
     const Rows rows(fiber, *view);
     const uint64_t last = rows.GetNumber(kLastMessageKey);
     if (last <= last_read_) return std::vector<machine::Row>();
+    history_ = OutboxHistory(rows);
+    if (history_.is_held()) return std::vector<machine::Row>();
     auto queued = rows.Scan({.prefix = kQueuedMessages,
                              .from = kQueuedMessages + Pack(last_read_ + 1),
                              .limit = kDeliveriesMax()});
@@ -239,7 +242,9 @@ class Courier final {
   absl::Status CallHandler(Fiber& fiber, const StoredMessage& message, PostGate& gate) {
     const auto* handler = handlers_.Find(Handlers::Kind::kOutbox, message.outbox);
     if (handler == nullptr) return absl::UnimplementedError("this program has no handler for it");
-    Delivery delivery{message.id, leader_.term(), message.failures, fiber, leader_.environment()};
+    Delivery delivery{message.id, history_.FencingToken(leader_.term()), message.failures, fiber,
+                      leader_.environment()};
+    delivery.key = history_.KeyOf(message.id);
     delivery.gate = &gate;
     absl::Status status;
     const auto thrown = replica::ExceptionOf(
@@ -262,6 +267,7 @@ class Courier final {
   const std::string outbox_;
   fiber::Queue<std::string>& outcomes_;
   Receivers receivers_;
+  OutboxHistory history_;   // of all messages read so far
   uint64_t last_read_ = 0;  // a position in the queue
   size_t rows_read_ = 0;
   size_t slots_taken_ = 0;

@@ -79,7 +79,7 @@ absl::Status Delivery::Post(std::string_view url, std::string body,
   ASSIGN_OR_RETURN(const PostTarget target, ParsePostUrl(url));
   edge::HttpRequest request{"POST", target.path, {}, std::move(body)};
   request.headers.Add("Content-Type", options.content_type);
-  request.headers.Add("Idempotency-Key", absl::StrCat(id));
+  request.headers.Add("Idempotency-Key", key);
   request.headers.Add("Lockstep-Fencing-Token", absl::StrCat(fencing_token));
   for (const auto& [name, value] : options.headers) request.headers.Add(name, value);
   RETURN_IF_ERROR(CheckPostHeaders(request.headers));

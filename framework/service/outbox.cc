@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "framework/service/outbox_history.h"
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
 
@@ -24,6 +25,7 @@ uint64_t TakePosition(Rows& rows) {
 
 uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message) {
   const uint64_t id = TakePosition(rows);
+  NoteMessageHistory(rows, id);
   rows.Set(kQueuedMessages + Pack(id),
            StoredMessage{id, 0, std::string(outbox), std::string(message)}.Encode());
   return id;

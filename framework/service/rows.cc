@@ -84,6 +84,12 @@ void Rows::Set(std::string key, std::optional<std::string> value) {
   changes_.insert_or_assign(std::move(key), std::move(value));
 }
 
+machine::History Rows::History() const {
+  const auto history = machine::ReadHistory(fiber_, view_);
+  if (!history.ok()) throw StoreFailed{history.status()};  // lint: allow(throw) see StoreFailed
+  return *history;
+}
+
 void Rows::WriteTo(machine::StoreTransaction& store) {
   for (const auto& [key, value] : changes_) {
     value ? store.Put(column_, key, *value) : store.Delete(column_, key);

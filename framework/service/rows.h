@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
+#include "framework/machine/history.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/service/row_cache.h"
 #include "lockstep/table.h"
@@ -58,6 +59,8 @@ class Rows final {
   void Set(std::string key, std::optional<std::string> value);
   // Moves the changes into `store`.
   void WriteTo(machine::StoreTransaction& store);
+  // Of the view.
+  machine::History History() const;
 
  private:
   Fiber& fiber_;

@@ -5,6 +5,8 @@
 #include "absl/strings/str_cat.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/gateway/gateway.h"
+#include "framework/members/history_keeper.h"
+#include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/typed_machine.h"
@@ -27,6 +29,22 @@ void GuardPlainMethods(const Service& service, edge::GrpcRegistry& registry) {
           service::AuthorizeCall(service, request, is_query ? "Query" : "Propose", is_query));
     });
   }
+}
+
+// Messages that are queued before the history has begun have keys that other clusters use too.
+void BeginHistoryEarly(replica::NodeOptions& options) {
+  if (options.protocol_version_max < replica::kHistoriesVersion) return;
+  if (options.is_new_cluster) {
+    options.assumed_protocol_version = replica::kHistoriesVersion;
+    return;
+  }
+  options.upkeep = [other = std::move(options.upkeep)](Fiber& fiber, replica::GroupClient& group,
+                                                       runtime::Environment& environment) {
+    fiber::Scope scope(fiber.scheduler());
+    scope.Spawn("service.history", [&](Fiber& own) { replica::BeginRestoredHistory(own, group); });
+    if (other) other(fiber, group, environment);
+    fiber::Event().Wait(fiber);
+  };
 }
 
 // A path is that of the gRPC method.
@@ -105,6 +123,7 @@ void Service::Configure(replica::NodeOptions& options) const {
     return;
   }
   const service::Handlers handlers(*this);
+  if (!handlers.all(Kind::kOutbox).empty()) BeginHistoryEarly(options);
   options.make_machine = std::bind_front(service::MakeTypedMachine, handlers);
   options.add_services = std::bind_front(service::AddTypedMethods, handlers);
   options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {

@@ -11,6 +11,7 @@ namespace lockstep::service {
 // run on through the tombstones of the next range.
 inline constexpr char kDueTimers[] = "d";
 inline constexpr char kClockKey[] = "e";
+inline constexpr char kMessageHistoriesKey[] = "h";
 inline constexpr char kQueuedMessages[] = "m";
 inline constexpr char kLastMessageKey[] = "n";
 inline constexpr char kPendingTimers[] = "p";

@@ -86,6 +86,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Status", {kUser, kRawBytes}},
     {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
+    {"/lockstep.Group/ReleaseOutbox", {kRootNow, kWrites}},
     {"/lockstep.Group/LogLevel", {kRoot, kWrites | kRawBytes}},
 
     // The state machine wants root, or write permission on all keys.
@@ -113,6 +114,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.ranges.v1.Ranges/Outcome", {kPermission, kWrites}},
     {"/lockstep.ranges.v1.Ranges/Changes", {kPermission, kReads}},
     {"/lockstep.ranges.v1.Ranges/Hold", {kPermission, kWrites}},
+    {"/lockstep.ranges.v1.Ranges/NoteRestore", {kPermission, kWrites}},
 };
 
 }  // namespace

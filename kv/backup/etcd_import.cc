@@ -169,14 +169,21 @@ absl::Status CheckRow(const EtcdRowPlace& place, const mvccpb::KeyValue& row) {
 
 absl::StatusOr<Imported> ImportSnapshot(Fiber& fiber, EtcdSnapshot& snapshot,
                                         const EtcdFacts& facts, int64_t bump,
-                                        machine::GroupStore& store) {
-  const int64_t compacted = bump > 0 ? std::numeric_limits<int64_t>::max() : facts.compacted;
+                                        machine::GroupStore& store, const Renumbering& renumber) {
+  EtcdFacts renumbered = facts;
+  renumbered.compacted = renumber(facts.compacted);
+  const int64_t compacted = bump > 0 ? std::numeric_limits<int64_t>::max() : renumbered.compacted;
   Import import(store, compacted);
   RETURN_IF_ERROR(
       snapshot.VisitRows(fiber, [&](const EtcdRowPlace& place, const mvccpb::KeyValue& row) {
-        return import.Add(fiber, place, row);
+        if (!renumber.changes_any()) return import.Add(fiber, place, row);
+        mvccpb::KeyValue copy = row;
+        copy.set_create_revision(renumber(row.create_revision()));
+        copy.set_mod_revision(renumber(row.mod_revision()));
+        return import.Add(
+            fiber, {{renumber(place.revision.main), place.revision.sub}, place.is_tombstone}, copy);
       }));
-  return import.Finish(fiber, facts, bump);
+  return import.Finish(fiber, renumbered, bump);
 }
 
 }  // namespace lockstep::kv

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/backup/etcd_snapshot.h"
+#include "kv/backup/renumbering.h"
 #include "kv/state/mvcc/head.h"
 
 namespace lockstep::kv {
@@ -29,7 +30,8 @@ struct Imported final {
 // no use. Not durable before a flush. REQUIRES: the store is empty. Suspends.
 absl::StatusOr<Imported> ImportSnapshot(Fiber& fiber, EtcdSnapshot& snapshot,
                                         const EtcdFacts& facts, int64_t bump,
-                                        machine::GroupStore& store);
+                                        machine::GroupStore& store,
+                                        const Renumbering& renumber = {});
 
 }  // namespace lockstep::kv
 

@@ -22,7 +22,7 @@ absl::Status BumpRevision(Fiber& fiber, machine::StoreTransaction& store, int64_
 
 absl::Status OpenRevisionGap(Fiber& fiber, machine::StoreTransaction& store) {
   ASSIGN_OR_RETURN(Head head, ReadHead(fiber, store));
-  head.gap = {.start = head.revision};
+  head.gap = {.start = head.revision, .end = RevisionGap::kOpen};
   WriteHead(head, store);
   return absl::OkStatus();
 }

@@ -19,7 +19,7 @@ absl::Status BumpRevision(Fiber& fiber, machine::StoreTransaction& store, int64_
 
 // Makes the first change after the bump take its revision from the clock
 // (kv/state/mvcc/revision_gap.h). Suspends. REQUIRES: all members of the new cluster know protocol
-// version 7.
+// version 8.
 absl::Status OpenRevisionGap(Fiber& fiber, machine::StoreTransaction& store);
 
 }  // namespace lockstep::kv

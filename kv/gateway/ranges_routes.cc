@@ -14,10 +14,14 @@ namespace lockstep::kv {
 namespace {
 
 constexpr Route kRangesRoutes[] = {
-    {"/ranges/begin", ranges::kBeginMethod},     {"/ranges/read", ranges::kReadMethod},
-    {"/ranges/scan", ranges::kScanMethod},       {"/ranges/commit", ranges::kCommitMethod},
-    {"/ranges/outcome", ranges::kOutcomeMethod}, {"/ranges/changes", ranges::kChangesMethod},
+    {"/ranges/begin", ranges::kBeginMethod},
+    {"/ranges/read", ranges::kReadMethod},
+    {"/ranges/scan", ranges::kScanMethod},
+    {"/ranges/commit", ranges::kCommitMethod},
+    {"/ranges/outcome", ranges::kOutcomeMethod},
+    {"/ranges/changes", ranges::kChangesMethod},
     {"/ranges/hold", ranges::kHoldMethod},
+    {"/ranges/noterestore", ranges::kNoteRestoreMethod},
 };
 
 // A write is four JSON values, and a range read is six.

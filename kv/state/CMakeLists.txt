@@ -5,7 +5,7 @@ lockstep_library(kv_state
     auth/auth_actor.cc auth/auth_book.cc auth/auth_checks.cc auth/auth_requests.cc auth/auth_rights.cc auth/auth_rows.cc
     auth/user_space.cc
     lease/lease_rows.cc lease/leases.cc lease/lessor.cc lease/renewal_prediction.cc
-    mvcc/changes.cc mvcc/compaction.cc mvcc/etcd_row.cc mvcc/hash_kv.cc mvcc/head.cc mvcc/key_codec.cc mvcc/key_counts.cc
+    mvcc/changes.cc mvcc/compaction.cc mvcc/etcd_row.cc mvcc/hash_kv.cc mvcc/head.cc mvcc/revision_gap.cc mvcc/key_codec.cc mvcc/key_counts.cc
     mvcc/key_sizes.cc mvcc/keyspace.cc mvcc/proto_fields.cc mvcc/put_growth.cc mvcc/range.cc mvcc/range_writer.cc
     mvcc/recent_keys.cc mvcc/record.cc mvcc/stored_bytes.cc mvcc/txn.cc mvcc/write.cc
     mvcc/value_layout.cc mvcc/value_reader.cc

@@ -66,10 +66,13 @@ class KeySpaceCheck final {
           (record.version < 1 || record.create < kFirstRevision + 1 || record.create > at.main)) {
         return Broken("an impossible version", change.key, at);
       }
+      if (at < sweep_ && change.is_tombstone) return Broken("unswept tombstone", change.key, at);
+      // An imported deletion at the compacted revision is only an event.
+      if (change.is_tombstone && !change.previous && !change.block && at.main <= head_.compacted)
+        continue;
       if (change.is_tombstone && !(change.previous.has_value() && change.block.has_value())) {
         return Broken("a tombstone of nothing", change.key, at);
       }
-      if (at < sweep_ && change.is_tombstone) return Broken("unswept tombstone", change.key, at);
       stored_[at] = {std::string(change.key), change.is_tombstone, change.previous, change.block};
     }
     return rows->status();

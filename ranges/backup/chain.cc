@@ -23,6 +23,10 @@ std::optional<ChainLink> ChainLink::OfFileName(const std::string& name) {
   return link;
 }
 
+std::string HoldNameOf(const ChangeFileHeader& header) {
+  return absl::StrFormat("backup-%016x", header.chain);
+}
+
 std::string TimeOfStamp(Stamp stamp) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E9SZ", absl::FromUnixNanos(stamp), absl::UTCTimeZone());
 }

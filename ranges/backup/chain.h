@@ -27,6 +27,9 @@ struct ChainLink final {
   static std::optional<ChainLink> OfFileName(const std::string& name);
 };
 
+// The hold that keeps the history for the chain's next file.
+std::string HoldNameOf(const ChangeFileHeader& header);
+
 // RFC 3339, in UTC.
 std::string TimeOfStamp(Stamp stamp);
 

@@ -4,17 +4,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::ranges {
 namespace {
 
 constexpr char kStartAnew[] = ": start a new backup in an empty directory";
-
-std::string HoldNameOf(const ChangeFileHeader& header) {
-  return absl::StrFormat("backup-%016x", header.chain);
-}
 
 }  // namespace
 
@@ -74,9 +69,10 @@ absl::Status ChainWriter::CopyChanges(Fiber& fiber, const ChangeFileHeader& head
   for (ChangeCursor cursor{{}, header.after}; cursor.after < header.until;) {
     const auto changes = client_.ReadChanges(fiber, cursor, {.until = header.until});
     if (absl::IsOutOfRange(changes.status())) {
-      return absl::OutOfRangeError(absl::StrCat(
-          "the changes since ", TimeOfStamp(header.after),
-          " have left the history, as happens near the quota or on a full disk", kStartAnew));
+      return absl::OutOfRangeError(absl::StrCat("the changes since ", TimeOfStamp(header.after),
+                                                " have left the history, as happens in a restore, "
+                                                "near the quota or when several disks are full",
+                                                kStartAnew));
     }
     RETURN_IF_ERROR(changes.status());
     RETURN_IF_ERROR(write(*changes));

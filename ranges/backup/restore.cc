@@ -1,5 +1,6 @@
 #include "ranges/backup/restore.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -52,6 +53,18 @@ absl::Status VerifyForRestore(Fiber& fiber, const ChainStore& store,
   if (!is_partial) return absl::OkStatus();
   return absl::FailedPreconditionError("the source was itself being restored at " +
                                        TimeOfStamp(at) + ": choose another time with --at");
+}
+
+// In the cluster that the chain is from, the feed shows the restore as ordinary changes. In
+// another, it would not undo what the source's consumers have seen.
+absl::Status AnnounceRestore(Fiber& fiber, Client& client, const ChainStore& store,
+                             const ChainLink& link) {
+  ASSIGN_OR_RETURN(const ChangeFileHeader header, ReadLink(fiber, store, link, nullptr));
+  const absl::StatusOr<Holds> holds = client.ListHolds(fiber);
+  if (holds.ok() && std::ranges::count(holds->all, HoldNameOf(header), &Hold::name) > 0)
+    return absl::OkStatus();
+  const absl::Status noted = holds.ok() ? client.NoteRestore(fiber) : holds.status();
+  return absl::IsUnimplemented(noted) ? absl::OkStatus() : noted;
 }
 
 class RestoreBatches final {
@@ -118,6 +131,7 @@ absl::StatusOr<Stamp> RestoreChain(Fiber& fiber, Client& client, const ChainStor
         TimeOfStamp(stored->at) + "): repeat that command, or delete all keys first");
   }
   RETURN_IF_ERROR(VerifyForRestore(fiber, store, chain, at));
+  if (!stored) RETURN_IF_ERROR(AnnounceRestore(fiber, client, store, chain.back()));
   RestoreBatches batches(client, stored.value_or(start));
   RETURN_IF_ERROR(ReplayChain(fiber, store, chain, at, [&](Change change) {
     return batches.Add(fiber, std::move(change));

@@ -303,6 +303,7 @@ absl::StatusOr<std::vector<Change>> Client::ReadChanges(Fiber& fiber, ChangeCurs
   cursor.range.CopyTo(*request.mutable_range());
   request.set_after(cursor.after);
   request.set_resume(cursor.resume);
+  request.set_history(cursor.history);
   request.set_until(options.until);
   request.set_page_bytes(options.page_bytes);
   request.set_wait_ms(
@@ -320,6 +321,7 @@ absl::StatusOr<std::vector<Change>> Client::ReadChanges(Fiber& fiber, ChangeCurs
   }
   cursor.after = response.complete_up_to();
   cursor.resume = response.resume();
+  if (response.history() != 0) cursor.history = response.history();
   return changes;
 }
 
@@ -337,6 +339,10 @@ absl::StatusOr<Holds> Client::ReleaseHold(Fiber& fiber, const std::string& name)
   request.set_name(name);
   request.set_release(true);
   return HoldsFrom(Ask(fiber, kHoldMethod, request.SerializeAsString()));
+}
+
+absl::Status Client::NoteRestore(Fiber& fiber) {
+  return Parsed<v1::NoteRestoreResponse>(Ask(fiber, kNoteRestoreMethod, "")).status();
 }
 
 absl::StatusOr<Holds> Client::ListHolds(Fiber& fiber) {

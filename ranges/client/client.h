@@ -72,6 +72,7 @@ struct ChangeCursor final {
   Span range;
   Stamp after = 0;       // all changes up to here have been read; 0: start at the present
   std::string resume{};  // not empty: some later changes have been read too
+  uint64_t history = 0;  // that `after` belongs to; 0: unknown
 };
 
 struct ChangeOptions final {
@@ -147,6 +148,8 @@ class Client final {
   absl::StatusOr<Holds> SetHold(Fiber& fiber, const std::string& name, Stamp stamp, Duration ttl);
   absl::StatusOr<Holds> ReleaseHold(Fiber& fiber, const std::string& name);
   absl::StatusOr<Holds> ListHolds(Fiber& fiber);
+  // See ranges.proto.
+  absl::Status NoteRestore(Fiber& fiber);
 
   // The next call goes to that endpoint first.
   void Prefer(size_t endpoint) { current_ = endpoint % endpoints_.count; }

@@ -39,6 +39,7 @@ inline constexpr char kCommitMethod[] = "/lockstep.ranges.v1.Ranges/Commit";
 inline constexpr char kOutcomeMethod[] = "/lockstep.ranges.v1.Ranges/Outcome";
 inline constexpr char kChangesMethod[] = "/lockstep.ranges.v1.Ranges/Changes";
 inline constexpr char kHoldMethod[] = "/lockstep.ranges.v1.Ranges/Hold";
+inline constexpr char kNoteRestoreMethod[] = "/lockstep.ranges.v1.Ranges/NoteRestore";
 
 // Ends the text of an UNAVAILABLE that a gateway has made itself. Proxies use that code too, for
 // calls whose outcome is unknown.

@@ -46,6 +46,7 @@ struct ServeSettings final {
   std::string config_file;
   std::string memory_limit;  // "": auto
   bool force_new_cluster = false;
+  bool hold_outbox = false;  // at a restore or with force_new_cluster
   bool check_config = false;
   BackupSettings backups;
   std::vector<std::string> skip_entries;

@@ -151,6 +151,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);
   plan.only_checks = settings.check_config;
   plan.forces_new_cluster = settings.force_new_cluster;
+  plan.holds_outbox = settings.hold_outbox;
   plan.open_ports = FindOpenPorts(settings.node, plan.config);
   return plan;
 }

@@ -51,6 +51,7 @@ class RecoveryDrill final {
   struct GroupState final {
     raft::Index applied;
     uint64_t hash = 0;
+    uint64_t history = 0;
   };
 
   absl::Status Attempt(Fiber& fiber, runtime::Environment& environment);
@@ -64,6 +65,7 @@ class RecoveryDrill final {
   World& world_;
   replica::NodeOptions options_;
   std::map<GroupId, GroupState> states_;
+  bool has_rebuilt_ = false;
   std::vector<std::string> backups_;  // empty: the drill forces a new cluster
   // Apart from the nemesis and the oracles of the old cluster.
   SimNetwork network_;

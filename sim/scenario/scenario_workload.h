@@ -16,6 +16,9 @@ struct ScenarioPlan final {
   std::shared_ptr<const NodeService> service;      // null: the run has no cluster
   std::shared_ptr<const NodeService> old_service;  // null: it has no upgrade
   std::vector<std::function<void(Scenario&)>> setups;
+  // For Workload::CheckRecovered; may be null.
+  std::function<absl::Status(Fiber&, runtime::Environment&, const runtime::Address&)>
+      check_recovered{};
 };
 
 std::unique_ptr<Workload> MakeScenarioWorkload(World& world, const ScenarioPlan& plan);

@@ -1,6 +1,7 @@
 #include "system/testing/keyspaces_sim_workload.h"
 
 #include "framework/base/status_macros.h"
+#include "framework/members/history_keeper.h"
 #include "framework/node/config/urls.h"
 #include "framework/recovery/restored_groups.h"
 #include "system/proto/admin.pb.h"
@@ -21,7 +22,7 @@ void KeyspacesSimWorkload::Configure(replica::NodeOptions& options) {
   options.backup.finish_restore = [this, main = options.group,
                                    finish = options.backup.finish_restore](
                                       Fiber& fiber, replica::RestoredGroups& groups) {
-    has_revision_gap_ = groups.AgreedVersion(main) >= wire::kSmallResultsVersion;
+    has_revision_gap_ = groups.AgreedVersion(main) >= replica::kHistoriesVersion;
     return finish(fiber, groups);
   };
 }

@@ -65,6 +65,7 @@ class RangesSimWorkload final : public sim::Workload {
   RangesHistory history_;
   std::optional<Contents> last_contents_;
   uint32_t clients_at_work_ = 0;
+  ranges::Stamp lost_stamp_ = 0;  // just after the backup of the recovery drill
 };
 
 }  // namespace lockstep::system

@@ -49,6 +49,8 @@ struct BackupOptions final {
   // Required, with `prepare`, if some groups are on some nodes only. A timestamp of 0 from
   // `prepare` leaves those groups out.
   std::shared_ptr<const PlacedBackup> placed{};
+  // A restore or ForceNewCluster with these options sets machine::History::holds_outbox.
+  bool holds_outbox = false;
 };
 
 }  // namespace lockstep::replica

@@ -12,6 +12,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/log/log.h"
 #include "framework/members/agreement.h"
+#include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
 #include "framework/wire/codec.h"
 
@@ -38,6 +39,7 @@ absl::Status CompleteState(Fiber& fiber, const raft::SnapshotMeta& meta, GroupId
   std::unique_ptr<machine::StoreTransaction> last = rows->Begin();
   last->Put(machine::Column::kSystem, kAgreedKey, EncodeVersion(wire::kProtocolVersion));
   last->Put(machine::Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(meta));
+  RETURN_IF_ERROR(EndHistory(fiber, meta.index, /*holds_outbox=*/false, *last));
   RETURN_IF_ERROR(CommitWaiting(fiber, *rows, std::move(last)));
   return store.Flush(fiber);
 }

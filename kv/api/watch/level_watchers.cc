@@ -89,7 +89,7 @@ void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& du
 
 void LevelWatchers::TakeIn(Watcher& watcher, int64_t head) {
   CHECK(!watcher.is_level);
-  if (watcher.next <= head || gap_.CancelsWatch(watcher.next)) return;
+  if (watcher.next <= head || gap_.CancelsWatch(watcher.next, head)) return;
   if (empty()) {
     position_ = head;
     next_sub_ = 0;
@@ -109,7 +109,7 @@ void LevelWatchers::SetGap(const RevisionGap& gap) {
   gap_ = gap;
   std::vector<Watcher*> skipped;
   group_.VisitAll([&](Watcher& watcher) {
-    if (gap.CancelsWatch(watcher.next)) skipped.push_back(&watcher);
+    if (gap.CancelsWatch(watcher.next, head_)) skipped.push_back(&watcher);
   });
   for (Watcher* watcher : skipped) FallBehind(*watcher, watcher->next);
 }

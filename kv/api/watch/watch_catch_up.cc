@@ -133,7 +133,7 @@ void WatchCatchUp::CancelCompacted(WatchStream& stream, const WatchBatch& batch)
   if (stream.behind() == nullptr) return;
   std::vector<Watcher*> too_old;
   stream.behind()->VisitAll([&](Watcher& watcher) {
-    if (watcher.next < batch.compacted() || batch.gap().CancelsWatch(watcher.next)) {
+    if (watcher.next < batch.compacted() || batch.gap().CancelsWatch(watcher.next, batch.head())) {
       too_old.push_back(&watcher);
     }
   });

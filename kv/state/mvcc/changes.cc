@@ -189,7 +189,14 @@ absl::Status Changes::Import(Fiber& fiber, std::string_view key, const Record& r
 absl::StatusOr<bool> Changes::ImportDeletion(Fiber& fiber, std::string_view key, Revision at) {
   std::string row;
   ASSIGN_OR_RETURN(const auto previous, ReadNewest(fiber, key, {}, row));
-  if (!previous.has_value()) return false;
+  if (!previous.has_value()) {
+    // A compaction at this revision took what was deleted. Watches still get the deletion.
+    Change change;
+    change.is_tombstone = true;
+    change.key = key;
+    store_.Put(Column::kIndex, RevisionKey(at), EncodeChange(change, at));
+    return false;
+  }
   RETURN_IF_ERROR(DeleteOne(key, *previous, at));
   return true;
 }

@@ -13,20 +13,26 @@
 
 namespace lockstep::kv {
 
+// Lua clients print numbers with 14 digits, so they round revisions from here on.
+inline constexpr int64_t kFirstLongRevision = 100'000'000'000'000;
+
 struct RevisionGap final {
+  // Values of `end` until the new cluster applies its first command, whose time all members agree
+  // on. The second makes long revisions, and is all that programs before protocol 8 know.
+  static constexpr int64_t kOpen = -1;
+  static constexpr int64_t kOpenToMicroseconds = 0;
+
   // The restored revision. 0: there is no gap.
   int64_t start = 0;
-  // The revision before the first change; its state is that of `start`. 0 until the new cluster
-  // applies its first command, whose time all members agree on.
+  // The revision before the first change; its state is that of `start`.
   int64_t end = 0;
 
-  bool is_open() const { return start > 0 && end == 0; }
-  // No cluster makes a revision every microsecond, and the result fits a double until 2255.
-  void Close(WallTime now) { end = std::max(start, now.ns / 1000); }
+  bool is_open() const { return start > 0 && end <= 0; }
+  void Close(WallTime now);
 
   bool Contains(int64_t revision) const { return start < revision && revision < end; }
-  // Whether a watch that wants `next` and later revisions has seen a skipped one.
-  bool CancelsWatch(int64_t next) const { return Contains(next) && Contains(next - 1); }
+  // Whether a watch that wants `next` and later revisions has seen one of another history.
+  bool CancelsWatch(int64_t next, int64_t newest) const;
   // The revision of the change that follows `revision`.
   int64_t Successor(int64_t revision) const { return std::max(revision, end) + 1; }
 

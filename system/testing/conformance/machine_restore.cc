@@ -185,10 +185,12 @@ void SkipRevisions(MachineScript& script) {
   script.ExpectOk(kv::OpenRevisionGap(script.fiber(), *change));
   script.ExpectOk(script.rows->Commit(script.fiber(), std::move(change)));
   script.Reload();
-  const int64_t earliest = script.environment().clock.Wall().ns / 1000;
+  kv::RevisionGap earliest{start, kv::RevisionGap::kOpen};
+  earliest.Close(script.environment().clock.Wall());
   script.Apply(kMember, EncodeCommand(kTxn, ""));
   const int64_t end = script.machine->head().gap.end;
-  script.Require(end >= earliest, "the gap ends at the time of the first command");
+  script.Require(end >= earliest.end && end < kv::kFirstLongRevision,
+                 "the gap ends at the time of the first command");
   script.Sleep(Seconds(1));
   script.Reload();
   script.Expect(RevisionOf(script.Apply(kMember, EncodeCommand(kPut, PutOf("new")))), end + 1);

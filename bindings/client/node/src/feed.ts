@@ -17,9 +17,11 @@ export interface ChangePage {
   changes: Change[];
   completeUpTo: bigint;
   isCheckpoint: boolean;
+  /** Differs between clusters, and changes with a restore. Save it with a checkpoint, and pass it with `after`. */
+  history: bigint;
 }
 
-export type ChangeOptions = KeyRange & { after: bigint; until?: bigint; follow?: boolean };
+export type ChangeOptions = KeyRange & { after: bigint; until?: bigint; follow?: boolean; history?: bigint };
 
 export interface Hold {
   name: string;
@@ -31,21 +33,24 @@ interface ChangesResponse {
   changes?: { key: string; value?: string; stamp: string; deleted?: boolean }[];
   complete_up_to: string;
   resume?: string;
+  history?: string;
 }
 
 export async function* changePages(cluster: Cluster, options: ChangeOptions): AsyncGenerator<ChangePage, void> {
   const { after, until = 0n, follow = false } = options;
   if (typeof after !== "bigint" || after <= 0n) throw new InvalidArgument("after must be a timestamp, such as now()");
   if (follow && until) throw new InvalidArgument("give either until or follow");
-  const range = Span.of(options, "after", "until", "follow");
+  const range = Span.of(options, "after", "until", "follow", "history");
+  let history = options.history ?? 0n;
   const request = { range, after: `${after}`, until: `${until}`, resume: "", wait_ms: follow ? FOLLOW_WAIT_MS : 0 };
   do {
-    const answer = await cluster.ask<ChangesResponse>("changes", request);
+    const answer = await cluster.ask<ChangesResponse>("changes", history ? { ...request, history: `${history}` } : request);
+    history = BigInt(answer.history ?? history);
     request.after = answer.complete_up_to;
     request.resume = answer.resume ?? "";
     const changes = (answer.changes ?? []).map(({ key, value, stamp, deleted }) => (
       { key: decode(key), value: deleted ? undefined : decode(value), stamp: BigInt(stamp) }));
-    yield { changes, completeUpTo: BigInt(request.after), isCheckpoint: !request.resume };
+    yield { changes, completeUpTo: BigInt(request.after), isCheckpoint: !request.resume, history };
   } while (request.resume || follow);
 }
 

@@ -28,12 +28,15 @@ class Hold(NamedTuple):
     expires: int
 
 
-def change_pages(cluster: Cluster, span: Span, after: int, until: int, follow: bool) -> Iterator[ChangePage]:
+def change_pages(cluster: Cluster, span: Span, after: int, until: int, follow: bool, history: int) -> Iterator[ChangePage]:
     request = {"range": span.to_json(), "until": str(until), "wait_ms": FOLLOW_WAIT_MS if follow else 0}
     resume = ""
     while True:
+        if history:
+            request["history"] = str(history)
         answer = cluster.ask("changes", {**request, "after": str(after), "resume": resume})
         after, resume = int(answer["complete_up_to"]), answer.get("resume", "")
+        history = int(answer.get("history", history))
         changes = [Change(bytes_field(one, "key"), None if one.get("deleted") else bytes_field(one, "value"), int(one["stamp"]))
                    for one in answer.get("changes", [])]
         yield ChangePage(changes, after, not resume)

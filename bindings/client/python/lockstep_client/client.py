@@ -85,16 +85,24 @@ class Client:
         return list(self.scan(begin, end, prefix=prefix, limit=limit, reverse=reverse, at=at))
 
     def changes(self, begin: Data = b"", end: Data = b"", *, prefix: Data | None = None, after: int, until: int = 0,
-                follow: bool = False) -> Iterator[ChangePage]:
+                follow: bool = False, history: int = 0) -> Iterator[ChangePage]:
         """Yields the puts and deletions after a timestamp, those of each key in order. Raises TooOld if they have left the history.
 
         It ends at `until` or at the present, or never with `follow`. Pages may be empty.
+        It also raises TooOld if a restore has lost the state at `after`, or if `history` is given and is not history().
         """
         if after <= 0:
             raise InvalidArgument("after must be a timestamp, such as now()")
         if follow and until:
             raise InvalidArgument("give either until or follow")
-        return change_pages(self._cluster, span_of(begin, end, prefix), after, until, follow)
+        return change_pages(self._cluster, span_of(begin, end, prefix), after, until, follow, history)
+
+    def history(self, begin: Data = b"", end: Data = b"", *, prefix: Data | None = None) -> int:
+        """Returns a number that differs between clusters and changes with a restore. Save it with a checkpoint of the feed.
+
+        It is the same for all keys; name a range that you may read.
+        """
+        return int(self._cluster.ask("changes", {"range": span_of(begin, end, prefix).to_json()}).get("history", 0))
 
     def hold(self, name: str, *, at: int, ttl_seconds: int) -> None:
         """Keeps the history from `at` on. Calling it again moves and renews the hold."""

@@ -1,0 +1,46 @@
+#include "framework/members/history_keeper.h"
+
+#include <algorithm>
+
+#include "framework/base/checksum.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::replica {
+
+absl::Status HistoryKeeper::Load(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(history_, machine::ReadHistory(fiber, view));
+  return absl::OkStatus();
+}
+
+void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelope,
+                               uint32_t agreed_version, machine::StoreTransaction& store) {
+  if (history_.has_begun() || agreed_version < kHistoriesVersion) return;
+  // The entries of an offline backup belong to the old history, which may even begin among them.
+  const bool is_old = entry.index.value() <= history_.restored_index;
+  if (is_old && (history_.first_index > history_.earlier_restored_index ||
+                 entry.index.value() <= history_.earlier_restored_index))
+    return;
+  const std::string time = base::BigEndian64(static_cast<uint64_t>(entry.timestamp_ns));
+  history_.id = std::max<uint64_t>(1, base::Checksum64(time, envelope.session.value()));
+  history_.first_index = entry.index.value();
+  history_.first_time = {entry.timestamp_ns};
+  machine::WriteHistory(history_, store);
+}
+
+void HistoryKeeper::ApplyRelease(std::string_view command, machine::StoreTransaction& store) {
+  if (command != kReleaseOutboxCommand || !history_.has_begun()) return;
+  history_.holds_outbox = false;
+  machine::WriteHistory(history_, store);
+}
+
+absl::Status EndHistory(Fiber& fiber, raft::Index last_index, bool holds_outbox,
+                        machine::StoreTransaction& store) {
+  ASSIGN_OR_RETURN(machine::History history, machine::ReadHistory(fiber, store));
+  history.earlier_restored_index = history.restored_index;
+  history.restored_index = last_index.value();
+  history.holds_outbox |= holds_outbox;
+  machine::WriteHistory(history, store);
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::replica
