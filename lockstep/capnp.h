@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "lockstep/codec.h"
+#include "lockstep/type_info.h"
 
 namespace lockstep {
 
@@ -52,12 +53,18 @@ namespace internal {
 // Checks every pointer against the schema. Cap'n Proto checks only on access, where a malformed
 // request would throw inside a handler. Returns an empty array for a malformed message.
 kj::Array<capnp::word> CheckedCapnp(std::string_view bytes, capnp::StructSchema schema);
+// Returns the node of the type.
+size_t AddCapnpType(service::TypeGraph& graph, capnp::Type type);
 
 }  // namespace internal
 
 // One segment without a segment table, as `capnp convert text:canonical` writes it.
 template <typename T>
 struct Codec<Capnp<T>> {
+  using BuiltIn = Capnp<T>;
+  static size_t AddTo(service::TypeGraph& graph) {
+    return internal::AddCapnpType(graph, capnp::Schema::from<T>());
+  }
   static std::string Encode(const Capnp<T>& value) {
     return {value.words_->asChars().begin(), value.words_->asChars().size()};
   }

@@ -22,7 +22,9 @@ namespace lockstep {
 // tuples of these. Integers, strings and their tuples sort as bytes as they do in C++.
 //
 // Specialize it for a type of your own. Equal values must give equal bytes in every process, and
-// Decode returns nothing for bytes that it cannot read.
+// Decode returns nothing for bytes that it cannot read. The type's C++ name is stored with its
+// table. To rename the type, add `static constexpr std::string_view kStoredName = "old::Name"` to
+// its codec.
 template <typename T>
 struct Codec;
 
@@ -44,6 +46,7 @@ concept Protobuf = std::derived_from<T, google::protobuf::MessageLite>;
 
 template <>
 struct Codec<std::string> {
+  using BuiltIn = std::string;
   static std::string Encode(const std::string& value) { return value; }
   static std::optional<std::string> Decode(std::string_view bytes) { return std::string(bytes); }
 };
@@ -51,6 +54,7 @@ struct Codec<std::string> {
 // All widths take 8 bytes, so a later version may widen a type.
 template <std::integral T>
 struct Codec<T> {
+  using BuiltIn = T;
   static_assert(sizeof(T) <= sizeof(uint64_t));
   static constexpr uint64_t kSignBit = std::is_signed_v<T> ? uint64_t{1} << 63 : 0;
 
@@ -68,6 +72,7 @@ struct Codec<T> {
 template <typename T>
 requires std::is_enum_v<T>
 struct Codec<T> {
+  using BuiltIn = T;
   static std::string Encode(T value) { return Codec<int64_t>::Encode(static_cast<int64_t>(value)); }
   static std::optional<T> Decode(std::string_view bytes) {
     const std::optional<int64_t> value = Codec<int64_t>::Decode(bytes);
@@ -77,6 +82,7 @@ struct Codec<T> {
 
 template <internal::Protobuf T>
 struct Codec<T> {
+  using BuiltIn = T;
   static std::string Encode(const T& value) { return internal::SerializeDeterministically(value); }
   static std::optional<T> Decode(std::string_view bytes) {
     std::optional<T> value(std::in_place);
@@ -88,6 +94,7 @@ struct Codec<T> {
 // The bytes of a tuple begin with the bytes of each shorter tuple that it begins with.
 template <typename... T>
 struct Codec<std::tuple<T...>> {
+  using BuiltIn = std::tuple<T...>;
   static std::string Encode(const std::tuple<T...>& value) {
     std::string out;
     std::apply([&](const T&... elements) { (Append(elements, out), ...); }, value);

@@ -27,7 +27,11 @@ struct Timer final {
 
   // Replaces the key's timer, if it has one. The delay is clamped to between 0 and 100 years.
   void Set(Transaction& transaction, const Key& key, Duration delay) const {
-    transaction.SetTimer(name, Codec<Key>::Encode(key), delay);
+    const std::string encoded = Codec<Key>::Encode(key);
+    transaction.CheckWrite(
+        {internal::Storage::kTimer, name, {&internal::kTypeOf<Key>, &internal::kTypeOf<Empty>}},
+        encoded, "");
+    transaction.SetTimer(name, encoded, delay);
   }
   void Cancel(Transaction& transaction, const Key& key) const {
     transaction.SetTimer(name, Codec<Key>::Encode(key), std::nullopt);
@@ -44,7 +48,12 @@ struct Outbox final {
 
   // Returns the Delivery::id.
   uint64_t Send(Transaction& transaction, const Message& message) const {
-    return transaction.AddMessage(name, Codec<Message>::Encode(message));
+    const std::string encoded = Codec<Message>::Encode(message);
+    transaction.CheckWrite({internal::Storage::kOutbox,
+                            name,
+                            {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>}},
+                           "", encoded);
+    return transaction.AddMessage(name, encoded);
   }
 };
 

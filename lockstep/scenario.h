@@ -110,6 +110,10 @@ class Scenario {
   // Otherwise the run fails with the oracle "eventually".
   virtual void Eventually(Check check) = 0;
 
+  // By default a run fails if a command or a migration throws, returns no value or misuses a table.
+  // Call this if the test provokes that.
+  virtual void AllowFailedHandlers() {}
+
   // Fails the run with the oracle "scenario". Shrinking keeps the message's words up to the first
   // ": ", so put details after that.
   virtual void Fail(std::string message) = 0;

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -53,7 +54,9 @@ class Service : public NodeService {
   Service(std::string name, MakeMachine make_machine);
 
   // handler(Transaction&, const Input&) for a command, handler(View&, const Input&) for a query.
-  // It returns Response or absl::StatusOr<Response>. After an error nothing has changed.
+  // It returns Response or absl::StatusOr<Response>. After an error nothing has changed. An
+  // exception fails the call with INTERNAL. In a command, one with a local cause such as
+  // std::bad_alloc stops the member instead.
   template <typename Input, typename Response, bool kIsQuery, typename Function>
   void Handle(Method<Input, Response, kIsQuery> method, Function handler, Since since = {1}) {
     using State = std::conditional_t<kIsQuery, View, Transaction>;
@@ -68,7 +71,8 @@ class Service : public NodeService {
              {.run = run,
               .is_query = kIsQuery,
               .input_type = ProtobufName<Input>(),
-              .response_type = ProtobufName<Response>()});
+              .response_type = ProtobufName<Response>(),
+              .type = {&internal::kTypeOf<Input>, &internal::kTypeOf<Response>}});
   }
 
   // void handler(Transaction&, const Key&). If it throws, it is tried again after 10 s.
@@ -83,7 +87,8 @@ class Service : public NodeService {
       Invoke(handler, self, transaction, *key);
       return std::string();
     };
-    Register(Kind::kTimer, timer.name, since, {.run = run});
+    Register(Kind::kTimer, timer.name, since,
+             {.run = run, .type = {&internal::kTypeOf<Key>, &internal::kTypeOf<Empty>}});
   }
 
   // absl::Status handler(Delivery&, const Message&). It may use the node's configuration.
@@ -94,12 +99,25 @@ class Service : public NodeService {
       const std::optional<Message> message = Codec<Message>::Decode(bytes);
       return message ? Invoke(handler, self, delivery, *message) : Malformed("message");
     };
-    Register(Kind::kOutbox, outbox.name, {1}, {.deliver = deliver});
+    Register(
+        Kind::kOutbox, outbox.name, {1},
+        {.deliver = deliver, .type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>}});
   }
+
+  // Lets a member refuse to start if the table was renamed or its types changed. Declare all tables
+  // or none. If Migrate converts a table, declare its old type, and its new one with `since`.
+  template <typename Key, typename Value>
+  void Declare(Table<Key, Value> table, Since since = {1}) {
+    Register(Kind::kTable, table.stored().name, since, {.type = table.stored().type});
+  }
+  // Forgets the stored type of the table, timer or outbox with this name, and stops checking it.
+  // For rows that you abandon, or a change that you know to be safe.
+  void IgnoreStoredType(std::string name) { ignored_types_.insert(std::move(name)); }
 
   // Decides on each client call, on the node that received it. An error is the call's answer.
   virtual absl::Status Authorize(const Caller& /*caller*/) const { return absl::OkStatus(); }
   // Converts the tables from `version` - 1 to `version`, also the empty ones of a new cluster.
+  // If it throws, the cluster stays at its version. It also runs as a trial that writes nothing.
   virtual void Migrate(Transaction& /*transaction*/, uint32_t /*version*/) const {}
   // Returns an error for a state that should be impossible. Simulations call it.
   virtual absl::Status CheckInvariants(View& /*view*/) const { return absl::OkStatus(); }
@@ -110,13 +128,14 @@ class Service : public NodeService {
  private:
   friend class service::Handlers;
   using Bytes = absl::StatusOr<std::string>;
-  enum class Kind { kMethod, kTimer, kOutbox };
+  enum class Kind { kMethod, kTimer, kOutbox, kTable };
   struct Handler {
     std::function<Bytes(const Service&, Transaction&, std::string_view)> run{};
     std::function<absl::Status(const Service&, Delivery&, std::string_view)> deliver{};
     bool is_query = false;
     std::string input_type{};  // of protobuf messages only
     std::string response_type{};
+    internal::RowType type{};  // for a method, of its request and its response
   };
   // By name and version.
   using HandlerMap = std::map<std::string, std::map<uint32_t, Handler>, std::less<>>;
@@ -147,6 +166,7 @@ class Service : public NodeService {
   uint32_t version_ = 1;
   MakeMachine make_machine_;
   std::map<Kind, HandlerMap> handlers_;
+  std::set<std::string, std::less<>> ignored_types_;
 };
 
 }  // namespace lockstep

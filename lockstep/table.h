@@ -1,7 +1,8 @@
 // View, Transaction and Table: the state of a service as its handlers see it.
 //
-// If the store fails or a row does not have its table's type, these functions leave the handler by
-// an exception that the framework catches. A handler must not use `catch (...)`.
+// If the store fails, a table has another type than its rows, or a value could not be read back,
+// these functions leave the handler by an exception that the framework catches. A handler must not
+// use `catch (...)`.
 #ifndef LOCKSTEP_LOCKSTEP_TABLE_H_
 #define LOCKSTEP_LOCKSTEP_TABLE_H_
 
@@ -17,6 +18,7 @@
 #include "framework/base/time.h"
 #include "framework/machine/ordered_store.h"
 #include "lockstep/codec.h"
+#include "lockstep/type_info.h"
 
 namespace lockstep {
 namespace internal {
@@ -52,6 +54,7 @@ class View {
                                              const internal::RowRange& range) = 0;
   // Does not return.
   virtual void RejectRow(std::string_view table, std::string_view key) = 0;
+  virtual void CheckRead(const internal::Stored& /*stored*/) {}
 };
 
 // The changes of one command. Reads see them at once. They take effect together, and only if the
@@ -80,6 +83,8 @@ class Transaction : public View {
   virtual void SetTimer(std::string_view timer, std::string_view key,
                         std::optional<Duration> delay) = 0;
   virtual uint64_t AddMessage(std::string_view outbox, std::string_view message) = 0;
+  virtual void CheckWrite(const internal::Stored& /*stored*/, std::string_view /*key*/,
+                          std::string_view /*value*/) {}
 };
 
 // An ordered map in the replicated state. The object is only a name:
@@ -104,15 +109,20 @@ class Table final {
   explicit constexpr Table(std::string_view name) : name_(name) {}
 
   std::optional<Value> Get(View& view, const Key& key) const {
+    view.CheckRead(stored());
     const std::string encoded = Codec<Key>::Encode(key);
     const std::optional<std::string> row = view.GetRow(name_, encoded);
     if (!row) return std::nullopt;
     return Decode<Value>(view, encoded, *row);
   }
   void Put(Transaction& transaction, const Key& key, const Value& value = {}) const {
-    transaction.SetRow(name_, Codec<Key>::Encode(key), Codec<Value>::Encode(value));
+    const std::string encoded = Codec<Key>::Encode(key);
+    std::string row = Codec<Value>::Encode(value);
+    transaction.CheckWrite(stored(), encoded, row);
+    transaction.SetRow(name_, encoded, std::move(row));
   }
   void Delete(Transaction& transaction, const Key& key) const {
+    transaction.CheckRead(stored());
     transaction.SetRow(name_, Codec<Key>::Encode(key), std::nullopt);
   }
 
@@ -131,6 +141,12 @@ class Table final {
   }
 
  private:
+  friend class Service;
+
+  internal::Stored stored() const {
+    static_cast<void>(&internal::kLinkedTable<Key, Value>);
+    return {internal::Storage::kTable, name_, {&internal::kTypeOf<Key>, &internal::kTypeOf<Value>}};
+  }
   template <typename T>
   T Decode(View& view, std::string_view key, std::string_view bytes) const {
     std::optional<T> decoded = Codec<T>::Decode(bytes);
@@ -138,6 +154,7 @@ class Table final {
     return std::move(decoded).value();
   }
   std::vector<Row> Read(View& view, std::string prefix, const Range& range) const {
+    view.CheckRead(stored());
     internal::RowRange encoded{
         .prefix = std::move(prefix), .limit = range.limit, .reverse = range.reverse};
     if (range.from) encoded.from = Codec<Key>::Encode(*range.from);

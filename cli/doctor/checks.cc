@@ -89,6 +89,7 @@ class Checks final {
       CheckDisk(*probe.report);
       CheckTime(*probe.report);
       CheckCertificates(*probe.report);
+      CheckTypes(*probe.report);
       CheckSpeed(probe);
       CheckBackups(probe);
     }
@@ -250,6 +251,16 @@ class Checks final {
          {{"On its host, grow this file system or delete files outside the data directory. The "
            "member resumes by itself.",
            "df -h " + ShellWord(report.data_dir)}}});
+  }
+
+  void CheckTypes(const Report& report) {
+    if (report.type_mismatch.empty()) return;
+    Add({kCritical,
+         "type_mismatch",
+         report.name,
+         "its program does not match the stored schema: " + report.type_mismatch,
+         {{"Restart it with the previous program, or with a corrected one. Then check again.",
+           Lockstep("doctor")}}});
   }
 
   void CheckQuota() {

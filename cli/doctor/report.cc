@@ -48,6 +48,8 @@ Report ReportOf(JsonFields fields) {
   report.awaits_state = fields.Flag("awaits_state");
   report.holds_outbox =
       fields.object.as_object().contains("outbox_held") && fields.Flag("outbox_held");
+  if (fields.object.as_object().contains("type_mismatch"))
+    report.type_mismatch = fields.Text("type_mismatch");
   report.alarms = fields.Texts("alarms");
   for (const JsonFields one : fields.List("members")) {
     report.members.push_back({one.Text("id"), one.Text("name"), one.Texts("client_urls"),

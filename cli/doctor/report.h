@@ -62,6 +62,7 @@ struct Report final {
   bool is_disk_full = false;
   bool has_slow_fsync = false;
   bool awaits_state = false;
+  std::string type_mismatch;
   bool holds_outbox = false;
   std::vector<std::string> alarms;
   std::vector<Member> members;

@@ -87,6 +87,7 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
        status.no_space || (space.ok() && space->free_bytes < options.disk_reserve_bytes)},
       {"disk_free_bytes", space.ok() ? space->free_bytes : 0},
       {"disk_reserve_bytes", options.disk_reserve_bytes},
+      {"type_mismatch", options.type_mismatch ? AsUtf8(options.type_mismatch(fiber, group)) : ""},
       {"alarms", boost::json::array(alarms.begin(), alarms.end())},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};

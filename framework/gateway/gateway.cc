@@ -72,6 +72,10 @@ GrpcStatus RunUntil(Fiber& fiber, MonoTime deadline, const std::function<GrpcSta
 
 }  // namespace
 
+bool IsJsonCall(const edge::GrpcRequest& request) {
+  return dynamic_cast<const AnswerRoom*>(&request.room) != nullptr;
+}
+
 Gateway::Gateway(Api api, edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
                  size_t values_max)
     : api_(std::move(api)), server_(server), others_(others), values_max_(values_max) {
@@ -149,13 +153,21 @@ absl::StatusOr<std::string> Gateway::FirstMessageOf(Fiber& fiber, const MethodTy
 HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                 const MethodTypes& types, const std::string& body,
                                 const CallFacts& facts) {
+  const auto room = std::make_shared<AnswerRoom>(server_);
+  if (api_.authorize) {
+    const GrpcStatus allowed = GrpcStatus::Of(
+        api_.authorize({facts.method, "", facts.metadata, facts.deadline, facts.peer, *room}));
+    if (!allowed.ok()) {
+      CallRecord(method.counts, nullptr).End(allowed.code);
+      return ErrorAnswer(allowed);
+    }
+  }
   const absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
   if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
 
   const std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
   if (record == nullptr) return ErrorAnswer(TooLate());
   record->Received(message->size());
-  const auto room = std::make_shared<AnswerRoom>(server_);
   std::string response;
   GrpcStatus status = RunUntil(fiber, facts.deadline, [&](Fiber& running) {
     const edge::GrpcRequest request{facts.method,   *message,   facts.metadata,

@@ -27,7 +27,12 @@ struct Api final {
   JsonSchema schema;
   // The gRPC method that a path calls; "": none. Nothing: the path is not the gateway's.
   std::function<std::optional<std::string_view>(std::string_view path)> method_at;
+  // Optional. Decides on a unary call before its body is converted, so the request has no message.
+  std::function<absl::Status(const edge::GrpcRequest&)> authorize{};
 };
+
+// Whether a unary call came through a Gateway, and so has passed Api::authorize.
+bool IsJsonCall(const edge::GrpcRequest& request);
 
 // For a POST, turns a request into the message that a gRPC client would
 // send, calls the same handler, and turns its answer into JSON. The headers Authorization,

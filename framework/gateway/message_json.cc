@@ -22,6 +22,8 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/gateway/json_cost.h"
+#include "framework/gateway/json_form.h"
 #include "framework/gateway/json_values.h"
 #include "framework/gateway/wire_field.h"
 
@@ -99,14 +101,23 @@ using Conversion = ProtoStatus(pb::util::TypeResolver*, const std::string& type_
 
 class MessageJson::Types final {
  public:
-  explicit Types(std::string_view bytes) : pool_(&files_) {
+  explicit Types(const JsonSchema& schema)
+      : own_pool_(&files_),
+        pool_(schema.uses_linked_types ? *pb::DescriptorPool::generated_pool() : own_pool_) {
     pb::FileDescriptorSet set;
-    CHECK(set.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
+    CHECK(set.ParseFromString(schema.descriptors));
     for (const pb::FileDescriptorProto& file : set.file()) CHECK(files_.Add(file));
     resolver_.reset(pb::util::NewTypeResolverForDescriptorPool(kTypeHost, &pool_));
   }
 
   const pb::DescriptorPool& pool() const { return pool_; }
+
+  absl::Status CheckCost(const std::string& name, std::string_view json) {
+    const pb::Descriptor& type = *pool_.FindMessageTypeByName(name);
+    const auto [known, is_new] = can_be_costly_.try_emplace(name);
+    if (is_new) known->second = CanBeCostly(type);
+    return known->second ? CheckJsonCost(type, json) : absl::OkStatus();
+  }
 
   // Appends to `to`.
   template <typename Options>
@@ -198,9 +209,11 @@ class MessageJson::Types final {
   }
 
   pb::SimpleDescriptorDatabase files_;
-  pb::DescriptorPool pool_;
+  pb::DescriptorPool own_pool_;
+  const pb::DescriptorPool& pool_;
   std::unique_ptr<pb::util::TypeResolver> resolver_;
   std::map<std::string, bool> is_recursive_;
+  std::map<std::string, bool> can_be_costly_;
 };
 
 // Writes a large message as protobuf would, in slices: a hundred megabytes take a second, in which
@@ -299,8 +312,9 @@ class MessageJson::Slices final {
 };
 
 MessageJson::MessageJson(const JsonSchema& schema)
-    : types_(std::make_unique<Types>(schema.descriptors)),
-      ignores_unknown_fields_(schema.ignores_unknown_fields) {}
+    : types_(std::make_unique<Types>(schema)),
+      ignores_unknown_fields_(schema.ignores_unknown_fields),
+      checks_messages_(schema.uses_linked_types) {}
 MessageJson::~MessageJson() = default;
 
 MethodTypes MessageJson::TypesOf(std::string_view method) const {
@@ -315,6 +329,7 @@ MethodTypes MessageJson::TypesOf(std::string_view method) const {
 
 absl::StatusOr<std::string> MessageJson::ToBytes(const std::string& type,
                                                  std::string_view json) const {
+  if (checks_messages_) RETURN_IF_ERROR(types_->CheckCost(type, json));
   std::string bytes;
   pb::util::JsonParseOptions options;
   ProtoStatus status = types_->Run(pb::util::JsonToBinaryStream, type, json, options, &bytes);
@@ -334,6 +349,10 @@ absl::StatusOr<std::string> MessageJson::ToJson(Fiber& fiber, const std::string&
                                                 std::string_view bytes) const {
   const pb::Descriptor* const found = types_->pool().FindMessageTypeByName(type);
   CHECK(found != nullptr) << type;
+  if (const auto flaw = checks_messages_ ? JsonFlaw(*found, bytes) : std::nullopt) {
+    return absl::InternalError("the response has no JSON form: " + flaw->ToString() +
+                               "; call it by gRPC");
+  }
   if (types_->IsOneSlice(*found, bytes)) return types_->Write(*found, bytes);
   Slices slices(fiber, *types_, bytes.size() / 2 * 3);
   RETURN_IF_ERROR(slices.Add(*found, bytes));

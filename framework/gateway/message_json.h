@@ -14,6 +14,9 @@ namespace lockstep::gateway {
 struct JsonSchema final {
   std::string descriptors;  // a serialized google.protobuf.FileDescriptorSet, with all imports
   bool ignores_unknown_fields = false;
+  // For a user's service: takes the program's generated types in place of `descriptors`, and checks
+  // each message before it is converted (json_cost.h, json_form.h).
+  bool uses_linked_types = false;
 };
 
 // What the schema says of a gRPC method. Types by their full names ("etcdserverpb.RangeRequest").
@@ -50,6 +53,7 @@ class MessageJson final {
   class Types;
   std::unique_ptr<Types> types_;
   bool ignores_unknown_fields_;
+  bool checks_messages_;
 };
 
 }  // namespace lockstep::gateway

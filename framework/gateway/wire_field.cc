@@ -14,7 +14,12 @@ std::optional<WireField> FirstField(std::string_view message) {
   WireField field;
   const uint32_t tag = in.ReadTag();
   field.number = WireFormat::GetTagFieldNumber(tag);
-  if (WireFormat::GetTagWireType(tag) == WireFormat::WIRETYPE_LENGTH_DELIMITED) {
+  field.wire_type = WireFormat::GetTagWireType(tag);
+  if (field.number != 0 && field.wire_type == WireFormat::WIRETYPE_VARINT) {
+    if (!in.ReadVarint64(&field.value)) return std::nullopt;
+  } else if (field.number != 0 && field.wire_type == WireFormat::WIRETYPE_FIXED64) {
+    if (!in.ReadLittleEndian64(&field.value)) return std::nullopt;
+  } else if (field.wire_type == WireFormat::WIRETYPE_LENGTH_DELIMITED) {
     uint32_t size = 0;
     if (!in.ReadVarint32(&size) || !in.Skip(static_cast<int>(size))) return std::nullopt;
     const auto end = static_cast<size_t>(in.CurrentPosition());

@@ -58,6 +58,8 @@ class ApplyContext {
 
   // The state machine version that the group had agreed on at this entry. A replay sees the same.
   virtual uint32_t machine_version() const { return kFirstMachineVersion; }
+  // Likewise the protocol version, which gates changes in machines that the framework supplies.
+  virtual uint32_t protocol_version() const { return UINT32_MAX; }
   // time(), less the jumps of the last day that may still be undone. Delete expired data by this.
   virtual WallTime settled_time() const { return time(); }
 };
@@ -167,9 +169,17 @@ class StateMachine {
     return kFirstMachineVersion;
   }
   // Converts the state and the caches from `version` - 1 to `version`. Called for each step, at the
-  // entry that raises the version, and on the empty state of a new cluster. Apply's rules hold.
+  // entry that raises the version, and on the empty state of a new cluster. Apply's rules hold,
+  // but see RefuseMigration (migration.h).
   virtual absl::Status MigrateToMachineVersion(Fiber& /*fiber*/, uint32_t /*version*/,
                                                ApplyContext& /*context*/) {
+    return absl::OkStatus();
+  }
+
+  // Tries the migrations from the view's version to the highest, before they are proposed. Changes
+  // nothing. An error ends the upgrade. Returns OK if the outcome is unknown at the deadline.
+  virtual absl::Status TryMigration(Fiber& /*fiber*/, const StoreView& /*view*/, WallTime /*now*/,
+                                    MonoTime /*deadline*/) {
     return absl::OkStatus();
   }
 

@@ -193,6 +193,8 @@ struct NodeOptions final {
   // Like `metrics_listen`, with `metrics_tls` or else with `client_tls`.
   std::vector<runtime::Address> metrics_listen_tls{};
   std::optional<NodeTls> metrics_tls{};
+  // For `lockstep doctor`: how the program's types differ from the stored ones, or "". May suspend.
+  std::function<std::string(Fiber&, GroupClient&)> type_mismatch{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

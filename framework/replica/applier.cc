@@ -11,6 +11,7 @@
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/machine/migration.h"
 #include "framework/members/backup_receipt.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
@@ -105,6 +106,7 @@ class Applier::Context final : public machine::ApplyContext {
     return applier_.digesting_ != nullptr ? *applier_.digesting_ : store_;
   }
   uint32_t machine_version() const override { return applier_.machine_version_; }
+  uint32_t protocol_version() const override { return applier_.agreed_version(); }
   uint64_t index() const override { return entry_->index.value(); }
   uint64_t term() const override { return entry_->term.value(); }
   WallTime time() const override { return WallTime{entry_->timestamp_ns}; }
@@ -480,13 +482,22 @@ absl::Status Applier::Register(Fiber& fiber, const Envelope& envelope, Context& 
 absl::Status Applier::RaiseMachineVersion(Fiber& fiber, uint32_t version, Context& context) {
   if (version <= machine_version_) return absl::OkStatus();
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, version));
+  const uint32_t before = machine_version_;
   while (machine_version_ < version) {
     ++machine_version_;
     context.store().Put(Column::kSystem, machine::kMachineVersionKey,
                         EncodeVersion(machine_version_));
-    RETURN_IF_ERROR(parts_.machine.MigrateToMachineVersion(fiber, machine_version_, context));
+    const absl::Status migrated =
+        parts_.machine.MigrateToMachineVersion(fiber, machine_version_, context);
+    if (machine::IsRefusedMigration(migrated)) {
+      context.store().Put(Column::kSystem, machine::kMachineVersionKey,
+                          EncodeVersion(--machine_version_));
+      break;
+    }
+    RETURN_IF_ERROR(migrated);
   }
-  parts_.sink.OnMachineVersionRaised(context.entry().index, version);
+  if (machine_version_ > before)
+    parts_.sink.OnMachineVersionRaised(context.entry().index, machine_version_);
   return absl::OkStatus();
 }
 

@@ -6,6 +6,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/random.h"
 #include "framework/base/tunable.h"
+#include "framework/machine/program_notes.h"
 
 namespace lockstep::replica {
 namespace {
@@ -55,6 +56,7 @@ void DigestingTransaction::DeleteRange(machine::Column column, std::string_view 
 
 void DigestingTransaction::Note(machine::Column column, std::string_view key, uint64_t key_hash,
                                 uint64_t value_hash) {
+  if (machine::IsProgramNote(column, key)) return;
   key_hash = base::Mix64(key_hash + static_cast<uint64_t>(column));
   writes_.push_back({key_hash, base::Mix64(key_hash ^ value_hash)});
   digest_.AddKey(column, key, key_hash, value_hash);

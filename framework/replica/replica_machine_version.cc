@@ -95,9 +95,16 @@ absl::Status Replica::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
                                     ": upgrade it first, or remove it");
     return absl::FailedPreconditionError(absl::StrCat("member ", absl::Hex(node.value()), problem));
   }
+  // After a failed trial the log has no entry that the previous program could not replay.
+  RETURN_IF_ERROR(machine_->TryMigration(fiber, *Snapshot(), environment_.clock.Wall(),
+                                         fiber.now() + (deadline - fiber.now()) / 2));
   // This shuts out the programs that would ignore the next entry.
   RETURN_IF_ERROR(EnsureAgreed(fiber, wire::kStateReportsVersion, deadline));
-  return ProposeAgreement(fiber, EncodeMachineVersion(highest), deadline);
+  RETURN_IF_ERROR(ProposeAgreement(fiber, EncodeMachineVersion(highest), deadline));
+  if (applier_->machine_version() >= highest) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the migration failed, and the cluster stays at version ", applier_->machine_version(),
+      "; the leader's log has the cause. Correct the program and try again"));
 }
 
 }  // namespace lockstep::replica

@@ -5,14 +5,26 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
+#include "framework/base/limits.h"
 #include "framework/service/outbox.h"
+#include "framework/service/proto_schema.h"
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
+#include "framework/service/value_check.h"
 
 namespace lockstep::service {
 namespace {
 
 constexpr Duration kLongestWait = Seconds(3600);
+// A snapshot must fit each row, and each stored response, into a frame. Replicas must agree on it.
+constexpr size_t kStoredBytesMax = size_t{17} << 20;
+static_assert(kStoredBytesMax < limits::kPeerFrameBytesMax);
+
+// Compatible programs link different types, so only the port refuses an unknown Any.
+std::optional<gateway::JsonFormRules> RulesOfReplicas(bool needs_json, int spare_levels) {
+  if (!needs_json) return std::nullopt;
+  return {{.spare_levels = spare_levels, .allows_unknown_any = true}};
+}
 
 std::string TableKey(std::string_view table, std::string_view key) {
   std::string out;
@@ -28,14 +40,81 @@ uint16_t BucketOf(std::string_view event) {
 
 }  // namespace
 
-void HandlerRun::Fail(std::string message) {
-  throw Misuse{std::move(message)};  // lint: allow(throw) leaves the handler; Guard catches it
+void HandlerRun::Fail(std::string message, std::string detail) {
+  // lint: allow(throw) leaves the handler; Guard or Try catches it
+  throw HandlerFailure{std::move(message), std::move(detail)};
+}
+
+std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
+  try {
+    body();
+    return std::nullopt;
+  } catch (...) {  // lint: allow(catch_all) CurrentFailure rethrows a cancellation
+    return CurrentFailure();
+  }
+}
+
+absl::StatusOr<std::string> HandlerRun::RunCommand(const Handlers::Handler& handler,
+                                                   const CallParts& call) {
+  absl::StatusOr<std::string> response = handler.run(handlers_.service(), *this, call.message);
+  if (!position_.is_strict) return response;
+  if (IsMissingValue(response.status())) Fail("the handler returned an OK status without a value");
+  if (!response.ok()) return response;
+  if (response->size() > kStoredBytesMax) Fail("the response exceeds 17 MiB");
+  if (const auto flaw =
+          ValueFlaw(*handler.type.value, *response, RulesOfReplicas(IsRpc(call.method), 0))) {
+    Fail("the response could not be read: a field " + flaw->reason, flaw->field);
+  }
+  return response;
+}
+
+void HandlerRun::RunTimer(std::string_view name, std::string_view key) {
+  const auto* handler = handlers_.Find(Handlers::Kind::kTimer, name, position_.version);
+  if (handler == nullptr) Fail("this program has no handler for it");
+  const absl::Status status = handler->run(handlers_.service(), *this, key).status();
+  if (!status.ok()) Fail(std::string(status.message()));
+  if (wait_) Fail("a timer's handler cannot call WaitFor");
+}
+
+void HandlerRun::MigrateTo(uint32_t version) {
+  position_.version = version;
+  handlers_.service().Migrate(*this, version);
+  if (!position_.is_strict) return;
+  if (const auto mismatch = schema_.CheckConverted()) Fail(*mismatch);
+}
+
+void HandlerRun::CheckType(const internal::Stored& stored, bool writes) {
+  const StoredSchema::Mismatch mismatch = schema_.CheckUse(stored, writes);
+  if (!mismatch || !position_.is_strict) return;
+  Fail(Named(stored.storage, stored.name) + " does not match the service's schema", *mismatch);
+}
+
+void HandlerRun::CheckWrite(const internal::Stored& stored, std::string_view key,
+                            std::string_view value) {
+  CheckType(stored, /*writes=*/true);
+  if (!position_.is_strict) return;
+  const bool is_table = stored.storage == internal::Storage::kTable;
+  const auto rules = RulesOfReplicas(is_table && handlers_.ServesJson(position_.version),
+                                     gateway::kRowSpareLevels);
+  // The rows of timers and outboxes escape each zero.
+  const auto escapes =
+      is_table ? 0 : std::ranges::count(key, '\0') + std::ranges::count(value, '\0');
+  if (key.size() + value.size() + static_cast<size_t>(escapes) > kStoredBytesMax) {
+    Fail("a row of " + Named(stored.storage, stored.name) + " exceeds 17 MiB");
+  }
+  auto flaw = ValueFlaw(*stored.type.key, key, rules);
+  if (!flaw) flaw = ValueFlaw(*stored.type.value, value, rules);
+  if (!flaw) return;
+  Fail(absl::StrCat("a row of ", Named(stored.storage, stored.name),
+                    " could not be read back: a field ", flaw->reason),
+       flaw->field);
 }
 
 void HandlerRun::WriteTo(machine::StoreTransaction& store) {
   tables_.WriteTo(store);
   own_.WriteTo(store);
   notified_.WriteTo(store);
+  schema_.WriteTo(store);
 }
 
 void HandlerRun::WaitFor(std::string_view event, Duration timeout) {
@@ -66,6 +145,7 @@ std::vector<machine::Row> HandlerRun::ScanRows(std::string_view table,
 }
 
 void HandlerRun::RejectRow(std::string_view table, std::string_view key) {
+  schema_.Disown(table);
   Fail(absl::StrCat("the row ", Quoted(key), " of the table ", Quoted(table),
                     " does not have the table's types; do two tables have this name?"));
 }

@@ -1,9 +1,11 @@
 #include "framework/service/handlers.h"
 
+#include <algorithm>
 #include <iterator>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/service/proto_schema.h"
 
 namespace lockstep::service {
 
@@ -32,6 +34,28 @@ uint32_t Handlers::FirstVersion(std::string_view name) const {
   const auto found = all(Kind::kMethod).find(name);
   return found == all(Kind::kMethod).end() ? machine::kUnknownMachineVersion
                                            : found->second.begin()->first;
+}
+
+const internal::RowType* Handlers::TypeOf(internal::Storage storage, std::string_view name,
+                                          uint32_t version) const {
+  const Handler* const handler = Find(KindOf(storage), name, version);
+  return handler == nullptr ? nullptr : &handler->type;
+}
+
+bool Handlers::ServesJson(uint32_t version) const {
+  return std::ranges::any_of(all(Kind::kMethod), [&](const auto& method) {
+    return IsRpc(method.first) && method.second.begin()->first <= version;
+  });
+}
+
+Handlers::Kind Handlers::KindOf(internal::Storage storage) {
+  if (storage == internal::Storage::kTable) return Kind::kTable;
+  return storage == internal::Storage::kTimer ? Kind::kTimer : Kind::kOutbox;
+}
+
+std::string Named(internal::Storage storage, std::string_view name) {
+  if (storage == internal::Storage::kTable) return "the table " + Quoted(name);
+  return (storage == internal::Storage::kTimer ? "the timer " : "the outbox ") + Quoted(name);
 }
 
 std::string Quoted(std::string_view bytes) {

@@ -28,6 +28,17 @@ class Handlers final {
                                             uint32_t version = UINT32_MAX) const;
   // Of a method, or machine::kUnknownMachineVersion.
   uint32_t FirstVersion(std::string_view name) const;
+  // The type that the service gives a table, timer or outbox at `version`, or null.
+  const internal::RowType* TypeOf(internal::Storage storage, std::string_view name,
+                                  uint32_t version) const;
+  // Whether the service declares tables, but not this one.
+  bool OmitsTable(std::string_view name) const {
+    return !all(Kind::kTable).empty() && !all(Kind::kTable).contains(name);
+  }
+  bool IgnoresType(std::string_view name) const { return service_->ignored_types_.contains(name); }
+  // Whether the service has an rpc at `version`.
+  bool ServesJson(uint32_t version) const;
+  static Kind KindOf(internal::Storage storage);
 
  private:
   const Service* service_;
@@ -35,6 +46,8 @@ class Handlers final {
 
 // For messages: the start of `bytes`, escaped and in quotes.
 std::string Quoted(std::string_view bytes);
+// For messages: "the table 'accounts'".
+std::string Named(internal::Storage storage, std::string_view name);
 
 }  // namespace lockstep::service
 

@@ -80,6 +80,17 @@ std::vector<machine::Row> Rows::Scan(const internal::RowRange& range) const {
                    std::make_reverse_iterator(first), bounds);
 }
 
+bool Rows::Any(const std::string& prefix, absl::FunctionRef<bool(const machine::Row&)> test) const {
+  constexpr size_t kRowsPerPage = 64;
+  for (internal::RowRange page{.prefix = prefix, .limit = 1};; page.limit = kRowsPerPage) {
+    const std::vector<machine::Row> rows = Scan(page);
+    if (std::ranges::any_of(rows, test)) return true;
+    if (rows.size() < page.limit) return false;
+    page.from = rows.back().key + '\0';
+    if (page.limit == kRowsPerPage) fiber_.SleepFor(Duration(1));
+  }
+}
+
 void Rows::Set(std::string key, std::optional<std::string> value) {
   changes_.insert_or_assign(std::move(key), std::move(value));
 }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "framework/base/check.h"
 #include "framework/machine/history.h"
 #include "framework/machine/ordered_store.h"
@@ -55,6 +56,10 @@ class Rows final {
   // 0 if the row is absent.
   uint64_t GetNumber(std::string_view key) const;
   std::vector<machine::Row> Scan(const internal::RowRange& range) const;
+  // Whether `test` holds for a row with the prefix. Holds only a few rows in memory.
+  bool Any(const std::string& prefix, absl::FunctionRef<bool(const machine::Row&)> test) const;
+  bool has_changes() const { return !changes_.empty(); }
+  bool IsChanged(std::string_view key) const { return changes_.contains(key); }
   // Without a value, deletes.
   void Set(std::string key, std::optional<std::string> value);
   // Moves the changes into `store`.

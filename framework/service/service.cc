@@ -8,7 +8,9 @@
 #include "framework/members/history_keeper.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
+#include "framework/node/timeouts.h"
 #include "framework/service/proto_schema.h"
+#include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
 #include "framework/service/typed_port.h"
 
@@ -48,12 +50,25 @@ void BeginHistoryEarly(replica::NodeOptions& options) {
 }
 
 // A path is that of the gRPC method.
-gateway::Api JsonApiOf(const std::vector<std::string>& rpcs) {
-  const auto method_at = [rpcs](std::string_view path) -> std::optional<std::string_view> {
+gateway::Api JsonApiOf(service::Handlers handlers) {
+  const auto method_at =
+      [rpcs = service::RpcsOf(handlers)](std::string_view path) -> std::optional<std::string_view> {
     if (path.starts_with('/') && std::ranges::count(rpcs, path.substr(1)) > 0) return path;
     return std::nullopt;
   };
-  return {{.descriptors = service::SerializeFiles(service::FilesOf(rpcs))}, method_at};
+  const auto authorize = [handlers](const edge::GrpcRequest& request) {
+    const std::string method(request.method.substr(1));
+    const bool is_query = handlers.Find(service::Handlers::Kind::kMethod, method)->is_query;
+    return service::AuthorizeCall(handlers.service(), request, method, is_query);
+  };
+  return {{.descriptors = "", .uses_linked_types = true}, method_at, authorize};
+}
+
+std::string TypeMismatchOf(Fiber& fiber, replica::GroupClient& client) {
+  return client
+      .Query(fiber, internal::EncodeRequest(service::kMismatchQuery, ""),
+             replica::Consistency::kSerializable, fiber.now() + replica::kLocalTimeout)
+      .value_or("");
 }
 
 // Any web page can make a browser post to a port on localhost. Browsers send Origin with every POST
@@ -82,7 +97,7 @@ class GatewayForPrograms final : public edge::HttpHandler {
 Service::Service(std::string name, uint32_t version)
     : name_(std::move(name)),
       version_(version),
-      handlers_{{Kind::kMethod, {}}, {Kind::kTimer, {}}, {Kind::kOutbox, {}}} {
+      handlers_{{Kind::kMethod, {}}, {Kind::kTimer, {}}, {Kind::kOutbox, {}}, {Kind::kTable, {}}} {
   CheckName(name_);
   CHECK(version >= 1 && version != machine::kUnknownMachineVersion) << "versions count from 1";
 }
@@ -98,7 +113,7 @@ absl::Status Service::Malformed(const char* what) {
 }
 
 void Service::Register(Kind kind, std::string_view name, Since since, Handler handler) {
-  CheckName(name);
+  if (kind != Kind::kTable) CheckName(name);
   CHECK(make_machine_ == nullptr) << "a service with a plain state machine takes no handlers";
   CHECK(since.version >= 1 && since.version <= version_)
       << name << " is declared since version " << since.version << ", but the service has version "
@@ -110,7 +125,8 @@ void Service::Register(Kind kind, std::string_view name, Since since, Handler ha
   CHECK(versions.empty() || versions.begin()->second.is_query == handler.is_query)
       << name << " is declared both as a command and as a query";
   CHECK(versions.emplace(since.version, std::move(handler)).second)
-      << name << " has two handlers for version " << since.version;
+      << name << (kind == Kind::kTable ? " is declared twice" : " has two handlers")
+      << " for version " << since.version;
 }
 
 void Service::Configure(replica::NodeOptions& options) const {
@@ -125,10 +141,11 @@ void Service::Configure(replica::NodeOptions& options) const {
   const service::Handlers handlers(*this);
   if (!handlers.all(Kind::kOutbox).empty()) BeginHistoryEarly(options);
   options.make_machine = std::bind_front(service::MakeTypedMachine, handlers);
-  options.add_services = std::bind_front(service::AddTypedMethods, handlers);
+  options.add_services =
+      std::bind_front(service::AddTypedMethods, handlers, options.is_new_cluster);
+  options.type_mismatch = TypeMismatchOf;
   options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {
-    return std::make_unique<GatewayForPrograms>(JsonApiOf(service::RpcsOf(handlers)), server,
-                                                pages);
+    return std::make_unique<GatewayForPrograms>(JsonApiOf(handlers), server, pages);
   };
 }
 

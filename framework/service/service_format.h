@@ -22,10 +22,15 @@ inline constexpr char kEventBuckets[] = "v";
 
 inline constexpr uint16_t kEventBucketCount = 1024;
 
+// The agreed protocol version from which a command fails for a wrong type or an unreadable value.
+// Older programs apply such a command.
+inline constexpr uint32_t kCheckedValuesVersion = 8;
+
 // Method names that no handler can have, so no client can call them.
 inline constexpr std::string_view kTickCommand{"\0tick", 5};
 inline constexpr std::string_view kDeliveredCommand{"\0delivered", 10};
 inline constexpr std::string_view kEventsQuery{"\0events", 7};
+inline constexpr std::string_view kMismatchQuery{"\0mismatch", 9};
 inline constexpr std::string_view kDryRunQuery{"\0dry-run", 8};
 
 }  // namespace lockstep::service

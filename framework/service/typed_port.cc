@@ -9,12 +9,15 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/gateway/gateway.h"
 #include "framework/node/group_calls.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/event_waits.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/reflection.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
+#include "framework/service/value_check.h"
 
 namespace lockstep::service {
 namespace {
@@ -34,27 +37,40 @@ bool HasKey(const edge::GrpcRequest& request) {
   return request.metadata.Find(edge::kIdempotencyKeyHeader).has_value();
 }
 
+absl::Status CheckRequest(const Handlers::Handler& handler, std::string_view message) {
+  const auto flaw =
+      ValueFlaw(*handler.type.key, message, {{.spare_levels = gateway::kRequestSpareLevels}});
+  return flaw ? absl::InvalidArgumentError("the request is malformed: " + flaw->ToString())
+              : absl::OkStatus();
+}
+
 class TypedPort final {
  public:
-  TypedPort(Handlers handlers, replica::GroupClient& client, runtime::Environment& environment)
+  TypedPort(Handlers handlers, bool is_new_cluster, replica::GroupClient& client,
+            runtime::Environment& environment)
       : handlers_(handlers),
         client_(client),
         clock_(environment.clock),
+        may_agree_(is_new_cluster),
         waits_(environment.scheduler, client) {}
 
   // A call of lockstep.Group. Returns the state machine's result.
   Result ServeBytes(Fiber& fiber, const edge::GrpcRequest& request, bool is_query) {
     const std::string_view bytes = MessageOf(request);
-    const std::string_view method = SplitRequest(bytes).method;
-    RETURN_IF_ERROR(handlers_.FindMethod(method, is_query).status());
+    const auto [method, message] = SplitRequest(bytes);
+    ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(method, is_query));
     RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, is_query));
+    if (!is_query && IsRpc(method)) RETURN_IF_ERROR(CheckRequest(*handler, message));
     return is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes);
   }
 
   // Returns the handler's response or error.
   Result ServeRpc(Fiber& fiber, const edge::GrpcRequest& request, const std::string& method) {
     const Handlers::Handler& handler = *handlers_.Find(Handlers::Kind::kMethod, method);
-    RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, handler.is_query));
+    const bool is_json = gateway::IsJsonCall(request);
+    if (!is_json)
+      RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, handler.is_query));
+    if (is_json || !handler.is_query) RETURN_IF_ERROR(CheckRequest(handler, MessageOf(request)));
     // A retry may have its fields or map entries in another order, and is still the same request.
     const std::string bytes = internal::EncodeRequest(
         method,
@@ -93,6 +109,11 @@ class TypedPort final {
   }
 
   Result Write(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
+    // A new cluster agrees by itself, but its first commands could come earlier and go unchecked.
+    if (may_agree_ &&
+        client_.EnsureAgreed(fiber, kCheckedValuesVersion, replica::QuorumDeadline(fiber, request))
+            .ok())
+      may_agree_ = false;
     const auto propose = [&] {
       return replica::ProposeForCall(fiber, request, client_, bytes, kWaitingPrefix);
     };
@@ -125,6 +146,7 @@ class TypedPort final {
   const Handlers handlers_;
   replica::GroupClient& client_;
   runtime::Clock& clock_;
+  bool may_agree_;
   bool is_version_set_ = false;
   EventWaits waits_;
 };
@@ -137,18 +159,18 @@ absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& requ
   absl::string_view token = request.metadata.Find("authorization").value_or("");
   token.remove_prefix(absl::StartsWithIgnoreCase(token, kBearer) ? kBearer.size() : token.size());
   const absl::string_view name = request.client_name;
-  try {
-    return service.Authorize(
+  // The caller is not known yet, so it does not get an exception's text.
+  absl::Status decision;
+  const auto thrown = replica::ExceptionOf([&] {
+    decision = service.Authorize(
         {method, is_query, {token.data(), token.size()}, {name.data(), name.size()}});
-  } catch (const std::exception&) {
-    // The caller is not known yet, so it does not get the exception's text.
-    return absl::InternalError("the service's Authorize threw an exception");
-  }
+  });
+  return thrown ? absl::InternalError("the service's Authorize threw an exception") : decision;
 }
 
-void AddTypedMethods(Handlers handlers, edge::GrpcRegistry& registry, replica::GroupClient& client,
-                     runtime::Environment& environment) {
-  const auto port = std::make_shared<TypedPort>(handlers, client, environment);
+void AddTypedMethods(Handlers handlers, bool is_new_cluster, edge::GrpcRegistry& registry,
+                     replica::GroupClient& client, runtime::Environment& environment) {
+  const auto port = std::make_shared<TypedPort>(handlers, is_new_cluster, client, environment);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
                               const edge::UnaryHandler&) {

@@ -14,8 +14,8 @@ absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& requ
 
 // Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
 // own methods. REQUIRES: the registry has lockstep.Group.
-void AddTypedMethods(Handlers handlers, edge::GrpcRegistry& registry, replica::GroupClient& client,
-                     runtime::Environment& environment);
+void AddTypedMethods(Handlers handlers, bool is_new_cluster, edge::GrpcRegistry& registry,
+                     replica::GroupClient& client, runtime::Environment& environment);
 
 }  // namespace lockstep::service
 

@@ -1,6 +1,7 @@
 #include "sim/cluster/view_hash.h"
 
 #include "framework/base/checksum.h"
+#include "framework/machine/program_notes.h"
 #include "framework/members/keys.h"
 
 namespace lockstep::sim {
@@ -13,6 +14,7 @@ absl::StatusOr<uint64_t> HashView(Fiber& fiber, const machine::StoreView& view,
     for (it->Seek(fiber, ""); it->Valid(); it->Next(fiber)) {
       if (column == 0 && it->key() == replica::kSegmentsKey) continue;  // not replicated
       if (column == 0 && it->key() == replica::kHashesKey) continue;    // older programs keep none
+      if (machine::IsProgramNote(static_cast<machine::Column>(column), it->key())) continue;
       hash = base::Checksum64(it->key(), hash + column);
       hash = base::Checksum64(it->value(), hash);
     }

@@ -35,6 +35,9 @@ class AnswerModel final {
   void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
   // A typed service retries such a timer for ever, and only logs the error.
   void OnTimerFailed(std::string_view error) { Report("exception", std::string(error)); }
+  void OnHandlerFailed(std::string_view error) {
+    if (!script_.parts().allows_failed_handlers) Report("exception", std::string(error));
+  }
   // Each replica calls these two, also when it replays its log.
   void OnApplied(std::string_view command, std::string_view result,
                  const machine::ApplyContext& entry);

@@ -32,9 +32,10 @@ class ObservedLeader final : public machine::LeaderContext, private runtime::Tra
   void Emit(runtime::TraceLevel level, std::string_view name,
             absl::Span<const runtime::TraceField> fields) override {
     own_.trace.Emit(level, name, fields);
-    if (name != "timer.failed" || fields.empty()) return;
+    if (fields.empty()) return;
     if (const auto* error = std::get_if<std::string_view>(&fields[0].value)) {
-      model_.OnTimerFailed(*error);
+      if (name == "timer.failed") model_.OnTimerFailed(*error);
+      if (name == "handler.failed") model_.OnHandlerFailed(*error);
     }
   }
 
@@ -62,6 +63,10 @@ class ObservedMachine final : public machine::StateMachine {
     absl::Status status = machine_->MigrateToMachineVersion(fiber, version, context);
     if (status.ok()) model_.OnMigrated(version, context);
     return status;
+  }
+  absl::Status TryMigration(Fiber& fiber, const machine::StoreView& view, WallTime now,
+                            MonoTime deadline) override {
+    return machine_->TryMigration(fiber, view, now, deadline);
   }
   void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
     ObservedLeader observed(leader, model_);

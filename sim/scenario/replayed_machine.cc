@@ -21,6 +21,7 @@ class ReplayContext final : public machine::ApplyContext {
   WallTime time() const override { return entry_.time(); }
   WallTime settled_time() const override { return entry_.settled_time(); }
   uint32_t machine_version() const override { return entry_.machine_version(); }
+  uint32_t protocol_version() const override { return entry_.protocol_version(); }
   size_t result_bytes_max() const override { return entry_.result_bytes_max(); }
   void Publish(std::string /*event*/) override {}
   bool is_awaited() const override { return true; }

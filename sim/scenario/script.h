@@ -30,6 +30,7 @@ class Script final : public Scenario {
     std::vector<QueryCheck> on_query;
     std::vector<Check> always;
     std::vector<Check> eventually;
+    bool allows_failed_handlers = false;
   };
 
   Script(const std::vector<std::function<void(Scenario&)>>& setups, bool has_service);
@@ -48,6 +49,7 @@ class Script final : public Scenario {
   void OnQuery(QueryCheck check) override { Edit().on_query.push_back(std::move(check)); }
   void Always(Check check) override { Edit().always.push_back(std::move(check)); }
   void Eventually(Check check) override { Edit().eventually.push_back(std::move(check)); }
+  void AllowFailedHandlers() override { Edit().allows_failed_handlers = true; }
   void Fail(std::string message) override { Report({"scenario", std::move(message), "test"}); }
   bool is_healed() const override { return is_healed_; }
 

@@ -1,0 +1,49 @@
+// Cap'n Proto schemas as type graphs.
+#include <array>
+
+#include "framework/calls/type_graph.h"
+#include "lockstep/capnp.h"
+
+namespace lockstep::internal {
+namespace {
+
+// In the order of capnp::schema::Type::Which.
+constexpr std::array kCapnpKinds{"Void",    "Bool",    "Int8",      "Int16",     "Int32",
+                                 "Int64",   "UInt8",   "UInt16",    "UInt32",    "UInt64",
+                                 "Float32", "Float64", "Text",      "Data",      "List",
+                                 "Enum",    "struct",  "Interface", "AnyPointer"};
+
+// A group shares the ordinals of its struct.
+void AddCapnpFields(service::TypeGraph& graph, size_t at, capnp::StructSchema schema,
+                    const std::string& group) {
+  for (const auto field : schema.getFields()) {
+    const auto proto = field.getProto();
+    const std::string name = group + proto.getName().cStr();
+    if (proto.isGroup()) {
+      AddCapnpFields(graph, at, field.getType().asStruct(), name + ".");
+      continue;
+    }
+    const size_t node = AddCapnpType(graph, field.getType());
+    const auto ordinal = proto.getOrdinal();
+    graph.nodes[at].fields.push_back(
+        {ordinal.isExplicit() ? ordinal.getExplicit() : field.getIndex(), name, node});
+  }
+}
+
+}  // namespace
+
+size_t AddCapnpType(service::TypeGraph& graph, capnp::Type type) {
+  const std::string kind = kCapnpKinds.at(type.which());
+  if (type.isList()) {
+    const size_t element = AddCapnpType(graph, type.asList().getElementType());
+    return graph.Add({kind, "", {{0, "element", element}}});
+  }
+  if (!type.isStruct()) return graph.AddScalar(kind);
+  const std::string name = type.asStruct().getProto().getDisplayName().cStr();
+  if (const auto known = graph.Find(kind, name)) return *known;
+  const size_t at = graph.Add({kind, name});
+  AddCapnpFields(graph, at, type.asStruct(), "");
+  return at;
+}
+
+}  // namespace lockstep::internal

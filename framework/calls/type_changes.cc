@@ -1,0 +1,124 @@
+#include "framework/calls/type_changes.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace lockstep::service {
+namespace {
+
+using Field = TypeGraph::Field;
+using Label = TypeGraph::Label;
+using Node = TypeGraph::Node;
+
+// Each kind reads all values of the kinds to its left.
+constexpr std::array<std::string_view, 4> kWidenings[] = {
+    {"int8_t", "int16_t", "int32_t", "int64_t"},
+    {"uint8_t", "uint16_t", "uint32_t", "uint64_t"},
+    {"bool", "enum", "int32", "int64"},
+    {"bool", "uint32", "uint64"},
+    {"int32", "enum"},
+    {"uint32", "int64"},
+    {"sint32", "sint64"},
+    {"string", "bytes"},
+    {"message", "bytes"},
+};
+
+bool Widens(std::string_view from, std::string_view to) {
+  return std::ranges::any_of(kWidenings, [&](const auto& kinds) {
+    return std::find(std::ranges::find(kinds, from), kinds.end(), to) != kinds.end();
+  });
+}
+
+template <typename Value>
+const Field* FieldWith(const Node& node, Value Field::*member, const Value& value) {
+  const auto found = std::ranges::find(node.fields, value, member);
+  return found == node.fields.end() ? nullptr : &*found;
+}
+
+const Field* Counterpart(const Field& field, const Node& other) {
+  const Field* const found = FieldWith(other, &Field::number, field.number);
+  const bool exists = found != nullptr && found->label != Label::kReserved;
+  return exists && field.label != Label::kReserved ? found : nullptr;
+}
+
+// A renamed type is recognized by its fields: at least half of the common ones keep their names.
+bool IsSameType(const Node& old, const Node& now) {
+  if (old.kind != now.kind) return Widens(old.kind, now.kind);
+  if (old.name == now.name || old.kind == "enum") return true;
+  if (old.fields.empty()) return old.kind != "custom";
+  size_t kept = 0;
+  size_t renamed = 0;
+  for (const Field& field : old.fields) {
+    if (const Field* other = Counterpart(field, now))
+      ++(other->name == field.name ? kept : renamed);
+  }
+  return kept > 0 && kept >= renamed;
+}
+
+// A name may move on purpose: then its old number is reserved, or has a name that is new.
+bool IsRenumbered(const Field& field, const Node& old, const Node& now) {
+  const Field* const moved = FieldWith(now, &Field::name, field.name);
+  if (field.label == Label::kReserved || moved == nullptr || moved->number == field.number)
+    return false;
+  const Field* const heir = FieldWith(now, &Field::number, field.number);
+  if (heir == nullptr || Counterpart(*moved, old) != nullptr || old.kind == "enum") return true;
+  return heir->label != Label::kReserved && FieldWith(old, &Field::name, heir->name) != nullptr;
+}
+
+std::optional<std::string> BrokenField(const Node& old, const Node& now) {
+  for (const Field& field : old.fields) {
+    if (IsRenumbered(field, old, now))
+      return absl::StrCat(field.name, " had the number ", field.number, " and has another");
+  }
+  std::map<std::string, std::string> old_oneofs;
+  for (const Field& field : now.fields) {
+    const Field* const before = Counterpart(field, old);
+    if (field.label == Label::kRequired && (before == nullptr || before->label != field.label)) {
+      return field.name + " has become required";
+    }
+    if (before == nullptr) continue;
+    if (before->label == Label::kRepeated && field.label != Label::kRepeated) {
+      return field.name + " is no longer repeated";
+    }
+    if (field.oneof.empty()) continue;
+    const auto [first, is_first] = old_oneofs.emplace(field.oneof, before->oneof);
+    if (!is_first && (before->oneof.empty() || before->oneof != first->second)) {
+      return field.name + " now shares a oneof with another stored field";
+    }
+  }
+  return std::nullopt;
+}
+
+const std::string& ShownType(const Node& node) { return node.name.empty() ? node.kind : node.name; }
+
+}  // namespace
+
+std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGraph& reader) {
+  using Pair = std::pair<size_t, size_t>;
+  std::set<Pair> seen{{0, 0}};
+  std::vector<std::pair<Pair, std::string>> open{{{0, 0}, ""}};
+  while (!open.empty()) {
+    const auto [pair, path] = std::move(open.back());
+    open.pop_back();
+    const Node& old = writer.nodes[pair.first];
+    const Node& now = reader.nodes[pair.second];
+    if (!IsSameType(old, now))
+      return absl::StrCat(path, " was ", ShownType(old), " and is ", ShownType(now));
+    const std::string prefix = path.empty() ? "" : path + ".";
+    if (const auto broken = BrokenField(old, now)) return prefix + *broken;
+    for (const Field& field : old.fields) {
+      const Field* const other = Counterpart(field, now);
+      if (other != nullptr && seen.emplace(field.node, other->node).second) {
+        open.emplace_back(Pair(field.node, other->node), prefix + field.name);
+      }
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace lockstep::service

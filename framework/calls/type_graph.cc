@@ -1,0 +1,152 @@
+#include "framework/calls/type_graph.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/calls/type_name.h"
+
+namespace lockstep::service {
+namespace {
+
+namespace pb = google::protobuf;
+using internal::TypeInfo;
+using FieldCodec = Codec<std::tuple<int64_t, std::string, size_t, int, std::string>>;
+using NodeCodec = Codec<std::tuple<std::string, std::string, std::string>>;
+
+// A longer range sets numbers aside for later, and does not list removed fields.
+constexpr int kReservedRunMax = 64;
+
+size_t AddEnum(TypeGraph& graph, const pb::EnumDescriptor& type) {
+  if (const auto known = graph.Find("enum", type.full_name())) return *known;
+  TypeGraph::Node node{"enum", std::string(type.full_name())};
+  for (int i = 0; i < type.value_count(); ++i) {
+    node.fields.push_back({type.value(i)->number(), std::string(type.value(i)->name())});
+  }
+  return graph.Add(std::move(node));
+}
+
+size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::string& kind) {
+  if (const auto known = graph.Find(kind, type.full_name())) return *known;
+  const size_t at = graph.Add({kind, std::string(type.full_name())});
+  for (int i = 0; i < type.field_count(); ++i) {
+    const pb::FieldDescriptor& field = *type.field(i);
+    const std::string field_kind(field.type_name());
+    TypeGraph::Field added{field.number(), std::string(field.name())};
+    if (field.message_type() != nullptr) {
+      added.node = AddMessage(graph, *field.message_type(), field_kind);
+    } else if (field.enum_type() != nullptr) {
+      added.node = AddEnum(graph, *field.enum_type());
+    } else {
+      added.node = graph.AddScalar(field_kind);
+    }
+    if (field.is_repeated()) added.label = TypeGraph::Label::kRepeated;
+    if (field.is_required()) added.label = TypeGraph::Label::kRequired;
+    if (const auto* oneof = field.real_containing_oneof()) added.oneof = oneof->name();
+    graph.nodes[at].fields.push_back(std::move(added));
+  }
+  for (int i = 0; i < type.reserved_range_count(); ++i) {
+    const auto& range = *type.reserved_range(i);
+    for (int number = range.start; number < std::min(range.end, range.start + kReservedRunMax);
+         ++number) {
+      graph.nodes[at].fields.push_back({.number = number, .label = TypeGraph::Label::kReserved});
+    }
+  }
+  return at;
+}
+
+size_t AddType(TypeGraph& graph, const TypeInfo& type) {
+  switch (type.kind) {
+    case TypeInfo::Kind::kSigned:
+      return graph.AddScalar(absl::StrCat("int", type.bits, "_t"));
+    case TypeInfo::Kind::kUnsigned:
+      return graph.AddScalar(absl::StrCat("uint", type.bits, "_t"));
+    case TypeInfo::Kind::kEnum:
+      return graph.AddScalar("C++ enum");
+    case TypeInfo::Kind::kString:
+      return graph.AddScalar("std::string");
+    case TypeInfo::Kind::kCapnp:
+      return type.add_capnp(graph);
+    case TypeInfo::Kind::kCustom:
+      return graph.Add({"custom", type.stored_name.empty() ? TypeName(*type.custom)
+                                                           : std::string(type.stored_name)});
+    case TypeInfo::Kind::kProtobuf:
+      if (const auto* message = dynamic_cast<const pb::Message*>(&type.prototype())) {
+        return AddMessage(graph, *message->GetDescriptor(), "message");
+      }
+      return graph.Add({"message", std::string(type.prototype().GetTypeName())});
+    case TypeInfo::Kind::kTuple:
+      break;
+  }
+  TypeGraph::Node tuple{absl::StrCat("tuple of ", type.elements.size())};
+  for (const TypeInfo* element : type.elements) {
+    const int64_t number = std::ssize(tuple.fields);
+    tuple.fields.push_back({number, absl::StrCat(number), AddType(graph, *element)});
+  }
+  return graph.Add(std::move(tuple));
+}
+
+}  // namespace
+
+TypeGraph TypeGraph::Of(internal::RowType type) {
+  TypeGraph graph;
+  graph.Add({"row"});
+  const size_t key = AddType(graph, *type.key);
+  const size_t value = AddType(graph, *type.value);
+  graph.nodes[0].fields = {{0, "key", key}, {1, "value", value}};
+  return graph;
+}
+
+size_t TypeGraph::Add(Node node) {
+  nodes.push_back(std::move(node));
+  return nodes.size() - 1;
+}
+
+std::optional<size_t> TypeGraph::Find(std::string_view kind, std::string_view name) const {
+  for (size_t at = 0; at < nodes.size(); ++at) {
+    if (nodes[at].kind == kind && nodes[at].name == name) return at;
+  }
+  return std::nullopt;
+}
+
+size_t TypeGraph::AddScalar(const std::string& kind) {
+  const std::optional<size_t> known = Find(kind, "");
+  return known ? *known : Add({kind});
+}
+
+std::string TypeGraph::Encode() const {
+  std::string bytes;
+  for (const Node& node : nodes) {
+    std::string fields;
+    for (const auto& [number, name, type, label, oneof] : node.fields) {
+      internal::AppendEscaped(
+          FieldCodec::Encode({number, name, type, static_cast<int>(label), oneof}), fields);
+    }
+    internal::AppendEscaped(NodeCodec::Encode({node.kind, node.name, fields}), bytes);
+  }
+  return bytes;
+}
+
+std::optional<TypeGraph> TypeGraph::Decode(std::string_view bytes) {
+  TypeGraph graph;
+  size_t highest = 0;
+  while (!bytes.empty()) {
+    const auto node = NodeCodec::Decode(internal::TakeEscaped(bytes).value_or(""));
+    if (!node) return std::nullopt;
+    graph.Add({std::get<0>(*node), std::get<1>(*node)});
+    for (std::string_view fields = std::get<2>(*node); !fields.empty();) {
+      const auto field = FieldCodec::Decode(internal::TakeEscaped(fields).value_or(""));
+      if (!field) return std::nullopt;
+      const auto& [number, name, type, label, oneof] = *field;
+      graph.nodes.back().fields.push_back({number, name, type, static_cast<Label>(label), oneof});
+      highest = std::max(highest, type);
+    }
+  }
+  if (highest >= graph.nodes.size()) return std::nullopt;
+  return graph;
+}
+
+}  // namespace lockstep::service

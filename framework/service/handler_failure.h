@@ -1,0 +1,29 @@
+// Tells a handler's own mistakes, which every replica sees alike, from a member's local trouble.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_HANDLER_FAILURE_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_HANDLER_FAILURE_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+
+namespace lockstep::service {
+
+// Thrown to leave a handler. It is no std::exception, which handlers may catch.
+struct HandlerFailure final {
+  // For the caller. Replicas compare it, so it has nothing that differs between compatible builds.
+  std::string message;
+  std::string detail{};  // for the log
+
+  std::string ToString() const { return detail.empty() ? message : message + ": " + detail; }
+};
+
+// Describes the exception that is being handled. Rethrows one that other replicas may not get:
+// fiber::Cancelled, StoreFailed, or a lack of memory, files or space.
+HandlerFailure CurrentFailure();
+
+// Whether this is what a StatusOr holds after `return absl::OkStatus()`.
+bool IsMissingValue(const absl::Status& status);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_HANDLER_FAILURE_H_

@@ -1,0 +1,93 @@
+// The stored schema: for each table, timer and outbox, the types that have written its rows.
+//
+// A type is recorded in the transaction that first writes with it. A program must read all types of
+// a record, unless there are no rows. Records are program notes (machine/program_notes.h).
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_STORED_SCHEMA_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_STORED_SCHEMA_H_
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "framework/service/handlers.h"
+#include "framework/service/rows.h"
+
+namespace lockstep::service {
+
+// What a machine remembers between runs. Reset it when the state is replaced or migrated.
+struct SchemaCache final {
+  // A use that needs no further check.
+  struct Use {
+    internal::Storage storage;
+    internal::RowType type;
+    uint32_t version;
+    bool writes;
+
+    bool operator==(const Use&) const = default;
+  };
+  using Uses = std::map<std::string, std::vector<Use>, std::less<>>;
+  // For rows from before schemas were stored, whose type only a read or a declaration shows.
+  struct Adopted {
+    uint32_t version;
+    std::optional<std::string> record;  // nothing: the service ignores the type, so it is deleted
+  };
+
+  // Moves `adopted` into the store.
+  void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
+
+  Uses of_commands;
+  Uses of_queries;  // apart, because a query may see an older state
+  std::map<std::string, Adopted> adopted;
+  std::string mismatch;  // the latest, for `lockstep doctor`
+};
+
+enum class RunKind { kQuery, kCommand, kMigration };
+
+// The schema as one run sees it. The checks describe a mismatch. Functions throw StoreFailed.
+class StoredSchema final {
+ public:
+  using Mismatch = std::optional<std::string>;
+  struct Parts {
+    Handlers handlers;
+    SchemaCache& cache;
+    RunKind kind;
+    const uint32_t& version;
+    const Rows& tables;
+    const Rows& own;  // timers and outboxes
+  };
+
+  StoredSchema(Fiber& fiber, const machine::StoreView& view, const Parts& parts)
+      : parts_(parts), records_(fiber, view, machine::Column::kSystem) {}
+
+  // Also records the type. A migration may write any type, if it converts all rows.
+  Mismatch CheckUse(const internal::Stored& stored, bool writes);
+  // Whether the program can read all that is stored.
+  Mismatch CheckProgram();
+  // Call it after each step of a migration.
+  Mismatch CheckConverted();
+  void AdoptDeclared();
+  // A row has shown that the type of a read is not the table's.
+  void Disown(std::string_view table);
+  void WriteTo(machine::StoreTransaction& store);
+
+ private:
+  Mismatch CheckRead(const internal::Stored& stored);
+  Mismatch CheckWrite(const internal::Stored& stored);
+  Mismatch CheckRecord(internal::Storage storage, const std::string& name,
+                       std::string_view record) const;
+  std::string EntryFor(internal::RowType type) const;
+  SchemaCache::Uses& uses();
+  void Remember(const internal::Stored& stored, bool writes);
+  bool HasRows(internal::Storage storage, std::string_view name, bool only_unchanged = false) const;
+
+  const Parts parts_;
+  Rows records_;
+  std::set<std::pair<internal::Storage, std::string>> converted_;
+  SchemaCache::Uses own_uses_;
+};
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_STORED_SCHEMA_H_
