@@ -6,7 +6,7 @@ lockstep_library(cli
   SOURCES
     audit_command.cc cert_command.cc check_command.cc child_process.cc client_command.cc client_settings.cc command.cc completion.cc
     discovery.cc import_command.cc inspect_command.cc member_command.cc password.cc printed_text.cc sim_command.cc status_command.cc
-    progress_bar.cc table.cc upgrade_command.cc version_command.cc
+    member_check.cc progress_bar.cc table.cc upgrade_command.cc version_command.cc
     backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/snapshot_command.cc backup/snapshot_file.cc
     backup/snapshot_restore.cc
     docs/docs_command.cc docs/docs_edit.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_import.cc
@@ -16,7 +16,7 @@ lockstep_library(cli
     serve/etcd_flags.cc serve/etcd_serve_flags.cc serve/serve_command.cc serve/token_keys.cc
   HEADERS
     audit_command.h child_process.h client_command.h client_settings.h command.h completion.h discovery.h password.h printed_text.h
-    keyspace.h progress_bar.h table.h
+    keyspace.h member_check.h progress_bar.h table.h
     backup/backup_command.h backup/snapshot_file.h backup/snapshot_restore.h
     docs/docs_command.h docs/docs_expiry.h docs/docs_hub.h docs/docs_memory.h docs/docs_queries.h docs/text_source.h
     kv/kv_flags.h kv/kv_print.h kv/kv_requests.h

@@ -15,10 +15,12 @@
 #include "absl/strings/str_split.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/member_check.h"
 #include "cli/table.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/safety/member_safety.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -33,10 +35,18 @@ Examples:
   lockstep member list
   lockstep member add --peer-urls=http://10.0.0.4:2380 --learner
   lockstep member add --peer-urls=http://10.0.0.4:2380 --remove b0c8771e75221d9a
+  lockstep member check n2 --wait
   lockstep member promote 9c0748168409a7a5
 
 IDs are hexadecimal, as `list` prints them. docs/operations/membership.md explains which changes
 are rejected and why.)";
+
+constexpr char kUnsafeRemovalAdvice[] =
+    ". Start the members that are down, or remove a dead one instead; wait for lockstep member "
+    "check --wait; or drain the node. If the copies are lost permanently, --force removes the "
+    "member anyway";
+constexpr char kForceRemovalHelp[] =
+    "Remove the member even if it may have the last copy of some data";
 
 struct MemberOptions final {
   ClientOptions client;
@@ -46,6 +56,8 @@ struct MemberOptions final {
   std::vector<std::string> peer_urls;  // one member each
   std::vector<std::string> removed;
   bool is_learner = false;
+  bool is_forced = false;
+  int wait_seconds = 3600;
 };
 
 // What to do about a refusal.
@@ -123,15 +135,44 @@ int List(Fiber& fiber, Client& client, const MemberOptions& options) {
   return Print({response.members().begin(), response.members().end()}, options.format);
 }
 
+// A script may destroy the machine as soon as `member remove` has succeeded.
+int AwaitHandOver(Fiber& fiber, Client& client, const MemberOptions& options,
+                  const std::vector<etcdserverpb::Member>& members) {
+  // The removed member, which exits, may be the only endpoint.
+  ClientOptions wider = client.options();
+  const bool has_tls = wider.has_tls() || std::ranges::any_of(wider.endpoints, replica::IsHttps);
+  for (const etcdserverpb::Member& member : members) {
+    for (const std::string& url : member.clienturls()) {
+      if (url.starts_with(has_tls ? "https://" : "http://")) wider.endpoints.push_back(url);
+    }
+  }
+  const auto others = Client::Open(fiber, client.loop(), wider);
+  return ReportSafety("member remove",
+                      AwaitSafety(fiber, others.ok() ? **others : client, "stop " + options.id,
+                                  Seconds(options.wait_seconds)),
+                      "the member is removed, but must run until it has handed over its copies");
+}
+
 int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOptions& options,
            const replica::MemberChange& change, MemberRefusal* refused) {
   if (!options.peer_urls.empty())
     client.AddMetadata("peer-scheme", std::string(replica::SchemeIn(options.peer_urls.front())));
-  std::string answer;
-  const int code =
-      CallOrReport(fiber, client, what, "/lockstep.Group/ChangeMembers",
-                   replica::EncodeMemberChange(change), Client::Retry::kIfUnseen, &answer);
-  if (code != kExitOk) return code;
+  bool hands_over = false;
+  if (options.is_forced) {
+    client.AddMetadata(replica::kRemovalMetadata, replica::kForcedRemoval);
+  } else if (change.steps.front().kind == Kind::kRemove) {
+    const Client::Answer stop = AwaitSafety(fiber, client, "stop " + options.id, Duration(0));
+    hands_over = stop.ok() && !stop.last.response.empty();
+    if (hands_over) client.AddMetadata(replica::kRemovalMetadata, replica::kHandOverRemoval);
+  }
+  const Client::Answer asked =
+      client.AskAll(fiber, "/lockstep.Group/ChangeMembers", replica::EncodeMemberChange(change),
+                    Client::Retry::kIfUnseen, fiber.now() + client.command_timeout());
+  if (!asked.ok()) {
+    PrintError(what, asked.failures);
+    return ExitCodeOf(asked);
+  }
+  const std::string& answer = asked.last.response;
   const auto refusal = replica::DecodeRefusal(std::string_view(answer).substr(0, 1));
   if (!refusal) {
     PrintError(what, "the answer is malformed");
@@ -139,8 +180,10 @@ int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOp
   }
   *refused = *refusal;
   if (const kv::Verdict verdict = kv::VerdictOf(*refusal); verdict != nullptr) {
-    PrintError(what, absl::StrCat(absl::string_view(verdict->text.data(), verdict->text.size()),
-                                  ": ", NextStep(*refusal)));
+    PrintError(what,
+               absl::StrCat(absl::string_view(verdict->text.data(), verdict->text.size()), ": ",
+                            answer.size() > 1 ? answer.substr(1) + kUnsafeRemovalAdvice
+                                              : NextStep(*refusal)));
     return kExitFailed;
   }
   const auto list = replica::DecodeMemberList(std::string_view(answer).substr(1));
@@ -152,7 +195,8 @@ int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOp
                      members.emplace_back());
     }
   }
-  return Print(members, options.format);
+  Print(members, options.format);
+  return hands_over ? AwaitHandOver(fiber, client, options, members) : kExitOk;
 }
 
 template <typename Request, typename Response>
@@ -263,6 +307,13 @@ Command AddOfOneId(CLI::App& group, const std::string& name, const std::string& 
   CLI::App* const app = group.add_subcommand(name, help);
   auto options = AddCommon(*app);
   app->add_option("ID", options->id, "Member ID in hexadecimal")->required();
+  if (kind == Kind::kRemove) {
+    app->add_flag("--force", options->is_forced, kForceRemovalHelp);
+    app->add_option("--wait-seconds", options->wait_seconds,
+                    "Longest wait for the member to hand over its copies")
+        ->check(CLI::Range(1, 31'536'000))
+        ->option_text("N (3600)");
+  }
   return MakeChange(
       app, options, "member " + name,
       [kind](const std::string& what, const MemberOptions& typed, replica::MemberChange& change) {
@@ -282,6 +333,7 @@ Command AddAdd(CLI::App& group) {
   app->add_option("--remove", options->removed,
                   "Member to replace; it keeps voting until the new members have caught up")
       ->allow_extra_args(false);
+  app->add_flag("--force", options->is_forced, kForceRemovalHelp)->needs("--remove");
   return MakeChange(
       app, options, "member add",
       [](const std::string& what, const MemberOptions& typed, replica::MemberChange& change) {
@@ -345,6 +397,7 @@ std::vector<Command> AddMember(CLI::App& root) {
   group->require_subcommand(1);
   group->footer(kMemberFooter);
   return {AddList(*group),
+          AddMemberCheck(*group),
           AddAdd(*group),
           AddUpdate(*group),
           AddOfOneId(*group, "remove", "Remove a member permanently", Kind::kRemove),

@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/timeouts.h"
 #include "ranges/proto/partition.pb.h"
@@ -71,19 +72,7 @@ absl::Status Unavailable(const std::string& why) {
 }
 
 void InParallel(Fiber& fiber, size_t count, absl::FunctionRef<void(Fiber&, size_t)> work) {
-  if (count == 0) return;
-  size_t running = count - 1;
-  fiber::WaitQueue ended;
-  fiber::Scope scope(fiber.scheduler());
-  for (size_t i = 1; i < count; ++i) {
-    scope.Spawn("ranges.part", [&, i, timeline = fiber.timeline()](Fiber& own) {
-      own.set_timeline(timeline);
-      work(own, i);
-      if (--running == 0) ended.WakeOne();
-    });
-  }
-  work(fiber, 0);
-  while (running > 0) ended.Wait(fiber);
+  fiber::RunInParallel(fiber, "ranges.part", count, work);
 }
 
 absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partition& partition,

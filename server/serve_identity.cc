@@ -122,10 +122,17 @@ absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtim
   replica::NodeConfig& config = plan.config;
   const std::optional<ClientOptions>& join = plan.join;
   ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentityBlocking(data_dir));
+  if (plan.is_state_auto) {
+    for (const auto& [id, peers] : config.node.members)
+      config.node.bootstrap_peers.push_back(peers.front());
+  }
   if (identity) {
     RETURN_IF_ERROR(CheckIsOwnDirectory(*identity, config));
     replica::AdoptIdentity(*identity, config);
-    return join ? CheckSameClusterBlocking(*join, identity->cluster) : absl::OkStatus();
+    if (!join) return absl::OkStatus();
+    const absl::Status same = CheckSameClusterBlocking(*join, identity->cluster);
+    // A survivor has to run, because that is how the empty cluster learns of it.
+    return same.ok() || IsSupplantedBlocking(*identity, config) ? absl::OkStatus() : same;
   }
   if (config.is_restart) {
     return absl::FailedPreconditionError(absl::StrCat(

@@ -93,6 +93,7 @@ Client::Answer AskForChange(Fiber& fiber, Client& client, const replica::MemberS
   answer.failures = is_unhealthy
                         ? "too few members are alive"
                         : "the cluster is full, or another member has one of these peer URLs";
+  if (answer.last.response.size() > 1) answer.failures = answer.last.response.substr(1);
   return answer;
 }
 
@@ -148,6 +149,14 @@ absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& me
     replica::MemberStep remove{replica::MemberStep::Kind::kRemove, {}};
     remove.member.id = NodeId(listed.self->id());
     const Client::Answer removed = AskForChange(fiber, client, remove);
+    if (!removed.ok() && removed.last.response.size() > 1) {
+      return absl::UnavailableError(absl::StrCat(
+          "the member with this node's peer URLs cannot be replaced safely (", removed.failures,
+          "): start the other members, or this one with its old --data-dir. If those copies are "
+          "lost, see docs/operations/recovery.md, or give them up with lockstep member remove "
+          "--force ",
+          absl::Hex(listed.self->id())));
+    }
     if (!removed.ok()) return JoinFailure(removed, config);
     trace.Emit(runtime::TraceLevel::kWarning, "bootstrap.replacing",
                {{"member", absl::StrCat(absl::Hex(listed.self->id()))}});
@@ -185,7 +194,8 @@ absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own) {
   return absl::FailedPreconditionError(absl::StrCat(
       "--join ", absl::StrJoin(cluster.endpoints, ","), " leads to cluster ", absl::Hex(theirs),
       ", but the data directory belongs to cluster ", absl::Hex(own.value()),
-      ": name members of that one, or join with an empty --data-dir"));
+      ": name members of that one. Keep this directory, which may have the last copy of that "
+      "cluster's data (docs/operations/membership.md, \"Two clusters\")"));
 }
 
 }  // namespace lockstep::server

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "framework/base/status_macros.h"
+#include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "ranges/proto/limit_checks.h"
 
@@ -51,13 +52,7 @@ absl::Status PartitionReadiness::CatchUp(Fiber& fiber) {
   if (!all.empty()) RETURN_IF_ERROR(partitions_.Recent(fiber, deadline).status());
   // Whoever waits for this node before stopping another one relies on its votes.
   ASSIGN_OR_RETURN(const bool is_voter, VotesIn(fiber, follower_.main()));
-  for (const ranges::Partition& partition : all) {
-    // A placed partition is served only where it has voted.
-    if (!is_voter || !partition.nodes.empty() ||
-        VotesIn(fiber, partitions_.Group(partition)).value_or(false))
-      continue;
-    return absl::UnavailableError("this node is not yet a voter of " + PublicName(partition));
-  }
+  if (refreshed.ok()) RETURN_IF_ERROR(follower_.main().local().safety->CheckHasCopies(fiber));
   has_started_ = has_started_ || is_voter;
   return absl::OkStatus();
 }

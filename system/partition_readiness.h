@@ -1,7 +1,8 @@
 // PartitionReadiness: the check `partitions` of /readyz.
 //
-// A node must catch up with every partition once after its start. From then on only its own faults
-// count: a partition that loses its quorum must not take all nodes away from the clients of `main`.
+// Once after its start, a node must catch up with its keyspaces and partitions, and a replacement
+// must wait for the copies that were lost. From then on only its own faults count: a partition that
+// loses its quorum must not take all nodes away from the clients of `main`.
 #ifndef LOCKSTEP_SYSTEM_PARTITION_READINESS_H_
 #define LOCKSTEP_SYSTEM_PARTITION_READINESS_H_
 

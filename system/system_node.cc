@@ -26,6 +26,7 @@
 #include "system/partition_grants.h"
 #include "system/partition_readiness.h"
 #include "system/partition_space.h"
+#include "system/placement/group_plans.h"
 #include "system/placement/layout_service.h"
 #include "system/placement/local_replicas.h"
 #include "system/placement/mover.h"
@@ -129,6 +130,8 @@ class SystemNode final {
   }
 
   const Catalog& catalog() const { return follower_.catalog(); }
+
+  CatalogFollower& follower() { return follower_; }
 
   absl::Status CheckReady(Fiber& fiber) { return readiness_.Check(fiber); }
 
@@ -296,6 +299,10 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
           }});
   options.backup.stored_schedules = [setup] {
     return setup->running.lock()->catalog().backup_schedules;
+  };
+  options.list_hosted = [setup](Fiber& fiber, MonoTime deadline,
+                                std::vector<replica::GroupPlan>& plans) {
+    return AppendGroupPlans(fiber, setup->running.lock()->follower(), deadline, plans);
   };
   options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
                                 runtime::Environment&) { setup->running.lock()->Run(fiber, host); };

@@ -77,6 +77,8 @@ class Checks final {
   Checks(const Survey& survey, const CheckOptions& options) : survey_(survey), options_(options) {}
 
   std::vector<Finding> Run() {
+    // All other advice assumes that the members belong together.
+    if (CheckSecondCluster()) return std::move(findings_);
     CheckQuorum();
     CheckMembers();
     CheckEndpoints();
@@ -93,6 +95,7 @@ class Checks final {
       CheckSpeed(probe);
       CheckBackups(probe);
     }
+    CheckCopies();
     std::ranges::stable_sort(findings_, {}, &Finding::severity);
     return std::move(findings_);
   }
@@ -137,6 +140,34 @@ class Checks final {
     return survey_.Leader() != nullptr || std::ranges::any_of(survey_.examined, follows_unexamined);
   }
 
+  bool CheckSecondCluster() {
+    for (const Probe& probe : survey_.examined) {
+      if (probe.report->second_cluster.empty()) continue;
+      Add({kCritical,
+           "second_cluster",
+           probe.report->name,
+           probe.report->second_cluster,
+           {{"Stop the member, and back it up on its host before you choose a cluster.",
+             "lockstep backup create second.backup --data-dir " +
+                 ShellWord(probe.report->data_dir)}}});
+    }
+    return !findings_.empty();
+  }
+
+  void CheckCopies() {
+    const auto is_cause = [](const Finding& one) {
+      return one.check == "divergence" || one.check == "disk_full" ||
+             one.check == "member_isolated" || one.check == "slow_member";
+    };
+    if (survey_.missing_copies.empty() || std::ranges::any_of(findings_, is_cause)) return;
+    Add({kWarning,
+         "copies_missing",
+         "",
+         survey_.missing_copies,
+         {{"Stop no member and replace no disk until this succeeds.",
+           Lockstep("member check --wait")}}});
+  }
+
   void CheckQuorum() {
     if (survey_.examined.empty() || HasLeader()) return;
     std::vector<std::string> missing;
@@ -167,8 +198,9 @@ class Checks final {
          absl::StrCat(missing.size(), " of ", voters,
                       " voters do not answer, and the others have no leader"),
          {{"Start or reconnect " + absl::StrJoin(missing, ", ") + ". That loses nothing."},
-          {"Only if they are lost permanently: stop all members, and back up " + best.name +
-               " on its host.",
+          {"Only if they are lost permanently: stop all members, and back up each, because they "
+           "may have different partitions. On the host of " +
+               best.name + ":",
            "lockstep backup create rescue.backup --data-dir " + directory},
           {"Then start it once with --force-new-cluster, and add new members "
            "(docs/operations/recovery.md). Writes that it has not received are lost."}}});
@@ -397,7 +429,9 @@ class Checks final {
            "divergence",
            "",
            "the CORRUPT alarm blocks reads and writes",
-           {{"Find the member whose keys differ, and replace it.", Lockstep("alarm list")},
+           {{"Find the member whose keys differ, and replace it. Keep its data directory until the "
+             "new member is ready.",
+             Lockstep("alarm list")},
             {"Then disarm the alarm.", Lockstep("alarm disarm")}}});
     }
     for (const Probe& probe : survey_.examined) {

@@ -33,6 +33,8 @@ Report ReportOf(JsonFields fields) {
   report.name = fields.Text("name");
   report.leader = fields.Text("leader");
   report.data_dir = fields.Text("data_dir");
+  if (fields.object.as_object().contains("second_cluster"))
+    report.second_cluster = fields.Text("second_cluster");
   report.time_ms = fields.Number("time_ms");
   if (fields.object.as_object().contains("time_lead_ms")) {
     report.time_lead_ms = fields.Number("time_lead_ms");

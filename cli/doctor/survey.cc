@@ -151,6 +151,17 @@ void SurveyPartitions(Fiber& fiber, Client& given, Survey& survey) {
                                    layout.problems().end());
 }
 
+void SurveyCopies(Fiber& fiber, Client& given, Survey& survey) {
+  const Probe* const leader = survey.Leader();
+  if (leader == nullptr || survey.examined.size() != survey.members.size()) return;
+  ClientOptions options = given.options();
+  options.endpoints = {leader->endpoint};
+  const auto client = Client::Open(fiber, given.loop(), options);
+  if (!client.ok()) return;
+  const edge::GrpcResult result = (*client)->AskOne(fiber, 0, replica::kCheckMemberMethod, "");
+  if (result.ok()) survey.missing_copies = result.response;
+}
+
 }  // namespace
 
 std::string WithoutScheme(const std::string& endpoint) {
@@ -208,6 +219,7 @@ Survey TakeSurvey(Fiber& fiber, Client& client) {
     list.push_back(std::move(probe));
   }
   SurveyPartitions(fiber, client, survey);
+  SurveyCopies(fiber, client, survey);
   return survey;
 }
 

@@ -39,6 +39,7 @@ struct Survey final {
   // As the leader of the main group sees them.
   std::vector<LeaderlessPartition> leaderless_partitions;
   std::vector<std::string> planner_problems;
+  std::string missing_copies;  // only counted if all members answer
 
   // Each returns null if there is none.
   const Probe* Find(const std::string& id) const;

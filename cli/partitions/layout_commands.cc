@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
+#include "cli/member_check.h"
 #include "cli/partitions/commands.h"
 #include "cli/partitions/layout_progress.h"
 #include "cli/partitions/layout_text.h"
@@ -42,6 +43,7 @@ struct LayoutCommand final {
 struct LayoutGoal final {
   std::function<LayoutProgress(const ExplainResponse&)> progress;
   Duration holds_for{0};
+  bool frees_node = false;  // the node must end up safe to remove
 };
 
 int FailWithProblems(const LayoutCommand& command, const std::string& cause,
@@ -86,6 +88,13 @@ int AwaitLayout(Fiber& fiber, Client& client, const LayoutCommand& command, cons
   }
 }
 
+int AwaitRemovable(Fiber& fiber, Client& client, const LayoutCommand& command) {
+  const Client::Answer answer =
+      AwaitSafety(fiber, client, "remove " + command.node, kObstacleTimeout);
+  if (answer.last.code == edge::GrpcCode::kUnimplemented) return kExitOk;  // an older release
+  return ReportSafety(command.what, answer, "its partitions have moved, but do not remove it yet");
+}
+
 int ChangeLayout(const LayoutCommand& command, const char* method,
                  const google::protobuf::MessageLite& request, const LayoutGoal& goal,
                  const std::string& done) {
@@ -96,7 +105,8 @@ int ChangeLayout(const LayoutCommand& command, const char* method,
                      request, Client::Retry::kIfUnseen, response);
     if (asked != kExitOk || !command.waits) return asked;
     ExplainResponse layout;
-    return AwaitLayout(fiber, client, command, goal, layout);
+    const int reached = AwaitLayout(fiber, client, command, goal, layout);
+    return reached == kExitOk && goal.frees_node ? AwaitRemovable(fiber, client, command) : reached;
   });
   if (code != kExitOk) return code;
   if (command.form == "json") {
@@ -146,7 +156,7 @@ int RunDrain(const LayoutCommand& command) {
   request.set_node(command.node);
   request.set_drain(true);
   const auto progress = [&](const auto& layout) { return DrainProgress(layout, command.node); };
-  return ChangeLayout(command, "SetNode", request, {progress},
+  return ChangeLayout(command, "SetNode", request, {.progress = progress, .frees_node = true},
                       GoQuote(command.node) + " is drained: it has no replica of any partition");
 }
 

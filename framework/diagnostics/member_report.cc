@@ -11,6 +11,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/backup/history_calls.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::diagnostics {
@@ -68,10 +69,12 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   const auto space = environment.disk.FreeSpace(fiber);
   const auto alarms =
       options.alarms ? options.alarms(fiber, group, environment) : std::vector<std::string>();
+  const replica::RivalWatch* const rivals = group.local().rivals;
   return boost::json::object{
       {"member", ShownId(environment.node)},
       {"name", AsUtf8(options.name)},
       {"leader", ShownId(status.leader)},
+      {"second_cluster", rivals != nullptr ? AsUtf8(rivals->finding()) : ""},
       {"time_ms", (now - WallTime()) / Milliseconds(1)},
       {"time_lead_ms", counts.time_lead / Milliseconds(1)},
       {"timestamp_lead_ms", counts.stamp_lead / Milliseconds(1)},

@@ -107,7 +107,8 @@ class LogMender final {
   static absl::Status Unknown(absl::string_view why) {
     return absl::DataLossError(
         absl::StrCat("the log is damaged and what this node voted may be lost with it (", why,
-                     "): remove this node's data and let it join again, or restore it"));
+                     "): replace this member, or restore a backup. Keep this directory until the "
+                     "new member is ready: it may have the last copy"));
   }
 
   absl::Status ReplayPrefix() {

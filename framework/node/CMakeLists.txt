@@ -11,6 +11,7 @@ lockstep_library(node
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
     group_calls.cc peers/node_calls.cc
+    safety/census.cc safety/copy_report.cc safety/member_safety.cc safety/rival_watch.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
@@ -28,6 +29,7 @@ lockstep_library(node
     peers/node_calls.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
     group_calls.h
+    safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
     threads/client_threads.h threads/forwarded_call.h threads/forwarded_http.h threads/forwarded_stream.h
     threads/port_dispatcher.h threads/relay.h threads/thread_port.h threads/view_lender.h threads/view_source.h

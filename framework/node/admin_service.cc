@@ -15,6 +15,7 @@
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/group_service.h"
+#include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/log_level.h"
 #include "framework/telemetry/options.h"
@@ -23,6 +24,8 @@ namespace lockstep::replica {
 namespace {
 
 constexpr Duration kAdminTimeout = Seconds(7);
+// Below the default --command-timeout, which a request over HTTP/1.1 does not carry.
+constexpr Duration kCheckTimeout = Milliseconds(4500);
 
 using AdminMessage = edge::ProtoWriter;
 
@@ -45,6 +48,7 @@ class AdminMethods final {
   // The handlers own copies of this object.
   void AddTo(edge::GrpcRegistry& registry) const {
     if (options_.diagnose) AddDiagnose(registry);
+    AddCheckMember(registry);
     Add(registry, kStatusMethod, &AdminMethods::Status);
     Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
@@ -64,6 +68,20 @@ class AdminMethods final {
                                                    std::string* bytes) {
       return edge::GrpcStatus::Of(self.Run(fiber, method, request, *bytes));
     });
+  }
+
+  void AddCheckMember(edge::GrpcRegistry& registry) const {
+    registry.AddUnary(
+        kCheckMemberMethod,
+        [&client = client_](Fiber& fiber, const edge::GrpcRequest& request, std::string* text) {
+          MemberSafety* const safety = client.local().safety;
+          if (safety == nullptr)
+            return edge::GrpcStatus(edge::GrpcCode::kUnavailable, "the node is not up");
+          const auto risks = safety->Check(
+              fiber, request.message, edge::AnswerDeadline(fiber.now(), request, kCheckTimeout));
+          if (risks.ok()) *text = Summarize(*risks);
+          return edge::GrpcStatus::Of(risks.status());
+        });
   }
 
   void AddDiagnose(edge::GrpcRegistry& registry) const {
@@ -222,7 +240,7 @@ void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
   for (const char* const method :
        {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod,
-        kAcceptClockMethod, kReleaseOutboxMethod}) {
+        kAcceptClockMethod, kReleaseOutboxMethod, kCheckMemberMethod}) {
     if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(

@@ -15,6 +15,10 @@ inline constexpr char kDiagnoseMethod[] = "/lockstep.Group/Diagnose";
 inline constexpr char kMemberListMethod[] = "/lockstep.Group/MemberList";
 inline constexpr char kMoveLeaderMethod[] = "/lockstep.Group/MoveLeader";
 inline constexpr char kChangeMembersMethod[] = "/lockstep.Group/ChangeMembers";
+// The request is "stop MEMBER" or "remove MEMBER", with a name or a hexadecimal id, or is empty to
+// ask whether all groups have all their copies. The response names the risks, and is empty without
+// any.
+inline constexpr char kCheckMemberMethod[] = "/lockstep.Group/CheckMember";
 // The request is the name of a level, or empty to change nothing. The response names this member's
 // level. Only a node with telemetry::Options::log_level has this method.
 inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
@@ -24,9 +28,9 @@ inline constexpr char kAcceptClockMethod[] = "/lockstep.Group/AcceptClock";
 inline constexpr char kReleaseOutboxMethod[] = "/lockstep.Group/ReleaseOutbox";
 // All unary methods for operators. The only other one is kBackupMethod.
 inline constexpr const char* kUnaryAdminMethods[] = {
-    kStatusMethod,        kMemberListMethod,       kMoveLeaderMethod,
-    kChangeMembersMethod, "/lockstep.Group/Agree", kLogLevelMethod,
-    kDiagnoseMethod,      kAcceptClockMethod,      kReleaseOutboxMethod};
+    kStatusMethod,           kMemberListMethod, kMoveLeaderMethod, kChangeMembersMethod,
+    "/lockstep.Group/Agree", kLogLevelMethod,   kDiagnoseMethod,   kAcceptClockMethod,
+    kReleaseOutboxMethod,    kCheckMemberMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

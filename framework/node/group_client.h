@@ -29,6 +29,8 @@ class RequestMonitor;
 namespace lockstep::replica {
 
 class ClientThreads;
+class MemberSafety;
+class RivalWatch;
 class ViewLender;
 
 // The shards of one node that are up. Slot k is read and written on the thread of shard k only.
@@ -56,6 +58,9 @@ class ShardDirectory final {
     ClientThreads* client_threads = nullptr;
     // Set while RunNode runs, also between two openings of the store.
     ViewLender* lender = nullptr;
+    // Null except on shard 0 of a running node.
+    MemberSafety* safety = nullptr;
+    const RivalWatch* rivals = nullptr;
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
@@ -111,6 +116,8 @@ class GroupClient {
   // A client of another group of this node.
   GroupClient Of(GroupId other) const { return {environment_, directory_, other}; }
 
+  // What runs on this client's shard.
+  const ShardDirectory::Slot& local() const { return directory_.slot(environment_.shard); }
   // Those of this client's shard. REQUIRES: it is up, as it is for every fiber of a service.
   NodeCalls& node_calls() const { return directory_.slot(environment_.shard).shard->calls(); }
 

@@ -12,6 +12,7 @@
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/group_calls.h"
+#include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::replica {
@@ -31,6 +32,12 @@ edge::GrpcStatus ServeChange(Fiber& fiber, const edge::GrpcRequest& request, Gro
     if (is_new) step.member.id = DrawMemberId(random);
   }
   const MonoTime deadline = QuorumDeadline(fiber, request);
+  const auto risks = MemberSafety::CheckChange(fiber, client, *change, request.metadata, deadline);
+  if (!risks.ok()) return edge::GrpcStatus::Of(risks.status());
+  if (!risks->empty()) {
+    *response = EncodeRefusal(MemberRefusal::kUnhealthy) + Summarize(*risks);
+    return {};
+  }
   const auto refusal = client.ChangeMembers(fiber, *change, deadline);
   if (!refusal.ok()) return edge::GrpcStatus::Of(refusal.status());
   *response = EncodeRefusal(*refusal);

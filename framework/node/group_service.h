@@ -22,6 +22,7 @@ absl::StatusOr<Duration> MaxStaleness(const edge::GrpcRequest& request);
 // "/lockstep.Group/ChangeMembers": an encoded MemberChange, in which who is added without an id
 // gets one; the answer is an encoded MemberRefusal and, if it is none, the new list. The metadata
 // "peer-scheme: https://" names the scheme of the addresses; older servers ignore it.
+// An unsafe removal (safety/member_safety.h) gets kUnhealthy, followed by the reasons as text.
 void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime::Random& random);
 
 }  // namespace lockstep::replica

@@ -18,6 +18,8 @@
 #include "framework/node/hosted_groups.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/node_networks.h"
+#include "framework/node/safety/member_safety.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/node/shard.h"
 #include "framework/node/storage/storage_watch.h"
 #include "framework/node/storage/store_care.h"
@@ -82,6 +84,7 @@ class NodeShard final {
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
     metrics_->AddConnections(networks_.connections());
     AddTelemetry();
+    AddReadyChecks();
     if (options_.add_pages) options_.add_pages(*metrics_, client_, environment_);
     RETURN_IF_ERROR(ListenForMetrics());
     RETURN_IF_ERROR(Listen());
@@ -97,6 +100,8 @@ class NodeShard final {
       ~Published() {
         slot.shard = nullptr;
         slot.requests = nullptr;
+        slot.safety = nullptr;
+        slot.rivals = nullptr;
         // The members stay: if this shard comes back, nobody tells it again.
       }
     } published{slot_};
@@ -148,6 +153,7 @@ class NodeShard final {
     if (environment_.shard == ShardId(0) && options_.backup.scheduler) {
       scope.Spawn("node.backups", [this](Fiber& own) { RunBackupSchedules(own); });
     }
+    if (environment_.shard == ShardId(0)) StartSafetyChecks(scope);
     scope.Spawn("node.store", [&](Fiber& waiting) {
       store_return_.Await(waiting, *shard_);
       takes_store_back_ = true;
@@ -347,6 +353,24 @@ class NodeShard final {
     return absl::OkStatus();
   }
 
+  void AddReadyChecks() {
+    NodeHealth& health = metrics_->health();
+    if (groups_.size() > 1)
+      health.AddReadyCheck(*metrics_, "groups",
+                           std::bind_front(&MemberSafety::CheckHasCopies, &safety_));
+    if (!options_.bootstrap_peers.empty())
+      health.AddReadyCheck(*metrics_, "single_cluster",
+                           std::bind_front(&RivalWatch::Check, &rivals_));
+  }
+
+  void StartSafetyChecks(fiber::Scope& scope) {
+    slot_.safety = &safety_;
+    slot_.rivals = &rivals_;
+    scope.Spawn("node.copies", [this](Fiber& own) { safety_.Serve(own); });
+    if (!options_.bootstrap_peers.empty())
+      scope.Spawn("node.rivals", [this](Fiber& own) { rivals_.Run(own); });
+  }
+
   void AddTelemetry() {
     if (options_.telemetry != nullptr) {
       slot_.monitor = &monitor_.emplace(environment_, networks_.monitors(), *options_.telemetry);
@@ -408,6 +432,8 @@ class NodeShard final {
   ShardDirectory& directory_;
   ShardDirectory::Slot& slot_;
   GroupClient client_;
+  MemberSafety safety_{client_, environment_, options_};
+  RivalWatch rivals_{client_, environment_, options_};
   uint32_t shards_;
   std::vector<GroupOptions> groups_;     // of the node
   absl::Status store_failure_;           // while there is none

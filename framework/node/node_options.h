@@ -37,6 +37,8 @@ struct Options;
 
 namespace lockstep::replica {
 
+struct GroupPlan;
+
 // Opens the shard's store below `directory` of the shard's disk. May suspend.
 using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<machine::OrderedStore>>(
     Fiber&, runtime::Environment&, const std::string& directory)>;
@@ -195,6 +197,12 @@ struct NodeOptions final {
   std::optional<NodeTls> metrics_tls{};
   // For `lockstep doctor`: how the program's types differ from the stored ones, or "". May suspend.
   std::function<std::string(Fiber&, GroupClient&)> type_mismatch{};
+  // Appends all hosted groups of the cluster, for a census (safety/census.h). Runs on shard 0, and
+  // may suspend. Null: they are those of this node.
+  std::function<absl::Status(Fiber&, MonoTime deadline, std::vector<GroupPlan>&)> list_hosted{};
+  // With --initial-cluster-state auto, the first peer address of each node of --initial-cluster.
+  // Unless it is empty, the node watches for a second cluster (safety/rival_watch.h).
+  std::vector<runtime::Address> bootstrap_peers{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

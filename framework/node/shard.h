@@ -99,6 +99,8 @@ class Shard final : private PeerHandler, public PeerLink {
   // The newest start of the peer that is known here, durably; and this shard's own.
   wire::Start RememberedStart(NodeId peer) const { return admission_.starts().KeptOf(peer); }
   wire::Start own_start() const { return admission_.starts().own().back(); }
+  // See PeerAdmission.
+  std::set<runtime::Address> TakeStrangers() { return admission_.TakeStrangers(); }
 
   // Works until something fails that the node must not survive, and says what. FAILED_PRECONDITION:
   // this node is no member any more, or must not be one with this data.

@@ -6,6 +6,7 @@
 
 #include "framework/members/peer_address.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "kv/api/errors.h"
 #include "kv/api/members.h"
@@ -114,6 +115,11 @@ GrpcStatus ClusterService::Change(const Call& call, Kind kind, replica::Member m
   replica::MemberChange change;
   change.steps.push_back({kind, std::move(member)});
   const MonoTime deadline = caller_.Deadline(call);
+  const auto risks = replica::MemberSafety::CheckChange(call.fiber, caller_.group(), change,
+                                                        call.request.metadata, deadline);
+  if (!risks.ok()) return ToGrpcStatus(risks.status());
+  // Clients compare etcd's text, so only the log has the reasons.
+  if (!risks->empty()) return ToGrpcStatus(*VerdictOf(replica::MemberRefusal::kUnhealthy));
   const auto refusal = caller_.group().ChangeMembers(call.fiber, change, deadline);
   if (!refusal.ok()) return ToGrpcStatus(refusal.status());
   if (const Verdict verdict = VerdictOf(*refusal)) return ToGrpcStatus(*verdict);

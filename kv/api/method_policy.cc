@@ -83,6 +83,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Backup", {kRootNow, kAudited}},
     {"/lockstep.Group/Diagnose", {kRoot, kRawBytes}},
+    {"/lockstep.Group/CheckMember", {kRoot, kRawBytes}},
     {"/lockstep.Group/Status", {kUser, kRawBytes}},
     {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},

@@ -1,10 +1,14 @@
 #include "server/bootstrap/auto_bootstrap.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
@@ -12,6 +16,7 @@
 #include "framework/node/config/initial_cluster.h"
 #include "framework/node/peers/join.h"
 #include "framework/node/peers/peer_transport.h"
+#include "framework/node/safety/rival_watch.h"
 #include "net/system_devices.h"
 #include "server/bootstrap/peer_access.h"
 #include "server/serve_join.h"
@@ -22,13 +27,15 @@ namespace {
 constexpr Duration kBootstrapPause = Milliseconds(250);
 constexpr Duration kBootstrapLogInterval = Seconds(10);
 constexpr Duration kPeerQueryTimeout = Seconds(2);
+// Members redial far more often than both.
+constexpr Duration kDialMemory = Seconds(30);
+constexpr Duration kCreationDelay = Milliseconds(500);
 constexpr size_t kPeerQueriesMax = 64;
 
-// Refuses every hello with `text`. Suspends until it is cancelled.
+// Refuses every hello with the text that `notice` returns. Suspends until it is cancelled.
 [[noreturn]] void RefusePeers(Fiber& fiber, runtime::Listener& listener,
-                              fiber::Scheduler& scheduler, const std::string& text) {
-  std::string answer;
-  wire::EncodeFrame(wire::HelloAnswer{wire::HelloRefusal::kNotMeant, text, {}}, &answer);
+                              fiber::Scheduler& scheduler,
+                              const std::function<std::string(const wire::Hello&)>& notice) {
   fiber::Scope queries(scheduler);
   for (;;) {
     auto accepted = listener.Accept(fiber);
@@ -37,12 +44,17 @@ constexpr size_t kPeerQueriesMax = 64;
       continue;
     }
     const std::shared_ptr<runtime::Stream> stream = *std::move(accepted);
-    queries.Spawn("bootstrap.query", [stream, &answer](Fiber& query) {
+    queries.Spawn("bootstrap.query", [stream, &notice](Fiber& query) {
       stream->SetReadDeadline(query.now() + kPeerQueryTimeout);
       stream->SetWriteDeadline(query.now() + kPeerQueryTimeout);
       wire::FrameDecoder decoder;
-      if (replica::ReadFrame(query, *stream, decoder).ok())
-        stream->Write(query, answer).IgnoreError();
+      const auto frame = replica::ReadFrame(query, *stream, decoder);
+      const auto* const hello = frame.ok() ? std::get_if<wire::Hello>(&*frame) : nullptr;
+      if (hello == nullptr) return;
+      std::string answer;
+      wire::EncodeFrame(wire::HelloAnswer{wire::HelloRefusal::kNotMeant, notice(*hello), {}},
+                        &answer);
+      stream->Write(query, answer).IgnoreError();
     });
   }
 }
@@ -58,7 +70,8 @@ class AutoBootstrap final {
     ASSIGN_OR_RETURN(const auto listener, peers_.Listen(config_.node.peer_listen.front()));
     fiber::Scope scope(loop_.devices().scheduler);
     scope.Spawn("bootstrap.listen", [&](Fiber& listening) {
-      RefusePeers(listening, *listener, scope.scheduler(), NoDataNotice(config_.node.name));
+      RefusePeers(listening, *listener, scope.scheduler(),
+                  std::bind_front(&AutoBootstrap::Answer, this));
     });
     MonoTime next_log = fiber.now();
     do {
@@ -73,16 +86,28 @@ class AutoBootstrap final {
   }
 
  private:
+  // Members with data dial their old peers, also those that --join does not lead to.
+  std::string Answer(const wire::Hello& hello) {
+    if (hello.purpose != wire::Purpose::kJoin) dialed_at_ = loop_.devices().scheduler.now();
+    return NoDataNotice(config_.node.name) +
+           (IsDialed() ? "; but a member with data dials it" : "");
+  }
+
+  bool IsDialed() const {
+    return dialed_at_ && loop_.devices().scheduler.now() - *dialed_at_ < kDialMemory;
+  }
+
   absl::Status JoinOrCreate(Fiber& fiber) {
     // A node with a running member's URL must not replace that member.
-    RETURN_IF_ERROR(CheckHasNoData(fiber, config_.node.name, config_.node.peer_advertise.front()));
+    RETURN_IF_ERROR(CheckHasNoData(fiber, config_.node.name, config_.node.peer_advertise.front(),
+                                   /*may_be_dialed=*/true));
     // A new connection may reach another member behind the same name.
     ASSIGN_OR_RETURN(const auto client, Client::Open(fiber, loop_, cluster_));
     const Client::Answer listed = ListMembersForJoin(fiber, *client, true);
     has_seen_cluster_ |= listed.ok() || listed.is_seen;
     if (listed.ok()) return JoinAsNewMember(fiber, *client, listed.last.response, trace_, config_);
     if (!listed.may_pass()) return JoinFailure(listed, config_);
-    if (has_seen_cluster_) {
+    if (has_seen_cluster_ || IsDialed()) {
       return absl::UnavailableError("the cluster exists, but has no quorum or is unreachable: " +
                                     listed.failures);
     }
@@ -90,17 +115,27 @@ class AutoBootstrap final {
       return absl::UnavailableError(absl::StrCat("no cluster answers at --join (", listed.failures,
                                                  "), and only ", Creator(), " may create one"));
     }
-    for (const auto& [id, name] : config_.node.names)
-      RETURN_IF_ERROR(CheckHasNoData(fiber, name, config_.node.members.at(id).front()));
+    RETURN_IF_ERROR(CheckNoneHasData(fiber));
+    fiber.SleepFor(kCreationDelay);
+    RETURN_IF_ERROR(CheckNoneHasData(fiber));
     Create();
     return absl::OkStatus();
   }
 
+  absl::Status CheckNoneHasData(Fiber& fiber) {
+    for (const auto& [id, name] : config_.node.names)
+      RETURN_IF_ERROR(CheckHasNoData(fiber, name, config_.node.members.at(id).front(),
+                                     /*may_be_dialed=*/false));
+    return absl::OkStatus();
+  }
+
   absl::Status CheckHasNoData(Fiber& fiber, const std::string& name,
-                              const runtime::Address& address) {
+                              const runtime::Address& address, bool may_be_dialed) {
     const auto info =
         replica::AskForJoinInfo(fiber, peers_, address, fiber.now() + kPeerQueryTimeout);
     if (info.status().message() == NoDataNotice(name)) return absl::OkStatus();
+    if (may_be_dialed && absl::StartsWith(info.status().message(), NoDataNotice(name) + ";"))
+      return absl::OkStatus();
     if (info.ok()) {
       has_seen_cluster_ = true;
       return absl::UnavailableError(
@@ -120,7 +155,7 @@ class AutoBootstrap final {
     self.name = config_.node.name;
     self.peers = config_.node.peer_advertise;
     replica::AdoptIdentity(
-        {.cluster = replica::IdOfCluster({self.id}, ""), .node = self.id, .initial = {self}},
+        {.cluster = replica::AutoCreatedCluster(self.id), .node = self.id, .initial = {self}},
         config_);
     config_.node.is_new_cluster = true;
     trace_.Emit(runtime::TraceLevel::kInfo, "bootstrap.created",
@@ -145,6 +180,7 @@ class AutoBootstrap final {
   runtime::Trace& trace_;
   replica::NodeConfig& config_;
   bool has_seen_cluster_ = false;
+  std::optional<MonoTime> dialed_at_;
 };
 
 }  // namespace
@@ -168,6 +204,23 @@ absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings&
   config.node.members = initial.node.members;
   config.node.names = initial.node.names;
   return config;
+}
+
+bool IsSupplantedBlocking(const replica::Identity& identity, const replica::NodeConfig& config) {
+  bool is_supplanted = false;
+  CommandLoop loop(runtime::TraceLevel::kError, config.self);
+  RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
+    for (const runtime::Address& address : config.node.bootstrap_peers) {
+      const auto other =
+          replica::AskForJoinInfo(fiber, peers, address, fiber.now() + kPeerQueryTimeout);
+      if (!other.ok() || other->cluster == identity.cluster || !replica::IsAutoCreated(*other))
+        continue;
+      is_supplanted |= std::ranges::count(identity.initial, other->list.initial.front().peers,
+                                          &replica::Member::peers) > 0;
+    }
+    return absl::OkStatus();
+  }).IgnoreError();
+  return is_supplanted;
 }
 
 absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,

@@ -5,6 +5,7 @@
 
 #include "absl/status/status.h"
 #include "framework/node/config/node_config.h"
+#include "framework/node/directory/identity.h"
 #include "framework/runtime/trace.h"
 #include "server/admin/client.h"
 
@@ -13,6 +14,10 @@ namespace lockstep::server {
 // ParseNodeConfig for that state: this member need not be in --initial-cluster. The cluster id and
 // the members of the result describe --initial-cluster until BootstrapBlocking replaces them.
 absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings& settings);
+
+// Whether another cluster runs that was created without data, at an address where this node's
+// cluster began. Blocks.
+bool IsSupplantedBlocking(const replica::Identity& identity, const replica::NodeConfig& config);
 
 // For a node without data. Waits until it has been added to `cluster` or may create it, and puts
 // its new identity into `config`. CANCELLED: SIGINT or SIGTERM arrived. Blocks.

@@ -98,10 +98,10 @@ absl::Status CheckIsRestored(const std::string& data_dir) {
   std::error_code error;
   if (!std::filesystem::exists(std::filesystem::path(data_dir) / kOldStagingName, error))
     return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "--data-dir ", data_dir,
-      " has a part of a snapshot: `lockstep snapshot restore` did not finish. Run it again, "
-      "or remove the directory to begin without data"));
+  return absl::FailedPreconditionError(
+      absl::StrCat("--data-dir ", data_dir,
+                   " has a part of a snapshot: `lockstep snapshot restore` did not finish. Run it "
+                   "again, or choose another --data-dir"));
 }
 
 }  // namespace lockstep::server

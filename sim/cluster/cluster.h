@@ -220,6 +220,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::shared_ptr<const replica::MemberList> Members() override;
   void StartSpare(NodeId spare) override;
   bool MayWipe(NodeId node) override;
+  std::function<void()> PrepareStopCheck(NodeId node) override;
   void Wipe(NodeId node) override;
   void CopyDisk(NodeId node) override;
   bool MaySetBack(NodeId node) override;

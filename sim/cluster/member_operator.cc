@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "framework/node/admin_service.h"
+#include "framework/node/safety/member_safety.h"
+
 namespace lockstep::sim {
 namespace {
 
@@ -35,6 +39,8 @@ uint64_t MemberOperator::Draw(Stream stream, uint64_t bound, uint64_t benign) co
 }
 
 void MemberOperator::Run(Fiber& fiber, runtime::Environment& environment) {
+  fiber::Scope scope(environment.scheduler);
+  scope.Spawn("operator.check", [&](Fiber& own) { CheckMembers(own, environment); });
   for (;; ++turn_) {
     const Duration mean = Nanoseconds(
         static_cast<int64_t>(std::max<uint64_t>(1, world_.rates().member_change_every_ns)));
@@ -45,6 +51,27 @@ void MemberOperator::Run(Fiber& fiber, runtime::Environment& environment) {
     const std::shared_ptr<const MemberList> list = cluster_.Members();
     if (list == nullptr) continue;
     if (!RemoveWiped(fiber, environment, *list) && !healed_) Act(fiber, environment, *list);
+  }
+}
+
+void MemberOperator::CheckMembers(Fiber& fiber, runtime::Environment& environment) {
+  for (uint64_t round = 0; !healed_; ++round) {
+    fiber.SleepFor(kIdlePause);
+    const std::shared_ptr<const MemberList> list = cluster_.Members();
+    if (list == nullptr) continue;
+    // 0, the benign draw, asks nothing.
+    const uint64_t drawn = world_.draws().Range("nemesis.member_checked", round, 0, 1'000'000, 0);
+    if (drawn == 0) continue;
+    const size_t count = list->members.size();
+    const NodeId node = list->members[drawn % count].id;
+    edge::GrpcChannel channel(environment.scheduler, environment.network,
+                              cluster_.ClientAddressOf(list->members[drawn / count % count].id));
+    const edge::Metadata credentials = cluster_.LogIn(fiber, channel);
+    const std::function<void()> verify = cluster_.PrepareStopCheck(node);
+    const edge::GrpcResult result = channel.Call(fiber, replica::kCheckMemberMethod,
+                                                 absl::StrCat("stop ", absl::Hex(node.value())),
+                                                 {fiber.now() + kAskTimeout, &credentials});
+    if (result.ok() && result.response.empty()) verify();
   }
 }
 
@@ -157,7 +184,10 @@ bool MemberOperator::Ask(Fiber& fiber, runtime::Environment& environment, const 
   const uint64_t asked = Draw("nemesis.member_asked", 1'000'000, 0) % list.members.size();
   edge::GrpcChannel channel(environment.scheduler, environment.network,
                             cluster_.ClientAddressOf(list.members[asked].id));
-  const edge::Metadata credentials = cluster_.LogIn(fiber, channel);
+  edge::Metadata credentials = cluster_.LogIn(fiber, channel);
+  // Raft has to stay safe under forced removals too. In the end, lost members must go at any cost.
+  if (healed_ || Draw("nemesis.member_guarded", 2, 0) == 0)
+    credentials.Add(replica::kRemovalMetadata, replica::kForcedRemoval);
   const edge::GrpcCallOptions options{fiber.now() + kAskTimeout, &credentials};
   const edge::GrpcResult result = channel.Call(fiber, "/lockstep.Group/ChangeMembers",
                                                replica::EncodeMemberChange(change), options);

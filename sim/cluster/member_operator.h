@@ -40,6 +40,10 @@ class OperatedCluster {
   virtual std::vector<runtime::Address> PeerAddressesOf(NodeId node) const = 0;
   // As Workload::LogInOperator.
   virtual edge::Metadata LogIn(Fiber& /*fiber*/, edge::GrpcChannel& /*channel*/) { return {}; }
+  // Called before the cluster is asked whether `node` is safe to stop. The result checks a yes.
+  virtual std::function<void()> PrepareStopCheck(NodeId /*node*/) {
+    return [] {};
+  }
 };
 
 // Owned by the Cluster. Run suspends.
@@ -61,6 +65,8 @@ class MemberOperator final {
  private:
   using Kind = replica::MemberStep::Kind;
 
+  // Asks again and again whether a member is safe to stop.
+  void CheckMembers(Fiber& fiber, runtime::Environment& environment);
   void Act(Fiber& fiber, runtime::Environment& environment, const replica::MemberList& list);
   bool RemoveWiped(Fiber& fiber, runtime::Environment& environment,
                    const replica::MemberList& list);

@@ -97,6 +97,7 @@ SERVICES = {
         "Agree": Row(PERMITTED, WRITES, b"5"),
         "ChangeMembers": Row(PERMITTED, WRITES, b"x"),
         "Backup": Row(PERMITTED, EXPORTS, b""),
+        "CheckMember": Row(PERMITTED, READS, b""),
         "Diagnose": Row(PERMITTED, READS, b""),
         "Status": Row(USER, READS, b""),
         "MemberList": Row(USER, READS, b""),

@@ -112,7 +112,8 @@ def a_removed_node_hands_over_its_last_copy(tools: Tools, directory: str) -> Non
         cluster.ok(*PARTITIONS, "move", first, "--from", holder, "--to", "n4")
         last = cluster.nodes[3]
         last.kill()
-        cluster.ok("member", "remove", cluster.member_ids()["n4"])
+        cluster.refused("has no quorum", "member", "remove", cluster.member_ids()["n4"])
+        cluster.ok("member", "remove", "--force", cluster.member_ids()["n4"])
         wait_until("the doctor's finding", lambda: findings(cluster, "partition_quorum_lost"))
         last.start()
         wait_until("the removed node's exit", lambda: not last.alive(), 60)

@@ -20,9 +20,8 @@ absl::Status Outdated() {
       "the cluster has heard more of this member than its --data-dir holds, and what it had "
       "promised since is lost: an older copy of the directory was put in its place, another "
       "process runs on a copy, or the disk lost what it had written. Start it with the newest "
-      "--data-dir, once; if there is none, remove it (lockstep member remove), add it again "
-      "(lockstep member add) and start it with an empty --data-dir and --initial-cluster-state "
-      "existing");
+      "--data-dir, once; if there is none, remove it (lockstep member remove), and start it with a "
+      "new --data-dir and --join. Keep this directory until the new member is ready");
 }
 
 absl::Status Condemn(Fiber& fiber, TwinFile& starts) { return starts.Write(fiber, kCondemned); }

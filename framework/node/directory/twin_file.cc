@@ -40,9 +40,10 @@ absl::StatusOr<std::string> TwinFile::Read(Fiber& fiber) {
   if (absl::IsDataLoss(body.status())) {
     body = ReadOne(fiber, CopyPath());
     if (!body.ok()) {
-      return absl::DataLossError(absl::StrCat(
-          path_, " is damaged, and there is no whole ", CopyPath(),
-          ": restore one of them from a backup, or replace this member (remove it, add another)"));
+      return absl::DataLossError(
+          absl::StrCat(path_, " is damaged, and there is no whole ", CopyPath(),
+                       ": restore one of them from a backup, or replace this member (remove it, "
+                       "add another) and keep this directory until the new one is ready"));
     }
   }
   if (body.ok()) body_ = *body;

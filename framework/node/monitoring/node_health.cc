@@ -8,6 +8,7 @@
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/node.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::replica {
@@ -127,6 +128,8 @@ std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& ex
     }
     if (!is_local && status->leader == NodeId(0)) return "RAFT NO LEADER";
   }
+  const RivalWatch* const rivals = client_.local().rivals;
+  if (!is_local && rivals != nullptr && !rivals->finding().empty()) return "SECOND CLUSTER";
   // Liveness probes ask with `serializable`, and a restart would only move the clients elsewhere.
   if (!is_local && connections_ != nullptr && connections_->is_reached() &&
       !Has(excluded, "CONNECTIONS")) {

@@ -37,6 +37,11 @@ class NodeCalls final {
   absl::StatusOr<std::string> Call(Fiber& fiber, NodeId to, uint8_t method, std::string request,
                                    MonoTime deadline);
 
+  // The protocol version of a connected peer, or 0.
+  uint32_t VersionOf(NodeId peer) const {
+    return transport_.IsConnected(peer) ? transport_.VersionOf(peer) : 0;
+  }
+
   // For the Shard. They do not suspend.
   void Receive(NodeId from, wire::NodeCall call);
   void OnConnectionLost(NodeId peer);

@@ -19,9 +19,9 @@ constexpr char kRemovedPayload[] = "lockstep/removed";
 
 absl::Status Removed() {
   absl::Status status = absl::FailedPreconditionError(
-      "this member was removed from the cluster, for good: to bring this machine back, empty its "
-      "--data-dir, add it as a new member (lockstep member add) and start it with "
-      "--initial-cluster-state existing");
+      "this member was removed from the cluster, for good. To bring this machine back, start "
+      "it with a new --data-dir and --join. After a forced removal or a recovery, keep the old "
+      "directory: it may have the last copy of some data");
   status.SetPayload(kRemovedPayload, absl::Cord());
   return status;
 }
@@ -29,9 +29,9 @@ absl::Status Removed() {
 absl::Status Wiped() {
   return absl::FailedPreconditionError(
       "the cluster knows this member under another data directory, and what it had promised with "
-      "that one is lost: remove it (lockstep member remove), add it again (lockstep member add) "
-      "and start it with an empty --data-dir and --initial-cluster-state existing; or start it "
-      "with its old --data-dir");
+      "that one is lost: start it with its old --data-dir. If that is gone, remove it (lockstep "
+      "member remove), and start it with a new --data-dir and --join. Keep this directory until "
+      "the new member is ready");
 }
 
 }  // namespace

@@ -10,6 +10,7 @@ namespace lockstep::replica {
 namespace {
 
 constexpr Duration kPeerRecordRetryPause = Milliseconds(500);
+constexpr size_t kStrangersMax = 16;
 
 }  // namespace
 
@@ -56,6 +57,8 @@ PeerAdmission::Answer PeerAdmission::AnswerToJoiner() const {
 PeerAdmission::Answer PeerAdmission::Admit(Fiber& fiber, const wire::Hello& hello) {
   if (hello.purpose == wire::Purpose::kJoin) return AnswerToJoiner();
   NodeMembers::Verdict verdict = members_.Admit(hello);
+  if (verdict.refusal == wire::HelloRefusal::kOtherCluster && strangers_.size() < kStrangersMax)
+    strangers_.insert(hello.address);
   absl::Status fatal = std::move(verdict.fatal);
   const auto refuse = [&fatal](wire::HelloRefusal refusal, std::string why) {
     return Answer{{refusal, std::move(why), {}}, std::move(fatal)};

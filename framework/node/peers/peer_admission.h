@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_NODE_PEERS_PEER_ADMISSION_H_
 
 #include <memory>
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -52,6 +53,9 @@ class PeerAdmission final {
   // Keeps what lists say of directories and voters, for restarts that begin before them. For ever.
   void RecordDirectories(Fiber& fiber);
 
+  // The addresses of some members of other clusters that have dialed since the last call.
+  std::set<runtime::Address> TakeStrangers() { return std::exchange(strangers_, {}); }
+
   NodeMembers& members() { return members_; }
   const NodeMembers& members() const { return members_; }
   PeerRecords& records() { return records_; }
@@ -68,6 +72,7 @@ class PeerAdmission final {
   StartRecords starts_;
   NodeMembers members_;
   fiber::WaitQueue list_changed_;
+  std::set<runtime::Address> strangers_;
 };
 
 }  // namespace lockstep::replica
