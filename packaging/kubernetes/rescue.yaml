@@ -1,4 +1,5 @@
-# After a lost quorum: saves a stopped member's data as the backup `rescue`. Name the surviving volume in the last line.
+# After a lost quorum: saves a stopped member's data as the backup `rescue`. Run it for each surviving volume:
+# name the volume in the last line, and give each backup a name of its own.
 apiVersion: batch/v1
 kind: Job
 metadata:

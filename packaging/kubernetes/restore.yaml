@@ -1,4 +1,5 @@
 # Restores a backup into a new volume for lockstep-0, which the other pods then join. Replace `rescue` with the backup's name.
+# For several survivors, repeat that line.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
