@@ -19,6 +19,7 @@
 #include "cli/table.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
+#include "framework/node/admin_service.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/safety/member_safety.h"
 #include "kv/api/members.h"
@@ -161,7 +162,9 @@ int Change(Fiber& fiber, Client& client, const std::string& what, const MemberOp
   if (options.is_forced) {
     client.AddMetadata(replica::kRemovalMetadata, replica::kForcedRemoval);
   } else if (change.steps.front().kind == Kind::kRemove) {
-    const Client::Answer stop = AwaitSafety(fiber, client, "stop " + options.id, Duration(0));
+    const Client::Answer stop =
+        client.AskAll(fiber, replica::kCheckMemberMethod, "stop " + options.id,
+                      Client::Retry::kUntilAnswer, client.deadline());
     hands_over = stop.ok() && !stop.last.response.empty();
     if (hands_over) client.AddMetadata(replica::kRemovalMetadata, replica::kHandOverRemoval);
   }
