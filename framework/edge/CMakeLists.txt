@@ -6,7 +6,7 @@ find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 lockstep_library(edge
   SOURCES
     accept_loop.cc connection_limit.cc memory_budget.cc shared_port.cc
-    grpc/grpc_budget.cc grpc/grpc_client.cc grpc/grpc_client_session.cc grpc/grpc_connection.cc grpc/grpc_health.cc
+    grpc/budgeted_room.cc grpc/grpc_budget.cc grpc/grpc_client.cc grpc/grpc_client_session.cc grpc/grpc_connection.cc grpc/grpc_health.cc
     grpc/grpc_message.cc grpc/grpc_metrics.cc grpc/grpc_server.cc grpc/grpc_server_session.cc grpc/grpc_service.cc
     grpc/grpc_types.cc grpc/gzip.cc grpc/http2.cc grpc/http2_session.cc grpc/stream_places.cc
     http/http_client.cc http/http_message.cc http/http_registry.cc http/http_server.cc http/http_types.cc http/web_socket.cc
@@ -15,7 +15,7 @@ lockstep_library(edge
     tls/md5.cc tls/tls_verify.cc
   HEADERS
     accept_loop.h connection_limit.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
-    grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
+    grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
     http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h

@@ -75,7 +75,7 @@ bool MemoryBudget::Fits(size_t bytes) const {
 }
 
 bool MemoryBudget::Acquire(Fiber& fiber, size_t bytes, MonoTime deadline) {
-  if (!has_waiters() && Fits(bytes)) {
+  if (IsAvailable(bytes)) {
     Charge(bytes);
     return true;
   }

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 
+#include "framework/edge/grpc/budgeted_room.h"
 #include "framework/edge/grpc/grpc_budget.h"
 #include "framework/edge/grpc/grpc_server.h"
 #include "framework/edge/grpc/grpc_service.h"
@@ -12,17 +13,20 @@
 namespace lockstep::gateway {
 
 // Lives until the answer is sent. Borrows the server, whose gRPC clients share the memory.
-class AnswerRoom final : public edge::ResponseRoom {
+class AnswerRoom : public edge::ResponseRoom {
  public:
   explicit AnswerRoom(edge::GrpcServer& server)
-      : options_(server.options()), budget_(server.budget(), options_.queued_bytes_max) {}
+      : budget_(server.budget(), server.options().queued_bytes_max),
+        room_(budget_, server.options(), kNoDeadline) {}
   AnswerRoom(const AnswerRoom&) = delete;
   AnswerRoom& operator=(const AnswerRoom&) = delete;
-  ~AnswerRoom() override { Hold(0); }
 
-  bool Reserve(Fiber& fiber, size_t bytes) override;
-  edge::GrpcStatus Busy() const override;
+  bool Reserve(Fiber& fiber, size_t bytes) override { return room_.Reserve(fiber, bytes); }
+  size_t ReserveAvailable(Fiber& fiber) override { return room_.ReserveAvailable(fiber); }
+  edge::GrpcStatus Busy() const override { return room_.Busy(); }
 
+  // Call it when a unary handler has returned: see BudgetedRoom::Admit.
+  edge::GrpcStatus Admit(size_t bytes);
   // So much exists now; what was reserved for it is no longer set aside.
   void Hold(size_t bytes);
   // Whether the answers of all clients are at their bound, and a wait until they are not.
@@ -30,9 +34,9 @@ class AnswerRoom final : public edge::ResponseRoom {
   void AwaitRoom(Fiber& fiber) { budget_.AwaitRoom(fiber); }
 
  private:
-  const edge::GrpcServerOptions& options_;
-  size_t reserved_bytes_ = 0;
   edge::ConnectionBudget budget_;
+  edge::BudgetedRoom room_;
+  bool is_admitted_ = false;
 };
 
 }  // namespace lockstep::gateway

@@ -12,9 +12,9 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
-#include "framework/edge/grpc/response_overflow.h"
 #include "framework/edge/http/web_socket_session.h"
 #include "framework/gateway/answers.h"
+#include "framework/gateway/unary_call.h"
 
 namespace lockstep::gateway {
 namespace {
@@ -55,20 +55,6 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
 }
 
 GrpcStatus TooLate() { return {GrpcCode::kDeadlineExceeded, "context deadline exceeded"}; }
-
-// Unwinds the handler at the deadline, as a gRPC server does.
-GrpcStatus RunUntil(Fiber& fiber, MonoTime deadline, const std::function<GrpcStatus(Fiber&)>& run) {
-  if (deadline == kNoDeadline) return run(fiber);
-  GrpcStatus status = TooLate();
-  fiber::Event over;
-  fiber::Scope scope(fiber.scheduler());
-  scope.Spawn("gateway.call", [&](Fiber& running) {
-    status = run(running);
-    over.Set();
-  });
-  over.Wait(fiber, deadline);
-  return status;
-}
 
 }  // namespace
 
@@ -114,7 +100,8 @@ HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
 HttpResponse Gateway::Call(Fiber& fiber, const std::string& body, CallFacts facts) {
   const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
   const MethodTypes types = json().TypesOf(facts.method);
-  if (method.unary) return CallUnary(fiber, method, types, body, facts);
+  if (method.unary)
+    return CallUnary(fiber, method, types, body, std::move(facts), /*may_chunk=*/true);
   return CallStreaming(fiber, method, types, body, std::move(facts));
 }
 
@@ -151,41 +138,25 @@ absl::StatusOr<std::string> Gateway::FirstMessageOf(Fiber& fiber, const MethodTy
 }
 
 HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
-                                const MethodTypes& types, const std::string& body,
-                                const CallFacts& facts) {
-  const auto room = std::make_shared<AnswerRoom>(server_);
+                                const MethodTypes& types, const std::string& body, CallFacts facts,
+                                bool may_chunk) {
   if (api_.authorize) {
+    AnswerRoom room(server_);
     const GrpcStatus allowed = GrpcStatus::Of(
-        api_.authorize({facts.method, "", facts.metadata, facts.deadline, facts.peer, *room}));
+        api_.authorize({facts.method, "", facts.metadata, facts.deadline, facts.peer, room}));
     if (!allowed.ok()) {
       CallRecord(method.counts, nullptr).End(allowed.code);
       return ErrorAnswer(allowed);
     }
   }
-  const absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
+  absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
   if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
 
-  const std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
+  std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
   if (record == nullptr) return ErrorAnswer(TooLate());
-  record->Received(message->size());
-  std::string response;
-  GrpcStatus status = RunUntil(fiber, facts.deadline, [&](Fiber& running) {
-    const edge::GrpcRequest request{facts.method,   *message,   facts.metadata,
-                                    facts.deadline, facts.peer, *room};
-    return method.unary(running, request, &response);
-  });
-  if (status.ok()) status = edge::AdmitResponse(server_.budget(), response.size());
-  record->End(status.code);
-  if (!status.ok()) return ErrorAnswer(status);
-  record->Sent(response.size());
-  // Others run while a large answer is converted, and both forms exist meanwhile.
-  room->Hold(2 * response.size());
-  absl::StatusOr<std::string> text = json_->ToJson(fiber, types.response, response);
-  if (!text.ok()) return ErrorAnswer(GrpcStatus::Of(text.status()));
-  room->Hold(text->size());
-  HttpResponse answer = JsonAnswer(200, *std::move(text));
-  answer.keeps = room;
-  return answer;
+  const auto call = std::make_shared<UnaryCall>(fiber.scheduler(), server_, *json_, types.response,
+                                                std::move(facts), may_chunk);
+  return call->Run(fiber, method.unary, *std::move(message), std::move(record));
 }
 
 // Hands on the next messages; false: there are no more. UNKNOWN says what makes no sense.
@@ -300,7 +271,7 @@ void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts
   if (method.unary) {
     const std::optional<std::string> body = socket.Read(fiber);
     if (!body) return;
-    socket.Write(fiber, CallUnary(fiber, method, types, *body, facts).body);
+    socket.Write(fiber, CallUnary(fiber, method, types, *body, facts, /*may_chunk=*/false).body);
     return socket.Close(fiber, edge::WebSocketEnd::kNormal);
   }
   std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);

@@ -55,8 +55,8 @@ class Gateway final : public edge::HttpHandler {
  private:
   edge::HttpResponse Call(Fiber& fiber, const std::string& body, CallFacts facts);
   edge::HttpResponse CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
-                               const MethodTypes& types, const std::string& body,
-                               const CallFacts& facts);
+                               const MethodTypes& types, const std::string& body, CallFacts facts,
+                               bool may_chunk);
   edge::HttpResponse CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
                                    const MethodTypes& types, const std::string& body,
                                    CallFacts facts);

@@ -317,6 +317,17 @@ MessageJson::MessageJson(const JsonSchema& schema)
       checks_messages_(schema.uses_linked_types) {}
 MessageJson::~MessageJson() = default;
 
+std::optional<FieldShape> MessageJson::ShapeOf(const std::string& type, int field_number) const {
+  const pb::Descriptor* const found = types_->pool().FindMessageTypeByName(type);
+  CHECK(found != nullptr) << type;
+  const pb::FieldDescriptor* const field = found->FindFieldByNumber(field_number);
+  if (field == nullptr) return std::nullopt;
+  const pb::Descriptor* const nested = field->message_type();
+  return FieldShape{std::string(field->name()),
+                    nested == nullptr ? "" : std::string(nested->full_name()),
+                    field->is_repeated()};
+}
+
 MethodTypes MessageJson::TypesOf(std::string_view method) const {
   std::string name(method.substr(1));
   std::replace(name.begin(), name.end(), '/', '.');

@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_GATEWAY_MESSAGE_JSON_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,12 @@ struct MethodTypes final {
   bool responses_stream = false;
 };
 
+struct FieldShape final {
+  std::string name;
+  std::string message_type;  // empty for a scalar
+  bool is_repeated = false;
+};
+
 // proto3's JSON: bytes in base64, numbers of 64 bits as text, names as in the .proto
 // (lowerCamelCase is read as well), nothing for what is zero.
 //
@@ -41,6 +48,8 @@ class MessageJson final {
 
   // `method`: "/etcdserverpb.KV/Range". REQUIRES: the schema has it.
   MethodTypes TypesOf(std::string_view method) const;
+  // REQUIRES: the schema has the type.
+  std::optional<FieldShape> ShapeOf(const std::string& type, int field_number) const;
   // Of one JSON object (JsonValues). INVALID_ARGUMENT names the field and what is wrong with it.
   absl::StatusOr<std::string> ToBytes(const std::string& type, std::string_view json) const;
   // INTERNAL: the bytes are no such message. Lets

@@ -88,13 +88,23 @@ void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime:
   }
   registry.AddUnary(edge::kGroupQuery, [&client](Fiber& fiber, const edge::GrpcRequest& request,
                                                  std::string* response) {
-    const MonoTime deadline = QuorumDeadline(fiber, request);
     const absl::Status caught_up = CatchUpForCall(fiber, request, client);
     if (!caught_up.ok()) return edge::GrpcStatus::Of(caught_up);
-    if (!request.room.Reserve(fiber, limits::kResponseRoomBytes)) return request.room.Busy();
-    return Respond(
-        client.Query(fiber, std::string(request.message), Consistency::kSerializable, deadline),
-        response);
+    const auto read = [&] {
+      return client.Query(fiber, std::string(request.message), Consistency::kSerializable,
+                          QuorumDeadline(fiber, request));
+    };
+    size_t bytes = request.room.ReserveAvailable(fiber);
+    if (bytes == 0) return request.room.Busy();
+    if (bytes == edge::kSmallResponseBytes) {
+      // Memory is short, so a larger result is dropped while its call waits.
+      absl::StatusOr<std::string> result = read();
+      if (!result.ok() || result->size() <= bytes) return Respond(std::move(result), response);
+      bytes = result->size();
+      std::string().swap(*result);
+      if (!request.room.Reserve(fiber, bytes)) return request.room.Busy();
+    }
+    return Respond(read(), response);
   });
 }
 

@@ -262,7 +262,7 @@ void RequestMonitor::Observe(GroupId group, edge::GrpcRegistry& registry) {
     __attribute__((uninitialized))
     Call call(*reporter_, fiber, group, request, /*is_stream=*/false);
     edge::GrpcStatus status = next(fiber, request, response);
-    call.SetResponse(static_cast<int>(status.code), response->size());
+    call.SetResponse(static_cast<int>(status.code), response->size() + request.room.sent_bytes());
     return status;
   };
   const auto streaming = [this, group](Fiber& fiber, const edge::GrpcRequest& request,

@@ -29,6 +29,8 @@ void GrpcBudget::Join(const std::shared_ptr<GrpcBudgetPool>& pool, size_t server
   requests.Join({pool, &pool->requests}, share(requests));
   responses.Join({pool, &pool->responses}, share(responses));
   overflow.Join({pool, &pool->overflow}, share(overflow));
+  small.Join({pool, &pool->small}, share(small));
+  large.Join({pool, &pool->large}, share(large));
   streams.Join({pool, &pool->streams});
 }
 
@@ -44,7 +46,8 @@ size_t GrpcBudget::missing_bytes() const {
   const size_t requests_free_min = quarter + std::min(quarter, message_bytes_max);
   const size_t requests_missing =
       requests_free_min - std::min(requests_free_min, requests.free_bytes());
-  return std::max({requests_missing, responses.missing_bytes(), overflow.missing_bytes()});
+  return std::max({requests_missing, responses.missing_bytes(), overflow.missing_bytes(),
+                   small.missing_bytes(), large.missing_bytes()});
 }
 
 bool RequestCharge::Resize(size_t bytes) {

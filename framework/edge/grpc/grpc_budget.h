@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_EDGE_GRPC_GRPC_BUDGET_H_
 #define LOCKSTEP_FRAMEWORK_EDGE_GRPC_GRPC_BUDGET_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 
@@ -25,6 +26,8 @@ struct GrpcBudgetLimits final {
   // Of one request.
   size_t message_bytes_max = limits::kGrpcMessageBytesMax;
   StreamLimits streams;
+
+  size_t large_bytes_max() const { return std::max(4 * overflow_bytes_max, response_bytes_max); }
 };
 
 // What the servers of one port use together, each on its own thread.
@@ -33,6 +36,8 @@ struct GrpcBudgetPool final {
   SharedCount responses;
   SharedCount overflow;
   SharedCount streams;
+  SharedCount small;
+  SharedCount large;
 };
 
 // What the connections of a server share.
@@ -42,6 +47,8 @@ struct GrpcBudget final {
         requests(limits.request_bytes_max),
         responses(limits.response_bytes_max, &pressure),
         overflow(limits.overflow_bytes_max, &pressure),
+        small(limits.response_bytes_max, &pressure),
+        large(limits.large_bytes_max(), &pressure),
         streams(limits.streams) {}
 
   // Applies the limits to `servers` budgets together. Each can use half of an equal share whatever
@@ -59,6 +66,11 @@ struct GrpcBudget final {
   MemoryBudget requests;
   MemoryBudget responses;
   MemoryBudget overflow;
+  // Small responses that were admitted while `responses` or `overflow` was full.
+  MemoryBudget small;
+  // Responses of more than limits::kResponseRoomBytes, and the buffers of those sent in parts.
+  // What is held here counts in no other budget, so slow lists delay only other lists.
+  MemoryBudget large;
   StreamPlaces streams;
 };
 
@@ -134,17 +146,21 @@ class ConnectionBudget final {
   size_t held_bytes() const { return request_bytes_ + queued_bytes_; }
 
  private:
+  friend class BudgetedRoom;
+
   void Share();
 
   GrpcBudget& server_;
-  MemoryBudget queue_;         // what is queued, what is reserved, and what waits for the server's
-  fiber::Semaphore turn_{1};   // at most one of this client\'s calls waits for the server
-  size_t request_bytes_ = 0;   // charged to the server's requests
-  size_t queued_bytes_ = 0;    // as settled
-  size_t counted_bytes_ = 0;   // the same; held in queue_
-  size_t reserved_bytes_ = 0;  // granted by the server
-  size_t response_bytes_ = 0;  // held in the server's responses
-  size_t overflow_bytes_ = 0;  // held in the server's overflow
+  MemoryBudget queue_;        // what is queued, what is reserved, and what waits for the server's
+  fiber::Semaphore turn_{1};  // at most one of this client\'s calls waits for the server
+  fiber::Semaphore small_turn_{1};  // the same for GrpcBudget::small
+  fiber::Semaphore large_turn_{1};  // and for GrpcBudget::large
+  size_t request_bytes_ = 0;        // charged to the server's requests
+  size_t queued_bytes_ = 0;         // as settled
+  size_t counted_bytes_ = 0;        // the same; held in queue_
+  size_t reserved_bytes_ = 0;       // granted by the server
+  size_t response_bytes_ = 0;       // held in the server's responses
+  size_t overflow_bytes_ = 0;       // held in the server's overflow
 };
 
 }  // namespace lockstep::edge

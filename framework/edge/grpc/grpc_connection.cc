@@ -6,7 +6,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/tunable.h"
-#include "framework/edge/grpc/response_overflow.h"
+#include "framework/edge/grpc/budgeted_room.h"
 #include "framework/edge/http/http_types.h"
 
 namespace lockstep::edge {
@@ -25,6 +25,9 @@ constexpr Duration kStallPause = Seconds(1);
 // A message up to that size is small: a stream with nothing queued may write it however much the
 // others have queued.
 constexpr limits::Tunable<size_t> kSmallMessageBytes{"grpc.small_message_bytes", 64 * 1024, 0, 256};
+// The next part of a response waits while its call has more than this queued.
+constexpr limits::Tunable<size_t> kQueuedPartBytes{"grpc.queued_part_bytes", size_t{256} * 1024, 0,
+                                                   256};
 // For the last words of a connection.
 constexpr Duration kLinger = Seconds(1);
 constexpr Duration kInflationPause = Milliseconds(1);
@@ -49,6 +52,7 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
   fiber::WaitQueue readable;
   fiber::WaitQueue writable;
   std::string response;
+  MemoryLease lease;        // of the response, until it is sent
   bool is_counted = false;  // in running_calls_
   bool is_endless = false;  // an answer over HTTP that has no end
   std::optional<fiber::Scope> scope;
@@ -59,35 +63,33 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
 };
 
 // On the stack of the call's fiber.
-class GrpcConnection::Room final : public ResponseRoom {
+class GrpcConnection::Room final : public BudgetedRoom {
  public:
-  Room(GrpcConnection& connection, const ServerCall& call)
-      : connection_(connection), deadline_(call.deadline()) {}
-  ~Room() {
-    if (reserved_bytes_ > 0) connection_.budget_.Unreserve(reserved_bytes_);
-  }
+  Room(GrpcConnection& connection, ServerCall& call)
+      : BudgetedRoom(connection.budget_, connection.options_, call.deadline()),
+        connection_(connection),
+        call_(call) {}
 
-  bool Reserve(Fiber& fiber, size_t bytes) override {
-    CHECK_EQ(reserved_bytes_, 0u);
-    const GrpcServerOptions& options = connection_.options_;
-    const MonoTime deadline = std::min(deadline_, fiber.now() + options.room_timeout);
-    const size_t wanted = std::min(bytes, options.queued_bytes_max);
-    if (!connection_.budget_.Reserve(fiber, wanted, deadline)) return false;
-    reserved_bytes_ = wanted;
-    return true;
-  }
-  void ReserveNow(size_t bytes) {
-    reserved_bytes_ = bytes;
-    connection_.budget_.ReserveNow(bytes);
-  }
-  GrpcStatus Busy() const override {
-    return {GrpcCode::kResourceExhausted, connection_.options_.limits.busy_text};
-  }
+  bool sends_parts() const override { return call_.method().unary != nullptr; }
 
  private:
+  bool WritePart(Fiber& fiber, absl::string_view part, size_t bytes_left) override {
+    CHECK(is_large());
+    GrpcServerSession& session = connection_.session_;
+    while (session.queued_bytes(call_) > kQueuedPartBytes()) {
+      session.NotifyWhenWritable(call_);
+      const MonoTime deadline = fiber.now() + connection_.options_.stall_timeout;
+      if (!connection_.RunOf(call_).writable.Wait(fiber, deadline)) return false;
+    }
+    session.SetPrepaid(call_, true);
+    session.RespondPart(call_, part, bytes_left);
+    connection_.Settle();
+    connection_.WakeWriter();
+    return true;
+  }
+
   GrpcConnection& connection_;
-  MonoTime deadline_;
-  size_t reserved_bytes_ = 0;
+  ServerCall& call_;
 };
 
 class GrpcConnection::OpenStream final : public GrpcOpenStream {
@@ -146,8 +148,8 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
 
 class GrpcConnection::ServerStream final : public GrpcServerStream {
  public:
-  ServerStream(GrpcConnection& connection, ServerCall& call, CallRun& run)
-      : connection_(connection), call_(call), run_(run) {}
+  ServerStream(GrpcConnection& connection, ServerCall& call, CallRun& run, const Room& room)
+      : connection_(connection), call_(call), run_(run), room_(room) {}
 
   bool Read(Fiber& fiber, std::string* message) override {
     for (;;) {
@@ -168,6 +170,7 @@ class GrpcConnection::ServerStream final : public GrpcServerStream {
       connection_.session_.NotifyWhenWritable(call_);
       run_.writable.Wait(fiber);
     }
+    if (room_.is_large()) connection_.session_.SetPrepaid(call_, true);
     connection_.session_.Write(call_, message);
     connection_.Settle();
     connection_.WakeWriter();
@@ -182,6 +185,7 @@ class GrpcConnection::ServerStream final : public GrpcServerStream {
   GrpcConnection& connection_;
   ServerCall& call_;
   CallRun& run_;
+  const Room& room_;
 };
 
 GrpcConnection::GrpcConnection(fiber::Scheduler& scheduler, const GrpcRegistry& registry,
@@ -317,6 +321,8 @@ void GrpcConnection::HandleEvents() {
           break;
         case GrpcServerSession::EventKind::kAborted:
           EndRun(RunOf(*event.call));
+          // The handler's lease is gone, but what it has queued is not.
+          session_.SetPrepaid(*event.call, false);
           break;
         case GrpcServerSession::EventKind::kClosed:
           Close(*event.call);
@@ -348,9 +354,9 @@ void GrpcConnection::Settle() {
   if (session_.is_inflation_paused() && !std::exchange(state_.pausing, true)) {
     helpers_.Spawn("grpc.inflation", [this](Fiber& fiber) { PauseInflation(fiber); });
   }
-  if (budget_.queued_bytes() == 0) last_taken_ = scheduler_.now();
+  if (!std::exchange(state_.has_queue, session_.queued_bytes() > 0)) last_taken_ = scheduler_.now();
   budget_.Settle(session_.request_bytes() + running_calls_ * kRunningCallBytes,
-                 session_.queued_bytes(), session_.counted_bytes());
+                 session_.queued_bytes() - session_.prepaid_bytes(), session_.counted_bytes());
 }
 
 GrpcConnection::CallRun& GrpcConnection::RunOf(ServerCall& call) {
@@ -414,18 +420,12 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   if (call.method().http != nullptr) {
     RunHttp(fiber, call);
   } else if (is_unary) {
-    GrpcStatus status = call.method().unary(fiber, request, &run.response);
-    if (status.ok()) status = AdmitResponse(budget_.server(), run.response.size());
-    if (status.ok() && run.response.size() > kKeptBufferBytes()) {
-      session_.RespondOwned(call, std::exchange(run.response, {}));
-    } else if (status.ok()) {
-      session_.Respond(call, run.response);
-    } else {
-      session_.Finish(call, std::move(status));
-    }
+    RunUnary(fiber, call, request, room);
   } else {
-    RunStream(fiber, call, request);
+    RunStream(fiber, call, request, room);
   }
+  run.lease = std::move(room.lease());
+  run.lease.Resize(session_.queued_bytes(call));
   // What was queued is a copy, or was taken.
   run.response.clear();
   if (run.response.capacity() > kKeptBufferBytes()) std::string().swap(run.response);
@@ -434,9 +434,24 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   WakeWriter();
 }
 
-void GrpcConnection::RunStream(Fiber& fiber, ServerCall& call, const GrpcRequest& request) {
+void GrpcConnection::RunUnary(Fiber& fiber, ServerCall& call, const GrpcRequest& request,
+                              Room& room) {
+  std::string& response = RunOf(call).response;
+  GrpcStatus status = call.method().unary(fiber, request, &response);
+  if (status.ok() && room.sent_bytes() == 0) status = room.Admit(response.size());
+  if (!status.ok() || room.sent_bytes() > 0) return session_.Finish(call, std::move(status));
+  if (room.is_large()) session_.SetPrepaid(call, true);
+  if (response.size() > kKeptBufferBytes()) {
+    session_.RespondOwned(call, std::exchange(response, {}));
+  } else {
+    session_.Respond(call, response);
+  }
+}
+
+void GrpcConnection::RunStream(Fiber& fiber, ServerCall& call, const GrpcRequest& request,
+                               Room& room) {
   CallRun& run = RunOf(call);
-  ServerStream stream(*this, call, run);
+  ServerStream stream(*this, call, run, room);
   GrpcStatus status = call.method().streaming(fiber, request, stream);
   if (status.ok() && run.keeper != nullptr) {
     run.open = std::make_unique<OpenStream>(*this, call, run);
@@ -457,11 +472,12 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
   std::string().swap(request.body);
   session_.RespondHttp(call, response);
   CallRun& run = RunOf(call);
-  run.is_endless = response.more && !is_head;
-  while (run.is_endless) {
+  run.is_endless = response.more && !is_head && !response.is_complete;
+  while (response.more && !is_head) {
     Settle();
     WakeWriter();
     const std::optional<std::string> piece = response.more(fiber);
+    if (!piece && response.is_complete && !response.is_complete()) return session_.BreakHttp(call);
     if (!piece) break;
     while (session_.queued_bytes(call) > kStreamQueueCap(options_.stream_queued_bytes_max)) {
       session_.NotifyWhenWritable(call);
@@ -475,6 +491,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
 void GrpcConnection::EndRun(CallRun& run) {
   run.is_endless = false;
   run.scope.reset();
+  run.lease = {};
   budget_.streams().Leave(run);
   run.wants_room.Unlink();
   run.keeper.reset();

@@ -69,7 +69,7 @@ class GrpcConnection final {
   // the requests that it has begun.
   Duration StalledFor(MonoTime now) const;
   // Bytes of requests and responses that go with the connection.
-  size_t held_bytes() const { return budget_.held_bytes(); }
+  size_t held_bytes() const { return budget_.held_bytes() + session_.prepaid_bytes(); }
   // Ends the connection at once.
   void CutOff();
   bool is_cut_off() const { return state_.broken; }
@@ -89,7 +89,8 @@ class GrpcConnection final {
   void SpawnRun(CallRun& run);
   void Refuse(CallRun& run);
   void RunCall(Fiber& fiber, ServerCall& call);
-  void RunStream(Fiber& fiber, ServerCall& call, const GrpcRequest& request);
+  void RunUnary(Fiber& fiber, ServerCall& call, const GrpcRequest& request, Room& room);
+  void RunStream(Fiber& fiber, ServerCall& call, const GrpcRequest& request, Room& room);
   bool IsFull(const ServerCall& call) const;
   void TellOfRoomLater(CallRun& run);
   void TellOfRoom(Fiber& fiber);
@@ -126,7 +127,8 @@ class GrpcConnection final {
     bool pinged = false;
     bool writing = false;
     bool broken = false;
-    bool pausing = false;  // PauseInflation runs
+    bool has_queue = false;  // as of the last Settle
+    bool pausing = false;    // PauseInflation runs
   };
   State state_;
   fiber::ListLink wanting_room_;  // calls that are kept open, and wait for others' queues

@@ -123,14 +123,22 @@ void MessageQueue::PushOwned(std::string message) {
 void MessageQueue::Push(absl::Span<const absl::string_view> pieces) {
   size_t size = 0;
   for (const absl::string_view piece : pieces) size += piece.size();
+  PushPrefix(size);
+  for (const absl::string_view piece : pieces) buffer_.append(piece.data(), piece.size());
+}
+
+void MessageQueue::PushPrefix(size_t message_bytes) {
+  const Prefix prefix = PrefixOf(message_bytes);
+  PushRaw({prefix.data(), prefix.size()});
+}
+
+void MessageQueue::PushRaw(absl::string_view bytes) {
   // A stream that always has something queued must not keep what it has sent.
   if (head_ > buffer_.size() / 2) {
     buffer_.erase(0, head_);
     head_ = 0;
   }
-  const Prefix prefix = PrefixOf(size);
-  buffer_.append(prefix.data(), prefix.size());
-  for (const absl::string_view piece : pieces) buffer_.append(piece.data(), piece.size());
+  buffer_.append(bytes.data(), bytes.size());
 }
 
 size_t MessageQueue::Take(uint8_t* out, size_t bytes_max) {

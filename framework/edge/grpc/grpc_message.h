@@ -69,7 +69,9 @@ class MessageQueue final {
   // One message that is not copied. REQUIRES: empty().
   void PushOwned(std::string message);
   // Bytes as they are, without a prefix.
-  void PushRaw(absl::string_view bytes) { buffer_.append(bytes.data(), bytes.size()); }
+  void PushRaw(absl::string_view bytes);
+  // Begins a message whose bytes follow through PushRaw.
+  void PushPrefix(size_t message_bytes);
   // Moves up to `bytes` bytes to `out`; returns how many.
   size_t Take(uint8_t* out, size_t bytes);
   bool empty() const { return bytes() == 0; }

@@ -95,6 +95,8 @@ void GrpcServer::RelievePressure(Fiber& fiber) {
     // Other threads may have made room.
     budget_.responses.Release(0);
     budget_.overflow.Release(0);
+    budget_.small.Release(0);
+    budget_.large.Release(0);
     // What a connection holds is free as soon as its fiber has run.
     for (size_t freed = 0; budget_.is_short() && freed <= budget_.missing_bytes();) {
       Member* victim = LargestStalled(fiber.now());

@@ -444,6 +444,22 @@ void GrpcServerSession::RespondOwned(ServerCall& call, std::string response) {
   FinishUnary(call);
 }
 
+void GrpcServerSession::RespondPart(ServerCall& call, string_view part, size_t bytes_left) {
+  if (!call.open()) return;
+  const bool is_first = !call.flags_.headers_sent;
+  ChangeQueue(call, [&](MessageQueue& queue) {
+    if (is_first) queue.PushPrefix(part.size() + bytes_left);
+    queue.PushRaw(part);
+  });
+  if (!is_first) return ResumeSending(call);
+  call.method_->counts->Sent(part.size() + bytes_left);
+  SubmitHeaders(call);
+}
+
+void GrpcServerSession::SetPrepaid(ServerCall& call, bool is_prepaid) {
+  ChangeQueue(call, [&](MessageQueue&) { call.flags_.is_prepaid = is_prepaid; });
+}
+
 void GrpcServerSession::FinishUnary(ServerCall& call) {
   CHECK(call.method_->unary != nullptr);
   call.phase_ = ServerCall::Phase::kFinished;
@@ -455,10 +471,15 @@ void GrpcServerSession::FinishUnary(ServerCall& call) {
 
 void GrpcServerSession::ChangeQueue(ServerCall& call,
                                     absl::FunctionRef<void(MessageQueue& queue)> change) {
-  const auto counted = [&] { return std::min(call.out_.bytes(), limits_.counted_bytes_max); };
+  const auto prepaid = [&] { return call.flags_.is_prepaid ? call.out_.bytes() : 0; };
+  const auto counted = [&] {
+    return std::min(call.out_.bytes() - prepaid(), limits_.counted_bytes_max);
+  };
   queued_bytes_ -= call.out_.bytes();
   counted_bytes_ -= counted();
+  prepaid_bytes_ -= prepaid();
   change(call.out_);
+  prepaid_bytes_ += prepaid();
   queued_bytes_ += call.out_.bytes();
   counted_bytes_ += counted();
 }
@@ -613,6 +634,11 @@ void GrpcServerSession::WriteHttp(ServerCall& call, string_view piece) {
   if (!call.open()) return;
   ChangeQueue(call, [&](MessageQueue& queue) { queue.PushRaw(piece); });
   ResumeSending(call);
+}
+
+void GrpcServerSession::BreakHttp(ServerCall& call) {
+  if (!call.open()) return;
+  nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, call.id_, NGHTTP2_INTERNAL_ERROR);
 }
 
 void GrpcServerSession::EndHttp(ServerCall& call) {

@@ -83,6 +83,7 @@ class ServerCall final {
     bool headers_sent = false;
     bool send_is_deferred = false;
     bool write_is_blocked = false;
+    bool is_prepaid = false;
   };
 
   int32_t id_ = 0;
@@ -148,7 +149,11 @@ class GrpcServerSession final {
   void Respond(ServerCall& call, absl::string_view response);
   // The same, of a large one that is not to be copied.
   void RespondOwned(ServerCall& call, std::string response);
-  // The end of any call, with its status. A unary call ends OK by Respond.
+  // The same in parts: `bytes_left` follow this one. Finish ends the call.
+  void RespondPart(ServerCall& call, absl::string_view part, size_t bytes_left);
+  // A prepaid call's queue counts in prepaid_bytes() instead of counted_bytes().
+  void SetPrepaid(ServerCall& call, bool is_prepaid);
+  // The end of any call, with its status. Respond and RespondOwned include it.
   void Finish(ServerCall& call, GrpcStatus status);
   // One message of a streaming call.
   void Write(ServerCall& call, absl::string_view message) {
@@ -165,6 +170,8 @@ class GrpcServerSession final {
   void RespondHttp(ServerCall& call, const HttpResponse& response);
   void WriteHttp(ServerCall& call, absl::string_view piece);
   void EndHttp(ServerCall& call);
+  // Resets the stream, so that the client does not take the body for complete.
+  void BreakHttp(ServerCall& call);
 
   // Finish, for a call whose handler is to be unwound as well.
   void Abort(ServerCall& call, GrpcStatus status);
@@ -194,6 +201,8 @@ class GrpcServerSession final {
   // How much others of the connection are in the way of: queued_bytes() without most of what is
   // large.
   size_t counted_bytes() const { return counted_bytes_; }
+  // The part of queued_bytes() that a lease pays for.
+  size_t prepaid_bytes() const { return prepaid_bytes_; }
   size_t queued_bytes(const ServerCall& call) const { return call.out_.bytes(); }
   size_t request_bytes() const { return request_bytes_; }
   size_t outbound_frames() const;
@@ -240,6 +249,7 @@ class GrpcServerSession final {
   size_t request_bytes_ = 0;
   size_t queued_bytes_ = 0;
   size_t counted_bytes_ = 0;
+  size_t prepaid_bytes_ = 0;
   size_t inflated_bytes_ = 0;  // since the last pause
   Duration reset_debt_{0};     // leaky bucket: time that the resets so far are worth
   MonoTime reset_time_;

@@ -10,6 +10,7 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "framework/base/limits.h"
 #include "framework/base/time.h"
 #include "framework/edge/grpc/grpc_counts.h"
 #include "framework/edge/grpc/grpc_types.h"
@@ -21,15 +22,45 @@ class ThreadServiceFactory;
 
 namespace lockstep::edge {
 
+// Responses up to this size never wait for larger ones of other connections.
+inline constexpr size_t kSmallResponseBytes = limits::kResponseRoomBytes / 4;
+
 // Room for the response of one call, in what the clients of a server may make it hold. Gone with
 // the call.
 class ResponseRoom {
  public:
   virtual ~ResponseRoom() = default;
-  // Suspends until a response of about `bytes` may be made; whoever came earlier is served earlier.
-  // False: it took too long, answer Busy(). At most once per call.
+  // Suspends until a response of about `bytes` may be made. Small responses, those up to
+  // limits::kResponseRoomBytes and larger ones wait in separate queues. False: it took too long,
+  // answer Busy(). A unary call may reserve again, which gives up its earlier room. A streaming
+  // call reserves at most once.
   virtual bool Reserve(Fiber& fiber, size_t bytes) = 0;
+  // For a unary response of unknown size. Reserves limits::kResponseRoomBytes if the server has
+  // them now, and otherwise kSmallResponseBytes. Returns which, or 0 for Busy().
+  virtual size_t ReserveAvailable(Fiber& fiber) {
+    return Reserve(fiber, limits::kResponseRoomBytes) ? limits::kResponseRoomBytes : 0;
+  }
   virtual GrpcStatus Busy() const = 0;
+
+  // Whether the handler may send its unary response with SendPart instead of returning it.
+  virtual bool sends_parts() const { return false; }
+  // Sends the next bytes of the response, after which exactly `bytes_left` follow. Suspends while
+  // the client is behind. False: the client has stalled, so return an error. If the handler returns
+  // an error, the client gets no valid response.
+  // REQUIRES: sends_parts(), and room of more than limits::kResponseRoomBytes.
+  bool SendPart(Fiber& fiber, absl::string_view part, size_t bytes_left) {
+    const bool is_sent = WritePart(fiber, part, bytes_left);
+    sent_bytes_ += part.size();
+    return is_sent;
+  }
+  size_t sent_bytes() const { return sent_bytes_; }
+
+ private:
+  virtual bool WritePart(Fiber& /*fiber*/, absl::string_view /*part*/, size_t /*bytes_left*/) {
+    return false;
+  }
+
+  size_t sent_bytes_ = 0;
 };
 
 // What a handler is told. Borrowed while the handler runs.

@@ -162,7 +162,7 @@ void HttpServer::Handle(Fiber& fiber, Connection& connection, Call& call) {
   std::string().swap(request.body);
   connection.ReleaseBody();
   if (is_head) response.more = nullptr;
-  call.is_endless = response.more || response.take_over;
+  call.is_endless = (response.more && !response.is_complete) || response.take_over;
   if (response.take_over) {
     call.reads = true;
     if (Write(fiber, connection, EncodeHead(response, {}))) {
@@ -202,6 +202,7 @@ bool HttpServer::Send(Fiber& fiber, Connection& connection, const HttpResponse& 
   while (const std::optional<std::string> piece = response.more(fiber)) {
     if (!piece->empty() && !Write(fiber, connection, framed(*piece))) return false;
   }
+  if (response.is_complete && !response.is_complete()) return false;
   return !framing.is_chunked || Write(fiber, connection, EncodeChunk(""));
 }
 

@@ -61,6 +61,9 @@ struct HttpResponse final {
   std::function<void(Fiber&, runtime::Stream&)> take_over = {};
   // Let go when the answer was sent, or cannot be.
   std::shared_ptr<const void> keeps = {};
+  // Set if `more` yields one finite document, which a stopping server then waits for. Called after
+  // the last piece. False breaks the transfer off, so that the client sees an error.
+  std::function<bool()> is_complete = {};
 };
 
 // A request that was refused before anybody could handle it: the status and why.

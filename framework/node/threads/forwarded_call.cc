@@ -1,10 +1,14 @@
 #include "framework/node/threads/forwarded_call.h"
 
+#include <functional>
 #include <optional>
 #include <utility>
 
 namespace lockstep::replica {
 namespace {
+
+// Runs on the client thread, which has the call's room.
+using RoomTask = std::function<size_t(Fiber&, edge::ResponseRoom&)>;
 
 class UnaryTarget final : public CallTarget {
  public:
@@ -13,9 +17,29 @@ class UnaryTarget final : public CallTarget {
     handler_.Spawn("grpc.call", [this](Fiber& fiber) { Run(fiber); });
   }
 
+  void OnRoomResult(size_t result) {
+    room_result_ = result;
+    room_results_.Release();
+  }
+
  private:
   void Run(Fiber& fiber);
+  size_t AskRoom(Fiber& fiber, RoomTask task);
 
+  size_t ReserveAvailable(Fiber& fiber) override {
+    return AskRoom(fiber,
+                   [](Fiber& own, edge::ResponseRoom& room) { return room.ReserveAvailable(own); });
+  }
+  bool sends_parts() const override { return true; }
+  bool WritePart(Fiber& fiber, absl::string_view part, size_t bytes_left) override {
+    RoomTask send = [copy = std::string(part), bytes_left](Fiber& own, edge::ResponseRoom& room) {
+      return static_cast<size_t>(room.SendPart(own, copy, bytes_left));
+    };
+    return AskRoom(fiber, std::move(send)) != 0;
+  }
+
+  size_t room_result_ = 0;
+  fiber::Semaphore room_results_{0};
   fiber::Scope handler_;
 };
 
@@ -28,6 +52,8 @@ class UnaryOrigin final : public CallOrigin {
     while (!status_) {
       if (const auto bytes = std::exchange(wanted_bytes_, std::nullopt)) {
         Tell(&CallTarget::OnReserved, request.room.Reserve(fiber, *bytes));
+      } else if (const RoomTask task = std::exchange(task_, nullptr)) {
+        Tell(&UnaryTarget::OnRoomResult, task(fiber, request.room));
       } else {
         changed_.Wait(fiber);
       }
@@ -37,6 +63,10 @@ class UnaryOrigin final : public CallOrigin {
 
   void OnReserve(size_t bytes) override {
     wanted_bytes_ = bytes;
+    changed_.WakeAll();
+  }
+  void OnRoomTask(RoomTask task) {
+    task_ = std::move(task);
     changed_.WakeAll();
   }
   void OnAnswer(edge::GrpcStatus status, std::string response) {
@@ -49,9 +79,16 @@ class UnaryOrigin final : public CallOrigin {
  private:
   std::string* const response_;
   std::optional<size_t> wanted_bytes_;
+  RoomTask task_;
   std::optional<edge::GrpcStatus> status_;
   fiber::WaitQueue changed_;
 };
+
+size_t UnaryTarget::AskRoom(Fiber& fiber, RoomTask task) {
+  Tell(&UnaryOrigin::OnRoomTask, std::move(task));
+  room_results_.Acquire(fiber);
+  return room_result_;
+}
 
 void UnaryTarget::Run(Fiber& fiber) {
   std::string response;

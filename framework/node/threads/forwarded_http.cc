@@ -36,18 +36,22 @@ class HttpOrigin final : public Relay::Party {
     return std::move(response_);
   }
   bool has_more() const { return has_more_; }
+  bool is_finite() const { return is_finite_; }
+  bool is_complete() const { return is_complete_; }
   std::optional<std::string> Pull(Fiber& fiber) {
     Tell(&HttpTarget::OnPull);
     answers_.Acquire(fiber);
     return std::move(piece_);
   }
 
-  void OnResponse(edge::HttpResponse response, bool is_streamed) {
+  void OnResponse(edge::HttpResponse response, bool is_streamed, bool has_end) {
+    is_finite_ = has_end;
     response_ = std::move(response);
     has_more_ = is_streamed;
     answers_.Release();
   }
-  void OnPiece(std::optional<std::string> piece) {
+  void OnPiece(std::optional<std::string> piece, bool ends_body) {
+    is_complete_ = ends_body;
     piece_ = std::move(piece);
     answers_.Release();
   }
@@ -55,6 +59,8 @@ class HttpOrigin final : public Relay::Party {
  private:
   edge::HttpResponse response_;
   bool has_more_ = false;
+  bool is_finite_ = false;
+  bool is_complete_ = false;
   std::optional<std::string> piece_;
   fiber::Semaphore answers_{0};
 };
@@ -65,8 +71,12 @@ void HttpTarget::Run(Fiber& fiber) {
   std::string().swap(request_.body);
   Tell(&HttpOrigin::OnResponse,
        edge::HttpResponse{response.status, std::move(response.headers), std::move(response.body)},
-       response.more != nullptr);
-  while (pulls_.Acquire(fiber)) Tell(&HttpOrigin::OnPiece, response.more(fiber));
+       response.more != nullptr, response.is_complete != nullptr);
+  while (pulls_.Acquire(fiber)) {
+    std::optional<std::string> piece = response.more(fiber);
+    const bool is_complete = !piece && response.is_complete && response.is_complete();
+    Tell(&HttpOrigin::OnPiece, std::move(piece), is_complete);
+  }
 }
 
 }  // namespace
@@ -75,6 +85,7 @@ edge::HttpResponse ForwardedHttp::Handle(Fiber& fiber, const edge::HttpRequest& 
   const auto origin = std::make_shared<HttpOrigin>(relay_, request);
   edge::HttpResponse response = origin->AwaitResponse(fiber);
   if (origin->has_more()) response.more = [origin](Fiber& own) { return origin->Pull(own); };
+  if (origin->is_finite()) response.is_complete = [origin] { return origin->is_complete(); };
   return response;
 }
 

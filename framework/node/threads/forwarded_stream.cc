@@ -222,6 +222,8 @@ void StreamOrigin::OnReserve(size_t bytes) {
     const auto room = stream_->NewRoom();
     Tell(&CallTarget::OnReserved, room->Reserve(fiber, bytes));
     handler_returned_.Wait(fiber);
+    // The room of a large response also pays for its last messages, until the call is closed.
+    if (bytes > limits::kResponseRoomBytes) fiber::WaitQueue().Wait(fiber);
   });
 }
 

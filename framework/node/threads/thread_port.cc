@@ -12,27 +12,8 @@
 namespace lockstep::replica {
 namespace {
 
-// A call may reserve room only once, but two handlers may try.
-class ReusedRoom final : public edge::ResponseRoom {
- public:
-  explicit ReusedRoom(edge::ResponseRoom& room) : room_(room) {}
-
-  bool Reserve(Fiber& fiber, size_t bytes) override {
-    is_reserved_ = is_reserved_ || room_.Reserve(fiber, bytes);
-    return is_reserved_;
-  }
-  edge::GrpcStatus Busy() const override { return room_.Busy(); }
-
- private:
-  edge::ResponseRoom& room_;
-  bool is_reserved_ = false;
-};
-
 edge::UnaryHandler LocalOrForwarded(const edge::GrpcMethod* local, Relay& relay) {
-  return [local, &relay](Fiber& fiber, const edge::GrpcRequest& call, std::string* response) {
-    ReusedRoom room(call.room);
-    const edge::GrpcRequest request{call.method, call.message, call.metadata,   call.deadline,
-                                    call.peer,   room,         call.client_name};
+  return [local, &relay](Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
     if (local != nullptr) {
       edge::GrpcStatus status = local->unary(fiber, request, response);
       if (status.code != edge::kForwardToShard) return status;
