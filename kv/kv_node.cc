@@ -12,6 +12,7 @@
 #include "framework/node/group_client.h"
 #include "framework/node/machine_upgrade.h"
 #include "kv/api/errors.h"
+#include "kv/api/large_reads.h"
 #include "kv/api/quota/raised_alarms.h"
 #include "kv/api/request_size.h"
 #include "kv/api/services.h"
@@ -63,6 +64,8 @@ void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
                                        runtime::Environment& environment) {
     ServiceOptions service = kv.service;
     service.watch_limits.pool = std::make_shared<edge::SharedCount>();
+    service.large_reads =
+        std::make_shared<LargeReads>(kv.streamed_bytes_max, kv.responses.bytes_max);
     const auto services = std::make_shared<Services>(client, environment, kv.cluster, service);
     services->Register(registry, services);
     ServeOnClientThreads(registry, *services, {kv.cluster, service, kv.responses});
@@ -159,6 +162,7 @@ KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
   kv.service.request_bytes_max = request_bytes_max;
   kv.service.watch_fragment_bytes = request_bytes_max + limits::kGrpcOverheadBytes;
   kv.responses.bytes_max = ResponseBytesMax(settings);
+  if (settings.max_response_bytes > 0) kv.streamed_bytes_max = kv.responses.bytes_max;
   kv.service.watch_limits.revision_bytes_max = kv.responses.bytes_max;
   ShareMemory(settings.memory_bytes, kv);
   kv.service.txn_ops_max = static_cast<int>(settings.max_txn_ops);

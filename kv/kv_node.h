@@ -26,6 +26,8 @@ struct KvNodeOptions final {
   GatewayOptions gateway;
   HttpAccessPolicy http_access;
   ResponseLimits responses{};
+  // Of a read whose response is streamed, and so needs no memory.
+  size_t streamed_bytes_max = kResponseBytesCeiling;
   size_t recent_keys_bytes = RecentKeys::kDefaultBytes;
 };
 

@@ -9,8 +9,10 @@
 #include "framework/node/timeouts.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
+#include "kv/api/large_reads.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
+#include "kv/state/capped_query.h"
 
 namespace lockstep::kv {
 namespace {
@@ -82,10 +84,11 @@ GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consiste
     if (!caught_up.ok()) return caught_up;
   }
   // Only now, as what waits for a leader takes no memory.
-  if (!call.request.room.Reserve(call.fiber, limits::kResponseRoomBytes)) {
-    return call.request.room.Busy();
-  }
-  return Complete(call, Query(call, kind, MessageOf(call), deadline));
+  const size_t room_bytes = call.request.room.ReserveAvailable(call.fiber);
+  if (room_bytes == 0) return call.request.room.Busy();
+  Reply reply =
+      QueryCapped(call, kind, MessageOf(call), WholeResponseBytesMax(room_bytes), deadline);
+  return reply.Is(kResponseOverLimit) ? ReadLarge(call, kind) : Complete(call, std::move(reply));
 }
 
 // `proof`: the client's request, or what it has shown.
@@ -107,6 +110,20 @@ Reply Caller::AsCaller(Fiber& fiber, const Proof& proof, MonoTime deadline,
   }
 }
 
+GrpcStatus Caller::ReadLarge(const Call& call, CommandKind kind) {
+  edge::ResponseRoom& room = call.request.room;
+  const bool has_ranges = kind == CommandKind::kRange || kind == CommandKind::kTxn;
+  if (!has_ranges || large_reads_ == nullptr || !room.sends_parts()) {
+    if (!room.Reserve(call.fiber, limits::kResponseRoomBytes)) return room.Busy();
+    return Complete(call, Query(call, kind, MessageOf(call), Deadline(call)));
+  }
+  const auto send = [&](const Actor& actor) {
+    GrpcStatus sent = large_reads_->Serve(*this, call, kind, actor);
+    return sent.ok() ? Reply(EncodeResponse(std::string_view())) : Reply(std::move(sent));
+  };
+  return AsCaller(call.fiber, call.request, Deadline(call), send).status();
+}
+
 Reply Caller::Propose(const Call& call, CommandKind kind, std::string_view request) {
   // The command of a lock or an election is larger than its request.
   if (request.size() > request_bytes_max_) return Reply(ToGrpcStatus(kRequestTooLarge));
@@ -121,6 +138,13 @@ Reply Caller::Query(const Call& call, CommandKind kind, std::string_view request
                     MonoTime deadline) {
   return AsCaller(call.fiber, call.request, deadline, [&](const Actor& actor) {
     return Query(call.fiber, EncodeCommandFor(actor, kind, request), deadline);
+  });
+}
+
+Reply Caller::QueryCapped(const Call& call, CommandKind kind, std::string_view request,
+                          size_t bytes_max, MonoTime deadline) {
+  return AsCaller(call.fiber, call.request, deadline, [&](const Actor& actor) {
+    return Query(call.fiber, CapQuery(bytes_max, EncodeCommandFor(actor, kind, request)), deadline);
   });
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -72,6 +73,7 @@ class Caller final {
         cluster_(cluster),
         request_timeout_(options.request_timeout),
         request_bytes_max_(options.request_bytes_max),
+        large_reads_(options.large_reads),
         identities_(group, environment, options) {}
 
   // ---- What most methods end with: the request goes on as it came, and the state machine's
@@ -88,6 +90,9 @@ class Caller final {
   Reply Propose(const Call& call, CommandKind kind, std::string_view request);
   // Asks this node's state as it is, however old, on behalf of whoever calls.
   Reply Query(const Call& call, CommandKind kind, std::string_view request, MonoTime deadline);
+  // The same, but kResponseOverLimit if the response would exceed `bytes_max`.
+  Reply QueryCapped(const Call& call, CommandKind kind, std::string_view request, size_t bytes_max,
+                    MonoTime deadline);
   // The same on behalf of whoever shows that.
   Reply QueryAs(Fiber& fiber, const Credentials& credentials, CommandKind kind,
                 std::string_view request, MonoTime deadline);
@@ -129,6 +134,8 @@ class Caller final {
   static MonoTime LocalDeadline(Fiber& fiber);
 
   size_t request_bytes_max() const { return request_bytes_max_; }
+  // May be null.
+  LargeReads* large_reads() const { return large_reads_.get(); }
   replica::GroupClient& group() { return group_; }
   runtime::Environment& environment() { return environment_; }
   NodeId self() const { return environment_.node; }
@@ -140,6 +147,7 @@ class Caller final {
   template <typename Proof>
   Reply AsCaller(Fiber& fiber, const Proof& proof, MonoTime deadline,
                  absl::FunctionRef<Reply(const Actor& actor)> attempt);
+  edge::GrpcStatus ReadLarge(const Call& call, CommandKind kind);
   Reply AskMayRead(Fiber& fiber, const Actor& actor, std::string_view key,
                    std::string_view range_end);
   void FillHeader(const absl::StatusOr<raft::Term>& term,
@@ -150,6 +158,7 @@ class Caller final {
   ClusterId cluster_;
   Duration request_timeout_;
   size_t request_bytes_max_;
+  std::shared_ptr<LargeReads> large_reads_;
   Identities identities_;
   ReadShortcut read_shortcut_;
 };

@@ -17,6 +17,7 @@
 namespace lockstep::kv {
 
 class JsonTokens;
+class LargeReads;
 
 struct ServiceOptions final {
   // What Status and clients that look for features are told; must be a semantic version.
@@ -62,6 +63,8 @@ struct ServiceOptions final {
   std::function<int64_t()> current_quota_bytes{};
   // Null, or hears of each snapshot that a client was sent whole. Must not suspend.
   std::function<void(uint64_t bytes)> on_snapshot{};
+  // Null: every response is built in memory.
+  std::shared_ptr<LargeReads> large_reads{};
 };
 
 }  // namespace lockstep::kv

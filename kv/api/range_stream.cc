@@ -9,6 +9,7 @@
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/errors.h"
+#include "kv/api/large_reads.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/request_checks.h"
 
@@ -23,6 +24,9 @@ using etcdserverpb::RangeResponse;
 constexpr limits::Tunable<int64_t> kFirstKeys{"kv.stream_first_keys", 10, 1, 3};
 constexpr int64_t kMostKeys = 1 << 16;
 constexpr limits::Tunable<size_t> kPieceBytes{"kv.stream_piece_bytes", size_t{512} * 1024, 1, 512};
+
+constexpr limits::Tunable<size_t> kUnreservedStreamBytes{"kv.stream_unreserved_bytes",
+                                                         size_t{32} * 1024, 1, 512};
 
 // How many keys the next piece should have, after one of so many bytes.
 int64_t NextKeys(int64_t keys, size_t bytes) {
@@ -73,7 +77,7 @@ class Streaming final {
   GrpcStatus Read(CommandKind kind, int64_t limit, RangeResponse& response) {
     request_.set_limit(limit);
     const Reply reply =
-        caller_.Query(call_, kind, request_.SerializeAsString(), caller_.Deadline(call_));
+        kind == CommandKind::kRange ? Query(kind, kResponseBytesCeiling) : QueryPiece();
     if (!reply.ok()) return reply.status();
     if (!Parse(reply.response(), response)) return ToGrpcStatus(kMalformed);
     if (revision_ == 0) {
@@ -81,6 +85,28 @@ class Streaming final {
       revision_ = request_.revision() > 0 ? request_.revision() : newest_;
     }
     return {};
+  }
+
+  Reply Query(CommandKind kind, size_t bytes_max) {
+    return caller_.QueryCapped(call_, kind, request_.SerializeAsString(), bytes_max,
+                               caller_.Deadline(call_));
+  }
+
+  // A short stream reserves nothing, so that it does not wait for long ones.
+  Reply QueryPiece() {
+    if (unreserved_bytes_ > 0) {
+      Reply reply = Query(CommandKind::kRangePart, unreserved_bytes_);
+      // (At least one byte is left, so that the next piece comes here too.)
+      if (reply.ok()) unreserved_bytes_ -= std::min(unreserved_bytes_ - 1, reply.response().size());
+      if (!reply.Is(kResponseOverLimit)) return reply;
+      unreserved_bytes_ = 0;
+      if (!call_.request.room.Reserve(call_.fiber, 2 * kStreamedReadRoomBytes))
+        return Reply(call_.request.room.Busy());
+    }
+    Reply reply = Query(CommandKind::kRangePart, limits::kResponseRoomBytes);
+    if (!reply.Is(kResponseOverLimit)) return reply;
+    request_.set_limit(1);  // The next value alone is larger than a piece.
+    return Query(CommandKind::kRangePart, kResponseBytesCeiling);
   }
 
   // The last piece, with what describes the whole answer.
@@ -112,8 +138,9 @@ class Streaming final {
   const Call& call_;
   RangeRequest request_;  // for the next piece
   edge::GrpcServerStream& stream_;
-  int64_t left_;          // of the client's limit
-  int64_t sent_ = 0;      // keys, or what was counted
+  int64_t left_;                                        // of the client's limit
+  size_t unreserved_bytes_ = kUnreservedStreamBytes();  // 0 once the call has room
+  int64_t sent_ = 0;                                    // keys, or what was counted
   int64_t revision_ = 0;  // that all pieces are read at; 0 before the first
   int64_t newest_ = 0;    // when the first was read
 };
@@ -130,9 +157,6 @@ GrpcStatus StreamRange(Caller& caller, const Call& call, RangeRequest request,
   if (!request.serializable()) {
     GrpcStatus caught_up = caller.CatchUp(call.fiber, caller.Deadline(call));
     if (!caught_up.ok()) return caught_up;
-  }
-  if (!call.request.room.Reserve(call.fiber, limits::kResponseRoomBytes)) {
-    return call.request.room.Busy();
   }
   const bool counts = request.count_only();
   Streaming streaming(caller, call, std::move(request), stream);

@@ -87,6 +87,8 @@ const char* NameOf(CommandKind kind) {
       return "KeyCount";
     case CommandKind::kStoredBytes:
       return "StoredBytes";
+    case CommandKind::kCapped:
+      return "Capped";
   }
   return "Unknown";
 }

@@ -11,6 +11,7 @@
 #include "kv/state/alarms.h"
 #include "kv/state/auth/auth_requests.h"
 #include "kv/state/auth/user_space.h"
+#include "kv/state/capped_query.h"
 #include "kv/state/invariants.h"
 #include "kv/state/lease/renewal_prediction.h"
 #include "kv/state/mutants.h"
@@ -380,6 +381,7 @@ void KvMachine::SetUnswept(bool unswept) {
 
 absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view request,
                                              const machine::StoreView& view) {
+  const size_t cap = TakeCap(request);
   Actor actor;
   if (!TakeActor(request, actor) || request.empty()) return EncodeRefusal(kUnknownCommand);
   ASSIGN_OR_RETURN(const Verdict refusal, CheckQuery(fiber, auth_, actor, request, view));
@@ -388,6 +390,7 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
   const auto kind = static_cast<CommandKind>(request.front());
   if (Verdict verdict = alarms_.Refusal(kind, false)) return EncodeRefusal(*verdict);
   ResponseMeter meter(limits_.bytes_max, &reads_);
+  meter.Cap(cap);
   // Every large range reserves this much in advance, which the meter does not see.
   range_bytes_ = std::min(range_bytes_, limits_.bytes_max / kReadsAtOnce);
   switch (kind) {
@@ -475,9 +478,11 @@ void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
 }
 
 void KvMachine::NoteTime(std::string_view request, std::string_view result, Duration took) {
+  const bool is_capped = TakeCap(request) < kResponseBytesCeiling;
   Actor actor;
   if (!TakeActor(request, actor) || request.empty() || result.empty()) return;
-  const bool is_ok = result.front() == 0 || result.substr(1) == kResponseNotKept.text;
+  const bool is_ok = result.front() == 0 || result.substr(1) == kResponseNotKept.text ||
+                     (is_capped && result.substr(1) == kResponseOverLimit.text);
   counts_.NoteTime(static_cast<CommandKind>(request.front()), is_ok, took);
 }
 

@@ -23,7 +23,7 @@ bool ResponseMeter::Add(Fiber& fiber, size_t bytes) {
   if (held_bytes_ == 0) budget_->large.push_back(this);
   budget_->held_bytes += bytes_ - held_bytes_;
   held_bytes_ = bytes_;
-  while (budget_->held_bytes > bytes_max_ && budget_->large.front() != this) {
+  while (budget_->held_bytes > shared_bytes_max_ && budget_->large.front() != this) {
     budget_->finished.Wait(fiber);
   }
   return true;

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_KV_STATE_RESPONSE_METER_H_
 #define LOCKSTEP_KV_STATE_RESPONSE_METER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -18,7 +19,7 @@ inline constexpr size_t kResponseBytesCeiling = std::numeric_limits<int32_t>::ma
 inline constexpr size_t kKeyObjectBytes = 128;
 
 struct ResponseLimits final {
-  // --max-response-bytes. Members may differ.
+  // Of a response that is built in memory. Members may differ.
   size_t bytes_max = kResponseBytesCeiling;
   // Lowers ApplyContext::result_bytes_max, for simulations. Members must not differ.
   size_t result_bytes_max = kResponseBytesCeiling;
@@ -39,11 +40,13 @@ class ResponseMeter final {
  public:
   // `budget` is null or outlives the meter.
   explicit ResponseMeter(size_t bytes_max, ResponseBudget* budget = nullptr)
-      : bytes_max_(bytes_max), budget_(budget) {}
+      : bytes_max_(bytes_max), shared_bytes_max_(bytes_max), budget_(budget) {}
   ResponseMeter(const ResponseMeter&) = delete;
   ResponseMeter& operator=(const ResponseMeter&) = delete;
   ~ResponseMeter();
 
+  // Lowers the limit of this response, but not that of the budget.
+  void Cap(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
   // Call it before the response grows. False, now and from now on: the response is too large.
   // Suspends only with a budget.
   bool Add(Fiber& fiber, size_t bytes);
@@ -59,7 +62,8 @@ class ResponseMeter final {
   }
 
  private:
-  const size_t bytes_max_;
+  size_t bytes_max_;
+  const size_t shared_bytes_max_;
   ResponseBudget* const budget_;
   size_t bytes_ = 0;
   size_t peak_bytes_ = 0;

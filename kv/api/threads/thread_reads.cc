@@ -7,8 +7,10 @@
 #include "framework/node/group_service.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/kv_service.h"
+#include "kv/api/large_reads.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_checks.h"
+#include "kv/state/capped_query.h"
 
 namespace lockstep::kv {
 namespace {
@@ -80,22 +82,37 @@ edge::GrpcStatus ThreadReads::Read(const Call& call, CommandKind kind,
   runtime::NoteUser(call.fiber, identity.user);
   const bool catches_up =
       consistency == replica::Consistency::kLinearizable || *staleness > Duration(0);
-  const auto view = views_.Await(call.fiber, {catches_up, *staleness, NeedsLeader(call)}, deadline);
+  auto view = views_.Await(call.fiber, {catches_up, *staleness, NeedsLeader(call)}, deadline);
   if (absl::IsUnimplemented(view.status())) return ForwardToShard();
   if (!view.ok()) return ToGrpcStatus(view.status());
   const auto rights = permissions_.Of(call.fiber, **view, identity);
   if (rights == nullptr && !identities.facts().is_on) identities.Refresh(call.fiber);
   if (rights == nullptr || !permits(*rights) || !IsFreeOfCorruption(**view))
     return ForwardToShard();
-  if (!call.request.room.Reserve(call.fiber, limits::kResponseRoomBytes))
-    return call.request.room.Busy();
-  return Answer(call, kind, **view);
+  const size_t room_bytes = call.request.room.ReserveAvailable(call.fiber);
+  if (room_bytes == 0) return call.request.room.Busy();
+  if (auto status = Answer(call, kind, **view, WholeResponseBytesMax(room_bytes)))
+    return *std::move(status);
+  view->reset();  // A borrowed view must not wait for a slow client.
+  return AnswerLarge(call, kind, identity);
 }
 
-edge::GrpcStatus ThreadReads::Answer(const Call& call, CommandKind kind,
-                                     const replica::BorrowedView& view) {
+edge::GrpcStatus ThreadReads::AnswerLarge(const Call& call, CommandKind kind,
+                                          const Identity& identity) {
+  if (caller_.large_reads() == nullptr) return ForwardToShard();
+  edge::GrpcStatus status = caller_.large_reads()->Serve(caller_, call, kind, identity.actor());
+  // The users may have changed since the first view.
+  const bool is_final = status.ok() || call.request.room.sent_bytes() > 0 ||
+                        status.code == edge::GrpcCode::kResourceExhausted;
+  return is_final ? status : ForwardToShard();
+}
+
+std::optional<edge::GrpcStatus> ThreadReads::Answer(const Call& call, CommandKind kind,
+                                                    const replica::BorrowedView& view,
+                                                    size_t bytes_max) {
   const absl::string_view message = call.request.message;
-  const std::string query = EncodeCommandFor(Actor(), kind, {message.data(), message.size()});
+  const std::string query =
+      CapQuery(bytes_max, EncodeCommandFor(Actor(), kind, {message.data(), message.size()}));
   runtime::Clock& clock = caller_.environment().clock;
   const MonoTime begin = clock.Monotonic();
   MonoTime end = kNoDeadline;
@@ -109,14 +126,14 @@ edge::GrpcStatus ThreadReads::Answer(const Call& call, CommandKind kind,
   end = clock.Monotonic();
   if (outcome.ok()) machine_.NoteTime(query, *outcome, end - begin);
   Reply reply(std::move(outcome));
-  if (reply.Is(kResponseOverLimit)) return ForwardToShard();
+  if (reply.Is(kResponseOverLimit)) return std::nullopt;
   if (!reply.ok()) return reply.status();
   etcdserverpb::ResponseHeader header;
   header.set_cluster_id(cluster_.value());
   header.set_member_id(caller_.self().value());
   header.set_raft_term(view.term.value());
   *call.response = std::move(reply).Complete(header);
-  return {};
+  return edge::GrpcStatus();
 }
 
 std::shared_ptr<const Rights> ThreadReads::CurrentRights(Fiber& fiber, const Identity& identity) {

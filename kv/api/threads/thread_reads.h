@@ -1,11 +1,12 @@
 // ThreadReads: Range and read-only Txn on a client thread.
 //
-// It forwards a call that is invalid, is not permitted, meets an alarm or has a huge response.
+// It forwards a call that is invalid, is not permitted or meets an alarm.
 // Shard 0 then words the refusal and writes the audit log.
 #ifndef LOCKSTEP_KV_API_THREADS_THREAD_READS_H_
 #define LOCKSTEP_KV_API_THREADS_THREAD_READS_H_
 
 #include <memory>
+#include <optional>
 
 #include "framework/node/threads/thread_service.h"
 #include "kv/api/gate.h"
@@ -41,7 +42,10 @@ class ThreadReads final {
   void Add(edge::GrpcRegistry& registry, const char* method, CommandKind kind);
   edge::GrpcStatus Read(const Call& call, CommandKind kind, replica::Consistency consistency,
                         Permits permits);
-  edge::GrpcStatus Answer(const Call& call, CommandKind kind, const replica::BorrowedView& view);
+  // Nothing: the response exceeds `bytes_max`.
+  std::optional<edge::GrpcStatus> Answer(const Call& call, CommandKind kind,
+                                         const replica::BorrowedView& view, size_t bytes_max);
+  edge::GrpcStatus AnswerLarge(const Call& call, CommandKind kind, const Identity& identity);
 
   Caller& caller_;
   const Gate& gate_;

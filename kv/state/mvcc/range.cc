@@ -44,12 +44,6 @@ bool PassesFilters(const RangeRequest& request, const Record& record) {
          within(record.create, request.min_create_revision(), request.max_create_revision());
 }
 
-// Whether the keys are wanted in another order than they are stored in.
-bool NeedsSorting(const RangeRequest& request) {
-  return request.sort_target() != RangeRequest::KEY ||
-         request.sort_order() == RangeRequest::DESCEND;
-}
-
 // How many keys to collect before the rest is only counted: one more than the limit, which tells
 // whether there are more. Filters and an explicit order need all. An order of NONE with a target
 // other than the key does not: it sorts what the limit let through, as etcd does.
@@ -213,6 +207,25 @@ absl::StatusOr<Verdict> Collect(Fiber& fiber, const machine::StoreView& view, co
 }
 
 }  // namespace
+
+bool NeedsSorting(const RangeRequest& request) {
+  return request.sort_target() != RangeRequest::KEY ||
+         request.sort_order() == RangeRequest::DESCEND;
+}
+
+absl::StatusOr<int64_t> VisitMatches(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                                     const RangeRequest& request, int64_t values_max,
+                                     VersionVisitor visitor) {
+  int64_t keys = 0;
+  const auto visit = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    ++keys;
+    if (!PassesFilters(request, record)) return true;
+    return visitor(key, record);
+  };
+  ASSIGN_OR_RETURN(const Verdict verdict, Visit(fiber, view, head, request, values_max, visit));
+  CHECK(verdict == nullptr) << verdict->text;
+  return keys;
+}
 
 void FillKeyValue(std::string_view key, const Record& record, KeyValue& out) {
   out.set_key(key.data(), key.size());

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/record.h"
 #include "kv/state/response_meter.h"
 #include "kv/state/verdict.h"
@@ -46,6 +47,15 @@ absl::StatusOr<std::string> AnswerRangePart(Fiber& fiber, const machine::StoreVi
 // Adds to `meter` no more than ExecuteRange would, and builds nothing.
 absl::Status MeasureRange(Fiber& fiber, const machine::StoreView& view, const Head& head,
                           const etcdserverpb::RangeRequest& request, ResponseMeter& meter);
+
+// Whether the keys are wanted in another order than they are stored in.
+bool NeedsSorting(const etcdserverpb::RangeRequest& request);
+// Visits the keys that pass the request's filters, in key order and whatever its limit. Only the
+// first `values_max` are sure to have their values. Returns how many keys it has looked at.
+// REQUIRES: the revision can be read.
+absl::StatusOr<int64_t> VisitMatches(Fiber& fiber, const machine::StoreView& view, const Head& head,
+                                     const etcdserverpb::RangeRequest& request, int64_t values_max,
+                                     VersionVisitor visitor);
 
 // What FillKeyValue needs in memory.
 inline size_t ObjectBytes(std::string_view key, std::string_view value) {

@@ -1,0 +1,143 @@
+#include "kv/state/mvcc/planned_range.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/base/varint.h"
+#include "kv/proto/rpc.pb.h"
+#include "kv/state/mvcc/proto_fields.h"
+#include "kv/state/mvcc/scan_pacer.h"
+
+namespace lockstep::kv {
+namespace {
+
+constexpr limits::Tunable<size_t> kPlannedBatchBytes{"kv.planned_batch_bytes", size_t{256} * 1024,
+                                                     1, 512};
+// What ScanPacer is told for a point read.
+constexpr size_t kSortedLookupBytes = 4096;
+
+size_t DelimitedBytes(size_t payload) {
+  return payload == 0 ? 0 : 1 + base::VarintBytes(payload) + payload;
+}
+
+}  // namespace
+
+absl::Status PlannedRange::Measure(Fiber& fiber) {
+  return NeedsSorting(request_) || request_.count_only() ? MeasureSorted(fiber)
+                                                         : MeasureInKeyOrder(fiber);
+}
+
+absl::Status PlannedRange::MeasureInKeyOrder(Fiber& fiber) {
+  int64_t keys = 0;
+  size_t batch_end = 0;
+  bool has_more = false;
+  const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    has_more = request_.limit() > 0 && keys++ == request_.limit();
+    if (has_more) return false;
+    if (bytes_ >= batch_end) {
+      batch_keys_.push_back(0);
+      batch_end = bytes_ + kPlannedBatchBytes();
+    }
+    ++batch_keys_.back();
+    bytes_ += KeyFieldBytes(key, record);
+    return bytes_ <= kResponseBytesCeiling;
+  };
+  ASSIGN_OR_RETURN(int64_t count,
+                   VisitMatches(fiber, source_.view, source_.head, request_, 0, add));
+  if (has_more) {
+    etcdserverpb::RangeRequest counting = request_;
+    counting.set_count_only(true);
+    etcdserverpb::RangeResponse all;
+    RETURN_IF_ERROR(
+        ExecuteRange(fiber, source_.view, source_.head, counting, all, &source_.counts).status());
+    count = all.count();
+  }
+  SetTail(has_more, count);
+  return absl::OkStatus();
+}
+
+absl::Status PlannedRange::MeasureSorted(Fiber& fiber) {
+  etcdserverpb::RangeRequest keys_only = request_;
+  keys_only.set_keys_only(true);
+  etcdserverpb::RangeResponse sorted;
+  RETURN_IF_ERROR(ExecuteRange(fiber, source_.view, source_.head, keys_only, sorted,
+                               &source_.counts, &source_.meter)
+                      .status());
+  if (source_.meter.is_exceeded()) return absl::OkStatus();
+  const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    bytes_ += KeyFieldBytes(key, record);
+    return true;
+  };
+  auto& kvs = *sorted.mutable_kvs();
+  sorted_keys_.reserve(static_cast<size_t>(kvs.size()));
+  std::reverse(kvs.pointer_begin(), kvs.pointer_end());
+  for (ScanPacer pacer; !kvs.empty(); pacer.Pass(fiber, kSortedLookupBytes)) {
+    const std::unique_ptr<mvccpb::KeyValue> kv(kvs.ReleaseLast());
+    sorted_keys_.push_back(std::move(*kv->mutable_key()));
+    RETURN_IF_ERROR(VisitSorted(fiber, sorted_keys_.back(), /*needs_value=*/false, add));
+  }
+  SetTail(sorted.more(), sorted.count());
+  return absl::OkStatus();
+}
+
+absl::Status PlannedRange::VisitSorted(Fiber& fiber, const std::string& key, bool needs_value,
+                                       VersionVisitor visitor) const {
+  etcdserverpb::RangeRequest point;
+  point.set_key(key);
+  point.set_revision(request_.revision());
+  return VisitMatches(fiber, source_.view, source_.head, point, needs_value ? 1 : 0, visitor)
+      .status();
+}
+
+absl::Status PlannedRange::Write(Fiber& fiber, ResponseSink sink) const {
+  std::string batch;
+  std::string next_key;
+  int64_t keys_left = 0;
+  const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    AppendKeyField(key, record, batch);
+    if (--keys_left > 0) return true;
+    next_key.assign(key).push_back('\0');
+    return false;
+  };
+  etcdserverpb::RangeRequest rest = request_;
+  for (const int64_t keys : batch_keys_) {
+    keys_left = keys;
+    RETURN_IF_ERROR(VisitMatches(fiber, source_.view, source_.head, rest, keys, add).status());
+    rest.set_key(next_key);
+    RETURN_IF_ERROR(sink(batch));
+    batch.clear();
+    fiber.Yield();
+  }
+  ScanPacer pacer;
+  for (const std::string& key : sorted_keys_) {
+    RETURN_IF_ERROR(VisitSorted(fiber, key, !request_.keys_only(), add));
+    RETURN_IF_ERROR(sink(batch));
+    pacer.Pass(fiber, kSortedLookupBytes + batch.size());
+    batch.clear();
+  }
+  return sink(tail_);
+}
+
+void PlannedRange::SetTail(bool has_more, int64_t count) {
+  using etcdserverpb::RangeResponse;
+  AppendField(NumberTag(RangeResponse::kMoreFieldNumber), has_more ? 1 : 0, tail_);
+  AppendField(NumberTag(RangeResponse::kCountFieldNumber), count, tail_);
+  bytes_ += tail_.size();
+}
+
+size_t PlannedRange::KeyFieldBytes(std::string_view key, const Record& record) const {
+  const size_t value = request_.keys_only() ? 0 : DelimitedBytes(record.value_bytes());
+  return DelimitedBytes(KeyValueBytes(key, record.WithoutValue()) + value);
+}
+
+void PlannedRange::AppendKeyField(std::string_view key, Record record, std::string& out) const {
+  if (request_.keys_only()) record.value = {};
+  AppendField(BytesTag(etcdserverpb::RangeResponse::kKvsFieldNumber),
+              static_cast<int64_t>(KeyValueBytes(key, record)), out);
+  AppendKeyValue(key, record, out);
+}
+
+}  // namespace lockstep::kv
