@@ -1,5 +1,8 @@
 #include "ranges/access.h"
 
+#include <algorithm>
+
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
@@ -64,6 +67,32 @@ absl::Status WithoutForeignId(const absl::Status& status) {
   if (!absl::ConsumePrefix(&text, "conflict: transaction ")) return status;
   return {status.code(),
           absl::StrCat("conflict: another transaction", absl::ClippedSubstr(text, 2 * kIdBytes))};
+}
+
+absl::Status WithBounds(const Grants* grants, const PartitionMap* map, absl::Status status) {
+  absl::string_view text = status.message();
+  if (map == nullptr || !absl::StartsWith(text, "partition ")) return status;
+  if (grants != nullptr && !grants->MayRead(Span())) return status;
+  for (const Partition& one : map->partitions()) {
+    if (absl::ConsumePrefix(&text, one.Name() + " "))
+      return {status.code(), absl::StrCat(one.Name(), " (", Shown(one.range), ") ", text)};
+  }
+  return status;
+}
+
+bool DeletesUnreadableKeys(const Grants* grants, const v1::CommitRequest& request) {
+  return grants != nullptr && std::ranges::any_of(request.writes(), [&](const v1::Write& write) {
+           return write.op() == v1::Write::DELETE_RANGE &&
+                  !grants->MayRead({write.key(), write.value()});
+         });
+}
+
+absl::Status WithoutKeys(const absl::Status& status) {
+  const absl::string_view text = status.message();
+  const size_t first = text.find('"');
+  if (first == text.npos) return status;
+  return {status.code(),
+          absl::StrCat(text.substr(0, first), "(hidden)", text.substr(text.rfind('"') + 1))};
 }
 
 }  // namespace lockstep::ranges

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "ranges/partition_map.h"
 #include "ranges/proto/terms.h"
 
 namespace lockstep::ranges {
@@ -33,6 +34,15 @@ absl::Status CheckAccess(const Grants* grants, const v1::ChangesRequest& request
 // Removes the other transaction's id from a conflict. With it, a user could abort that transaction
 // or vote in its name.
 absl::Status WithoutForeignId(const absl::Status& status);
+
+// Adds the bounds to an error that begins with a partition's name, if the user may read all keys.
+// `map` may be null.
+absl::Status WithBounds(const Grants* grants, const PartitionMap* map, absl::Status status);
+
+// Whether the request deletes a range that the user may not read. A refusal may name a stored key
+// of that range, which WithoutKeys removes.
+bool DeletesUnreadableKeys(const Grants* grants, const v1::CommitRequest& request);
+absl::Status WithoutKeys(const absl::Status& status);
 
 }  // namespace lockstep::ranges
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
-#include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/timeouts.h"
 #include "framework/runtime/timeline.h"
@@ -13,16 +12,6 @@
 #include "ranges/upkeep.h"
 
 namespace lockstep::ranges {
-namespace {
-
-constexpr limits::Tunable<size_t> kReadPageBytes{"ranges.page_bytes", kPageBytesMax, 1, 512};
-
-absl::Status ReserveRoom(Fiber& fiber, const edge::GrpcRequest& call, size_t bytes) {
-  if (call.room.Reserve(fiber, bytes)) return absl::OkStatus();
-  return absl::ResourceExhaustedError("this node has too many answers waiting: try again later");
-}
-
-}  // namespace
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
                  Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
@@ -45,6 +34,11 @@ absl::StatusOr<std::shared_ptr<const Grants>> Gateway::GrantsOf(
   return find_grants_(fiber, call, login);
 }
 
+absl::Status Gateway::Explain(const Grants* grants, absl::Status status) {
+  if (status.ok()) return status;
+  return WithBounds(grants, partitions_.router().map().get(), std::move(status));
+}
+
 void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
   edge::AddMethod<v1::BeginRequest, v1::BeginResponse>(
       registry, kBeginMethod, [this, owner](Fiber& fiber, const auto& call, auto&, auto& response) {
@@ -61,9 +55,7 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
         if (!request.keys().empty()) runtime::NoteKeys(fiber, request.keys(0));
         ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
         RETURN_IF_ERROR(CheckAccess(grants.get(), request));
-        RETURN_IF_ERROR(
-            reader_.Read(fiber, request, kReadPageBytes(), DeadlineOf(fiber, call), response));
-        return ReserveRoom(fiber, call, response.ByteSizeLong());
+        return Explain(grants.get(), reads_.Read(fiber, call, request, response));
       });
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
@@ -105,9 +97,11 @@ absl::Status Gateway::Commit(Fiber& fiber, const edge::GrpcRequest& call,
   RETURN_IF_ERROR(CheckAccess(grants.get(), request));
   if (std::ranges::any_of(request.writes(), AddsValue))
     RETURN_IF_ERROR(CheckSpace(fiber, request.ByteSizeLong()));
+  const bool is_blind = DeletesUnreadableKeys(grants.get(), request);
   const absl::Status status =
-      committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response);
-  return grants == nullptr ? status : WithoutForeignId(status);
+      Explain(grants.get(),
+              committer_.Commit(fiber, std::move(request), DeadlineOf(fiber, call), response));
+  return grants == nullptr ? status : WithoutForeignId(is_blind ? WithoutKeys(status) : status);
 }
 
 absl::Status Gateway::CheckSpace(Fiber& fiber, size_t bytes) const {
@@ -148,11 +142,10 @@ absl::Status Gateway::PollChanges(Fiber& fiber, const edge::GrpcRequest& call,
   Login login;
   ASSIGN_OR_RETURN(auto grants, find_grants_(fiber, call, login));
   RETURN_IF_ERROR(CheckAccess(grants.get(), request));
-  RETURN_IF_ERROR(feed_.Poll(fiber, request, DeadlineOf(fiber, call), response));
+  RETURN_IF_ERROR(Explain(grants.get(), reads_.Poll(fiber, call, request, response)));
   // The wait may have outlasted the permission.
   ASSIGN_OR_RETURN(grants, find_grants_(fiber, call, login));
-  RETURN_IF_ERROR(CheckAccess(grants.get(), request));
-  return ReserveRoom(fiber, call, response.ByteSizeLong());
+  return CheckAccess(grants.get(), request);
 }
 
 absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
@@ -168,15 +161,17 @@ absl::Status Gateway::Scan(Fiber& fiber, const edge::GrpcRequest& call,
   *read.add_ranges()->mutable_range() = scan.range();
   read.mutable_ranges(0)->set_page_bytes(scan.page_bytes());
   Login login;
+  bool has_room = false;
   for (v1::ScanResponse page;;) {
     // For each page, because a scan may outlast the permission.
     ASSIGN_OR_RETURN(const auto grants, find_grants_(fiber, call, login));
     RETURN_IF_ERROR(CheckAccess(grants.get(), read));
     v1::ReadResponse found;
-    RETURN_IF_ERROR(reader_.Read(fiber, read, kReadPageBytes(), DeadlineOf(fiber, call), found));
+    RETURN_IF_ERROR(Explain(grants.get(), reads_.ReadScanPage(fiber, call, read, has_room, found)));
     if (page.read_stamp() == 0) page.set_read_stamp(found.read_stamp());
     read.set_read_stamp(page.read_stamp());
     page.mutable_rows()->Swap(found.mutable_ranges(0)->mutable_rows());
+    found.mutable_ranges(0)->mutable_rows()->DeleteSubrange(0, found.ranges(0).rows_size());
     page.clear_rest();
     if (found.ranges(0).has_rest()) *page.mutable_rest() = found.ranges(0).rest();
     stream.Write(fiber, page.SerializeAsString());

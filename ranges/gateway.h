@@ -9,6 +9,7 @@
 #include "framework/edge/metric_text.h"
 #include "framework/runtime/environment.h"
 #include "ranges/access.h"
+#include "ranges/budgeted_reads.h"
 #include "ranges/change_feed.h"
 #include "ranges/committer.h"
 #include "ranges/concluder.h"
@@ -59,6 +60,7 @@ class Gateway final {
   absl::Status CheckSpace(Fiber& fiber, size_t bytes) const;
   absl::Status Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,
                        v1::OutcomeResponse& response);
+  absl::Status Explain(const Grants* grants, absl::Status status);
   absl::Status PollChanges(Fiber& fiber, const edge::GrpcRequest& call,
                            const v1::ChangesRequest& request, v1::ChangesResponse& response);
   absl::Status Scan(Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream);
@@ -74,6 +76,7 @@ class Gateway final {
   Settler settler_{partitions_, concluder_, counts_};
   Reader reader_{partitions_, settler_, counts_};
   ChangeFeed feed_{partitions_, settler_, reader_.holds()};
+  BudgetedReads reads_{reader_, feed_, request_timeout_};
   Committer committer_;
 };
 

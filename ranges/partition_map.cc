@@ -7,10 +7,7 @@
 
 namespace lockstep::ranges {
 
-std::string Partition::Name() const {
-  if (range.is_empty()) return absl::StrCat("partition ", group.value());
-  return absl::StrCat("partition ", group.value(), " (", Shown(range), ")");
-}
+std::string Partition::Name() const { return absl::StrCat("partition ", group.value()); }
 
 PartitionMap::PartitionMap(std::vector<Partition> partitions, const std::vector<Partition>& spares)
     : partitions_(std::move(partitions)) {

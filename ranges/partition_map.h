@@ -20,7 +20,7 @@ struct Partition final {
   uint64_t epoch = 1;
   std::vector<NodeId> nodes{};  // that serve it, the preferred leader first; empty: all members
 
-  // For messages: partition 7 ("a" to "m").
+  // For messages: "partition 7". It omits the bounds, because those are stored keys of any tenant.
   std::string Name() const;
 };
 

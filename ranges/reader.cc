@@ -16,18 +16,17 @@ namespace {
 // A lock is gone from memory a moment before it is gone from what readers see.
 constexpr Duration kVisibilityPause = Milliseconds(1);
 
-absl::Status AnswerTooLarge() {
-  return absl::InvalidArgumentError(absl::StrCat("the answer would have more than ", kReadBytesMax,
-                                                 " bytes: read fewer keys or ranges at a time"));
-}
-
 }  // namespace
 
 // One request.
 class Reader::Run final {
  public:
-  Run(Reader& reader, const PartitionMap& map, MonoTime deadline)
-      : reader_(reader), partitions_(reader.partitions_), map_(map), deadline_(deadline) {}
+  Run(Reader& reader, const PartitionMap& map, size_t bytes_max, MonoTime deadline)
+      : reader_(reader),
+        partitions_(reader.partitions_),
+        map_(map),
+        bytes_max_(bytes_max),
+        deadline_(deadline) {}
 
   absl::Status Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
                     v1::ReadResponse& response) {
@@ -47,8 +46,10 @@ class Reader::Run final {
     for (const v1::RangeRead& range : request.ranges()) {
       v1::RangeRows& page = *response.add_ranges();
       const size_t wanted = range.page_bytes() == 0 ? page_bytes : range.page_bytes();
-      RETURN_IF_ERROR(ReadRange(fiber, range, std::min(wanted, page_bytes), page));
-      if (bytes_ > kReadBytesMax) return AnswerTooLarge();
+      // A page that is cut at twice the room overflows it, however its rows are counted.
+      RETURN_IF_ERROR(
+          ReadRange(fiber, range, std::min({wanted, page_bytes, 2 * bytes_max_}), page));
+      if (bytes_ > bytes_max_) return Overflow();
       const auto rest = page.has_rest() ? std::optional(Span::Of(page.rest())) : std::nullopt;
       reader_.holds_.NotePage(stamp_, Span::Of(range.range()), rest, partitions_.Estimate());
     }
@@ -56,8 +57,14 @@ class Reader::Run final {
   }
 
   bool is_map_stale() const { return is_map_stale_; }
+  bool has_overflowed() const { return has_overflowed_; }
 
  private:
+  absl::Status Overflow() {
+    has_overflowed_ = true;
+    return absl::ResourceExhaustedError("the answer exceeds its room");
+  }
+
   absl::Status SortKeys(const v1::ReadRequest& request) {
     for (const std::string& key :
          std::set<std::string>(request.keys().begin(), request.keys().end())) {
@@ -76,9 +83,10 @@ class Reader::Run final {
     auto& [partition, query] = by_partition_.front();
     const Stamp known = partitions_.known();
     query.mutable_read()->set_stamp(kNewest);
-    query.mutable_read()->set_bytes_max(kReadBytesMax);
+    query.mutable_read()->set_bytes_max(bytes_max_);
     ASSIGN_OR_RETURN(internal::Answer answer,
                      partitions_.Read(fiber, *partition, query, kNewest, deadline_));
+    if (answer.result().code() == internal::Result::TOO_LARGE) return Overflow();
     if (answer.result().code() != internal::Result::DONE) return false;
     const Stamp stamp = std::max(known, answer.result().stamp());
     // The client may commit with this stamp.
@@ -93,18 +101,18 @@ class Reader::Run final {
     InParallel(fiber, answers.size(), [&](Fiber& own, size_t i) {
       auto& [partition, query] = by_partition_[i];
       query.mutable_read()->set_stamp(stamp_);
-      query.mutable_read()->set_bytes_max(kReadBytesMax / answers.size());
+      query.mutable_read()->set_bytes_max(bytes_max_ / answers.size());
       answers[i] = partitions_.Read(own, *partition, query, stamp_, deadline_);
     });
     for (size_t i = 0; i < answers.size(); ++i) {
       ASSIGN_OR_RETURN(internal::Answer answer, std::move(answers[i]));
       if (answer.result().code() != internal::Result::DONE) {
         auto& [partition, query] = by_partition_[i];
-        query.mutable_read()->set_bytes_max(kReadBytesMax - bytes_);
+        query.mutable_read()->set_bytes_max(bytes_max_ - bytes_);
         ASSIGN_OR_RETURN(answer, ReadUnlocked(fiber, *partition, query));
       }
       Move(*answer.mutable_result()->mutable_rows(), *response.mutable_rows());
-      if (bytes_ > kReadBytesMax) return AnswerTooLarge();
+      if (bytes_ > bytes_max_) return Overflow();
     }
     return absl::OkStatus();
   }
@@ -166,7 +174,7 @@ class Reader::Run final {
   absl::Status Refusal(const Partition& partition, const internal::Result& result) {
     is_map_stale_ = result.code() == internal::Result::MOVED;
     if (is_map_stale_) return StillMoving(partition);
-    if (result.code() == internal::Result::TOO_LARGE) return AnswerTooLarge();
+    if (result.code() == internal::Result::TOO_LARGE) return Overflow();
     if (result.code() != internal::Result::TOO_OLD) return Misrouted(partition);
     return absl::OutOfRangeError(absl::StrCat("the read stamp ", stamp_, " is older than what ",
                                               partition.Name(), " keeps, which begins at ",
@@ -183,24 +191,41 @@ class Reader::Run final {
   Reader& reader_;
   Partitions& partitions_;
   const PartitionMap& map_;
+  const size_t bytes_max_;
   const MonoTime deadline_;
   std::vector<std::pair<const Partition*, internal::Query>> by_partition_;  // in key order
   Stamp stamp_ = 0;
   bool is_map_stale_ = false;
+  bool has_overflowed_ = false;
   size_t bytes_ = 0;  // of the answer so far
 };
 
 absl::Status Reader::Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
                           MonoTime deadline, v1::ReadResponse& response) {
+  ASSIGN_OR_RETURN(const bool fits,
+                   ReadWithin(fiber, request, page_bytes, kReadBytesMax, deadline, response));
+  if (fits) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("the answer would have more than ", kReadBytesMax,
+                                                 " bytes: read fewer keys or ranges at a time"));
+}
+
+absl::StatusOr<bool> Reader::ReadWithin(Fiber& fiber, const v1::ReadRequest& request,
+                                        size_t page_bytes, size_t bytes_max, MonoTime deadline,
+                                        v1::ReadResponse& response) {
   RETURN_IF_ERROR(CheckRead(request));
   RETURN_IF_ERROR(partitions_.Map(fiber, deadline).status());
-  ++counts_.reads;
   for (const MonoTime begun = fiber.now();; response.Clear()) {
     const std::shared_ptr<const PartitionMap> map = partitions_.router().map();
-    Run run(*this, *map, deadline);
+    Run run(*this, *map, bytes_max, deadline);
     absl::Status status = run.Read(fiber, request, page_bytes, response);
-    if (!run.is_map_stale() || !partitions_.router().AwaitChange(fiber, begun, deadline))
-      return status;
+    if (run.has_overflowed()) {
+      v1::ReadResponse().Swap(&response);  // Clear() would keep the memory.
+      return false;
+    }
+    if (run.is_map_stale() && partitions_.router().AwaitChange(fiber, begun, deadline)) continue;
+    ++counts_.reads;
+    RETURN_IF_ERROR(status);
+    return true;
   }
 }
 

@@ -25,6 +25,10 @@ class Reader final {
   absl::Status Read(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
                     MonoTime deadline, v1::ReadResponse& response);
 
+  // The same, but false and an empty response if it would exceed `bytes_max`.
+  absl::StatusOr<bool> ReadWithin(Fiber& fiber, const v1::ReadRequest& request, size_t page_bytes,
+                                  size_t bytes_max, MonoTime deadline, v1::ReadResponse& response);
+
   ScanHolds& holds() { return holds_; }
 
  private:
