@@ -66,6 +66,13 @@ absl::Status PosixFile::Write(Fiber& fiber, uint64_t offset, absl::string_view d
   return error == 0 ? absl::OkStatus() : ErrnoStatus(error, "write", path_);
 }
 
+absl::Status PosixFile::WriteToCache(uint64_t offset, absl::string_view data) {
+  CHECK(Fits(offset, data.size())) << path_;
+  const int error = WriteAll(offset, data);
+  unsynced_from_ = std::min(unsynced_from_, offset);
+  return error == 0 ? absl::OkStatus() : ErrnoStatus(error, "write", path_);
+}
+
 absl::Status PosixFile::DataSync(Fiber& fiber) {
   RETURN_IF_ERROR(sync_failure_);
   const uint64_t from = std::exchange(unsynced_from_, UINT64_MAX);

@@ -9,8 +9,8 @@
 
 namespace lockstep::disk {
 
-// An open file of the operating system. Every call is one job: WriteAndSync on the file's lane, all
-// others on Lane::kGeneral.
+// An open file of the operating system. Every call with a Fiber is one job: WriteAndSync on the
+// file's lane, all others on Lane::kGeneral.
 //
 // Invariant: a data sync that succeeds covers all that was written since the last one that did.
 // The kernel forgets a failure once it has told of it: what it could not write counts as clean, and
@@ -33,6 +33,7 @@ class PosixFile final : public runtime::File {
   absl::Status WriteAndSync(Fiber& fiber, uint64_t offset, absl::string_view data) override;
   absl::Status Truncate(Fiber& fiber, uint64_t bytes) override;
   absl::StatusOr<uint64_t> Size(Fiber& fiber) override;
+  absl::Status WriteToCache(uint64_t offset, absl::string_view data) override;
 
  private:
   // These run on a thread of the lane and touch nothing but the descriptor. Zero or an errno.

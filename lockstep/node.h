@@ -75,6 +75,7 @@ class Node final {
       int64_t stack_bytes = 0;  // 0: the service's choice, or 256 KiB
       std::vector<std::string> skip_entries{};
       std::optional<Duration> divergence_check_interval{};
+      std::vector<std::string> accepted_replays{};  // --accept-replay
     };
 
     std::string name = "default";

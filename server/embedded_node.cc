@@ -60,6 +60,7 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
                         .sampling_rate = options.tracing.samples_per_million};
   settings.fiber_stack_bytes = options.machine.stack_bytes;
   settings.skip_entries = options.machine.skip_entries;
+  settings.accepted_replays = options.machine.accepted_replays;
   settings.divergence_check_interval = options.machine.divergence_check_interval;
   settings.backups = {options.backups.targets, options.backups.schedules, options.backups.key_file,
                       options.backups.unencrypted};

@@ -31,6 +31,7 @@
 #include "server/directory/restore_target.h"
 #include "server/directory/self_signed.h"
 #include "server/memory/node_memory.h"
+#include "server/process/build_id.h"
 #include "server/process/process_figures.h"
 #include "server/serve_identity.h"
 #include "server/tls_files.h"
@@ -279,6 +280,7 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   if (plan.config.metrics_tls) options.metrics_tls = ToNodeTls(*plan.config.metrics_tls);
   options.telemetry = std::make_shared<telemetry::Options>(plan.telemetry);
   options.process = &ReadProcessFigures;
+  options.replay.build = ReadBuildId();
   const auto scheduler = std::make_shared<backups::Scheduler>(plan.backup_schedules);
   options.backup.scheduler = scheduler;
   SetBudgets(plan.memory, options);

@@ -51,6 +51,11 @@ class SimFile final : public runtime::File {
     unsynced_from_ = std::min(unsynced_from_, offset);
     return core_.Write(inode_, offset, data);
   }
+  absl::Status WriteToCache(uint64_t offset, absl::string_view data) override {
+    if (!process_.alive() || data.empty()) return absl::OkStatus();
+    unsynced_from_ = std::min(unsynced_from_, offset);
+    return core_.Write(inode_, offset, data);
+  }
   absl::Status DataSync(Fiber& fiber) override {
     process_.StopIfDead(fiber);
     RETURN_IF_ERROR(no_space_);

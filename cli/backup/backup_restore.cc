@@ -19,6 +19,7 @@
 #include "framework/recovery/restore.h"
 #include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
+#include "server/process/build_id.h"
 #include "system/backup.h"
 
 namespace lockstep::cli {
@@ -37,6 +38,7 @@ struct BackupRestoreFlags final {
   bool holds_outbox = false;
   bool keeps_tokens = false;
   std::vector<std::string> skip_entries;
+  std::vector<std::string> accepted_replays;
 };
 
 // For programs that set the ids in NodeOptions themselves.
@@ -102,6 +104,7 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
   }
   if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
   config.node.skip_entries = flags.skip_entries;
+  config.node.replay = {.build = server::ReadBuildId(), .accepted = flags.accepted_replays};
   RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
   if (target.data_dir.empty()) {
     target.data_dir =
@@ -159,6 +162,9 @@ Command AddBackupRestore(CLI::App& backup) {
                 "Deliver no message of the service's outbox until `lockstep outbox release`");
   app->add_flag("--keep-tokens", flags->keeps_tokens,
                 "Do not suspend a hub's tokens; those revoked after the backup work again");
+  app->add_option("--accept-replay", flags->accepted_replays,
+                  "Token from a 'replay refused' message; lets that replay go ahead")
+      ->delimiter(',');
   app->add_flag("--numbered-members", flags->has_numbered_members,
                 "Member names are node ids, for a service that sets its ids itself");
   return {app, [flags] { return EndBackupCommand(kBackupRestore, RunBackupRestore(*flags)); }};

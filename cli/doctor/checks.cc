@@ -90,6 +90,7 @@ class Checks final {
     for (const Probe& probe : survey_.examined) {
       CheckDisk(*probe.report);
       CheckTime(*probe.report);
+      CheckOutcomes(*probe.report);
       CheckCertificates(*probe.report);
       CheckTypes(*probe.report);
       CheckSpeed(probe);
@@ -412,6 +413,16 @@ class Checks final {
     Add(std::move(finding));
   }
 
+  void CheckOutcomes(const Report& report) {
+    if (!report.lacks_outcomes || report.is_disk_full) return;
+    Add({kWarning,
+         "outcome_journal",
+         report.name,
+         "it cannot write its outcome journal, so a replay after a crash cannot be verified",
+         {{"Remove the cause that replay.journal_failed names in its log; the member retries by "
+           "itself (docs/operations/replay.md)."}}});
+  }
+
   void CheckDivergence() {
     const auto any = [&](const auto& predicate) {
       return std::ranges::any_of(survey_.examined,
@@ -450,7 +461,7 @@ class Checks final {
       Add({kCritical,
            "divergence",
            report.name,
-           "its state differs from the majority's: " + message,
+           "its state differs from the one that a majority confirmed: " + message,
            {{"Remove the cause (docs/operations/divergence.md), and stop the member."},
             {"On its host, move its state away.",
              absl::StrCat("for shard in ", ShellWord(report.data_dir),

@@ -62,6 +62,7 @@ struct Report final {
   int64_t disk_reserve_bytes = 0;
   bool is_disk_full = false;
   bool has_slow_fsync = false;
+  bool lacks_outcomes = false;
   bool awaits_state = false;
   std::string type_mismatch;
   bool holds_outbox = false;

@@ -83,6 +83,7 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"last_index", status.last_index.value()},
       {"history", history.has_begun() ? absl::StrCat(history.id) : ""},
       {"outbox_held", history.holds_outbox},
+      {"lacks_outcomes", counts.lacks_outcomes},
       {"awaits_state", status.awaits_state},
       {"slow_fsync", counts.slow_sync_until > MonoTime() &&
                          fiber.now() - counts.slow_sync_until < kSlowSyncMemory},

@@ -27,6 +27,7 @@
 #include "framework/node/threads/client_threads.h"
 #include "framework/node/threads/view_lender.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/telemetry/request_monitor.h"
 
@@ -38,6 +39,7 @@ namespace {
 constexpr Duration kFarewellTimeout = kChangeTimeout + Seconds(1);
 // How long a node that stops waits for somebody else to lead.
 constexpr Duration kHandOverTimeout = Seconds(2);
+constexpr Duration kFinalFlushTimeout = Seconds(10);
 constexpr Duration kRegisterTimeout = Seconds(5);
 constexpr Duration kRegisterPause = Milliseconds(50);
 constexpr Duration kAgreePause = Milliseconds(200);
@@ -170,6 +172,14 @@ class NodeShard final {
     for (auto& port : client_ports_) port->Spawn(accepting);
     over.Wait(fiber);
     return ended;
+  }
+
+  // After Run, which returned `ended`.
+  void Close(Fiber& fiber, const absl::Status& ended) {
+    if (!options_.replay.is_guarded) return;
+    // The remedy for a refused replay or an exception in Apply is another program.
+    if (ended.ok() || IsRefusedReplay(ended) || absl::IsInternal(ended)) shard_->Stop();
+    if (ended.ok()) shard_->SaveState(fiber, fiber.now() + kFinalFlushTimeout);
   }
 
   // It ended so that the store that was set aside can take this one's place.
@@ -466,6 +476,7 @@ ShardEnd OpenAndRun(Fiber& fiber, runtime::Environment& environment, NodeShard&&
   if (status.ok()) {
     environment.trace.Emit(runtime::TraceLevel::kInfo, "node.started", {});
     status = shard.Run(fiber, stop);
+    shard.Close(fiber, status);
     environment.trace.Emit(runtime::TraceLevel::kInfo, "node.stopped",
                            {{"status", status.ToString()}});
   }

@@ -77,6 +77,8 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
   shard.protocol_version_max = options.protocol_version_max;
   shard.echo_interval = options.echo_interval;
   shard.divergence_check_interval = options.divergence_check_interval;
+  shard.records_outcomes =
+      options.replay.is_guarded && options.divergence_check_interval != Duration(0);
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
   // A lost connection starts an election, which must not come sooner than the operator wants.
   shard.delivery_timeout =
@@ -95,6 +97,7 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
   replica.hashes_state = options.divergence_check_interval > Duration(0) &&
                          options.protocol_version_max >= wire::kStateReportsVersion;
   replica.skip_entries = options.skip_entries;
+  replica.replay = options.replay;
   return replica;
 }
 

@@ -203,6 +203,8 @@ struct NodeOptions final {
   // With --initial-cluster-state auto, the first peer address of each node of --initial-cluster.
   // Unless it is empty, the node watches for a second cluster (safety/rival_watch.h).
   std::vector<runtime::Address> bootstrap_peers{};
+  // No outcomes are recorded while `divergence_check_interval` is 0.
+  ReplayOptions replay{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

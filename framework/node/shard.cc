@@ -16,6 +16,7 @@
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
 
 namespace lockstep::replica {
@@ -28,6 +29,7 @@ constexpr Duration kReadAgainPause = Seconds(1);
 // times what they say is kept.
 constexpr Duration kProgressPause = Seconds(1);
 constexpr uint64_t kRoundsPerSave = 10;
+constexpr Duration kJournalPause = Milliseconds(250);
 
 }  // namespace
 
@@ -70,6 +72,11 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
   shard->options_.log.cluster = shard->options_.cluster;
   shard->options_.log.directory = absl::StrCat(shard->options_.directory, "/log");
   RETURN_IF_ERROR(shard->OpenLog(fiber));
+  if (shard->options_.records_outcomes) {
+    shard->journal_ = std::make_unique<OutcomeJournal>(environment, shard->options_.directory);
+    shard->journal_->Load(fiber);
+    shard->journal_->Maintain(fiber);
+  }
   shard->exchange_ = std::make_unique<SnapshotExchange>(
       SnapshotExchange::Parts{environment, store, shard->snapshots_, *shard->log_,
                               shard->transport_,
@@ -131,7 +138,7 @@ absl::StatusOr<Replica*> Shard::AddGroup(Fiber& fiber, const ReplicaOptions& opt
   ASSIGN_OR_RETURN(auto replica,
                    Replica::Open(fiber,
                                  Replica::Parts{environment_, *log_, store_, snapshots_, *this,
-                                                std::move(machine), observer_},
+                                                std::move(machine), observer_, journal_.get()},
                                  options, recovered));
   recovered_.erase(options.group);
   Replica* borrowed = replica.get();
@@ -172,6 +179,9 @@ absl::Status Shard::Run(Fiber& fiber) {
   });
   if (options_.divergence_check_interval > Duration(0)) {
     work_->Spawn("shard.compare", [&](Fiber& comparing) { CompareStates(comparing); });
+  }
+  if (journal_ != nullptr) {
+    work_->Spawn("shard.journal", [this](Fiber& own) { MaintainJournal(own); });
   }
   failed_.Wait(fiber);
   work_.reset();
@@ -335,6 +345,41 @@ void Shard::HandOver(Fiber& fiber, MonoTime deadline) {
   for (auto& [id, replica] : groups_) replica->AwaitHeir(fiber, deadline);
 }
 
+void Shard::MaintainJournal(Fiber& fiber) {
+  for (;;) {
+    for (auto& [id, replica] : groups_) journal_->DropUpTo(id, replica->raft().snapshot().index);
+    journal_->Maintain(fiber);
+    fiber.SleepFor(kJournalPause);
+  }
+}
+
+void Shard::Stop() {
+  work_.reset();
+  listener_.reset();
+  for (auto& [id, replica] : groups_) replica->RecordStop();
+}
+
+void Shard::SaveState(Fiber& fiber, MonoTime deadline) {
+  // As long as a diverged state is not flushed, the right program repairs it by a replay.
+  const bool has_diverged = std::ranges::any_of(groups_, [](const auto& one) {
+    const std::optional<Divergence>& divergence = one.second->divergence();
+    return divergence && !divergence->is_serving;
+  });
+  absl::Status flushed = absl::DeadlineExceededError("the flush took too long");
+  fiber::Event done;
+  fiber::Scope scope(environment_.scheduler);
+  scope.Spawn("shard.save", [&](Fiber& saving) {
+    if (journal_ != nullptr) journal_->Maintain(saving);
+    flushed = has_diverged ? absl::AbortedError("the state has diverged") : store_.Flush(saving);
+    done.Set();
+  });
+  done.Wait(fiber, deadline);
+  if (flushed.ok()) return;
+  environment_.trace.Emit(runtime::TraceLevel::kWarning, "store.not_flushed",
+                          {{"cause", flushed.ToString()},
+                           {"advice", "nothing is lost: the next start replays the log"}});
+}
+
 void Shard::OnMembersChanged(GroupId id) {
   const Replica* replica = group(id);
   if (replica == nullptr) return;  // it is being opened
@@ -397,6 +442,7 @@ ShardCounts Shard::counts() const {
   const LogStats log = log_->stats();
   counts.log_bytes = log.bytes_written;
   counts.slow_sync_until = log.slow_sync_until;
+  counts.lacks_outcomes = journal_ != nullptr && !journal_->is_complete();
   counts.late_heartbeats = late_heartbeats_;
   counts.peers = transport_.counts();
   for (const auto& [id, replica] : groups_) {
@@ -506,7 +552,9 @@ void Shard::OnConnectionLost(NodeId peer) {
   for (auto& [id, replica] : groups_) replica->PeerConnectionLost(peer);
 }
 
-void Shard::StartSnapshot(GroupId id, NodeId to) { exchange_->Send(*work_, id, to); }
+void Shard::StartSnapshot(GroupId id, NodeId to) {
+  if (work_ != nullptr) exchange_->Send(*work_, id, to);
+}
 
 void Shard::TakeSnapshot(Fiber& fiber, const wire::Hello& from, runtime::Stream& stream,
                          wire::FrameDecoder& decoder) {

@@ -61,6 +61,7 @@ struct ShardOptions final {
   raft::Ticks heartbeat_ticks = raft::Options().heartbeat_ticks;
   Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
   Duration divergence_check_interval{0};  // see NodeOptions
+  bool records_outcomes = false;          // see outcome_journal.h
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.
@@ -108,6 +109,11 @@ class Shard final : private PeerHandler, public PeerLink {
 
   // For a graceful stop.
   void HandOver(Fiber& fiber, MonoTime deadline);
+  // Ends the shard's fibers, and records that it has not crashed. REQUIRES: Run has ended.
+  void Stop();
+  // After Stop: flushes the store, so that the next program replays nothing. A failure or the
+  // deadline only costs that replay.
+  void SaveState(Fiber& fiber, MonoTime deadline);
 
   // Null if it is not here.
   Replica* group(GroupId id);
@@ -169,6 +175,7 @@ class Shard final : private PeerHandler, public PeerLink {
 
   absl::Status OpenLog(Fiber& fiber);
   void RunReplica(Replica& replica);
+  void MaintainJournal(Fiber& fiber);
   void TickGroups(Fiber& fiber);
   void CompareStates(Fiber& fiber);
   // Any of its groups.
@@ -206,6 +213,7 @@ class Shard final : private PeerHandler, public PeerLink {
   PeerTransport transport_;
   NodeCalls calls_{environment_, transport_};
   std::unique_ptr<Log> log_;
+  std::unique_ptr<OutcomeJournal> journal_;  // null without ShardOptions::records_outcomes
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;

@@ -65,13 +65,14 @@ absl::StatusOr<Identity> SurvivorIdentity(const BackupManifest& manifest) {
   return identity;
 }
 
-// A service with hosted groups may refuse a member that lacks some. That shows only once the logs
-// are applied, and must show before the directory changes.
+// A service with hosted groups may refuse a member that lacks some, and a replay may differ. That
+// shows only once the logs are applied, and must show before the directory changes.
 absl::Status TryRestore(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
                         StoppedMember& member) {
   const BackupManifest& manifest = member.manifest();
-  if (std::ranges::none_of(manifest.groups,
-                           [](const BackupGroup& one) { return one.hosted.has_value(); }))
+  if (!member.has_outcomes() && std::ranges::none_of(manifest.groups, [](const BackupGroup& one) {
+        return one.hosted.has_value();
+      }))
     return absl::OkStatus();
   const RecoveryReport ignore = [](const std::string&) {};
   return PipeBackup(

@@ -11,6 +11,7 @@
 #include "framework/members/keys.h"
 #include "framework/members/member_change.h"
 #include "framework/replica/applier.h"
+#include "framework/replica/replay_check.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -66,13 +67,16 @@ raft::Entry WithoutMemberChange(raft::Entry entry) {
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,
                           machine::GroupStore& rows, machine::StateMachine& machine,
                           std::vector<raft::Entry> tail,
-                          const std::vector<std::string>& skip_entries) {
+                          const std::vector<std::string>& skip_entries,
+                          const ReplayOptions& replay) {
   if (tail.empty()) return absl::OkStatus();
   TailSink sink;
   sink.last = tail.back().index;
   SnapshotStore no_snapshots(environment.disk, "");
   Applier::Parts parts{group, rows, machine, no_snapshots, sink, environment.fault_points, nullptr};
   parts.skip_entries = skip_entries;
+  ReplayCheck check({group, machine, replay, environment.trace});
+  parts.replay = &check;
   Applier applier(parts, {});
   RETURN_IF_ERROR(applier.Recover(fiber, {}));
   applier.Enqueue(std::move(tail));

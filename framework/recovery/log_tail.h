@@ -9,6 +9,7 @@
 #include "framework/machine/state_machine.h"
 #include "framework/members/member_list.h"
 #include "framework/raft/entry.h"
+#include "framework/replica/replay_options.h"
 #include "framework/runtime/environment.h"
 
 namespace lockstep::replica {
@@ -29,7 +30,8 @@ raft::Entry WithoutMemberChange(raft::Entry entry);
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,
                           machine::GroupStore& rows, machine::StateMachine& machine,
                           std::vector<raft::Entry> tail,
-                          const std::vector<std::string>& skip_entries = {});
+                          const std::vector<std::string>& skip_entries = {},
+                          const ReplayOptions& replay = {});
 
 }  // namespace lockstep::replica
 

@@ -14,6 +14,7 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/raft/configuration.h"
 #include "framework/recovery/log_tail.h"
+#include "framework/replica/outcome_journal.h"
 #include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/wire/codec.h"
@@ -44,6 +45,12 @@ absl::StatusOr<RecoveredLog> ReadStoppedLog(Fiber& fiber, runtime::Disk& disk,
       log.status().message(),
       "; use another member or a backup. To keep what precedes the corruption, start this member "
       "once without --force-new-cluster, which cuts the log there, and try again"));
+}
+
+std::string OutcomesOfTail(GroupOutcomes known, const std::vector<raft::Entry>& tail) {
+  if (tail.empty() || known == GroupOutcomes()) return {};
+  known.DropUpTo(tail.front().index - 1);
+  return EncodeTailOutcomes({tail.back().index, std::move(known)});
 }
 
 }  // namespace
@@ -85,6 +92,8 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
   ASSIGN_OR_RETURN(stores_.emplace_back(), OpenStoppedStore(fiber, environment_, options, path));
   GroupRecords records(disk, path);
   RETURN_IF_ERROR(records.Load(fiber));
+  OutcomeJournal journal(environment_, path);
+  if (options.replay.is_guarded) journal.Load(fiber);
   std::map<GroupId, std::optional<HostedGroup>> found;
   // If the log files are lost, only the store has the first group.
   if (options.group.value() % manifest_.shards == shard.value()) found[options.group];
@@ -110,6 +119,8 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
       if (hosted) voters = hosted->voters;
     }
     manifest_.groups.push_back({id, hosted});
+    group.outcomes = OutcomesOfTail(journal.Of(id), group.entries);
+    has_outcomes_ |= !group.outcomes.empty();
     if (!hosted) RETURN_IF_ERROR(ReadMembers(fiber, identity, id, group));
     is_alone_ &= raft::Members(group.applied.configuration).size() == 1;
     for (const raft::Entry& entry : group.entries) {
@@ -191,6 +202,10 @@ absl::Status StoppedMember::WriteBackup(Fiber& fiber, const BackupOutput& output
     if (group.rows != nullptr) {
       RETURN_IF_ERROR(ReadBackupRows(fiber, one.id, *group.rows->Snapshot(),
                                      std::bind_front(&BackupWriter::Add, &writer)));
+    }
+    if (!group.outcomes.empty()) {
+      constexpr auto kColumn = static_cast<uint8_t>(machine::Column::kSystem);
+      RETURN_IF_ERROR(add({one.id, {{kColumn, std::string(kTailOutcomesKey), group.outcomes}}}));
     }
     for (auto next = group.entries.begin(); next != group.entries.end();) {
       BackupChunk chunk{one.id};

@@ -36,6 +36,8 @@ class StoppedMember final {
   const BackupManifest& manifest() const { return manifest_; }
   // Whether no group has, or is about to have, another member.
   bool is_alone() const { return is_alone_; }
+  // Whether a restore compares entries with their outcomes, and so may refuse the program.
+  bool has_outcomes() const { return has_outcomes_; }
 
  private:
   struct Group final {
@@ -45,6 +47,7 @@ class StoppedMember final {
     std::unique_ptr<machine::GroupStore> rows;
     bool is_staged = false;
     std::vector<raft::Entry> entries;  // after `applied`
+    std::string outcomes;              // the value of kTailOutcomesKey; empty: none are known
   };
 
   explicit StoppedMember(runtime::Environment& environment) : environment_(environment) {}
@@ -59,6 +62,7 @@ class StoppedMember final {
   runtime::Environment& environment_;
   BackupManifest manifest_;
   bool is_alone_ = true;
+  bool has_outcomes_ = false;
   std::vector<std::unique_ptr<machine::OrderedStore>> stores_;
   std::map<GroupId, Group> groups_;
 };

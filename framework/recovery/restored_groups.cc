@@ -153,7 +153,8 @@ absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
                    machine::ReadMachineVersion(fiber, *group.rows->Snapshot()));
   RETURN_IF_ERROR(CheckMachineSupports(*group.machine, seed.group, version));
   RETURN_IF_ERROR(ApplyLogTail(fiber, parts_.environment, seed.group, *group.rows, *group.machine,
-                               std::exchange(seed.entries, {}), parts_.options.skip_entries));
+                               std::exchange(seed.entries, {}), parts_.options.skip_entries,
+                               parts_.options.replay));
   ASSIGN_OR_RETURN(seed.applied, ReadApplied(fiber, *group.rows));
   return absl::OkStatus();
 }

@@ -22,6 +22,7 @@
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/wire/codec.h"
 
@@ -199,6 +200,10 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
   if (hashes_ != nullptr) RETURN_IF_ERROR(hashes_->Load(fiber, *view, reached.index));
+  if (parts_.replay != nullptr) {
+    RETURN_IF_ERROR(parts_.replay->LoadTail(fiber, *view));
+    if (parts_.replay->is_active()) digesting_ = std::make_unique<DigestingTransaction>();
+  }
   // Last: until then nobody reads this state.
   applied_ = std::move(reached);
   ShowMembers();
@@ -281,8 +286,9 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     reached.timestamp_ns = entry.timestamp_ns;
     // A retry is answered with a stored result, which an older program may have computed.
     const bool is_retry = !result.empty() && requests.back().admission != Admission::kNew;
-    HashEntry(context, is_retry ? std::string_view() : result);
+    const absl::Status replayed = HashEntry(context, is_retry ? std::string_view() : result);
     if (parts_.observer != nullptr) parts_.observer->OnApplied(parts_.group, entry, result);
+    RETURN_IF_ERROR(replayed);
     if (entry.kind != raft::EntryKind::kCommand) continue;
     if (auto answer = context.TakeAnswer()) requests.back().result = *std::move(answer);
     // Results stay in memory until the batch ends.
@@ -301,6 +307,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
   sessions_.FinishBatch(*store);
   members_.FinishBatch(*store);
   if (hashes_ != nullptr) hashes_->FinishBatch(*store);
+  if (parts_.replay != nullptr) parts_.replay->FinishBatch(reached.index, *store);
   const std::string meta = wire::EncodeSnapshotMeta(reached);
   store->Put(Column::kSystem, kAppliedKey, meta);
   RETURN_IF_ERROR(Commit(fiber, std::move(store)));
@@ -348,14 +355,16 @@ std::optional<std::string> Applier::Predict(
   return std::nullopt;
 }
 
-void Applier::HashEntry(const Context& context, std::string_view result) {
-  if (digesting_ == nullptr) return;
+absl::Status Applier::HashEntry(const Context& context, std::string_view result) {
+  if (digesting_ == nullptr) return absl::OkStatus();
   const EntryDigest& digest = digesting_->FinishEntry(result, context.is_refused);
   if (hashes_ != nullptr) hashes_->Add(digest, context.agreed);
   const raft::Entry& entry = context.entry();
-  if (parts_.observer == nullptr || entry.kind != raft::EntryKind::kCommand) return;
-  parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
-                                 [&] { return DescribeEntry(parts_.machine, entry); });
+  if (parts_.observer != nullptr && entry.kind == raft::EntryKind::kCommand) {
+    parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
+                                   [&] { return DescribeEntry(parts_.machine, entry); });
+  }
+  return parts_.replay != nullptr ? parts_.replay->Check(entry, digest) : absl::OkStatus();
 }
 
 bool Applier::BatchEnds(size_t entries, size_t bytes) {

@@ -40,6 +40,7 @@ namespace lockstep::replica {
 
 class DigestingTransaction;
 class HashHistory;
+class ReplayCheck;
 
 // How one request of a session ended, as seen when its entry was applied here.
 struct AppliedRequest final {
@@ -94,6 +95,7 @@ class Applier final {
     machine::OrderedStore* store_with_segments = nullptr;
     bool hashes_state = false;                // see ReplicaOptions
     std::vector<std::string> skip_entries{};  // see ReplicaOptions
+    ReplayCheck* replay = nullptr;            // null: no replay is checked
   };
 
   // `bootstrap`, `members`: what holds before the first entry.
@@ -161,7 +163,7 @@ class Applier final {
   // Runs code of the state machine. An exception or a crash in it names the entry.
   template <typename Code>
   absl::Status Guarded(const raft::Entry& entry, const Code& code);
-  void HashEntry(const Context& context, std::string_view result);
+  absl::Status HashEntry(const Context& context, std::string_view result);
   void ShowMembers();
   void AdvanceTime(Context& context);
   void AcceptClock(Context& context);
@@ -189,7 +191,7 @@ class Applier final {
   WallTime clock_accepted_at_;
   HistoryKeeper history_;
   uint32_t machine_version_ = machine::kFirstMachineVersion;
-  std::unique_ptr<DigestingTransaction> digesting_;  // null: neither hashes_ nor an observer
+  std::unique_ptr<DigestingTransaction> digesting_;  // null: nothing needs digests
   std::unique_ptr<HashHistory> hashes_;
   const raft::Entry* guarded_ = nullptr;  // while the state machine runs
   std::shared_ptr<const MemberList> visible_members_;

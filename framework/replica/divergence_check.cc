@@ -22,6 +22,7 @@ constexpr uint64_t kRoundsUntilAlarm = 4;
 void DivergenceCheck::FollowGroup() {
   if (std::exchange(generation_, history_.generation()) != history_.generation()) {
     peers_.clear();
+    confirmed_ = raft::Index(0);
     wanted_restart_ = {};
   }
   const auto nodes = raft::Members(replica_.ids().NodesOf(replica_.raft().configuration()));
@@ -54,6 +55,7 @@ void DivergenceCheck::RunRound() {
     if (sends) Send(node, peer);
     if (sends || differs) idle_at_ = raft::Index(0);
   }
+  UpdateConfirmed();
   if (is_sweep) compared = std::max(compared, std::exchange(last_sweep_at_, newest));
   history_.Trim(compared, history_bytes_);
 }
@@ -62,6 +64,7 @@ void DivergenceCheck::Send(NodeId to, Peer& peer) {
   wire::StateReport report = peer.comparison.MakeReport();
   report.group = replica_.group();
   report.verified = Verified();
+  report.upholds = Upholds();
   report.wants_reply = HasOpenQuestion(peer);
   peer.awaits_reply = false;
   link_.SendFrame(to, std::move(report));
@@ -75,8 +78,11 @@ void DivergenceCheck::Receive(NodeId from, const wire::StateReport& report) {
   idle_at_ = raft::Index(0);
   peer.awaits_reply = report.wants_reply;
   peer.verified = report.verified;
+  peer.upholds = report.upholds;
   NoteOrigins(peer, report);
-  if (report.hashes.empty() || !peer.comparison.Take(report)) return;
+  const bool has_news = !report.hashes.empty() && peer.comparison.Take(report);
+  UpdateConfirmed();
+  if (!has_news) return;
   const raft::Raft& log = replica_.raft();
   const raft::Index index = peer.comparison.differs_at();
   const bool has_entry =
@@ -119,6 +125,36 @@ raft::Index DivergenceCheck::Verified() const {
   });
 }
 
+void DivergenceCheck::UpdateConfirmed() {
+  bool differs = false;
+  for (const auto& [node, peer] : peers_) {
+    if (!peer.comparison.differs()) continue;
+    differs = true;
+    is_overruled_ = is_overruled_ || peer.upholds;
+  }
+  is_overruled_ = is_overruled_ && differs;
+  // Otherwise the last of the later majority would uphold its state once the others are repaired.
+  if (is_overruled_) {
+    confirmed_ = raft::Index(0);
+  } else {
+    confirmed_ = std::max(confirmed_, Upholds() ? history_.newest().index : Verified());
+  }
+}
+
+bool DivergenceCheck::Upholds() const {
+  const auto has_rewritten = [this](const auto& one) {
+    const HashComparison& comparison = one.second.comparison;
+    return comparison.differs() && comparison.differs_at() <= confirmed_;
+  };
+  if (std::ranges::none_of(peers_, has_rewritten)) return false;
+  // A peer that differs only later may be part of a rightful majority.
+  const auto has_kept = [&](ReplicaId voter) {
+    const auto peer = peers_.find(replica_.ids().NodeOf(voter));
+    return std::optional(peer == peers_.end() || !has_rewritten(*peer));
+  };
+  return raft::Outcome(replica_.raft().configuration(), has_kept) != raft::VoteOutcome::kWon;
+}
+
 bool DivergenceCheck::Differs(ReplicaId replica) const {
   const auto peer = peers_.find(replica_.ids().NodeOf(replica));
   return peer != peers_.end() && peer->second.comparison.differs();
@@ -157,7 +193,7 @@ std::optional<Divergence> DivergenceCheck::Verdict() const {
   for (const auto& [node, peer] : peers_) {
     if (!peer.comparison.differs()) continue;
     const raft::Index index = peer.comparison.differs_at();
-    const bool wins = Verified() >= index;
+    const bool wins = confirmed_ >= index;
     const bool is_settled = peer.comparison.finding() && (wins || peer.Outvotes());
     if (!is_settled && peer.rounds_differing < kRoundsUntilAlarm) continue;
     is_in_majority = is_in_majority && wins;

@@ -21,8 +21,14 @@ namespace lockstep::replica {
 // Owned by the Replica. Nothing suspends.
 class DivergenceCheck final {
  public:
-  DivergenceCheck(Replica& replica, HashHistory& history, PeerLink& link, size_t history_bytes)
-      : replica_(replica), history_(history), link_(link), history_bytes_(history_bytes) {}
+  DivergenceCheck(Replica& replica, HashHistory& history, PeerLink& link, size_t history_bytes,
+                  raft::Index confirmed = {})
+      : replica_(replica),
+        history_(history),
+        link_(link),
+        history_bytes_(history_bytes),
+        generation_(history.generation()),
+        confirmed_(confirmed) {}
 
   // Sends the reports that are due.
   void RunRound();
@@ -31,7 +37,12 @@ class DivergenceCheck final {
   std::optional<Divergence> Verdict() const;
   // See ReplicaStatus.
   raft::Index Verified() const;
-  // A connected voter of a majority that differs from this replica; 0 if there is none.
+  // The highest that Verified has been, also before a restart. No later majority outvotes that.
+  raft::Index confirmed() const { return confirmed_; }
+  // Whether this replica has lost its majority because others replayed confirmed entries
+  // differently.
+  bool Upholds() const;
+  // A connected voter that outvotes this replica; 0 if there is none.
   NodeId MajorityVoter() const;
   // The command that would give a peer's hashes and ours the same origins, or nothing.
   std::string_view TakeWantedRestart();
@@ -39,17 +50,21 @@ class DivergenceCheck final {
  private:
   struct Peer {
     explicit Peer(const HashHistory& history) : comparison(history) {}
-    bool Outvotes() const { return comparison.differs() && verified >= comparison.differs_at(); }
+    bool Outvotes() const {
+      return comparison.differs() && (upholds || verified >= comparison.differs_at());
+    }
 
     HashComparison comparison;
     raft::Index verified;         // as it reported
     raft::Index incomparable_at;  // our index when it last reported nothing that we can compare
+    bool upholds = false;         // as it reported
     bool awaits_reply = false;
     uint64_t rounds_differing = 0;
     std::string command;  // at the first difference; the log may drop it soon
   };
 
   void FollowGroup();
+  void UpdateConfirmed();
   bool CanReach(NodeId node) const;
   bool HasOpenQuestion(const Peer& peer) const;
   void Send(NodeId to, Peer& peer);
@@ -65,6 +80,8 @@ class DivergenceCheck final {
   const size_t history_bytes_;
   std::map<NodeId, Peer> peers_;
   uint64_t generation_ = 0;  // of history_, for which peers_ holds
+  raft::Index confirmed_;
+  bool is_overruled_ = false;  // a peer has upheld another state, and some peer still differs
   uint64_t round_ = 0;
   raft::Index idle_at_;        // our index in the last round, if that had nothing to send
   raft::Index last_sweep_at_;  // our index in the last sweep

@@ -22,6 +22,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
 #include "framework/replica/proposal_tracker.h"
+#include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/runtime/timeline.h"
 #include "framework/wire/codec.h"
@@ -118,6 +119,8 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);
   proposals_.set_tracker(tracker_.get());
+  replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
+      options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
   CHECK(options_.is_hosted || ids().are_node_ids());
   options_.raft.self = ids().ReplicaAt(environment_.node);
@@ -148,9 +151,11 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                      replica->options_.protocol_version_max, &replica->store_,
                      &replica->environment_.clock, replica->options_.slow_apply,
                      options.has_segments ? &replica->store_ : nullptr, options.hashes_state,
-                     options.skip_entries},
+                     options.skip_entries,
+                     options.replay.is_guarded ? replica->replay_.get() : nullptr},
       options.bootstrap, options.members);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
+  const raft::Index confirmed = replica->replay_->Start(initial.applied, initial.entries);
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
   replica->raft_ = std::make_unique<raft::Raft>(replica->options_.raft, std::move(initial));
   replica->effects_ = std::make_unique<EffectRunner>(EffectRunner::Parts{
@@ -163,8 +168,9 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
   replica->OpenLeaderCalls();
   if (options.hashes_state) {
-    replica->check_ = std::make_unique<DivergenceCheck>(
-        *replica, *replica->applier_->hashes(), replica->peers_, options.hash_history_bytes);
+    replica->check_ =
+        std::make_unique<DivergenceCheck>(*replica, *replica->applier_->hashes(), replica->peers_,
+                                          options.hash_history_bytes, confirmed);
   }
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
@@ -301,6 +307,8 @@ absl::Status Replica::Run(Fiber& fiber) {
   failed.Wait(fiber);
   return failure;
 }
+
+void Replica::RecordStop() { replay_->Stop(); }
 
 void Replica::Step(raft::Effects effects) {
   effects_->Run(std::move(effects));

@@ -31,6 +31,7 @@
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
 #include "framework/replica/reconfiguration.h"
+#include "framework/replica/replay_options.h"
 #include "framework/replica/replica_ids.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/replica/stamping.h"
@@ -41,6 +42,7 @@
 namespace lockstep::replica {
 
 class DivergenceCheck;
+class OutcomeJournal;
 
 enum class Consistency {
   kLinearizable,  // reflects every write that was acknowledged before the call
@@ -124,6 +126,7 @@ struct ReplicaOptions final {
   uint32_t assumed_protocol_version = 0;
   // Null, or like `newest_members`, which it needs, for the group's placement.
   std::function<absl::StatusOr<Placement>(Fiber&, MonoTime deadline)> newest_placement{};
+  ReplayOptions replay{};
 };
 
 // What a replica holds for others, and its bounds.
@@ -140,7 +143,7 @@ struct HeldBytes final {
 struct Divergence final {
   raft::Index index;            // the first that is known to differ
   std::string message;          // names the members, the index, the command and the key
-  bool is_in_majority = false;  // a majority of the voters has this replica's state
+  bool is_in_majority = false;  // a majority of the voters has or had this replica's state
   bool is_serving = true;       // false: this replica refuses commands and queries
 
   bool operator==(const Divergence&) const = default;
@@ -213,6 +216,7 @@ class Replica final : private ApplySink, private EffectListener {
     PeerLink& peers;
     std::unique_ptr<machine::StateMachine> machine;
     ReplicaObserver* observer = nullptr;
+    OutcomeJournal* journal = nullptr;  // null: no outcomes are recorded
   };
 
   // Recovers the replica from its log and store. `recovered` is null for a new group, which starts
@@ -362,6 +366,8 @@ class Replica final : private ApplySink, private EffectListener {
   void PrepareToStop();
   // Suspends until somebody else leads, nobody else can, or the deadline.
   void AwaitHeir(Fiber& fiber, MonoTime deadline);
+  // Records that the replica has not crashed. REQUIRES: Run has ended.
+  void RecordStop();
 
   ReplicaStatus status() const;
   HeldBytes held() const;
@@ -461,6 +467,7 @@ class Replica final : private ApplySink, private EffectListener {
   std::unique_ptr<machine::GroupStore> group_store_;
   std::unique_ptr<machine::StateMachine> machine_;
   std::unique_ptr<raft::Raft> raft_;
+  std::unique_ptr<ReplayCheck> replay_;
   std::unique_ptr<Applier> applier_;
   std::unique_ptr<ProposalTracker> tracker_;
   std::unique_ptr<EffectRunner> effects_;

@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/replica/divergence_check.h"
+#include "framework/replica/replay_check.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -12,7 +13,7 @@ constexpr Duration kHashRestartTimeout = Seconds(1);
 
 const char* AdviceOn(const Divergence& divergence) {
   if (divergence.is_in_majority)
-    return "this member has the majority's state; repair the other one";
+    return "a majority has confirmed this member's state; repair the other one";
   if (divergence.is_serving)
     return "no state is known to have a majority; this member still serves";
   return "this member has stopped serving; correct the program and repair the member";
@@ -49,6 +50,7 @@ void Replica::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
 
 void Replica::UpdateDivergence() {
   std::optional<Divergence> verdict = check_->Verdict();
+  replay_->SetVerdict(!verdict || verdict->is_serving, check_->confirmed(), check_->Upholds());
   if (verdict == divergence_) return;
   const bool was_serving = IsServing();
   divergence_ = std::move(verdict);

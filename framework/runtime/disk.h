@@ -32,6 +32,11 @@ class File {
   virtual absl::Status WriteAndSync(Fiber& fiber, uint64_t offset, absl::string_view data) = 0;
   virtual absl::Status Truncate(Fiber& fiber, uint64_t bytes) = 0;
   virtual absl::StatusOr<uint64_t> Size(Fiber& fiber) = 0;
+  // As Write, on the calling thread and without suspending. For small writes that must survive the
+  // process before its next step.
+  virtual absl::Status WriteToCache(uint64_t /*offset*/, absl::string_view /*data*/) {
+    return absl::UnimplementedError("this file cannot be written without suspending");
+  }
 };
 
 enum class OpenMode {

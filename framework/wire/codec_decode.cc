@@ -315,7 +315,8 @@ StateReport ReadStateReport(schema::Frame::StateReport::Reader r) {
           raft::Index(r.getVerified()),
           r.getWantsReply(),
           raft::Index(r.getKeysIndex()),
-          StringOf(r.getKeys())};
+          StringOf(r.getKeys()),
+          r.getUpholds()};
 }
 
 Frame BodyReader::Read(schema::Frame::Reader r) {

@@ -348,6 +348,7 @@ struct FillFrame final {
     b.setOldest(f.oldest.value());
     b.setVerified(f.verified.value());
     b.setWantsReply(f.wants_reply);
+    b.setUpholds(f.upholds);
     b.setKeysIndex(f.keys_index.value());
     b.setKeys(DataOf(f.keys));
   }

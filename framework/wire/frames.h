@@ -189,6 +189,8 @@ struct StateReport final {
   bool wants_reply = false;
   raft::Index keys_index;  // the first entry that differs from the receiver's; 0: unknown
   std::string keys;        // EntryDigest::keys of that entry
+  // A majority had the sender's hashes before other members replayed the log differently.
+  bool upholds = false;
 };
 
 // Asks for, or tells, the highest state machine version of a replica's program.

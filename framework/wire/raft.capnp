@@ -171,6 +171,7 @@ struct Frame {
     wantsReply @6 :Bool;
     keysIndex @7 :UInt64;
     keys @8 :Data;
+    upholds @9 :Bool;
     struct Hashes {
       index @0 :UInt64;
       writes @1 :UInt64;

@@ -122,6 +122,8 @@ void ServeFlags::AddNodeFlags() {
   flags_.push_back(
       {"skip-entry", &settings_.skip_entries, false,
        "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; set it on all members"});
+  flags_.push_back({"accept-replay", &settings_.accepted_replays, false,
+                    "Token from a 'replay refused' message; lets that replay go ahead"});
   flags_.push_back(
       {"client-threads", &settings_.client_threads, false,
        "Threads for client connections, 0 to 64 (default: auto, up to 8 spare cores)"});

@@ -56,6 +56,7 @@ struct ServeSettings final {
   std::vector<std::string> ignored;
   // Why these flags cannot start a member without data. A member with data ignores it.
   absl::Status bootstrap_error{};
+  std::vector<std::string> accepted_replays;
 };
 
 // Owned by the command; the app keeps pointers into it.

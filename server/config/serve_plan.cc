@@ -123,6 +123,7 @@ absl::Status PlanMachine(const ServeSettings& settings, ServePlan& plan) {
   plan.fiber_stack_bytes = static_cast<size_t>(stack);
   plan.divergence_check_interval = settings.divergence_check_interval;
   plan.config.node.skip_entries = settings.skip_entries;
+  plan.config.node.replay.accepted = settings.accepted_replays;
   return absl::OkStatus();
 }
 

@@ -10,10 +10,12 @@
 #include "framework/node/peers/join.h"
 #include "framework/node/threads/client_threads.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/replay_check.h"
 #include "sim/cluster/operator_mistakes.h"
 #include "sim/cluster/premises/flush_watch.h"
 #include "sim/cluster/premises/peer_premises.h"
 #include "sim/cluster/recovery_drill.h"
+#include "sim/cluster/redeploy_drill.h"
 #include "sim/cluster/simulated_store.h"
 
 namespace lockstep::sim {
@@ -252,6 +254,38 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
                              absl::StrCat("node ", survivor.id().value())};
 }
 
+std::optional<checkers::Violation> Cluster::CheckRedeploy() {
+  if (!shape_.guards_replays || !compares_digests_ || !HasDrills() || recovery_ != nullptr ||
+      !RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
+    return std::nullopt;
+  }
+  std::vector<size_t> core = Core();
+  std::swap(core.at(0),
+            core.at(world_.draws().Range("drill.redeployed", 0, 0, core.size() - 1, 0)));
+  SimNode& target = *nodes_[core.front()];
+  const raft::Index applied = ReplicaOf(target, kGroup)->status().applied;
+  if (operator_node_) operator_node_->Kill();
+  for (auto& member : members_) member->may_boot = false;
+  // A store in memory keeps nothing of a flush.
+  const bool is_flushed = target.disk().Find("shard-0/db/CURRENT") != nullptr &&
+                          world_.draws().Chance("drill.clean_stop", 0, kMillion / 3);
+  if (is_flushed) {
+    Replace(core.front());
+    RunUntilTrue(Seconds(60), [&] { return target.state() == SimNode::State::kOff; });
+  }
+  for (auto& node : nodes_) node->Kill();
+  RedeployDrill drill;
+  for (const size_t one : core) {
+    replica::NodeOptions options = *members_[one]->options;
+    options.open_store = open_stores_(*nodes_[one]);
+    drill.AddNode(*nodes_[one], std::move(options));
+  }
+  const absl::Status status = drill.Run(applied, is_flushed);
+  if (status.ok()) return std::nullopt;
+  return checkers::Violation{"redeploy", std::string(status.message()),
+                             absl::StrCat("node ", target.id().value())};
+}
+
 std::optional<checkers::Violation> Cluster::CheckClone() { return mistakes_->CheckClone(); }
 
 bool Cluster::IsWiped(size_t target) const { return members_[target]->is_wiped; }
@@ -349,6 +383,7 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   // interval, or 0 if it damages a replica on purpose.
   options.divergence_check_interval = Duration(-1);
   options.snapshots = shape_.snapshots;
+  options.replay.is_guarded = shape_.guards_replays;
   const uint64_t boot = KeyOf(node.id().value(), node.incarnation());
   bool& is_older = members_[node.id().value() - 1]->is_older;
   is_older = shape_.mixes_versions && !nemesis_->is_healed() &&
@@ -464,6 +499,10 @@ void Cluster::Boot(SimNode& node) {
     if (status.ok() && borrowed->is_stopping) return;
     ++process_failures_;
     borrowed->failed = world_.now();
+    if (replica::IsRefusedReplay(status)) {
+      oracle_.Report(oracle_.differing_write().value_or(checkers::Violation{
+          "redeploy", std::string(status.message()), absl::StrCat("node ", self->id().value())}));
+    }
     if (shape_.upgrades) {
       oracle_.Report(
           checkers::Violation{"process failure",

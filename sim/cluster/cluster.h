@@ -71,6 +71,7 @@ struct ClusterShape final {
   // Promises of a replica between two full readings of its durable image.
   uint64_t image_period = 64;
   size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
+  bool guards_replays = false;  // replica::ReplayOptions::is_guarded
 };
 
 // How a node opens its stores; called at every boot.
@@ -139,6 +140,10 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // In some runs with drills: the cluster is recovered from one node (recovery_drill.h). Call it
   // after CheckLeadership: it turns off all nodes. Runs the world.
   std::optional<checkers::Violation> CheckRecovery();
+
+  // With ClusterShape::guards_replays: a node gets a changed program (redeploy_drill.h). Call it
+  // last: it turns off all nodes, and oracle() does not follow it. Runs the world.
+  std::optional<checkers::Violation> CheckRedeploy();
 
   // What nodes hold is within their bounds.
   void CheckBounds();

@@ -155,6 +155,8 @@ ClusterShape ShapeOf(World& world, const RunOptions& options) {
     shape.uncommitted_bytes_max = ClusterShape{}.uncommitted_bytes_max;
     shape.response_bytes_max = ClusterShape{}.response_bytes_max;
   }
+  shape.guards_replays =
+      world.rates().drills != 0 && draws.Chance("shape.guards_replays", 0, kMillion / 3);
   shape.has_priorities = world.rates().priorities != 0;
   shape.quiesces = world.rates().quiesce != 0;
   if (shape.spares == 0) {
@@ -247,7 +249,8 @@ class Run final : public RunControl {
         if (auto violation = FirstViolation()) return violation;
         if (auto violation = cluster_.CheckLeadership()) return violation;
         if (auto violation = cluster_.CheckRecovery()) return violation;
-        return cluster_.oracle().violation();
+        if (auto violation = cluster_.oracle().violation()) return violation;
+        return cluster_.CheckRedeploy();
       }
       // Rot that nobody had read before. Whoever has it needs a moment to notice that it does.
       While([stop = world_.now() + Seconds(2)] { return stop; }, [] { return false; });

@@ -26,6 +26,7 @@ struct ShardCounts final {
   // clocks.
   Duration time_lead{0};
   Duration stamp_lead{0};
+  bool lacks_outcomes = false;               // the outcome journal cannot be written now
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -35,6 +36,7 @@ struct ShardCounts final {
     late_heartbeats += other.late_heartbeats;
     time_lead = std::max(time_lead, other.time_lead);
     stamp_lead += other.stamp_lead;
+    lacks_outcomes |= other.lacks_outcomes;
     diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);

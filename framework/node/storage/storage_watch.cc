@@ -52,6 +52,8 @@ const std::vector<StorageCounter>& StorageCounters() {
       {&Counts::snapshots_installed, "snapshots_installed", "snapshots installed", false},
       {&Counts::disk_short, "disk_short", "times the disk had less left than its reserve"},
       {&Counts::state_taken_back, "state_taken_back", "stores set aside that were whole after all"},
+      {&Counts::outcomes_failed, "outcomes_failed",
+       "failures of the journal that verifies replays"},
   };
   return all;
 }
@@ -97,6 +99,8 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
     ++counts_.disk_short;
   } else if (name == "store.taken_back") {
     ++counts_.state_taken_back;
+  } else if (name == "replay.journal_failed") {
+    ++counts_.outcomes_failed;
   } else if (name == "store.unreadable") {
     ++counts_.unreadable;
   } else if (name == "replica.snapshot_installed") {

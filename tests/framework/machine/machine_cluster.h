@@ -94,9 +94,12 @@ class MachineCluster : public testing::Test {
   }
   // The documented repair. REQUIRES: `compacts_`.
   void RestartWithoutState(uint64_t id, const Program& program) {
+    RestartWithout("shard-0/db", id, program);
+  }
+  void RestartWithout(const std::string& directory, uint64_t id, const Program& program) {
     if (cluster_->node(id).running()) cluster_->node(id).Kill();
-    cluster_->node(id).Boot([](Fiber& fiber, runtime::Environment& environment) {
-      CHECK_OK(environment.disk.RemoveDirectory(fiber, "shard-0/db"));
+    cluster_->node(id).Boot([directory](Fiber& fiber, runtime::Environment& environment) {
+      CHECK_OK(environment.disk.RemoveDirectory(fiber, directory));
     });
     Settle();
     Restart(id, program);

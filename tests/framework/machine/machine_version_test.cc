@@ -140,13 +140,15 @@ TEST_F(MachineVersions, ARecoveredClusterKeepsItsVersion) {
   EXPECT_EQ(Read(1, "migrations"), "23");
 }
 
-TEST_F(MachineVersions, AForgottenVersionRaisesTheAlarmInTheReplay) {
+TEST_F(MachineVersions, AForgottenVersionIsRefusedInTheReplayOrRaisesTheAlarm) {
   Start({});
   EXPECT_EQ(Propose(1, "new"), "unknown command");
   const uint64_t index = Status(1).applied.value();
   Propose(1, "a");
   ExpectAllVerified();
   Restart(3, {.version = 2, .declares_version = false});
+  EXPECT_THAT(Ended(3), HasSubstr(absl::StrCat("replay refused: the entry at index ", index)));
+  RestartWithout("shard-0/outcomes", 3, {.version = 2, .declares_version = false});
   EXPECT_THAT(
       Status(3).divergence.value_or(Divergence()).message,
       HasSubstr(absl::StrCat("diverged at index ", index, R"( (command of 3 bytes: "new"))")));

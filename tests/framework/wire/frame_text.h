@@ -32,7 +32,7 @@ class FrameText final {
   void operator()(const Answer& f) { Line("answer", f.group, f.id, f.term, f.value); }
   void operator()(const StateReport& f) {
     Line("state", f.group, f.origins.writes, f.origins.results, f.oldest, f.verified, f.wants_reply,
-         f.keys_index, f.keys);
+         f.keys_index, f.keys, f.upholds);
     for (const StateHashes& one : f.hashes) Line("hashes", one.index, one.writes, one.results);
   }
   void operator()(const NodeCall& f) {

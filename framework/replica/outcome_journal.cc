@@ -1,0 +1,111 @@
+#include "framework/replica/outcome_journal.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
+
+namespace lockstep::replica {
+namespace {
+
+// A file is replaced once it has grown by this much and has doubled.
+constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
+
+}  // namespace
+
+OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string shard_directory)
+    : environment_(environment),
+      shard_directory_(std::move(shard_directory)),
+      directory_(PathIn(shard_directory_, "outcomes")) {}
+
+void OutcomeJournal::Load(Fiber& fiber) {
+  const absl::Status status = ReadFiles(fiber);
+  if (!absl::IsNotFound(status)) Note(status);
+}
+
+absl::Status OutcomeJournal::ReadFiles(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, environment_.disk.List(fiber, directory_));
+  absl::Status status;
+  for (const std::string& name : names) {
+    uint64_t sequence = 0;
+    if (!absl::SimpleAtoi(name, &sequence)) continue;
+    sequence_ = std::max(sequence_, sequence);
+    status.Update(ReadFile(fiber, PathIn(directory_, name)));
+  }
+  return status;
+}
+
+absl::Status OutcomeJournal::ReadFile(Fiber& fiber, const std::string& path) {
+  ASSIGN_OR_RETURN(const auto file, environment_.disk.Open(fiber, path, runtime::OpenMode::kRead));
+  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
+  std::string bytes(size, '\0');
+  RETURN_IF_ERROR(file->Read(fiber, 0, absl::MakeSpan(bytes)).status());
+  ReadOutcomeRecords(bytes, groups_);
+  return absl::OkStatus();
+}
+
+void OutcomeJournal::Maintain(Fiber& fiber) {
+  if (!is_complete_ || offset_ > 2 * head_bytes_ + kJournalGrowthBytes) Note(BeginFile(fiber));
+  if (is_complete_ && std::exchange(wants_sync_, false)) Note(file_->DataSync(fiber));
+  if (is_complete_) has_warned_ = false;
+}
+
+absl::Status OutcomeJournal::BeginFile(Fiber& fiber) {
+  runtime::Disk& disk = environment_.disk;
+  RETURN_IF_ERROR(disk.CreateDirectory(fiber, directory_));
+  ASSIGN_OR_RETURN(const std::vector<std::string> older, disk.List(fiber, directory_));
+  const std::string path = absl::StrCat(directory_, "/", absl::Dec(++sequence_, absl::kZeroPad16));
+  ASSIGN_OR_RETURN(auto file, disk.Open(fiber, path, runtime::OpenMode::kCreate));
+  // Nothing suspends from here to the switch, so no record falls between the two files.
+  std::string head;
+  for (const auto& [id, group] : groups_) {
+    AppendOutcomeRecord(id, group.run, group.first, group.outcomes, head);
+  }
+  if (absl::Status status = file->WriteToCache(0, head); !status.ok()) {
+    disk.Remove(fiber, path).IgnoreError();
+    return status;
+  }
+  file_ = std::move(file);
+  offset_ = head_bytes_ = head.size();
+  is_complete_ = true;
+  absl::Status status =
+      older.empty() ? disk.SyncDirectory(fiber, shard_directory_) : file_->DataSync(fiber);
+  status.Update(disk.SyncDirectory(fiber, directory_));
+  // Also after a failure, or every attempt on a full disk would leave a file.
+  for (const std::string& name : older) disk.Remove(fiber, PathIn(directory_, name)).IgnoreError();
+  return status;
+}
+
+void OutcomeJournal::Record(GroupId group, raft::Index from, std::span<const EntryOutcome> added) {
+  GroupOutcomes& known = groups_[group];
+  known.ReplaceFrom(from, added);
+  if (!is_complete_) return;
+  buffer_.clear();
+  AppendOutcomeRecord(group, known.run, from, added, buffer_);
+  Note(file_->WriteToCache(std::exchange(offset_, offset_ + buffer_.size()), buffer_));
+}
+
+void OutcomeJournal::SetRun(GroupId group, const LastRun& run) {
+  GroupOutcomes& known = groups_[group];
+  if (known.run == run) return;
+  wants_sync_ |= known.run.build != run.build || known.run.has_stopped != run.has_stopped;
+  known.run = run;
+  Record(group, known.end(), {});
+}
+
+void OutcomeJournal::Note(const absl::Status& status) {
+  if (status.ok()) return;
+  is_complete_ = false;
+  if (std::exchange(has_warned_, true)) return;
+  environment_.trace.Emit(runtime::TraceLevel::kWarning, "replay.journal_failed",
+                          {{"error", status.ToString()},
+                           {"advice",
+                            "check the disk, and stop this member with SIGTERM before you change "
+                            "its program: a replay may not be verifiable"}});
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,63 @@
+// OutcomeJournal: the files in which a shard keeps what its groups' entries did (decision 100).
+//
+// A record is in the page cache before its entries are visible, so it survives SIGKILL without an
+// fsync. A power loss may take the latest ones. No failure of the journal stops the node.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_OUTCOME_JOURNAL_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_OUTCOME_JOURNAL_H_
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "framework/replica/outcome_records.h"
+#include "framework/runtime/environment.h"
+
+namespace lockstep::replica {
+
+// Owned by the Shard. Methods with a Fiber suspend, and only one of them runs at a time.
+class OutcomeJournal final {
+ public:
+  OutcomeJournal(runtime::Environment& environment, std::string shard_directory);
+
+  // Reads what earlier processes have recorded. Changes no file.
+  void Load(Fiber& fiber);
+  // Begins a new file if there is none, or if it is large or lacks a record. Syncs a new run.
+  // Call it after Load, and then regularly.
+  void Maintain(Fiber& fiber);
+
+  // The reference is valid as long as the journal.
+  const GroupOutcomes& Of(GroupId group) { return groups_[group]; }
+  // See GroupOutcomes::ReplaceFrom.
+  void Record(GroupId group, raft::Index from, std::span<const EntryOutcome> added);
+  void SetRun(GroupId group, const LastRun& run);
+  // The log no longer has these entries.
+  void DropUpTo(GroupId group, raft::Index index) { groups_[group].DropUpTo(index); }
+  // Whether the file has all that was recorded.
+  bool is_complete() const { return is_complete_; }
+
+ private:
+  absl::Status ReadFiles(Fiber& fiber);
+  absl::Status ReadFile(Fiber& fiber, const std::string& path);
+  absl::Status BeginFile(Fiber& fiber);
+  void Note(const absl::Status& status);
+
+  runtime::Environment& environment_;
+  const std::string shard_directory_;
+  const std::string directory_;
+  ShardOutcomes groups_;
+  std::unique_ptr<runtime::File> file_;
+  uint64_t sequence_ = 0;  // of the newest file
+  uint64_t offset_ = 0;
+  uint64_t head_bytes_ = 0;  // with which the file began
+  bool is_complete_ = false;
+  bool has_warned_ = false;
+  bool wants_sync_ = false;
+  std::string buffer_;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_OUTCOME_JOURNAL_H_

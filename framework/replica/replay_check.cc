@@ -1,0 +1,181 @@
+#include "framework/replica/replay_check.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/members/envelope.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/keyed_results.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr char kReplayRefused[] = "replay refused: ";
+constexpr char kReplayManual[] = " (docs/operations/replay.md)";
+
+bool HasMachineCommand(const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand) return false;
+  const std::optional<Envelope> envelope = DecodeEnvelope(*entry.payload);
+  return envelope && MachineCommand(envelope->kind, envelope->command);
+}
+
+}  // namespace
+
+bool IsRefusedReplay(const absl::Status& status) {
+  return absl::IsAborted(status) && absl::StrContains(status.message(), kReplayRefused);
+}
+
+ReplayCheck::ReplayCheck(const Parts& parts)
+    : parts_(parts), known_(parts.journal != nullptr ? &parts.journal->Of(parts.group) : nullptr) {}
+
+absl::Status ReplayCheck::LoadTail(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kTailOutcomesKey));
+  tail_.reset();
+  if (row) tail_ = DecodeTailOutcomes(*row);
+  return absl::OkStatus();
+}
+
+raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entry>& log) {
+  if (known_ == nullptr) return raft::Index(0);
+  if (!log.empty()) {
+    log_end_ = log.back().index;
+    log_end_term_ = log.back().term;
+  }
+  if (applied >= log_end_) BeginRun();
+  const bool repeats_outcomes = known_->At(applied + 1) && parts_.options.accepted.empty();
+  const raft::Index certain = repeats_outcomes ? known_->end() - 1 : applied;
+  return known_->run.upholds != 0 ? certain : std::min(certain, raft::Index(known_->run.confirmed));
+}
+
+absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest) {
+  const EntryOutcome outcome{static_cast<uint32_t>(digest.writes),
+                             digest.is_refused ? 0 : static_cast<uint32_t>(digest.result)};
+  const bool is_in_tail = tail_ && entry.index <= tail_->last;
+  if (is_in_tail) RETURN_IF_ERROR(Compare(entry, outcome, tail_->known, true).status());
+  if (known_ == nullptr) return absl::OkStatus();
+  const bool is_old = entry.index <= log_end_ && entry.term <= log_end_term_;
+  ASSIGN_OR_RETURN(const bool is_known, Compare(entry, outcome, *known_, is_old && !is_in_tail));
+  // A log may start before the first outcome, and the later ones must not be replaced.
+  const bool is_before = entry.index < known_->first && !has_accepted_;
+  if (!added_.empty() || (!is_known && !is_before)) added_.push_back(outcome);
+  if (!has_begun_run_ && (!is_old || entry.index == log_end_)) BeginRun();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> ReplayCheck::Compare(const raft::Entry& entry, EntryOutcome outcome,
+                                          const GroupOutcomes& known, bool is_old) {
+  if (has_accepted_) return false;
+  const std::optional<EntryOutcome> first = known.At(entry.index);
+  if (!first) {
+    if (is_old && HasMachineCommand(entry)) RETURN_IF_ERROR(OnUnverified(entry, known.run));
+    return false;
+  }
+  if (*first == outcome || entry.kind != raft::EntryKind::kCommand) return true;
+  const bool writes_differ = first->writes != outcome.writes;
+  // Other results are the framework's, and a backup empties the changes of members.
+  const bool has_results = first->result != 0 && outcome.result != 0 && HasMachineCommand(entry);
+  if (!writes_differ && !has_results) return true;
+  RETURN_IF_ERROR(OnDifference(entry, writes_differ));
+  return false;
+}
+
+absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_differ) {
+  const std::string token = SkipToken(parts_.group, entry).data();
+  const std::string finding =
+      absl::StrCat(Name(entry), writes_differ ? " writes other rows" : " returns another result",
+                   " than when it was first applied");
+  if (!Accepts(token)) {
+    return absl::AbortedError(absl::StrCat(
+        kReplayRefused, finding,
+        ". Nothing of it was stored. Go back to the previous program and its settings, and give "
+        "the change a new state machine version. If Apply is not deterministic, or to rewrite "
+        "acknowledged history from there on, add --accept-replay ",
+        token, kReplayManual));
+  }
+  has_accepted_ = true;
+  parts_.trace.Emit(runtime::TraceLevel::kWarning, "replay.accepted", {{"finding", finding}});
+  return absl::OkStatus();
+}
+
+absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
+  if (run.has_stopped != 0) return absl::OkStatus();
+  const uint64_t build = parts_.options.build;
+  const bool is_changed = run.build != build && run.build != 0 && build != 0;
+  // Programs of different versions have declared how they differ.
+  if (is_changed && run.machine_version == parts_.machine.HighestMachineVersion()) {
+    const std::string token = absl::StrCat("build:", absl::Hex(build, absl::kZeroPad16));
+    if (!Accepts(token)) {
+      return absl::AbortedError(absl::StrCat(
+          kReplayRefused, "the program has changed since an unclean stop, and ", Name(entry),
+          " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
+          "the previous program until the member is ready, and stop it with SIGTERM. Or, if this "
+          "program applies all commands as that one did, add --accept-replay ",
+          token, kReplayManual));
+    }
+  }
+  if (std::exchange(has_warned_, true)) return absl::OkStatus();
+  parts_.trace.Emit(
+      runtime::TraceLevel::kWarning, "replay.unverified",
+      {{"group", parts_.group.value()},
+       {"index", entry.index.value()},
+       {"advice", absl::StrCat("this entry has no recorded outcome; nothing to do unless Apply "
+                               "has changed without a new state machine version",
+                               kReplayManual)}});
+  return absl::OkStatus();
+}
+
+bool ReplayCheck::Accepts(const std::string& token) const {
+  return std::ranges::count(parts_.options.accepted, token) > 0;
+}
+
+std::string ReplayCheck::Name(const raft::Entry& entry) const {
+  return absl::StrCat("the entry at index ", entry.index.value(), " of group ",
+                      parts_.group.value(), " (", DescribeEntry(parts_.machine, entry), ")");
+}
+
+void ReplayCheck::FinishBatch(raft::Index last, machine::StoreTransaction& store) {
+  if (tail_ && last >= tail_->last) {
+    store.Delete(machine::Column::kSystem, kTailOutcomesKey);
+    tail_.reset();
+  }
+  if (!added_.empty() && is_serving_) {
+    parts_.journal->Record(parts_.group, last + 1 - added_.size(), added_);
+  }
+  added_.clear();
+}
+
+void ReplayCheck::BeginRun() {
+  has_begun_run_ = true;
+  LastRun run = known_->run;
+  run.build = parts_.options.build;
+  run.machine_version = parts_.machine.HighestMachineVersion();
+  run.has_stopped = 0;
+  if (is_serving_) parts_.journal->SetRun(parts_.group, run);
+}
+
+void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool upholds) {
+  if (known_ == nullptr) return;
+  const bool was_serving = std::exchange(is_serving_, is_serving);
+  if (!is_serving) {
+    parts_.journal->SetRun(parts_.group, {});
+    if (was_serving) parts_.journal->Record(parts_.group, raft::Index(0), {});
+    return;
+  }
+  if (!was_serving && has_begun_run_) BeginRun();
+  LastRun run = known_->run;
+  run.confirmed = confirmed.value();
+  run.upholds = upholds ? 1 : 0;
+  parts_.journal->SetRun(parts_.group, run);
+}
+
+void ReplayCheck::Stop() {
+  if (!has_begun_run_) return;
+  LastRun run = known_->run;
+  run.has_stopped = 1;
+  parts_.journal->SetRun(parts_.group, run);
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,78 @@
+// ReplayCheck: refuses to apply an entry with another outcome than it had before a restart or in
+// the source of a backup (docs/operations/replay.md).
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_REPLAY_CHECK_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_REPLAY_CHECK_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "framework/machine/state_machine.h"
+#include "framework/raft/entry.h"
+#include "framework/replica/entry_digest.h"
+#include "framework/replica/outcome_journal.h"
+#include "framework/replica/replay_options.h"
+
+namespace lockstep::replica {
+
+// Whether a node or a restore ended because of this check.
+bool IsRefusedReplay(const absl::Status& status);
+
+// One for each Applier. Only LoadTail suspends.
+class ReplayCheck final {
+ public:
+  struct Parts {
+    GroupId group;
+    const machine::StateMachine& machine;
+    const ReplayOptions& options;
+    runtime::Trace& trace;
+    OutcomeJournal* journal = nullptr;  // null: only the tail of a backup is checked
+  };
+
+  explicit ReplayCheck(const Parts& parts);
+
+  // Reads kTailOutcomesKey of a state that was recovered or installed.
+  absl::Status LoadTail(Fiber& fiber, const machine::StoreView& view);
+  // `log` is what the replica has recovered. Returns the index up to which a majority has
+  // confirmed the state that the replay will reach.
+  raft::Index Start(raft::Index applied, const std::vector<raft::Entry>& log);
+  // Whether Check must see every entry.
+  bool is_active() const { return known_ != nullptr || tail_.has_value(); }
+
+  // Takes the next entry before its batch is committed. ABORTED: the batch must be dropped.
+  absl::Status Check(const raft::Entry& entry, const EntryDigest& digest);
+  void FinishBatch(raft::Index last, machine::StoreTransaction& store);
+
+  // A replica that has stopped serving keeps no outcomes: they would refuse its repair.
+  void SetVerdict(bool is_serving, raft::Index confirmed, bool upholds);
+  // Nothing is applied from now on.
+  void Stop();
+
+ private:
+  // Returns whether `known` has this outcome. `is_old`: an earlier process may have applied it.
+  absl::StatusOr<bool> Compare(const raft::Entry& entry, EntryOutcome outcome,
+                               const GroupOutcomes& known, bool is_old);
+  absl::Status OnDifference(const raft::Entry& entry, bool writes_differ);
+  absl::Status OnUnverified(const raft::Entry& entry, const LastRun& run);
+  bool Accepts(const std::string& token) const;
+  std::string Name(const raft::Entry& entry) const;
+  void BeginRun();
+
+  const Parts parts_;
+  const GroupOutcomes* const known_;  // the journal's
+  std::optional<TailOutcomes> tail_;
+  // The end of the recovered log. Until it is applied, the journal keeps the earlier run, so that
+  // its program can still start after a refusal.
+  raft::Index log_end_;
+  raft::Term log_end_term_;
+  bool has_begun_run_ = false;
+  bool is_serving_ = true;
+  bool has_accepted_ = false;
+  bool has_warned_ = false;
+  std::vector<EntryOutcome> added_;  // of the batch's last entries
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_REPLAY_CHECK_H_

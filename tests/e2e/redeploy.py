@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""A ledger gets a stricter check without a new version, and keeps its acknowledged transfers."""
+
+import glob
+import os
+import pathlib
+import re
+import shutil
+
+import ledger
+from support import check, main, run, wait_until
+
+DIFFERS = r"replay refused: the entry at index \d+ of group 1 \(command: .*Transfer.*previous program"
+
+
+def transfer(node, times):
+    ledger.open_accounts(node)
+    for _ in range(times):
+        ledger.must(node, "Transfer", source=1, to=2, amount=100)
+
+
+def expect_transfers(nodes, times):
+    for node in nodes:
+        check(ledger.balance(node, 2) == 10000 + 100 * times, node.name + " has lost transfers")
+
+
+def expect_refusal(node, variant, message):
+    """Returns the token of --accept-replay."""
+    before = len(node.log())
+    ledger.start([node], variant, wait=False)
+    wait_until(node.name + " ends", lambda: not node.alive(), 60)
+    log = node.log()[before:]
+    check(node.kill() == 1 and re.search(message, log), log)
+    return re.search(r"--accept-replay ([\w:]+)", log).group(1)
+
+
+def another_build(program, directory):
+    """Returns a copy with another build id and another constant."""
+    image = bytearray(pathlib.Path(program).read_bytes().replace(b"above the limit", b"beyond my limit"))
+    note = image.find(b"\3\0\0\0GNU\0", 0, 4096)
+    if note >= 0:
+        image[note + 8] ^= 1
+    copy = pathlib.Path(directory, "rebuilt")
+    copy.write_bytes(image)
+    copy.chmod(0o700)
+    return str(copy)
+
+
+def rolling_restarts_keep_the_history(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        ledger.start(cluster.nodes)
+        transfer(cluster.nodes[0], 50)
+        expect_transfers(cluster.nodes, 50)
+        for node in cluster.nodes:
+            node.kill()
+            expect_refusal(node, "limit", DIFFERS)
+            ledger.start([node])
+            check(node.terminate() == 0, "the stop failed")
+            ledger.start([node], "limit")
+        expect_transfers(cluster.nodes, 50)
+        check(not any("diverged" in node.log() for node in cluster.nodes), "a member has diverged")
+
+
+def a_kill_right_after_the_answer_is_covered_in_backups_too(tools, directory):
+    with ledger.cluster(tools, directory, 1) as cluster:
+        node, backup = cluster.nodes[0], os.path.join(directory, "backup")
+        ledger.start([node])
+        transfer(node, 1)
+        node.kill()
+        expect_refusal(node, "limit", DIFFERS)
+        check(run([tools.lockstep, "backup", "create", backup, "--data-dir", node.data_dir]).returncode == 0, "no backup")
+        shutil.rmtree(node.data_dir)
+        refused = run(node.command + ["--restore-from", backup])
+        check(refused.returncode == 1 and re.search(DIFFERS, refused.stderr), refused.stderr)
+        # This program lacks the state machine, and leaves the entries to the first start.
+        restored = run([tools.lockstep, "backup", "restore", backup, "--data-dir", node.data_dir, "--name", node.name,
+                        "--initial-cluster", cluster.initial, "--initial-advertise-peer-urls", "http://" + node.peer])
+        check(restored.returncode == 0, restored.stderr)
+        expect_refusal(node, "limit", DIFFERS)
+        ledger.start([node])
+        expect_transfers([node], 1)
+
+
+def another_build_asks_before_it_replays_unrecorded_entries(tools, directory):
+    with ledger.cluster(tools, directory, 1) as cluster:
+        node = cluster.nodes[0]
+        ledger.start([node])
+        journal, = glob.glob(os.path.join(node.data_dir, "shard-0", "outcomes", "*"))
+        size = os.path.getsize(journal)
+        transfer(node, 3)
+        node.kill()
+        os.truncate(journal, size)  # as a power loss may
+        node.command[2] = another_build(node.command[2], directory)
+        node.command += ["--accept-replay", expect_refusal(node, "", "the program has changed since an unclean stop")]
+        ledger.start([node])
+        expect_transfers([node], 3)
+        node.kill()
+        expect_refusal(node, "limit", DIFFERS)
+
+
+def a_broken_journal_stops_nothing_and_is_reported(tools, directory):
+    with ledger.cluster(tools, directory, 1) as cluster:
+        node = cluster.nodes[0]
+
+        def is_reported():
+            return "outcome journal" in run([tools.lockstep, "doctor", "--endpoints", node.client]).stdout
+
+        ledger.start([node])
+        transfer(node, 1)
+        node.kill()
+        journal = pathlib.Path(node.data_dir, "shard-0", "outcomes")
+        shutil.rmtree(journal)
+        journal.touch()
+        ledger.start([node])
+        check("replay.unverified" in node.log(), "the replay was silent")
+        wait_until("doctor reports it", is_reported, 60)
+        journal.unlink()
+        wait_until("it recovers", lambda: not is_reported(), 60)
+        node.kill()
+        expect_refusal(node, "limit", DIFFERS)
+
+
+if __name__ == "__main__":
+    main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
+          another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported])
