@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/mutant_on.h"
 #include "framework/edge/grpc/grpc_client.h"
+#include "framework/node/safety/census.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "sim/cluster/run.h"
@@ -49,7 +50,7 @@ class CounterMachine final : public machine::StateMachine {
 };
 
 // Totals are unique, and nobody is told a total below one that was known before it asked.
-class CounterWorkload final : public Workload {
+class CounterWorkload : public Workload {
  public:
   void Configure(replica::NodeOptions& options) override {
     options.make_machine = [] { return std::make_unique<CounterMachine>(); };
@@ -152,6 +153,30 @@ TEST(Cluster, CalmClusterServesEverybody) {
   EXPECT_FALSE(result.violation) << *result.violation << "\n" << result.last_events;
   EXPECT_GT(result.completed, 300u);
   EXPECT_EQ(result.process_failures, 0u);
+}
+
+// Its census counts only a group that no member has, so every member seems safe to stop.
+class MiscountingWorkload final : public CounterWorkload {
+ public:
+  void Configure(replica::NodeOptions& options) override {
+    CounterWorkload::Configure(options);
+    options.list_hosted = [](Fiber&, MonoTime, std::vector<replica::GroupPlan>& plans) {
+      plans = {replica::GroupPlan{GroupId(9999), "elsewhere", {NodeId(99)}}};
+      return absl::OkStatus();
+    };
+  }
+};
+
+TEST(Cluster, ReportsAMemberThatIsWronglyCalledSafeToStop) {
+  RunOptions options = CounterOptions();
+  options.profile = ProfileNamed("membership").value();
+  options.profile.fault_point_site_percent.on_ppm = 0;
+  options.make_workload = [](World&) { return std::make_unique<MiscountingWorkload>(); };
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    const RunResult result = RunSeed(seed, options);
+    if (result.violation && result.violation->oracle == "safe to stop") return;
+  }
+  FAIL() << "no seed was reported";
 }
 
 TEST(Cluster, SurvivesTheDefaultProfile) {
