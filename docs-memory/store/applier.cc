@@ -234,9 +234,18 @@ absl::Status Applier::PrepareDocument(Fiber& fiber, const machine::StoreView& vi
                                       Change& change) const {
   const CollectionInfo* const info = catalog_->Find(change.mutation.collection);
   if (info == nullptr) return absl::DataLossError("documents: a mutation of an unknown collection");
-  RETURN_IF_ERROR(PrepareRows(fiber, view, *info, change.mutation, old_row, change));
-  if (!state_.sync.Covers(info->name)) return absl::OkStatus();
-  return PrepareQueued(fiber, view, *info, old_row, change.mutation, change);
+  if (const Revision& rev = DocumentRevisionOf(change.mutation); rev != change.mutation.rev) {
+    change.told = change.mutation;
+    change.told->rev = rev;
+    change.told->resolves.clear();
+  }
+  const Mutation& version = change.told ? *change.told : change.mutation;
+  RETURN_IF_ERROR(PrepareRows(fiber, view, *info, version, old_row, change));
+  if (state_.sync.Covers(info->name))
+    RETURN_IF_ERROR(PrepareQueued(fiber, view, *info, old_row, version, change));
+  // Like a pulled revision, that of bookkeeping is out of order in the oplog.
+  if (change.told) change.told->is_remote = true;
+  return absl::OkStatus();
 }
 
 absl::Status Applier::PrepareRows(Fiber& fiber, const machine::StoreView& view,
@@ -593,11 +602,9 @@ void Applier::Commit(const Change& change, machine::StoreTransaction& transactio
   }
   ++state_.sequence;
   // (A clock that was far ahead of the hub's goes back.)
-  if (!KeepsTimeOfBase(change.mutation)) {
-    CHECK(change.mutation.rev > state_.last_rev || change.mutation.op == MutationOp::kSyncRestamp ||
-          mutant::Enabled(mutant::kM82RevisionsForgotten));
-    state_.last_rev = change.mutation.rev;
-  }
+  CHECK(change.mutation.rev > state_.last_rev || change.mutation.op == MutationOp::kSyncRestamp ||
+        mutant::Enabled(mutant::kM82RevisionsForgotten));
+  state_.last_rev = change.mutation.rev;
   if (change.history_from) state_.history_from = *change.history_from;
   if (change.sync) state_.sync = *change.sync;
   if (change.mutation.op == MutationOp::kSyncRejoin) state_.node = change.mutation.rev.node;

@@ -8,6 +8,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/crypto/primitives.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -94,7 +95,7 @@ Document DescribeWrite(int64_t now_ms, std::string_view actor, std::string_view 
   for (size_t i = first; i < end; ++i) {
     const size_t inner = writer.Begin(std::to_string(i - first), Type::kDocument);
     if (mutations[i].of_document()) writer.Append("id", mutations[i].id);
-    writer.AppendString("rev", mutations[i].rev.ToText());
+    writer.AppendString("rev", DocumentRevisionOf(mutations[i]).ToText());
     writer.AppendString("op", NameOf(mutations[i].op));
     writer.End(inner);
   }

@@ -34,6 +34,12 @@ Revision UnsharedBookkeepingRevision(const Revision& base, uint64_t drawn) {
   return {base.ms, base.counter, node};
 }
 
+const Revision& DocumentRevisionOf(const Mutation& logged) {
+  if (logged.op != MutationOp::kPut || logged.resolves.size() != 1) return logged.rev;
+  const Revision& named = logged.resolves[0];
+  return named > logged.base && HasSameTime(named, logged.base) ? named : logged.rev;
+}
+
 bool KeepsTimeOfBase(const Mutation& mutation) {
   return mutation.op == MutationOp::kPut && HasSameTime(mutation.rev, mutation.base);
 }

@@ -22,7 +22,10 @@ inline constexpr std::string_view kSuperseded = "E_SUPERSEDED";
 Revision BookkeepingRevision(const Revision& base, int64_t elapsed_ms, uint64_t drawn);
 // For a version that no hub has yet. It may be pushed as a first version, so it keeps its store.
 Revision UnsharedBookkeepingRevision(const Revision& base, uint64_t drawn);
-// Whether the mutation has a revision of either kind, and not one from the store's clock.
+// The revision that a mutation of the log gives its document. Revisions in the log always rise, so
+// bookkeeping has its own as the only entry of `resolves`. Older programs replay an ordinary put.
+const Revision& DocumentRevisionOf(const Mutation& logged);
+// Whether a queued change has a revision of either kind, and not one from the store's clock.
 bool KeepsTimeOfBase(const Mutation& mutation);
 
 // Whether the revisions are equal, or differ only by BookkeepingRevision.

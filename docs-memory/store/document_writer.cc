@@ -155,13 +155,14 @@ absl::Status DocumentWriter::ChangeOne(Fiber& fiber, const Operation& operation,
   put.collection = info.id;
   put.base = found.meta.rev;
   put.expires_ms = ExpiryOfWrite(options, info, found.meta.expires_ms);
+  put.resolves = options.resolves;
   if (options.is_bookkeeping) {
-    put.rev = BookkeepingRevisionOn(found.meta, info.name, work_);
+    const Revision rev = BookkeepingRevisionOn(found.meta, info.name, work_);
+    if (!rev.none()) put.resolves = {rev};  // see DocumentRevisionOf
     if (options.expires_at_ms == 0) put.expires_ms = found.meta.expires_ms;
   }
   put.id = *found.document.Find("_id");
   put.document = changed.bytes();
-  put.resolves = options.resolves;
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(put), result));
   ++result.modified;
   return TrimVersions(fiber, work_, work_.mutations().back());

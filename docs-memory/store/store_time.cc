@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <string>
 
-#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/record.h"
 #include "framework/base/status_macros.h"
 
@@ -23,7 +22,7 @@ absl::StatusOr<std::optional<OwnChange>> NextOwn(Fiber& fiber, const ReadState& 
   for (iterator->Seek(fiber, OplogKey(from)); iterator->Valid() && iterator->key() < end_key;
        iterator->Next(fiber)) {
     ASSIGN_OR_RETURN(const Mutation mutation, DecodeOplogRow(iterator->value()));
-    if (mutation.is_remote || KeepsTimeOfBase(mutation) || mutation.time_ms > latest_ms) continue;
+    if (mutation.is_remote || mutation.time_ms > latest_ms) continue;
     return std::optional(
         OwnChange{FromBigEndian(iterator->key().substr(1)), mutation.rev, mutation.time_ms});
   }

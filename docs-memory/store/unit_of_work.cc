@@ -20,7 +20,7 @@ absl::Status UnitOfWork::Apply(Fiber& fiber, Mutation mutation) {
     return Error(ErrorCode::kBatch, "", "",
                  "more than 448 MiB would change together; write less at a time");
   }
-  if (!KeepsTimeOfBase(mutation)) mutation.rev = clock_.Next(hub_now_ms());
+  mutation.rev = clock_.Next(hub_now_ms());
   mutation.time_ms = now_ms_;
   ASSIGN_OR_RETURN(Change change, applier_.Prepare(fiber, transaction_, std::move(mutation)));
   if (savepoint_) RETURN_IF_ERROR(NoteOverwritten(fiber, change));
@@ -32,7 +32,7 @@ absl::Status UnitOfWork::Apply(Fiber& fiber, Mutation mutation) {
 
 absl::Status UnitOfWork::Apply(Fiber& fiber, Mutation mutation, WriteResult& result) {
   RETURN_IF_ERROR(Apply(fiber, std::move(mutation)));
-  result.rev = mutations_.back().rev;
+  result.rev = DocumentRevisionOf(mutations_.back());
   result.sequence = state().sequence;
   return absl::OkStatus();
 }

@@ -41,9 +41,8 @@ class UnitOfWork final {
   UnitOfWork(const UnitOfWork&) = delete;
   UnitOfWork& operator=(const UnitOfWork&) = delete;
 
-  // Gives the mutation its time and, unless it is bookkeeping, its revision, and carries it out.
-  // E_BATCH: more would change together than an entry of the log can hold. Others: see
-  // Applier::Prepare.
+  // Gives the mutation its revision and time, and carries it out. E_BATCH: more would change
+  // together than an entry of the log can hold. Others: see Applier::Prepare.
   absl::Status Apply(Fiber& fiber, Mutation mutation);
   // The same; `result` is told which revision and sequence it got.
   absl::Status Apply(Fiber& fiber, Mutation mutation, WriteResult& result);
