@@ -82,6 +82,7 @@ class DeliveryAttempt final : public PostGate {
   }
 
   fiber::Event& ended() { return ended_; }
+  Duration pause() const { return pause_; }
   bool has_posted() const { return has_posted_; }
   const std::optional<Receivers::Key>& waits_for() const { return waits_for_; }
 
@@ -229,7 +230,9 @@ class Courier final {
       receivers_.AddWaiting(*attempt.waits_for(), position);
     } else {
       if (!status.ok()) Warn(fiber.now(), message, status);
-      outcomes_.Push(fiber, Pack(position, status.ok()));
+      // Until all members can read a pause, only this leader knows of it.
+      const Duration pause = history_.has_begun() ? attempt.pause() : Duration(0);
+      outcomes_.Push(fiber, EncodeOutcome(position, status.ok(), pause));
     }
     if (has_slot) FreeSlot();
   }

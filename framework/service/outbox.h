@@ -36,6 +36,8 @@ struct StoredMessage {
 uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message);
 // The handler of kRedeliveryTimer.
 void RequeueMessage(Rows& rows, const std::string& timer_key);
+// One element of a kDeliveredCommand. A `pause` above 0 needs protocol version 8.
+std::string EncodeOutcome(uint64_t position, bool is_delivered, Duration pause);
 // Applies a kDeliveredCommand at `index`. A repeat changes nothing.
 void ApplyDelivered(Rows& rows, std::string_view outcomes, uint64_t index);
 // Delivers messages until it is unwound.

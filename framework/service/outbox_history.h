@@ -23,6 +23,8 @@ class OutboxHistory final {
   OutboxHistory() = default;
   explicit OutboxHistory(const Rows& rows);
 
+  // Implies that the members have agreed on protocol version 8.
+  bool has_begun() const { return current_.has_begun(); }
   bool is_held() const { return current_.holds_outbox; }
   std::string KeyOf(uint64_t id) const;
   uint64_t FencingToken(uint64_t term) const;
