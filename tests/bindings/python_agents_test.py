@@ -5,6 +5,7 @@ import json
 import os
 import threading
 import unittest
+import urllib.error
 import warnings
 from pathlib import Path
 
@@ -53,6 +54,23 @@ class Embedding(StoreCase):
                 self.assertEqual(memory.recall("x" * (n + 3))[0]["id"], id)
             self.fails("E_EMBEDDING", memory.reembed)
         self.assertEqual([self.memory().reembed(), self.memory().reembed()], [len(bad), 0])
+
+    def test_reembedding_waits_for_a_rate_limit_and_a_search_does_not(self):
+        def embed(texts):
+            sizes.append(len(texts))
+            if len(texts) > 2 or len(sizes) == 4:
+                raise urllib.error.HTTPError("", 429, "", {"Retry-After": pause}, None)
+            return topics(texts)
+
+        self.store.memories.insert_many({"user": "ann", "text": f"tea {n}"} for n in range(4))
+        sizes, pause, memory = [], "900", self.memory(embed)
+        for _ in range(2):
+            with self.assertWarns(LockstepWarning):
+                self.assertTrue(memory.recall("tea"))
+        self.assertEqual(sorted(sizes), [1, 1, 4])
+        sizes, pause = [], "0"
+        self.assertEqual(self.memory(embed).reembed(), 4)
+        self.assertEqual(sizes, [4, 4, 2, 2, 2])
 
     def test_reembedding_passes_refused_and_changed_texts(self):
         def embed(texts):

@@ -3,12 +3,14 @@ import type { Document } from "bson";
 import type { Collection } from "./collection";
 import { BATCH_TEXTS, type Embedder } from "./embedder";
 import { hasCode } from "./errors";
+import { askedPauseMs, Pacing } from "./pacing";
 
 const CATCH_UP_MS = 1000;
 const RECHECK_MS = 60_000;
 const SCOPES_MAX = 10_000;
 // For each owner and scope, the model that it was last checked for, and when. A check reads the whole scope.
 const checksByOwner = new WeakMap<object, Map<string, { model: string; at: number; done: Promise<void> }>>();
+const pacings = new WeakMap<Embedder, Pacing>();
 
 /** Emits a warning and returns its text. */
 export function warn(effect: string, cause?: unknown): string {
@@ -39,12 +41,31 @@ export class Reembedding {
     const deadline = performance.now() + milliseconds;
     const batch: Document[] = [];
     let count = 0;
+    const pacing = pacings.get(this.embedder) ?? new Pacing();
+    pacings.set(this.embedder, pacing);
+    // False: a search would have to wait.
+    const drain = async () => {
+      while (batch.length) {
+        const pause = pacing.millisecondsLeft();
+        if (pause && milliseconds < Infinity) return false;
+        if (pause) await new Promise((resolve) => setTimeout(resolve, pause));
+        const some = batch.slice(0, pacing.batchSize);
+        try {
+          count += await this.embedWhatWorks(some);
+          pacing.succeeded();
+          batch.splice(0, some.length);
+        } catch (error) {
+          if (!pacing.failed(error, some.length)) throw error;
+        }
+      }
+      return true;
+    };
     for await (const document of this.collection.find(stale, { projection: { [this.source]: 1 }, batchSize: BATCH_TEXTS })) {
       if (count && performance.now() > deadline) return { count, finished: false };
-      if (batch.push(document) === BATCH_TEXTS) count += await this.embedWhatWorks(batch.splice(0));
+      if (batch.push(document) === BATCH_TEXTS && !(await drain())) return { count, finished: false };
     }
-    if (batch.length) count += await this.embedWhatWorks(batch);
-    return { count, finished: true };
+    const finished = await drain();
+    return { count, finished };
   }
 
   /** Does a bounded part of the work before a search. Failures become warnings. Concurrent searches of an owner share the work. */
@@ -71,7 +92,7 @@ export class Reembedding {
     try {
       return await this.embed(batch);
     } catch (error) {
-      if (!hasCode(error, "E_EMBEDDING")) throw error;
+      if (!hasCode(error, "E_EMBEDDING") || askedPauseMs(error) !== undefined) throw error;
       await this.embedder.documents(["test"], this.length); // throws if the fault is not in the texts
       let count = 0;
       if (batch.length === 1) warn(`the document ${batch[0]._id} was not embedded`, error);

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Callable
 
 from ._connection import Connection, Document
+from ._pacing import Pacing, asked_pause
 from .cursor import CommandCursor
 from .embedder import BATCH_TEXTS, Embedder, EmbeddingError
 from .errors import LockstepError, LockstepWarning
@@ -18,6 +19,7 @@ _RECHECK_SECONDS = 60
 _SCOPES_MAX = 10_000
 # For each scope, the model that it was last checked for, and when. A check reads the whole scope.
 _checks: weakref.WeakKeyDictionary[Connection, dict[str, tuple[str, float]]] = weakref.WeakKeyDictionary()
+_pacings: weakref.WeakKeyDictionary[Embedder, Pacing] = weakref.WeakKeyDictionary()
 
 
 def warn(message: str) -> None:
@@ -45,11 +47,22 @@ class Reembedding:
         """Returns the number of embedded documents, and whether it reached the end. Each batch is kept if a later one fails."""
         stale = {**self.scope, self.source: {"$type": "string", "$ne": ""}, "vectorModel": {"$ne": self.embedder.model}}
         deadline, count = time.monotonic() + seconds, 0
+        pacing = _pacings.setdefault(self.embedder, Pacing())
+        rest: list[Document] = []
         with self._find(stale, self.source, batchSize=BATCH_TEXTS) as cursor:
-            while batch := cursor.to_list(BATCH_TEXTS):
-                if count and time.monotonic() > deadline:
+            while rest := rest or cursor.to_list(BATCH_TEXTS):
+                if (count and time.monotonic() > deadline) or (pacing.seconds_left() and seconds < math.inf):
                     return count, False
-                count += self._embed_what_works(batch)
+                time.sleep(pacing.seconds_left())
+                batch = rest[:pacing.batch_size]
+                try:
+                    count += self._embed_what_works(batch)
+                except EmbeddingError as error:
+                    if not pacing.failed(error, len(batch)):
+                        raise
+                else:
+                    pacing.succeeded()
+                    del rest[:len(batch)]
         return count, True
 
     def catch_up(self) -> None:
@@ -76,6 +89,8 @@ class Reembedding:
         try:
             return self._embed(batch)
         except EmbeddingError as error:
+            if asked_pause(error) is not None:
+                raise
             self.embedder.documents(["test"], self.length)  # raises if the fault is not in the texts
             if len(batch) == 1:
                 warn(f"the document {batch[0]['_id']!r} was not embedded: {error}")

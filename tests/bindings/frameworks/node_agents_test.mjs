@@ -23,6 +23,18 @@ const embedderOf = (embed, options) => new Embedder({ model: "a", embed, timeout
 const memoryOf = (store, ...embedding) => store.memory({ user: "ann", embedder: embedderOf(...embedding) });
 const said = (content) => ({ role: "user", content });
 
+test("reembed waits for a rate limit and skips nothing", async (t) => {
+  const store = await fresh(t);
+  await store.collection("memories").insertMany([1, 2, 3, 4].map((n) => ({ user: "ann", text: `tea ${n}` })));
+  const sizes = [];
+  const embed = (texts) => {
+    if (sizes.push(texts.length) !== 4 && texts.length <= 2) return topics(texts);
+    throw Object.assign(new Error("slow down"), { status: 429, headers: { "retry-after": "0" } });
+  };
+  assert.equal(await memoryOf(store, embed).reembed(), 4);
+  assert.deepEqual(sizes, [4, 4, 2, 2, 2]);
+});
+
 test("a new model embeds its scope again, except for a text that it refuses", async (t) => {
   const store = await fresh(t);
   const { id } = await memoryOf(store, topics).remember("Likes milk");
