@@ -8,6 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cli/simulate/troubled_receivers.h"
 #include "examples/job-queue/job_queue.h"
 #include "framework/edge/http/http_client.h"
 #include "sim/scenario/scenario_workload.h"
@@ -29,8 +30,13 @@ constexpr Command<uint64_t, Empty> kRemind{"remind"};
 // Adds what the example does not use: authorization, and scans over a command's own changes.
 class SimulatedQueue final : public jobs::JobQueue {
  public:
-  explicit SimulatedQueue(uint32_t version) : JobQueue(version, "http://hooks/") {
+  SimulatedQueue(uint32_t version, const std::shared_ptr<TroubledReceivers>& receivers)
+      : JobQueue(version, "http://hooks/") {
     Handle(kToggleMark, Toggle);
+    Handle(TroubledReceivers::kSend, TroubledReceivers::Send);
+    Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
+      return receivers->Deliver(delivery, notice);
+    });
     Handle(kRemind, [](Transaction& tx, uint64_t id) {
       kReminder.Set(tx, id, Milliseconds(static_cast<int64_t>(id % 997)));
       return Empty();
@@ -226,7 +232,7 @@ void AskStandardService(Scenario& run, Turn& turn) {
     run.Fail(absl::StrCat("a wrong response: ", method));
 }
 
-void SetUpQueue(const sim::World& world, Scenario& run) {
+void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario& run) {
   auto& model = run.Make<QueueModel>(world);
   run.client_options().token = kQueueToken;
   run.AddAction([&](Turn& turn) {
@@ -234,6 +240,7 @@ void SetUpQueue(const sim::World& world, Scenario& run) {
     if (dice < 25) return WorkOnJob(turn);
     if (dice < 32) return EnqueueAsJson(run, turn);
     if (dice < 37) return AskStandardService(run, turn);
+    if (dice < 39) return receivers.SendBatch(turn);
     turn.Send(DrawQueueOperation(turn)).IgnoreError();
   });
   run.OnCommand([&](std::string_view command, std::string_view result, const auto&) {
@@ -248,18 +255,21 @@ void SetUpQueue(const sim::World& world, Scenario& run) {
     return 200;
   });
   run.Eventually([&] { return Demand(model.has_delivered_all(), "a timer or a message is lost"); });
+  receivers.SetUp(run, [&] { return model.has_delivered_all(); });
 }
 
 }  // namespace
 
 std::unique_ptr<sim::Workload> MakeServiceWorkload(sim::World& world) {
-  sim::ScenarioPlan plan{std::make_shared<SimulatedQueue>(2), nullptr, {[&world](Scenario& run) {
-                           SetUpQueue(world, run);
-                         }}};
+  const auto receivers = std::make_shared<TroubledReceivers>();
+  sim::ScenarioPlan plan{
+      std::make_shared<SimulatedQueue>(2, receivers), nullptr, {[&world, receivers](Scenario& run) {
+        SetUpQueue(world, *receivers, run);
+      }}};
   // Those profiles have an operator of their own.
   const bool has_operator = world.rates().member_change_every_ns > 0 || world.rates().upgrades > 0;
   if (!has_operator && world.draws().Chance("shape.service_upgrade", 0, sim::kMillion / 2))
-    plan.old_service = std::make_shared<SimulatedQueue>(1);
+    plan.old_service = std::make_shared<SimulatedQueue>(1, receivers);
   return sim::MakeScenarioWorkload(world, plan);
 }
 

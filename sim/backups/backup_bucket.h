@@ -22,7 +22,8 @@ struct BackupBucket final {
     std::string bytes;
     uint64_t owner = 0;
     bool is_corrupt = false;
-    std::string sent{};  // `bytes` before any corruption
+    std::string sent{};             // `bytes` before any corruption
+    bool has_ended_upload = false;  // a multipart upload lasted until this file was stored
   };
 
   // `owner` stands for a cluster. The result borrows the bucket.

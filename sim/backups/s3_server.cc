@@ -36,7 +36,30 @@ std::string ParameterOf(const edge::HttpRequest& request, const char* name) {
 
 }  // namespace
 
+edge::HttpResponse AfterWhiteSpace(edge::HttpResponse response, int seconds) {
+  response.more = [body = std::exchange(response.body, {}),
+                   seconds](Fiber& fiber) mutable -> std::optional<std::string> {
+    if (seconds < 0) return std::nullopt;
+    if (seconds-- == 0) return body;
+    fiber.SleepFor(Seconds(1));
+    return " ";
+  };
+  return response;
+}
+
+std::optional<edge::HttpResponse> S3Server::DrawRefusal(MonoTime now) {
+  if (DrawFault(200)) return S3Error(400, "RequestTimeout");
+  if (DrawFault(400)) throttles_until_ = now + Seconds(2);
+  if (now >= throttles_until_) return std::nullopt;
+  edge::HttpResponse response = S3Error(503, "SlowDown");
+  if (DrawFault(8)) response.headers.Add("Retry-After", "1");
+  return response;
+}
+
 edge::HttpResponse S3Server::Handle(Fiber& fiber, const edge::HttpRequest& request) {
+  if (auto refusal = DrawRefusal(fiber.now())) return *std::move(refusal);
+  if (request.method == "PUT" && !request.headers.Find("Content-MD5"))
+    return S3Error(400, "InvalidRequest");
   Response response = Route(fiber, request);
   if (response.ok()) return *std::move(response);
   if (absl::IsNotFound(response.status())) return S3Error(404, "NoSuchKey");
@@ -119,14 +142,21 @@ S3Server::Response S3Server::ContinueUpload(Fiber& fiber, const std::string& id,
     response.headers.Add("ETag", tag);
     return response;
   }
-  const Multipart upload = std::move(uploads_.extract(id).mapped());
   marks::Sometimes(request.method == "DELETE", kMarkMultipartAborted);
-  if (request.method == "DELETE") return edge::HttpResponse{204, {}, ""};
+  if (request.method == "DELETE") {
+    uploads_.erase(id);
+    return edge::HttpResponse{204, {}, ""};
+  }
+  const Multipart upload = uploads_.at(id);
   std::string bytes;
   for (const std::string_view part : backups::XmlElements(request.body, "Part"))
     bytes += upload.parts.at(backups::XmlText(part, "ETag"));
   marks::Reach(kMarkMultipartCompleted);
-  return PutObject(fiber, upload.key, bytes);
+  ASSIGN_OR_RETURN(edge::HttpResponse response, PutObject(fiber, upload.key, bytes));
+  if (uploads_.erase(id) == 1 && bucket_.files.contains(upload.key))
+    bucket_.files.at(upload.key).has_ended_upload = true;
+  if (DrawFault(10)) return S3Error(504, "GatewayTimeout");
+  return DrawFault(20) ? AfterWhiteSpace(response, 2) : response;
 }
 
 }  // namespace lockstep::sim

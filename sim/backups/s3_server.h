@@ -6,21 +6,26 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "framework/backups/target.h"
 #include "framework/edge/http/http_types.h"
+#include "sim/backups/backup_bucket.h"
 
 namespace lockstep::sim {
 
+// Sends a space each second before the body, as a slow CompleteMultipartUpload does.
+edge::HttpResponse AfterWhiteSpace(edge::HttpResponse response, int seconds);
+
 // Serves one bucket, named by the Host header. It checks no signature: e2e_backup_s3 does that with
-// a real server.
+// a real server. The bucket has Object Lock. While it has faults, the server also throttles.
 class S3Server final : public edge::HttpHandler {
  public:
-  // `target` must allow concurrent calls. A listing has at most `page_keys` keys.
-  S3Server(std::unique_ptr<backups::Target> target, size_t page_keys)
-      : target_(std::move(target)), page_keys_(page_keys) {}
+  // Borrows the bucket. A listing has at most `page_keys` keys.
+  S3Server(BackupBucket& bucket, uint64_t owner, size_t page_keys)
+      : bucket_(bucket), target_(bucket.Connect(owner)), page_keys_(page_keys) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override;
@@ -32,6 +37,8 @@ class S3Server final : public edge::HttpHandler {
     std::map<std::string, std::string> parts{};  // by ETag
   };
 
+  bool DrawFault(uint64_t rarity) { return bucket_.random.Below(rarity) < bucket_.fault_percent; }
+  std::optional<edge::HttpResponse> DrawRefusal(MonoTime now);
   Response Route(Fiber& fiber, const edge::HttpRequest& request);
   Response PutObject(Fiber& fiber, const std::string& key, const std::string& bytes);
   Response GetObject(Fiber& fiber, const std::string& key, const edge::HttpRequest& request);
@@ -39,10 +46,12 @@ class S3Server final : public edge::HttpHandler {
   Response ListUploads() const;
   Response ContinueUpload(Fiber& fiber, const std::string& id, const edge::HttpRequest& request);
 
+  BackupBucket& bucket_;
   const std::unique_ptr<backups::Target> target_;
   const size_t page_keys_;
   std::map<std::string, Multipart> uploads_;  // by id
   uint64_t last_id_ = 0;
+  MonoTime throttles_until_;
 };
 
 }  // namespace lockstep::sim

@@ -11,6 +11,7 @@
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/edge/http/http_server.h"
 #include "sim/backups/backup_bucket.h"
+#include "sim/backups/patience_oracle.h"
 #include "sim/backups/s3_server.h"
 
 namespace lockstep::sim {
@@ -28,7 +29,7 @@ std::unique_ptr<backups::Target> ConnectToS3(runtime::Environment& environment) 
 }
 
 void ServeS3(Fiber& fiber, runtime::Environment& environment, BackupBucket& bucket) {
-  S3Server handler(bucket.Connect(kOwnCluster), 2 + bucket.random.Below(8));
+  S3Server handler(bucket, kOwnCluster, 2 + bucket.random.Below(8));
   const auto listener = environment.network.Listen(kS3Address).value();
   edge::HttpServer(environment.scheduler, environment.trace, handler).Serve(fiber, *listener);
 }
@@ -75,7 +76,8 @@ class BackedUpWorkload final : public Workload {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);
       if (!has_relatives_) has_relatives_ = AddBackupsOfRelatives(bucket_);
-      return uses_s3_ ? ConnectToS3(environment) : bucket_.Connect(kOwnCluster);
+      return uses_s3_ ? CheckPatience(ConnectToS3(environment), bucket_)
+                      : bucket_.Connect(kOwnCluster);
     };
   }
 
