@@ -9,6 +9,7 @@
 
 #include "framework/base/check.h"
 #include "framework/edge/http/http_message.h"
+#include "framework/edge/http/retry_policy.h"
 
 namespace {
 
@@ -73,5 +74,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     (void)one.request.Parameter("a").status();
     CheckWrittenOut(one.request);
   }
+  lockstep::edge::HttpHeaders headers;
+  headers.Add("Retry-After", bytes);
+  const lockstep::Duration pause = lockstep::edge::RetryAfter(headers, lockstep::WallTime());
+  CHECK(pause.count() >= 0 && pause <= lockstep::edge::kRetryAfterMax);
   return 0;
 }

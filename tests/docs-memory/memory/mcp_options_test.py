@@ -30,6 +30,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         status, body = self.answer(request)
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
+        if status == 429:
+            self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
         self.wfile.write(body.encode())
 
@@ -38,6 +40,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 404, "wrong path or key"
         if isinstance(self.server.fault, tuple):
             return self.server.fault
+        if callable(self.server.fault) and (refusal := self.server.fault(request["input"])):
+            return refusal
         if any(len(text) > 1000 or "poison" in text for text in request["input"]):
             return 400, "refused input"
         padding = [0.01] * (len(request["model"]) + (self.server.fault == "longer"))
@@ -155,6 +159,38 @@ class Options(unittest.TestCase):
             self.mock.fault = None
             self.await_embedded()
             self.assertEqual(self.call("summary")["vectorLengths"], [3])
+
+    def test_only_a_refusal_cuts_a_text_and_that_is_reported(self):
+        def answer(texts):
+            if texts == ["probe"]:
+                return None
+            if len(texts) > 2 or next(failures, False):
+                return status, "not now"
+            embedded.extend(texts)
+            return None
+
+        flags, notes = self.endpoint(), [f"note{i} " * 100 + "end" for i in range(4)]
+        self.mock.fault, self.mock.retry_after = answer, "0"
+        with self.serve():
+            for text in notes:
+                self.call("remember", text=text)
+        for status in 429, 500, 503, 403:
+            embedded, failures = [], iter([True, True, False, True])
+            with self.serve(*flags, f"m{status}"):
+                self.await_embedded()
+            self.assertCountEqual(embedded, notes)
+        self.mock.fault = lambda texts: max(map(len, texts)) > 400 and (500, "input is too large to process")
+        with self.serve(*flags, "small"):
+            self.await_embedded()
+            self.assertIn("only the first 301 bytes", self.call("summary")["embedding"]["lastError"])
+
+    def test_nothing_is_sent_within_retry_after(self):
+        flags, requests = self.endpoint(), []
+        self.mock.fault, self.mock.retry_after = lambda texts: requests.append(texts) or (429, "wait"), "3000"
+        with self.serve(*flags, "m"):
+            self.assertIn("HTTP 429", self.call("remember", text="tea")["warning"])
+            self.assertEqual(self.texts("recall", query="tea"), ["tea"])
+        self.assertEqual(len(requests), 1)
 
     def test_a_hung_model_delays_neither_memory_nor_exit(self):
         flags = [*self.endpoint(), "m", "--embedding-timeout-ms"]
