@@ -11,11 +11,14 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/hub_read.h"
+#include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/replica/time_jumps.h"
 
 namespace lockstep::docs {
 namespace {
@@ -32,6 +35,8 @@ absl::Status Exchange(Fiber& fiber, bool restores, machine::StoreTransaction& st
     const auto iterator = store.NewIterator(column);
     for (iterator->Seek(fiber, ""); iterator->Valid(); iterator->Next(fiber)) {
       const std::string key(iterator->key());
+      // This stands for the administrator, who raises it again when a store asks for that.
+      if (key == kRevisionClockKey) continue;
       const bool is_backup = key[0] == kBackup;
       if (is_backup == restores) rows.emplace(key, iterator->value());
       if (is_backup != restores) store.Delete(column, key);
@@ -49,7 +54,8 @@ absl::Status WipeHub(Fiber& fiber, machine::StoreTransaction& store) {
     for (row->Seek(fiber, ""); row->Valid(); row->Next(fiber)) {
       const std::string key(row->key());
       const bool is_setting =
-          column == Column::kPrimary && (key.starts_with(TokenKey("")) || key == kPolicyKey);
+          column == Column::kPrimary &&
+          (key.starts_with(TokenKey("")) || key == kPolicyKey || key == kRevisionClockKey);
       if (!is_setting && key[0] != kBackup) store.Delete(column, key);
     }
     RETURN_IF_ERROR(row->status());
@@ -95,6 +101,7 @@ class HubWatch::Machine final : public machine::StateMachine {
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override {
     machine::StoreTransaction& store = context.store();
+    watch_.NoteTime(context);
     const auto call = ParseDocument(command);
     const std::string what = call.ok() ? Fields(call->view()).StringOr("c", "") : std::string();
     if (what.starts_with("test."))
@@ -217,13 +224,25 @@ bool HubWatch::IsFirst(uint64_t index) {
   return true;
 }
 
+void HubWatch::NoteTime(const machine::ApplyContext& context) {
+  if (context.index() <= times_.index) return;
+  times_.index = context.index();
+  const int64_t now_ms = context.time().ns / 1'000'000;
+  if (const int64_t back_ms = std::exchange(times_.last_ms, now_ms) - now_ms; back_ms > 0) {
+    marks::Reach({"hub.time_set_back"});
+    times_.revision_lead_ms += back_ms + static_cast<int64_t>(kClockSkewMsMax);
+  }
+  times_.may_go_back = context.protocol_version() >= replica::kGroupTimeVersion;
+}
+
 void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_t now_ms) {
   const auto push = DecodePushRequest(request);
   const auto told = DecodeReply(reply);
   if (!push.ok() || !told.ok() || push->space != space_) return;
   const auto error = told->body.Find("error");
   // A delayed attempt of such a push would be accepted later, beside the change's new revision.
-  if (error && FindField(*error, "code")->string() == "E_CLOCK_SKEW")
+  if (error && times_.revision_lead_ms == 0 &&
+      FindField(*error, "code")->string() == "E_CLOCK_SKEW")
     Fail(absl::StrCat("node ", HexOf(push->node), " pushed a revision that is ahead of the hub"));
   if (told->status != 200) return;
   const auto answer = DecodePushAnswer(told->body.view());
@@ -401,6 +420,7 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
         grave.sequence = deleted->second.sequence;
     } else {
       ++expired_;
+      times_.last_expiry_ms = std::max(times_.last_expiry_ms, fate.tombstone.time_ms);
       versions.emplace(fate.rev, fate.tombstone);
     }
   }

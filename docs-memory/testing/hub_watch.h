@@ -56,6 +56,16 @@ class HubWatch final {
   // A store has just been opened: it is at least where the hub was told that it is. "": it is.
   std::string CheckTold(const ReadState& state) const;
 
+  // What became of the hub's time.
+  struct Times final {
+    uint64_t index = 0;            // of the last command
+    int64_t last_ms = 0;           // its time
+    int64_t last_expiry_ms = 0;    // the latest time by which a document was deleted
+    int64_t revision_lead_ms = 0;  // the most that going back can have left revisions ahead
+    bool may_go_back = false;      // by the agreed protocol version
+  };
+  const Times& times() const { return times_; }
+
  private:
   class Machine;
   class Door;
@@ -76,6 +86,7 @@ class HubWatch final {
   void Fail(const std::string& text) {
     if (failure_.empty()) failure_ = text;
   }
+  void NoteTime(const machine::ApplyContext& context);
   void CheckGrave(const std::string& tenant, const std::string& id, const Edit& edit);
   void CheckLife(const std::string& tenant, const std::string& id, const Edit& edit);
   void NotePush(std::string_view request, std::string_view reply, int64_t now_ms);
@@ -92,6 +103,7 @@ class HubWatch final {
 
   const std::string space_;
   uint64_t index_ = 0;
+  Times times_;
   std::map<std::string, HubTruth> ever_;
   Undone undone_;
   std::set<Revision> ever_undone_;

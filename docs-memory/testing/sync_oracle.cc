@@ -258,7 +258,8 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
 std::string SyncOracle::CheckVersion(const std::string& tenant, const HubTruth::Version& version,
                                      const HubTruth::One& ever) const {
   const Revision& rev = version.head.rev;
-  if (static_cast<int64_t>(rev.ms) - version.time_ms > static_cast<int64_t>(kClockSkewMsMax) + 1)
+  if (static_cast<int64_t>(rev.ms) - revision_lead_ms_ - version.time_ms >
+      static_cast<int64_t>(kClockSkewMsMax) + 1)
     return absl::StrCat("the hub took ", rev.ToText(), " at ", version.time_ms, " ms");
   if (version.erases) return {};
   if (rev.node == 0 && !version.is_returned) {

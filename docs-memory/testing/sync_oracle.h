@@ -91,6 +91,8 @@ class SyncOracle final {
   void ExpectSchemas() { has_schemas_ = true; }
   // The hub forgets what was deleted: who knew nothing of it may begin it anew.
   void ExpectPurges() { has_purges_ = true; }
+  // The hub's time went back, so its revisions may be that far ahead of it.
+  void ExpectRevisionLead(int64_t ms) { revision_lead_ms_ = ms; }
   // Only documents with these ids may leave a store without a deletion. The set outlives the
   // oracle's checks.
   void WatchPurges(const std::set<std::string>& ids) { purged_ids_ = &ids; }
@@ -122,6 +124,7 @@ class SyncOracle final {
   std::set<std::string> lost_;
   std::map<std::string, std::set<std::string>> carried_;  // marks, by store
   std::set<std::string> forgiven_;
+  int64_t revision_lead_ms_ = 0;
   const std::set<std::string>* purged_ids_ = nullptr;
   bool has_restores_ = false;
   bool has_purges_ = false;

@@ -130,7 +130,10 @@ class Universe final {
       if (restores_often()) HoldAnswers(*edge);
     }
     PlanDisks();
-    if (has_writers()) BootWriters();
+    // Until its upgrade is finished, a hub forgets request ids when its time jumps by a day.
+    const bool forgets_ids = mixes_versions() && world_.rates().wrong_clock_every_ns > 0;
+    if (has_writers() && !forgets_ids) BootWriters();
+    if (jumps()) PlanJump();
     if (listening_ != nullptr) {
       listening_->Boot([this](Fiber& fiber, runtime::Environment& env) {
         listener_.Live(fiber, env, admin_.TokenOf("ours"));
@@ -219,6 +222,8 @@ class Universe final {
   bool has_writers() const { return options_.seed >= kFirstSeedWithHubWriters; }
   // Nodes of the hub start as the older release now and then.
   bool mixes_versions() const { return has_writers() && options_.seed % 10 == 7; }
+  // All clocks of the hub are an hour to two years ahead for some seconds.
+  bool jumps() const { return has_writers() && options_.seed % 5 == 3; }
   bool shares_indexes() const { return has_writers() && options_.seed % 2 == 0; }
 
   void BootWriters() {
@@ -263,8 +268,26 @@ class Universe final {
           &sim::FaultRates::cloned_disk_every_ns, &sim::FaultRates::wrong_clock_every_ns}) {
       rates.*interval /= 5;
     }
-    // Until its upgrade is finished, a hub forgets request ids when its clock jumps by a day.
-    if (mixes_versions()) rates.wrong_clock_every_ns = 0;
+    if (jumps()) rates.wrong_clock_every_ns = rates.clock_step_every_ns = 0;
+  }
+
+  void SetHubClocks(Duration error) {
+    for (const auto& node : cluster_.nodes()) node->clock().StepWall(error - hub_clock_error_);
+    hub_clock_error_ = error;
+  }
+  void PlanJump() {
+    const Duration delay = Milliseconds(static_cast<int64_t>(500 + rare_.Below(4000)));
+    world_.After(delay, {operator_->id(), sim::EventKind::kNemesis, 0}, [this] {
+      if (is_healed_) return;
+      if (hub_clock_error_ > Duration(0)) return SetHubClocks(Duration(0));
+      if (watch_.times().may_go_back) SetHubClocks(Seconds(int64_t{3600} << rare_.Below(15)));
+      PlanJump();
+    });
+  }
+  void CheckJumpIsUndone() {
+    const int64_t latest_ms = (sim::TrueWallTime(world_) + Seconds(120)).ns / 1'000'000;
+    if (watch_.times().last_ms > latest_ms) Fail("the hub keeps the time of its wrong clocks");
+    if (watch_.times().last_expiry_ms > latest_ms) Fail("the hub deleted by its wrong clocks");
   }
 
   sim::SimNode* AddMachine(uint64_t id, const std::string& name) {
@@ -418,6 +441,7 @@ class Universe final {
 
   void Heal() {
     is_healed_ = true;
+    SetHubClocks(Duration(0));
     requests_max_ = Requests() + kRequestsToRest;
     disks_.Heal();
     world_.rates().power_loss_in_operation_ppm = 0;
@@ -496,6 +520,8 @@ class Universe final {
     // (What a store pushed before it went back may still be under way within the hub.)
     // After a rollback, a store looks quiet until its long poll ends.
     if (copies() || rolls_back()) fiber.SleepFor(Seconds(20));
+    // Any command shows the hub's time.
+    if (jumps()) admin_.Insist(fiber, environment, "/v1/revision-clock", R"({"at_least_ms": 0})");
     // (What ends soon ends first.)
     for (int i = 0; i < 20 && admin_.HasEnding(fiber, environment); ++i) fiber.SleepFor(Seconds(1));
     while (!AllQuiet()) fiber.SleepFor(Milliseconds(300));
@@ -545,6 +571,8 @@ class Universe final {
   }
 
   void CheckHub(sim::VirtualTime limit) {
+    if (jumps()) CheckJumpIsUndone();
+    oracle_.ExpectRevisionLead(watch_.times().revision_lead_ms);
     for (const char* tenant : {"ours", "other"}) {
       const auto ever = watch_.ever().find(tenant);
       const HubTruth nothing;
@@ -657,6 +685,7 @@ class Universe final {
   uint64_t restore_at_ = 0;
   uint64_t interruptions_left_ = 4;  // once all is healed
   uint64_t requests_max_ = 0;        // then
+  Duration hub_clock_error_{0};
   bool is_healed_ = false;
   bool is_audited_ = false;
   std::vector<std::unique_ptr<sim::SimNode>> machines_;

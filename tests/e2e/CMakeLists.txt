@@ -96,6 +96,7 @@ lockstep_e2e(docs_sync)
 if(NOT LOCKSTEP_SANITIZE)  # it loads the library into an interpreter
   lockstep_e2e(docs_share)
   lockstep_e2e(docs_lost_hub)
+  lockstep_e2e(wrong_clocks)
   lockstep_e2e(docs_devices)
   lockstep_e2e(moved_directories)
 endif()

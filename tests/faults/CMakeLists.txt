@@ -6,3 +6,7 @@ target_link_options(failing_files INTERFACE -Wl,--no-as-needed)
 # A sanitizer's interceptors call it, and ThreadSanitizer does not see the locks that are taken inside them.
 set_source_files_properties(failing_files.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=all SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 set_target_properties(failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
+add_library(shifted_clock SHARED shifted_clock.cc)
+target_link_libraries(shifted_clock PRIVATE lockstep_flags)
+set_target_properties(shifted_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

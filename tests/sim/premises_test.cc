@@ -8,6 +8,7 @@
 #include "framework/members/envelope.h"
 #include "ranges/proto/partition.pb.h"
 #include "sim/cluster/premises/group_premises.h"
+#include "sim/cluster/time_bound.h"
 #include "system/stamp_clock.h"
 #include "system/testing/lock_monitor.h"
 
@@ -26,6 +27,12 @@ raft::Entry CommandAt(uint64_t index, int64_t stamp) {
   entry.index = raft::Index(index);
   entry.timestamp_ns = stamp;
   return entry;
+}
+
+TEST(TimeBound, OneClockDoesNotExcuseAJump) {
+  const Duration hour = Seconds(3600);
+  EXPECT_EQ(OracleOf(CheckTimeBound(hour, {{}, hour, {}}, Seconds(60))), "group time");
+  EXPECT_FALSE(CheckTimeBound(hour, {hour, {}, hour}, Seconds(60)));
 }
 
 TEST(GroupPremises, ANumberNamesOneCommandAndAClosedSessionStaysClosed) {

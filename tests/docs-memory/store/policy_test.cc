@@ -25,6 +25,31 @@ size_t VersionsOf(Fiber& fiber, Store& store, const std::string& collection) {
   return versions.ok() ? versions->size() : 0;
 }
 
+TEST(Policy, AClockThatJumpsAheadDeletesNothingForADay) {
+  const Duration day = Seconds(86'400);
+  Device device;
+  const auto live = [&](Duration step, const char* write, const char* visible) {
+    device.universe.node(1).clock().StepWall(step);
+    device.Live([&](Fiber& fiber, Store& store) {
+      Collection c(store, "c");
+      ASSERT_TRUE(c.SetPolicy(fiber, {.expire_after_ms = 30 * day / Milliseconds(1)}).ok());
+      ASSERT_TRUE(c.InsertOne(fiber, Document{{"_id", Value(write)}}).ok());
+      fiber.SleepFor(Seconds(2));
+      EXPECT_EQ(IdsOf(fiber, store, "{}"), visible);
+      FindOptions then;
+      then.as_of_ms = store.now_ms();
+      EXPECT_EQ(IdsOf(fiber, store, "{}", then), visible);
+    });
+  };
+  live({}, "a", "a");
+  live(365 * day, "b", "b");
+  live({}, "c", "b c");
+  live(-365 * day, "d", "a b c d");
+  live(1000 * day, "e", "e");
+  live(day, "f", "e f");
+  live(-1000 * day, "g", "e f g");
+}
+
 TEST(Policy, ACollectionMayForgetSoonerThanTheStore) {
   Device device;
   device.options.maintenance_interval = Milliseconds(20);

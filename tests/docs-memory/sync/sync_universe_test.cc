@@ -206,6 +206,15 @@ TEST(SyncUniverse, ClientsOfTheJsonApiLoseAndDoubleNothing) {
   EXPECT_GT(all.hub_replays, 15u);
 }
 
+TEST(SyncUniverse, AJumpOfAllHubClocksIsUndone) {
+  for (uint64_t offset = 3; offset < 100; offset += 5) {
+    const SyncUniverseReport report = RunSyncUniverse({.seed = kFirstSeedWithHubWriters + offset});
+    ASSERT_EQ(report.failure, "");
+    if (report.reached.contains("hub.time_set_back")) return;
+  }
+  FAIL() << "the hub's time never went back";
+}
+
 TEST(SyncUniverse, FindsBugsOfTheJsonApiAndOfSyncedIndexes) {
   const auto failure = [](mutant::Id id, uint64_t offset, uint64_t step = 1) {
     const uint64_t first = kFirstSeedWithHubWriters + offset;
