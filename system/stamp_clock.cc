@@ -34,7 +34,7 @@ std::string RaiseBoundCommand(int64_t bound) {
 bool StampClock::DelaysJump(replica::Replica& replica, WallTime clock) {
   const WallTime trusted = std::max(WallTime{next_}, replica.clock_accepted_at());
   if (clock - trusted <= kSoleJumpMax || replica.raft().configuration().voters.size() > 1) {
-    delayed_since_.reset();
+    if (std::exchange(delayed_since_, std::nullopt)) wanted_.Set();
     return false;
   }
   if (!delayed_since_) delayed_since_ = next_at_;
@@ -43,10 +43,8 @@ bool StampClock::DelaysJump(replica::Replica& replica, WallTime clock) {
 
 Duration StampClock::LeadOverClocks(replica::Replica& replica) {
   if (term_ != replica.raft().term()) return Duration(0);
-  const WallTime clock = replica.ReadTime().clock;
-  const Duration lead = WallTime{next_} + (clock_.Monotonic() - next_at_) - clock;
-  // Any other lag ends with the next bound.
-  return lead > Duration(0) || DelaysJump(replica, clock) ? lead : Duration(0);
+  Advance(replica);
+  return WallTime{next_} - replica.ReadTime().clock;
 }
 
 bool StampClock::IsPollDue(replica::Replica& replica) {
