@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
-#include "sim/cluster/time_bound.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/time_bound.h"
 
 namespace lockstep::sim {
 namespace {
@@ -36,8 +36,10 @@ void CheckLastTime(const raft::Raft& raft, const World& world, Cluster& cluster)
   std::vector<Duration> leads;
   leads.reserve(cluster.nodes().size());
   for (const auto& node : cluster.nodes()) leads.push_back(node->clock().greatest_lead());
-  const Duration lead = WallTime{raft.EntryAt(raft.last_index()).timestamp_ns} - TrueWallTime(world);
-  if (const auto broken = CheckTimeBound(lead, leads, Nanoseconds(world.now().ns))) cluster.oracle().Report(*broken);
+  const Duration lead =
+      WallTime{raft.EntryAt(raft.last_index()).timestamp_ns} - TrueWallTime(world);
+  if (const auto broken = CheckTimeBound(lead, leads, Nanoseconds(world.now().ns)))
+    cluster.oracle().Report(*broken);
 }
 
 }  // namespace
@@ -45,7 +47,8 @@ void CheckLastTime(const raft::Raft& raft, const World& world, Cluster& cluster)
 void Cluster::CheckBounds() {
   const std::vector<GroupId> groups = GroupsInUse();
   // Otherwise some leader may be a sole voter, or have peers that do not report their clocks.
-  const bool compares_clocks = shape_.nodes > 1 && shape_.spares == 0 && !shape_.mixes_versions && !shape_.upgrades;
+  const bool compares_clocks =
+      shape_.nodes > 1 && shape_.spares == 0 && !shape_.mixes_versions && !shape_.upgrades;
   for (auto& node : nodes_) {
     for (const GroupId group : groups) {
       replica::Replica* replica = ReplicaOf(*node, group);
