@@ -60,6 +60,11 @@ absl::StatusOr<Account> Transfer(Transaction& tx, Move move) {
 class Ledger final : public lockstep::Service {
  public:
   Ledger() : Service("ledger", Has("v2") ? 2 : 1) {
+    if (Has("declared")) {
+      Has("unsigned") ? Declare(kUnsignedBalances) : Declare(kBalances);
+      Declare(kJournal);
+      Declare(kTransfers);
+    }
     Handle(Command<Account, Account>{"ledger.Ledger/Open"}, Open);
     Handle(Query<Account, Account>{"ledger.Ledger/Get"}, Get);
     Handle(Command<Move, Account>{"ledger.Ledger/Transfer"}, Transfer);

@@ -72,7 +72,7 @@ TEST_F(TypedHandlers, AnErrorOrAMistakeIsNamedAndChangesNothing) {
   });
   Play([&] {
     EXPECT_TRUE(Fails(Call(kTry(0)), "ABORTED: no"));
-    EXPECT_TRUE(Fails(Call(kTry(1)), "of the table 'total' does not have the table's types"));
+    EXPECT_TRUE(Fails(Call(kTry(1)), "the table 'total' does not match the service's schema"));
     EXPECT_TRUE(Fails(Call(kTry(2)), "the timer 't' has no handler"));
     EXPECT_TRUE(Fails(Call(kTry(3)), "the outbox 'o' has no handler"));
     EXPECT_TRUE(Fails(Call(Command<std::string, int>{"try"}("x")), "the request is malformed"));

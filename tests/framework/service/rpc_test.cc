@@ -2,8 +2,12 @@
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/unknown_field_set.h>
 
+#include <cmath>
+
 #include "absl/strings/substitute.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/gateway/json_form.h"
+#include "framework/gateway/message_json.h"
 #include "notes.pb.h"
 #include "tests/framework/service/test_cluster.h"
 
@@ -20,6 +24,7 @@ class Rpcs : public TestCluster {
              [](Transaction& tx, Note note) -> absl::StatusOr<Note> {
                if (note.id() != 0) return absl::NotFoundError("no such note");
                note.set_id(static_cast<uint64_t>(Increment(tx, 1)));
+               if (note.text() == "due in ms") note.mutable_due()->set_seconds(1'900'000'000'000);
                return note;
              });
     }
@@ -113,6 +118,89 @@ TEST_F(Rpcs, WellKnownTypesHaveTheirFormAndSurviveAnyOther) {
         EXPECT_LT(Json(body).status, 500) << body;
       }
     }
+  });
+}
+
+Note InAny(const Note& inner) {
+  Note note;
+  note.mutable_attachment()->PackFrom(inner);
+  return note;
+}
+
+TEST_F(Rpcs, WhatHasNoJsonFormIsRefusedBeforeItTakesEffect) {
+  std::vector<Note> bad(6);
+  for (int i = 0; i < 1000; ++i) bad[0] = InAny(bad[0]);
+  bad[1].mutable_due()->set_nanos(-1);
+  (*bad[2].mutable_extra()->mutable_fields())["no kind"];
+  (*bad[3].mutable_extra()->mutable_fields())["a"].set_number_value(std::nan(""));
+  bad[4].mutable_attachment()->set_type_url("type.googleapis.com/Unknown");
+  bad[5] = InAny({});
+  bad[5].mutable_attachment()->set_value("\x12\x01\xc3");
+  Play([&] {
+    EXPECT_EQ(Grpc(Leader(), "/lockstep.Group/Agree", "8").message, "");
+    for (const Note& note : bad) {
+      EXPECT_EQ(Grpc(0, "/notes.Notes/Save", note.SerializeAsString()).code,
+                edge::GrpcCode::kInvalidArgument);
+      EXPECT_TRUE(Fails(Call(Command<Note, Note>{"notes.Notes/Save"}(note)), "INVALID_ARGUMENT"));
+    }
+    EXPECT_EQ(Json(R"({"text":"due in ms"})").status, 500);
+    EXPECT_EQ(Call(kTotal()).value(), 0);
+    const std::string empty = R"("extra":{"a":[{},[],null,"",0,false]}})";
+    EXPECT_EQ(Json("{" + empty).body, R"({"id":"1",)" + empty);
+  });
+}
+
+TEST_F(Rpcs, TheDeepestMessagesThatPassTheCheckCanBeRendered) {
+  const gateway::MessageJson json({.descriptors = "", .uses_linked_types = true});
+  const std::function<void(const Note&, Note&)> wrappers[] = {
+      [](const Note& inner, Note& outer) { *outer.mutable_parent() = inner; },
+      [](const Note& inner, Note& outer) { outer = InAny(inner); },
+      [](const Note& inner, Note& outer) {
+        *(*outer.mutable_extra()->mutable_fields())["a"].mutable_struct_value() = inner.extra();
+      },
+      [](const Note& inner, Note& outer) {
+        auto* list = (*outer.mutable_extra()->mutable_fields())["a"].mutable_list_value();
+        if (inner.has_extra()) *list->add_values() = inner.extra().fields().at("a");
+      }};
+  Play(
+      [&] {
+        for (const auto& wrap : wrappers) {
+          int levels = 0;
+          for (Note note; !gateway::JsonFlaw(*Note::descriptor(), note.SerializeAsString());
+               ++levels) {
+            EXPECT_TRUE(Note().ParseFromString(note.SerializeAsString())) << levels;
+            EXPECT_EQ(json.ToJson(*self, "notes.Note", note.SerializeAsString()).status(),
+                      absl::OkStatus())
+                << levels;
+            const Note inner = std::exchange(note, {});
+            wrap(inner, note);
+          }
+          EXPECT_GT(levels, 10);
+        }
+      },
+      0);
+}
+
+TEST_F(Rpcs, CostlyJsonIsRefusedBeforeItIsConverted) {
+  const auto nested = [](int levels, const char* rest) {
+    std::string any = "{}";
+    for (int i = 0; i < levels; ++i)
+      any = absl::StrCat(R"({"attachment":)", any,
+                         R"(,"\u0040type":"type.googleapis.com/notes.Note"})");
+    return absl::StrCat(R"({"attachment":)", any, rest, "}");
+  };
+  const std::string mask = absl::StrCat(
+      R"({"attachment":{"@type":"type.googleapis.com/google.protobuf.FieldMask","value":")",
+      std::string(1000, 'a'), "(", std::string(1000, ','), ")\"}}");
+  Play([&] {
+    const auto says = [&](const std::string& body, const char* text) {
+      return absl::StrContains(Json(body).body, text);
+    };
+    EXPECT_EQ(Json(nested(4, "")).status, 200);
+    EXPECT_TRUE(says(nested(5, ""), "the limit is 4 levels"));
+    EXPECT_TRUE(says(nested(5, R"(,"attachment":{})"), "the same key twice"));
+    EXPECT_TRUE(says(mask, "field masks exceed"));
+    EXPECT_EQ(Json("not JSON", "Authorization", "Bearer banned").status, 403);
   });
 }
 
