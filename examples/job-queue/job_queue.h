@@ -20,6 +20,9 @@ class JobQueue : public lockstep::Service {
   // Version 2 adds Extend. Tests use version 1 as the previous release.
   explicit JobQueue(uint32_t version, std::string url = "")
       : Service("job-queue", version), webhook_url(std::move(url)) {
+    Declare(kReady);
+    Declare(kLeased);
+    Declare(kCounts);
     Handle(kEnqueue, Enqueue);
     Handle(kDequeue, Dequeue);
     Handle(kComplete, Complete);
