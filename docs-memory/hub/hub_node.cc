@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/page_budget.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
@@ -39,8 +40,11 @@ absl::Status FinishHubRestore(GroupId group, bool keeps_tokens, Fiber& fiber,
 
 void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service) {
   options.make_machine = [] { return std::make_unique<HubMachine>(); };
-  options.make_http = [service](replica::GroupClient& client, runtime::Environment& environment) {
-    return std::make_unique<HubService>(client, environment, service);
+  const size_t page_bytes = options.client_port.budget.large_bytes_max();
+  options.make_http = [service, page_bytes](replica::GroupClient& client,
+                                            runtime::Environment& environment) {
+    return std::make_unique<PageBudget>(std::make_unique<HubService>(client, environment, service),
+                                        page_bytes, service.read_timeout);
   };
   replica::AddFirstMachineUpgrade(options);
   options.backup.service = kHubServiceName;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
@@ -99,12 +98,14 @@ class TypedPort final {
     RETURN_IF_ERROR(replica::CatchUpForCall(fiber, request, client_));
     if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, request).ok();
     const auto read = [&] { return ReadHere(fiber, request, bytes); };
+    size_t size = 0;
     {
       Result result = WaitOut(fiber, request, read(), read);
       if (!result.ok() || result->size() <= kSmallAnswerBytes()) return result;
+      size = result->size();
     }
     // Reserving before the first read would let a few waiting calls hold all the room.
-    if (request.room.Reserve(fiber, limits::kResponseRoomBytes)) return read();
+    if (request.room.Reserve(fiber, size)) return read();
     return absl::ResourceExhaustedError(request.room.Busy().message);
   }
 
