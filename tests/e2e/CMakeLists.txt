@@ -47,7 +47,7 @@ lockstep_e2e(auth)
 lockstep_e2e(gateway)
 lockstep_e2e(key_cache)
 # These need Debian's Python modules, which another interpreter on the path does not see.
-foreach(name client_threads guards request_fields)
+foreach(name client_threads guards large_reads request_fields)
   add_test(NAME e2e_${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${CMAKE_BINARY_DIR})
   set_tests_properties(e2e_${name} PROPERTIES LABELS e2e TIMEOUT 600)
 endforeach()

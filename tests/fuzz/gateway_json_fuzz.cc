@@ -8,6 +8,7 @@
 
 #include "framework/base/check.h"
 #include "framework/fiber/scheduler.h"
+#include "framework/gateway/incremental_json.h"
 #include "framework/gateway/json_values.h"
 #include "framework/gateway/message_json.h"
 #include "kv/gateway/routes.h"
@@ -42,6 +43,21 @@ std::optional<bool> IsTheirs(std::string_view text) {
   return !error;
 }
 
+// Nothing: the bytes are no message.
+std::optional<std::string> ConvertInParts(Fiber& fiber, const MessageJson& json,
+                                          std::string_view bytes) {
+  lockstep::gateway::IncrementalJson parts(json, kType, bytes.size());
+  const size_t step = 1 + bytes.size() % 13;
+  std::string text;
+  for (size_t at = 0; at <= bytes.size(); at += step) {
+    const auto next = parts.Add(fiber, bytes.substr(at, step));
+    if (!next.ok()) return std::nullopt;
+    text += *next;
+  }
+  CHECK(parts.is_complete());
+  return text;
+}
+
 void CheckMessage(const MessageJson& json, std::string_view text) {
   const auto bytes = json.ToBytes(kType, text);
   if (!bytes.ok()) {
@@ -56,6 +72,7 @@ void CheckMessage(const MessageJson& json, std::string_view text) {
   scope.Spawn("json", [&](Fiber& fiber) {
     const auto written = json.ToJson(fiber, kType, txn.SerializeAsString());
     CHECK(written.ok()) << written.status().ToString();
+    CHECK(ConvertInParts(fiber, json, txn.SerializeAsString()) == *written);
     const auto again = json.ToBytes(kType, *written);
     CHECK(again.ok()) << again.status().ToString();
     // (Not the bytes: of an object whose name is "" protobuf keeps some that belong to no field.)

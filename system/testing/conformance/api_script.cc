@@ -233,8 +233,9 @@ void ApiScript::ExpectMetrics(const std::map<std::string, int64_t>& values, Wher
 sim::RunResult RunKvApi(uint64_t seed) {
   sim::RunResult result;
   result.seed = seed;
-  for (const auto table : {RequestScenarios, AuthScenarios, QuotaScenarios, WatchScenarios,
-                           LeaseScenarios, OperatorScenarios, HttpScenarios, MigrationScenarios}) {
+  for (const auto table :
+       {RequestScenarios, AuthScenarios, QuotaScenarios, WatchScenarios, LeaseScenarios,
+        OperatorScenarios, HttpScenarios, MigrationScenarios, LargeReadScenarios}) {
     for (const auto& [name, run] : table()) {
       ApiScript(absl::StrCat("kv-api ", name), result).Run(run);
     }

@@ -130,6 +130,7 @@ std::vector<ApiScenario> LeaseScenarios();
 std::vector<ApiScenario> OperatorScenarios();
 std::vector<ApiScenario> HttpScenarios();
 std::vector<ApiScenario> MigrationScenarios();
+std::vector<ApiScenario> LargeReadScenarios();
 
 // A request for /lockstep.Group/ChangeMembers.
 inline std::string StepOfMember(replica::MemberStep::Kind kind, size_t id) {

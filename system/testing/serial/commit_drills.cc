@@ -275,7 +275,9 @@ void ExpireHistory(Stage stage) {
   rig.fiber.SleepFor(Milliseconds(500));
   stage.data.ForgetPast();
 
-  rig.Expect(ranges::kReadMethod, past, Code::kOutOfRange, "is older than");
+  const auto too_old = rig.Expect(ranges::kReadMethod, past, Code::kOutOfRange, "is older than");
+  rig.Require(too_old.message.find('"') == std::string::npos,
+              "an error shows the bounds of a partition");
   v1::ScanRequest scan;
   scan.set_read_stamp(past.read_stamp());
   rig.Stream(ranges::kScanMethod, scan.SerializeAsString(), Code::kOutOfRange);

@@ -127,11 +127,11 @@ TEST_F(GrpcOverload, AHugeAnswerIsInTheWayOfNothingElseOfItsConnection) {
                            while (stream.Read(fiber, &message)) stream.Write(fiber, message);
                            return GrpcStatus();
                          });
-  Start();
+  GrpcServerOptions options;
+  options.budget.overflow_bytes_max = kHuge / 4;  // too little for a lease, so the queue counts
+  Start(options);
   GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
-  const auto left = [&] {
-    return server_->budget().responses.used_bytes() + server_->budget().overflow.used_bytes();
-  };
+  const auto left = [&] { return server_->budget().large.used_bytes(); };
   bool is_done = false;
   size_t left_after_echo = 0;
   size_t left_after_chat = 0;
@@ -166,6 +166,38 @@ TEST_F(GrpcOverload, ManyThatDoNotReadHoldABoundedAmountAndMakeRoomForWhoDoes) {
   EXPECT_LT(server_->connections(), 41u) << "somebody had to go";
   EXPECT_TRUE(Run([&] { return server_->connections() == 0; }, Seconds(60)));
   EXPECT_EQ(server_->budget().responses.used_bytes(), 0u);
+}
+
+TEST_F(GrpcOverload, ASmallResponseDoesNotWaitForLargerOnes) {
+  registry_.AddUnary("/t.T/Small", [](Fiber& fiber, const GrpcRequest& request, std::string* out) {
+    *out = std::to_string(request.room.ReserveAvailable(fiber));
+    return GrpcStatus();
+  });
+  Start();
+  EXPECT_EQ(Call("/t.T/Small", "").response, std::to_string(limits::kResponseRoomBytes));
+  for (int i = 0; i < 6; ++i) AddSilentClient(Reads(8, "/t.T/Hold"));
+  Run([] { return false; }, Milliseconds(10));
+  EXPECT_EQ(Call("/t.T/Small", "", Milliseconds(1)).response, std::to_string(kSmallResponseBytes));
+  EXPECT_EQ(server_->budget().small.used_bytes(), 0u);
+}
+
+TEST_F(GrpcOverload, AResponseInPartsArrivesWholeOrFails) {
+  registry_.AddUnary("/t.T/Parts", [this](Fiber& fiber, const GrpcRequest& request, std::string*) {
+    if (!request.room.Reserve(fiber, 2 * kMebibyte)) return request.room.Busy();
+    for (size_t left = 8; left-- > 0; ++made_) {
+      if (!request.room.SendPart(fiber, std::string(kMebibyte, 'x'), left * kMebibyte) ||
+          request.message == "fail")
+        return GrpcStatus(GrpcCode::kUnavailable, "given up");
+    }
+    return GrpcStatus();
+  });
+  Start();
+  AddSilentClient(wire::Hello(/*window=*/1) + wire::Request(1, "/t.T/Parts", ""));
+  EXPECT_TRUE(
+      Run([&] { return made_ > 0 && server_->budget().large.used_bytes() < 2 * kMebibyte; }));
+  EXPECT_EQ(made_, 1) << "the handler of a stalled client makes no more, and ends";
+  EXPECT_EQ(Call("/t.T/Parts", "").response, std::string(8 * kMebibyte, 'x'));
+  EXPECT_EQ(Call("/t.T/Parts", "fail").message, "given up");
 }
 
 TEST_F(GrpcOverload, RoomThatDoesNotComeInTimeIsRefused) {
