@@ -82,6 +82,8 @@ void NodeMemory::AddMetrics(replica::NodeOptions& options) const {
       {"log", plan_.shards * limits::kLogHeldMax * options.log_bytes_retained},
       {"requests", port.request_bytes_max},
       {"responses", port.response_bytes_max},
+      {"small_responses", port.response_bytes_max},
+      {"lists", port.large_bytes_max()},
       {"large_responses", port.overflow_bytes_max}};
   options.add_metrics =
       [budgets, limit = plan_.limit, cache = cache_, add_service = std::move(options.add_metrics)](
