@@ -131,7 +131,9 @@ TEST_F(GrpcOverload, AHugeAnswerIsInTheWayOfNothingElseOfItsConnection) {
   options.budget.overflow_bytes_max = kHuge / 4;  // too little for a lease, so the queue counts
   Start(options);
   GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
-  const auto left = [&] { return server_->budget().large.used_bytes(); };
+  const auto left = [&] {
+    return server_->budget().responses.used_bytes() + server_->budget().overflow.used_bytes();
+  };
   bool is_done = false;
   size_t left_after_echo = 0;
   size_t left_after_chat = 0;
