@@ -16,15 +16,22 @@ constexpr Duration kLostStampsTimeout = Seconds(2);
 // Each election has put the old oracle up to 3 s ahead of the clocks, for half a minute.
 constexpr Duration kOldOracleLead = Seconds(6);
 
+absl::StatusOr<std::vector<SystemRow>> ReadLostRows(Fiber& fiber, replica::Replica& leader) {
+  return RowsOfAnswer(leader.Query(fiber, RowsQuery(kLostStampsPrefix),
+                                   replica::Consistency::kSerializable,
+                                   fiber.now() + kLostStampsTimeout));
+}
+
 // Sets it first if the interval is open.
 absl::StatusOr<ranges::Stamp> EndOfInterval(Fiber& fiber, replica::Replica& leader,
-                                            const SystemRow& row, ranges::Stamp next) {
+                                            const SystemRow& row, ranges::Stamp next,
+                                            bool may_jump) {
   const ranges::Stamp stored = ranges::ParseNumber(row.value).value_or(0);
   if (stored != ranges::kNewest) return stored;
   ASSIGN_OR_RETURN(const WallTime now,
                    PollClocks(fiber, leader, {std::numeric_limits<int64_t>::max()}));
   if (now.ns == 0) return absl::UnavailableError("no majority has told its time");
-  const ranges::Stamp end = std::max(next + 1, now.ns + kOldOracleLead.count());
+  const ranges::Stamp end = std::max(next + 1, (may_jump ? now.ns : next) + kOldOracleLead.count());
   const SystemChange change{{{row.key, absl::StrCat(end)}, {kCatalogKey, ""}}};
   ASSIGN_OR_RETURN(
       const bool is_closed,
@@ -42,16 +49,24 @@ void AddLostStamps(ranges::Stamp after, ranges::Stamp before, SystemChange& chan
 }
 
 absl::StatusOr<ranges::Stamp> SkipLostStamps(Fiber& fiber, replica::Replica& leader,
-                                             ranges::Stamp next) {
-  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,
-                   RowsOfAnswer(leader.Query(fiber, RowsQuery(kLostStampsPrefix),
-                                             replica::Consistency::kSerializable,
-                                             fiber.now() + kLostStampsTimeout)));
+                                             ranges::Stamp next, bool may_jump) {
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows, ReadLostRows(fiber, leader));
   for (const SystemRow& row : rows) {
-    ASSIGN_OR_RETURN(const ranges::Stamp end, EndOfInterval(fiber, leader, row, next));
+    ASSIGN_OR_RETURN(const ranges::Stamp end, EndOfInterval(fiber, leader, row, next, may_jump));
     next = std::max(next, end);
   }
   return next;
+}
+
+absl::Status NoteLateJump(Fiber& fiber, replica::Replica& leader, ranges::Stamp from,
+                          ranges::Stamp to) {
+  ASSIGN_OR_RETURN(const std::vector<SystemRow> rows, ReadLostRows(fiber, leader));
+  if (rows.empty()) return absl::OkStatus();
+  SystemChange change{{{kCatalogKey, ""}}};
+  AddLostStamps(from, to, change);
+  return TookEffect(leader.Propose(fiber, ChangeCommand(change), fiber.now() + kLostStampsTimeout,
+                                   machine::Purpose::kUpkeep))
+      .status();
 }
 
 absl::StatusOr<uint64_t> LostStamps::Id(Fiber& fiber, uint64_t expected, MonoTime deadline) {

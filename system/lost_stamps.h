@@ -23,7 +23,11 @@ void AddLostStamps(ranges::Stamp after, ranges::Stamp before, SystemChange& chan
 // For the oracle, before the first stamp of its term. Ends the open intervals, and returns the
 // stamp to go on with in place of `next`. Suspends. REQUIRES: the leader has caught up.
 absl::StatusOr<ranges::Stamp> SkipLostStamps(Fiber& fiber, replica::Replica& leader,
-                                             ranges::Stamp next);
+                                             ranges::Stamp next, bool may_jump);
+// A sole voter puts off a long jump, so the old cluster's stamps may lie in one that comes after
+// SkipLostStamps. Does nothing if the cluster was never restored. Suspends.
+absl::Status NoteLateJump(Fiber& fiber, replica::Replica& leader, ranges::Stamp from,
+                          ranges::Stamp to);
 
 // Used on shard 0. Borrows the follower.
 class LostStamps final : public ranges::StampHistory {

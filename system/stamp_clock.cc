@@ -98,9 +98,17 @@ absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, 
 
 absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raft::Term term) {
   Advance(replica);
+  const int64_t unused = std::max(next_, bound_);
   if (IsPollDue(replica)) RETURN_IF_ERROR(JumpToWallTime(fiber, replica));
+  if (next_ - unused > kSoleJumpMax.count()) {
+    const int64_t jumped = std::exchange(next_, unused);
+    bound_ = 0;  // a proposal that fails may still add its row
+    RETURN_IF_ERROR(NoteLateJump(fiber, replica, unused, jumped));
+    next_ = jumped;
+  }
   if (bound_ == 0) {
-    ASSIGN_OR_RETURN(const int64_t first, SkipLostStamps(fiber, replica, next_));
+    const bool may_jump = !DelaysJump(replica, replica.ReadTime().clock);
+    ASSIGN_OR_RETURN(const int64_t first, SkipLostStamps(fiber, replica, next_, may_jump));
     next_ = std::max(next_, first);
   }
   const int64_t bound = next_ + kBoundAhead.count();
