@@ -7,7 +7,7 @@ lockstep_library(checkers
           version_chains.cc
           transactions/cycles.cc transactions/dependency_graph.cc transactions/list_append.cc
           transactions/rw_register.cc transactions/transactions.cc transactions/txn_history.cc transactions/write_index.cc
-  HEADERS bank.h check_file.h collections.h convergence.h documents/document_check.h documents/document_history.h durability_ledger.h entry_hash.h file_models.h formats/edn.h formats/history_events.h formats/independent.h formats/jepsen_text.h formats/recorded_history.h formats/saved_text.h history.h json_bytes.h kv_history.h kv_replay.h kv_text.h
+  HEADERS delivery_keys.h bank.h check_file.h collections.h convergence.h documents/document_check.h documents/document_history.h durability_ledger.h entry_hash.h file_models.h formats/edn.h formats/history_events.h formats/independent.h formats/jepsen_text.h formats/recorded_history.h formats/saved_text.h history.h json_bytes.h kv_history.h kv_replay.h kv_text.h
           linearizability.h minimize.h models/collections.h models/counter.h models/membership.h models/multi_register.h models/names.h models/register.h models/string_store.h monitors/lease_monitor.h monitors/linearizability_monitor.h monitors/revision_monitor.h
           monitors/session_monitor.h monitors/watch_monitor.h passages.h raft_safety.h raft_view.h refutation.h revision_certificate.h revision_fast_path.h register_zones.h report/history_page.h search.h sequential_model.h stamp_certificate.h string_versions.h
           transactions/cycles.h transactions/dependency_graph.h transactions/list_append.h

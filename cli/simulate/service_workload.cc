@@ -8,9 +8,12 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "checkers/delivery_keys.h"
 #include "cli/simulate/troubled_receivers.h"
 #include "examples/job-queue/job_queue.h"
+#include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/node/admin_service.h"
 #include "sim/scenario/scenario_workload.h"
 
 namespace lockstep::cli {
@@ -27,11 +30,19 @@ constexpr Command<MarkRequest, std::string> kToggleMark{"toggle"};
 // Reports its argument to the webhook when a timer has fired.
 constexpr Command<uint64_t, Empty> kRemind{"remind"};
 
+// What the reminders' handlers have seen, on all nodes and in the recovery drill.
+struct ReminderWatch final {
+  checkers::DeliveryKeys keys;
+  bool holds_outbox = false;
+  bool is_restored = false;
+};
+
 // Adds what the example does not use: authorization, and scans over a command's own changes.
 class SimulatedQueue final : public jobs::JobQueue {
  public:
-  SimulatedQueue(uint32_t version, const std::shared_ptr<TroubledReceivers>& receivers)
-      : JobQueue(version, "http://hooks/") {
+  SimulatedQueue(uint32_t version, const std::shared_ptr<TroubledReceivers>& receivers,
+                 std::shared_ptr<ReminderWatch> watch)
+      : JobQueue(version, "http://hooks/"), watch_(std::move(watch)) {
     Handle(kToggleMark, Toggle);
     Handle(TroubledReceivers::kSend, TroubledReceivers::Send);
     Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
@@ -42,9 +53,20 @@ class SimulatedQueue final : public jobs::JobQueue {
       return Empty();
     });
     Handle(kReminder, [](Transaction& tx, uint64_t id) { kReminded.Send(tx, id); });
-    Handle(kReminded, [](Delivery& delivery, uint64_t id) {
+    Handle(kReminded, [this](Delivery& delivery, uint64_t id) {
+      watch_->keys.OnAttempt(id, delivery.key, delivery.fencing_token);
       return delivery.Post("http://hooks:80?due", absl::StrCat(id));
     });
+  }
+
+  void Configure(replica::NodeOptions& options) const override {
+    JobQueue::Configure(options);
+    options.backup.holds_outbox = watch_->holds_outbox;
+    options.backup.finish_restore = [watch = watch_](Fiber&, replica::RestoredGroups&) {
+      watch->is_restored = true;
+      watch->keys.set_held(watch->holds_outbox);
+      return absl::OkStatus();
+    };
   }
 
   absl::Status Authorize(const Caller& caller) const override {
@@ -68,6 +90,8 @@ class SimulatedQueue final : public jobs::JobQueue {
     }
     return found;
   }
+
+  const std::shared_ptr<ReminderWatch> watch_;
 };
 
 absl::Status Demand(bool holds, const char* problem) {
@@ -232,6 +256,26 @@ void AskStandardService(Scenario& run, Turn& turn) {
     run.Fail(absl::StrCat("a wrong response: ", method));
 }
 
+// The drill's time limit ends the loops.
+absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fiber& fiber,
+                                 runtime::Environment& environment,
+                                 const runtime::Address& endpoint) {
+  if (!watch->is_restored) return absl::OkStatus();
+  constexpr uint64_t kLastReminder = uint64_t{997} << 50;  // is due at once
+  Client client(environment,
+                {.endpoints = {endpoint}, .timeout = Seconds(60), .token = kQueueToken});
+  RETURN_IF_ERROR(client.Call(fiber, kRemind(kLastReminder)).status());
+  if (watch->holds_outbox) {
+    fiber.SleepFor(Seconds(2));
+    watch->keys.set_held(false);
+    edge::GrpcChannel channel(fiber.scheduler(), environment.network, endpoint);
+    while (!channel.Call(fiber, replica::kReleaseOutboxMethod, "", {fiber.now() + Seconds(5)}).ok())
+      fiber.SleepFor(kRawCallTimeout);
+  }
+  while (!watch->keys.Has(kLastReminder)) fiber.SleepFor(Milliseconds(50));
+  return watch->keys.CheckRestored(kLastReminder);
+}
+
 void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario& run) {
   auto& model = run.Make<QueueModel>(world);
   run.client_options().token = kQueueToken;
@@ -262,14 +306,17 @@ void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario&
 
 std::unique_ptr<sim::Workload> MakeServiceWorkload(sim::World& world) {
   const auto receivers = std::make_shared<TroubledReceivers>();
+  const auto watch = std::make_shared<ReminderWatch>();
+  watch->holds_outbox = world.draws().Chance("drill.hold_outbox", 0, sim::kMillion / 2);
   sim::ScenarioPlan plan{
-      std::make_shared<SimulatedQueue>(2, receivers), nullptr, {[&world, receivers](Scenario& run) {
-        SetUpQueue(world, *receivers, run);
-      }}};
+      std::make_shared<SimulatedQueue>(2, receivers, watch),
+      nullptr,
+      {[&world, receivers](Scenario& run) { SetUpQueue(world, *receivers, run); }}};
+  plan.check_recovered = std::bind_front(CheckRestoredOutbox, watch);
   // Those profiles have an operator of their own.
   const bool has_operator = world.rates().member_change_every_ns > 0 || world.rates().upgrades > 0;
   if (!has_operator && world.draws().Chance("shape.service_upgrade", 0, sim::kMillion / 2))
-    plan.old_service = std::make_shared<SimulatedQueue>(1, receivers);
+    plan.old_service = std::make_shared<SimulatedQueue>(1, receivers, watch);
   return sim::MakeScenarioWorkload(world, plan);
 }
 

@@ -327,6 +327,8 @@ HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& req
     const auto all = envelope->Find("all");
     if (token ? all || !token->is(Type::kString) : !all || !all->is(Type::kBool) || !all->boolean())
       return Malformed(ParseError("token", "", "or all: true must be given, but not both"));
+    const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+    if (!caught_up.ok()) return Unavailable(caught_up);
     const auto status = client_.Status(fiber, fiber.now() + options_.read_timeout);
     if (!status.ok()) return Unavailable(status.status());
     if (status->agreed_version < replica::kHistoriesVersion)

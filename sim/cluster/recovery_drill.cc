@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/history_keeper.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/directory/inspect.h"
 #include "framework/recovery/combined_backup.h"
@@ -39,6 +40,17 @@ absl::Status InspectStopped(const replica::NodeOptions& options, uint32_t shards
     }
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckNewHistory(Fiber& fiber, replica::Replica& replica, uint64_t old_id) {
+  for (const MonoTime end = fiber.now() + kRecoveredLeaderTimeout; fiber.now() < end;
+       fiber.SleepFor(Milliseconds(50))) {
+    ASSIGN_OR_RETURN(const machine::History history,
+                     machine::ReadHistory(fiber, *replica.Snapshot()));
+    if (history.is_restored() && history.has_begun() && history.id != old_id)
+      return absl::OkStatus();
+  }
+  return absl::InternalError("the new cluster continues the old one's history");
 }
 
 }  // namespace
@@ -98,6 +110,7 @@ RecoveryDrill::RecoveryDrill(SimNode& survivor, replica::NodeOptions options)
   options_.backup.finish_restore = [this, finish = options_.backup.finish_restore](
                                        Fiber& fiber, replica::RestoredGroups& groups) {
     RETURN_IF_ERROR(CompareStates(fiber, groups));
+    has_rebuilt_ = true;
     return finish ? finish(fiber, groups) : absl::OkStatus();
   };
 }
@@ -109,6 +122,9 @@ absl::Status RecoveryDrill::Prepare(replica::ShardDirectory& directory) {
     for (const GroupId id : shard->group_ids()) {
       if (shard->group(id)->is_dormant()) continue;
       states_[id].applied = shard->group(id)->status().applied;
+      ASSIGN_OR_RETURN(const machine::History history,
+                       machine::ReadHistory(fiber, *shard->group(id)->Snapshot()));
+      states_[id].history = history.id;
       ASSIGN_OR_RETURN(states_[id].hash,
                        HashView(fiber, *shard->group(id)->Snapshot(), machine::Column::kPrimary));
     }
@@ -237,6 +253,10 @@ absl::Status RecoveryDrill::CheckServes(Workload& workload) {
         return absl::InternalError("the new cluster started without the recovered state");
       }
       RETURN_IF_ERROR(replica->machine().CheckInvariants(fiber, *replica->Snapshot()));
+      if (id == options_.group && has_rebuilt_ &&
+          options_.protocol_version_max >= replica::kHistoriesVersion) {
+        RETURN_IF_ERROR(CheckNewHistory(fiber, *replica, state.history));
+      }
     }
     return absl::OkStatus();
   };

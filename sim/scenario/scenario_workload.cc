@@ -49,6 +49,11 @@ class ScenarioWorkload final : public Workload, private RunHooks {
     model_.Close();
     return script_.violation();
   }
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override {
+    return plan_.check_recovered ? plan_.check_recovered(fiber, environment, endpoint)
+                                 : absl::OkStatus();
+  }
   uint64_t invoked() const override { return invoked_; }
   uint64_t completed() const override { return completed_; }
   RunHooks* hooks() override { return this; }

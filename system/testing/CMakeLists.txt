@@ -1,6 +1,6 @@
 lockstep_library(system_sim
-  SOURCES admin_calls.cc keyspaces_sim_workload.cc memory_restore.cc ranges_history.cc ranges_sim_client.cc ranges_sim_workload.cc resumed_watches.cc vote_monitor.cc
-  HEADERS admin_calls.h keyspaces_sim_workload.h memory_restore.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h vote_monitor.h
+  SOURCES admin_calls.cc keyspaces_sim_workload.cc memory_restore.cc ranges_history.cc ranges_sim_client.cc ranges_sim_workload.cc resumed_watches.cc resumed_feed.cc vote_monitor.cc
+  HEADERS admin_calls.h keyspaces_sim_workload.h memory_restore.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h resumed_feed.h vote_monitor.h
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
     lockstep_ranges_backup lockstep_sim_backups

@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
+#include "framework/base/status_macros.h"
+#include "framework/recovery/restored_groups.h"
 #include "system/proto/admin.pb.h"
 #include "system/system_rows.h"
 #include "system/testing/admin_calls.h"
@@ -12,6 +14,7 @@
 #include "system/testing/feed_consumer.h"
 #include "system/testing/layout_operator.h"
 #include "system/testing/ranges_sim_client.h"
+#include "system/testing/resumed_feed.h"
 
 namespace lockstep::system {
 namespace {
@@ -47,6 +50,11 @@ void RangesSimWorkload::EnableScaling(int64_t least_factor) {
 
 void RangesSimWorkload::Configure(replica::NodeOptions& options) {
   ConfigureSimulatedNode(options, options_);
+  options.backup.finish_restore = [this, finish = options.backup.finish_restore](
+                                      Fiber& fiber, replica::RestoredGroups& groups) {
+    lost_stamp_ = FirstStampAfter(groups);
+    return finish(fiber, groups);
+  };
 }
 
 ranges::Endpoints RangesSimWorkload::EndpointsOf(
@@ -154,6 +162,7 @@ absl::Status RangesSimWorkload::CheckRecovered(Fiber& fiber, runtime::Environmen
     rows.clear();
     fiber.SleepFor(kRestLookPause);
   }
+  if (lost_stamp_ > 1) RETURN_IF_ERROR(CheckResumedFeed(fiber, client, lost_stamp_));
   const auto is_same = [](const ranges::Row& row, const checkers::StampedRow& last) {
     return row.key == last.key && row.value == last.value;
   };

@@ -43,6 +43,7 @@ class ResumingClient final {
     ASSIGN_OR_RETURN(Watch foreign, Open(restored + 2));
     ASSIGN_OR_RETURN(Watch current, Open(restored + 1));
     ASSIGN_OR_RETURN(const int64_t first, Put());
+    if (first >= 100'000'000'000'000) return absl::InternalError("a revision has 15 digits");
     RETURN_IF_ERROR(Expect(current, first));
     RETURN_IF_ERROR(Expect(foreign, 0));
     for (const int64_t start :

@@ -95,7 +95,7 @@ def a_second_restore_reuses_no_revision(tools, directory):
                 watch = run([tools.lockstep, "watch", "k", "--rev", str(seen + 1), "--endpoints", node.client])
                 check("compacted" in watch.stderr, "a watch of the cluster before: " + watch.stderr)
                 revisions = {revision(tools, node) for node in new.nodes}
-                check(len(revisions) == 1 and min(revisions) > seen + count, "%s after %d" % (revisions, seen))
+                check(len(revisions) == 1 and seen + count < min(revisions) < 10**14, "%s after %d" % (revisions, seen))
                 seen = min(revisions)
 
 
@@ -159,8 +159,9 @@ def a_hub_is_restored_and_rescued(tools, directory):
         hub.nodes[0].command.append("--force-new-cluster")
         hub.start()
         check(count_at(hub, "second") == 2, "the survivor lost a document")
+        check("suspended" in laptop.sync().stderr, "the survivor accepts a token that may have been revoked")
 
-        restore(tools, path, restored.nodes[0])
+        backup(tools, "restore", path, "--keep-tokens", *member_flags(restored.nodes[0]), says="revoke them once more")
         restored.start()
         check(count_at(restored, "third") == 1, "the restored hub does not have the backup's documents")
         laptop.hub = restored

@@ -5,6 +5,7 @@ Each node has a small file system of its own, in memory, which needs a mount nam
 """
 
 import contextlib
+import json
 import os
 import shutil
 import subprocess
@@ -15,6 +16,7 @@ import urllib.error
 import urllib.request
 
 from elastic_cluster import ElasticCluster
+from histories import serving
 from namespaces import enter_namespace
 from support import SKIPPED, Cluster, check, free_ports, main, run, wait_until
 
@@ -268,6 +270,28 @@ def a_split_and_an_incremental_backup_outlive_full_disks(tools, directory):
         check(cluster.ok("ranges", "scan") == rows, "the restore differs")
 
 
+def holds_outlive_the_short_disk_of_the_leader(tools, directory):
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(tools.serve, 3, directory)
+        disks = {node.name: SmallDisk(node.data_dir, 200) for node in cluster.nodes}
+        for disk in disks.values():
+            stack.callback(disk.unmount)
+        site = stack.enter_context(serving(tools, cluster))
+
+        def leader():
+            status = json.loads(site.ok("admin", "cluster", "status", "-w", "json"))
+            system, = (group["leader"] for group in status["keyspaces"] if group["name"] == "system")
+            return next((node["name"] for node in status["nodes"] if node["id"] == system == status["partitions"][0]["leader"]), None)
+        held = site.db.put("k", "1") - 120 * 10**9
+        site.db.hold("index", at=held, ttl_seconds=3600)
+        site.db.put("k", "2")
+        disk = disks[wait_until("the leaders gather", leader, 60)]
+        disk.grow(shutil.disk_usage(disk.directory).used // MIB + 40)
+        site.ok("admin", "config", "set", "partitions/history-seconds", "120")
+        wait_until("a sweep", lambda: site.refusal(held - 10**9), 180)
+        check(not site.refusal(held), "the sweep has passed the hold")
+
+
 if __name__ == "__main__":
     if shutil.which("etcdctl") is None:
         print("skipped: there is no etcdctl")
@@ -276,4 +300,5 @@ if __name__ == "__main__":
     main([three_nodes_with_default_flags_on_small_disks_lose_nothing,
           three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing,
           partitions_leave_the_reserve_and_outlive_full_disks,
+          holds_outlive_the_short_disk_of_the_leader,
           a_split_and_an_incremental_backup_outlive_full_disks])

@@ -101,6 +101,8 @@ def check_tokens(api):
     calls = {"find": {"filter": {}}, "aggregate": {"pipeline": []}, "put": {"doc": {}},
              "update": {"filter": {"_id": 1}, "update": INCREMENT}, "delete": {"filter": {"_id": 1}}}
     stranger, neighbour, revoked = api.new_token(tenant="other"), api.new_token(ns=["next"]), api.new_token()
+    api.ok("tokens/suspend", api.admin, token=stranger)
+    api.ok("tokens/reinstate", api.admin, all=True)
     api.ok("tokens/revoke", api.admin, token=revoked)
     filtered = api.new_token(filters=[api.ok("filters", **SCOPE, filter={"public": True})["id"]])
     for token, expected, names in (

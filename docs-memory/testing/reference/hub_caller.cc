@@ -203,6 +203,15 @@ absl::Status HubCaller::CheckFilteredToken(Fiber& fiber, Generator& draw) {
       Call(fiber, token, "/v1/find", Json("{'coll': 'c', 'filter': {}}"), 403).status());
   RETURN_IF_ERROR(
       Call(fiber, token, "/v1/put", Json("{'coll': 'c', 'doc': {'_id': 0}}"), 403).status());
+  // As a restore does to all tokens.
+  const absl::Status suspended =
+      Call(fiber, HubOperator::kToken, "/v1/tokens/suspend", made).status();
+  if (!absl::StrContains(suspended.message(), "E_UPGRADE")) {
+    RETURN_IF_ERROR(suspended);
+    RETURN_IF_ERROR(Call(fiber, token, "/v1/audit?tenant=ours", {}, 401).status());
+    RETURN_IF_ERROR(Call(fiber, HubOperator::kToken, "/v1/tokens/reinstate", made).status());
+    RETURN_IF_ERROR(Call(fiber, token, "/v1/audit?tenant=ours", {}, 403).status());
+  }
   RETURN_IF_ERROR(Call(fiber, HubOperator::kToken, "/v1/tokens/revoke", made).status());
   RETURN_IF_ERROR(Call(fiber, token, filtered, {}, 401).status());
   ASSIGN_OR_RETURN(const Document trail,

@@ -91,6 +91,30 @@ size_t CountStoredRows(Stage stage) {
   return rows;
 }
 
+// Each disk in turn is short of space for a sweep, so each partition's leader is.
+void HoldThroughShortDisks(Stage stage) {
+  Rig& rig = stage.rig;
+  const ranges::Stamp stamp = stage.data.Begin().read_stamp();
+  v1::HoldRequest hold;
+  hold.set_name("consumer");
+  hold.set_stamp(stamp);
+  hold.set_ttl_seconds(3600);
+  rig.Expect(ranges::kHoldMethod, hold, Code::kOk);
+  stage.data.Send(stage.data.WriteInTwo());
+  rig.fiber.SleepFor(Seconds(2));
+  for (const auto& node : rig.cluster.nodes()) {
+    rig.fiber.SleepFor(Milliseconds(200));
+    node->disk().set_capacity(kDiskReserve);
+    rig.fiber.SleepFor(Milliseconds(1300));
+    node->disk().set_capacity(4 * kDiskReserve);
+  }
+  v1::ScanRequest scan;
+  scan.set_read_stamp(stamp);
+  rig.Stream(ranges::kScanMethod, scan.SerializeAsString());
+  hold.set_release(true);
+  rig.Expect(ranges::kHoldMethod, hold, Code::kOk);
+}
+
 }  // namespace
 
 void CountInMetrics(Stage stage) {
@@ -269,6 +293,7 @@ void ExpireHistory(Stage stage) {
   rig.fiber.SleepFor(Seconds(history) - Milliseconds(200));
   rig.Expect(ranges::kReadMethod, past, Code::kOk);
   rig.Expect(ranges::kCommitMethod, unsent, Code::kOutOfRange, "too long ago");
+  if (history == 2) HoldThroughShortDisks(stage);
   rig.Within(Seconds(10), "old versions or records are not swept",
              [&] { return CountStoredRows(stage) == stage.data.Rows({}, ranges::kNewest).size(); });
   stage.admin.Set("partitions/history-seconds", 3600);

@@ -288,5 +288,35 @@ TEST(EtcdImportTest, RowsWithoutAKeyOrAPastAreNothingButARevision) {
   EXPECT_TRUE(restored.CheckInvariants().ok());
 }
 
+int64_t GapEnd(int64_t start, int64_t seconds, int64_t open = RevisionGap::kOpen) {
+  RevisionGap gap{start, open};
+  gap.Close(WallTime() + Seconds(seconds));
+  return gap.end;
+}
+
+TEST(RevisionGap, IsShortAndTellsRestoresApartWhateverTheClock) {
+  for (const int64_t seconds : {int64_t{100}, int64_t{1'800'000'100}, int64_t{9'000'000'100}}) {
+    // Each restores a backup of the one before, twice.
+    for (int64_t start = 1'000'000'002, round = 0; round < 100; ++round) {
+      const int64_t first = GapEnd(start, seconds + 2 * round);
+      const int64_t second = GapEnd(start, seconds + 2 * round + 1);
+      ASSERT_GE(first, start);
+      ASSERT_EQ(second, first + 50'000);
+      ASSERT_LT(second, kFirstLongRevision);
+      start = second + 1'000'000'005;
+    }
+  }
+}
+
+TEST(RevisionGap, KeepsTheMicrosecondsOfOlderRestores) {
+  constexpr int64_t kSeconds = 1'800'000'000;
+  constexpr int64_t kLong = kSeconds * 1'000'000;
+  EXPECT_EQ(GapEnd(5, kSeconds, RevisionGap::kOpenToMicroseconds), kLong);
+  EXPECT_EQ(GapEnd(kLong - 7, kSeconds), kLong);
+  const RevisionGap gap{5, GapEnd(5, kSeconds)};
+  EXPECT_TRUE(gap.CancelsWatch(kLong, gap.end));
+  EXPECT_FALSE(gap.CancelsWatch(kLong, kLong - 1)) << "an import has advanced the revision";
+}
+
 }  // namespace
 }  // namespace lockstep::kv
