@@ -8,21 +8,22 @@ An archive holds the directories of stopped nodes and stores, and answers.json: 
 written the data. Answers are compared as JSON, so that their spelling may change.
 """
 
-import contextlib
 import glob
+import http.server
 import json
 import os
 import random
-import resource
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
+import threading
 
 from hub_openapi import read_token
-from large_results import call, check_peak, fill_for_huge_answer, put
+from large_results import call, check_peak
 from support import Cluster, Tools, check, main, run, wait_until
+from typed_services import Webhook, call as call_queue
 
 ARCHIVES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
 PASSPHRASE = "only for this test"
@@ -36,11 +37,17 @@ CLUSTERS = {
     "kv-three-nodes": (3, 21, []),
     "kv-format-5": (1, 41, ["--max-protocol-version", "5"]),
     "kv-format-6": (3, 51, ["--max-protocol-version", "6", "--audit-log"]),
+    # Its log has an entry on which ff9ab335 runs out of memory at every start.
     "kv-huge-answer": (1, 61, []),
     "restored": (1, 71, []),
+    "kv-format-7": (3, 81, ["--max-protocol-version", "7", "--audit-log"]),
+    "kv-killed": (3, 91, ["--max-protocol-version", "7"]),
+    "queue-stopped": (1, 101, []),
+    "queue-killed": (1, 111, []),
 }
 # What --make writes. The other clusters are in older archives.
-MADE = ["kv-format-5", "kv-format-6", "kv-huge-answer"]
+MADE = ["kv-format-7", "kv-killed"]
+QUEUES = ["queue-stopped", "queue-killed"]
 VECTOR_INDEX = '{"v":"vector"}'
 STORES = ["memory", "memory-sealed"]
 
@@ -138,7 +145,7 @@ def must_run(tools, *words, stdin=""):
 
 
 def fill_leases_and_users(tools, node):
-    """Returns questions about them, as do the next three."""
+    """Returns questions about them, as do fill_groups and fill_vectors."""
     at = ["--endpoints", node.client]
     call(node, "lease/grant", ID=7, TTL=10**8)
     for words in ("put k/leased yes --lease 7", "role add reader", "role grant-permission reader read k/ --prefix", "user add ann:secret",
@@ -158,13 +165,36 @@ def fill_groups(tools, node):
     return [["ranges", "get", "alice", "zoe"] + at, ["get", "event", "--user", "root:secret", "-w", "json"] + events]
 
 
-def fill_huge_answer(node):
-    """Leaves an entry in the log on which ff9ab335 runs out of memory at every start."""
-    operations = fill_for_huge_answer(node) + [put("written", "yes")]
-    resource.prlimit(node.process.pid, resource.RLIMIT_AS, (2000 << 20, 2000 << 20))
-    with contextlib.suppress(OSError):
-        call(node, "kv/txn", success=operations)
-    return [["get", "written", "--print-value-only", "--endpoints", node.client]]
+def fill_backups(tools, directory, node):
+    at = ["--endpoints", node.client]
+    with open(os.path.join(directory, "snapshot.key"), "w") as file:
+        file.write("5a" * 32 + "\n")
+    os.mkdir(directory + "/changes")
+    must_run(tools, "ranges", "put", "gone", "soon", *at)
+    must_run(tools, "ranges", "backup", directory + "/changes", *at)
+    must_run(tools, "admin", "partitions", "split", "c", *at)
+    must_run(tools, "ranges", "delete", "gone", *at)
+    must_run(tools, "ranges", "backup", directory + "/changes", *at)
+    must_run(tools, "backup", "create", *snapshot_words(directory, "kv.backup"), *at)
+
+
+def queue_program(tools):
+    return [os.path.join(tools.build, "tests", "job-queue")]
+
+
+def make_queue(tools, directory, name):
+    """Job 1 is completed and its webhook is pending, job 2 is leased with a timer, and job 3 is ready."""
+    with open_cluster(queue_program(tools), directory, name, ["--webhook-url", "http://%s:2381/" % (HOST % CLUSTERS[name][1])]) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        for payload in ("one", "two", "three"):
+            call_queue(cluster.nodes, "Enqueue", key=payload, payload=payload)
+        call_queue(cluster.nodes, "Dequeue")
+        call_queue(cluster.nodes, "Complete", id=1, attempt=1)
+        call_queue(cluster.nodes, "Dequeue", visibility_ms=2000)
+        if name == "queue-stopped":
+            must_run(tools, "backup", "create", directory + "/queue.backup", "--endpoints", cluster.endpoints())
+            check(cluster.nodes[0].terminate() == 0, cluster.nodes[0].log())
 
 
 def fill_vectors(tools, directory):
@@ -184,26 +214,22 @@ def make_cluster(tools, directory, name):
         cluster.start()
         tools.await_leader(cluster.nodes)
         node = cluster.nodes[0]
-        if name == "kv-huge-answer":
-            return [[one, ["yes"]] for one in fill_huge_answer(node)]
         fill_kv(tools, node)
         questions = kv_questions(node.client) + fill_leases_and_users(tools, node)
-        if name == "kv-format-6":
-            questions += fill_groups(tools, node)
-        else:
-            with open(os.path.join(directory, "snapshot.key"), "w") as file:
-                file.write("5a" * 32 + "\n")
-            must_run(tools, "snapshot", "save", *snapshot_words(directory), "--endpoints", node.client)
+        questions += fill_groups(tools, node)
+        if name == "kv-format-7":
+            fill_backups(tools, directory, node)
         answers = [[one, answer_to(tools, directory, one)] for one in questions]
         for node in cluster.nodes:
-            wait_until("the format of " + name, lambda: format_of(node) == int(name[-1]))
-        for node in cluster.nodes:
-            check(node.terminate() == 0, node.log())
+            wait_until("the format of " + name, lambda: format_of(node) == int(CLUSTERS[name][2][1]))
+        if name != "kv-killed":
+            for node in cluster.nodes:
+                check(node.terminate() == 0, node.log())
         return answers
 
 
-def snapshot_words(directory):
-    return [os.path.join(directory, "snapshot.sealed"), "--encrypt-key-file", os.path.join(directory, "snapshot.key")]
+def snapshot_words(directory, name="snapshot.sealed"):
+    return [os.path.join(directory, name), "--encrypt-key-file", os.path.join(directory, "snapshot.key")]
 
 
 def format_of(node):
@@ -255,6 +281,8 @@ def make(tools, commit):
             file.write(PASSPHRASE + "\n")
         questions = {"vectors": [[one, answer_to(tools, directory, one)] for one in fill_vectors(tools, directory)]}
         questions.update({name: make_cluster(tools, directory, name) for name in MADE})
+        for name in QUEUES:
+            make_queue(tools, directory, name)
         for store in STORES:
             fill_store(tools, directory, store)
             questions[store] = [[one, answer_to(tools, directory, one)] for one in docs_questions(store)]
@@ -356,6 +384,50 @@ def an_encrypted_snapshot_is_restored(tools, directory):
         compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS["kv-format-5"][1] + ":2379", node.client)))
 
 
+def restore_backup(tools, node, *words):
+    peer = "http://" + node.peer
+    must_run(tools, "backup", "restore", *words, "--data-dir", node.data_dir, "--name", node.name,
+             "--initial-cluster", "%s=%s" % (node.name, peer), "--initial-advertise-peer-urls", peer)
+
+
+def backups_are_restored(tools, directory):
+    questions = json.dumps(unpack("2e5853f0", directory)["kv-format-7"])
+    with open_cluster(tools.serve, directory, "restored") as cluster:
+        node = cluster.nodes[0]
+        restore_backup(tools, node, *snapshot_words(directory, "kv.backup"), "--bump-revision", "0")
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        wait_until("the keyspace", lambda: run([tools.lockstep, "get", "event", "--user", "root:secret", "--endpoints",
+                                                node.client.replace(":2379", ":2479")]).returncode == 0)
+        compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS["kv-format-7"][1], HOST % CLUSTERS["restored"][1])))
+    with Cluster(tools.serve, 1, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        at = ["--endpoints", cluster.endpoints()]
+        must_run(tools, "ranges", "restore", directory + "/changes", *at)
+        check(must_run(tools, "ranges", "scan", *at) == "alice\n70\nzoe\n30\n", "the incremental backup gives other rows")
+
+
+def a_typed_service_keeps_its_rows_timers_and_messages(tools, directory):
+    unpack("2e5853f0", directory)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as hooks:
+        threading.Thread(target=hooks.serve_forever, daemon=True).start()
+        for name in QUEUES + ["restored"]:
+            Webhook.completed.clear()
+            with open_cluster(queue_program(tools), directory, name, ["--webhook-url=http://127.0.0.1:%d/" % hooks.server_port]) as cluster:
+                nodes = cluster.nodes
+                if name == "restored":
+                    restore_backup(tools, nodes[0], directory + "/queue.backup")
+                cluster.start()
+                tools.await_leader(nodes)
+                check(call_queue(nodes, "Stats") == {"enqueued": "3", "completed": "1"}, "the counts of " + name)
+                must_run(tools, "upgrade", "finish", "--endpoints", cluster.endpoints())
+                jobs = [call_queue(nodes, "Dequeue", wait_ms=50_000, visibility_ms=3600_000) for _ in range(2)]
+                check({(job.get("payload"), job.get("attempt")) for job in jobs} == {("two", 2), ("three", 1)}, jobs)
+                wait_until("the pending webhook of " + name, lambda: Webhook.completed == {1})
+        hooks.shutdown()
+
+
 def a_saved_vector_graph_is_loaded(tools, directory):
     questions = unpack("ff9ab335", directory)["vectors"]
     graph, = glob.glob(directory + "/vectors/vectors/*.graph")
@@ -410,4 +482,5 @@ if __name__ == "__main__":
         make(Tools(os.path.abspath(sys.argv[1])), sys.argv[3])
     else:
         main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data,
-              hub_and_store_sync_on, partitions_split_after_the_upgrade])
+              hub_and_store_sync_on, partitions_split_after_the_upgrade, backups_are_restored,
+              a_typed_service_keeps_its_rows_timers_and_messages])

@@ -8,3 +8,9 @@ lockstep_schema(counter_example_schema counter.proto ROOT ${examples}/counter)
 lockstep_schema(jobs_example_schema jobs.proto ROOT ${examples}/job-queue)
 lockstep_test(typed_examples_test SOURCES ${examples}/counter/counter_test.cc ${examples}/job-queue/job_queue_test.cc
   DEPS lockstep_service lockstep_sim_scenario lockstep_sim_interpose counter_example_schema jobs_example_schema MUTANTS)
+
+# e2e_released_data starts it on the data of released builds.
+add_executable(job-queue ${examples}/job-queue/job_queue_main.cc)
+target_compile_definitions(job-queue PRIVATE JOB_QUEUE_VERSION=2)
+target_link_libraries(job-queue PRIVATE lockstep_flags jobs_example_schema lockstep_service lockstep_client lockstep_server lockstep_mutants_off)
+set_target_properties(job-queue PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
