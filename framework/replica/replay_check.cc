@@ -44,6 +44,7 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
     log_end_ = log.back().index;
     log_end_term_ = log.back().term;
   }
+  unrecorded_from_ = std::max(known_->end(), applied + 1);
   if (applied >= log_end_) BeginRun();
   const bool repeats_outcomes = known_->At(applied + 1) && parts_.options.accepted.empty();
   const raft::Index certain = repeats_outcomes ? known_->end() - 1 : applied;
@@ -51,6 +52,7 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
 }
 
 absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest) {
+  RETURN_IF_ERROR(refusal_);
   const EntryOutcome outcome{static_cast<uint32_t>(digest.writes),
                              digest.is_refused ? 0 : static_cast<uint32_t>(digest.result)};
   const bool is_in_tail = tail_ && entry.index <= tail_->last;
@@ -88,12 +90,12 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
       absl::StrCat(Name(entry), writes_differ ? " writes other rows" : " returns another result",
                    " than when it was first applied");
   if (!Accepts(token)) {
-    return absl::AbortedError(absl::StrCat(
-        kReplayRefused, finding,
-        ". Nothing of it was stored. Go back to the previous program and its settings, and give "
+    return Refuse(absl::StrCat(
+        finding,
+        ". Go back to the previous program and its settings, and give "
         "the change a new state machine version. If Apply is not deterministic, or to rewrite "
         "acknowledged history from there on, add --accept-replay ",
-        token, kReplayManual));
+        token));
   }
   has_accepted_ = true;
   parts_.trace.Emit(runtime::TraceLevel::kWarning, "replay.accepted", {{"finding", finding}});
@@ -108,12 +110,12 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
   if (is_changed && run.machine_version == parts_.machine.HighestMachineVersion()) {
     const std::string token = absl::StrCat("build:", absl::Hex(build, absl::kZeroPad16));
     if (!Accepts(token)) {
-      return absl::AbortedError(absl::StrCat(
-          kReplayRefused, "the program has changed since an unclean stop, and ", Name(entry),
+      return Refuse(absl::StrCat(
+          "the program has changed since an unclean stop, and ", Name(entry),
           " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
           "the previous program until the member is ready, and stop it with SIGTERM. Or, if this "
           "program applies all commands as that one did, add --accept-replay ",
-          token, kReplayManual));
+          token));
     }
   }
   if (std::exchange(has_warned_, true)) return absl::OkStatus();
@@ -125,6 +127,30 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
                                "has changed without a new state machine version",
                                kReplayManual)}});
   return absl::OkStatus();
+}
+
+absl::Status ReplayCheck::Refuse(const std::string& message) {
+  refusal_ = absl::AbortedError(absl::StrCat(kReplayRefused, message, kReplayManual));
+  parts_.trace.Emit(runtime::TraceLevel::kError, "replay.refused", {{"error", refusal_.message()}});
+  if (on_refusal_) on_refusal_();
+  return refusal_;
+}
+
+void ReplayCheck::Learn(const GroupOutcomes& theirs, const raft::Raft& log) {
+  if (known_ == nullptr || !is_serving_ || !added_.empty() || !refusal_.ok()) return;
+  const raft::Index from = std::max({unrecorded_from_, theirs.first, log.first_index()});
+  if (from < known_->first || (from > known_->end() && !known_->outcomes.empty())) return;
+  const raft::Index last = std::min(log_end_, log.last_index());
+  std::vector<EntryOutcome> merged;
+  raft::Index index = from;
+  for (; index <= last && index < theirs.end() && log.TermAt(index) <= log_end_term_; ++index) {
+    merged.push_back(theirs.outcomes[index - theirs.first]);
+    const std::optional<EntryOutcome> own = known_->At(index);
+    if (own && refusal_.ok()) Compare(log.EntryAt(index), *own, theirs, false).IgnoreError();
+  }
+  if (merged.empty() || has_accepted_) return;
+  for (; index < known_->end(); ++index) merged.push_back(known_->outcomes[index - known_->first]);
+  parts_.journal->Record(parts_.group, from, merged);
 }
 
 bool ReplayCheck::Accepts(const std::string& token) const {

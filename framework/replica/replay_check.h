@@ -3,13 +3,16 @@
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_REPLAY_CHECK_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_REPLAY_CHECK_H_
 
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "framework/machine/state_machine.h"
 #include "framework/raft/entry.h"
+#include "framework/raft/raft.h"
 #include "framework/replica/entry_digest.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/replay_options.h"
@@ -44,6 +47,16 @@ class ReplayCheck final {
   absl::Status Check(const raft::Entry& entry, const EntryDigest& digest);
   void FinishBatch(raft::Index last, machine::StoreTransaction& store);
 
+  // Takes a peer's outcomes (refusal_notice.h) for the recovered entries that had none here.
+  // Refuses the replay if one of them has been applied differently since.
+  void Learn(const GroupOutcomes& theirs, const raft::Raft& log);
+  // What to tell the peers.
+  GroupOutcomes outcomes() const { return known_ != nullptr ? *known_ : GroupOutcomes(); }
+  // OK until the replay is refused.
+  const absl::Status& refusal() const { return refusal_; }
+  // Null, or what to call at that moment.
+  void set_on_refusal(std::function<void()> call) { on_refusal_ = std::move(call); }
+
   // A replica that has stopped serving keeps no outcomes: they would refuse its repair.
   void SetVerdict(bool is_serving, raft::Index confirmed, bool upholds);
   // Nothing is applied from now on.
@@ -55,6 +68,7 @@ class ReplayCheck final {
                                const GroupOutcomes& known, bool is_old);
   absl::Status OnDifference(const raft::Entry& entry, bool writes_differ);
   absl::Status OnUnverified(const raft::Entry& entry, const LastRun& run);
+  absl::Status Refuse(const std::string& message);
   bool Accepts(const std::string& token) const;
   std::string Name(const raft::Entry& entry) const;
   void BeginRun();
@@ -66,6 +80,9 @@ class ReplayCheck final {
   // its program can still start after a refusal.
   raft::Index log_end_;
   raft::Term log_end_term_;
+  raft::Index unrecorded_from_;  // at the start
+  absl::Status refusal_;
+  std::function<void()> on_refusal_;
   bool has_begun_run_ = false;
   bool is_serving_ = true;
   bool has_accepted_ = false;

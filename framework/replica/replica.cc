@@ -22,6 +22,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
 #include "framework/replica/proposal_tracker.h"
+#include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/runtime/timeline.h"
@@ -273,6 +274,14 @@ absl::Status Replica::Run(Fiber& fiber) {
   fiber::Scope scope(environment_.scheduler);
   absl::Status failure;
   fiber::Event failed;
+  replay_->set_on_refusal([&] {
+    // The machine's caches have the refused entry.
+    divergence_ = Divergence{applier_->applied().index + 1,
+                             std::string(replay_->refusal().message()), false, false};
+    waiters_.role.WakeAll();
+    failed.Set();
+  });
+  const absl::Cleanup forget = [this] { replay_->set_on_refusal(nullptr); };
   scope.Spawn("replica.apply", [&](Fiber& applying) {
     failure = applier_->Run(applying);
     failed.Set();
@@ -305,7 +314,9 @@ absl::Status Replica::Run(Fiber& fiber) {
     scope.Spawn("replica.members", [this](Fiber& confirming) { ConfirmWanted(confirming); });
   }
   failed.Wait(fiber);
-  return failure;
+  if (replay_->refusal().ok()) return failure;
+  SendRefusalNotices(fiber, *this, replay_->outcomes(), peers_);
+  return replay_->refusal();
 }
 
 void Replica::RecordStop() { replay_->Stop(); }

@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/replica/divergence_check.h"
+#include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/replica.h"
 
@@ -22,7 +23,7 @@ const char* AdviceOn(const Divergence& divergence) {
 }  // namespace
 
 void Replica::CompareStates(Fiber& fiber) {
-  if (check_ == nullptr || is_dormant()) return;
+  if (check_ == nullptr || is_dormant() || !replay_->refusal().ok()) return;
   check_->RunRound();
   UpdateDivergence();
   const std::string_view restart = check_->TakeWantedRestart();
@@ -37,7 +38,8 @@ void Replica::CompareStates(Fiber& fiber) {
 }
 
 void Replica::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
-  if (is_dormant()) return;
+  if (is_dormant() || !replay_->refusal().ok()) return;
+  if (const auto outcomes = ReadRefusalNotice(report)) return replay_->Learn(*outcomes, *raft_);
   if (check_ != nullptr) {
     check_->Receive(from, report);
     UpdateDivergence();

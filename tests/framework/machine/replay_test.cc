@@ -82,6 +82,19 @@ TEST_F(Replays, AKillAtTheAcknowledgementLosesNoOutcome) {
   ExpectAllVerified();
 }
 
+TEST_F(Replays, TheOnlyMemberWithTheOutcomeMakesTheOthersRefuse) {
+  Start(Paying("100"));
+  for (const uint64_t id : {2, 3}) Restart(id, Paying("100", {.is_guarded = false}));
+  ASSERT_EQ(Propose(1, "custom"), "done");
+  Settle();
+  for (const uint64_t id : {1, 2, 3}) cluster_->node(id).Kill();
+  RestartAll(Paying("50"));
+  for (const uint64_t id : {1, 2, 3}) EXPECT_THAT(Ended(id), HasSubstr("writes other rows"));
+  RestartAll(Paying("100"));
+  EXPECT_EQ(Read(2, "paid"), "100");
+  ExpectAllVerified();
+}
+
 TEST_F(Replays, AnotherResultIsRefused) {
   Pay({.custom = [](auto&) { return "done"; }});
   Restart(2, {.custom = [](auto&) { return "declined"; }});
