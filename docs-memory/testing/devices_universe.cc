@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/hub_push.h"
 #include "docs-memory/store/collection.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/syncer.h"
@@ -252,7 +253,7 @@ class DevicesUniverse final {
   const std::vector<runtime::Address> hub_addresses_ = {"n1:2379", "n2:2379", "n3:2379"};
   sim::World world_;
   base::SequentialRandom random_;
-  PlainHub hub_;
+  PlainHub hub_{kHubPushRulesVersion};
   HubOperator admin_{hub_addresses_, random_};
   sim::Cluster cluster_{world_, PlainHub::WithoutClients(), {&hub_}, sim::OpenSimulatedRocks};
   sim::SimNode operator_{world_, cluster_.network(), {NodeId(150), "operator"}};

@@ -11,6 +11,9 @@ namespace lockstep::docs {
 
 class PlainHub final : public sim::Workload {
  public:
+  PlainHub() = default;
+  explicit PlainHub(uint32_t machine_version) : machine_version_(machine_version) {}
+
   uint64_t invoked() const override { return 0; }
   uint64_t completed() const override { return 0; }
   std::optional<checkers::Violation> Check() override { return std::nullopt; }
@@ -19,12 +22,16 @@ class PlainHub final : public sim::Workload {
     HubServiceOptions service;
     service.admin_token_hash = TokenHash(HubOperator::kToken);
     ConfigureHub(options, service);
+    if (machine_version_ != 0) options.initial_machine_version = machine_version_;
   }
   static sim::ClusterShape WithoutClients() {
     sim::ClusterShape shape;
     shape.clients = 0;
     return shape;
   }
+
+ private:
+  uint32_t machine_version_ = 0;  // 0: as in production, raised once the members have agreed
 };
 
 }  // namespace lockstep::docs
