@@ -22,6 +22,8 @@ namespace {
 constexpr size_t kAnonymousBodyBytesMax = size_t{64} * 1024;
 // News that come right after each other are told together.
 constexpr Duration kNewsPause = Milliseconds(10);
+// A new hub raises its machine version a moment after it starts to serve.
+constexpr Duration kFirstUpgradePatience = Seconds(1);
 constexpr size_t kBucketsMax = 100'000;
 // No node serves more requests a second, and a bucket of this rate cannot overflow.
 constexpr int64_t kRateMax = 1'000'000'000;
@@ -186,8 +188,12 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
   }
   call.body = FirstOf(*envelope);
   if (const auto filters = claims.body.Find("filters"); filters && CountElements(*filters) > 0) {
-    HubReply screened =
-        AskFreshly(fiber, {.what = "screen", .token_hash = call.token_hash, .body = call.body});
+    const HubCall screen{.what = "screen", .token_hash = call.token_hash, .body = call.body};
+    HubReply screened = AskFreshly(fiber, screen);
+    if (screened.status == 403) {
+      fiber.SleepFor(kFirstUpgradePatience);
+      screened = AskFreshly(fiber, screen);
+    }
     if (screened.status != 200) return screened;
   }
   return ProtectOlderStore(fiber, request, pulled, Propose(fiber, call));
