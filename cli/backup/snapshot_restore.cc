@@ -48,7 +48,9 @@ absl::StatusOr<kv::Imported> Import(Fiber& fiber, const RestoreSettings& setting
   ASSIGN_OR_RETURN(kv::EtcdSnapshot snapshot, kv::EtcdSnapshot::Open(fiber, *file));
   kv::Renumbering renumber;
   if (settings.renumbers) {
-    ASSIGN_OR_RETURN(renumber, kv::Renumbering::Of(fiber, snapshot, facts));
+    // A reader visits each page only once.
+    ASSIGN_OR_RETURN(kv::EtcdSnapshot first_pass, kv::EtcdSnapshot::Open(fiber, *file));
+    ASSIGN_OR_RETURN(renumber, kv::Renumbering::Of(fiber, first_pass, facts));
   }
   const auto rows = store.Group(kKeys);
   ASSIGN_OR_RETURN(const kv::Imported imported,

@@ -59,6 +59,7 @@ class Import final {
   absl::Status Add(Fiber& fiber, const EtcdRowPlace& place, const mvccpb::KeyValue& row) {
     if (transaction_ == nullptr) transaction_ = store_.Begin();
     head_.revision = place.revision.main;
+    if (head_.revision == compacted_) head_.compacted = compacted_;
     if (row.key().empty()) return absl::OkStatus();
     // A restored cluster has agreed on the newest protocol, so no older program reads these rows.
     RETURN_IF_ERROR(layout_.Separate(fiber, *transaction_, recent_));

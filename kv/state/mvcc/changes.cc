@@ -190,6 +190,7 @@ absl::StatusOr<bool> Changes::ImportDeletion(Fiber& fiber, std::string_view key,
   std::string row;
   ASSIGN_OR_RETURN(const auto previous, ReadNewest(fiber, key, {}, row));
   if (!previous.has_value()) {
+    if (at.main != head_.compacted) return false;
     // A compaction at this revision took what was deleted. Watches still get the deletion.
     Change change;
     change.is_tombstone = true;
