@@ -72,7 +72,7 @@ TEST_F(TypedHandlers, AnErrorOrAMistakeIsNamedAndChangesNothing) {
   });
   Play([&] {
     EXPECT_TRUE(Fails(Call(kTry(0)), "ABORTED: no"));
-    EXPECT_TRUE(Fails(Call(kTry(1)), "the table 'total' does not match the service's schema"));
+    EXPECT_TRUE(Fails(Call(kTry(1)), "of the table 'total' does not have the table's types"));
     EXPECT_TRUE(Fails(Call(kTry(2)), "the timer 't' has no handler"));
     EXPECT_TRUE(Fails(Call(kTry(3)), "the outbox 'o' has no handler"));
     EXPECT_TRUE(Fails(Call(Command<std::string, int>{"try"}("x")), "the request is malformed"));
@@ -91,7 +91,12 @@ TEST_F(TypedHandlers, AFailedReadIsTheStoresErrorAndNoResult) {
       if (column == machine::Column::kSystem) return std::nullopt;
       return absl::DataLossError("bit rot");
     }
-    std::unique_ptr<machine::Iterator> NewIterator(machine::Column) const override { return {}; }
+    std::unique_ptr<machine::Iterator> NewIterator(machine::Column column) const override {
+      return empty->NewIterator(column);
+    }
+    store::MemoryStore memory;
+    std::unique_ptr<machine::GroupStore> group = memory.Group(GroupId(1));
+    std::unique_ptr<machine::StoreView> empty = group->Snapshot();
   };
   const auto machine = MakeTypedMachine(Handlers(adder));
   Play([&] { EXPECT_TRUE(Fails(machine->Query(*self, kTotal().bytes, Broken()), "bit rot")); }, 0);

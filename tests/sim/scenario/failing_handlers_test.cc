@@ -37,7 +37,7 @@ class Careless final : public Service {
     const int64_t count = kWideCount.Get(tx, {}).value_or(0);
     kTextCount.Put(tx, {}, std::to_string(count));
     const bool is_trial = tx.index() > UINT32_MAX;
-    if (is_trial ? count % 3 != 0 : tx.index() % 2 != 0) return;
+    if (is_trial ? count % 2 == 0 : tx.index() % 3 == 0) return;
     marks::Reach(is_trial ? kMarkTrialFailed : kMarkEntryFailed);
     throw std::runtime_error("cannot convert");
   }
@@ -106,7 +106,7 @@ Service Credulous() {
   return service;
 }
 
-SIM_TEST(FailingHandlers, FailAlone, 30,
+SIM_TEST(FailingHandlers, FailAlone, 20,
          Simulation(Careless(2), AnyInput)
              .UpgradeFrom(Careless(1))
              .Setup(CountGoodCommands)
