@@ -125,6 +125,7 @@ TEST_F(Webhooks, RetryAfterPausesItsUrlOnly) {
 
 TEST_F(Webhooks, RetryAfterOutlivesTheLeader) {
   PlayWithReceivers([&] {
+    ASSERT_EQ(Grpc(Leader(), "/lockstep.Group/Agree", "8").message, "");
     Announce("n3/busy", 1, 1);
     hosts[Leader()].PowerLoss();
     self->SleepFor(Seconds(80));
