@@ -23,6 +23,23 @@ size_t DelimitedBytes(size_t payload) {
   return payload == 0 ? 0 : 1 + base::VarintBytes(payload) + payload;
 }
 
+// Whether the values add so little to the keys that holding them beats two lookups for each.
+absl::StatusOr<bool> HasFewValueBytes(Fiber& fiber, const PlanSource& source,
+                                      const etcdserverpb::RangeRequest& request) {
+  if (request.keys_only() || request.count_only()) return true;
+  constexpr size_t kValueToKeyRatioMax = 8;
+  const size_t bytes_max = source.meter.free_bytes() / 2;
+  size_t keys = 0;
+  size_t values = 0;
+  const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    keys += ObjectBytes(key, "");
+    values += record.value_bytes();
+    return keys + values <= bytes_max;
+  };
+  RETURN_IF_ERROR(VisitMatches(fiber, source.view, source.head, request, 0, add).status());
+  return keys + values <= bytes_max && values <= kValueToKeyRatioMax * keys;
+}
+
 }  // namespace
 
 absl::Status PlannedRange::Measure(Fiber& fiber) {
@@ -60,11 +77,12 @@ absl::Status PlannedRange::MeasureInKeyOrder(Fiber& fiber) {
 }
 
 absl::Status PlannedRange::MeasureSorted(Fiber& fiber) {
-  etcdserverpb::RangeRequest keys_only = request_;
-  keys_only.set_keys_only(true);
+  ASSIGN_OR_RETURN(const bool is_held, HasFewValueBytes(fiber, source_, request_));
+  etcdserverpb::RangeRequest sorting = request_;
+  if (!is_held) sorting.set_keys_only(true);
   etcdserverpb::RangeResponse sorted;
-  RETURN_IF_ERROR(ExecuteRange(fiber, source_.view, source_.head, keys_only, sorted,
-                               &source_.counts, &source_.meter)
+  RETURN_IF_ERROR(ExecuteRange(fiber, source_.view, source_.head, sorting, sorted, &source_.counts,
+                               &source_.meter)
                       .status());
   if (source_.meter.is_exceeded()) return absl::OkStatus();
   const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
@@ -72,10 +90,14 @@ absl::Status PlannedRange::MeasureSorted(Fiber& fiber) {
     return true;
   };
   auto& kvs = *sorted.mutable_kvs();
-  sorted_keys_.reserve(static_cast<size_t>(kvs.size()));
   std::reverse(kvs.pointer_begin(), kvs.pointer_end());
   for (ScanPacer pacer; !kvs.empty(); pacer.Pass(fiber, kSortedLookupBytes)) {
     const std::unique_ptr<mvccpb::KeyValue> kv(kvs.ReleaseLast());
+    if (is_held) {
+      AppendField(BytesTag(etcdserverpb::RangeResponse::kKvsFieldNumber), kv->SerializeAsString(),
+                  tail_);
+      continue;
+    }
     sorted_keys_.push_back(std::move(*kv->mutable_key()));
     RETURN_IF_ERROR(VisitSorted(fiber, sorted_keys_.back(), /*needs_value=*/false, add));
   }
@@ -113,7 +135,7 @@ absl::Status PlannedRange::Write(Fiber& fiber, ResponseSink sink) const {
   }
   ScanPacer pacer;
   for (const std::string& key : sorted_keys_) {
-    RETURN_IF_ERROR(VisitSorted(fiber, key, !request_.keys_only(), add));
+    RETURN_IF_ERROR(VisitSorted(fiber, key, /*needs_value=*/true, add));
     RETURN_IF_ERROR(sink(batch));
     pacer.Pass(fiber, kSortedLookupBytes + batch.size());
     batch.clear();

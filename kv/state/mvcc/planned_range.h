@@ -52,7 +52,7 @@ class PlannedRange final {
   const etcdserverpb::RangeRequest& request_;
   std::vector<int64_t> batch_keys_;       // of a range in key order
   std::vector<std::string> sorted_keys_;  // of any other
-  std::string tail_;
+  std::string tail_;                      // the fields that are already encoded
   size_t bytes_ = 0;
 };
 
