@@ -52,8 +52,10 @@ def read_at_once(address, path, body, clients, headers=()):
 
     def size(connection):
         with contextlib.closing(connection), connection.getresponse() as response:
-            check(response.status in (200, 429, 503), "status %d" % response.status)
-            return sum(map(len, iter(lambda: response.read(1 << 20), b""))) if response.status == 200 else 0
+            if response.status != 200:
+                check(response.status in (429, 503), response.read())
+                return 0
+            return sum(map(len, iter(lambda: response.read(1 << 20), b"")))
     with ThreadPoolExecutor(clients) as pool:
         return list(filter(None, pool.map(size, connections)))
 
@@ -103,21 +105,32 @@ def hub_pages_stay_within_the_limit(tools, directory):
         api = Api(hub)
         for i in range(4):
             api.ok("put", coll="c", doc={"_id": i, "text": VALUE[:950_000]})
-        sizes = read_at_once(node.client, "/v1/find", {"coll": "c"}, 100, {"Authorization": "Bearer " + api.token})
+        headers = {"Authorization": "Bearer " + api.token, "Content-Type": "application/json"}
+        sizes = read_at_once(node.client, "/v1/find", {"tenant": "acme", "ns": "default", "coll": "c"}, 100, headers)
         check(sizes and min(sizes) > 4 * 950_000, "sizes: %s" % sizes)
         check_peak(node, 256)
 
 
 def errors_show_no_foreign_keys(tools, directory):
-    with serving(tools, directory) as node:
-        for words in ("admin partitions create --split-at clinic/ann", "admin config set partitions/history-seconds 1",
-                      "ranges put shop/x 1", "ranges put shop/x 2", "user add root:pw", "user add shop:pw", "role add shop",
-                      "role grant-permission shop read --prefix lockstep:partitions/shop/", "user grant-role shop shop", "auth enable"):
+    with Cluster(tools.serve, 2, directory, extra=["--bcrypt-cost=4"]) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node, other = cluster.nodes
+        for words in ("admin partitions create --split-at clinic/ann", "ranges put shop/x 1", "user add root:pw", "user add shop:pw",
+                      "role add shop", "role grant-permission shop read --prefix lockstep:partitions/shop/",
+                      "user grant-role shop shop", "auth enable"):
             cli(tools, node, words)
-        token = must(node, "auth/authenticate", name="shop", password="pw")["token"]
-        read = {"keys": [encode("shop/x")], "read_stamp": 1}
-        error = wait_until("an error", lambda: transports.grpc(node.client, "lockstep.ranges.v1.Ranges/Read", read, token).text, 90)
-        check("is older than" in error and "clinic" not in error, error)
+        tokens = {user: must(node, "auth/authenticate", name=user, password="pw")["token"] for user in ("shop", "root")}
+        other.kill()
+
+        def error_for(user):
+            with contextlib.closing(http.client.HTTPConnection(node.client, timeout=60)) as connection:
+                headers = {"Authorization": tokens[user], "Grpc-Timeout": "500m"}
+                connection.request("POST", "/v3/ranges/read", json.dumps({"keys": [encode("shop/x")]}), headers)
+                text = json.load(connection.getresponse()).get("message", "")
+            return text.startswith("partition") and text
+        check("clinic" not in wait_until("the user's error", lambda: error_for("shop")), "a user sees a foreign key")
+        check("clinic/ann" in wait_until("root's error", lambda: error_for("root")), "root does not see the bounds")
 
 
 if __name__ == "__main__":
