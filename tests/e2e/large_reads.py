@@ -106,7 +106,7 @@ def hub_pages_stay_within_the_limit(tools, directory):
         for i in range(4):
             api.ok("put", coll="c", doc={"_id": i, "text": VALUE[:950_000]})
         headers = {"Authorization": "Bearer " + api.token, "Content-Type": "application/json"}
-        sizes = read_at_once(node.client, "/v1/find", {"tenant": "acme", "ns": "default", "coll": "c"}, 100, headers)
+        sizes = read_at_once(node.client, "/v1/find", {"coll": "c", "filter": {}}, 100, headers)
         check(sizes and min(sizes) > 4 * 950_000, "sizes: %s" % sizes)
         check_peak(node, 256)
 
