@@ -394,6 +394,8 @@ absl::Status Syncer::AskHubTime(Fiber& fiber, const Revision& next) {
 
 // Nobody has seen the changes whose revisions are ahead of time, so they may get others.
 absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
+  hub_ms_ = server_ms;
+  const Held held(fiber, applying_);
   // Other stores hold that revision too, so only the hub can give way.
   if (const uint64_t seen_ms = state().seen.ms; seen_ms > RevisionMsLimit(server_ms)) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -406,8 +408,6 @@ absl::Status Syncer::MendClock(Fiber& fiber, int64_t server_ms) {
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "docs.sync.clock",
                           {{"error", "E_CLOCK_SKEW"}, {"ahead_ms", store_.now_ms() - server_ms}});
   marks::Reach(kMarkClockRepaired);
-  hub_ms_ = server_ms;
-  const Held held(fiber, applying_);
   const SyncState& sync = state();
   SyncInput input;
   input.progress =

@@ -190,8 +190,12 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     const bool left = is_filtered && mutation->is_remote;
     if (mutation->rev < last && refused.count(last) == 0 && !may_begin_anew && !may_differ &&
         !left) {
-      return absl::StrCat("at sequence ", sequence, " ", docs::ToText(mutation->id),
-                          " went back from ", last.ToText(), " to ", mutation->rev.ToText());
+      return absl::StrCat(
+          "at sequence ", sequence, " ", docs::ToText(mutation->id), " went back from ",
+          last.ToText(), is_deleted ? " (deleted)" : "", " to ", mutation->rev.ToText(),
+          mutation->op == MutationOp::kPut ? "" : " (deleted)",
+          mutation->is_remote ? ", pulled" : "", is_reconciling ? ", while reconciling" : "",
+          forgets ? ", after a purge" : "");
     }
     // A removal has the revision of the version that it removes.
     const bool vanishes =

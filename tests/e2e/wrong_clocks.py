@@ -10,7 +10,7 @@ import time
 from any_service import admin
 from docs_lost_hub import Site
 from docs_sync import Hub
-from doctor import await_finding, await_health, repair, start_healthy
+from doctor import await_finding, await_health, doctor, repair, start_healthy
 from support import Cluster, check, main, wait_until
 
 DAY = 86400
@@ -90,7 +90,7 @@ def a_leader_with_a_wrong_clock_is_outvoted(tools, directory):
         for days in 365, -365:
             restart_hub(hub, days, 0, 0)
             api, expired = Api(hub, 30), Api(hub, -1)
-            admin(tools, hub.nodes, "leader", "transfer", "n1")
+            admin(tools, hub.nodes, "leader", "transfer", "%x" % tools.status(hub.nodes[0])["member_id"])
             check((api.put(days), expired.put(0)) == ("ok", "E_AUTH"), "writes follow the wrong clock")
             check(365 in api.keys() and "error" in expired.call("find", coll="m", filter={}), "reads follow the wrong clock")
 
@@ -140,7 +140,7 @@ def a_single_timestamp_oracle_delays_a_wide_jump(tools, directory):
         await_health(tools, node)
         write_at(40)
         repair(tools, directory, await_finding(tools, node, "timestamp_skew")["repair"])
-        await_health(tools, node)
+        wait_until("the jump", lambda: "timestamp_skew" not in doctor(tools, node, "-w", "json").stdout)
         admin(tools, [node], "ranges", "put", "k", "v")
         write_at(0)
         check("ahead" in await_finding(tools, node, "timestamp_skew")["problem"], "the accepted time was not used")
