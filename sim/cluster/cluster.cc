@@ -263,12 +263,14 @@ std::optional<checkers::Violation> Cluster::CheckRedeploy() {
   std::swap(core.at(0),
             core.at(world_.draws().Range("drill.redeployed", 0, 0, core.size() - 1, 0)));
   SimNode& target = *nodes_[core.front()];
+  const bool has_rocks = target.disk().Find("shard-0/db/CURRENT") != nullptr;
+  // The drill restarts only whole clusters, and cannot open a workload's own kind of store.
+  if (core.size() != nodes_.size() || (!has_rocks && !keeps_whole_logs_)) return std::nullopt;
   const raft::Index applied = ReplicaOf(target, kGroup)->status().applied;
   if (operator_node_) operator_node_->Kill();
   for (auto& member : members_) member->may_boot = false;
   // A store in memory keeps nothing of a flush.
-  const bool is_flushed = target.disk().Find("shard-0/db/CURRENT") != nullptr &&
-                          world_.draws().Chance("drill.clean_stop", 0, kMillion / 3);
+  const bool is_flushed = has_rocks && world_.draws().Chance("drill.clean_stop", 0, kMillion / 3);
   if (is_flushed) {
     Replace(core.front());
     RunUntilTrue(Seconds(60), [&] { return target.state() == SimNode::State::kOff; });
