@@ -44,6 +44,7 @@ test("changes and holds", async () => {
   for await (const page of db.changes({ prefix: "feed", after })) pages.push(page);
   assert.deepEqual(pages.flatMap((page) => page.changes), expected);
   assert.deepEqual(pages.map((page) => page.isCheckpoint), [false, true]);
+  await assert.rejects(db.changes({ after, history: pages[0].history ^ 1n }).next(), lockstep.TooOld);
   assert.deepEqual((await db.holds()).map((hold) => [hold.name, hold.stamp]), [["node", after]]);
   await db.releaseHold("node");
   assert.deepEqual(await db.holds(), []);
