@@ -43,6 +43,7 @@ class SimulatedQueue final : public jobs::JobQueue {
   SimulatedQueue(uint32_t version, const std::shared_ptr<TroubledReceivers>& receivers,
                  std::shared_ptr<ReminderWatch> watch)
       : JobQueue(version, "http://hooks/"), watch_(std::move(watch)) {
+    Declare(kMarks);
     Handle(kToggleMark, Toggle);
     Handle(TroubledReceivers::kSend, TroubledReceivers::Send);
     Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
