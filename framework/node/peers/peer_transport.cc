@@ -291,10 +291,9 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
     buffer.clear();
     const uint64_t batch = handler_.DurableBatch();
     // The clock precedes any vote, so a leader knows the clocks of a majority.
-    const ClockReport clock =
-        tells_clock ? ClockReport{environment_.clock.Wall(), fiber.now()} : ClockReport();
-    if ((batch != told || told_clock.IsOutdatedBy(clock)) &&
-        dialed.version >= wire::kProgressVersion) {
+    const ClockReport clock{tells_clock ? environment_.clock.Wall() : WallTime(), fiber.now()};
+    const bool is_clock_due = clock.wall != WallTime() && told_clock.IsOutdatedBy(clock);
+    if ((batch != told || is_clock_due) && dialed.version >= wire::kProgressVersion) {
       wire::EncodeFrame(wire::Progress{batch, clock.wall.ns}, &buffer);
       told_clock = clock;
       told = batch;

@@ -21,6 +21,14 @@ class FixedRandom final : public runtime::Random {
   uint64_t Draw(std::string_view) override { return 12345; }
 };
 
+class SettableWall final : public runtime::Clock {
+ public:
+  MonoTime Monotonic() override { return {}; }
+  WallTime Wall() override { return wall; }
+
+  WallTime wall;  // 0 is not reported
+};
+
 // Node 1's transport; the test is node 2, byte by byte.
 class PeerTransportTest : public testing::Test, protected PeerHandler {
  protected:
@@ -129,9 +137,10 @@ class PeerTransportTest : public testing::Test, protected PeerHandler {
   edge::MemoryNetwork network_;
   Forbidden forbidden_;
   FixedRandom random_;
+  SettableWall clock_;
   MemoryDisk disk_;
   NoTrace trace_;
-  runtime::Environment environment_{kSelf, ShardId(0), scheduler_, forbidden_, random_, network_,
+  runtime::Environment environment_{kSelf, ShardId(0), scheduler_, clock_,     random_, network_,
                                     disk_, forbidden_, forbidden_, forbidden_, trace_};
   bool still_admits_ = true;
   uint64_t durable_batch_ = 0;
@@ -261,6 +270,27 @@ TEST_F(PeerTransportTest, CountsWhatPassesAndHowLongARoundTripTakes) {
   EXPECT_EQ(counts().received_failures, 0u);
   scope.Cancel();
   EXPECT_FALSE(counts().is_connected);
+}
+
+TEST_F(PeerTransportTest, AChangedClockIsReportedBeforeTheNextMessage) {
+  std::vector<int64_t> told;
+  fiber::Scope scope(scheduler_);
+  const auto peer = *network_.Listen("peer:1");
+  scope.Spawn("write", [this](Fiber& fiber) { transport_->Run(fiber); });
+  scope.Spawn("peer", [&](Fiber& fiber) {
+    const auto from_us = peer->Accept(fiber);
+    wire::FrameDecoder decoder;
+    for (const int64_t seconds : {9000, 5000}) {
+      CHECK_OK(ReadFrame(fiber, **from_us, decoder).status());  // Hello, or the last message
+      clock_.wall = WallTime() + Seconds(seconds);
+      transport_->Send(kPeer, wire::Frame(wire::Echo{}));
+      const auto frame = ReadFrame(fiber, **from_us, decoder);
+      CHECK_OK(frame.status());
+      told.push_back(Nanoseconds(std::get<wire::Progress>(*frame).wall_ns) / Seconds(1));
+    }
+  });
+  ASSERT_TRUE(edge::RunUntil(scheduler_, [&] { return told.size() == 2; }));
+  EXPECT_EQ(told, (std::vector<int64_t>{9000, 5000}));
 }
 
 TEST_F(PeerTransportTest, AnEchoIsAnswered) {
