@@ -47,7 +47,8 @@ Report ReportOf(JsonFields fields) {
   report.disk_reserve_bytes = fields.Number("disk_reserve_bytes");
   report.is_disk_full = fields.Flag("disk_full");
   report.has_slow_fsync = fields.Flag("slow_fsync");
-  report.lacks_outcomes = fields.Flag("lacks_outcomes");
+  report.lacks_outcomes =
+      fields.object.as_object().contains("lacks_outcomes") && fields.Flag("lacks_outcomes");
   report.awaits_state = fields.Flag("awaits_state");
   report.holds_outbox =
       fields.object.as_object().contains("outbox_held") && fields.Flag("outbox_held");
