@@ -25,7 +25,8 @@ constexpr char kQueueToken[] = "worker";
 
 using MarkKey = std::tuple<std::string, int64_t>;
 using MarkRequest = std::tuple<std::string, int64_t, uint64_t, bool>;  // key, limit, reverse
-// Adds or removes a mark, and returns those of its name from 0 on. A limit of 0 fails.
+// Adds or removes a mark, and returns those of its name from 0 on. A limit of 0 fails: in reverse,
+// by an exception or a missing value.
 constexpr Command<MarkRequest, std::string> kToggleMark{"toggle"};
 // Reports its argument to the webhook when a timer has fired.
 constexpr Command<uint64_t, Empty> kRemind{"remind"};
@@ -83,6 +84,10 @@ class SimulatedQueue final : public jobs::JobQueue {
     const auto& [name, number, limit, reverse] = request;
     const MarkKey key{name, number};
     kMarks.Get(tx, key) ? kMarks.Delete(tx, key) : kMarks.Put(tx, key);
+    if (limit == 0 && reverse) {
+      if (number > 0) return absl::OkStatus();
+      return name.substr(name.size() + 1);  // throws
+    }
     if (limit == 0) return absl::InvalidArgumentError("no limit");
     std::string found;
     for (const auto& row : kMarks.ScanPrefix(
@@ -164,6 +169,8 @@ class QueueModel final {
   absl::Status OnToggle(const MarkRequest& request, std::string_view result) {
     const auto& [name, number, limit, reverse] = request;
     const auto found = Request<std::string>::Decode(result);
+    if (limit == 0 && reverse)
+      return Demand(absl::IsInternal(found.status()), "a handler's mistake did not fail it");
     if (limit == 0)
       return Demand(absl::IsInvalidArgument(found.status()), "a handler's error is lost");
     std::set<int64_t>& marks = marks_[name];
@@ -279,6 +286,7 @@ absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fi
 
 void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario& run) {
   auto& model = run.Make<QueueModel>(world);
+  run.AllowFailedHandlers();
   run.client_options().token = kQueueToken;
   run.AddAction([&](Turn& turn) {
     const uint64_t dice = turn.Below(100);
