@@ -83,7 +83,7 @@ def run_order(cluster: AutoCluster, seed: int) -> None:
         node, seen = cluster.nodes[n], len(cluster.nodes[n].log())
         node.start()
         if draws.random() < 0.7 or n == order[-1]:
-            wait_until("a decision", lambda: not node.alive() or any(one in node.log()[seen:] for one in ("node.started", "bootstrap.")), 60)
+            wait_until("a start", lambda: not node.alive() or any(one in node.log()[seen:] for one in ("node.started", "bootstrap.")), 60)
         if not restored and {0, 1, 2} <= set(order[:order.index(n) + 1]) <= lost:
             cluster.await_ready(0, 1, 2)
     if len(lost) <= 2 and not restored:
