@@ -24,6 +24,8 @@ namespace {
 constexpr limits::TunableCap kPushBytesCap{"sync.push_bytes", 1, 1024};
 // A clock that is off by less is taken for right.
 constexpr int64_t kOffsetMsMin = 10'000;
+// A wide offset replaces the device's clock, so it must be about as exact as one.
+constexpr int64_t kWideOffsetMsMin = 1000;
 constexpr int kBackOffDoublingsMax = 20;
 
 class Held final {
@@ -71,6 +73,21 @@ bool IsDeadLetter(const ReadState& state, const Mutation& queued, const ChangeVe
   if (verdict.verdict != Verdict::kRejected || verdict.code == kSuperseded) return false;
   if (IsUseCount(state.catalog->Find(queued.collection)->name, queued.id)) return false;
   return !KeepsTimeOfBase(queued) || verdict.code == "E_FORGOTTEN";
+}
+
+// How far the hub's time is ahead of the time that the store makes revisions of.
+int64_t LeadOfHub(const Store& store, int64_t server_ms) {
+  return server_ms - store.now_ms() - store.state()->state.sync.clock_offset_ms;
+}
+
+// The time in a push's answer may be a jump that the hub will undo, while revisions made of it
+// would stay. But once other writers have followed it, a store that does not would lose every
+// conflict.
+bool MayFollowPush(const Store& store, int64_t server_ms) {
+  const SyncState& sync = store.state()->state.sync;
+  return LeadOfHub(store, server_ms) <= kClockErrorMsMax ||
+         static_cast<int64_t>(sync.seen.ms) >
+             store.now_ms() + sync.clock_offset_ms + kClockErrorMsMax;
 }
 
 SyncOptions Sorted(SyncOptions options) {
@@ -213,7 +230,8 @@ absl::Status Syncer::FollowClock(Fiber& fiber, int64_t server_ms) {
   const Held held(fiber, applying_);
   const SyncState& sync = state();
   const int64_t offset = server_ms - store_.now_ms();
-  if (std::abs(offset - sync.clock_offset_ms) < kOffsetMsMin) return absl::OkStatus();
+  const int64_t tolerance = offset > kClockErrorMsMax ? kWideOffsetMsMin : kOffsetMsMin;
+  if (std::abs(offset - sync.clock_offset_ms) < tolerance) return absl::OkStatus();
   SyncInput input;
   input.progress = SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, offset};
   return Apply(fiber, std::move(input));
@@ -266,7 +284,13 @@ absl::Status Syncer::Report(Fiber& fiber) {
   RETURN_IF_ERROR(answer.status());
   // (Who may only pull is not waited for. Of another epoch the next pull hears.)
   if (answer->refusal.code.empty() || answer->refusal.status == 403) reported_ = request.checkpoint;
-  return absl::OkStatus();
+  // A store that has only pulled must know of a wide offset before its next write.
+  const int64_t server_ms = answer->value.server_ms;
+  const bool is_wide =
+      std::max(server_ms - store_.now_ms(), state().clock_offset_ms) > kClockErrorMsMax;
+  if (!answer->refusal.code.empty() || !is_wide || !MayFollowPush(store_, server_ms))
+    return absl::OkStatus();
+  return FollowClock(fiber, server_ms);
 }
 
 absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
@@ -332,7 +356,8 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
     if (input.progress->checkpoint > state().checkpoint)
       RETURN_IF_ERROR(Apply(fiber, std::move(input)));
   }
-  RETURN_IF_ERROR(FollowClock(fiber, answer->value.server_ms));
+  if (MayFollowPush(store_, answer->value.server_ms))
+    RETURN_IF_ERROR(FollowClock(fiber, answer->value.server_ms));
   RETURN_IF_ERROR(Settle(fiber, life));
   if (answer->value.verdicts.empty())
     return HubFailure(absl::StatusCode::kUnavailable, "the hub has processed nothing of a push");
@@ -622,6 +647,9 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   status_.pulled += answer->value.changes.size();
   bool more = answer->value.more || state().reconciling;
   if (!more) {
+    // A pull's time leaves out provisional jumps, so it is this device's clock that is behind.
+    if (LeadOfHub(store_, answer->value.server_ms) > kClockErrorMsMax)
+      RETURN_IF_ERROR(FollowClock(fiber, answer->value.server_ms));
     ASSIGN_OR_RETURN(more, EndDocuments(fiber, answer->value.server_ms));
   }
   status_.is_caught_up = !more;

@@ -14,6 +14,7 @@ from doctor import await_finding, await_health, doctor, repair, start_healthy
 from support import Cluster, check, main, wait_until
 
 DAY = 86400
+START = time.time()
 
 
 def in_days(days):
@@ -55,6 +56,12 @@ class Api:
         return any(one["deleted"] for one in self.call("history/m/%s?tenant=acme&ns=default" % key, "GET")["versions"])
 
 
+def revision_days(store):
+    """How far after the test's start the store dates a new revision."""
+    printed = store.docs("put", "probe", '{"_id": 1}').stdout + store.docs("history", "probe", "1").stdout
+    return (int(max(re.findall(r"(\w{12})-\w{4}-\w{16}", printed)), 16) / 1000 - START) / DAY
+
+
 def edit_in_turn(one, other, first):
     for turn, (writer, reader) in enumerate([(one, other), (other, one)], first):
         writer.put(k=turn)
@@ -68,12 +75,17 @@ def a_single_hub_recovers_from_a_year_ahead(tools, directory):
         check(api.put("before") == "ok", "no write")
         restart_hub(site.hub, 365)
         edit_in_turn(one, other, 0)
-        edit_in_turn(one, other, 2)
+        check(abs(revision_days(one)) < 1, "a store follows a provisional jump")
+        check(Api(site.hub, 400).put("during") == "ok", "no write")
         await_finding(tools, site.node, "clock_skew")
         restart_hub(site.hub, 0)
         check(api.put("after") == "ok", "the token has expired")
+        # This store has never pushed. Standing still at the newest revision, it would lose every conflict.
+        reader = site.store("reader").sync()
+        first = revision_days(reader)
+        wait_until("a later revision", lambda: revision_days(reader) > first > 364)
         edit_in_turn(one, other, 4)
-        check(api.keys() == ["after", "before"], api.keys())
+        check(api.keys() == ["after", "before", "during"], api.keys())
         await_health(tools, site.node)
 
         # Only the stores have the revisions from that time now.
