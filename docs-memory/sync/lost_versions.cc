@@ -59,7 +59,7 @@ class VersionComparison final {
         continue;
       }
       Edit edit = UploadOf(head, seen);
-      const bool is_visible = &head == past_.confirmed.winner() && past_.queued.empty();
+      const bool is_visible = &head == past_.confirmed.winner() && !IsHiddenByQueue(head);
       const bool expires_early = is_visible && HubExpiredAnOlderVersion(head);
       if (rules_.may_push && !MayHaveBeenForgotten(edit) && !expires_early) {
         pulled_.lost.push_back(std::move(edit));
@@ -84,6 +84,11 @@ class VersionComparison final {
     const Head* const theirs = HeadOfWrite(pulled_.heads, head.rev);
     if (rules_.may_push && theirs != nullptr && theirs->rev < head.rev)
       pulled_.lost.push_back({head, theirs->rev, {}});
+  }
+
+  bool IsHiddenByQueue(const Head& head) const {
+    return absl::c_any_of(
+        past_.queued, [&](const QueuedChange& change) { return change.mutation.rev > head.rev; });
   }
 
   bool IsQueued(const Revision& rev) const {
