@@ -51,6 +51,9 @@ Client::Answer AwaitSafety(Fiber& fiber, Client& client, const std::string& requ
                                        fiber.now() + client.command_timeout());
       answer.is_seen |= answer.last.outcome != edge::GrpcOutcome::kNeverSent;
       if (answer.ok()) break;
+      if (answer.last.code == edge::GrpcCode::kUnimplemented)
+        answer.last.message +=
+            " (this check needs the main client port of a member with Lockstep 0.5.0 or later)";
       absl::StrAppend(&answer.failures, i == 0 ? "" : "; ", client.endpoints()[i], ": ",
                       answer.last.message);
       if (!answer.may_pass() && answer.last.code != edge::GrpcCode::kUnimplemented) return answer;

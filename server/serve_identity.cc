@@ -122,10 +122,6 @@ absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtim
   replica::NodeConfig& config = plan.config;
   const std::optional<ClientOptions>& join = plan.join;
   ASSIGN_OR_RETURN(const std::optional<replica::Identity> identity, ReadIdentityBlocking(data_dir));
-  if (plan.is_state_auto) {
-    for (const auto& [id, peers] : config.node.members)
-      config.node.bootstrap_peers.push_back(peers.front());
-  }
   if (identity) {
     RETURN_IF_ERROR(CheckIsOwnDirectory(*identity, config));
     replica::AdoptIdentity(*identity, config);

@@ -141,13 +141,30 @@ class Checks final {
     return survey_.Leader() != nullptr || std::ranges::any_of(survey_.examined, follows_unexamined);
   }
 
+  // Members without --initial-cluster-state auto do not look for a second cluster themselves.
+  std::string SecondClusterOf(const Report& report) const {
+    if (!report.second_cluster.empty() || report.leader != report.id) return report.second_cluster;
+    const auto lists = [](const Report& one, const Report& other) {
+      return std::ranges::count(one.members, other.id, &Report::Member::id) > 0;
+    };
+    for (const Probe& probe : survey_.examined) {
+      const Report& other = *probe.report;
+      if (other.id != report.id && other.leader == other.id && !lists(report, other) &&
+          !lists(other, report))
+        return "it and " + other.name +
+               " lead different clusters; correct --endpoints if that is intended";
+    }
+    return "";
+  }
+
   bool CheckSecondCluster() {
     for (const Probe& probe : survey_.examined) {
-      if (probe.report->second_cluster.empty()) continue;
+      const std::string problem = SecondClusterOf(*probe.report);
+      if (problem.empty()) continue;
       Add({kCritical,
            "second_cluster",
            probe.report->name,
-           probe.report->second_cluster,
+           problem,
            {{"Stop the member, and back it up on its host before you choose a cluster.",
              "lockstep backup create second.backup --data-dir " +
                  ShellWord(probe.report->data_dir)}}});

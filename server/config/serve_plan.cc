@@ -51,6 +51,17 @@ bool IsStateAuto(const ServeSettings& settings) {
   return settings.node.initial_cluster_state == "auto";
 }
 
+// At a restart, `config` has the data directory's first members, and --initial-cluster is optional.
+std::vector<runtime::Address> BootstrapPeers(ServeSettings settings,
+                                             const replica::NodeConfig& config) {
+  settings.node.initial_cluster_state = "existing";
+  const replica::NodeConfig listed = ParseAutoConfig(settings.node).value_or(config);
+  std::vector<runtime::Address> addresses;
+  addresses.reserve(listed.node.members.size());
+  for (const auto& [id, peers] : listed.node.members) addresses.push_back(peers.front());
+  return addresses;
+}
+
 // Towards that cluster's client port, the node trusts and shows what it does at its own.
 absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& settings) {
   if (IsStateAuto(settings) && settings.join.empty()) {
@@ -146,6 +157,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
                                                            plan.config.shards));
   ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
   plan.is_state_auto = IsStateAuto(settings);
+  if (plan.is_state_auto) plan.config.node.bootstrap_peers = BootstrapPeers(settings, plan.config);
   plan.wal_dir = settings.wal_dir;
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);

@@ -8,7 +8,7 @@ import random
 import shutil
 
 from auto_cluster import AutoCluster
-from support import Tools, check, main, wait_until
+from support import Node, Tools, check, main, wait_until
 
 ALL = range(5)
 
@@ -58,6 +58,31 @@ def a_survivor_outside_join_prevents_a_new_cluster(tools: Tools, directory: str)
         check(cluster.nodes[0].log().count("bootstrap.created") == 1, "a second cluster was created")
 
 
+def nodes_restored_separately_are_not_both_ready(tools: Tools, directory: str) -> None:
+    with AutoCluster(tools, directory, joined=1) as cluster:
+        cluster.bring_up(0, 1, 2)
+        cluster.ok("backup", "create", directory + "/backup")
+        cluster.lose(0, 1, 2)
+        for n in (0, 1):
+            cluster.restore(n, directory + "/backup")
+        cluster.bring_up(1)
+        cluster.boot(0)
+        for n in (0, 1):
+            wait_until("an unready node", lambda: "Two clusters" in cluster.readiness(n), 60)
+        cluster.crash(1)
+        cluster.await_ready(0)
+        cluster.crash(0)
+        for node in cluster.nodes:
+            del node.command[-3:]  # the flags of auto
+        cluster.bring_up(0, 1)
+        check("lead different clusters" in cluster.call("doctor").stdout, "the doctor sees one cluster")
+
+
+def await_start(node: Node, seen: int) -> None:
+    """Waits until the node runs, waits or has exited. `seen` is the length of its log before the start."""
+    wait_until("a start", lambda: not node.alive() or any(one in node.log()[seen:] for one in ("node.started", "bootstrap.")), 60)
+
+
 def ready_clusters(cluster: AutoCluster) -> set[tuple[int, bool]]:
     """The id of each cluster with a ready node, and whether it has the key."""
     with concurrent.futures.ThreadPoolExecutor(len(ALL)) as pool:
@@ -79,13 +104,15 @@ def run_order(cluster: AutoCluster, seed: int) -> None:
             cluster.restore(n, cluster.directory + "/backup")
         elif n not in lost:
             shutil.copytree(node.data_dir + ".saved", node.data_dir)
+    seen = [len(node.log()) for node in cluster.nodes]
     for n in order:
-        node, seen = cluster.nodes[n], len(cluster.nodes[n].log())
-        node.start()
-        if draws.random() < 0.7 or n == order[-1]:
-            wait_until("a start", lambda: not node.alive() or any(one in node.log()[seen:] for one in ("node.started", "bootstrap.")), 60)
+        cluster.boot(n)
+        if draws.random() < 0.7:
+            await_start(cluster.nodes[n], seen[n])
         if not restored and {0, 1, 2} <= set(order[:order.index(n) + 1]) <= lost:
             cluster.await_ready(0, 1, 2)
+    for n in order:
+        await_start(cluster.nodes[n], seen[n])
     if len(lost) <= 2 and not restored:
         cluster.await_ready(*ALL)
     for _ in range(2):
@@ -110,4 +137,5 @@ def no_order_leaves_an_empty_or_second_cluster_ready(tools: Tools, directory: st
 main([a_removal_waits_for_the_last_copy,
       auto_does_not_give_up_the_last_copy,
       a_survivor_outside_join_prevents_a_new_cluster,
+      nodes_restored_separately_are_not_both_ready,
       no_order_leaves_an_empty_or_second_cluster_ready])
