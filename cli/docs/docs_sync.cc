@@ -213,10 +213,16 @@ absl::Status SettleMetrics(DocsSyncFlags& flags) {
 int RunSync(DocsSyncFlags& flags) {
   if (const absl::Status settled = SettleMetrics(flags); !settled.ok())
     return FailDocs("sync", settled);
-  const auto target = TargetOf(flags);
+  auto target = TargetOf(flags);
   if (!target.ok()) return FailDocs("sync", target.status());
   const auto store = Open(flags);
   if (!store.ok()) return FailStore("sync", flags, store.status());
+  // A forgotten flag must not pull everybody's documents.
+  if (!flags.filter) {
+    const auto last = (*store)->SyncProgress();
+    if (!last.ok()) return FailStore("sync", flags, last.status());
+    if (last->state.scope != nullptr) target->scope.filter = last->state.scope->filter;
+  }
   if (flags.is_live) {
     const absl::Status ended = SyncLive(**store, *target, flags.metrics);
     return ended.ok() ? kExitOk : FailStore("sync", flags, ended);

@@ -624,6 +624,7 @@ absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
   const int64_t settled_ms = context.settled_time().ns / kNanosecondsPerMs;
   HubRetention retention(context.store(), policy, settled_ms);
   if (context.machine_version() >= kHubRevisionClockVersion) retention.CorrectTimesAfter(now_ms);
+  if (context.machine_version() >= kHubPushRulesVersion) retention.ExpireAsBookkeeping();
   ASSIGN_OR_RETURN(const RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
   if (outcome.expired > 0) RETURN_IF_ERROR(NoteOwnRevision(fiber, context, settled_ms));
   due_ms_ = outcome.due_ms;

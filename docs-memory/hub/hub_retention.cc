@@ -6,6 +6,7 @@
 
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -72,7 +73,9 @@ absl::Status HubRetention::ExpireOne(Fiber& fiber, const std::string& key, int64
   if (winner->expires_ms != expiry && !mutant::Enabled(mutant::kM192ExpiryOfAnOldVersion))
     return absl::OkStatus();
   // (Who has lost is older than the winner, and goes with it.)
-  const Edit edit = TombstoneOf(document.heads, now_ms_);
+  Edit edit = TombstoneOf(document.heads, now_ms_);
+  if (const Revision rev = ExpiryRevision(edit.base); is_expiry_bookkeeping_ && !rev.none())
+    edit.head.rev = rev;
   const std::string scope = ScopeOfKey(key);
   ASSIGN_OR_RETURN(HubScope* const counts, ScopeAt(fiber, scope));
   RETURN_IF_ERROR(changes_.Apply(fiber, scope, key, edit, ++counts->last, document));

@@ -42,6 +42,8 @@ class HubRetention final {
 
   // Tombstones and stores with a later time get this one, or they would hold up all purges.
   void CorrectTimesAfter(int64_t entry_ms) { latest_ms_ = entry_ms; }
+  // The deletion of an expired document then loses against edits and refreshes that arrive later.
+  void ExpireAsBookkeeping() { is_expiry_bookkeeping_ = true; }
   // Receipts that were written at or after `receipt_horizon_ms` stay.
   absl::StatusOr<RetentionOutcome> Run(Fiber& fiber, int64_t receipt_horizon_ms = kNeverMs);
 
@@ -62,6 +64,7 @@ class HubRetention final {
   const HubPolicy policy_;
   const int64_t now_ms_;
   int64_t latest_ms_ = kNeverMs;
+  bool is_expiry_bookkeeping_ = false;
   HubChanges changes_;
   RetentionOutcome outcome_;
   std::map<std::string, HubScope> scopes_;                     // that were read

@@ -51,7 +51,7 @@ absl::StatusOr<SyncReport> SyncService::Once(Fiber& fiber, const SyncTarget& tar
   while (is_busy_) changed_.Wait(fiber);
   SyncReport last;
   RETURN_IF_ERROR(WithSyncer(fiber, target, [&](Syncer& syncer) {
-    absl::Status synced = syncer.CheckFirstAccess(fiber);
+    absl::Status synced = syncer.CheckAccess(fiber);
     if (synced.ok()) synced = syncer.Once(fiber);
     last = report();
     return synced;
@@ -61,11 +61,20 @@ absl::StatusOr<SyncReport> SyncService::Once(Fiber& fiber, const SyncTarget& tar
 }
 
 absl::Status SyncService::Live(Fiber& fiber, const SyncTarget& target) {
-  for (;;) {
+  SyncTarget current = target;
+  for (bool is_resumed = false;; is_resumed = true) {
+    const auto before = store_.state()->state.sync.scope;
     while (is_busy_ || singles_ > 0) changed_.Wait(fiber);
-    RETURN_IF_ERROR(WithSyncer(fiber, target, [&](Syncer& syncer) {
+    // A change of scope by the single sync that interrupted this one must not be undone.
+    const auto after = store_.state()->state.sync.scope;
+    if (is_resumed && after != nullptr && (before == nullptr || *before != *after))
+      current.scope = *after;
+    RETURN_IF_ERROR(WithSyncer(fiber, current, [&](Syncer& syncer) {
       fiber::Scope live(fiber.scheduler());
-      live.Spawn("sync.live", [&](Fiber& syncing) { syncer.Run(syncing); });
+      live.Spawn("sync.live", [&](Fiber& syncing) {
+        syncer.AwaitAccess(syncing);
+        syncer.Run(syncing);
+      });
       while (singles_ == 0) changed_.Wait(fiber);
       return absl::OkStatus();
     }));

@@ -22,10 +22,16 @@ bool HasSameTime(const Revision& a, const Revision& b) {
 Revision BookkeepingRevision(const Revision& base, int64_t elapsed_ms, uint64_t drawn) {
   const uint64_t left = (UINT64_MAX - base.node) / kBookkeepingStride;
   const auto elapsed = static_cast<uint64_t>(std::max<int64_t>(elapsed_ms, 0) / kMsPerStride);
+  // The first stride is for ExpiryRevision.
   const uint64_t strides =
-      std::min(elapsed, left / kShareOfStridesLeft) + 1 + drawn % kBookkeepingJitter;
+      std::min(elapsed, left / kShareOfStridesLeft) + 2 + drawn % kBookkeepingJitter;
   if (strides >= left) return {};
   return {base.ms, base.counter, base.node + strides * kBookkeepingStride};
+}
+
+Revision ExpiryRevision(const Revision& base) {
+  if (UINT64_MAX - base.node <= kBookkeepingStride) return {};
+  return {base.ms, base.counter, base.node + kBookkeepingStride};
 }
 
 Revision UnsharedBookkeepingRevision(const Revision& base, uint64_t drawn) {
@@ -35,13 +41,15 @@ Revision UnsharedBookkeepingRevision(const Revision& base, uint64_t drawn) {
 }
 
 const Revision& DocumentRevisionOf(const Mutation& logged) {
-  if (logged.op != MutationOp::kPut || logged.resolves.size() != 1) return logged.rev;
+  const bool may_name_it = logged.op == MutationOp::kPut || logged.op == MutationOp::kExpire;
+  if (!may_name_it || logged.resolves.size() != 1) return logged.rev;
   const Revision& named = logged.resolves[0];
   return named > logged.base && HasSameTime(named, logged.base) ? named : logged.rev;
 }
 
 bool KeepsTimeOfBase(const Mutation& mutation) {
-  return mutation.op == MutationOp::kPut && HasSameTime(mutation.rev, mutation.base);
+  return mutation.op == MutationOp::kPut ? HasSameTime(mutation.rev, mutation.base)
+                                         : IsSameWrite(mutation.rev, mutation.base);
 }
 
 bool IsSameWrite(const Revision& a, const Revision& b) {

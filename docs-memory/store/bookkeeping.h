@@ -20,6 +20,9 @@ inline constexpr std::string_view kSuperseded = "E_SUPERSEDED";
 // The revision of bookkeeping on `base`, which was written `elapsed_ms` ago. Of two stores, the one
 // that does it later usually gets the greater revision. None if no revision is left.
 Revision BookkeepingRevision(const Revision& base, int64_t elapsed_ms, uint64_t drawn);
+// The revision of the deletion of `base` when it has expired. It is less than that of any other
+// bookkeeping on `base`, so a refresh wins over it. None if no revision is left.
+Revision ExpiryRevision(const Revision& base);
 // For a version that no hub has yet. It may be pushed as a first version, so it keeps its store.
 Revision UnsharedBookkeepingRevision(const Revision& base, uint64_t drawn);
 // The revision that a mutation of the log gives its document. Revisions in the log always rise, so

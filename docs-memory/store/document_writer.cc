@@ -236,7 +236,8 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   if (info == nullptr) return absl::OkStatus();
   if (work_.state().sync.Covers(info->name)) {
     return Error(ErrorCode::kSynced, "_id", ToText(*id),
-                 "the collection is synced: the others and the hub have the document, too");
+                 "the collection is synced: the others and the hub have the document, too. Erase "
+                 "it at the hub with POST /v1/erase");
   }
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));

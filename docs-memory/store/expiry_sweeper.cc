@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/walk.h"
 #include "framework/base/status_macros.h"
@@ -18,6 +19,19 @@ using machine::Column;
 constexpr limits::Tunable<size_t> kSweepMax{"docs.expiry_batch", 1000, 1, 4};
 // Entries that one sweep looks at to find these: some may be of collections that are synced.
 constexpr limits::Tunable<size_t> kLookedAtMax{"docs.expiry_scanned_rows", 10'000, 2, 8};
+
+// An older hub rejects bookkeeping on an old version, and would do so at every sweep.
+absl::StatusOr<bool> WasExpiryRejected(Fiber& fiber, UnitOfWork& work, const Revision& rev) {
+  for (uint64_t ordinal = work.state().sync.rejected; ordinal > 0; --ordinal) {
+    ASSIGN_OR_RETURN(const auto row,
+                     work.rows().Get(fiber, Column::kHistory, RejectedKey(ordinal)));
+    if (!row) break;
+    ASSIGN_OR_RETURN(const RejectedChange rejected, DecodeRejected(*row));
+    if (!KeepsTimeOfBase(rejected.mutation)) break;
+    if (rejected.mutation.op == MutationOp::kExpire && rev <= rejected.mutation.rev) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -118,6 +132,11 @@ absl::Status ExpirySweeper::Expire(Fiber& fiber, uint32_t collection, std::strin
   expire.op = MutationOp::kExpire;
   expire.collection = collection;
   expire.base = record.meta.rev;
+  if (work_.state().sync.Covers(info->name)) {
+    const Revision rev = ExpiryRevision(expire.base);
+    ASSIGN_OR_RETURN(const bool was_rejected, WasExpiryRejected(fiber, work_, rev));
+    if (!rev.none() && !was_rejected) expire.resolves = {rev};  // see DocumentRevisionOf
+  }
   expire.id = Value(*FindField(record.document, "_id"));
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(expire), result));
   ++result.deleted;

@@ -102,6 +102,19 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
   return absl::OkStatus();
 }
 
+// Of a collection that joins the scope: nobody else has had those documents.
+absl::Status DropUnsharedTombstones(Fiber& fiber, const machine::StoreView& view,
+                                    uint32_t collection, Change& change) {
+  const std::string prefix = DocumentKey(collection, "");
+  const auto row = view.NewIterator(Column::kPrimary);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const Record record, DecodeRecord(row->value()));
+    if (record.meta.deleted)
+      change.writes.push_back({Column::kPrimary, std::string(row->key()), std::nullopt});
+  }
+  return row->status();
+}
+
 // An edit of an erased document may quote it.
 void DropBody(RejectedChange& rejected) {
   if (rejected.mutation.op == MutationOp::kPut)
@@ -132,6 +145,10 @@ absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
       SyncState sync = state_.sync;
       sync.scope =
           std::make_shared<const SyncScope>(SyncScope::FromDocument(change.mutation.document));
+      for (const auto& [name, info] : catalog_->collections) {
+        if (sync.enqueued && sync.Covers(name) && !state_.sync.Covers(name))
+          RETURN_IF_ERROR(DropUnsharedTombstones(fiber, view, info->id, change));
+      }
       change.sync = std::move(sync);
       return absl::OkStatus();
     }
@@ -332,8 +349,8 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
   if (old_row) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
     // Another store's bookkeeping may have drawn the same revision.
-    if (has_bookkeeping ? HeadOf(old) == *winner : old.meta.rev == winner->rev)
-      return absl::OkStatus();
+    const bool may_differ = has_bookkeeping && !(old.meta.deleted && winner->deleted);
+    if (may_differ ? HeadOf(old) == *winner : old.meta.rev == winner->rev) return absl::OkStatus();
   }
   Mutation told;
   told.op = winner->deleted ? MutationOp::kDelete : MutationOp::kPut;

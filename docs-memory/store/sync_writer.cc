@@ -10,6 +10,7 @@
 #include "docs-memory/store/catalog_writer.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/write_checks.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -63,21 +64,46 @@ Document DescribeRestamp(uint64_t limit_ms, const std::vector<uint64_t>& numbers
   return Document::FromBytes(std::move(bytes));
 }
 
-// Until a hub has accepted the store, the queue is all that it has, and that depends only on the
-// collections. A filter concerns only what has been pulled.
-bool MayCorrectScope(const SyncState& sync, const SyncScope& scope) {
-  const SyncScope& current = *sync.scope;
-  const bool has_pulled = sync.epoch != 0 || !sync.lineage.mark.empty() || sync.lineage.is_broken;
-  if (has_pulled || current.collections != scope.collections) return false;
-  const bool is_accepted = sync.lineage.epoch != 0 || !sync.seen.none();
-  return !is_accepted || (current.tenant == scope.tenant && current.space == scope.space);
+// They are queued in the write that changes the scope, so that no crash separates the two.
+constexpr size_t kAddedBytesMax = size_t{128} << 20;
+constexpr size_t kAddedBytesPerDocument = 256;
+
+// The documents of the collections that `scope` adds, as versions that the hub lacks.
+absl::StatusOr<std::vector<PulledDocument>> ReadAdded(Fiber& fiber, UnitOfWork& work,
+                                                      const SyncScope& scope) {
+  std::vector<PulledDocument> added;
+  size_t bytes = 0;
+  const CatalogRef catalog = work.catalog();
+  const auto row = work.rows().NewIterator(Column::kPrimary);
+  for (const auto& [name, info] : catalog->collections) {
+    if (!scope.Covers(name) || work.state().sync.Covers(name)) continue;
+    const std::string prefix = DocumentKey(info->id, "");
+    for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix);
+         row->Next(fiber)) {
+      ASSIGN_OR_RETURN(const Record record, DecodeRecord(row->value()));
+      if (record.meta.deleted) continue;
+      bytes += record.document.size() + kAddedBytesPerDocument;
+      if (bytes > kAddedBytesMax) {
+        return Error(ErrorCode::kSynced, "collections", name,
+                     "one sync can add collections of at most 128 MiB. Add fewer, or export this "
+                     "one, empty it, add it and import it again");
+      }
+      PulledDocument& document = added.emplace_back();
+      document.collection = name;
+      document.id = Value(*FindField(record.document, "_id"));
+      document.lost.emplace_back().head = HeadOf(record);
+    }
+    RETURN_IF_ERROR(row->status());
+  }
+  return added;
 }
 
 }  // namespace
 
 absl::Status SyncWriter::CheckIsSynced() const {
   if (work_.state().sync.scope != nullptr) return absl::OkStatus();
-  return Error(ErrorCode::kSynced, "", "", "the store is synced with nobody");
+  return Error(ErrorCode::kSynced, "", "",
+               "the store is synced with nobody; sync it with a hub first");
 }
 
 absl::Status SyncWriter::Apply(Fiber& fiber, MutationOp op, const Document& document,
@@ -91,14 +117,27 @@ absl::Status SyncWriter::Apply(Fiber& fiber, MutationOp op, const Document& docu
 absl::Status SyncWriter::Enable(Fiber& fiber, const SyncScope& scope, WriteResult& result) {
   const auto& current = work_.state().sync.scope;
   if (current != nullptr && *current == scope) return absl::OkStatus();
-  // (Queue and checkpoint are those of one scope.)
-  if (current != nullptr && !MayCorrectScope(work_.state().sync, scope)) {
-    return Error(ErrorCode::kSynced, "", current->tenant + "/" + current->space,
-                 "the store is synced in this scope, and keeps it");
-  }
+  const bool is_change = current != nullptr;
+  RETURN_IF_ERROR(CheckScopeChange(work_.state().sync, *work_.catalog(), scope));
   CHECK(std::is_sorted(scope.collections.begin(), scope.collections.end()));
   RETURN_IF_ERROR(CheckSizes(fiber, scope));
+  if (is_change) RETURN_IF_ERROR(LeaveScope(fiber, scope, result));
   return Apply(fiber, MutationOp::kSyncEnable, scope.Describe(), result);
+}
+
+absl::Status SyncWriter::LeaveScope(Fiber& fiber, const SyncScope& next, WriteResult& result) {
+  ASSIGN_OR_RETURN(const auto added, ReadAdded(fiber, work_, next));
+  while (!work_.state().sync.enqueued) RETURN_IF_ERROR(Enqueue(fiber, result));
+  for (const PulledDocument& document : added)
+    RETURN_IF_ERROR(Requeue(fiber, work_.catalog()->Find(document.collection)->id, document));
+  const SyncState& sync = work_.state().sync;
+  if (sync.epoch == 0) return absl::OkStatus();  // the next pull starts at the beginning anyway
+  SyncProgress anew{.reconciling = true,
+                    .clock_offset_ms = sync.clock_offset_ms,
+                    .restarts = true,
+                    .lineage = sync.lineage};
+  anew.lineage->epoch = sync.epoch;
+  return Apply(fiber, MutationOp::kSyncProgress, Describe(anew), result);
 }
 
 // What the hub refuses goes from here, too: so that is told before anything is synced.

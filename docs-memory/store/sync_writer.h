@@ -19,9 +19,8 @@ class SyncWriter final {
  public:
   explicit SyncWriter(UnitOfWork& work) : work_(work) {}
 
-  // From now on what is in the scope is synced. Changes nothing if it is already. E_SYNCED: the
-  // store has synced in another scope, and keeps it. E_DOC_TOO_LARGE: a hub would refuse a
-  // document.
+  // From now on what is in the scope is synced. Changes nothing if it is already. E_SYNCED: see
+  // CheckScopeChange. E_DOC_TOO_LARGE: a hub would refuse a document.
   absl::Status Enable(Fiber& fiber, const SyncScope& scope, WriteResult& result);
   // The next documents that were there before go into the queue, until all have.
   absl::Status Enqueue(Fiber& fiber, WriteResult& result);
@@ -41,6 +40,8 @@ class SyncWriter final {
   };
   absl::Status CheckIsSynced() const;
   absl::Status CheckSizes(Fiber& fiber, const SyncScope& scope);
+  // Queues the collections that `next` adds, and makes the syncer pull everything again.
+  absl::Status LeaveScope(Fiber& fiber, const SyncScope& next, WriteResult& result);
   absl::Status Pull(Fiber& fiber, const PulledDocument& pulled, WriteResult& result);
   absl::Status Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled);
   absl::StatusOr<Early> FindEarly(Fiber& fiber, uint64_t limit_ms);

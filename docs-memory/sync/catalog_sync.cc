@@ -1,5 +1,6 @@
 #include "docs-memory/sync/catalog_sync.h"
 
+#include <algorithm>
 #include <memory>
 #include <set>
 #include <utility>
@@ -26,6 +27,14 @@ MergeStep MergeStepOf(const Document& base, const Document& local, const Documen
 bool NeedsNewerHub(const Document& spec) {
   const auto language = spec.Find("language");
   return language && language->string() != "english";
+}
+
+// Agent memory creates these in every store that needs them, so nobody misses them.
+bool IsMemoryIndex(const DefinitionName& name) {
+  constexpr std::string_view kNames[] = {
+      "memory_text",          "memory_scope",        "memory_scope_agent", "memory_key",
+      "memory_vector_length", "memory_vector_model", "memory_of"};
+  return std::ranges::count(kNames, name.index) > 0;
 }
 
 class CatalogMerge final {
@@ -163,6 +172,7 @@ absl::Status CatalogMerge::Settle(Fiber& fiber, const DefinitionName& name) {
       SetSpec(base_, name, *remote);
       break;
     case MergeStep::kPublish:
+      if (IsMemoryIndex(name) && (!MayPublish(name) || refusal_.starts_with("E_FORBIDDEN"))) break;
       if (!MayPublish(name)) {
         Note(name,
              absl::StrCat("the token lacks the permission ", name.is_policy() ? "admin" : "push"));

@@ -72,12 +72,15 @@ class Syncer final {
   Syncer(const Syncer&) = delete;
   Syncer& operator=(const Syncer&) = delete;
 
-  // For a store that is not synced yet: fails if the hub refuses the token or the scope, and leaves
-  // the store as it is. A hub that does not answer is no failure.
-  absl::Status CheckFirstAccess(Fiber& fiber);
+  // Changes nothing. Fails if the hub refuses the token or a new scope, or if the token's filters
+  // would make dead letters of what the store brings into that scope. A first sync with nothing
+  // outside its filter passes if the hub does not answer.
+  absl::Status CheckAccess(Fiber& fiber);
+  // Repeats CheckAccess with growing pauses until it passes.
+  void AwaitAccess(Fiber& fiber);
   // Makes the store a synced one, if it is not, pushes all that is queued and pulls all there is.
   // A HubFailure: no node of the hub answered, or (DATA_LOSS) none but damaged ones did. E_SYNCED:
-  // the store is synced in another scope, or see MissingAtHub. Others: what the hub refused; what
+  // see CheckScopeChange and MissingAtHub. Others: what the hub refused; what
   // ails the store.
   absl::Status Once(Fiber& fiber);
   // Goes on for ever: pushes what is queued as it comes, waits for news, tries again after failures
@@ -90,6 +93,8 @@ class Syncer final {
   enum class PullWait { kNo, kForNews, kLinear };
   enum class HubHistory { kBroken, kUnchanged };
 
+  // The hub's final refusal of a pull in `scope`; its code is empty if there is none.
+  absl::StatusOr<WireError> Probe(Fiber& fiber, const SyncScope& scope, Duration timeout);
   absl::Status Prepare(Fiber& fiber);
   absl::Status OnceThrough(Fiber& fiber);
   absl::Status ShareCatalog(Fiber& fiber, HubClient& client);

@@ -4,9 +4,12 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/outside_filter.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -58,24 +61,69 @@ std::vector<uint64_t> SupersededAmong(const std::vector<QueuedChange>& changes, 
   return numbers;
 }
 
+// Released hubs have no code of its own for this refusal.
+bool IsForFilter(const WireError& refusal) {
+  return refusal.code == "E_FORBIDDEN" && absl::StrContains(refusal.message, "filter");
+}
+
 }  // namespace
 
-absl::Status Syncer::CheckFirstAccess(Fiber& fiber) {
-  if (state().scope != nullptr) return absl::OkStatus();
+absl::StatusOr<WireError> Syncer::Probe(Fiber& fiber, const SyncScope& scope, Duration timeout) {
   PullRequest request;
-  request.tenant = options_.scope.tenant;
-  request.space = options_.scope.space;
-  request.filter = options_.scope.filter;
-  request.filter_id = options_.scope.filter_id;
+  request.tenant = scope.tenant;
+  request.space = scope.space;
+  request.filter = scope.filter;
+  request.filter_id = scope.filter_id;
   request.node = store_.state()->state.node;
+  request.own_from = state().next_number;
   request.count_max = 1;
-  ++status_.requests;
-  const auto answer =
-      pull_client_.Pull(fiber, request, fiber.now() + std::min(options_.timeout, kAccessTimeout));
-  if (!answer.ok()) return absl::OkStatus();
-  const WireError& refusal = answer->refusal;
-  const bool is_final = !refusal.code.empty() && !refusal.retryable && refusal.status < 500;
-  return is_final ? FailPull(refusal) : absl::OkStatus();
+  absl::Status failure;
+  for (size_t i = 0; i < options_.hub.addresses.size(); ++i) {
+    ++status_.requests;
+    auto answer = pull_client_.Pull(fiber, request, fiber.now() + timeout);
+    // The probe before this one may have used up a low rate.
+    if (answer.ok() && answer->refusal.code == "E_RATE") {
+      fiber.SleepFor(std::min(timeout, Milliseconds(answer->refusal.retry_after_ms)));
+      answer = pull_client_.Pull(fiber, request, fiber.now() + timeout);
+    }
+    if (answer.ok() && !answer->refusal.retryable && answer->refusal.status < 500)
+      return answer->refusal;
+    failure = answer.ok() ? FailPull(answer->refusal) : answer.status();
+  }
+  return failure;
+}
+
+absl::Status Syncer::CheckAccess(Fiber& fiber) {
+  const ReadStateRef read = store_.state();
+  const SyncState& sync = read->state.sync;
+  const SyncScope& scope = options_.scope;
+  RETURN_IF_ERROR(CheckScopeChange(sync, *read->catalog, scope));
+  const bool is_new = sync.scope == nullptr || !IsAcceptedByHub(sync) || *sync.scope != scope;
+  // An unfiltered store may have been given a token with filters, whose pushes the hub rejects.
+  if (!is_new && (sync.queued == 0 || !scope.filter.empty())) return absl::OkStatus();
+  const auto refusal = Probe(fiber, scope, std::min(options_.timeout, kAccessTimeout));
+  if (refusal.ok() && !refusal->code.empty() && (is_new || IsForFilter(*refusal)))
+    return FailPull(*refusal);
+  // Only a first sync may begin offline: later, there is a working scope to lose.
+  if (is_new && IsAcceptedByHub(sync)) RETURN_IF_ERROR(refusal.status());
+  const ReadStateRef newest = store_.state();
+  absl::Status outside = CheckNothingOutsideFilter(fiber, *newest, scope);
+  if (!absl::IsPermissionDenied(outside)) return outside;
+  SyncScope unfiltered = scope;
+  unfiltered.filter = Document();
+  ASSIGN_OR_RETURN(const WireError limited, Probe(fiber, unfiltered, options_.timeout));
+  return IsForFilter(limited) ? outside : absl::OkStatus();
+}
+
+void Syncer::AwaitAccess(Fiber& fiber) {
+  int failures = 0;
+  for (;;) {
+    const uint64_t counted = status_.failures;
+    const absl::Status access = CheckAccess(fiber);
+    if (access.ok()) return;
+    status_.failures = counted + 1;
+    BackOff(fiber, access, &failures);
+  }
 }
 
 absl::StatusOr<bool> Syncer::HoldBookkeeping(Fiber& fiber) {

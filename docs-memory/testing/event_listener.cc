@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/runtime/network.h"
@@ -134,7 +135,9 @@ std::string EventListener::Compare(const HubTruth& truth) const {
     if (told == documents_.end()) return absl::StrCat("was not told of ", id);
     const Heads& heads = told->second;
     // (The hub has deleted it meanwhile: it was its time.)
-    if (winner.expires_ms != 0 && heads.all[0].rev.node == 0) continue;
+    const Revision& heard = heads.all[0].rev;
+    if (winner.expires_ms != 0 && (heard.node == 0 || heard == ExpiryRevision(winner.rev)))
+      continue;
     bool is_same = heads.all.size() == one.heads.all.size();
     for (size_t i = 0; is_same && i < heads.all.size(); ++i) {
       const Head& a = heads.all[i];

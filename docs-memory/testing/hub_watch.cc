@@ -420,6 +420,11 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
         grave.sequence = deleted->second.sequence;
     } else {
       ++expired_;
+      const auto base = versions.find(fate.tombstone.base);
+      const int64_t due_ms = base == versions.end() ? 0 : base->second.head.expires_ms;
+      if (due_ms == 0 || due_ms > fate.tombstone.time_ms)
+        Fail(absl::StrCat("the hub deleted ", fate.tombstone.base.ToText(), " at ",
+                          fate.tombstone.time_ms, " ms, which ends at ", due_ms, " ms"));
       times_.last_expiry_ms = std::max(times_.last_expiry_ms, fate.tombstone.time_ms);
       versions.emplace(fate.rev, fate.tombstone);
     }

@@ -216,7 +216,8 @@ void SyncEdge::SyncInWrongScope(Fiber& fiber, Store& store, SyncOptions sync) {
   if (store.state()->state.sync.epoch == 0) return;
   const uint64_t flag = random_.Below(4);
   if (flag == 0) sync.scope.tenant = "mistyped";
-  if (flag == 1) sync.scope.space = "mistyped";
+  if (flag == 2 && store.state()->catalog->Find(kEdgeCollection) == nullptr) return;
+  if (flag == 1 || flag == 3) sync.scope.space = "mistyped";
   if (flag == 2) sync.scope.collections = {"mistyped"};
   if (flag == 3) sync.scope.filter = Document{{"mistyped", 1}};
   Syncer syncer(store, store.environment(), store.environment().network, std::move(sync));

@@ -8,6 +8,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/query/filter.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/violations.h"
 #include "framework/base/check.h"
@@ -68,6 +69,26 @@ bool SameHeads(const Heads& a, const Heads& b) {
     if (x.rev != y.rev || x.deleted != y.deleted || x.document != y.document) return false;
   }
   return true;
+}
+
+// Whether the hub may have made `head` because `version` expired.
+bool IsExpiryOf(const Head* head, const Head* version) {
+  return head != nullptr && version != nullptr && version->expires_ms != 0 &&
+         (head->rev.node == 0 || head->rev == ExpiryRevision(version->rev));
+}
+
+// A change that names a version or its expiry replaces either.
+void AddReplacedByExpiryRule(const HubTruth::One& ever, std::set<Revision>& replaced) {
+  for (const auto& version : ever.versions) {
+    const auto names = [&](const Revision& rev) {
+      return rev != version.first && IsSameWrite(rev, version.first);
+    };
+    for (const auto& [rev, later] : ever.versions) {
+      if (later.sequence > version.second.sequence &&
+          (names(rev) || names(later.base) || std::ranges::any_of(later.resolves, names)))
+        replaced.insert(version.first);
+    }
+  }
 }
 
 bool Says(const Mutation& mutation, std::string_view field) {
@@ -144,7 +165,7 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
   if (!rejected.ok()) return rejected.status().ToString();
   std::set<Revision> refused;
   for (const RejectedChange& one : *rejected) {
-    refused.insert(one.mutation.rev);
+    refused.insert({one.mutation.rev, ExpiryRevision(one.mutation.rev)});
     FoundRejected(one.why.code, one.mutation.document);
     if (one.mutation.op == MutationOp::kPut && MarkOf(one.mutation.document).empty())
       emptied_[absl::StrCat(tenant, "/", KeyOf(one.mutation.id))].insert(one.mutation.rev);
@@ -188,8 +209,9 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     const bool may_differ = (forgets || stays_deleted) && is_reconciling && mutation->is_remote;
     // (What leaves the filter goes, but for changes that are still queued.)
     const bool left = is_filtered && mutation->is_remote;
-    if (mutation->rev < last && refused.count(last) == 0 && !may_begin_anew && !may_differ &&
-        !left) {
+    // An expiry is undone if the hub does not take it.
+    if (mutation->rev < last && last != ExpiryRevision(mutation->rev) && refused.count(last) == 0 &&
+        !may_begin_anew && !may_differ && !left) {
       return absl::StrCat(
           "at sequence ", sequence, " ", docs::ToText(mutation->id), " went back from ",
           last.ToText(), is_deleted ? " (deleted)" : "", " to ", mutation->rev.ToText(),
@@ -229,6 +251,7 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
     }
     if (has_restores_ && by != nullptr && by->sequence < version.sequence) replaced.erase(rev);
   }
+  AddReplacedByExpiryRule(ever, replaced);
   Heads wanted;
   for (auto version = ever.versions.rbegin(); version != ever.versions.rend(); ++version) {
     if (replaced.count(version->first) == 0) wanted.all.push_back(version->second.head);
@@ -238,6 +261,7 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
   // (The hub itself has deleted it, since it was asked.)
   const Head* const last = wanted.winner();
   if (last != nullptr && last->rev.node == 0 && !ever.versions.at(last->rev).erases) return {};
+  if (IsExpiryOf(last, heads.winner()) && !ever.versions.at(last->rev).erases) return {};
   const std::string wrong =
       absl::StrCat("the heads of ", id, " are ", ToText(heads), ", should be ", ToText(wanted));
   for (const Head& head : heads.all) {
@@ -358,7 +382,7 @@ std::string SyncOracle::CheckConverged(Fiber& fiber, const ReadState& state, con
     if (!heads.ok()) return heads.status().ToString();
     const Head& winner = one.heads.all[0];
     // (The hub has deleted it meanwhile: it was its time.)
-    if (winner.expires_ms != 0 && !heads->all.empty() && heads->all[0].rev.node == 0) continue;
+    if (IsExpiryOf(heads->winner(), &winner)) continue;
     // A store that began anew after the purge hears nothing of the document. It may keep a
     // tombstone from before the hub was restored.
     const bool is_deleted = heads->all.size() == 1 && heads->all[0].deleted;
