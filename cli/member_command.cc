@@ -73,7 +73,8 @@ const char* NextStep(MemberRefusal refusal) {
     case MemberRefusal::kNotLearner:
       return "it votes, or will as soon as it has caught up";
     case MemberRefusal::kLearnerNotReady:
-      return "start it, or wait until it has caught up, then try again";
+      return "start it, or wait until it has caught up, then try again; lockstep doctor shows "
+             "whether it has diverged";
     case MemberRefusal::kTooManyLearners:
       return "promote or remove another learner first";
     case MemberRefusal::kNoVoterLeft:

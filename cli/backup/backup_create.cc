@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cli/backup/backup_command.h"
@@ -37,6 +38,7 @@ struct BackupCreateFlags final {
   ClientOptions client;
   std::string data_dir;
   std::string service;
+  std::vector<std::string> accepted_replays;
 };
 
 // The size is unknown until the end, so the progress line has no percentage.
@@ -75,6 +77,7 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
     return absl::InvalidArgumentError("its service is '" + recorded + "': leave out --service");
   }
   replica::NodeOptions options;
+  options.replay.accepted = flags.accepted_replays;
   if (service != replica::kUnnamedService) options.backup.service = service;
   if (service == system::kServiceName) options.describe_hosted = system::DescribeGroup;
   server::UseRocksStores([&] { return flags.data_dir; }, options);
@@ -172,6 +175,10 @@ Command AddBackupCreate(CLI::App& backup) {
   app->add_option("--service", flags->service,
                   "With --data-dir: kv, hub, other, or the name of your service (default: as "
                   "recorded in the directory)");
+  app->add_option(
+         "--accept-replay", flags->accepted_replays,
+         "With --data-dir: token from the refusal of a diverged member; backs it up anyway")
+      ->allow_extra_args(false);
   return {app, [flags] { return CreateBackup(*flags); }};
 }
 

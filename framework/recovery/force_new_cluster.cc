@@ -90,7 +90,7 @@ absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environmen
                                   const NodeOptions& options) {
   RETURN_IF_ERROR(RemoveRescueFile(fiber, environment.disk));
   ASSIGN_OR_RETURN(const auto member, StoppedMember::Open(fiber, environment, options));
-  if (member->is_alone() && !options.backup.holds_outbox) return false;
+  if (member->is_alone() && !member->has_diverged() && !options.backup.holds_outbox) return false;
   RETURN_IF_ERROR(SurvivorIdentity(member->manifest()).status());
   RETURN_IF_ERROR(CheckCanRestore(environment, options, member->manifest()));
   absl::Status written = TryRestore(fiber, environment, options, *member);

@@ -1,5 +1,6 @@
 #include "framework/recovery/offline_backup.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -51,6 +52,19 @@ std::string OutcomesOfTail(GroupOutcomes known, const std::vector<raft::Entry>& 
   if (tail.empty() || known == GroupOutcomes()) return {};
   known.DropUpTo(tail.front().index - 1);
   return EncodeTailOutcomes({tail.back().index, std::move(known)});
+}
+
+// A recovery changes the cluster's id, so a token that is left in a configuration expires.
+absl::Status CheckAcceptsDiverged(const BackupManifest& manifest, GroupId group, uint64_t index,
+                                  const ReplayOptions& options) {
+  const std::string token = absl::StrCat("diverged:", absl::Hex(manifest.cluster.value()), ":",
+                                         absl::Hex(manifest.node.value()));
+  if (std::ranges::count(options.accepted, token) > 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the state of this member has diverged (group ", group.value(), ", index ", index,
+      "); use another member or a backup. To use it anyway, whatever clients were told, add "
+      "--accept-replay ",
+      token, " (docs/operations/divergence.md)"));
 }
 
 }  // namespace
@@ -117,6 +131,10 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
       std::vector<NodeId>& voters = group.applied.configuration.voters;
       for (const Member& member : identity.initial) voters.push_back(member.id);
       if (hosted) voters = hosted->voters;
+    }
+    if (const uint64_t index = journal.Of(id).run.outvoted.index; index != 0) {
+      RETURN_IF_ERROR(CheckAcceptsDiverged(manifest_, id, index, options.replay));
+      has_diverged_ = true;
     }
     manifest_.groups.push_back({id, hosted});
     group.outcomes = OutcomesOfTail(journal.Of(id), group.entries);

@@ -25,6 +25,7 @@ class StoppedMember final {
   // uses `open_store`, which may write. The environment must outlive the result.
   // With `describe_hosted`, it leaves out the placed groups that have no state here.
   // NOT_FOUND: the directory has no member. DATA_LOSS: a log or a state is corrupt or missing.
+  // FAILED_PRECONDITION: its state was outvoted, and `replay.accepted` lacks the message's token.
   static absl::StatusOr<std::unique_ptr<StoppedMember>> Open(Fiber& fiber,
                                                              runtime::Environment& environment,
                                                              const NodeOptions& options);
@@ -38,6 +39,7 @@ class StoppedMember final {
   bool is_alone() const { return is_alone_; }
   // Whether a restore compares entries with their outcomes, and so may refuse the program.
   bool has_outcomes() const { return has_outcomes_; }
+  bool has_diverged() const { return has_diverged_; }
 
  private:
   struct Group final {
@@ -63,6 +65,7 @@ class StoppedMember final {
   BackupManifest manifest_;
   bool is_alone_ = true;
   bool has_outcomes_ = false;
+  bool has_diverged_ = false;
   std::vector<std::unique_ptr<machine::OrderedStore>> stores_;
   std::map<GroupId, Group> groups_;
 };

@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/bytes.h"
 #include "framework/base/checksum.h"
@@ -66,7 +67,11 @@ std::string DescribeEntry(const machine::StateMachine& machine, const raft::Entr
   std::string text;
   // What made Apply throw may make this throw, too.
   ExceptionOf([&] { text = machine.DescribeCommand(command); });
-  if (!text.empty()) return "command: " + absl::Utf8SafeCHexEscape(text);
+  if (!text.empty()) {
+    // The text is not put in quotes and may have escapes of its own.
+    return "command: " + absl::StrReplaceAll(absl::Utf8SafeCHexEscape(text),
+                                             {{R"(\')", "'"}, {R"(\")", "\""}, {R"(\\)", "\\"}});
+  }
   return absl::StrCat("command of ", command.size(), " bytes: \"",
                       absl::CHexEscape(std::string(command.substr(0, kShownCommandBytes))),
                       command.size() > kShownCommandBytes ? "\"..." : "\"");

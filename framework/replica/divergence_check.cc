@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/random.h"
 #include "framework/raft/configuration.h"
 #include "framework/raft/quorum.h"
 #include "framework/replica/apply_failure.h"
@@ -17,6 +18,10 @@ constexpr uint64_t kRoundsPerSweep = 8;
 // The alarm waits this long for the first differing entry and for the other voters' hashes.
 constexpr uint64_t kRoundsUntilAlarm = 4;
 
+OutvotedState AsOutvoted(const wire::StateHashes& hashes) {
+  return {hashes.index.value(), base::Mix64(hashes.writes) + hashes.results};
+}
+
 }  // namespace
 
 void DivergenceCheck::FollowGroup() {
@@ -24,6 +29,7 @@ void DivergenceCheck::FollowGroup() {
     peers_.clear();
     confirmed_ = raft::Index(0);
     wanted_restart_ = {};
+    has_outvoted_state_ = false;
   }
   const auto nodes = raft::Members(replica_.ids().NodesOf(replica_.raft().configuration()));
   std::erase_if(peers_, [&](const auto& one) { return std::ranges::count(nodes, one.first) == 0; });
@@ -36,8 +42,13 @@ bool DivergenceCheck::CanReach(NodeId node) const {
   return link_.VersionOf(node) >= wire::kStateReportsVersion;
 }
 
+bool DivergenceCheck::Votes(NodeId node) const {
+  return raft::IsVoter(replica_.raft().configuration(), replica_.ids().ReplicaAt(node));
+}
+
 bool DivergenceCheck::HasOpenQuestion(const Peer& peer) const {
-  return std::max(peer.comparison.equal_at(), peer.incomparable_at) < history_.newest().index;
+  return is_on_probation_ ||
+         std::max(peer.comparison.equal_at(), peer.incomparable_at) < history_.newest().index;
 }
 
 void DivergenceCheck::RunRound() {
@@ -48,6 +59,7 @@ void DivergenceCheck::RunRound() {
   raft::Index compared = newest;
   for (auto& [node, peer] : peers_) {
     peer.comparison.CatchUp();
+    if (Votes(node)) peer.must_match = raft::Index(0);
     const bool differs = peer.comparison.differs();
     peer.rounds_differing = differs ? peer.rounds_differing + 1 : 0;
     compared = std::min(compared, peer.comparison.equal_at());
@@ -82,8 +94,13 @@ void DivergenceCheck::Receive(NodeId from, const wire::StateReport& report) {
   NoteOrigins(peer, report);
   const bool has_news = !report.hashes.empty() && peer.comparison.Take(report);
   UpdateConfirmed();
-  if (!has_news) return;
   const raft::Raft& log = replica_.raft();
+  if (!has_news) {
+    // A promotion may be waiting for this reply.
+    const bool is_learner = raft::IsLearner(log.configuration(), replica_.id());
+    if (report.wants_reply && is_learner && from == replica_.leader()) Send(from, peer);
+    return;
+  }
   const raft::Index index = peer.comparison.differs_at();
   const bool has_entry =
       peer.comparison.is_exact() && index >= log.first_index() && index <= log.last_index();
@@ -117,7 +134,7 @@ std::string_view DivergenceCheck::TakeWantedRestart() {
 }
 
 raft::Index DivergenceCheck::Verified() const {
-  if (generation_ != history_.generation()) return raft::Index(0);
+  if (is_on_probation_ || generation_ != history_.generation()) return raft::Index(0);
   return raft::CommittedIndex(replica_.raft().configuration(), [this](ReplicaId voter) {
     if (voter == replica_.id()) return history_.newest().index;
     const auto peer = peers_.find(replica_.ids().NodeOf(voter));
@@ -125,7 +142,48 @@ raft::Index DivergenceCheck::Verified() const {
   });
 }
 
+bool DivergenceCheck::ExamineLearner(NodeId node) {
+  FollowGroup();
+  const auto found = peers_.find(node);
+  if (found == peers_.end() || outvoted_.index != 0) return false;
+  Peer& peer = found->second;
+  if (peer.comparison.differs()) return false;
+  if (peer.must_match == raft::Index(0)) peer.must_match = history_.newest().index;
+  if (std::max(peer.comparison.equal_at(), peer.incomparable_at) >= peer.must_match) return true;
+  if (!CanReach(node)) return link_.VersionOf(node) != 0;
+  Send(node, peer);
+  return false;
+}
+
+void DivergenceCheck::ReviewProbation() {
+  const raft::Index index(outvoted_.index);
+  if (const auto hashes = history_.At(index))
+    has_outvoted_state_ = AsOutvoted(*hashes) == outvoted_;
+  bool is_vouched_for = false;
+  bool equals_all = true;
+  for (const auto& [node, peer] : peers_) {
+    if (!Votes(node)) continue;
+    const bool is_equal = !peer.comparison.differs() && peer.comparison.equal_at() >= index;
+    equals_all = equals_all && is_equal;
+    is_vouched_for = is_vouched_for || (is_equal && (peer.upholds || peer.verified >= index));
+  }
+  // One voter may have made the same mistake while those that know better are down.
+  if (!is_vouched_for || (has_outvoted_state_ && !equals_all)) return;
+  is_on_probation_ = false;
+  outvoted_ = {};
+}
+
+void DivergenceCheck::NoteOutvoted(raft::Index index) {
+  if (outvoted_.index == 0) outvoted_ = AsOutvoted(history_.At(index).value_or(history_.newest()));
+}
+
+void DivergenceCheck::Forget() {
+  peers_.clear();
+  is_on_probation_ = false;
+}
+
 void DivergenceCheck::UpdateConfirmed() {
+  if (is_on_probation_) ReviewProbation();
   bool differs = false;
   for (const auto& [node, peer] : peers_) {
     if (!peer.comparison.differs()) continue;
@@ -167,9 +225,7 @@ bool DivergenceCheck::IsInMinority() const {
 
 NodeId DivergenceCheck::MajorityVoter() const {
   for (const auto& [node, peer] : peers_) {
-    const bool votes =
-        raft::IsVoter(replica_.raft().configuration(), replica_.ids().ReplicaAt(node));
-    if (votes && peer.Outvotes() && CanReach(node)) return node;
+    if (Votes(node) && peer.Outvotes() && CanReach(node)) return node;
   }
   return NodeId(0);
 }
@@ -186,7 +242,7 @@ std::string DivergenceCheck::Describe(NodeId node, const Peer& peer) const {
   return text;
 }
 
-std::optional<Divergence> DivergenceCheck::Verdict() const {
+std::optional<Divergence> DivergenceCheck::Judge() {
   std::optional<Divergence> verdict;
   bool is_in_majority = true;
   bool is_outvoted = false;
@@ -200,13 +256,25 @@ std::optional<Divergence> DivergenceCheck::Verdict() const {
     is_outvoted = is_outvoted || (peer.Outvotes() && !wins);
     if (!verdict || index < verdict->index) verdict = Divergence{index, Describe(node, peer)};
   }
+  if (is_on_probation_ && !verdict) {
+    return Divergence{
+        raft::Index(outvoted_.index),
+        absl::StrCat("group ", replica_.group().value(), ": member ",
+                     absl::Hex(replica_.ids().NodeOf(replica_.id()).value()),
+                     " had diverged at or before index ", outvoted_.index,
+                     " when it stopped, and no member with the right state has confirmed a repair"),
+        false, false};
+  }
+  // Otherwise it stays outvoted, because a peer that restarts claims nothing at first.
+  if (is_in_majority) outvoted_ = {};
   if (!verdict) return verdict;
+  if (is_outvoted) NoteOutvoted(verdict->index);
   verdict->is_in_majority = is_in_majority;
   // If no state has a majority, the leader's counts, so that clients see only one.
   const ReplicaId leader = replica_.raft().leader();
   const bool loses_tie =
       !is_in_majority && IsInMinority() && (leader == ReplicaId(0) || Differs(leader));
-  verdict->is_serving = !is_outvoted && !loses_tie;
+  verdict->is_serving = outvoted_.index == 0 && !loses_tie;
   return verdict;
 }
 

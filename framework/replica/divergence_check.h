@@ -14,6 +14,7 @@
 
 #include "framework/replica/hash_comparison.h"
 #include "framework/replica/hash_history.h"
+#include "framework/replica/outcome_records.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -21,20 +22,32 @@ namespace lockstep::replica {
 // Owned by the Replica. Nothing suspends.
 class DivergenceCheck final {
  public:
+  // `confirmed` and `outvoted` are what the previous process knew.
   DivergenceCheck(Replica& replica, HashHistory& history, PeerLink& link, size_t history_bytes,
-                  raft::Index confirmed = {})
+                  raft::Index confirmed, OutvotedState outvoted)
       : replica_(replica),
         history_(history),
         link_(link),
         history_bytes_(history_bytes),
         generation_(history.generation()),
-        confirmed_(confirmed) {}
+        confirmed_(confirmed),
+        outvoted_(outvoted),
+        is_on_probation_(outvoted.index != 0),
+        has_outvoted_state_(history.newest().index.value() >= outvoted.index) {}
 
   // Sends the reports that are due.
   void RunRound();
   void Receive(NodeId from, const wire::StateReport& report);
 
-  std::optional<Divergence> Verdict() const;
+  // Returns the verdict, and updates outvoted().
+  std::optional<Divergence> Judge();
+  OutvotedState outvoted() const { return outvoted_; }
+  // The replica has discarded its state.
+  void Forget();
+  // Whether a learner has matched the state that this replica had at the first call, or cannot be
+  // compared. Asks it if that is open.
+  bool ExamineLearner(NodeId node);
+  bool Differs(ReplicaId replica) const;
   // See ReplicaStatus.
   raft::Index Verified() const;
   // The highest that Verified has been, also before a restart. No later majority outvotes that.
@@ -57,6 +70,7 @@ class DivergenceCheck final {
     HashComparison comparison;
     raft::Index verified;         // as it reported
     raft::Index incomparable_at;  // our index when it last reported nothing that we can compare
+    raft::Index must_match;       // before it may vote; 0: it is no candidate
     bool upholds = false;         // as it reported
     bool awaits_reply = false;
     uint64_t rounds_differing = 0;
@@ -66,10 +80,12 @@ class DivergenceCheck final {
   void FollowGroup();
   void UpdateConfirmed();
   bool CanReach(NodeId node) const;
+  bool Votes(NodeId node) const;
   bool HasOpenQuestion(const Peer& peer) const;
   void Send(NodeId to, Peer& peer);
   void NoteOrigins(Peer& peer, const wire::StateReport& report);
-  bool Differs(ReplicaId replica) const;
+  void ReviewProbation();
+  void NoteOutvoted(raft::Index index);
   // Whether this replica has no majority, whatever the peers that are not compared yet may have.
   bool IsInMinority() const;
   std::string Describe(NodeId node, const Peer& peer) const;
@@ -81,6 +97,10 @@ class DivergenceCheck final {
   std::map<NodeId, Peer> peers_;
   uint64_t generation_ = 0;  // of history_, for which peers_ holds
   raft::Index confirmed_;
+  OutvotedState outvoted_;
+  // It was outvoted before it started, and neither serves nor vouches until a voter vouches for it.
+  bool is_on_probation_;
+  bool has_outvoted_state_;    // on probation: it has kept that state, or reached it again
   bool is_overruled_ = false;  // a peer has upheld another state, and some peer still differs
   uint64_t round_ = 0;
   raft::Index idle_at_;        // our index in the last round, if that had nothing to send

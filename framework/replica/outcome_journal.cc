@@ -92,7 +92,8 @@ void OutcomeJournal::Record(GroupId group, raft::Index from, std::span<const Ent
 void OutcomeJournal::SetRun(GroupId group, const LastRun& run) {
   GroupOutcomes& known = groups_[group];
   if (known.run == run) return;
-  wants_sync_ |= known.run.build != run.build || known.run.has_stopped != run.has_stopped;
+  wants_sync_ |= known.run.build != run.build || known.run.has_stopped != run.has_stopped ||
+                 known.run.outvoted != run.outvoted;
   known.run = run;
   Record(group, known.end(), {});
 }

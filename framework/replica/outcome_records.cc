@@ -18,7 +18,7 @@ struct OutcomeRecordHeader final {
   uint64_t count = 0;
   LastRun run;
 };
-static_assert(sizeof(OutcomeRecordHeader) == 56 && sizeof(EntryOutcome) == 8);
+static_assert(sizeof(OutcomeRecordHeader) == 72 && sizeof(EntryOutcome) == 8);
 
 uint64_t OutcomeRecordChecksum(std::string_view record) {
   return base::Checksum64(record.substr(sizeof(OutcomeRecordHeader::checksum)));

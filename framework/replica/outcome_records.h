@@ -24,6 +24,14 @@ struct EntryOutcome final {
   bool operator==(const EntryOutcome&) const = default;
 };
 
+// Identifies a state that other members have outvoted.
+struct OutvotedState final {
+  uint64_t index = 0;  // at which it differed; 0: there is none
+  uint64_t hash = 0;   // of its StateHashes there
+
+  bool operator==(const OutvotedState&) const = default;
+};
+
 // The latest process that applied a group's entries.
 struct LastRun final {
   uint64_t build = 0;            // ReplayOptions::build
@@ -31,6 +39,7 @@ struct LastRun final {
   uint32_t machine_version = 0;  // the highest of its program; 0: no run is known
   uint16_t has_stopped = 0;      // by itself, so it has recorded all that it applied
   uint16_t upholds = 0;          // DivergenceCheck::Upholds
+  OutvotedState outvoted{};
 
   bool operator==(const LastRun&) const = default;
 };

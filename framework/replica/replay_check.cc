@@ -182,11 +182,12 @@ void ReplayCheck::BeginRun() {
   if (is_serving_) parts_.journal->SetRun(parts_.group, run);
 }
 
-void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool upholds) {
+void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool upholds,
+                             OutvotedState outvoted) {
   if (known_ == nullptr) return;
   const bool was_serving = std::exchange(is_serving_, is_serving);
   if (!is_serving) {
-    parts_.journal->SetRun(parts_.group, {});
+    parts_.journal->SetRun(parts_.group, {.outvoted = outvoted});
     if (was_serving) parts_.journal->Record(parts_.group, raft::Index(0), {});
     return;
   }
@@ -194,6 +195,7 @@ void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool uphold
   LastRun run = known_->run;
   run.confirmed = confirmed.value();
   run.upholds = upholds ? 1 : 0;
+  run.outvoted = {};
   parts_.journal->SetRun(parts_.group, run);
 }
 

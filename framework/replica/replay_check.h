@@ -58,7 +58,11 @@ class ReplayCheck final {
   void set_on_refusal(std::function<void()> call) { on_refusal_ = std::move(call); }
 
   // A replica that has stopped serving keeps no outcomes: they would refuse its repair.
-  void SetVerdict(bool is_serving, raft::Index confirmed, bool upholds);
+  void SetVerdict(bool is_serving, raft::Index confirmed, bool upholds, OutvotedState outvoted);
+  // As last recorded, also by an earlier process.
+  OutvotedState outvoted() const {
+    return known_ != nullptr ? known_->run.outvoted : OutvotedState();
+  }
   // Nothing is applied from now on.
   void Stop();
 

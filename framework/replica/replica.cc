@@ -21,6 +21,7 @@
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
+#include "framework/replica/promotion_check.h"
 #include "framework/replica/proposal_tracker.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
@@ -169,9 +170,9 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
   replica->OpenLeaderCalls();
   if (options.hashes_state) {
-    replica->check_ =
-        std::make_unique<DivergenceCheck>(*replica, *replica->applier_->hashes(), replica->peers_,
-                                          options.hash_history_bytes, confirmed);
+    replica->check_ = std::make_unique<DivergenceCheck>(*replica, *replica->applier_->hashes(),
+                                                        replica->peers_, options.hash_history_bytes,
+                                                        confirmed, replica->replay_->outvoted());
   }
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
@@ -183,6 +184,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
     premises->OnOpened(*replica->raft_, replica->options_.raft, replica->environment_.clock,
                        replica->stamping_ != nullptr);
   }
+  if (replica->check_ != nullptr && replica->check_->outvoted().index != 0)
+    replica->UpdateDivergence();
   return replica;
 }
 
@@ -512,9 +515,10 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   proposals.reserve(items.size());
   const bool is_upkeep = forward.is_upkeep && !mutant::Enabled(mutant::kM482UpkeepCrowdedOut);
   for (wire::ForwardItem& item : items) {
-    proposals.push_back({WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
-                                        options_.group, environment_.trace),
-                         stamp ? (*stamp)++ : 0, is_upkeep});
+    raft::Payload seen = WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
+                                        options_.group, environment_.trace);
+    if (check_ != nullptr && seen != item.payload) seen = WithoutDivergedPromotion(seen, *check_);
+    proposals.push_back({std::move(seen), stamp ? (*stamp)++ : 0, is_upkeep});
   }
   if (leads && !stamp) SetEntryTimes(proposals);
   // Stamping has all that shared a draw replicated at once.
@@ -729,6 +733,10 @@ void Replica::ConfirmWanted(Fiber& fiber) {
 
 void Replica::ApproachWanted(bool is_newest) {
   Reconfiguration::Step next = reconfiguration_.Next(*raft_);
+  if (check_ != nullptr && HoldBackUnverified(*this, reconfiguration_, *check_, next)) {
+    // The next tick asks again.
+    WakeUp();
+  }
   const bool hands_over = next.hand_over_to != NodeId(0);
   if ((hands_over || next.propose) && options_.newest_members && !is_newest) {
     waiters_.change_wanted.WakeOne();

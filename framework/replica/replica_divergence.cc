@@ -23,7 +23,12 @@ const char* AdviceOn(const Divergence& divergence) {
 }  // namespace
 
 void Replica::CompareStates(Fiber& fiber) {
-  if (check_ == nullptr || is_dormant() || !replay_->refusal().ok()) return;
+  if (check_ == nullptr || !replay_->refusal().ok()) return;
+  if (dormancy_ == Dormancy::kDiscarded && divergence_) {
+    check_->Forget();
+    UpdateDivergence();
+  }
+  if (is_dormant()) return;
   check_->RunRound();
   UpdateDivergence();
   const std::string_view restart = check_->TakeWantedRestart();
@@ -51,8 +56,9 @@ void Replica::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
 }
 
 void Replica::UpdateDivergence() {
-  std::optional<Divergence> verdict = check_->Verdict();
-  replay_->SetVerdict(!verdict || verdict->is_serving, check_->confirmed(), check_->Upholds());
+  std::optional<Divergence> verdict = check_->Judge();
+  replay_->SetVerdict(!verdict || verdict->is_serving, check_->confirmed(), check_->Upholds(),
+                      check_->outvoted());
   if (verdict == divergence_) return;
   const bool was_serving = IsServing();
   divergence_ = std::move(verdict);

@@ -88,9 +88,15 @@ class CopyCount final {
     for (const VoterSet& half : Halves()) {
       for (const NodeId id : half) voters.insert(DescribeVoter(id));
     }
+    std::set<std::string> diverged;
+    for (const NodeId id : group_.diverged) diverged.insert(NameOf(id));
+    const std::string advice = diverged.empty() ? ""
+                                                : absl::StrCat("; repair the diverged state of ",
+                                                               absl::StrJoin(diverged, ", "),
+                                                               " first (see lockstep doctor)");
     return absl::StrCat(group_.plan.name, " ", HasQuorum() ? risk : "has no quorum",
                         ": its voters are ",
-                        voters.empty() ? "unknown" : absl::StrJoin(voters, ", "));
+                        voters.empty() ? "unknown" : absl::StrJoin(voters, ", "), advice);
   }
 
  private:
@@ -136,11 +142,15 @@ class CopyCount final {
     });
   }
 
-  std::string DescribeVoter(NodeId id) const {
+  std::string NameOf(NodeId id) const {
     const Member* const member = list_.FindAny(id);
-    const std::string name = member == nullptr || member->name.empty()
-                                 ? absl::StrCat(absl::Hex(id.value()))
-                                 : member->name;
+    return member == nullptr || member->name.empty() ? absl::StrCat(absl::Hex(id.value()))
+                                                     : member->name;
+  }
+
+  std::string DescribeVoter(NodeId id) const {
+    const std::string name = NameOf(id);
+    if (group_.diverged.contains(id)) return name + " (diverged)";
     if (list_.FindRemoved(id) != nullptr) return name + " (removed)";
     return name + (IsCurrent(id) || !HasQuorum() ? "" : " (down or behind)");
   }

@@ -27,6 +27,7 @@ struct GroupCopies final {
   raft::Configuration configuration{};  // the newest that was reported
   // These have applied all that was committed when the census began, and can read their state.
   std::set<NodeId> current{};
+  std::set<NodeId> diverged{};  // voters or learners; they are not current
 };
 
 struct Census final {

@@ -18,6 +18,7 @@ struct CopyReport final {
   bool is_current = false;
   raft::Index applied{};
   raft::Configuration configuration{};  // without learners
+  bool has_diverged = false;
 };
 
 std::string EncodeCopyReports(const std::vector<CopyReport>& reports);

@@ -30,10 +30,10 @@ absl::StatusOr<CopyReport> ExamineCopy(Fiber& fiber, Replica& replica, MonoTime 
   if (replica.is_dormant()) return absl::NotFoundError("the group has moved");
   const bool has_caught_up = replica.CheckReadable().ok() && replica.CatchUp(fiber, deadline).ok();
   const ReplicaStatus status = replica.status();
-  const bool is_sound = replica.CheckReadable().ok() && !status.abstains &&
-                        (!status.divergence || status.divergence->is_in_majority);
+  const bool has_diverged = status.divergence && !status.divergence->is_in_majority;
+  const bool is_sound = replica.CheckReadable().ok() && !status.abstains && !has_diverged;
   return CopyReport{replica.group(), has_caught_up && is_sound, status.applied,
-                    status.configuration};
+                    status.configuration, has_diverged};
 }
 
 // `older`: connected members whose release cannot report. They count wherever they vote.
@@ -44,6 +44,7 @@ GroupCopies TallyCopies(const GroupPlan& plan, const ReportsByNode& reports,
   raft::Index newest;
   for (const auto& [node, report] : reports) {
     if (report.is_current) copies.current.insert(node);
+    if (report.has_diverged) copies.diverged.insert(node);
     if (report.applied <= newest) continue;
     newest = report.applied;
     copies.configuration = report.configuration;

@@ -162,6 +162,25 @@ TEST_F(Replays, ALaterMajorityDoesNotShutOutTheLastCorrectMember) {
   ExpectAllVerified();
 }
 
+TEST_F(Replays, AnOutvotedStateStaysOutThoughTheOnlyVoterInReachSharesIt) {
+  Pay(Paying("100"));
+  RestartWithoutOutcomes(1, Paying("50"));
+  cluster_->node(3).Kill();
+  RestartWithoutOutcomes(2, Paying("50"));
+  Restart(1, Paying("50"));
+  EXPECT_THAT(Read(1, "paid"), HasSubstr("has diverged"));
+  RestartAll(Paying("100"));
+  ExpectAllVerified();
+}
+
+TEST_F(Replays, ARepairNeedsOnlyOneMemberWithTheRightState) {
+  Pay(Paying("100"));
+  RestartWithoutOutcomes(1, Paying("50"));
+  cluster_->node(3).Kill();
+  Restart(1, Paying("100"));
+  EXPECT_EQ(Read(1, "paid"), "100");
+}
+
 TEST_F(Replays, ARefusedRecoveryLeavesTheData) {
   compacts_ = true;
   Pay(Paying("100"));
