@@ -58,7 +58,7 @@ class Api:
 
 def revision_days(store):
     """How far after the test's start the store dates a new revision."""
-    printed = store.docs("put", "probe", '{"_id": 1}').stdout + store.docs("history", "probe", "1").stdout
+    printed = store.docs("put", "probe", json.dumps({"_id": time.time_ns()})).stdout
     return (int(max(re.findall(r"(\w{12})-\w{4}-\w{16}", printed)), 16) / 1000 - START) / DAY
 
 
