@@ -70,10 +70,12 @@ def secrets_and_partitions_survive_new_volumes(tools, directory):
                 status, body = api(directory, "POST", SECRETS, {"metadata": {"name": f"s{number}"}, "data": {"v": content(number)}})
                 check(status == 201, body[:500])
         for ordinal in (0, 1, 2):
+            pods.execute("member", "check", f"lockstep-{ordinal}", "--wait")
             pods.stop(ordinal)
             pods.delete_volumes(ordinal)
             pods.start(ordinal)
             wait_until(f"lockstep-{ordinal} is ready", lambda: pods.probe(ordinal, "readiness"), 240)
+            pods.execute("member", "check", "--wait")
         with apiserver("after", directory, pods) as server:
             # Only the API server's cache answers this list.
             status, body = api(directory, "GET", SECRETS + "?resourceVersion=0")
