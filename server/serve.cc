@@ -26,6 +26,7 @@
 #include "server/admin/diagnostics.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/etcd_fence.h"
+#include "server/directory/forced_mark.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
 #include "server/directory/restore_target.h"
@@ -200,19 +201,25 @@ absl::Status ForceNewClusterBlocking(const ServePlan& plan, const replica::NodeO
   const auto report = [&](const std::string& sentence) {
     trace.Emit(runtime::TraceLevel::kWarning, "recovery.report", {{"finding", sentence}});
   };
-  return RunOnDirectoryBlocking(
+  const bool is_left_on = HasForcedMarkBlocking(plan.data_dir);
+  const auto lone = is_left_on ? replica::LoneMember::kKeep : replica::LoneMember::kRebuild;
+  absl::Status status = RunOnDirectoryBlocking(
       plan.data_dir, plan.config.self,
       [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
         ASSIGN_OR_RETURN(const bool is_forced,
-                         replica::ForceNewCluster(fiber, environment, options, report));
+                         replica::ForceNewCluster(fiber, environment, options, report, lone));
         trace.Emit(runtime::TraceLevel::kWarning,
                    is_forced ? "recovery.done" : "recovery.not_needed",
                    {{"advice",
                      "remove --force-new-cluster before you add members: every start with it "
-                     "removes all other members"}});
+                     "removes all other members, and while it stays on, a snapshot of this volume "
+                     "starts no new history"}});
         return absl::OkStatus();
       },
       {options.fiber_stack_bytes});
+  if (!status.ok() || is_left_on) return status;
+  // A crash before this repeats the recovery, whose result no client has seen.
+  return WriteForcedMarkBlocking(plan.data_dir);
 }
 
 // Settles in `plan` who the node is.
@@ -232,6 +239,8 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     net::JsonTrace trace(lines, plan.config.self, ShardId(0));
     RETURN_IF_ERROR(
         ForceNewClusterBlocking(plan, ReplicaOptions(plan, service, *directory, memory), trace));
+  } else {
+    RETURN_IF_ERROR(RemoveForcedMarkBlocking(plan.data_dir));
   }
   net::JsonTrace bootstrap_trace(lines, NodeId(), ShardId(0));
   const absl::Status settled = SettleIdentity(directory->path(), plan, bootstrap_trace);

@@ -12,6 +12,7 @@
 #include "kv/state/kv_machine.h"
 #include "ranges/coverage.h"
 #include "system/cluster_rows.h"
+#include "system/named_holds.h"
 #include "system/partition_restore.h"
 
 namespace lockstep::system {
@@ -43,6 +44,12 @@ absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupI
   RETURN_IF_ERROR(
       TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand({{}, {kMembersVersionKey}})))
           .status());
+  // No chain of incremental backups continues in a new history.
+  for (const SystemRow& row : rows) {
+    if (!IsHoldOfChain(row)) continue;
+    RETURN_IF_ERROR(
+        TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand({{}, {row.key}}))).status());
+  }
   for (const auto& [name, group] : catalog.keyspaces) {
     RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(group), restore));
   }

@@ -78,8 +78,9 @@ absl::StatusOr<uint64_t> LostStamps::Id(Fiber& fiber, uint64_t expected, MonoTim
       return ranges::Unavailable("this node cannot read the main keyspace: ask another node");
   }
   if (expected == 0 || expected == id_) return id_;
+  const std::string own = id_ == 0 ? "a new history" : absl::StrCat("history ", id_);
   return absl::OutOfRangeError(
-      absl::StrCat("the position is of history ", expected, ", and this is history ", id_,
+      absl::StrCat("the position is of history ", expected, ", and this is ", own,
                    ": the cluster was restored or replaced, so start again from a scan"));
 }
 

@@ -160,6 +160,13 @@ HoldRow HoldRow::Of(const SystemRow& row) {
           words[2], row.key.starts_with(absl::StrCat(kNamedHoldsPrefix, "backup-"))};
 }
 
+bool IsHoldOfChain(const SystemRow& row) {
+  constexpr size_t kChainDigits = 16;
+  const std::string prefix = absl::StrCat(kNamedHoldsPrefix, "backup-");
+  return row.key.starts_with(prefix) && row.key.size() == prefix.size() + kChainDigits &&
+         row.key.find_first_not_of("0123456789abcdef", prefix.size()) == std::string::npos;
+}
+
 void RegisterNamedHolds(edge::GrpcRegistry& registry, const NamedHoldParts& parts) {
   const auto serve = [parts](Fiber& fiber, const edge::GrpcRequest& call,
                              const HoldRequest& request, HoldResponse& response) -> absl::Status {

@@ -26,6 +26,9 @@ struct HoldRow final {
   bool is_of_backup = false;
 };
 
+// Whether the row is a hold with a name that ranges::HoldNameOf gives to a chain of backups.
+bool IsHoldOfChain(const SystemRow& row);
+
 struct NamedHoldParts final {
   CatalogFollower& follower;
   ranges::Partitions& partitions;

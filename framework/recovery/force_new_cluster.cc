@@ -87,10 +87,12 @@ absl::Status TryRestore(Fiber& fiber, runtime::Environment& environment, const N
 
 // Returns false if the member needs no recovery.
 absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environment,
-                                  const NodeOptions& options) {
+                                  const NodeOptions& options, LoneMember lone) {
   RETURN_IF_ERROR(RemoveRescueFile(fiber, environment.disk));
   ASSIGN_OR_RETURN(const auto member, StoppedMember::Open(fiber, environment, options));
-  if (member->is_alone() && !member->has_diverged() && !options.backup.holds_outbox) return false;
+  if (lone == LoneMember::kKeep && member->is_alone() && !member->has_diverged() &&
+      !options.backup.holds_outbox)
+    return false;
   RETURN_IF_ERROR(SurvivorIdentity(member->manifest()).status());
   RETURN_IF_ERROR(CheckCanRestore(environment, options, member->manifest()));
   absl::Status written = TryRestore(fiber, environment, options, *member);
@@ -121,14 +123,15 @@ absl::Status RebuildSurvivor(Fiber& fiber, runtime::Environment& environment,
 }  // namespace
 
 absl::StatusOr<bool> ForceNewCluster(Fiber& fiber, runtime::Environment& environment,
-                                     const NodeOptions& options, const RecoveryReport& report) {
+                                     const NodeOptions& options, const RecoveryReport& report,
+                                     LoneMember lone) {
   runtime::Disk& disk = environment.disk;
   const absl::Status claimed = ReadIdentity(fiber, disk, ShardPath(ShardId(0))).status();
   if (absl::IsNotFound(claimed)) return false;
   ASSIGN_OR_RETURN(const bool has_file, disk.Exists(fiber, kRescueFileName));
   if (!IsUnfinishedRestore(claimed) || !has_file) {
     RETURN_IF_ERROR(claimed);
-    ASSIGN_OR_RETURN(const bool is_saved, SaveSurvivor(fiber, environment, options));
+    ASSIGN_OR_RETURN(const bool is_saved, SaveSurvivor(fiber, environment, options, lone));
     if (!is_saved) return false;
   }
   const absl::Status rebuilt = RebuildSurvivor(fiber, environment, options, report);

@@ -70,9 +70,10 @@ def a_feed_refuses_what_a_restore_has_lost(tools, directory):
     with serving(tools, Cluster(tools.serve, 1, directory)) as site:
         db, chain = site.db, below(directory, "chain")
         kept = db.put("order", "open")
+        hold = json.loads(site.ok("ranges", "backup", chain, "-w", "json"))["hold"]
+        site.ok("ranges", "hold", "backup-indexer")
         site.ok("backup", "create", directory + "/backup")
         site.ok("snapshot", "save", directory + "/snapshot")
-        site.ok("ranges", "backup", chain)
         lost, histories = db.put("order", "paid"), [db.history()]
 
         def check_new_history():
@@ -85,6 +86,9 @@ def a_feed_refuses_what_a_restore_has_lost(tools, directory):
             check(not site.refusal(now, histories[-1]), "the feed refuses its own position")
         for _ in range(2):
             site.restore("backup", directory + "/backup")
+            check("history 0" not in site.refusal(kept, histories[0]), "the refusal names a history that does not exist")
+            holds = site.ok("ranges", "hold")
+            check(hold not in holds and "backup-indexer" in holds, holds)
             check_new_history()
             check([one.key for page in db.changes(after=kept) for one in page.changes] == [b"new"], "a checkpoint before the backup")
         site.restore("snapshot", directory + "/snapshot")
@@ -113,6 +117,36 @@ def a_follower_notices_a_forced_cluster(tools, directory):
         with contextlib.suppress(TooOld):
             next(pages)
             check(False, "the follower goes on")
+
+
+def a_lone_members_copy_is_forced_once(tools, directory):
+    with serving(tools, Cluster(tools.serve, 1, directory)) as site:
+        node, usual, copy = site.node, site.node.command, directory + "/copy"
+
+        def restart(*flags):
+            node.kill()
+            node.command = [*usual, *flags]
+            site.start()
+
+        def write():
+            revision = json.loads(site.ok("put", "k", "v", "-w", "json"))["header"]["revision"]
+            return revision, site.db.put("k", "v"), site.db.history()
+        write()
+        for flags in [], ["--force-new-cluster"]:
+            node.kill()
+            shutil.copytree(node.data_dir, copy)
+            restart(*flags)
+            lost_revision, lost, old = write()
+            site.wipe()
+            shutil.move(copy, node.data_dir)
+            restart("--force-new-cluster")
+            revision, _, history = write()
+            check(revision > lost_revision and history != old and site.refusal(lost, old), "the copy keeps its history")
+        restart("--force-new-cluster")
+        check(write()[::2] == (revision + 1, history), "a flag that was left on starts a history")
+        restart()
+        restart("--force-new-cluster")
+        check(write()[2] != history, "a flag that was set again starts no history")
 
 
 def watches_and_revisions_after_a_snapshot(tools, directory):
@@ -188,8 +222,17 @@ def outbox_keys_are_unique_and_a_copy_can_be_held(tools, directory):
                 site.ok("outbox", "release")
             token_of("pending", above=token)
             token = token_of(str(number), above=token)
+        site.node.kill()
+        shutil.copytree(site.node.data_dir, directory + "/copy")
+        site.node.command.append("--force-new-cluster")
+        for body in "of a copy", "of another copy":
+            site.wipe()
+            shutil.copytree(directory + "/copy", site.node.data_dir)
+            site.start()
+            queue(body)
+            token = token_of(body, above=token)
         bodies, keys = zip(*{one[:2] for one in Receiver.attempts})
-        check(len(set(bodies)) == len(set(keys)) == len(keys) == 6, Receiver.attempts)
+        check(len(set(bodies)) == len(set(keys)) == len(keys) == 8, Receiver.attempts)
         hooks.shutdown()
 
 
@@ -230,5 +273,6 @@ def a_reader_changes_only_its_own_holds(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, watches_and_revisions_after_a_snapshot,
-          outbox_keys_are_unique_and_a_copy_can_be_held, a_revoked_hub_token_stays_out, a_reader_changes_only_its_own_holds])
+    main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, a_lone_members_copy_is_forced_once,
+          watches_and_revisions_after_a_snapshot, outbox_keys_are_unique_and_a_copy_can_be_held,
+          a_revoked_hub_token_stays_out, a_reader_changes_only_its_own_holds])
