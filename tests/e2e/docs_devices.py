@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import time
 
 from docs_lost_hub import Site
 from support import check, main, wait_until
@@ -92,13 +93,13 @@ def a_filtered_token_syncs_only_its_documents(tools, directory):
         rival.sync()
         server.put(taken="ann", moved="bob", given="bob", contested="bob")
         server.sync()
-        device.put(taken="bob", forged="ann", own="bob")
+        device.put(taken="bob", own="bob")
         check("sync with the filter" in device.ask(sync)["message"], "no advice")
         device.must({**sync, "filter": {"v": "bob"}})
         server.put(moved="ann")
         server.sync()
         device.delete("moved")
-        device.put(given="ann")
+        device.put(given="ann", forged="ann")
         device.must({"createIndexes": "c", "indexes": [{"key": {"v": 1}}]})
         check("registered filters" in device.must(sync)["notSynced"][0], "the index is shared")
         server.sync().expect(conflicts=1, taken="ann", moved="ann", given="bob", contested="bob", own="bob")
@@ -126,6 +127,72 @@ def a_refused_first_sync_can_be_corrected(tools, directory):
         equal(live.ask({**right, "ns": "other"})["code"], "E_SYNCED")
 
 
+def expiry_loses_against_edits_and_refreshes(tools, directory):
+    with Site(tools, directory) as site:
+        busy, idle = site.store("busy"), site.store("idle")
+        past, future = {"$date": "2001-01-01T00:00:00Z"}, {"$date": "2200-01-01T00:00:00Z"}
+        idle.must({"createIndexes": "c", "indexes": [{"key": {"ends": 1}, "expireAfterSeconds": 0}]})
+        busy.must({"insert": "c", "documents": [{"_id": key, "v": 1, "ends": past} for key in ("edited", "used", "annotated", "left")]})
+        soon = {"$date": {"$numberLong": str(int(time.time() * 1000) + 1500)}}
+        busy.must({"insert": "c", "documents": [{"_id": "extended", "v": 1}], "expiresAt": soon})
+        busy.sync().put(edited=2)
+        busy.must({"update": "c", "updates": [{"q": {"_id": "extended"}, "u": {"v": 2}, "upsert": True, "expiresAt": future},
+                                              {"q": {"_id": "used"}, "u": {"$set": {"ends": future}}, "bookkeeping": True},
+                                              {"q": {"_id": "annotated"}, "u": {"$set": {"seen": 1}}, "bookkeeping": True}]})
+        wait_until("all to be deleted", lambda: not lines(idle.sync().docs("export", "c", "--expired")))
+        busy.sync()
+        for store in idle, busy:
+            store.sync().expect(edited=2, used=1, extended=2)
+
+
+def a_store_changes_its_filter_and_adds_collections(tools, directory):
+    with Site(tools, directory) as site:
+        store, other = site.store("store"), site.store("other")
+        other.put(theirs="ann", deleted="ann", bob="bob")
+        other.sync()
+        store.put(own="ann", deleted="never shared")
+        store.delete("deleted")
+        store.sync("--collections", "mistyped").sync("--collections", "c", "--filter", '{"v": "an"}').expect()
+        store.put(unpushed="ann")
+        anns = dict.fromkeys(["theirs", "deleted", "own", "unpushed"], "ann")
+        store.sync("--collections", "c", "--filter", '{"v": "ann"}').sync("--collections", "c").expect(**anns)
+        store.sync(refusal="syncs only c").sync("--collections", "d", refusal="cannot stop syncing c")
+        store.sync("--collections", "c", "--ns", "other", refusal='bound to the ns "default"')
+        sync = {"sync": site.hub.urls(), "token": token_of(site)}
+        store.must({**sync, "live": True})
+        wait_until("the live sync", lambda: store.must({"syncStatus": 1})["running"])
+        store.must({**sync, "filter": {}})
+        other.put(later="bob")
+        other.sync()
+        wait_until("the new filter to stay", lambda: store.must({"get": "c", "id": "later"}).get("document"))
+        for one in store, other:
+            one.expect(bob="bob", later="bob", **anns)
+        equal(store.docs("doctor").returncode, 0)
+
+
+def a_filtered_token_is_refused_before_it_harms_a_store(tools, directory):
+    with Site(tools, directory) as site:
+        new, old = site.store("new"), site.store("old")
+        token = token_of(site, filters=[site.post("/v1/filters", filter={"user": "ann"})["id"]])
+        unfiltered = {"sync": site.hub.urls(), "token": token, "tenant": "acme"}
+        sync = {**unfiltered, "filter": {"user": "ann"}}
+        old.sync()
+        for store in new, old:
+            store.put(stray=1)
+            check("sync with the filter" in store.ask(unfiltered)["message"], "no advice")
+            check('"stray" in c' in store.ask(sync)["message"], "the document is not named")
+            store.must({**sync, "live": True})
+            wait_until("the refusal", lambda: "lastFailure" in store.must({"syncStatus": 1}))
+            store.must({"stopSync": 1})
+            store.expect(stray=1)
+        old.sync().must({"insert": "c", "documents": [{"_id": "unpushed", "user": "ann", "v": 1}]})
+        equal(old.must(sync)["pushed"], 1)
+        old.expect(unpushed=1)
+        new.must({"remember": "memories", "text": "Ann drinks tea", "user": "ann"})
+        equal(new.must({**sync, "collections": ["memories", "memories.meta"]}).get("notSynced"), None)
+        new.expect(stray=1)
+
+
 def an_import_restores_the_expiry(tools, directory):
     with Site(tools, directory) as site:
         store, file = site.store("store"), os.path.join(directory, "c.jsonl")
@@ -148,4 +215,6 @@ def an_import_restores_the_expiry(tools, directory):
 
 if __name__ == "__main__":
     main([bookkeeping_loses_in_either_order, refused_bookkeeping_takes_no_write_with_it, reads_do_not_stop_a_store_that_cannot_push,
-          a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry])
+          a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry,
+          expiry_loses_against_edits_and_refreshes, a_store_changes_its_filter_and_adds_collections,
+          a_filtered_token_is_refused_before_it_harms_a_store])
