@@ -10,7 +10,7 @@ import shutil
 import ledger
 from support import check, main, run, wait_until
 
-DIFFERS = r"replay refused: the entry at index \d+ of group 1 \(command: .*Transfer.*previous program"
+DIFFERS = r"replay refused: the entry at index \d+ of group 1 \(command: 'ledger.Ledger/Transfer' of .*previous program"
 
 
 def transfer(node, times):
@@ -44,6 +44,44 @@ def another_build(program, directory):
     copy.write_bytes(image)
     copy.chmod(0o700)
     return str(copy)
+
+
+def has_diverged(node):
+    return "has diverged" in ledger.call(node, "Stats").get("message", "")
+
+
+def wipe(node, *names):
+    node.kill()
+    for name in names:
+        shutil.rmtree(os.path.join(node.data_dir, "shard-0", name))
+
+
+def outvote(cluster, wrong):
+    """Starts the cluster, and lets the `wrong` members replay a confirmed transfer differently."""
+    ledger.start(cluster.nodes)
+    transfer(cluster.nodes[0], 1)
+    for node in wrong:
+        wipe(node, "state", "outcomes")
+        ledger.start([node], "limit", wait=False)
+        wait_until(node.name + " stops serving", lambda: has_diverged(node), 60)
+        wait_until("the first member knows", lambda: "a majority has confirmed" in cluster.nodes[0].log(), 60)
+
+
+def a_diverged_member_is_copied_only_on_request(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        node, backup = cluster.nodes[2], os.path.join(directory, "backup")
+        outvote(cluster, [node])
+        for one in cluster.nodes:
+            one.kill()
+        create = [tools.lockstep, "backup", "create", backup, "--data-dir", node.data_dir]
+        refused = run(create)
+        check(refused.returncode == 1 and "has diverged" in refused.stderr and not os.path.exists(backup), refused.stderr)
+        node.command.append("--force-new-cluster")
+        accept = ["--accept-replay", expect_refusal(node, "limit", "has diverged")]
+        check(run(create + accept).returncode == 0, "no backup")
+        node.command += accept
+        ledger.start([node], "limit")
+        expect_transfers([node], 0)
 
 
 def rolling_restarts_keep_the_history(tools, directory):
@@ -122,4 +160,5 @@ def a_broken_journal_stops_nothing_and_is_reported(tools, directory):
 
 if __name__ == "__main__":
     main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
-          another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported])
+          another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported,
+          a_diverged_member_is_copied_only_on_request])
