@@ -185,16 +185,18 @@ void DivergenceCheck::Forget() {
 void DivergenceCheck::UpdateConfirmed() {
   if (is_on_probation_) ReviewProbation();
   bool differs = false;
+  bool stays_outvoted = false;  // even if others have made the same mistake since
   for (const auto& [node, peer] : peers_) {
     if (!peer.comparison.differs()) continue;
     differs = true;
+    stays_outvoted = stays_outvoted || (outvoted_.index != 0 && peer.Outvotes());
     is_overruled_ = is_overruled_ || peer.upholds;
   }
   is_overruled_ = is_overruled_ && differs;
   // Otherwise the last of the later majority would uphold its state once the others are repaired.
   if (is_overruled_) {
     confirmed_ = raft::Index(0);
-  } else {
+  } else if (!stays_outvoted) {
     confirmed_ = std::max(confirmed_, Upholds() ? history_.newest().index : Verified());
   }
 }
