@@ -124,6 +124,8 @@ void Maintain(Turn& turn) {
       {kMaintenance + "Downgrade", ""},
       {kMaintenance + "MoveLeader", move.SerializeAsString()},
       {replica::kMoveLeaderMethod, move.SerializeAsString()},
+      {replica::kAcceptClockMethod, ""},
+      {replica::kReleaseOutboxMethod, ""},
       {"/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)}};
   const auto [method, request] = turn.Pick(calls);
   const Reply reply = turn.Call(method, request);

@@ -176,6 +176,12 @@ void ScanPartitions(Turn& turn) {
   turn.stage.partitions.history().AddRead(std::move(scan));
 }
 
+// A valid request would take away the timestamps at which the other clients read.
+void NoteRestoreWrongly(Turn& turn) {
+  const Reply reply = turn.Stream(ranges::kNoteRestoreMethod, {"\xff"});
+  turn.Require(!reply.ok(), reply, "accepted a malformed request");
+}
+
 }  // namespace
 
 std::vector<Operation> CatalogOperations() {
@@ -188,6 +194,7 @@ std::vector<Operation> CatalogOperations() {
           {kKeyspaces, 4, ClusterStatus, kTraits},
           {kKeyspaces, 5, UseSystemKeyspace, kTraits},
           {kKeyspaces, 4, ListNodes, kTraits},
+          {kPartitions, 2, NoteRestoreWrongly, kTraits},
           {kPartitions, 4, ListNodes, kTraits},
           {kPartitions, 4, ClusterStatus, kTraits},
           {kPartitions, 30, ScanPartitions, kTraits}};
