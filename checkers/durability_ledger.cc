@@ -1,6 +1,7 @@
 #include "checkers/durability_ledger.h"
 
 #include <algorithm>
+#include <bit>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
@@ -96,7 +97,12 @@ DurabilityLedger::Found DurabilityLedger::OnSent(GroupId group, const raft::Mess
     promise = false;
   }
   if (found || !promise || full_read_period_ == 0) return found;
-  return ++mirror.promises % full_read_period_ == 0 ? CheckImage(key, mirror) : std::nullopt;
+  // A reading scans the whole log, so a fixed period would make a long run quadratic. The period
+  // doubles whenever the promises do, from this many on.
+  constexpr uint64_t kPromisesAtFullRate = 512;
+  const uint64_t period =
+      full_read_period_ * std::bit_ceil(mirror.promises / kPromisesAtFullRate + 1);
+  return ++mirror.promises % period == 0 ? CheckImage(key, mirror) : std::nullopt;
 }
 
 DurabilityLedger::Found DurabilityLedger::CheckVote(Key key, const Mirror& mirror, Term term,
