@@ -115,6 +115,14 @@ absl::Status DropUnsharedTombstones(Fiber& fiber, const machine::StoreView& view
   return row->status();
 }
 
+// The hub and every store give an expiry the same revision, each at its own time. Only the row
+// changes, so that watchers do not hear of the deletion twice.
+void AdoptDeletionTime(std::string key, Meta meta, const Head& tombstone, Change& change) {
+  if (meta.updated_ms == tombstone.time_ms) return;
+  meta.updated_ms = tombstone.time_ms;
+  change.writes.push_back({Column::kPrimary, std::move(key), EncodeRecord(meta, "")});
+}
+
 // An edit of an erased document may quote it.
 void DropBody(RejectedChange& rejected) {
   if (rejected.mutation.op == MutationOp::kPut)
@@ -348,8 +356,12 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
     return old_row ? RemoveDocument(fiber, view, info, id, *old_row, change) : absl::OkStatus();
   if (old_row) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
+    if (old.meta.deleted && winner->deleted && old.meta.rev == winner->rev) {
+      AdoptDeletionTime(DocumentKey(info.id, key), old.meta, *winner, change);
+      return absl::OkStatus();
+    }
     // Another store's bookkeeping may have drawn the same revision.
-    const bool may_differ = has_bookkeeping && !(old.meta.deleted && winner->deleted);
+    const bool may_differ = has_bookkeeping || old.meta.deleted != winner->deleted;
     if (may_differ ? HeadOf(old) == *winner : old.meta.rev == winner->rev) return absl::OkStatus();
   }
   Mutation told;
