@@ -149,11 +149,12 @@ def check_description(api):
     api.ok("push", **SCOPE, node="1" * 16,
            mutations=[{"nseq": 1, "coll": "p", "id": 1, "rev": "000000000001-0000-" + "1" * 16, "op": "put", "doc": {"_id": 1}}])
     api.call("/v1/retention", token=api.admin)
+    check(api.ok("revision-clock", api.admin, at_least_ms=1)["revision_ms"] > 1, "the revision clock went back")
     for name in ("retention", "upgrade", "epoch"):
         api.ok(name, api.admin)
     same({(path, method) for path, methods in api.spec["paths"].items() for method in methods} - api.succeeded, set())
     sources = "".join(file.read_text() for file in (ROOT / "docs-memory/hub").glob("*.cc"))
-    same(set(re.findall(r'"(/[a-z][a-z0-9./]+)"', sources)) - {"/push", "/pull"}, {path.split("{")[0] for path in api.spec["paths"]})
+    same(set(re.findall(r'"(/[a-z][a-z0-9./-]+)"', sources)) - {"/push", "/pull"}, {path.split("{")[0] for path in api.spec["paths"]})
     for path, methods in api.spec["paths"].items():
         allowed = run(["curl", "-sgiX", "OPTIONS", "--noproxy", "127.0.0.1", api.hub.urls() + path]).stdout
         same(set(re.findall("GET|POST", allowed)), {method.upper() for method in methods})
