@@ -130,6 +130,7 @@ set_tests_properties(e2e_image e2e_kubeadm e2e_kube_secrets e2e_stateful_set PRO
 lockstep_e2e(upgrade)
 lockstep_e2e(value_migration)
 lockstep_e2e(released_data)
+set_tests_properties(e2e_released_data PROPERTIES TIMEOUT 900)
 lockstep_e2e(soak --seconds 30)
 lockstep_e2e(chaos --rounds 9)
 foreach(workload append lock watch)
