@@ -73,7 +73,7 @@ absl::StatusOr<std::vector<PulledDocument>> ReadAdded(Fiber& fiber, UnitOfWork& 
                                                       const SyncScope& scope) {
   std::vector<PulledDocument> added;
   size_t bytes = 0;
-  const CatalogRef catalog = work.catalog();
+  const CatalogRef& catalog = work.catalog();
   const auto row = work.rows().NewIterator(Column::kPrimary);
   for (const auto& [name, info] : catalog->collections) {
     if (!scope.Covers(name) || work.state().sync.Covers(name)) continue;

@@ -25,6 +25,7 @@ void RunInParallel(Fiber& fiber, const char* name, size_t count, const Work& wor
     });
   }
   work(fiber, 0);
+  // NOLINTNEXTLINE(bugprone-infinite-loop): the spawned fibers count down
   while (running > 0) ended.Wait(fiber);
 }
 
