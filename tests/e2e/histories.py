@@ -149,6 +149,14 @@ def a_lone_members_copy_is_forced_once(tools, directory):
         check(write()[2] != history, "a flag that was set again starts no history")
 
 
+def a_write_drops_a_timestamp_that_the_cluster_does_not_know(tools, directory):
+    with serving(tools, Cluster(tools.serve, 1, directory)) as site:
+        # As after the restore of a cluster whose timestamps were a day ahead.
+        site.db._cluster._recent = (site.db.now() + 86400 * 10**9, float("inf"))
+        site.db.put("k", "v")
+        check(site.db.get("k") == b"v", "the write is lost")
+
+
 def watches_and_revisions_after_a_snapshot(tools, directory):
     with serving(tools, Cluster(tools.serve, 1, directory)) as site:
         def again(*flags):
@@ -275,4 +283,5 @@ def a_reader_changes_only_its_own_holds(tools, directory):
 if __name__ == "__main__":
     main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, a_lone_members_copy_is_forced_once,
           watches_and_revisions_after_a_snapshot, outbox_keys_are_unique_and_a_copy_can_be_held,
-          a_revoked_hub_token_stays_out, a_reader_changes_only_its_own_holds])
+          a_revoked_hub_token_stays_out, a_reader_changes_only_its_own_holds,
+          a_write_drops_a_timestamp_that_the_cluster_does_not_know])

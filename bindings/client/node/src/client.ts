@@ -165,7 +165,13 @@ export class Client {
 
   async #write(body: (transaction: Transaction) => void): Promise<Committed> {
     // Without reads, an older timestamp will do, which saves a request.
-    return (await this.#run(body, () => this.#cluster.recentStamp()))[1];
+    try {
+      return (await this.#run(body, () => this.#cluster.recentStamp()))[1];
+    } catch (error) {
+      if (!(error instanceof InvalidArgument && error.message.includes("handed out"))) throw error;
+    }
+    // That timestamp came from before a restore, and nothing was written.
+    return (await this.#run(body, () => this.#cluster.now()))[1];
   }
 
   async #run<T>(body: (transaction: Transaction) => T | Promise<T>, begin: () => Promise<bigint>): Promise<[T, Committed]> {

@@ -151,7 +151,13 @@ class Client:
 
     def _write(self, function: Callable[[Transaction], None]) -> Committed:
         # Without reads, an older timestamp will do, which saves a request.
-        return self._run(function, self._cluster.recent_stamp)[1]
+        try:
+            return self._run(function, self._cluster.recent_stamp)[1]
+        except InvalidArgument as error:
+            if "handed out" not in str(error):
+                raise
+        # That timestamp came from before a restore, and nothing was written.
+        return self._run(function, self._cluster.now)[1]
 
     def _run(self, function: Callable[[Transaction], T], begin: Callable[[], int]) -> tuple[T, Committed]:
         for _ in attempts(self._cluster.timeout):
