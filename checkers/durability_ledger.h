@@ -48,7 +48,8 @@ class DurabilityLedger final {
  public:
   using Found = std::optional<Violation>;
 
-  // Every `full_read_period`-th promise of a replica reads the image; 0: only power losses do.
+  // Every `full_read_period`-th promise of a replica reads the image, and fewer after its first
+  // 512; 0: only power losses do.
   // The image is borrowed.
   DurabilityLedger(DurableImage& image, uint64_t full_read_period)
       : image_(image), full_read_period_(full_read_period) {}
