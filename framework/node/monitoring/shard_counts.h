@@ -26,7 +26,7 @@ struct ShardCounts final {
   // clocks.
   Duration time_lead{0};
   Duration stamp_lead{0};
-  bool lacks_outcomes = false;               // the outcome journal cannot be written now
+  bool lacks_outcomes = false;  // the outcome journal cannot be written now
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
