@@ -76,21 +76,21 @@ include(cmake/InstalledHeaders.cmake)
 include(cmake/Lockstep.cmake)
 
 foreach(folder
-    arguments
+    framework/arguments
     lockstep framework/base framework/fiber framework/raft framework/machine framework/runtime framework/wire
     framework/telemetry
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
-    ranges/proto ranges/state ranges/client ranges system/proto system/planner system
+    kv/partitions/proto kv/partitions/state kv/partitions/client kv/partitions kv/cluster/proto kv/cluster/planner kv/cluster
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
-    server kv/migration ranges/backup
+    server kv/migration kv/partitions/backup
     docs-memory/memory docs-memory/mcp
     framework/backups framework/calls framework/diagnostics framework/gateway framework/service client kv/cache
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
-    console
+    cli/console
     sim/backups sim/campaign sim/scenario
-    kv/testing system/testing system/testing/conformance docs-memory/testing docs-memory/c
-    cli cli/doctor cli/etcdctl cli/partitions cli/simulate bindings)
+    workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents docs-memory/c
+    cli cli/doctor cli/etcdctl cli/partitions workloads/simulator bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

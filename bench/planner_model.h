@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "framework/base/random.h"
-#include "system/planner/planner.h"
+#include "kv/cluster/planner/planner.h"
 
 namespace lockstep::bench {
 

@@ -4,9 +4,9 @@
 #include <cstring>
 
 #include "framework/base/check.h"
+#include "kv/partitions/proto/ranges.pb.h"
+#include "kv/partitions/proto/terms.h"
 #include "kv/proto/rpc.pb.h"
-#include "ranges/proto/ranges.pb.h"
-#include "ranges/proto/terms.h"
 
 namespace lockstep::bench {
 

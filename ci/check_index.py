@@ -4,7 +4,7 @@
 In every .md file: a link leads to a file of this repository, and to a heading that it has; a `path` exists;
 a `path:symbol` names a file that has the symbol (Class::Method counts as there if the file has both words).
 docs/architecture.md has an index of at least 25 rows. docs/planted-bugs.md lists exactly the planted bugs of
-cli/simulate/mutant_table.cc, and no two of them have one number.
+workloads/simulator/mutant_table.cc, and no two of them have one number.
 """
 
 import os
@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-FOLDERS = r"(?:framework|sim|kv|ranges|system|docs-memory|net|disk|checkers|cli|server|arguments|bench|examples|tests|ci|docs|cmake)"
+FOLDERS = r"(?:framework|sim|kv|workloads|compat|docs-memory|net|disk|checkers|cli|server|bench|examples|tests|ci|docs|cmake)"
 NAMED = re.compile(r"`(" + FOLDERS + r"/[\w./-]*[\w/-])(?::(~?\w+(?:::~?\w+)*))?`")
 INDEX_ROWS_MIN = 25
 LINK = re.compile(r"\]\((?![a-z]+:)([^)\s#]*)#?([^)\s]*)\)")
@@ -71,7 +71,7 @@ def check_links(path):
 
 
 def check_planted_bugs():
-    planted = set(re.findall(r'"(M\d+)"', read("cli/simulate/mutant_table.cc")))
+    planted = set(re.findall(r'"(M\d+)"', read("workloads/simulator/mutant_table.cc")))
     listed = set(re.findall(r"^\| (M\d+) \|", read("docs/planted-bugs.md"), re.M))
     findings = ["docs/planted-bugs.md: %s is %s" % (name, "not planted" if name in listed else "not listed")
                 for name in sorted(planted ^ listed)]

@@ -20,7 +20,7 @@ Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
 REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "bindings", "cli",
-              "docs-memory/mcp", "bench", "tests", "arguments")
+              "docs-memory/mcp", "bench", "tests", "framework/arguments", "workloads/simulator")
 
 # It composes the real world, as a main does.
 REAL_WORLD += ("server",)
@@ -68,14 +68,14 @@ THIRD_PARTIES = [
     (r"rocksdb/", ("framework/store", "sim/rocks_env.cc", "sim/rocks_files.cc"), False),
     (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),
     (r"boost/context/", ("framework/fiber",), True),
-    (r"google/protobuf/|.*\.pb\.h", ("kv", "ranges", "system", "framework/edge", "framework/calls", "framework/gateway", "framework/service",
-                                     "cli", "console", "bench/counter"), False),
+    (r"google/protobuf/|.*\.pb\.h", ("kv", "workloads", "framework/edge", "framework/calls", "framework/gateway", "framework/service",
+                                     "cli", "bench/counter"), False),
     (r"boost/json", ("framework/diagnostics", "framework/edge", "framework/gateway",
-                     "checkers", "kv", "system", "docs-memory", "cli", "bench", "sim/cluster"), False),
+                     "checkers", "kv", "workloads", "docs-memory", "cli", "bench", "sim/cluster"), False),
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
-    (r"CLI/", ("arguments", "server", "cli", "bench", "sim/cluster"), False),
+    (r"CLI/", ("framework/arguments", "workloads/simulator", "server", "cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),
     (r"prometheus/", ("framework/edge", "kv", "cli"), False),
     (r"(gtest|gmock|rapidcheck)", ("tests",), True),
@@ -278,7 +278,7 @@ def check_bans(tree):
         allowed, bad = allowances(text)
         findings += [Finding(path, number, "allow", "an excuse needs a reason") for number in bad]
         rules = [(rule, pattern) for rule, pattern, free in OTHER_BANS if not in_folders(path, free)]
-        if not in_folders(path, REAL_WORLD):
+        if not in_folders(path, REAL_WORLD) or in_folders(path, ("cli/console",)):
             rules += REAL_WORLD_BANS
         code = code_only(text)
         rules = [(rule, pattern) for rule, pattern in rules if re.search(pattern, code, re.M)]  # few are left for each line

@@ -71,8 +71,8 @@ if [[ ${scripts[*]} == *bindings/client/node/* ]]; then
   modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
   "$modules/.bin/tsc" -p bindings/client/node --noEmit --typeRoots "$modules/@types" || failed=1
 fi
-if [[ ${scripts[*]} == *console/web/* ]]; then
-  modules=$(ci/npm_install.sh console/web/package.json "$build/console/npm") || exit 1
-  "$build/npm-eslint/node_modules/.bin/tsc" -p console/web --baseUrl "$modules" || failed=1
+if [[ ${scripts[*]} == *cli/console/web/* ]]; then
+  modules=$(ci/npm_install.sh cli/console/web/package.json "$build/cli/console/npm") || exit 1
+  "$build/npm-eslint/node_modules/.bin/tsc" -p cli/console/web --baseUrl "$modules" || failed=1
 fi
 exit $failed

@@ -18,7 +18,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PRODUCT_SOURCE = re.compile(r"(framework|kv|ranges|system|docs-memory)/(?!testing/).*\.cc")
+PRODUCT_SOURCE = re.compile(r"(framework|kv|docs-memory)/(?!arguments/).*\.cc")
 POINT = struct.Struct("<I?3x")  # as in coverage_traps.c
 Place = tuple[str, int]
 

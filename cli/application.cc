@@ -6,7 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "arguments/arguments.h"
 #include "cli/audit_command.h"
 #include "cli/client_settings.h"
 #include "cli/completion.h"
@@ -15,6 +14,7 @@
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
 #include "cli/ui_command.h"
+#include "framework/arguments/arguments.h"
 
 namespace lockstep::cli {
 namespace {

@@ -15,8 +15,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "arguments/similar_words.h"
 #include "disk/text_file.h"
+#include "framework/arguments/similar_words.h"
 #include "framework/base/status_macros.h"
 #include "server/config/config_file.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 
 namespace CLI {
 class App;

@@ -7,8 +7,8 @@
 #include "cli/client_settings.h"
 #include "cli/printed_text.h"
 #include "framework/node/config/urls.h"
-#include "system/catalog.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/catalog.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "cli/client_command.h"
+#include "cli/console/console.h"
 #include "cli/docs/docs_command.h"
-#include "console/console.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

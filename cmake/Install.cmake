@@ -62,7 +62,8 @@ foreach(name ranges_proto ranges_client)
 endforeach()
 install(TARGETS lockstep_ranges_messages EXPORT lockstep-ranges-targets ARCHIVE DESTINATION lib)
 install(EXPORT lockstep-ranges-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
-install(FILES ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto DESTINATION include/lockstep/ranges/proto)
+# Released programs generate their clients from this path.
+install(FILES ${PROJECT_SOURCE_DIR}/kv/partitions/proto/ranges.proto DESTINATION include/lockstep/ranges/proto)
 
 # Serve and Node, likewise: a program that calls RunNode itself needs no yaml-cpp.
 foreach(name server server_proto)
@@ -74,7 +75,7 @@ foreach(name server server_proto)
 endforeach()
 install(EXPORT lockstep-server-targets NAMESPACE lockstep:: DESTINATION lib/cmake/lockstep)
 
-file(STRINGS ${PROJECT_SOURCE_DIR}/cmake/moved_headers.txt LOCKSTEP_MOVED REGEX "^[^#]")
+file(STRINGS ${PROJECT_SOURCE_DIR}/compat/moved_headers.txt LOCKSTEP_MOVED REGEX "^[^#]")
 foreach(line ${LOCKSTEP_MOVED})
   string(REPLACE " " ";" names ${line})
   list(GET names 0 old)

@@ -8,15 +8,15 @@ block(PROPAGATE LOCKSTEP_INSTALLED_HEADERS)
   # For services with methods that run on client threads.
   list(APPEND pending framework/node/threads/thread_service.h)
 
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt)
-  file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/released_headers.txt lines REGEX "^[^#]")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/compat/released_headers.txt)
+  file(STRINGS ${PROJECT_SOURCE_DIR}/compat/released_headers.txt lines REGEX "^[^#]")
   foreach(line ${lines})
     string(REPLACE " " ";" names ${line})
     list(POP_FRONT names folder)
     foreach(name ${names})
       if(NOT EXISTS ${PROJECT_SOURCE_DIR}/${folder}/${name}.h)
         message(FATAL_ERROR "The released header ${folder}/${name}.h is missing. "
-          "If it moved, correct cmake/released_headers.txt and add it to cmake/moved_headers.txt.")
+          "If it moved, correct compat/released_headers.txt and add it to compat/moved_headers.txt.")
       endif()
       list(APPEND pending ${folder}/${name}.h)
     endforeach()

@@ -5,7 +5,7 @@ umask 022
 build=$(realpath "${1:?usage: packaging/build.sh BUILD [OUT]}")
 out=$(realpath -m "${2:-$build/packages}")
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
-[ -s "$build/console/main.js" ] || { echo "packages need the console: run cmake -DLOCKSTEP_CONSOLE=ON $build and build again" >&2; exit 1; }
+[ -s "$build/cli/console/main.js" ] || { echo "packages need the console: run cmake -DLOCKSTEP_CONSOLE=ON $build and build again" >&2; exit 1; }
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 mkdir -p "$out" "$stage/debian"
@@ -44,7 +44,7 @@ add_node_files() {
   local tree=debian/lockstep share=debian/lockstep/usr/share
   install -D -m 644 "$root/packaging/debian/lockstep.service" $tree/lib/systemd/system/lockstep.service
   install -D -m 644 "$root/packaging/debian/lockstep.default" $tree/etc/default/lockstep
-  install -D -m 644 "$build/console/npm/node_modules/preact/LICENSE" $share/doc/lockstep/licenses/preact
+  install -D -m 644 "$build/cli/console/npm/node_modules/preact/LICENSE" $share/doc/lockstep/licenses/preact
   install -D -m 644 -t $share/doc/lockstep/console "$root"/docs/console/*.png
   mkdir -p $share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
   $tree/usr/bin/lockstep completion bash >$share/bash-completion/completions/lockstep

@@ -113,9 +113,9 @@ def components_of(package: str) -> list[Component]:
     for kind, find in (("headers", included_headers), ("static", linked_archives), ("dynamic", shared_libraries)):
         linkage.update(dict.fromkeys(owners(path for target in targets for path in find(target)), kind))
     components = [debian_component(*item) for item in linkage.items()]
-    console = Path("console/main.js")
+    console = Path("cli/console/main.js")
     if "bin/lockstep" in targets and console.exists() and console.stat().st_size > 0:
-        components += npm_components("console/npm")
+        components += npm_components("cli/console/npm")
     if package == "npm":
         components += npm_components("npm-binding")
     return sorted({one.purl: one for one in components}.values())

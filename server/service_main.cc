@@ -13,7 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/substitute.h"
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
 #include "lockstep/serve.h"
 #include "server/admin/token_file.h"

@@ -12,7 +12,7 @@ add_subdirectory(framework/telemetry)
 foreach(folder
     faults framework/backups framework/base framework/fiber framework/raft framework/machine framework/wire framework/store
     framework/edge framework/log framework/members framework/replica framework/node net disk checkers sim sim/shrink sim/report sim/cluster
-    kv kv/testing ranges system docs-memory/bson docs-memory/query docs-memory/crypto docs-memory/store docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command docs-memory/memory docs-memory/c cli cli/simulate bench examples bugs fuzz e2e)
+    kv workloads/kv kv/partitions kv/cluster docs-memory/bson docs-memory/query docs-memory/crypto docs-memory/store docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command docs-memory/memory docs-memory/c cli workloads/simulator bench examples bugs fuzz e2e)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

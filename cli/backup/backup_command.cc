@@ -19,9 +19,9 @@
 #include "framework/members/envelope.h"
 #include "framework/node/admin_service.h"
 #include "framework/recovery/restore.h"
+#include "kv/cluster/backup.h"
 #include "server/admin/command_loop.h"
 #include "server/backups/locations.h"
-#include "system/backup.h"
 
 namespace lockstep::cli {
 namespace {

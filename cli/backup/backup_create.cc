@@ -17,12 +17,12 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/admin_service.h"
 #include "framework/recovery/offline_backup.h"
+#include "kv/cluster/backup.h"
 #include "net/system_devices.h"
 #include "server/admin/backup_download.h"
 #include "server/backups/locations.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
-#include "system/backup.h"
 
 namespace lockstep::cli {
 namespace {

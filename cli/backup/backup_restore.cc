@@ -17,10 +17,10 @@
 #include "framework/base/status_macros.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/restore.h"
+#include "kv/cluster/backup.h"
 #include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
 #include "server/process/build_id.h"
-#include "system/backup.h"
 
 namespace lockstep::cli {
 namespace {

@@ -22,9 +22,9 @@
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/etcd_snapshot.h"
 #include "kv/backup/revision_bump.h"
+#include "kv/cluster/catalog.h"
+#include "kv/cluster/proto/admin.pb.h"
 #include "kv/proto/rpc.pb.h"
-#include "system/catalog.h"
-#include "system/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

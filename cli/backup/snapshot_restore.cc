@@ -12,7 +12,7 @@
 #include "framework/recovery/directory_builder.h"
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/etcd_snapshot.h"
-#include "system/backup.h"
+#include "kv/cluster/backup.h"
 
 namespace lockstep::cli {
 namespace {

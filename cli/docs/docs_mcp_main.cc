@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "arguments/arguments.h"
 #include "cli/docs/docs_memory.h"
+#include "framework/arguments/arguments.h"
 
 int main(int argc, char** argv) {
   CLI::App root("", "lockstep docs");

@@ -11,7 +11,7 @@
 #include "cli/printed_text.h"
 #include "cli/table.h"
 #include "framework/backups/schedule.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli::doctor {
 namespace {

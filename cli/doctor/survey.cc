@@ -10,7 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "framework/node/admin_service.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli::doctor {
 namespace {

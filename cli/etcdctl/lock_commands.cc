@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "arguments/arguments.h"
 #include "cli/child_process.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/contest.h"
 #include "cli/etcdctl/definition.h"
 #include "cli/etcdctl/lease_keeper.h"
 #include "cli/etcdctl/watcher.h"
+#include "framework/arguments/arguments.h"
 
 namespace lockstep::cli {
 namespace {

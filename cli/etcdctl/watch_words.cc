@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "arguments/arguments.h"
 #include "cli/kv/kv_requests.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 

@@ -12,9 +12,9 @@
 #include "cli/partitions/status_text.h"
 #include "cli/printed_text.h"
 #include "cli/table.h"
+#include "kv/cluster/config.h"
+#include "kv/cluster/proto/admin.pb.h"
 #include "kv/proto/rpc.pb.h"
-#include "system/config.h"
-#include "system/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

@@ -12,9 +12,9 @@
 #include "cli/printed_text.h"
 #include "cli/table.h"
 #include "framework/base/status_macros.h"
+#include "kv/partitions/backup/chain_writer.h"
+#include "kv/partitions/backup/restore.h"
 #include "net/system_devices.h"
-#include "ranges/backup/chain_writer.h"
-#include "ranges/backup/restore.h"
 #include "server/backups/locations.h"
 
 namespace lockstep::cli {

@@ -13,7 +13,7 @@
 #include "cli/partitions/layout_progress.h"
 #include "cli/partitions/layout_text.h"
 #include "cli/printed_text.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "cli/client_command.h"
-#include "ranges/client/client.h"
+#include "kv/partitions/client/client.h"
 
 namespace lockstep::cli {
 

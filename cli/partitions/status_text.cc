@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/printed_text.h"
 #include "cli/table.h"
-#include "system/proto/admin.pb.h"
+#include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli {
 namespace {

@@ -12,8 +12,8 @@
 #include "cli/partitions/txn_file.h"
 #include "cli/printed_text.h"
 #include "framework/base/status_macros.h"
+#include "kv/partitions/proto/limit_checks.h"
 #include "net/system_devices.h"
-#include "ranges/proto/limit_checks.h"
 
 namespace lockstep::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "ranges/client/transaction.h"
+#include "kv/partitions/client/transaction.h"
 
 namespace lockstep::cli {
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "arguments/go_values.h"
+#include "framework/arguments/go_values.h"
 
 namespace lockstep::cli {
 namespace {

@@ -8,9 +8,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "arguments/go_values.h"
 #include "cli/command.h"
 #include "cli/serve/etcd_flags.h"
+#include "framework/arguments/go_values.h"
 #include "framework/base/status_macros.h"
 #include "server/config/serve_plan.h"
 

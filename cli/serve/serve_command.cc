@@ -6,10 +6,10 @@
 #include "cli/serve/etcd_serve_flags.h"
 #include "cli/serve/token_keys.h"
 #include "framework/base/status_macros.h"
+#include "kv/cluster/backup.h"
+#include "kv/cluster/system_node.h"
 #include "kv/kv_node.h"
 #include "server/process/serve_process.h"
-#include "system/backup.h"
-#include "system/system_node.h"
 
 namespace lockstep::cli {
 namespace {

@@ -4,12 +4,12 @@
 #include <vector>
 
 #include "framework/base/status_macros.h"
+#include "kv/partitions/client/client.h"
 #include "net/loop.h"
 #include "net/signals.h"
 #include "net/system_devices.h"
 #include "net/tcp_network.h"
 #include "net/thread_offload.h"
-#include "ranges/client/client.h"
 
 namespace lockstep {
 namespace {

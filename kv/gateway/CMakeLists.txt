@@ -5,7 +5,7 @@ set(descriptors ${PROJECT_BINARY_DIR}/generated/kv/gateway/descriptors.cc)
 foreach(name auth election kv lock rpc)
   list(APPEND protos ${PROJECT_SOURCE_DIR}/kv/proto/${name}.proto)
 endforeach()
-list(APPEND protos ${PROJECT_SOURCE_DIR}/ranges/proto/ranges.proto ${PROJECT_SOURCE_DIR}/system/proto/admin.proto)
+list(APPEND protos ${PROJECT_SOURCE_DIR}/kv/partitions/proto/ranges.proto ${PROJECT_SOURCE_DIR}/kv/cluster/proto/admin.proto)
 add_custom_command(
   OUTPUT ${descriptors}
   COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/generated/kv/gateway

@@ -8,7 +8,7 @@
 #include "absl/status/status.h"
 #include "kv/gateway/descriptors.h"
 #include "kv/gateway/routes.h"
-#include "ranges/proto/terms.h"
+#include "kv/partitions/proto/terms.h"
 
 namespace lockstep::kv {
 namespace {

@@ -11,8 +11,8 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
-#include "arguments/go_values.h"
-#include "arguments/similar_words.h"
+#include "framework/arguments/go_values.h"
+#include "framework/arguments/similar_words.h"
 #include "framework/base/status_macros.h"
 #include "server/config/config_file.h"
 

@@ -10,7 +10,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/mutant_on.h"
 #include "sim/campaign/flags.h"
 #include "sim/campaign/guidance.h"

@@ -1,6 +1,6 @@
 // Every option of every subcommand takes exactly what was typed for it: what CLI11 would guess by
-// itself is in arguments/arguments.h. New options are covered when they are added.
-#include "arguments/arguments.h"
+// itself is in framework/arguments/arguments.h. New options are covered when they are added.
+#include "framework/arguments/arguments.h"
 
 #include <gtest/gtest.h>
 

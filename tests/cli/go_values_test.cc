@@ -1,4 +1,4 @@
-#include "arguments/go_values.h"
+#include "framework/arguments/go_values.h"
 
 #include <gtest/gtest.h>
 

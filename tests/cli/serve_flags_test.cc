@@ -12,8 +12,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "arguments/arguments.h"
 #include "cli/serve/etcd_serve_flags.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {

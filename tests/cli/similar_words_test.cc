@@ -1,4 +1,4 @@
-#include "arguments/similar_words.h"
+#include "framework/arguments/similar_words.h"
 
 #include <gtest/gtest.h>
 

@@ -9,10 +9,10 @@
 #include <iostream>
 #include <sstream>
 
-#include "arguments/arguments.h"
 #include "checkers/kv_text.h"
 #include "checkers/linearizability.h"
 #include "checkers/revision_certificate.h"
+#include "framework/arguments/arguments.h"
 #include "net/loop.h"
 #include "net/signals.h"
 #include "net/system_devices.h"

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/fiber/sync.h"
-#include "kv/testing/kv_call.h"
+#include "workloads/kv/kv_call.h"
 
 namespace lockstep::e2e {
 namespace {

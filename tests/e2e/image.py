@@ -56,8 +56,8 @@ def the_sbom_is_valid_and_names_what_is_linked(tools, directory):
     # Only cmake/link_archives.sh names Snappy, and CLI11 has no library.
     expected = {"librocksdb-dev": "static", "libssl-dev": "static", "libsnappy-dev": "static", "libcli11-dev": "headers",
                 "libc6": "dynamic", "ca-certificates": "bundled"}
-    if any(bundle.stat().st_size for bundle in Path(tools.build).glob("console/main.js")):
-        expected.update(dict.fromkeys(json.loads((SOURCE / "console/web/package.json").read_text())["dependencies"], "bundled"))
+    if any(bundle.stat().st_size for bundle in Path(tools.build).glob("cli/console/main.js")):
+        expected.update(dict.fromkeys(json.loads((SOURCE / "cli/console/web/package.json").read_text())["dependencies"], "bundled"))
     check(expected.items() <= linkage.items() and not re.search("gtest|benchmark|esbuild", " ".join(linkage)), linkage)
     for name in linkage:
         check((doc / "licenses" / name).is_file(), "no licence of " + name)

@@ -8,13 +8,13 @@
 #include <memory>
 #include <vector>
 
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/random.h"
-#include "kv/testing/kube_api_server.h"
 #include "net/loop.h"
 #include "net/signals.h"
 #include "net/tcp_network.h"
 #include "net/thread_offload.h"
+#include "workloads/kv/kube_api_server.h"
 
 namespace lockstep::e2e {
 namespace {

@@ -3,7 +3,7 @@
 
   kubernetes.py BUILD [TEST]...
 
-lockstep-kube-client (kv/testing/kube_api_server.h) plays several: lists in pages of one revision, watches with prev_kv and requests for
+lockstep-kube-client (workloads/kv/kube_api_server.h) plays several: lists in pages of one revision, watches with prev_kv and requests for
 progress, updates that compare mod_revision, events with leases, compactions. Each has a cache that must equal the store.
 """
 

@@ -35,7 +35,7 @@ def install(tools, directory):
 
 
 def rows(name):
-    return [line.split() for line in (HERE.parents[1] / "cmake" / name).read_text().splitlines() if not line.startswith("#")]
+    return [line.split() for line in (HERE.parents[1] / "compat" / name).read_text().splitlines() if not line.startswith("#")]
 
 
 def released_headers_are_installed_and_new_internals_are_not(tools, directory):

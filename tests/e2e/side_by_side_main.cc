@@ -13,14 +13,14 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/random.h"
-#include "kv/testing/kv_workload.h"
 #include "net/loop.h"
 #include "net/tcp_network.h"
 #include "net/thread_offload.h"
 #include "tests/e2e/watch_pair.h"
 #include "tests/kv/etcd_answers.h"
+#include "workloads/kv/kv_workload.h"
 
 namespace lockstep::e2e {
 namespace {

@@ -21,7 +21,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 from support import check
 
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROTOS = ["kv/proto/lock.proto", "kv/proto/election.proto", "ranges/proto/ranges.proto", "system/proto/admin.proto"]
+PROTOS = ["kv/proto/lock.proto", "kv/proto/election.proto", "kv/partitions/proto/ranges.proto", "kv/cluster/proto/admin.proto"]
 TIMEOUT = 60
 EXHAUSTED = 8
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/base/check.h"
 
 namespace {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
-#include "ranges/backup/chain.h"
+#include "kv/partitions/backup/chain.h"
 
 namespace lockstep::ranges {
 namespace {

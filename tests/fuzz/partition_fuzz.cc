@@ -9,7 +9,7 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/replica/row_segments.h"
 #include "tests/framework/fiber/run_in_fiber.h"
-#include "tests/ranges/partition_rig.h"
+#include "tests/kv/partitions/partition_rig.h"
 
 namespace lockstep {
 namespace {

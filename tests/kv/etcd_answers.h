@@ -6,7 +6,7 @@
 
 #include "framework/edge/grpc/grpc_client.h"
 #include "kv/state/command.h"
-#include "kv/testing/kv_model.h"
+#include "workloads/kv/kv_model.h"
 
 namespace lockstep::kv {
 

@@ -8,14 +8,14 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "arguments/arguments.h"
+#include "framework/arguments/arguments.h"
 #include "framework/edge/grpc/grpc_client.h"
-#include "kv/testing/kv_model.h"
-#include "kv/testing/kv_workload.h"
 #include "net/loop.h"
 #include "net/tcp_network.h"
 #include "net/thread_offload.h"
 #include "tests/kv/etcd_answers.h"
+#include "workloads/kv/kv_model.h"
+#include "workloads/kv/kv_workload.h"
 
 namespace lockstep::kv {
 namespace {

@@ -1,4 +1,4 @@
-// The premises that no planted bug breaks. tests/cli/simulate/premises.sh covers the others.
+// The premises that no planted bug breaks. tests/workloads/simulator/premises.sh covers the others.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -6,11 +6,11 @@
 #include <tuple>
 
 #include "framework/members/envelope.h"
-#include "ranges/proto/partition.pb.h"
+#include "kv/cluster/stamp_clock.h"
+#include "kv/partitions/proto/partition.pb.h"
 #include "sim/cluster/premises/group_premises.h"
 #include "sim/cluster/time_bound.h"
-#include "system/stamp_clock.h"
-#include "system/testing/lock_monitor.h"
+#include "workloads/cluster/lock_monitor.h"
 
 namespace lockstep::sim {
 namespace {

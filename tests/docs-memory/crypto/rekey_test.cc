@@ -5,9 +5,9 @@
 
 #include "docs-memory/crypto/keyring.h"
 #include "docs-memory/store/mutants.h"
-#include "docs-memory/testing/sealed_disk.h"
 #include "framework/base/mutant_on.h"
 #include "tests/docs-memory/store/device.h"
+#include "workloads/documents/sealed_disk.h"
 
 namespace lockstep::docs {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "docs-memory/crypto/keyring.h"
 #include "docs-memory/store/sync_reader.h"
-#include "docs-memory/testing/sealed_disk.h"
 #include "tests/docs-memory/store/device.h"
+#include "workloads/documents/sealed_disk.h"
 
 namespace lockstep::docs {
 namespace {

@@ -1,5 +1,5 @@
 // Agent memory in simulated universes, and the planted bugs that they must find.
-#include "docs-memory/testing/memory_universe.h"
+#include "workloads/documents/memory_universe.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

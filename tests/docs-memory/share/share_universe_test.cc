@@ -1,5 +1,5 @@
 // Takeovers in simulated universes, and the bugs that these must find.
-#include "docs-memory/testing/share_universe.h"
+#include "workloads/documents/share_universe.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -10,10 +10,10 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/collection.h"
-#include "docs-memory/testing/simulated_rows.h"
 #include "framework/base/check.h"
 #include "tests/docs-memory/json.h"
 #include "tests/sim/support.h"
+#include "workloads/documents/simulated_rows.h"
 
 namespace lockstep::docs {
 

@@ -3,9 +3,9 @@
 
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/store/mutants.h"
-#include "docs-memory/testing/reference/hub_universe.h"
-#include "docs-memory/testing/reference/reference_universe.h"
 #include "framework/base/mutant_on.h"
+#include "workloads/documents/reference/hub_universe.h"
+#include "workloads/documents/reference/reference_universe.h"
 
 namespace lockstep::docs::reference {
 namespace {

@@ -5,13 +5,13 @@
 
 #include <cstdint>
 
-#include "docs-memory/testing/memory_universe.h"
-#include "docs-memory/testing/share_universe.h"
-#include "docs-memory/testing/sync_universe.h"
-#include "docs-memory/testing/transaction_universe.h"
-#include "docs-memory/testing/universe.h"
-#include "docs-memory/testing/vector_universe.h"
 #include "sim/small_limits_scope.h"
+#include "workloads/documents/memory_universe.h"
+#include "workloads/documents/share_universe.h"
+#include "workloads/documents/sync_universe.h"
+#include "workloads/documents/transaction_universe.h"
+#include "workloads/documents/universe.h"
+#include "workloads/documents/vector_universe.h"
 
 namespace lockstep::docs {
 namespace {

@@ -4,10 +4,10 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "docs-memory/testing/names_universe.h"
-#include "docs-memory/testing/transaction_universe.h"
-#include "docs-memory/testing/universe.h"
-#include "docs-memory/testing/vector_universe.h"
+#include "workloads/documents/names_universe.h"
+#include "workloads/documents/transaction_universe.h"
+#include "workloads/documents/universe.h"
+#include "workloads/documents/vector_universe.h"
 
 int main(int argc, char** argv) {
   const uint64_t first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;

@@ -1,18 +1,18 @@
 // A store in universes whose power fails, and bugs that these must find.
-#include "docs-memory/testing/universe.h"
+#include "workloads/documents/universe.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "docs-memory/crypto/mutants.h"
 #include "docs-memory/store/mutants.h"
-#include "docs-memory/testing/names_universe.h"
-#include "docs-memory/testing/transaction_universe.h"
-#include "docs-memory/testing/vector_universe.h"
 #include "docs-memory/vector/mutants.h"
 #include "framework/base/mutant_on.h"
 #include "framework/log/mutants.h"
 #include "framework/store/mutants.h"
+#include "workloads/documents/names_universe.h"
+#include "workloads/documents/transaction_universe.h"
+#include "workloads/documents/vector_universe.h"
 
 namespace lockstep::docs {
 namespace {

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "docs-memory/testing/devices_universe.h"
+#include "workloads/documents/devices_universe.h"
 
 namespace lockstep::docs {
 namespace {

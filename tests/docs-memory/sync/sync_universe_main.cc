@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "docs-memory/testing/sync_universe.h"
 #include "framework/base/mutant_on.h"
+#include "workloads/documents/sync_universe.h"
 
 int main(int argc, char** argv) {
   using lockstep::docs::SyncUniverseReport;

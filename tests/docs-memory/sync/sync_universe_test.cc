@@ -1,5 +1,5 @@
 // Synced stores and their hub in universes, and bugs that these must find.
-#include "docs-memory/testing/sync_universe.h"
+#include "workloads/documents/sync_universe.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

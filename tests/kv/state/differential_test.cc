@@ -5,9 +5,9 @@
 
 #include "framework/base/mutant_on.h"
 #include "kv/state/mutants.h"
-#include "kv/testing/kv_model.h"
-#include "kv/testing/kv_workload.h"
 #include "tests/kv/state/map_store.h"
+#include "workloads/kv/kv_model.h"
+#include "workloads/kv/kv_workload.h"
 
 namespace lockstep::kv {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/watch/change_query.h"
-#include "kv/testing/counting_store.h"
 #include "tests/kv/state/auth_testing.h"
+#include "workloads/kv/counting_store.h"
 
 namespace lockstep::kv {
 namespace {

@@ -13,8 +13,8 @@
 #include "kv/state/mvcc/put_growth.h"
 #include "kv/state/mvcc/range_writer.h"
 #include "kv/state/paced_response.h"
-#include "kv/testing/counting_store.h"
 #include "tests/kv/state/lessor_testing.h"
+#include "workloads/kv/counting_store.h"
 
 namespace lockstep::kv {
 namespace {

@@ -9,8 +9,8 @@
 #include "framework/store/memory_store.h"
 #include "framework/store/rocks_store.h"
 #include "kv/state/kv_machine.h"
-#include "kv/testing/kv_workload.h"
 #include "tests/framework/store/store_testing.h"
+#include "workloads/kv/kv_workload.h"
 
 namespace lockstep::kv {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/record.h"
-#include "kv/testing/counting_store.h"
 #include "tests/kv/state/test_kv.h"
+#include "workloads/kv/counting_store.h"
 
 namespace lockstep::kv {
 namespace {

@@ -1,0 +1,136 @@
+#include "kv/cluster/placement/layout_change.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::system {
+
+absl::Status CheckCanPlace(Fiber& fiber, CatalogFollower& follower) {
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status,
+                   follower.main().Status(fiber, fiber.now() + replica::kLocalTimeout));
+  if (status.agreed_version >= wire::kNodeCallsVersion) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "partitions move, split and merge only after all members are upgraded: run lockstep upgrade "
+      "finish");
+}
+
+absl::Status AwaitCanPlace(Fiber& fiber, CatalogFollower& follower, MonoTime deadline) {
+  // Half of the time remains for the request itself, or for the refusal to reach the client.
+  const MonoTime until = fiber.now() + std::min(Seconds(2), (deadline - fiber.now()) / 2);
+  for (;;) {
+    absl::Status status = CheckCanPlace(fiber, follower);
+    if (!absl::IsFailedPrecondition(status) || fiber.now() >= until) return status;
+    fiber.SleepFor(Milliseconds(20));
+  }
+}
+
+absl::Status LayoutChange::Make(Fiber& fiber, CatalogFollower& follower,
+                                ranges::Partitions& partitions, MonoTime deadline,
+                                absl::FunctionRef<absl::Status(LayoutChange&)> plan) {
+  const auto make = [&](const Catalog& catalog, const std::vector<NodeId>& voters,
+                        SystemChange& rows) -> absl::Status {
+    // The member list is read after the catalog, so that no new group counts on a departed member.
+    RETURN_IF_ERROR(follower.main().CatchUp(fiber, deadline));
+    RETURN_IF_ERROR(CheckCanPlace(fiber, follower));
+    ASSIGN_OR_RETURN(const auto members, follower.main().Members(fiber, deadline));
+    ASSIGN_OR_RETURN(const ranges::Stamp now, partitions.Draw(fiber, deadline));
+    LayoutChange change({catalog, *members, voters, now, rows});
+    return plan(change);
+  };
+  return follower.Change(fiber, deadline, make);
+}
+
+absl::Status LayoutChange::CheckMembers(const std::vector<NodeId>& nodes) const {
+  for (const NodeId node : nodes) {
+    if (members().Find(node) != nullptr) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("the member ", absl::Hex(node.value()), " was removed: try again later"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LayoutChange::CheckIdle(GroupId group) const {
+  if (!touched_.contains(group) && catalog().layout.TransferOf(group) == nullptr)
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("partition ", group.value(), " is being split or merged: try again later"));
+}
+
+absl::Status LayoutChange::Move(GroupId group, const Target& target, const std::string& reason) {
+  if (touched_.contains(group)) return CheckIdle(group);
+  PlacementRow row = catalog().layout.Of(group);
+  replica::Placement& placement = row.placement;
+  std::set<NodeId> holders(placement.voters.begin(), placement.voters.end());
+  holders.insert(placement.leaving.begin(), placement.leaving.end());
+  for (const NodeId node : target.replicas) {
+    if (holders.erase(node) == 0) RETURN_IF_ERROR(CheckMembers({node}));
+  }
+  placement.are_all_leaving = placement.are_all_leaving || placement.voters.empty();
+  placement.leaving.assign(holders.begin(), holders.end());
+  placement.voters = target.replicas;
+  if (target.replicas.empty()) placement = {};
+  row.leader = target.leader;
+  if (!reason.empty()) row.reason = reason;
+  PutPlacement(group, row, rows());
+  touched_.insert(group);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<GroupId> LayoutChange::TakeSpare(GroupId parent, const Target& target,
+                                                const std::string& reason) {
+  std::optional<GroupId> spare;
+  for (const ranges::Partition& one : catalog().spares) {
+    const PlacementRow row = catalog().layout.Of(one.group);
+    if (!CheckIdle(one.group).ok() || row.is_moving()) continue;
+    if (!spare || row.serving == target.replicas) spare = one.group;
+  }
+  if (spare) {
+    RETURN_IF_ERROR(Move(*spare, target, reason));
+    return *spare;
+  }
+  const size_t added = next_group_ - catalog().NextGroup();
+  if (catalog().partitions.size() + catalog().spares.size() + added >= kPartitionGroupsMax) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the cluster has ", kPartitionGroupsMax, " partitions, which is the limit"));
+  }
+  RETURN_IF_ERROR(CheckMembers(target.replicas));
+  const auto first =
+      DescriptorOf(*std::ranges::find(catalog().groups, parent, &replica::HostedGroup::group));
+  const GroupId group = std::exchange(next_group_, next_group_ + 1);
+  AddPartition(group, target.replicas.empty() ? parts_.voters : target.replicas,
+               {ranges::Span::None(), 1, first.value_or(ranges::Descriptor()).lifetime}, rows());
+  PutPlacement(group, {{0, target.replicas}, target.replicas, target.leader, reason}, rows());
+  return group;
+}
+
+absl::Status LayoutChange::Split(GroupId group, const std::string& key, const Target& target,
+                                 const std::string& reason) {
+  RETURN_IF_ERROR(CheckIdle(group));
+  const ranges::Partition* const parent = catalog().FindPartition(group);
+  if (parent == nullptr || !parent->range.Contains(key) || key == parent->range.begin) {
+    return absl::FailedPreconditionError("the key does not divide the partition");
+  }
+  ASSIGN_OR_RETURN(const GroupId child, TakeSpare(group, target, reason));
+  PutTransfer({{parts_.now, group, child, {key, parent->range.end}}, reason}, rows());
+  touched_.insert(group);
+  return absl::OkStatus();
+}
+
+absl::Status LayoutChange::Merge(GroupId group, GroupId into, const std::string& reason) {
+  RETURN_IF_ERROR(CheckIdle(group));
+  RETURN_IF_ERROR(CheckIdle(into));
+  const ranges::Partition* const source = catalog().FindPartition(group);
+  const ranges::Partition* const target = catalog().FindPartition(into);
+  if (source == nullptr || target == nullptr || std::abs(source - target) != 1) {
+    return absl::FailedPreconditionError("the partitions are not neighbors");
+  }
+  PutTransfer({{parts_.now, group, into, source->range}, reason}, rows());
+  touched_.insert({group, into});
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,34 @@
+// LayoutService: the methods of lockstep.admin.v1.Admin that place, split and merge partitions.
+#ifndef LOCKSTEP_KV_CLUSTER_PLACEMENT_LAYOUT_SERVICE_H_
+#define LOCKSTEP_KV_CLUSTER_PLACEMENT_LAYOUT_SERVICE_H_
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "framework/edge/grpc/grpc_service.h"
+#include "kv/cluster/placement/balancer.h"
+
+namespace lockstep::system {
+
+// Asks the planner to split there. INVALID_ARGUMENT, FAILED_PRECONDITION: beyond a limit.
+absl::Status AddSplitKeys(const Catalog& catalog, const std::vector<std::string>& keys,
+                          SystemChange& change);
+
+// Creates one partition for all keys, unless there are partitions. Suspends.
+absl::Status CreateFirstPartition(Fiber& fiber, CatalogFollower& follower, Duration lifetime,
+                                  MonoTime deadline);
+
+// The references are borrowed from `owner`, which the handlers keep.
+struct LayoutService final {
+  CatalogFollower& follower;
+  ranges::Partitions& partitions;
+  Balancer& balancer;
+  Duration request_timeout;
+  std::shared_ptr<const void> owner;
+};
+void RegisterLayoutService(edge::GrpcRegistry& registry, const LayoutService& service);
+
+}  // namespace lockstep::system
+
+#endif  // LOCKSTEP_KV_CLUSTER_PLACEMENT_LAYOUT_SERVICE_H_

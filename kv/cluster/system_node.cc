@@ -1,0 +1,311 @@
+#include "kv/cluster/system_node.h"
+
+#include <memory>
+#include <utility>
+
+#include "framework/base/check.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/node/monitoring/node_metrics.h"
+#include "kv/api/caller.h"
+#include "kv/api/quota/space.h"
+#include "kv/auto_compaction.h"
+#include "kv/cluster/admin_service.h"
+#include "kv/cluster/backup.h"
+#include "kv/cluster/catalog_follower.h"
+#include "kv/cluster/clock_poll.h"
+#include "kv/cluster/cluster_rows.h"
+#include "kv/cluster/config.h"
+#include "kv/cluster/departures.h"
+#include "kv/cluster/history_holds.h"
+#include "kv/cluster/keyspace_ports.h"
+#include "kv/cluster/lost_stamps.h"
+#include "kv/cluster/named_holds.h"
+#include "kv/cluster/partition_grants.h"
+#include "kv/cluster/partition_readiness.h"
+#include "kv/cluster/partition_space.h"
+#include "kv/cluster/placement/group_plans.h"
+#include "kv/cluster/placement/layout_service.h"
+#include "kv/cluster/placement/local_replicas.h"
+#include "kv/cluster/placement/mover.h"
+#include "kv/cluster/stamp_clock.h"
+#include "kv/partitions/gateway.h"
+#include "kv/state/kv_machine.h"
+
+namespace lockstep::system {
+namespace {
+
+// The clock's bound alone makes forty revisions a minute.
+constexpr limits::Tunable<int64_t> kSystemRevisionsKept{"system.kept_revisions", 1000, 1, 8};
+// For --force-new-cluster. A later restore of an older backup must still end up above it.
+constexpr int64_t kForcedRevisionBump = kv::kDefaultRevisionBump / 10;
+
+class SystemNode;
+
+// What the callbacks in NodeOptions share. All of them that use `running` are called on shard 0.
+struct Setup final {
+  replica::NodeOptions node;  // without a service
+  kv::KvNodeOptions kv;
+  SystemOptions system;
+  std::weak_ptr<SystemNode> running;
+  uint64_t oracle_batches = 0;  // only for the system group's shard
+};
+
+kv::ServiceOptions WithDiskReserve(const replica::NodeOptions& node) {
+  kv::ServiceOptions options;
+  options.disk_reserve_bytes = node.disk_reserve_bytes;
+  return options;
+}
+
+// Lives as long as the handlers of the main client port.
+class SystemNode final {
+ public:
+  SystemNode(std::shared_ptr<const Setup> setup, replica::GroupClient& main,
+             runtime::Environment& environment)
+      : setup_(std::move(setup)),
+        environment_(environment),
+        follower_(main, environment.trace),
+        main_caller_(main, environment, setup_->kv.cluster, setup_->kv.service),
+        space_(main_caller_, WithDiskReserve(setup_->node)),
+        rows_(follower_, environment, setup_->kv.service.peer_scheme),
+        ports_(
+            {follower_, setup_->node, setup_->kv, environment.trace,
+             [this](const std::string& keyspace, uint64_t bytes) { NoteBackup(keyspace, bytes); }}),
+        gateway_(
+            environment, follower_.system(),
+            [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
+            [this](Fiber& fiber) { return space_.IsShort(fiber); },
+            setup_->kv.service.request_timeout,
+            [this](Fiber& fiber, size_t bytes) { return partition_space_.Admit(fiber, bytes); },
+            [this](Fiber& fiber, const edge::GrpcRequest& call, ranges::Login& login) {
+              return grants_.Find(fiber, call, login);
+            }),
+        admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
+                setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
+                &environment.trace, setup_->node.backup.scheduler.get()}) {
+    gateway_.partitions().set_history(lost_stamps_);
+    follower_.set_on_change([this](const Catalog& catalog) {
+      if (catalog.partitions.empty()) return;
+      gateway_.partitions().router().SetMap(
+          std::make_shared<const ranges::PartitionMap>(catalog.partitions, catalog.spares));
+    });
+  }
+
+  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
+    gateway_.Register(registry, owner);
+    RegisterNamedHolds(registry, {follower_, gateway_.partitions(), grants_, setup_->kv.cluster,
+                                  setup_->kv.service.request_timeout, owner});
+    admin_.Register(registry, owner);
+    RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
+                                     setup_->kv.service.request_timeout, owner});
+  }
+
+  void Run(Fiber& fiber, replica::GroupHost& host) {
+    fiber::Scope work(environment_.scheduler);
+    // After a restart, the system group may poll before the main group has replayed its log.
+    work.Spawn("system.clock",
+               [this](Fiber& own) { AnswerClockPolls(own, follower_.system(), environment_); });
+    follower_.AwaitFounding(fiber, host);
+    work.Spawn("system.pins", [this](Fiber& own) {
+      replica::ServePins(own, follower_.main(), DescribePinnedPartition);
+    });
+    work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
+    work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
+    work.Spawn("system.departures", [this](Fiber& own) {
+      ReleaseRemovedMembers(own, follower_, gateway_.partitions());
+    });
+    work.Spawn("system.leaders", [this](Fiber& own) {
+      SteerLocalReplicas(own, follower_, environment_.node, setup_->system.gathers_leaders);
+    });
+    work.Spawn("system.compact", [this](Fiber& own) {
+      kv::Caller caller(follower_.system(), environment_, setup_->kv.cluster, setup_->kv.service);
+      kv::RunAutoCompaction(own, caller, {.revisions = kSystemRevisionsKept()});
+    });
+    work.Spawn("system.gateway", [this](Fiber& own) { RunPartitions(own); });
+    follower_.Follow(fiber, host, environment_.node);
+  }
+
+  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) {
+    return system::PrepareBackup(fiber, follower_, gateway_.partitions(), deadline);
+  }
+
+  const Catalog& catalog() const { return follower_.catalog(); }
+
+  CatalogFollower& follower() { return follower_; }
+
+  absl::Status CheckReady(Fiber& fiber) { return readiness_.Check(fiber); }
+
+  void NoteBackup(const std::string& keyspace, uint64_t bytes) {
+    rows_.NoteBackup(keyspace, bytes);
+    if (follower_.catalog().groups.empty()) return;
+    environment_.trace.Emit(
+        runtime::TraceLevel::kWarning, "snapshot.partial",
+        {{"keyspace", keyspace},
+         {"advice", "other keyspaces and partitions are left out; use lockstep backup create"}});
+  }
+
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text) {
+    if (catalog().partitions.empty()) return;
+    gateway_.WriteMetrics(fiber, text);
+    mover_.WriteMetrics(text);
+    const auto batches = follower_.system().Ask(
+        fiber, kv::Caller::LocalDeadline(fiber),
+        [setup = setup_](Fiber&, replica::Replica&) { return setup->oracle_batches; });
+    if (batches.ok())
+      text.Counter("lockstep_ranges_oracle_batches_total",
+                   "Batches of timestamps that this node has issued", *batches);
+  }
+
+ private:
+  void RunPartitions(Fiber& fiber) {
+    while (catalog().partitions.empty()) follower_.changed().Wait(fiber);
+    const ranges::UpkeepPolicy policy{
+        .history = [this] { return History(); },
+        .horizon = [this](Fiber& own, ranges::Stamp now) { return Horizon(own, now); },
+        .agreed_version = [this](Fiber& own) { return AgreedVersion(own); }};
+    fiber::Scope work(environment_.scheduler);
+    work.Spawn("system.holds", [&](Fiber& own) {
+      PublishHolds(own, follower_.system(), environment_.node, gateway_.partitions(),
+                   gateway_.holds(), policy.history);
+    });
+    work.Spawn("system.reclaim", [&](Fiber& own) {
+      partition_space_.Reclaim(own, gateway_.partitions(), policy.history);
+    });
+    const Duration pause = setup_->system.planner_pause;
+    work.Spawn("system.balancer", [this, pause](Fiber& own) { balancer_.Run(own, pause); });
+    work.Spawn("system.moves", [this, pause](Fiber& own) { mover_.Run(own, 2 * pause); });
+    gateway_.Run(fiber, policy);
+  }
+
+  Duration History() const {
+    const int64_t seconds = follower_.catalog().Setting(kHistorySetting);
+    return seconds > 0 ? Seconds(seconds) : setup_->system.history;
+  }
+
+  absl::StatusOr<ranges::Stamp> Horizon(Fiber& fiber, ranges::Stamp now) {
+    const ranges::Stamp horizon = now - History().count();
+    // A reader must not be able to keep the keyspace full.
+    if (partition_space_.IsNearlyFull(fiber)) return horizon;
+    // Nor to fill it until the writers' holds go too.
+    KeptHolds kept =
+        partition_space_.IsNearlyFull(fiber, 2) ? KeptHolds::kOfWriters : KeptHolds::kAll;
+    if (space_.IsShort(fiber)) {
+      // A sweep takes the history from every replica, and one short disk leaves a quorum with
+      // space.
+      const std::optional<bool> is_another =
+          IsAnotherDiskShort(fiber, follower_.main(), environment_.node);
+      if (is_another == true) return horizon;
+      if (!is_another) kept = KeptHolds::kOfBackups;
+    }
+    return LowerToHolds(fiber, follower_.system(), horizon, kept);
+  }
+
+  uint32_t AgreedVersion(Fiber& fiber) {
+    const auto status = follower_.main().Status(fiber, kv::Caller::LocalDeadline(fiber));
+    return status.ok() ? status->agreed_version : 0;
+  }
+
+  absl::Status FindMap(Fiber& fiber, MonoTime deadline) {
+    const absl::Status status = follower_.Sync(fiber, deadline);
+    if (!catalog().partitions.empty()) return absl::OkStatus();
+    if (!status.ok() && !absl::IsNotFound(status))
+      return ranges::Unavailable("this node cannot read the system group: ask another node");
+    if (setup_->system.creates_partitions) {
+      // A new cluster agrees a moment after its start. An upgraded one waits for its operator.
+      if (setup_->node.is_new_cluster)
+        follower_.main().EnsureAgreed(fiber, wire::kNodeCallsVersion, deadline).IgnoreError();
+      if (CheckCanPlace(fiber, follower_).ok())
+        return CreateFirstPartition(fiber, follower_, setup_->system.transaction_lifetime,
+                                    deadline);
+    }
+    return absl::FailedPreconditionError(
+        "the cluster has no partitions: make them with lockstep admin partitions create");
+  }
+
+  const std::shared_ptr<const Setup> setup_;
+  runtime::Environment& environment_;
+  CatalogFollower follower_;
+  kv::Caller main_caller_;
+  kv::Space space_;
+  PartitionSpace partition_space_{follower_, setup_->kv.service.quota_bytes};
+  PartitionGrants grants_{main_caller_};
+  LostStamps lost_stamps_{follower_};
+  ClusterRows rows_;
+  KeyspacePorts ports_;
+  ranges::Gateway gateway_;
+  PartitionReadiness readiness_{follower_, gateway_.partitions()};
+  Balancer balancer_{environment_, follower_, gateway_.partitions(),
+                     setup_->node.disk_reserve_bytes};
+  Mover mover_{follower_, gateway_.partitions(), gateway_.settler(), environment_.trace};
+  AdminService admin_;
+};
+
+}  // namespace
+
+void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const SystemOptions& system) {
+  CHECK(options.group < kSystemGroup && options.more_groups.empty() && options.groups.empty());
+  const auto setup = std::make_shared<Setup>(Setup{options, kv, system, {}});
+  kv.service.on_snapshot = [setup](uint64_t bytes) {
+    if (const auto node = setup->running.lock()) node->NoteBackup(kMainKeyspace, bytes);
+  };
+  kv::Configure(options, std::move(kv));
+  options.add_services = [setup, add_kv = std::move(options.add_services)](
+                             edge::GrpcRegistry& registry, replica::GroupClient& main,
+                             runtime::Environment& environment) {
+    const auto node = std::make_shared<SystemNode>(setup, main, environment);
+    setup->running = node;
+    // First, because etcd's services put their guard in front of what is there.
+    node->Register(registry, node);
+    add_kv(registry, main, environment);
+  };
+  options.add_metrics = [setup, add_kv = std::move(options.add_metrics)](
+                            Fiber& fiber, replica::GroupClient& main,
+                            runtime::Environment& environment, const edge::GrpcRegistry& calls,
+                            edge::MetricText& text) {
+    add_kv(fiber, main, environment, calls, text);
+    if (const auto node = setup->running.lock()) node->WriteMetrics(fiber, text);
+  };
+  options.add_pages = [setup, add_kv = std::move(options.add_pages)](
+                          edge::HttpRegistry& pages, replica::GroupClient& main,
+                          runtime::Environment& environment) {
+    dynamic_cast<replica::NodeMetrics&>(pages).health().AddReadyCheck(
+        pages, "partitions", [setup](Fiber& fiber) {
+          const auto node = setup->running.lock();
+          return node ? node->CheckReady(fiber) : absl::UnavailableError("the node is not up");
+        });
+    add_kv(pages, main, environment);
+  };
+  options.describe_hosted = [setup](const replica::HostedGroup& group,
+                                    runtime::Environment& environment) {
+    absl::StatusOr<replica::HostedService> service = DescribeGroup(group, environment);
+    // Every keyspace has the response limits of the main one, and a quarter of its key cache.
+    if (service.ok() && dynamic_cast<kv::KvMachine*>(service->machine.get()) != nullptr) {
+      service->machine =
+          std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4);
+    }
+    if (auto* clock = service.ok() ? dynamic_cast<StampClock*>(service->office.get()) : nullptr)
+      clock->CountBatches(setup->oracle_batches);
+    return service;
+  };
+  ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
+  options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
+    return setup->running.lock()->PrepareBackup(fiber, deadline);
+  };
+  options.backup.placed = std::make_shared<replica::PlacedBackup>(replica::PlacedBackup{
+      .locate = [setup] { return LocatePartitions(setup->running.lock()->catalog()); },
+      .check =
+          [setup](const auto& descriptions, int64_t timestamp) {
+            return CheckPinnedPartitions(setup->running.lock()->catalog(), descriptions, timestamp);
+          }});
+  options.backup.stored_schedules = [setup] {
+    return setup->running.lock()->catalog().backup_schedules;
+  };
+  options.list_hosted = [setup](Fiber& fiber, MonoTime deadline,
+                                std::vector<replica::GroupPlan>& plans) {
+    return AppendGroupPlans(fiber, setup->running.lock()->follower(), deadline, plans);
+  };
+  options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
+                                runtime::Environment&) { setup->running.lock()->Run(fiber, host); };
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,140 @@
+// The workload `mixed` reaches the whole API, and its ledger rejects wrong logs.
+#include "workloads/cluster/mixed/mixed_workload.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "sim/cluster/run.h"
+#include "sim/cluster/simulated_store.h"
+#include "sim/profile_text.h"
+#include "workloads/cluster/mixed/ledger.h"
+
+namespace lockstep::mixed {
+namespace {
+
+using MethodCounts = std::multimap<std::string, std::shared_ptr<edge::GrpcCounts>>;
+
+// Collects the servers' own counters of all methods that they have registered.
+class CountedWorkload final : public sim::Workload {
+ public:
+  CountedWorkload(sim::World& world, MethodCounts& counts)
+      : inner_(MakeWorkload(world, Features::All(), /*is_calm=*/false)), counts_(counts) {}
+
+  void Configure(replica::NodeOptions& options) override {
+    inner_->Configure(options);
+    options.add_services = [this, add = options.add_services](edge::GrpcRegistry& registry,
+                                                              auto& client, auto& environment) {
+      add(registry, client, environment);
+      for (const auto& [name, method] : registry.methods()) counts_.emplace(name, method.counts);
+    };
+  }
+  void RunClient(Fiber& fiber, runtime::Environment& environment,
+                 const sim::ClientPlan& plan) override {
+    inner_->RunClient(fiber, environment, plan);
+  }
+  bool HostsGroups() const override { return true; }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
+    inner_->OnAppliedIn(group, command, result);
+  }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return inner_->LogInOperator(fiber, channel);
+  }
+  std::optional<checkers::Violation> Check() override { return inner_->Check(); }
+  uint64_t invoked() const override { return inner_->invoked(); }
+  uint64_t completed() const override { return inner_->completed(); }
+
+ private:
+  const std::unique_ptr<sim::Workload> inner_;
+  MethodCounts& counts_;
+};
+
+std::set<std::string> NeverCalled(const MethodCounts& counts) {
+  std::set<std::string> names;
+  for (const auto& [name, count] : counts) names.insert(name);
+  for (const auto& [name, count] : counts) {
+    if (count->started > 0) names.erase(name);
+  }
+  return names;
+}
+
+TEST(MixedWorkload, CallsEveryRegisteredMethod) {
+  MethodCounts counts;
+  sim::RunOptions options;
+  options.profile =
+      sim::ParseProfile("test", "base calm\nmember_change_every_ns 100% 8s 8s 0").value();
+  options.horizon = Seconds(15);
+  options.open_stores = sim::OpenSimulatedRocks;
+  options.make_workload = [&](sim::World& world) {
+    return std::make_unique<CountedWorkload>(world, counts);
+  };
+  for (uint64_t seed = 1; seed <= 40 && (counts.empty() || !NeverCalled(counts).empty()); ++seed) {
+    const sim::RunResult result = sim::RunSeed(seed, options);
+    ASSERT_FALSE(result.violation) << "seed " << seed << ": " << *result.violation;
+  }
+  EXPECT_TRUE(counts.contains("/lockstep.Group/Backup"));
+  EXPECT_EQ(NeverCalled(counts), std::set<std::string>())
+      << "add an operation to workloads/cluster/mixed";
+}
+
+class LedgerTest : public testing::Test {
+ protected:
+  // As a replica that agrees with the model.
+  void Apply(const std::string& command) {
+    const Answer answer = ledger_.model().Try({}, command);
+    ledger_.OnCommand(++index_, command, static_cast<char>(answer.code) + answer.body);
+  }
+  std::string oracle() const { return referee_.violation ? referee_.violation->oracle : ""; }
+
+  const std::string put_ = kv::EncodeCommand(CommandKind::kPut, RangeOf("key"));
+  uint64_t index_ = 0;
+  Referee referee_{.now_ns = [] { return 0; }};
+  Ledger ledger_{referee_, "main"};
+};
+
+TEST_F(LedgerTest, KeepsEarlierStates) {
+  Apply(put_);
+  Apply(put_);
+  pb::CompactionRequest compaction;
+  compaction.set_revision(3);
+  Apply(kv::EncodeCommand(CommandKind::kCompact, compaction));
+  EXPECT_EQ(ledger_.at(1).model.Rows(RangeOf("key")).at(0).version(), 1);
+  EXPECT_EQ(ledger_.at(2).model.keys().EventsAfter(1).size(), 2U);
+  EXPECT_EQ(oracle(), "");
+}
+
+TEST_F(LedgerTest, RejectsAWrongResult) {
+  ledger_.OnCommand(1, put_, kv::EncodeRefusal(kv::kNoSpace));
+  EXPECT_EQ(oracle(), "model: apply");
+}
+
+TEST_F(LedgerTest, RejectsAWriteThatIsAppliedTwice) {
+  ledger_.CountSent(put_, 1);
+  Apply(put_);
+  EXPECT_EQ(oracle(), "");
+  Apply(put_);
+  EXPECT_EQ(oracle(), "model: at most once");
+}
+
+TEST_F(LedgerTest, RejectsLeaseTimeThatIsAheadOfTrueTime) {
+  pb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(1);
+  Apply(kv::EncodeCommand(CommandKind::kLeaseGrant, grant));
+  for (const int64_t from : {0, 1000}) {
+    EXPECT_EQ(oracle(), "");
+    kv::internal::LeaseTick tick;
+    tick.set_from(from);
+    tick.set_to(from + 1000);
+    tick.set_until(tick.to());
+    Apply(kv::EncodeCommand(CommandKind::kLeaseTick, tick));
+  }
+  EXPECT_EQ(oracle(), "lease: not early");
+}
+
+}  // namespace
+
+}  // namespace lockstep::mixed

@@ -1,0 +1,160 @@
+#include "workloads/cluster/backup_auditor.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "framework/base/random.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/node/backup/backup_service.h"
+#include "kv/partitions/state/partition_machine.h"
+#include "sim/cluster/recovery_drill.h"
+#include "workloads/cluster/memory_restore.h"
+
+namespace lockstep::system {
+namespace {
+
+constexpr uint64_t kAuditPauseMsMax = 1500;
+
+// Nothing if the call fails.
+std::optional<std::string> DownloadBackup(Fiber& fiber, runtime::Environment& environment,
+                                          const runtime::Address& address) {
+  edge::GrpcChannel channel(environment.scheduler, environment.network, address);
+  const auto opened = channel.OpenStream(fiber, replica::kBackupMethod, {fiber.now() + Seconds(5)});
+  if (!opened.ok()) return std::nullopt;
+  edge::GrpcClientStream& stream = **opened;
+  stream.Write(fiber, "");
+  stream.EndWrites();
+  std::string bytes;
+  for (std::string message; stream.Read(fiber, &message);) bytes += message;
+  if (stream.status().code != edge::GrpcCode::kOk) return std::nullopt;
+  return bytes;
+}
+
+absl::Status CheckRestoredLayout(Fiber& fiber, replica::RestoredGroups& groups) {
+  ASSIGN_OR_RETURN(const auto rows,
+                   RowsOfAnswer(groups.Query(fiber, kSystemGroup, RowsQuery(kRowsPrefix))));
+  ASSIGN_OR_RETURN(const Catalog catalog, ParseCatalog(rows));
+  const Layout& layout = catalog.layout;
+  if (!layout.placements.empty() || !layout.transfers.empty() || !layout.nodes.empty())
+    return absl::InternalError("the catalog keeps the old layout");
+  for (const replica::HostedGroup& one : catalog.groups) {
+    const std::optional<ranges::Descriptor> first = DescriptorOf(one);
+    if (!first) continue;
+    ranges::PartitionMachine machine(*first);
+    const auto view = groups.Rows(one.group).Snapshot();
+    RETURN_IF_ERROR(machine.CheckInvariants(fiber, *view));
+    ASSIGN_OR_RETURN(const ranges::PartitionState state, machine.StateOf(fiber, *view));
+    const ranges::Descriptor& own = state.descriptor;
+    const ranges::Partition* const listed = catalog.FindPartition(one.group);
+    if (listed == nullptr ? !own.range.is_empty()
+                          : listed->range != own.range || listed->epoch != own.epoch)
+      return absl::InternalError("a partition differs from the catalog");
+    if (state.transfer.id() != 0 || !state.votes.unfinished().empty())
+      return absl::InternalError("a transfer or a transaction is open");
+  }
+  return absl::OkStatus();
+}
+
+// Returns `older` with some partitions and the catalog from `newer`, as if they had been pinned
+// that much later. Real pins are too close together to enclose a whole transfer often.
+absl::StatusOr<std::string> WithLatePins(Fiber& fiber, const std::string& older,
+                                         const std::string& newer, base::SequentialRandom& random) {
+  ASSIGN_OR_RETURN(replica::BackupReader early, sim::OpenBackupBytes(fiber, older));
+  ASSIGN_OR_RETURN(replica::BackupReader late, sim::OpenBackupBytes(fiber, newer));
+  replica::BackupManifest manifest = early.manifest();
+  std::erase_if(manifest.groups, [&](const replica::BackupGroup& one) {
+    return one.id == kSystemGroup || random.Below(2) == 0;
+  });
+  const auto is_early = [kept = manifest.groups](GroupId id) {
+    return std::ranges::count(kept, id, &replica::BackupGroup::id) > 0;
+  };
+  for (const replica::BackupGroup& one : late.manifest().groups) {
+    if (!is_early(one.id)) manifest.groups.push_back(one);
+  }
+  std::string bytes;
+  replica::BackupWriter writer([&](Fiber&, std::string_view more) {
+    bytes += more;
+    return absl::OkStatus();
+  });
+  RETURN_IF_ERROR(writer.Begin(fiber, manifest));
+  for (replica::BackupReader* const reader : {&early, &late}) {
+    for (;;) {
+      ASSIGN_OR_RETURN(const auto chunk, reader->Next(fiber));
+      if (!chunk) break;
+      if (is_early(chunk->group) == (reader == &early))
+        RETURN_IF_ERROR(writer.Add(fiber, replica::EncodeBackupChunk(*chunk)));
+    }
+  }
+  RETURN_IF_ERROR(writer.Finish(fiber));
+  return bytes;
+}
+
+// A late pin may then lack the outcome of an open vote, for which a real backup would pin again.
+absl::StatusOr<bool> WasSwept(Fiber& fiber, replica::RestoredGroups& groups) {
+  for (const replica::BackupGroup& one : groups.manifest().groups) {
+    const auto first = one.hosted ? DescriptorOf(*one.hosted) : std::nullopt;
+    if (!first) continue;
+    ASSIGN_OR_RETURN(const ranges::Head head,
+                     ranges::ReadHead(fiber, *groups.Rows(one.id).Snapshot()));
+    if (head.horizon > 0) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
+                  RangesHistory& history) {
+  using Kind = checkers::StampedOperation::Kind;
+  base::SequentialRandom random(base::KeyedDraw(plan.seed, "ranges.backups", 0, 0));
+  std::string previous;
+  ranges::Stamp previous_stamp = 0;
+  while (plan.go_on()) {
+    fiber.SleepFor(Milliseconds(static_cast<int64_t>(1 + random.Below(kAuditPauseMsMax))));
+    const int64_t call = plan.universe_ns();
+    const std::optional<std::string> bytes =
+        DownloadBackup(fiber, environment, plan.endpoints[random.Below(plan.endpoints.size())]);
+    if (!bytes) continue;
+    const int64_t returned = plan.universe_ns();
+    ranges::Stamp stamp = 0;
+    const auto audit = [&](const std::string& backup, Kind kind, const RestoreOptions& options) {
+      return RestoreInMemory(
+          fiber, environment, backup, options,
+          [&](replica::RestoredGroups& groups) -> absl::Status {
+            checkers::StampedOperation read{
+                kind,
+                "a restored backup",
+                call,
+                returned,
+                options.partitions_at.value_or(groups.manifest().timestamp),
+                {{}}};
+            if (kind == Kind::kFreshRead) stamp = read.stamp;
+            if (read.stamp == 0) return absl::OkStatus();
+            RETURN_IF_ERROR(CheckRestoredLayout(fiber, groups));
+            RETURN_IF_ERROR(ReadRestoredPartitions(fiber, groups, read.reads[0].rows));
+            ASSIGN_OR_RETURN(const bool was_swept, WasSwept(fiber, groups));
+            if (&backup == &*bytes || !was_swept) history.AddRead(std::move(read));
+            return absl::OkStatus();
+          });
+    };
+    absl::Status status = audit(*bytes, Kind::kFreshRead, {});
+    if (status.ok() && previous_stamp != 0 && stamp != 0) {
+      status = audit(*bytes, Kind::kPastRead, {.partitions_at = previous_stamp});
+      if (status.ok()) {
+        status = audit(WithLatePins(fiber, previous, *bytes, random).value(), Kind::kPastRead, {});
+        // These pins may leave a gap.
+        if (absl::IsFailedPrecondition(status)) status = absl::OkStatus();
+      }
+      if (absl::IsOutOfRange(status)) status = absl::OkStatus();
+    }
+    if (!status.ok())
+      return history.Report({"backup", "it does not restore: " + status.ToString(), "a backup"});
+    previous = *bytes;
+    previous_stamp = stamp;
+  }
+}
+
+}  // namespace lockstep::system

@@ -1,0 +1,130 @@
+// Leases, and the elections that are built on them.
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "kv/proto/election.pb.h"
+#include "workloads/cluster/conformance/api_script.h"
+
+namespace lockstep::mixed {
+namespace {
+
+// Leases expire within a fraction of a second of their TTL, and an idle cluster writes little.
+void LeaseTiming(ApiScript& api) {
+  api.Start(api.OneOf<size_t>({1, 3}));
+  const auto watch = api.Open("Watch/Watch", WatchOf("k"));
+  api.Next(watch);
+  std::set<int64_t> ids;
+  for (const int64_t ttl : {api.Between(-1, 1), api.Between(2, 4)}) {
+    const auto lease = api.Succeed<pb::LeaseGrantResponse>("Lease/LeaseGrant", LeaseOf(0, ttl));
+    api.Require(lease.id() > 0 && ids.insert(lease.id()).second, "a new positive id");
+    api.Expect(lease.ttl(), std::max<int64_t>(ttl, 2));
+    api.Put("k", "v", lease.id());
+    api.Next(watch);
+    api.Sleep(Milliseconds(api.Between(0, 1500)));
+    api.Expect(
+        api.Succeed<pb::LeaseKeepAliveResponse>("Lease/LeaseKeepAlive", Numbers(lease.id())).ttl(),
+        lease.ttl());
+    const uint64_t index = api.Status().raftindex();
+    api.ExpectSilence(watch, Seconds(lease.ttl()) - Milliseconds(50));
+    api.Require(api.Poll(watch, Milliseconds(600)).has_value(), "the lease expires on time");
+    api.Require(api.Status().raftindex() <= index + 8, "about one tick a second");
+    api.Expect(
+        api.Succeed<pb::LeaseKeepAliveResponse>("Lease/LeaseKeepAlive", Numbers(lease.id())).ttl(),
+        0);
+  }
+  const uint64_t index = api.Status().raftindex();
+  api.Sleep(Milliseconds(1500));
+  api.Require(api.Status().raftindex() == index, "no tick without leases");
+  api.Succeed("Lease/LeaseGrant", LeaseOf(1, 9'000'000'000));
+  api.Succeed("Lease/LeaseRevoke", Numbers(1));
+  api.ExpectMetrics({{"debugging_lease_granted_total", 3},
+                     {"debugging_lease_revoked_total", 3},
+                     {"debugging_server_lease_expired_total", 2},
+                     {"debugging_lease_renewed_total", 2}});
+}
+
+// Neither a denied renewal, nor a new leader, nor a restart gives a lease its TTL again.
+void LeaseKeepsItsAge(ApiScript& api) {
+  api.Start(3);
+  api.EnableAuth();
+  for (const int64_t id : {1, 2}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 60));
+  api.Put("x", "v", 2);
+  api.LogIn("u");
+  api.Sleep(Seconds(5));
+  {
+    const auto stream = api.Open("Lease/LeaseKeepAlive", Numbers(1));
+    api.Send(stream, Numbers(2));
+    api.Expect(api.Next<pb::LeaseKeepAliveResponse>(stream).id(), 1);
+    api.Expect(api.End(stream), kv::kPermissionDenied);
+  }
+  api.Restart(api.Leader());
+  for (api.node = 1; api.node <= 3; ++api.node) {
+    api.AwaitServing(api.node);
+    const int64_t left =
+        api.Succeed<pb::LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", Numbers(2)).ttl();
+    api.Require(left > 30 && left <= 56, "the lease is at least four seconds old");
+  }
+}
+
+// Candidates win in the order of their calls, and an observer sees every value of each.
+void ObservedElection(ApiScript& api) {
+  const std::string service = "/v3electionpb.Election/";
+  api.Start();
+  api.Put("e0");
+  const auto observer = api.Open(service + "Observe", Strings("e"));
+  const auto expect_value = [&](const std::string& value) {
+    api.Require(api.Next<v3electionpb::LeaderResponse>(observer).kv().value() == value,
+                "the observer sees " + value);
+  };
+  api.ExpectSilence(observer);
+  std::deque<std::pair<std::string, ApiScript::Stream>> queue;
+  for (int64_t i = api.Between(3, 6); i > 0; --i) {
+    const std::string value = absl::StrCat("candidate ", i);
+    queue.emplace_back(value, api.Open(service + "Campaign", Strings("e", "", value)))
+        .second->EndWrites();
+    api.Sleep(Milliseconds(50));
+  }
+  queue.erase(queue.begin() + api.Between(1, 2));
+  for (; !queue.empty(); queue.pop_front()) {
+    v3electionpb::ProclaimRequest request;
+    const auto& leader = *request.mutable_leader() =
+        api.Next<v3electionpb::CampaignResponse>(queue.front().second).leader();
+    expect_value(queue.front().first);
+    api.Expect(
+        api.Succeed<pb::LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", Numbers(leader.lease()))
+            .grantedttl(),
+        60);
+    for (int64_t left = api.Between(1, 3); left > 0; --left) {
+      request.set_value(absl::StrCat("value ", left));
+      const int64_t revision = api.Succeed(service + "Proclaim", request).header().revision();
+      expect_value(request.value());
+      api.Expect(api.Succeed<v3electionpb::LeaderResponse>(service + "Leader", Strings("e"))
+                     .kv()
+                     .mod_revision(),
+                 revision);
+    }
+    if (queue.size() > 1) api.ExpectSilence(queue[1].second);
+    api.Chance(50) ? api.Succeed(service + "Resign", request)
+                   : api.Succeed("Lease/LeaseRevoke", Numbers(leader.lease()));
+    api.Refused(service + "Proclaim", request, "election: not leader");
+  }
+  api.ExpectSilence(observer);
+  api.Refused(service + "Leader", Strings("e"), "election: no leader");
+  api.Succeed("/v3lockpb.Lock/Lock", Strings("lock"));
+}
+
+}  // namespace
+
+std::vector<ApiScenario> LeaseScenarios() {
+  return {{"lease timing", LeaseTiming},
+          {"lease age", LeaseKeepsItsAge},
+          {"election", ObservedElection}};
+}
+
+}  // namespace lockstep::mixed

@@ -1,0 +1,226 @@
+// Alarms, status, maintenance and members.
+#include <boost/json/parse.hpp>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/node/admin_service.h"
+#include "workloads/cluster/mixed/operations.h"
+
+namespace lockstep::mixed {
+namespace {
+
+const std::string kMaintenance = "/etcdserverpb.Maintenance/";
+const std::string kCluster = "/etcdserverpb.Cluster/";
+// No member has this id or a higher one.
+constexpr uint64_t kStranger = 1000;
+
+void SendAlarm(Turn& turn, pb::AlarmRequest::AlarmAction action, pb::AlarmType type,
+               uint64_t member) {
+  pb::AlarmRequest request;
+  request.set_action(action);
+  request.set_alarm(type);
+  request.set_memberid(member);
+  turn.Write(kMaintenance + "Alarm", CommandKind::kAlarm, request);
+}
+
+void RaiseAlarms(Turn& turn) {
+  do {
+    const pb::AlarmType type = turn.Chance(75) ? pb::NOSPACE : pb::CORRUPT;
+    SendAlarm(turn, pb::AlarmRequest::ACTIVATE, type, kStranger + turn.Below(2));
+  } while (turn.Chance(35));
+}
+
+void DisarmOne(Turn& turn) {
+  if (turn.ledger.model().alarms().empty()) return;
+  const auto [type, member] = turn.Pick(turn.ledger.model().alarms());
+  SendAlarm(turn, pb::AlarmRequest::DEACTIVATE, type, member + (turn.Chance(10) ? 1 : 0));
+}
+
+void ListAlarms(Turn& turn) {
+  pb::AlarmRequest request;
+  if (turn.Chance(30)) request.set_alarm(pb::NOSPACE);
+  Reply reply = turn.Call(kMaintenance + "Alarm", request.SerializeAsString());
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (reply.ok() && !turn.stage.referee.is_calm) {
+    // A node adds the trouble of its own disk. Without its state it knows no other alarms.
+    const auto response = Parse<pb::AlarmResponse>(reply.answer.body);
+    for (const pb::AlarmMember& alarm : response.alarms()) {
+      if (alarm.memberid() == turn.node + 1) return;
+    }
+  }
+  const std::string query = kv::EncodeCommand(CommandKind::kAlarms, request);
+  turn.Judge(reply, reply.fresh,
+             [&](const State& state) { return state.model.Try({.is_member = true}, query); });
+}
+
+// The framework's responses have etcd's layout.
+void Status(Turn& turn) {
+  const Reply reply =
+      turn.Call(turn.Chance(70) ? kMaintenance + "Status" : replica::kStatusMethod, "");
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (!reply.ok()) return turn.Require(false, reply, "was refused");
+  const auto status = Parse<pb::StatusResponse>(reply.answer.body);
+  if (!status.errors().empty()) return;
+  const int64_t revision = status.header().revision();
+  const auto has_revision = [&](const State& state) {
+    return revision == 0 || revision == state.model.keys().revision();
+  };
+  turn.Require(turn.ledger.Any(reply.local, has_revision) &&
+                   status.raftappliedindex() >= turn.ledger.at(reply.local.first).index &&
+                   status.raftappliedindex() <= status.raftindex(),
+               reply, "reports a wrong revision or index");
+  turn.Require(
+      turn.ledger.Any(reply.local, [](const State& state) { return state.model.alarms().empty(); }),
+      reply, "hides an alarm");
+}
+
+void Diagnose(Turn& turn) {
+  const Reply reply = turn.Call(replica::kDiagnoseMethod, "");
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/true)) return;
+  if (!reply.ok()) return turn.Require(false, reply, "was refused");
+  const boost::json::value report = boost::json::parse(reply.answer.body);
+  turn.Require(report.at("member").as_string() == absl::StrCat(absl::Hex(turn.node + 1)), reply,
+               "names another member");
+  if (!turn.stage.referee.is_calm) return;
+  const auto applied = report.at("applied_index").to_number<uint64_t>();
+  turn.Require(applied >= turn.ledger.at(reply.local.first).index &&
+                   applied <= report.at("commit_index").to_number<uint64_t>(),
+               reply, "reports a wrong index");
+  turn.Require(!report.at("disk_full").as_bool() && report.at("divergences").as_array().empty(),
+               reply, "reports a fault that was not injected");
+  const auto has_alarms = [&](const State& state) {
+    return state.model.alarms().empty() == report.at("alarms").as_array().empty();
+  };
+  turn.Require(turn.ledger.Any(reply.local, has_alarms), reply, "reports wrong alarms");
+}
+
+void Hash(Turn& turn) {
+  const Reply reply = turn.Call(kMaintenance + "Hash", "");
+  turn.Judge(reply, reply.local, [&](const State& state) {
+    Answer answer = state.model.Try(turn.login, kv::EncodeCommand(CommandKind::kHashKv, ""));
+    if (answer.code != 0) return answer;
+    auto response = Parse<pb::HashKVResponse>(answer.body);
+    response.clear_compact_revision();
+    response.clear_hash_revision();
+    return Ok(response);
+  });
+}
+
+pb::Member DrawMember(Turn& turn) {
+  const Ledger& main = turn.stage.cluster.main().ledger;
+  return turn.Pick(*main.at(main.position()).members).second;
+}
+
+// None of these may change what clients see.
+void Maintain(Turn& turn) {
+  pb::MoveLeaderRequest move;
+  // A transfer may leave the group without a leader for an election timeout.
+  move.set_targetid(turn.stage.referee.is_calm ? kStranger : DrawMember(turn).id());
+  const std::pair<std::string, std::string> calls[] = {
+      {kMaintenance + "Defragment", ""},
+      {kMaintenance + "Downgrade", ""},
+      {kMaintenance + "MoveLeader", move.SerializeAsString()},
+      {replica::kMoveLeaderMethod, move.SerializeAsString()},
+      {replica::kAcceptClockMethod, ""},
+      {replica::kReleaseOutboxMethod, ""},
+      {"/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)}};
+  const auto [method, request] = turn.Pick(calls);
+  const Reply reply = turn.Call(method, request);
+  turn.JudgeAccess(reply, reply.local, /*needs_root=*/true);
+}
+
+void ListMembers(Turn& turn) {
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  Reply reply = turn.Call(turn.Chance(70) ? kCluster + "MemberList" : replica::kMemberListMethod,
+                          request.SerializeAsString());
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (reply.ok()) {
+    auto response = Parse<pb::MemberListResponse>(reply.answer.body);
+    for (pb::Member& member : *response.mutable_members()) {
+      for (std::string& url : *member.mutable_peerurls()) url.erase(0, url.rfind('/') + 1);
+    }
+    reply.answer = Ok(response);
+  }
+  turn.Judge(reply, reply.fresh, [](const State& state) {
+    pb::MemberListResponse response;
+    for (const auto& [id, member] : *state.members) *response.add_members() = member;
+    return Ok(response);
+  });
+}
+
+// The simulator's operator makes the real changes, because it owns the spare machines.
+void ChangeMembersWrongly(Turn& turn) {
+  pb::MemberUpdateRequest stranger;
+  stranger.set_id(kStranger);
+  const std::string id = stranger.SerializeAsString();
+  stranger.add_peerurls("http://n1:2380");
+  const std::pair<std::string, std::string> calls[] = {
+      {"MemberAdd", ""},
+      {"MemberRemove", id},
+      {"MemberPromote", id},
+      {"MemberUpdate", stranger.SerializeAsString()}};
+  const auto [method, request] = turn.Pick(calls);
+  const Reply reply = turn.Call(kCluster + method, request);
+  if (!turn.JudgeAccess(reply, reply.fresh, /*needs_root=*/true)) return;
+  const auto code = request.empty() ? edge::GrpcCode::kInvalidArgument : edge::GrpcCode::kNotFound;
+  turn.Require(reply.answer.code == static_cast<int>(code), reply, "was not refused properly");
+}
+
+void CheckHealth(Turn& turn) {
+  const std::string serving = "\x08\x01";
+  const Reply check = turn.Call("/grpc.health.v1.Health/Check", "");
+  turn.Require(!check.is_definite || check.answer.body == serving, check,
+               "does not report SERVING");
+  turn.timeout = Milliseconds(50);
+  const Reply watch = turn.Stream("/grpc.health.v1.Health/Watch", {""});
+  turn.Require(watch.messages.empty() || watch.messages[0] == serving, watch,
+               "does not report SERVING");
+}
+
+void ScrapeMetrics(Turn& turn) {
+  Ledger& ledger = turn.ledger;
+  const Ledger::Progress progress = ledger.progress(turn.node);
+  edge::HttpClient client(turn.host.environment.network, turn.host.plan.endpoints[turn.node]);
+  edge::HttpRequest request;
+  request.target = "/metrics";
+  const auto page = client.Send(turn.fiber, request, turn.fiber.now() + turn.timeout);
+  if (!page.ok() || !turn.stage.referee.is_calm) return;
+  const auto fits = [&](const State& state) {
+    return absl::StrContains(
+        page->body, absl::StrCat("\netcd_debugging_mvcc_keys_total ",
+                                 state.model.Rows(RangeOf(kZeroKey, kZeroKey)).size(), "\n"));
+  };
+  if (progress.applied == 0 ||
+      ledger.Any({ledger.OldestAt(turn.node, progress), ledger.position()}, fits))
+    return;
+  ledger.Fail("model: answer", "/metrics has a wrong number of keys");
+}
+
+}  // namespace
+
+void DisarmAlarms(Turn& turn) {
+  for (const auto& [type, member] : turn.ledger.model().alarms())
+    SendAlarm(turn, pb::AlarmRequest::DEACTIVATE, type, member);
+}
+
+std::vector<Operation> AdminOperations() {
+  using enum Feature;
+  using enum Operation::Trait;
+  return {{kAlarms, 4, RaiseAlarms, kPrefersRoot},
+          {kAlarms, 40, DisarmOne, kPrefersRoot},
+          {kAlarms, 15, ListAlarms},
+          {kAdmin, 8, Status, kMainOnly},
+          {kAdmin, 3, Diagnose, kPrefersRoot | kMainOnly},
+          {kAdmin, 3, Hash},
+          {kAdmin, 10, Maintain, kPrefersRoot | kMainOnly},
+          {kAdmin, 12, ListMembers, kMainOnly},
+          {kAdmin, 6, ChangeMembersWrongly, kMainOnly},
+          {kAdmin, 2, CheckHealth},
+          {kAdmin, 2, ScrapeMetrics, kMainOnly}};
+}
+
+}  // namespace lockstep::mixed

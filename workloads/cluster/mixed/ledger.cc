@@ -1,0 +1,168 @@
+#include "workloads/cluster/mixed/ledger.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/members/peer_address.h"
+#include "kv/api/auth/bcrypt.h"
+#include "kv/state/auth/auth_actor.h"
+
+namespace lockstep::mixed {
+namespace {
+
+// Lease time counts whole milliseconds.
+constexpr int64_t kLeaseRoundingNs = 20'000'000;
+constexpr int64_t kLeaseLateNs = 3'000'000'000;
+
+template <typename Request>
+std::string Unhashed(AuthOp op, std::string_view body) {
+  auto request = Parse<Request>(body);
+  for (const char* password : kPasswords) {
+    if (!kv::MatchesHash(password, request.hashedpassword())) continue;
+    request.set_password(password);
+    request.clear_hashedpassword();
+  }
+  return AuthCommand(op, request);
+}
+
+std::string WithPlainPassword(std::string_view command) {
+  if (static_cast<CommandKind>(command[0]) != CommandKind::kAuth) return std::string(command);
+  const auto op = static_cast<AuthOp>(command[1]);
+  if (op == AuthOp::kUserAdd) return Unhashed<pb::AuthUserAddRequest>(op, command.substr(2));
+  if (op != AuthOp::kUserChangePassword) return std::string(command);
+  return Unhashed<pb::AuthUserChangePasswordRequest>(op, command.substr(2));
+}
+
+}  // namespace
+
+void Ledger::Fail(const std::string& oracle, const std::string& verdict) const {
+  if (!referee_.violation) referee_.violation = {oracle, verdict, "keyspace " + name_};
+}
+
+State& Ledger::Append(uint64_t index) {
+  State& state = states_.emplace_back(states_.back());
+  state.index = index;
+  state.applied_ns = referee_.now_ns();
+  state.command.clear();
+  return state;
+}
+
+void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_view result) {
+  kv::Actor actor;
+  CHECK(kv::TakeActor(command, actor));
+  const auto kind = static_cast<CommandKind>(command.front());
+  // Neither may change anything that a client can see.
+  if (kind == CommandKind::kSweep || kind == CommandKind::kHashReport) return;
+  State& state = Append(index);
+  state.command = WithPlainPassword(command);
+  const int64_t revision = state.model.keys().revision();
+  const Login login{std::string(actor.name), actor.revision, "",
+                    actor.kind == kv::Actor::Kind::kNode};
+  const Answer expected = state.model.Apply(login, state.command);
+  const Answer actual = FromOutcome(result);
+  const bool is_dropped = expected.code == 0 && actual == Refuse(kv::kResponseNotKept);
+  if (!is_dropped && !Matches(expected, actual)) {
+    Fail("model: apply", absl::StrCat(kv::NameOf(kind), " has a wrong result: entry ", index,
+                                      " of user '", login.user, "' is ", ShowBytes(command),
+                                      ", gave ", Show(actual), ", expected ", Show(expected)));
+  }
+  if (expected.code != 0) return;
+  if (sent_.contains(state.command)) CountSent(state.command, -1);
+  for (const mvccpb::Event& event : state.model.keys().EventsAfter(revision)) {
+    events_.emplace(event.kv().mod_revision(), event);
+  }
+  TimeLeases(state, expected);
+}
+
+void Ledger::TimeLeases(State& state, const Answer& answer) {
+  const auto kind = static_cast<CommandKind>(state.command.front());
+  const std::map<int64_t, int64_t> ttls = state.model.keys().LeaseTtls();
+  const auto extend = [&](int64_t id) {
+    if (!ttls.contains(id)) return;
+    const int64_t shortest_second_ns = 1'000'000'000 - 1000 * referee_.clocks.drift_ppm;
+    state.safe_until_ns[id] =
+        state.applied_ns + ttls.at(id) * shortest_second_ns - kLeaseRoundingNs;
+  };
+  if (kind == CommandKind::kLeaseGrant) extend(Parse<pb::LeaseGrantResponse>(answer.body).id());
+  if (kind == CommandKind::kLeaseRenew) {
+    const auto renewal = Parse<kv::internal::LeaseRenewRequest>(state.command.substr(1));
+    for (const int64_t id : renewal.ids()) extend(id);
+  }
+  was_corrupt_ |= state.model.HasAlarm(pb::CORRUPT);
+  for (const auto& [id, until_ns] : state.safe_until_ns) {
+    const int64_t left_ns = until_ns - state.applied_ns;
+    if (!ttls.contains(id) && kind != CommandKind::kLeaseRevoke && left_ns > 0) {
+      Fail("lease: not early", absl::StrCat("lease ", id, " expired ", left_ns, " ns early"));
+    }
+    if (referee_.is_calm && !was_corrupt_ && -left_ns > kLeaseLateNs) {
+      Fail("lease: not late",
+           absl::StrCat("lease ", id, " exists ", -left_ns, " ns after its TTL"));
+    }
+  }
+  std::erase_if(state.safe_until_ns,
+                [&](const auto& lease) { return !ttls.contains(lease.first); });
+}
+
+void Ledger::OnMembers(uint64_t index, const replica::MemberChange& change) {
+  using enum replica::MemberStep::Kind;
+  State& state = index == 0 ? states_.front() : Append(index);
+  auto members = state.members ? *state.members : std::map<uint64_t, pb::Member>();
+  for (const auto& [kind, named] : change.steps) {
+    if (kind == kFound) continue;
+    const uint64_t id = named.id.value();
+    if (members.contains(id) == (kind == kAdd)) {
+      Fail("model: members", absl::StrCat("an impossible change of member ", id, " was granted"));
+    }
+    pb::Member& member = members[id];
+    member.set_id(id);
+    if (kind == kAdd) member.set_islearner(named.is_learner);
+    if (kind == kPromote || kind == kDemote) member.set_islearner(kind == kDemote);
+    if (kind == kAdd || kind == kUpdate) {
+      member.clear_peerurls();
+      for (const auto& peer : named.peers) member.add_peerurls(replica::WithoutScheme(peer));
+    }
+    if (kind == kAdd || kind == kPublish) {
+      member.set_name(named.name);
+      member.mutable_clienturls()->Assign(named.client_urls.begin(), named.client_urls.end());
+    }
+    if (kind == kRemove) members.erase(id);
+  }
+  state.members = std::make_shared<decltype(members)>(std::move(members));
+}
+
+void Ledger::CountSent(const std::string& command, int change) {
+  sent_[command] += change;
+  if (sent_[command] >= 0) return;
+  Fail("model: at most once",
+       "a write took effect twice or despite its refusal: " + ShowBytes(command));
+}
+
+bool Ledger::Any(Window window, absl::FunctionRef<bool(const State&)> test) const {
+  for (size_t end = window.last + 1; end > window.first; --end) {
+    if (test(states_[end - 1])) return true;
+  }
+  return false;
+}
+
+size_t Ledger::PositionOfRevision(int64_t revision) const {
+  const auto is_older = [&](const State& state) {
+    return state.model.keys().revision() < revision;
+  };
+  return static_cast<size_t>(std::ranges::partition_point(states_, is_older) - states_.begin());
+}
+
+size_t Ledger::OldestAt(size_t node, const Progress& before) {
+  const Progress& now = progress_[node];
+  const uint64_t applied = now.starts == before.starts ? before.applied : 0;
+  auto oldest = static_cast<size_t>(std::ranges::upper_bound(states_, applied, {}, &State::index) -
+                                    states_.begin() - 1);
+  while (is_closed_ && oldest <= position() && at(oldest).model.auth().enabled_at() == 0) ++oldest;
+  return oldest;
+}
+
+}  // namespace lockstep::mixed

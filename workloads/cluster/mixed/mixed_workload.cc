@@ -1,0 +1,268 @@
+#include "workloads/cluster/mixed/mixed_workload.h"
+
+#include <boost/json/serialize.hpp>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/diagnostics/member_report.h"
+#include "framework/node/config/urls.h"
+#include "kv/api/auth/bcrypt.h"
+#include "kv/api/auth/json_tokens.h"
+#include "kv/cluster/system_rows.h"
+#include "kv/state/kv_machine.h"
+#include "workloads/cluster/admin_calls.h"
+#include "workloads/cluster/mixed/operations.h"
+#include "workloads/cluster/mixed/ranges_json.h"
+#include "workloads/cluster/mixed/tracing.h"
+
+namespace lockstep::mixed {
+namespace {
+
+// The ledger learns of an entry when it is applied, and a predicted renewal is answered before
+// that. The `leases` workload checks predictions.
+void DisablePredictions(replica::NodeOptions& options) {
+  const auto disable = [](machine::StateMachine* machine) {
+    if (auto* const keyspace = dynamic_cast<kv::KvMachine*>(machine))
+      keyspace->DisablePredictions();
+  };
+  options.make_machine = [disable, make = options.make_machine] {
+    auto machine = make();
+    disable(machine.get());
+    return machine;
+  };
+  options.describe_hosted = [disable, describe = options.describe_hosted](
+                                const replica::HostedGroup& group,
+                                runtime::Environment& environment) {
+    auto service = describe(group, environment);
+    if (service.ok()) disable(service->machine.get());
+    return service;
+  };
+}
+
+constexpr size_t kOperationsPerClientMax = 5;
+constexpr Duration kRetryPause = Milliseconds(100);
+
+// The same on all nodes of a run.
+kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features features) {
+  kv::KvNodeOptions kv;
+  kv.service.bcrypt_cost = kv::kBcryptCostMin;
+  kv.service.lease_ttl_min = 1;
+  kv.service.watch_notice_interval = Milliseconds(300);
+  kv.service.watch_fragment_bytes = size_t{64} << random.Below(5);
+  kv.service.has_audit_log = random.Below(10) == 0;
+  if (random.Below(4) == 0) kv.responses.result_bytes_max = 300;
+  if (random.Below(5) == 0) kv.corruption_check.interval = Seconds(2);
+  if (random.Below(4) == 0 && features.Has(Feature::kCompaction))
+    kv.compaction.retention = Seconds(1);
+  if (random.Below(4) == 0) {
+    // The model has no token expiry, and wall clocks may be years off.
+    constexpr Duration kDecades = Seconds(1'000'000'000);
+    kv.service.json_tokens = std::make_shared<kv::JsonTokens>(
+        edge::SignatureKey::Make("HS256", "", std::string(32, 's')).value(), kDecades);
+  }
+  return kv;
+}
+
+// No role here covers the partitions, so their clients log in as root when a node refuses them.
+ranges::Endpoints ConnectAsRoot(Stage& stage, runtime::Environment& environment,
+                                const std::vector<runtime::Address>& addresses) {
+  const auto channels = std::make_shared<std::deque<edge::GrpcChannel>>();
+  for (const auto& address : addresses)
+    channels->emplace_back(environment.scheduler, environment.network, address);
+  const auto call = [&stage, &environment, addresses, channels,
+                     root = std::make_shared<edge::Metadata>()](
+                        Fiber& fiber, size_t node, std::string_view method,
+                        const std::string& request, MonoTime deadline) {
+    edge::GrpcChannel& channel = (*channels)[node];
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): another call may replace it.
+    const edge::Metadata metadata = *root;
+    edge::HttpClient http(environment.network, addresses[node]);
+    edge::GrpcResult result =
+        stage.features.Has(Feature::kGateway) && method.starts_with("/lockstep.ranges.") &&
+                environment.random.Below("ranges.json", 8) == 1
+            ? CallRangesAsJson(fiber, stage, http, method, request, metadata, deadline)
+            : channel.Call(fiber, std::string(method), request, {deadline, &metadata});
+    if (!IsAuthRefusal({static_cast<int>(result.code), result.message})) return result;
+    if (edge::Metadata fresh = RootMetadata(fiber, channel); fresh.size() > 0) *root = fresh;
+    return edge::GrpcResult{edge::GrpcCode::kUnavailable, result.message,
+                            edge::GrpcOutcome::kNeverSent, ""};
+  };
+  return {addresses.size(), call};
+}
+
+class MixedWorkload final : public sim::Workload {
+ public:
+  MixedWorkload(sim::World& world, Features features, bool is_calm)
+      : seed_(world.seed()),
+        stage_(seed_, features,
+               {.now_ns = [&world] { return world.now().ns; }, .is_calm = is_calm}) {
+    base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.operations", 0, 0));
+    stage_.keys = 6 << random.Below(4);
+    stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
+    for (const auto table :
+         {KvOperations, LeaseOperations, AuthOperations, LockOperations, AdminOperations,
+          CatalogOperations, BackupOperations, CacheOperations}) {
+      for (const Operation& operation : table()) {
+        const uint64_t weight = uint64_t{operation.weight} << random.Below(3);
+        if (features.Has(operation.feature)) operations_.emplace(weights_ += weight, operation);
+      }
+    }
+    upgrades_ = world.rates().upgrades != 0 && random.Below(2) == 0;
+    if (random.Below(2) == 0) stage_.partitions.EnableScaling(/*least_factor=*/0);
+  }
+
+  void EnableTracing() { tracing_.emplace(seed_, stage_.referee); }
+
+  void Configure(replica::NodeOptions& options) override {
+    base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.node", 0, 0));
+    const runtime::Address& address = options.client_listen.front();
+    const size_t node = std::stoul(address.substr(1)) - 1;  // "n1:2379"
+    // New members take the names of the first ones.
+    options.name = absl::StrCat("m", node % options.members.size());
+    options.client_urls = {"http://" + address};
+    // Otherwise the nodes begin with the oldest protocol, and features wait for the upgrade.
+    if (!upgrades_) {
+      options.protocol_version_max = wire::kProtocolVersion;
+      options.is_new_cluster = true;
+    }
+    // Certificates expire under every profile.
+    if (options.peer_tls) stage_.referee.is_calm = false;
+    if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
+    options.diagnose = [](auto&... arguments) -> absl::StatusOr<std::string> {
+      ASSIGN_OR_RETURN(const auto report, diagnostics::ReportMember(arguments...));
+      return boost::json::serialize(report);
+    };
+    system::WatchDepartures(options);
+    stage_.cluster.Observe(node, options);
+    if (tracing_) tracing_->Configure(options);
+    kv::KvNodeOptions kv = DrawKvOptions(random, stage_.features);
+    kv.cluster = options.cluster;
+    system::Configure(options, std::move(kv), stage_.partitions.options());
+    DisablePredictions(options);
+  }
+
+  void RunClient(Fiber& fiber, runtime::Environment& environment,
+                 const sim::ClientPlan& plan) override {
+    stage_.referee.clocks = plan.clocks;
+    if (stage_.features.Has(Feature::kPartitions) && plan.index % 2 == 1) {
+      return stage_.partitions.RunClient(fiber, environment, plan);
+    }
+    fiber::Scope collector(fiber.scheduler());
+    if (tracing_ && plan.index == 0) tracing_->SpawnCollector(collector, environment);
+    Host host{environment, plan};
+    TakeTurns(fiber, host);
+    if (plan.index != 0) return;
+    while (plan.go_on()) fiber.SleepFor(kRetryPause);
+    // If a keyspace never answers, the run fails for its liveness.
+    base::SequentialRandom random(plan.seed);
+    for (Keyspace* keyspace : Served()) {
+      for (;; fiber.SleepFor(kRetryPause)) {
+        Turn turn(fiber, stage_, host, *keyspace, random.Next());
+        LogIn(turn, kRoot);
+        DisarmAlarms(turn);
+        if (ReadAllKeys(turn)) break;
+      }
+    }
+  }
+
+  bool HostsGroups() const override { return true; }
+  bool RaisesProtocol() const override { return true; }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
+    if (group == system::kSystemGroup || !stage_.cluster.keyspaces().contains(group))
+      stage_.partitions.OnAppliedIn(group, command, result);
+  }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return stage_.features.Has(Feature::kAuth) ? RootMetadata(fiber, channel) : edge::Metadata();
+  }
+  bool HasFailed() const override {
+    return stage_.referee.violation || stage_.partitions.HasFailed();
+  }
+  std::optional<checkers::Violation> Check() override {
+    return stage_.referee.violation ? stage_.referee.violation : stage_.partitions.Check();
+  }
+
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override {
+    // --force-new-cluster leaves the only member of a cluster as it is.
+    const Ledger& main = stage_.cluster.main().ledger;
+    const int64_t bump_min = main.at(main.position()).members->size() > 1 ? 1 : 0;
+    for (const Keyspace* keyspace : Served()) {
+      edge::GrpcChannel channel(environment.scheduler, environment.network,
+                                replica::ShiftPorts({endpoint}, keyspace->port_offset).front());
+      RETURN_IF_ERROR(CheckRecoveredKeyspace(fiber, channel, *keyspace, bump_min));
+    }
+    return stage_.partitions.CheckRecovered(fiber, environment, endpoint);
+  }
+
+  uint64_t invoked() const override { return stage_.invoked + stage_.partitions.invoked(); }
+  uint64_t completed() const override { return stage_.completed + stage_.partitions.completed(); }
+
+ private:
+  // The keyspaces that clients can write.
+  std::vector<Keyspace*> Served() {
+    std::vector<Keyspace*> served = {&stage_.cluster.main()};
+    for (auto& [group, keyspace] : stage_.cluster.keyspaces()) {
+      if (keyspace.port_offset != 0 && &keyspace != &stage_.cluster.system())
+        served.push_back(&keyspace);
+    }
+    return served;
+  }
+
+  // Each turn starts several operations at the same instant, so that they race.
+  void TakeTurns(Fiber& fiber, Host& host) {
+    const sim::ClientPlan& plan = host.plan;
+    fiber::Scope running(fiber.scheduler());
+    fiber::Scope watching(fiber.scheduler());
+    base::SequentialRandom random(plan.seed);
+    const auto longest = static_cast<uint64_t>(3 * plan.think_time.count());
+    while (plan.turns->Await(fiber, Nanoseconds(static_cast<int64_t>(random.Below(longest))))) {
+      random = plan.turns->Random();
+      const uint64_t watch_seed = random.Next();
+      if (stage_.features.Has(Feature::kWatches) && plan.index % 2 == 0 && watching.size() == 0) {
+        Start(watching, host, {Feature::kWatches, 0, RunWatchStream}, watch_seed);
+      }
+      for (uint64_t left = 1 + random.Below(4); left > 0; --left) {
+        const Operation& operation = operations_.upper_bound(random.Below(weights_))->second;
+        const uint64_t seed = random.Next();
+        if (running.size() < kOperationsPerClientMax) Start(running, host, operation, seed);
+      }
+    }
+    while (running.size() + watching.size() > 0) fiber.SleepFor(kRetryPause);
+  }
+
+  void Start(fiber::Scope& scope, Host& host, const Operation& operation, uint64_t seed) {
+    scope.Spawn("mixed.operation", [this, &host, operation, seed](Fiber& fiber) {
+      const std::vector<Keyspace*> served = Served();
+      const size_t choices = (operation.traits & Operation::kMainOnly) != 0 ? 1 : served.size();
+      Turn turn(fiber, stage_, host, *served[seed % choices], base::Mix64(seed));
+      DrawLogin(turn, (operation.traits & Operation::kPrefersRoot) != 0);
+      if (tracing_) tracing_->BeginTurn(turn);
+      operation.run(turn);
+    });
+  }
+
+  const uint64_t seed_;
+  Stage stage_;
+  std::optional<Tracing> tracing_;
+  std::map<uint64_t, Operation> operations_;  // by the sum of the weights up to each
+  uint64_t weights_ = 0;
+  bool upgrades_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
+                                            bool is_traced) {
+  auto workload = std::make_unique<MixedWorkload>(world, features, is_calm);
+  if (is_traced) workload->EnableTracing();
+  return workload;
+}
+
+}  // namespace lockstep::mixed

@@ -1,0 +1,21 @@
+// The workload `mixed`: clients use a subset of all features together, in one cluster and on shared
+// keys. One reference model judges every log entry and every answer (ledger.h).
+#ifndef LOCKSTEP_WORKLOADS_CLUSTER_MIXED_MIXED_WORKLOAD_H_
+#define LOCKSTEP_WORKLOADS_CLUSTER_MIXED_MIXED_WORKLOAD_H_
+
+#include <memory>
+
+#include "sim/cluster/workload.h"
+#include "sim/world.h"
+#include "workloads/cluster/mixed/features.h"
+
+namespace lockstep::mixed {
+
+// `is_calm`: the profile injects no faults, so the oracles also demand timely answers. The world
+// must outlive the workload. `is_traced`: see tracing.h.
+std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
+                                            bool is_traced = false);
+
+}  // namespace lockstep::mixed
+
+#endif  // LOCKSTEP_WORKLOADS_CLUSTER_MIXED_MIXED_WORKLOAD_H_

@@ -1,0 +1,295 @@
+#include "workloads/cluster/mixed/turn.h"
+
+#include <boost/json.hpp>
+#include <memory>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/node/config/urls.h"
+#include "kv/api/errors.h"
+#include "kv/gateway/descriptors.h"
+#include "kv/gateway/routes.h"
+
+namespace lockstep::mixed {
+namespace {
+
+constexpr int kLeaseIds = 4;
+// Without faults, every call must be answered within this time.
+constexpr Duration kCalmTimeout = Seconds(6);
+
+Answer Lost(absl::string_view why) {
+  return {static_cast<int>(edge::GrpcCode::kUnavailable), std::string(why)};
+}
+
+}  // namespace
+
+Turn::Turn(Fiber& its_fiber, Stage& its_stage, Host& its_host, Keyspace& its_keyspace,
+           uint64_t seed)
+    : fiber(its_fiber),
+      stage(its_stage),
+      host(its_host),
+      keyspace(its_keyspace),
+      ledger(keyspace.ledger),
+      requests(base::Mix64(seed),
+               {.name = absl::StrCat(absl::Hex(seed >> 32)),
+                .keys = stage.keys,
+                .lease_permille = stage.features.Has(Feature::kLeases) && seed % 2 == 0 ? 1 : 0,
+                .leases = kLeaseIds}),
+      timeout(kCalmTimeout),
+      random_(seed) {
+  if (!stage.referee.is_calm) timeout = Milliseconds(Chance(70) ? 400 : 2500);
+  ChooseNode();
+}
+
+void Turn::ChooseNode() {
+  node = host.node;
+  if (Chance(50))
+    node = Pick(*stage.cluster.main().ledger.at(stage.cluster.main().ledger.position()).members)
+               .first -
+           1;
+  if (Chance(3)) node = Below(host.plan.endpoints.size());
+}
+
+std::string Turn::Key() {
+  if (Chance(30)) {
+    const auto rows = ledger.model().Rows(PrefixRange("k"));
+    if (!rows.empty()) return Pick(rows).key();
+  }
+  const std::string key = requests.DeleteRange().key();
+  return key.empty() ? "k" : key;
+}
+
+std::string Turn::Value() {
+  const std::string padding(Chance(10) ? Below(200) : 0, '.');
+  return absl::StrCat(absl::Hex(random_.Next() >> 24), padding);
+}
+
+int64_t Turn::Lease() {
+  const auto leases = ledger.model().keys().LeaseTtls();
+  if (!leases.empty() && Chance(80)) return Pick(leases).first;
+  return Between(1, kLeaseIds);
+}
+
+runtime::Address Turn::Address() const {
+  return replica::ShiftPorts({host.plan.endpoints[node]}, keyspace.port_offset).front();
+}
+
+std::shared_ptr<edge::GrpcChannel> Turn::Channel() {
+  std::shared_ptr<edge::GrpcChannel>& channel = host.channels[Address()];
+  if (channel != nullptr) return channel;
+  edge::GrpcChannelOptions options;
+  // With a small window, a watcher that pauses falls behind.
+  if (host.plan.seed % 2 == 0) options.limits.stream_window_bytes = 1024;
+  channel = std::make_shared<edge::GrpcChannel>(host.environment.scheduler,
+                                                host.environment.network, Address(), options);
+  return channel;
+}
+
+edge::Metadata Turn::Metadata() const {
+  edge::Metadata metadata = headers;
+  if (!login.token.empty()) metadata.Add("token", login.token);
+  return metadata;
+}
+
+bool Turn::IsDefinite(const Answer& answer) const {
+  using enum edge::GrpcCode;
+  const std::string& text = answer.body;
+  switch (static_cast<edge::GrpcCode>(answer.code)) {
+    case kCancelled:
+    case kDeadlineExceeded:
+    case kAborted:
+    case kUnavailable:
+      return false;
+    // A node gives the errors of the two alarms for its own disk, too.
+    case kResourceExhausted:
+      return text == kv::kNoSpace.text && !host.plan.disks_fill;
+    case kDataLoss:
+      return stage.referee.is_calm;
+    // Failures of a node have these codes, but not etcd's texts.
+    case kUnknown:
+    case kInternal:
+    case kFailedPrecondition:
+      return !absl::StrContains(text, "newer members") &&
+             (text.starts_with("etcdserver: ") || text.starts_with("auth: ") ||
+              text.starts_with("election: ") || text.starts_with("mutex: "));
+    default:
+      return true;
+  }
+}
+
+Reply Turn::Exchange(const std::string& method, const std::string& request,
+                     absl::FunctionRef<void(Reply&)> send) {
+  const uint64_t id = ++stage.invoked;
+  sim::Recorder* const recorder = host.plan.recorder;
+  if (recorder != nullptr) {
+    const std::string words = absl::StrCat(method.substr(method.rfind('/') + 1), " ",
+                                           ShowBytes(request), " ", login.user);
+    recorder->OnInvoked({stage.referee.now_ns()},
+                        {id, host.plan.index, Address(), words, {}, request});
+  }
+  const size_t called = ledger.position();
+  const Ledger::Progress progress = ledger.progress(node);
+  const MonoTime began = fiber.now();
+  Reply reply{method, request};
+  send(reply);
+  reply.is_definite = IsDefinite(reply.answer);
+  reply.during = {called, ledger.position()};
+  reply.local = {ledger.OldestAt(node, progress), ledger.position()};
+  reply.fresh = stage.referee.clocks.leases_hold ? reply.during : reply.local;
+  if (recorder != nullptr)
+    recorder->OnReturned({stage.referee.now_ns()}, id, reply.is_definite ? Show(reply.answer) : "");
+  // Some runs have tiny limits under every profile. A node's own proposals may be refused there.
+  if (reply.answer == Refuse(kv::kTooManyRequests)) stage.referee.is_calm = false;
+  const Duration took = fiber.now() - began;
+  if (reply.is_definite) {
+    ++stage.completed;
+    host.node = node;
+  } else if (took >= timeout && !stage.referee.is_calm) {
+    host.channels.erase(Address());
+  }
+  Require(!stage.referee.is_calm || took < kCalmTimeout * 9 / 10, reply,
+          "hung in a run without faults");
+  const auto code = static_cast<edge::GrpcCode>(reply.answer.code);
+  Require(!stage.referee.is_calm || reply.is_definite || method.starts_with("/lockstep.") ||
+              (code != edge::GrpcCode::kUnknown && code != edge::GrpcCode::kInternal),
+          reply, "met an internal error in a run without faults");
+  return reply;
+}
+
+Reply Turn::Call(const std::string& method, const std::string& request) {
+  return Exchange(method, request, [&](Reply& reply) {
+    std::vector<std::string_view> paths;
+    if (stage.features.Has(Feature::kGateway) && Chance(25)) {
+      for (const kv::Route& route : kv::Routes()) {
+        if (route.method == method) paths.push_back(route.path);
+      }
+    }
+    if (!paths.empty()) {
+      reply.answer = PostJson(Pick(paths), reply);
+      return;
+    }
+    const edge::Metadata metadata = Metadata();
+    const edge::GrpcResult result =
+        Channel()->Call(fiber, method, request, {fiber.now() + timeout, &metadata});
+    reply.answer = {static_cast<int>(result.code), result.ok() ? result.response : result.message};
+    if (result.outcome != edge::GrpcOutcome::kAnswered) reply.answer = Lost(result.message);
+  });
+}
+
+Answer Turn::PostJson(std::string_view path, const Reply& call) {
+  if (!stage.json) stage.json.emplace(gateway::JsonSchema{std::string(kv::Descriptors())});
+  const gateway::MethodTypes types = stage.json->TypesOf(call.method);
+  edge::HttpRequest request;
+  request.method = "POST";
+  request.target = "/v3" + std::string(path);
+  request.body = stage.json->ToJson(fiber, types.request, call.request).value();
+  if (!login.token.empty()) request.headers.Add("Authorization", login.token);
+  // On a kept connection the client would repeat requests.
+  edge::HttpClient client(host.environment.network, Address());
+  const auto response = client.Send(fiber, request, fiber.now() + timeout);
+  if (!response.ok()) return Lost(response.status().message());
+  if (response->status == 200)
+    return {0, stage.json->ToBytes(types.response, response->body).value()};
+  const boost::json::value error = boost::json::parse(response->body);
+  return {static_cast<int>(error.at("code").as_int64()),
+          std::string(error.at("message").as_string())};
+}
+
+Reply Turn::Stream(const std::string& method, const std::vector<std::string>& messages) {
+  return Exchange(method, messages.front(), [&](Reply& reply) {
+    reply.answer = Lost("the stream did not end");
+    const MonoTime deadline = fiber.now() + timeout;
+    const edge::Metadata metadata = Metadata();
+    const auto channel = Channel();
+    const auto opened = channel->OpenStream(fiber, method, {deadline, &metadata});
+    if (!opened.ok()) return;
+    edge::GrpcClientStream& stream = **opened;
+    for (const std::string& message : messages) stream.Write(fiber, message);
+    stream.EndWrites();
+    for (std::string message; stream.Read(fiber, &message, deadline);)
+      reply.messages.push_back(message);
+    if (!stream.is_done() || stream.outcome() != edge::GrpcOutcome::kAnswered) return;
+    reply.answer = {static_cast<int>(stream.status().code), stream.status().message};
+  });
+}
+
+void Turn::Require(bool holds, const Reply& reply, const std::string& problem) const {
+  if (holds) return;
+  ledger.Fail(
+      "model: answer",
+      absl::StrCat(reply.method.substr(reply.method.rfind('/') + 1), " ", problem, "; client c",
+                   host.plan.index + 1, " as '", login.user, "' sent ", ShowBytes(reply.request),
+                   " to ", Address(), " and got ", Show(reply.answer), " between entries ",
+                   ledger.at(reply.during.first).index, " and ",
+                   ledger.at(reply.during.last).index));
+}
+
+bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const {
+  return IsAuthRefusal(refusal) && ledger.Any(local, [&](const State& state) {
+    const AuthModel& auth = state.model.auth();
+    if (auth.revision() >= login.revision) return expected(state) == refusal;
+    // A node catches up when it sees a newer token, unless it still has an older signing key.
+    return auth.is_enabled() && auth.enabled_at() < ledger.model().auth().enabled_at() &&
+           refusal == Refuse(kv::kInvalidAuthToken);
+  });
+}
+
+void Turn::Judge(const Reply& reply, Window window, Expected expected) {
+  if (!reply.is_definite) return;
+  const auto fits = [&](const State& state) { return Matches(expected(state), reply.answer); };
+  if (ledger.Any(window, fits) || ExplainsRefusal(reply.answer, reply.local, expected)) return;
+  Require(false, reply,
+          "fits no state of the model: the newest gives " + Show(expected(ledger.at(window.last))));
+}
+
+bool Turn::JudgeAccess(const Reply& reply, Window window, bool needs_root) {
+  const bool is_admitted = !IsAuthRefusal(reply.answer);
+  Judge(reply, window, [&](const State& state) {
+    const AuthModel& auth = state.model.auth();
+    const Answer access = needs_root ? auth.CheckRoot(login) : auth.CheckUser(login);
+    return access.code == 0 && is_admitted ? reply.answer : access;
+  });
+  return reply.is_definite && is_admitted;
+}
+
+void Turn::JudgeWrite(const Reply& reply, const std::string& command,
+                      Answer (*convert)(const Answer&)) {
+  const auto expected = [&](const State& state) {
+    const Answer answer = state.model.Try(login, command);
+    return convert == nullptr ? answer : convert(answer);
+  };
+  if (!reply.ok()) return Judge(reply, reply.fresh, expected);
+  for (size_t at = reply.during.first; at < reply.during.last; ++at) {
+    if (ledger.at(at + 1).command == command && Matches(expected(ledger.at(at)), reply.answer))
+      return;
+  }
+  Require(false, reply, "succeeded without a log entry that gives this user this answer");
+}
+
+Reply Turn::Read(const std::string& method, CommandKind kind, const Message& request,
+                 bool is_local) {
+  Reply reply = Call(method, request.SerializeAsString());
+  const std::string query = kv::EncodeCommand(kind, request);
+  Judge(reply, is_local ? reply.local : reply.fresh,
+        [&](const State& state) { return state.model.Try(login, query); });
+  return reply;
+}
+
+Reply Turn::Write(const std::string& method, CommandKind kind, const Message& request) {
+  const std::string command = kv::EncodeCommand(kind, request);
+  // Nodes propose compactions, too.
+  const bool is_counted = kind != CommandKind::kCompact;
+  if (is_counted) ledger.CountSent(command, 1);
+  Reply reply = Call(method, request.SerializeAsString());
+  JudgeWrite(reply, command);
+  const bool is_refused = (reply.is_definite && !reply.ok()) ||
+                          reply.answer == Refuse(kv::kTooManyRequests) ||
+                          reply.answer == Refuse(kv::kNoLeader);
+  if (is_counted && is_refused) ledger.CountSent(command, -1);
+  return reply;
+}
+
+}  // namespace lockstep::mixed

@@ -1,0 +1,241 @@
+// A client of the Watch service, and its oracle.
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "workloads/cluster/mixed/operations.h"
+
+namespace lockstep::mixed {
+namespace {
+
+// Each watch must get exactly the ledger's events for its keys, in order and in whole revisions.
+class WatchStream final {
+ public:
+  explicit WatchStream(Turn& turn)
+      : turn_(turn), ledger_(turn.ledger), progress_(ledger_.progress(turn.node)) {}
+
+  void Run(edge::GrpcClientStream& stream) {
+    Fiber& fiber = turn_.fiber;
+    for (int64_t left = turn_.Between(3, 25); left > 0 && turn_.host.plan.go_on(); --left) {
+      ++turn_.stage.invoked;
+      if (!stream.Write(fiber, DrawRequest().SerializeAsString())) break;
+      ++turn_.stage.completed;
+      if (turn_.Chance(10)) fiber.SleepFor(Milliseconds(turn_.Between(100, 800)));
+      if (turn_.Chance(70)) ReadFor(stream, Milliseconds(turn_.Between(1, 400)));
+    }
+    if (!turn_.stage.referee.is_calm) return ReadFor(stream, Milliseconds(50));
+    const int64_t revision = turn_.revision();
+    const auto is_behind = [&](const auto& watch) { return !Due(watch.second, revision).empty(); };
+    for (int i = 0; i < 40 && !stream.is_done(); ++i) {
+      if (creating_.empty() && std::ranges::none_of(watches_, is_behind)) return;
+      ReadFor(stream, Milliseconds(100));
+    }
+    Require(stream.is_done(), "a watch stalled in a run without faults");
+  }
+
+ private:
+  struct Watch final {
+    pb::WatchCreateRequest request;
+    int64_t next = 0;    // everything before this revision was delivered
+    size_t created = 0;  // the node was at this position, or further
+    std::vector<mvccpb::Event> fragments{};
+  };
+
+  pb::WatchRequest DrawRequest() {
+    pb::WatchRequest request;
+    if (!watches_.empty() && turn_.Chance(30)) {
+      request.mutable_progress_request();
+    } else if (turn_.Below(8) < watches_.size()) {
+      request.mutable_cancel_request()->set_watch_id(turn_.Pick(watches_).first);
+      cancelling_.insert(request.cancel_request().watch_id());
+    } else {
+      creating_.push_back(*request.mutable_create_request() = DrawWatch());
+    }
+    return request;
+  }
+
+  pb::WatchCreateRequest DrawWatch() {
+    pb::WatchCreateRequest create;
+    create.set_key(turn_.Chance(30) ? "k" : turn_.Key());
+    const std::string ends[] = {"", "l", "l", kZeroKey, turn_.Key()};
+    create.set_range_end(turn_.Pick(ends));
+    const int64_t starts[] = {0, 0, turn_.revision() + turn_.Between(-2, 4),
+                              turn_.revision() - turn_.Between(0, 40),
+                              ledger_.model().keys().compacted() + turn_.Between(-1, 1)};
+    create.set_start_revision(std::max<int64_t>(0, turn_.Pick(starts)));
+    // Few ids, so that they are reused. With 0 the node chooses one.
+    create.set_watch_id(turn_.Chance(40) ? 0 : turn_.Between(1, 3));
+    create.set_prev_kv(turn_.Chance(50));
+    create.set_fragment(turn_.Chance(30));
+    create.set_progress_notify(turn_.Chance(40));
+    if (turn_.Chance(10)) create.add_filters(pb::WatchCreateRequest::NOPUT);
+    if (turn_.Chance(10)) create.add_filters(pb::WatchCreateRequest::NODELETE);
+    return create;
+  }
+
+  void ReadFor(edge::GrpcClientStream& stream, Duration time) {
+    const MonoTime deadline = turn_.fiber.now() + time;
+    while (stream.Read(turn_.fiber, &message_, deadline)) Take(Parse<pb::WatchResponse>(message_));
+  }
+
+  void Take(const pb::WatchResponse& response) {
+    const int64_t revision = response.header().revision();
+    Require(revision <= turn_.revision(), "a response has a future revision");
+    if (response.created()) return TakeCreated(response);
+    if (response.watch_id() == -1) {
+      for (auto& [id, watch] : watches_) TakeProgress(watch, revision);
+      return;
+    }
+    const auto found = watches_.find(response.watch_id());
+    if (found == watches_.end()) return Require(false, "a response is for no open watch");
+    Watch& watch = found->second;
+    if (response.canceled()) {
+      TakeCancelled(watch, response);
+      watches_.erase(found);
+    } else if (response.events().empty()) {
+      Require(watch.request.progress_notify(), "a progress notification was not asked for");
+      TakeProgress(watch, revision);
+    } else {
+      Require(!response.fragment() || watch.request.fragment(), "fragments were not asked for");
+      watch.fragments.insert(watch.fragments.end(), response.events().begin(),
+                             response.events().end());
+      if (!response.fragment()) TakeEvents(watch, std::exchange(watch.fragments, {}), revision);
+    }
+  }
+
+  void TakeCreated(const pb::WatchResponse& response) {
+    if (creating_.empty()) return Require(false, "a watch was created twice");
+    const int64_t revision = response.header().revision();
+    Watch watch{creating_.front(), creating_.front().start_revision(),
+                std::max(Local().first, ledger_.PositionOfRevision(revision))};
+    creating_.pop_front();
+    const pb::WatchCreateRequest& request = watch.request;
+    const bool is_empty = !InRange(request.key(), request.key(), request.range_end());
+    if (response.canceled()) {
+      const std::string& reason = response.cancel_reason();
+      if (absl::StrContains(reason, "range is empty"))
+        return Require(is_empty, "a range is not empty");
+      if (!absl::StrContains(reason, "duplicate watch ID")) return JudgeReason(watch, reason);
+      return Require(watches_.contains(request.watch_id()), "a free watch id was refused");
+    }
+    Require(ledger_.PositionOfRevision(revision + 1) > Local().first,
+            "a watch was created at an older revision than its node had");
+    if (watch.next == 0) watch.next = revision + 1;
+    Require(!is_empty && MayRead(watch, watch.created), "a forbidden watch was created");
+    Require(request.watch_id() == 0 || request.watch_id() == response.watch_id(),
+            "a watch has a wrong id");
+    Require(watches_.emplace(response.watch_id(), watch).second, "two watches have one id");
+  }
+
+  void TakeCancelled(const Watch& watch, const pb::WatchResponse& response) {
+    if (const int64_t compacted = response.compact_revision(); compacted != 0) {
+      return Require(watch.next < compacted && compacted <= ledger_.model().keys().compacted(),
+                     "a watch was cancelled although its revision is not compacted");
+    }
+    if (!response.cancel_reason().empty()) return JudgeReason(watch, response.cancel_reason());
+    Require(!cancelling_.extract(response.watch_id()).empty(),
+            "a watch was cancelled without a cause");
+  }
+
+  void JudgeReason(const Watch& watch, const std::string& reason) {
+    for (const kv::Refusal& refusal :
+         {kv::kUserEmpty, kv::kInvalidAuthToken, kv::kPermissionDenied}) {
+      if (!reason.ends_with(refusal.text)) continue;
+      return Require(
+          turn_.ExplainsRefusal(Refuse(refusal), Local(),
+                                [&](const State& state) { return Access(watch, state); }),
+          "a permitted watch was refused");
+    }
+    Require(!turn_.stage.referee.is_calm || absl::StrContains(reason, "Unavailable"),
+            "a watch failed in a run without faults");
+  }
+
+  void TakeProgress(Watch& watch, int64_t revision) {
+    Require(Due(watch, revision).empty(), "a progress notification overtook events");
+    Require(revision + 1 >= watch.next, "a progress notification is behind its watch");
+    watch.next = revision + 1;
+  }
+
+  void TakeEvents(Watch& watch, const std::vector<mvccpb::Event>& events, int64_t revision) {
+    const int64_t last = events.back().kv().mod_revision();
+    Require(last <= revision, "an event is newer than its header");
+    std::vector<mvccpb::Event> due = Due(watch, last);
+    if (due.size() != events.size()) {
+      return Require(false,
+                     absl::StrCat("events are missing or repeated: ", events.size(), " instead of ",
+                                  due.size(), " in revisions ", watch.next, " to ", last));
+    }
+    for (size_t i = 0; i < due.size(); ++i) {
+      const bool is_compacted = due[i].kv().mod_revision() <= ledger_.model().keys().compacted();
+      if (!watch.request.prev_kv() || (is_compacted && !events[i].has_prev_kv()))
+        due[i].clear_prev_kv();
+      if (Ok(due[i]) == Ok(events[i])) continue;
+      Require(false, absl::StrCat("an event is wrong: ", Show(Ok(events[i])), " instead of ",
+                                  Show(Ok(due[i]))));
+    }
+    Require(MayRead(watch, std::max(watch.created, ledger_.PositionOfRevision(last))),
+            "an event was sent after the permission was revoked");
+    watch.next = last + 1;
+  }
+
+  // The events that the watch still lacks, up to the revision.
+  std::vector<mvccpb::Event> Due(const Watch& watch, int64_t revision) const {
+    std::vector<mvccpb::Event> due;
+    const pb::WatchCreateRequest& request = watch.request;
+    for (auto at = ledger_.events().lower_bound(watch.next);
+         at != ledger_.events().end() && at->first <= revision; ++at) {
+      const mvccpb::Event& event = at->second;
+      const int filter = event.type() == mvccpb::Event::PUT ? pb::WatchCreateRequest::NOPUT
+                                                            : pb::WatchCreateRequest::NODELETE;
+      if (std::ranges::count(request.filters(), filter) > 0) continue;
+      if (InRange(event.kv().key(), request.key(), request.range_end())) due.push_back(event);
+    }
+    return due;
+  }
+
+  Answer Access(const Watch& watch, const State& state) const {
+    return state.model.auth().CheckRead(turn_.login, watch.request.key(),
+                                        watch.request.range_end());
+  }
+
+  bool MayRead(const Watch& watch, size_t since) const {
+    return ledger_.Any({since, ledger_.position()},
+                       [&](const State& state) { return Access(watch, state).code == 0; });
+  }
+
+  Window Local() const { return {ledger_.OldestAt(turn_.node, progress_), ledger_.position()}; }
+
+  void Require(bool holds, const std::string& problem) const {
+    if (holds) return;
+    ledger_.Fail("model: watch", absl::StrCat(problem, "; client c", turn_.host.plan.index + 1,
+                                              " as '", turn_.login.user, "' got ",
+                                              ShowBytes(message_), " from n", turn_.node + 1));
+  }
+
+  Turn& turn_;
+  Ledger& ledger_;
+  const Ledger::Progress progress_;
+  std::string message_;  // the last one
+  std::deque<pb::WatchCreateRequest> creating_;
+  std::multiset<int64_t> cancelling_;
+  std::map<int64_t, Watch> watches_;
+};
+
+}  // namespace
+
+void RunWatchStream(Turn& turn) {
+  WatchStream watches(turn);
+  if (turn.Chance(30)) turn.headers.Add("hasleader", "true");
+  const edge::Metadata metadata = turn.Metadata();
+  const auto channel = turn.Channel();
+  const auto stream =
+      channel->OpenStream(turn.fiber, "/etcdserverpb.Watch/Watch", {kNoDeadline, &metadata});
+  if (stream.ok()) watches.Run(**stream);
+}
+
+}  // namespace lockstep::mixed

@@ -1,0 +1,151 @@
+// Long queues, long scans and a full keyspace.
+#include <algorithm>
+#include <iterator>
+#include <string>
+#include <vector>
+
+#include "framework/base/bytes.h"
+#include "kv/partitions/state/versions.h"
+#include "workloads/cluster/serial/drills.h"
+
+namespace lockstep::serial {
+namespace {
+
+// Then the random operations reach the same code, and much data would take too many events.
+bool HasSmallLimits(Rig& rig) {
+  return rig.machine().process().world().rates().small_limits_percent > 0;
+}
+
+v1::CommitRequest OneWrite(v1::Write::Op op, const std::string& key,
+                           const std::string& value = "") {
+  v1::CommitRequest request;
+  v1::Write& write = *request.add_writes();
+  write.set_op(op);
+  write.set_key(key);
+  write.set_value(value);
+  return request;
+}
+
+void WithShortHistory(Stage stage, absl::FunctionRef<void()> work) {
+  stage.admin.Set("partitions/history-seconds", 2);
+  stage.rig.fiber.SleepFor(Milliseconds(1100));
+  work();
+  stage.admin.Set("partitions/history-seconds", 3600);
+  stage.rig.fiber.SleepFor(Milliseconds(500));
+  stage.data.ForgetPast();
+}
+
+int64_t PartitionBytes(Rig& rig) {
+  int64_t bytes = 0;
+  const auto status = rig.Status();
+  for (const GroupStatus& group : status.groups())
+    bytes += group.keyspace().empty() ? static_cast<int64_t>(group.bytes()) : 0;
+  return bytes;
+}
+
+// RocksDB ignores a request to compact while all files are in level 0. In production the first
+// flush ends that; a simulated store may need this many.
+void CreateLowerLevel(Stage stage, const v1::CommitRequest& in_last_partition) {
+  constexpr int kFlushes = 32;
+  Rig& rig = stage.rig;
+  const GroupId last = stage.admin.first_partition() + (stage.admin.bounds().size() - 2);
+  for (int i = 0; i <= kFlushes; ++i) {
+    stage.data.Send(in_last_partition);
+    rig.Inside(rig.machine().id(), last, [&](Fiber& own, replica::GroupClient group) {
+      CHECK_OK(group.StartCompaction(own, own.now() + rig.timeout));
+    });
+    rig.fiber.SleepFor(kPromptly);
+  }
+}
+
+}  // namespace
+
+void ConsumeQueue(Stage stage) {
+  Rig& rig = stage.rig;
+  if (HasSmallLimits(rig)) return;
+  v1::CommitRequest fill;
+  for (size_t i = 0; i < ranges::kKeysPerEntry.usual() + 50; ++i)
+    fill.add_writes()->set_key(absl::StrCat("d/", 10000 + i));
+  stage.data.Send(fill);
+  stage.data.Send(OneWrite(v1::Write::DELETE_RANGE, rig.random.Chance(50) ? "a" : "d/", "d/11045"));
+  for (int round = 0; round < 5; ++round) {
+    v1::ReadRequest read;
+    read.set_read_stamp(stage.data.Begin().read_stamp());
+    ranges::Span{"d/", "d0"}.CopyTo(*read.add_ranges()->mutable_range());
+    const auto rows =
+        PlainRows(rig.Ask<v1::ReadResponse>(ranges::kReadMethod, read).ranges(0).rows());
+    rig.Require(rows == stage.data.Rows({"d/", "d0"}, ranges::kNewest), "a queue has wrong rows");
+    // Among the deleted keys, or elsewhere.
+    stage.data.Send(OneWrite(v1::Write::PUT, rig.random.Chance(40) ? "d/11020" : "e"));
+    v1::CommitRequest take = OneWrite(v1::Write::DELETE, rows.front().key);
+    if (rig.random.Chance(50)) take.add_writes()->set_key("a");
+    take.set_read_stamp(read.read_stamp());
+    ranges::Span{"d/", rows.front().key + '\0'}.CopyTo(*take.add_read_ranges());
+    stage.data.Send(take);
+  }
+}
+
+void ScanSlowly(Stage stage) {
+  Rig& rig = stage.rig;
+  v1::CommitRequest overwrite;
+  for (const char* key : {"a", "b", "b\1", "c", "c\xff", "d", "e", "f"})
+    overwrite.add_writes()->set_key(key);
+  WithShortHistory(stage, [&] {
+    stage.data.Send(overwrite);
+    v1::ReadRequest read;
+    read.set_read_stamp(stage.data.Begin().read_stamp());
+    read.add_ranges()->set_page_bytes(1);
+    std::vector<ranges::Row> rows;
+    for (int pages = 0;; ++pages) {
+      const v1::RangeRows page = rig.Ask<v1::ReadResponse>(ranges::kReadMethod, read).ranges(0);
+      rig.Require(page.rows_size() <= 1, "a page is too large");
+      std::ranges::move(PlainRows(page.rows()), std::back_inserter(rows));
+      if (!page.has_rest()) break;
+      *read.mutable_ranges(0)->mutable_range() = page.rest();
+      if (pages >= 6) continue;
+      stage.data.Send(overwrite);
+      rig.fiber.SleepFor(Milliseconds(800));
+      if (rig.random.Chance(20)) rig.ChooseNode();
+    }
+    rig.Require(rows == stage.data.Rows({}, read.read_stamp()), "a slow scan has wrong rows");
+    read.clear_ranges();
+    read.add_keys("f");
+    rig.Within(Seconds(10), "a finished scan holds the history",
+               [&] { return rig.Call(ranges::kReadMethod, read).code == Code::kOutOfRange; });
+  });
+}
+
+void EmptyFullKeyspace(Stage stage) {
+  Rig& rig = stage.rig;
+  if (HasSmallLimits(rig)) return;
+  constexpr int64_t kRoom = 200'000;
+  constexpr int64_t kValueBytes = 20'000;
+  const auto clear = OneWrite(v1::Write::DELETE_RANGE, "e/", "e0");
+  CreateLowerLevel(stage, clear);
+  const int64_t quota = PartitionBytes(rig) + kRoom;
+  stage.admin.Set("partitions/quota-bytes", quota);
+  int64_t written = 0;
+  const auto is_taken = [&] {
+    std::string value;
+    while (std::ssize(value) < kValueBytes) value += base::BigEndian64(rig.random.Next());
+    const auto put = OneWrite(v1::Write::PUT, absl::StrCat("e/", written), value);
+    const edge::GrpcResult result = rig.Call(ranges::kCommitMethod, put);
+    if (result.code == Code::kResourceExhausted) return false;
+    v1::CommitResponse response;
+    rig.Require(result.ok() && response.ParseFromString(result.response), "a put fails");
+    stage.data.NoteCommit(put, response.stamp());
+    written += kValueBytes;
+    return true;
+  };
+  while (is_taken()) rig.Require(written <= quota + kValueBytes, "the quota does not hold");
+  stage.data.Send(clear);
+  WithShortHistory(stage, [&] {
+    rig.Within(Seconds(20), "deleted space does not return",
+               [&] { return PartitionBytes(rig) < quota - kRoom / 2; });
+  });
+  rig.Require(is_taken(), "an emptied keyspace stays full");
+  stage.data.Send(clear);
+  stage.admin.Set("partitions/quota-bytes", -1);
+}
+
+}  // namespace lockstep::serial

@@ -1,0 +1,75 @@
+// HubWriter: a simulated client of the hub's JSON API, which checks every answer.
+#ifndef LOCKSTEP_WORKLOADS_DOCUMENTS_HUB_WRITER_H_
+#define LOCKSTEP_WORKLOADS_DOCUMENTS_HUB_WRITER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "workloads/documents/hub_operator.h"
+#include "workloads/documents/sync_oracle.h"
+
+namespace lockstep::docs {
+
+// What the writers of a universe know together about the counters in the namespace "ledger".
+struct HubLedger final {
+  // Increments by document and field. A read must lie between the two.
+  using Counts = std::map<std::pair<std::string, std::string>, int64_t>;
+  Counts begun;
+  Counts acknowledged;
+  std::set<std::string> replaced;  // revisions that a write with expect_rev has replaced
+  std::string failure;             // the first; empty: none
+  uint64_t writes = 0;
+  uint64_t replays = 0;
+};
+
+// Writes the documents that the stores write, which SyncOracle judges. If `keeps_ledger`, it also
+// increments counters, and checks that no increment is lost, doubled, torn or read late. It sends
+// each request to random nodes until one answers.
+class HubWriter final {
+ public:
+  HubWriter(std::string name, const std::vector<runtime::Address>& hub, uint64_t seed,
+            bool keeps_ledger, SyncOracle& oracle, HubLedger& ledger);
+
+  // Returns after Calm, once the last request is answered. `token` is filled in at some time.
+  void Live(Fiber& fiber, runtime::Environment& environment, const std::string& token);
+  void Calm() { is_calm_ = true; }
+  bool is_done() const { return is_done_; }
+
+ private:
+  // The final answer. Nullopt: a refusal with one of the `excused` codes, or a failure.
+  std::optional<Document> Post(Fiber& fiber, const std::string& token, const std::string& path,
+                               const std::string& fields, std::string_view excused = {});
+  // The same with a request id, and sometimes twice, as if the answer had been lost.
+  std::optional<Document> Write(Fiber& fiber, const std::string& token, const std::string& path,
+                                const std::string& fields, std::string_view excused = {});
+  void ChangeFact(Fiber& fiber, const std::string& token);
+  void OpenLedger(Fiber& fiber);
+  void UseLedger(Fiber& fiber);
+  void Increment(Fiber& fiber);
+  void CompareAndSwap(Fiber& fiber);
+  void ReadPages(Fiber& fiber);
+  void ReadSnapshot(Fiber& fiber);
+  void CheckCounts(const std::vector<Document>& counters, const HubLedger::Counts& before);
+  void Fail(const std::string& text);
+
+  const std::string name_;
+  const bool keeps_ledger_;
+  SyncOracle& oracle_;
+  HubLedger& ledger_;
+  base::SequentialRandom random_;
+  HubOperator http_;
+  runtime::Environment* environment_ = nullptr;
+  std::string ledger_token_;
+  uint64_t requests_ = 0;
+  bool is_calm_ = false;
+  bool has_given_up_ = false;
+  bool is_done_ = false;
+};
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_WORKLOADS_DOCUMENTS_HUB_WRITER_H_

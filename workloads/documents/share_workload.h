@@ -1,0 +1,60 @@
+// ShareWorkload: clients of a shared store, and the oracle that judges what they see.
+#ifndef LOCKSTEP_WORKLOADS_DOCUMENTS_SHARE_WORKLOAD_H_
+#define LOCKSTEP_WORKLOADS_DOCUMENTS_SHARE_WORKLOAD_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "docs-memory/share/shared_store.h"
+#include "framework/base/random.h"
+
+namespace lockstep::docs {
+
+struct ShareCounts final {
+  uint64_t writes = 0;   // acknowledged
+  uint64_t unknown = 0;  // E_OUTCOME_UNKNOWN
+  uint64_t changes = 0;  // that watches returned
+  uint64_t resumed = 0;  // times that a cursor went on after a takeover
+};
+
+// Each writer increments a counter of its own, so a lost or repeated write shows in its value.
+// The clients run until they are unwound, or return what the oracle found. Outlives all processes.
+class ShareWorkload final {
+ public:
+  // A call that took less than `patience` may not fail.
+  ShareWorkload(uint64_t seed, Duration patience) : random_(seed), patience_(patience) {}
+
+  absl::Status Increment(Fiber& fiber, share::SharedStore& store);
+  // Asynchronous writes, which the death of the host may undo.
+  absl::Status Scribble(Fiber& fiber, share::SharedStore& store);
+  // Slow cursors: each returns every counter once, as of the instant at which it began.
+  absl::Status Scan(Fiber& fiber, share::SharedStore& store);
+  // A watch returns every increment once and in order.
+  absl::Status Follow(Fiber& fiber, share::SharedStore& store);
+  // At the end: every acknowledged write, and every change that a guest saw, is there.
+  absl::Status Verify(Fiber& fiber, share::SharedStore& store);
+
+  const ShareCounts& counts() const { return counts_; }
+
+ private:
+  absl::Status IncrementOne(Fiber& fiber, share::SharedStore& store);
+  absl::Status ScanOnce(Fiber& fiber, share::SharedStore& store);
+  absl::Status CatchUp(Fiber& fiber, share::SharedStore& store, Sequence& after,
+                       std::map<int64_t, int64_t>& values);
+  // OK for a timeout of a call that began long enough ago.
+  absl::Status Excuse(Fiber& fiber, const absl::Status& status, MonoTime began) const;
+  void Pause(Fiber& fiber, Duration longest);
+
+  base::SequentialRandom random_;
+  const Duration patience_;
+  std::vector<int64_t> acknowledged_;  // by counter; at most one more increment has been sent
+  std::map<Sequence, Revision> seen_by_guests_;
+  ShareCounts counts_;
+};
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_WORKLOADS_DOCUMENTS_SHARE_WORKLOAD_H_

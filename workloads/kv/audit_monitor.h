@@ -1,0 +1,46 @@
+// AuditMonitor: what a client was told to be done is in the audit log of the member that it asked.
+#ifndef LOCKSTEP_WORKLOADS_KV_AUDIT_MONITOR_H_
+#define LOCKSTEP_WORKLOADS_KV_AUDIT_MONITOR_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "checkers/violation.h"
+#include "framework/node/node.h"
+#include "framework/runtime/environment.h"
+#include "sim/world.h"
+
+namespace lockstep::kv {
+
+// Reads the file whenever a member starts, which is when something can be missing: there have to be
+// as many lines that follow from each other as changes that were acknowledged. Where disks fail,
+// lose something or are exchanged, nothing is promised.
+//
+// The universe's nodes refer to it. Borrows the world.
+class AuditMonitor final {
+ public:
+  explicit AuditMonitor(sim::World& world) : world_(world) {}
+  AuditMonitor(const AuditMonitor&) = delete;
+  AuditMonitor& operator=(const AuditMonitor&) = delete;
+
+  // For a node that has an audit log.
+  void Listen(replica::NodeOptions& options);
+  // The member with that client port has answered that it has changed something.
+  void OnChanged(const runtime::Address& member) { ++changes_[member]; }
+
+  const std::optional<checkers::Violation>& violation() const { return violation_; }
+
+ private:
+  bool DisksAreGood() const;
+  void Judge(const runtime::Address& member, const std::string& file);
+
+  sim::World& world_;
+  std::map<runtime::Address, uint64_t> changes_;
+  std::optional<checkers::Violation> violation_;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_WORKLOADS_KV_AUDIT_MONITOR_H_

@@ -1,0 +1,332 @@
+#include "workloads/simulator/service_workload.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "checkers/delivery_keys.h"
+#include "examples/job-queue/job_queue.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/node/admin_service.h"
+#include "sim/scenario/scenario_workload.h"
+#include "workloads/simulator/troubled_receivers.h"
+
+namespace lockstep::cli {
+namespace {
+
+constexpr uint32_t kVisibilityMs = 400;
+constexpr Duration kRawCallTimeout = Milliseconds(500);
+constexpr char kQueueToken[] = "worker";
+
+using MarkKey = std::tuple<std::string, int64_t>;
+using MarkRequest = std::tuple<std::string, int64_t, uint64_t, bool>;  // key, limit, reverse
+// Adds or removes a mark, and returns those of its name from 0 on. A limit of 0 fails: in reverse,
+// by an exception or a missing value.
+constexpr Command<MarkRequest, std::string> kToggleMark{"toggle"};
+// Reports its argument to the webhook when a timer has fired.
+constexpr Command<uint64_t, Empty> kRemind{"remind"};
+
+// What the reminders' handlers have seen, on all nodes and in the recovery drill.
+struct ReminderWatch final {
+  checkers::DeliveryKeys keys;
+  bool holds_outbox = false;
+  bool is_restored = false;
+};
+
+// Adds what the example does not use: authorization, and scans over a command's own changes.
+class SimulatedQueue final : public jobs::JobQueue {
+ public:
+  SimulatedQueue(uint32_t version, const std::shared_ptr<TroubledReceivers>& receivers,
+                 std::shared_ptr<ReminderWatch> watch)
+      : JobQueue(version, "http://hooks/"), watch_(std::move(watch)) {
+    Declare(kMarks);
+    Handle(kToggleMark, Toggle);
+    Handle(TroubledReceivers::kSend, TroubledReceivers::Send);
+    Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
+      return receivers->Deliver(delivery, notice);
+    });
+    Handle(kRemind, [](Transaction& tx, uint64_t id) {
+      kReminder.Set(tx, id, Milliseconds(static_cast<int64_t>(id % 997)));
+      return Empty();
+    });
+    Handle(kReminder, [](Transaction& tx, uint64_t id) { kReminded.Send(tx, id); });
+    Handle(kReminded, [this](Delivery& delivery, uint64_t id) {
+      watch_->keys.OnAttempt(id, delivery.key, delivery.fencing_token);
+      return delivery.Post("http://hooks:80?due", absl::StrCat(id));
+    });
+  }
+
+  void Configure(replica::NodeOptions& options) const override {
+    JobQueue::Configure(options);
+    options.backup.holds_outbox = watch_->holds_outbox;
+    options.backup.finish_restore = [watch = watch_](Fiber&, replica::RestoredGroups&) {
+      watch->is_restored = true;
+      watch->keys.set_held(watch->holds_outbox);
+      return absl::OkStatus();
+    };
+  }
+
+  absl::Status Authorize(const Caller& caller) const override {
+    return caller.token == kQueueToken ? absl::OkStatus() : absl::UnauthenticatedError("no token");
+  }
+
+ private:
+  static constexpr Table<MarkKey, Empty> kMarks{"marks"};
+  static constexpr Timer<uint64_t> kReminder{"reminder"};
+  static constexpr Outbox<uint64_t> kReminded{"reminded"};
+
+  static absl::StatusOr<std::string> Toggle(Transaction& tx, const MarkRequest& request) {
+    const auto& [name, number, limit, reverse] = request;
+    const MarkKey key{name, number};
+    kMarks.Get(tx, key) ? kMarks.Delete(tx, key) : kMarks.Put(tx, key);
+    if (limit == 0 && reverse) {
+      if (number > 0) return absl::OkStatus();
+      return name.substr(name.size() + 1);  // throws
+    }
+    if (limit == 0) return absl::InvalidArgumentError("no limit");
+    std::string found;
+    for (const auto& row : kMarks.ScanPrefix(
+             tx, name, {.from = MarkKey{name, 0}, .limit = limit, .reverse = reverse})) {
+      absl::StrAppend(&found, std::get<1>(row.key));
+    }
+    return found;
+  }
+
+  const std::shared_ptr<ReminderWatch> watch_;
+};
+
+absl::Status Demand(bool holds, const char* problem) {
+  return holds ? absl::OkStatus() : absl::InternalError(problem);
+}
+
+// Shares no code with the service's tables, timers or outbox.
+class QueueModel final {
+ public:
+  explicit QueueModel(const sim::World& world) : world_(world) {}
+
+  absl::Status OnCommand(std::string_view command, std::string_view result) {
+    if (const auto mark = kToggleMark.Parse(command)) return OnToggle(*mark, result);
+    if (const auto id = kRemind.Parse(command)) due_.insert(absl::StrCat(*id));
+    const auto job = [&] { return Request<jobs::Job>::Decode(result); };
+    if (const auto added = jobs::kEnqueue.Parse(command)) {
+      const bool is_new = payloads_.insert(added->payload()).second;
+      open_[payloads_.size()] = {};
+      return Demand(is_new && job().value().id() == payloads_.size(),
+                    "a job is enqueued twice or under a wrong id");
+    }
+    if (jobs::kDequeue.Parse(command)) return OnDequeue(job());
+    if (const auto lease = jobs::kExtend.Parse(command); lease && job().ok())
+      Hide(open_[lease->id()]);
+    const auto lease = jobs::kComplete.Parse(command);
+    if (!lease || !job().ok()) return absl::OkStatus();
+    due_.insert(absl::StrCat(R"({"completed":)", lease->id(), "}"));
+    return Demand(open_.erase(lease->id()) == 1, "a job is completed twice");
+  }
+
+  absl::Status OnStats(const jobs::Counts& counts) const {
+    return Demand(counts.enqueued() == payloads_.size() &&
+                      counts.completed() + open_.size() == payloads_.size(),
+                  "the counts are wrong");
+  }
+
+  // False: no command sent this message, or its idempotency key has changed.
+  bool OnDelivery(const edge::HttpRequest& request) {
+    const std::string_view key = request.headers.Find("Idempotency-Key").value();
+    return due_.contains(request.body) &&
+           delivered_.emplace(request.body, key).first->second == key;
+  }
+  bool has_delivered_all() const { return delivered_.size() == due_.size(); }
+
+ private:
+  struct OpenJob final {
+    uint32_t attempts = 0;
+    sim::VirtualTime hidden_until;
+  };
+
+  // Clocks may run a tenth too fast.
+  void Hide(OpenJob& job) const {
+    job.hidden_until = world_.now() + Milliseconds(kVisibilityMs) * 8 / 10;
+  }
+
+  absl::Status OnDequeue(const absl::StatusOr<jobs::Job>& taken) {
+    for (auto& [id, job] : open_) {
+      if (taken.ok() && taken->id() == id) {
+        const bool is_early = world_.now() < job.hidden_until;
+        Hide(job);
+        return Demand(!is_early && ++job.attempts == taken->attempt(),
+                      "a job is handed out before its timer");
+      }
+      if (job.attempts == 0) return absl::InternalError("a ready job is skipped");
+    }
+    return Demand(!taken.ok(), "a completed job is handed out");
+  }
+
+  absl::Status OnToggle(const MarkRequest& request, std::string_view result) {
+    const auto& [name, number, limit, reverse] = request;
+    const auto found = Request<std::string>::Decode(result);
+    if (limit == 0 && reverse)
+      return Demand(absl::IsInternal(found.status()), "a handler's mistake did not fail it");
+    if (limit == 0)
+      return Demand(absl::IsInvalidArgument(found.status()), "a handler's error is lost");
+    std::set<int64_t>& marks = marks_[name];
+    if (marks.erase(number) == 0) marks.insert(number);
+    std::string digits;
+    for (auto at = marks.lower_bound(0); at != marks.end(); ++at) absl::StrAppend(&digits, *at);
+    if (reverse) std::ranges::reverse(digits);
+    return Demand(found.ok() && *found == digits.substr(0, limit), "a scan has wrong rows");
+  }
+
+  const sim::World& world_;
+  std::set<std::string> payloads_;
+  std::map<uint64_t, OpenJob> open_;
+  std::map<std::string, std::set<int64_t>> marks_;
+  std::set<std::string> due_;
+  std::map<std::string, std::string> delivered_;  // idempotency keys by body
+};
+
+void WorkOnJob(Turn& turn) {
+  jobs::Take take;
+  take.set_visibility_ms(kVisibilityMs);
+  take.set_wait_ms(static_cast<uint32_t>(turn.Below(3)) * 150);
+  const auto taken = turn.Send(jobs::kDequeue(take));
+  if (!taken.ok()) return;
+  jobs::Lease lease;
+  lease.set_visibility_ms(kVisibilityMs);
+  lease.set_attempt(taken->attempt());
+  lease.set_id(taken->id());
+  for (const auto& method : {jobs::kExtend, jobs::kComplete}) {
+    if (turn.Below(4) != 0) turn.Send(method(lease)).IgnoreError();
+  }
+}
+
+Operation DrawQueueOperation(Turn& turn) {
+  jobs::NewJob job;
+  job.set_payload(absl::StrCat(turn.id()));
+  switch (turn.Below(6)) {
+    case 0:
+      return jobs::kEnqueue(job);
+    case 1:
+      return jobs::kStats();
+    case 2:
+      return kRemind(turn.id());
+    default:
+      return kToggleMark({std::string(turn.Below(3), '\0'), static_cast<int64_t>(turn.Below(7)) - 2,
+                          turn.Below(5), turn.Below(2) == 0});
+  }
+}
+
+runtime::Address AnyFirstNode(Turn& turn) { return absl::StrCat("n", 1 + turn.Below(3), ":2379"); }
+
+// With an idempotency key, all answers name one job.
+void EnqueueAsJson(Scenario& run, Turn& turn) {
+  edge::HttpRequest request{
+      "POST", "/jobs.Queue/Enqueue", {}, absl::StrCat(R"({"payload":")", turn.id(), "\"}")};
+  const uint64_t flaw = turn.Below(10);
+  if (flaw != 0) request.headers.Add("Authorization", absl::StrCat("Bearer ", kQueueToken));
+  if (flaw == 1) request.headers.Add("Origin", "http://page");
+  if (flaw == 2) request.body.pop_back();
+  request.headers.Add("Idempotency-Key", absl::StrCat(turn.id()));
+  std::set<std::string> answers;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    edge::HttpClient client(turn.environment().network, AnyFirstNode(turn));
+    const auto response = client.Send(turn.fiber(), request, turn.fiber().now() + kRawCallTimeout);
+    if (response.ok() && response->status == 200) answers.insert(response->body);
+  }
+  if (answers.size() > (flaw > 2 ? 1 : 0))
+    run.Fail("a JSON call took effect twice or should have been refused");
+}
+
+void AskStandardService(Scenario& run, Turn& turn) {
+  constexpr char kReflection[] = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+  // The method, the request, and a part of the response.
+  const std::tuple<const char*, const char*, const char*> calls[] = {
+      {kReflection, "\x0a\x01h\x3a\x01*", "jobs.Queue"},
+      {kReflection, "\x1a\x0ajobs.proto", "visibility_ms"},
+      {kReflection, "\x22\x08jobs.Job", "jobs.proto"},
+      {kReflection, "\x22\x01x", "no such"},
+      {kReflection, "\x32\x01x", "not listed"},
+      {"/grpc.health.v1.Health/Check", "\x10\x01", "\x08\x01"},
+      {"/grpc.health.v1.Health/Watch", "\x0a\x01x", "\x08\x03"}};
+  const auto& [method, request, expected] = calls[turn.Below(std::size(calls))];
+  Fiber& fiber = turn.fiber();
+  const MonoTime deadline = fiber.now() + kRawCallTimeout;
+  edge::GrpcChannel channel(fiber.scheduler(), turn.environment().network, AnyFirstNode(turn));
+  const auto stream = channel.OpenStream(fiber, method, {deadline});
+  if (!stream.ok() || !(*stream)->Write(fiber, request)) return;
+  (*stream)->EndWrites();
+  std::string response;
+  if ((*stream)->Read(fiber, &response, deadline) && !absl::StrContains(response, expected))
+    run.Fail(absl::StrCat("a wrong response: ", method));
+}
+
+// The drill's time limit ends the loops.
+absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fiber& fiber,
+                                 runtime::Environment& environment,
+                                 const runtime::Address& endpoint) {
+  if (!watch->is_restored) return absl::OkStatus();
+  constexpr uint64_t kLastReminder = uint64_t{997} << 50;  // is due at once
+  Client client(environment,
+                {.endpoints = {endpoint}, .timeout = Seconds(60), .token = kQueueToken});
+  RETURN_IF_ERROR(client.Call(fiber, kRemind(kLastReminder)).status());
+  if (watch->holds_outbox) {
+    fiber.SleepFor(Seconds(2));
+    watch->keys.set_held(false);
+    edge::GrpcChannel channel(fiber.scheduler(), environment.network, endpoint);
+    while (!channel.Call(fiber, replica::kReleaseOutboxMethod, "", {fiber.now() + Seconds(5)}).ok())
+      fiber.SleepFor(kRawCallTimeout);
+  }
+  while (!watch->keys.Has(kLastReminder)) fiber.SleepFor(Milliseconds(50));
+  return watch->keys.CheckRestored(kLastReminder);
+}
+
+void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario& run) {
+  auto& model = run.Make<QueueModel>(world);
+  run.AllowFailedHandlers();
+  run.client_options().token = kQueueToken;
+  run.AddAction([&](Turn& turn) {
+    const uint64_t dice = turn.Below(100);
+    if (dice < 25) return WorkOnJob(turn);
+    if (dice < 32) return EnqueueAsJson(run, turn);
+    if (dice < 37) return AskStandardService(run, turn);
+    if (dice < 39) return receivers.SendBatch(turn);
+    turn.Send(DrawQueueOperation(turn)).IgnoreError();
+  });
+  run.OnCommand([&](std::string_view command, std::string_view result, const auto&) {
+    return model.OnCommand(command, result);
+  });
+  run.OnQuery([&](std::string_view, std::string_view answer) {
+    return model.OnStats(Request<jobs::Counts>::Decode(answer).value());
+  });
+  run.AddHttpHost("hooks:80", [&, calls = 0](const edge::HttpRequest& request) mutable {
+    if (!run.is_healed() && ++calls % 5 == 0) return 500;
+    if (!model.OnDelivery(request)) run.Fail("the outbox has made up a message: " + request.body);
+    return 200;
+  });
+  run.Eventually([&] { return Demand(model.has_delivered_all(), "a timer or a message is lost"); });
+  receivers.SetUp(run, [&] { return model.has_delivered_all(); });
+}
+
+}  // namespace
+
+std::unique_ptr<sim::Workload> MakeServiceWorkload(sim::World& world) {
+  const auto receivers = std::make_shared<TroubledReceivers>();
+  const auto watch = std::make_shared<ReminderWatch>();
+  watch->holds_outbox = world.draws().Chance("drill.hold_outbox", 0, sim::kMillion / 2);
+  sim::ScenarioPlan plan{
+      std::make_shared<SimulatedQueue>(2, receivers, watch),
+      nullptr,
+      {[&world, receivers](Scenario& run) { SetUpQueue(world, *receivers, run); }}};
+  plan.check_recovered = std::bind_front(CheckRestoredOutbox, watch);
+  // Those profiles have an operator of their own.
+  const bool has_operator = world.rates().member_change_every_ns > 0 || world.rates().upgrades > 0;
+  if (!has_operator && world.draws().Chance("shape.service_upgrade", 0, sim::kMillion / 2))
+    plan.old_service = std::make_shared<SimulatedQueue>(1, receivers, watch);
+  return sim::MakeScenarioWorkload(world, plan);
+}
+
+}  // namespace lockstep::cli

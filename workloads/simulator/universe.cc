@@ -1,0 +1,311 @@
+#include "workloads/simulator/universe.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <memory>
+#include <span>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/random.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/marks.h"
+#include "framework/node/marks.h"
+#include "framework/raft/marks.h"
+#include "framework/replica/marks.h"
+#include "framework/store/memory_store.h"
+#include "kv/partitions/state/marks.h"
+#include "kv/state/marks.h"
+#include "sim/backups/scheduled_backups.h"
+#include "sim/cluster/simulated_store.h"
+#include "sim/small_limits_scope.h"
+#include "workloads/cluster/conformance/conformance.h"
+#include "workloads/cluster/keyspaces_sim_workload.h"
+#include "workloads/cluster/mixed/mixed_workload.h"
+#include "workloads/cluster/ranges_sim_workload.h"
+#include "workloads/cluster/serial/serial_workload.h"
+#include "workloads/kv/auth_sim_workload.h"
+#include "workloads/kv/kube_sim_workload.h"
+#include "workloads/kv/kv_sim_workload.h"
+#include "workloads/kv/lease_sim_workload.h"
+#include "workloads/kv/watch_sim_workload.h"
+#include "workloads/simulator/document_runs.h"
+#include "workloads/simulator/seed_mix.h"
+#include "workloads/simulator/service_workload.h"
+
+namespace lockstep::cli {
+namespace {
+
+replica::StoreOpener OpenMemory(sim::SimNode&) {
+  return [](Fiber&, runtime::Environment&,
+            const std::string&) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
+    return std::make_unique<store::MemoryStore>();
+  };
+}
+
+struct Adaptation final {
+  // On a store that forgets with its process, the log must stay whole.
+  bool whole_log = false;
+  // Clients wait for as long as an address says: what the determinism guard is there to find.
+  bool astray = false;
+};
+
+class AdaptedWorkload final : public sim::Workload {
+ public:
+  AdaptedWorkload(std::unique_ptr<sim::Workload> inner, const Adaptation& adaptation)
+      : inner_(std::move(inner)), adaptation_(adaptation) {}
+
+  void Configure(replica::NodeOptions& options) override {
+    inner_->Configure(options);
+    if (!adaptation_.whole_log) return;
+    options.log_bytes_retained = uint64_t{1} << 40;
+    options.compaction_interval = Seconds(1'000'000);
+  }
+  void RunClient(Fiber& fiber, runtime::Environment& environment,
+                 const sim::ClientPlan& plan) override {
+    if (adaptation_.astray) {
+      fiber.SleepFor(Nanoseconds(
+          static_cast<int64_t>((reinterpret_cast<uintptr_t>(this) >> 12) % 50'000'000)));
+    }
+    inner_->RunClient(fiber, environment, plan);
+  }
+  void OnApplied(std::string_view command, std::string_view result) override {
+    inner_->OnApplied(command, result);
+  }
+  bool HostsGroups() const override { return inner_->HostsGroups(); }
+  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
+    inner_->OnAppliedIn(group, command, result);
+  }
+  bool RaisesProtocol() const override { return inner_->RaisesProtocol(); }
+  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
+    return inner_->LogInOperator(fiber, channel);
+  }
+  bool HasFailed() const override { return inner_->HasFailed(); }
+  std::optional<checkers::Violation> Check() override { return inner_->Check(); }
+  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
+                              const runtime::Address& endpoint) override {
+    return inner_->CheckRecovered(fiber, environment, endpoint);
+  }
+  sim::RunHooks* hooks() override { return inner_->hooks(); }
+  uint64_t invoked() const override { return inner_->invoked(); }
+  uint64_t completed() const override { return inner_->completed(); }
+
+ private:
+  std::unique_ptr<sim::Workload> inner_;
+  Adaptation adaptation_;
+};
+
+// The same for every group of a universe: they are upheld alike.
+std::unique_ptr<sim::Workload> MakeKvWorkload(sim::World& world) {
+  const uint64_t drawn = base::KeyedDraw(world.seed(), "kv.auto_compaction", 0, 0);
+  kv::KvSimWorkload::Options options;
+  if (drawn % 4 == 0) options.compaction.retention = Milliseconds(200 << (drawn / 4 % 5));
+  // (Members that compare their keys are none of an older version.)
+  options.compares_keys = drawn / 32 % 4 == 0 && world.rates().upgrades == 0;
+  return std::make_unique<kv::KvSimWorkload>(options);
+}
+
+struct ChosenRun final {
+  uint64_t seed;
+  bool is_default;       // chosen by `all`
+  std::string workload;  // as failures name it
+  std::string profile;
+  sim::RunOptions options;
+};
+
+// What clients may do, and the marks that such universes reach besides those of every cluster.
+struct WorkloadInfo final {
+  const char* name;
+  std::unique_ptr<sim::Workload> (*make)(sim::World& world);
+  std::span<const marks::Mark> marks;
+  sim::RunResult (*run_alone)(uint64_t seed, const sim::Tape*) = nullptr;  // instead of a cluster
+  void (*configure)(ChosenRun& run) = nullptr;                             // instead of `make`
+};
+
+template <typename Workload>
+std::unique_ptr<sim::Workload> Make(sim::World&) {
+  return std::make_unique<Workload>(typename Workload::Options{});
+}
+
+std::unique_ptr<sim::Workload> MakeAuthWorkload(sim::World& world) {
+  return std::make_unique<kv::AuthSimWorkload>(world);
+}
+
+// (Every universe needs logs of its own.)
+std::unique_ptr<sim::Workload> MakeWatchWorkload(sim::World& world) {
+  static const auto make = kv::WatchSimWorkload::Factory({});
+  return make(world);
+}
+
+std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
+  return std::make_unique<system::KeyspacesSimWorkload>();
+}
+
+std::unique_ptr<sim::Workload> MakeRangesWorkload(sim::World& world) {
+  return std::make_unique<system::RangesSimWorkload>(world.seed());
+}
+
+void ConfigureMixed(ChosenRun& run) {
+  const bool is_calm = run.profile == "calm" || run.profile == "jitter";
+  const bool is_traced = run.is_default && base::KeyedDraw(run.seed, "all.tracing", 0, 0) % 6 == 0;
+  const mixed::Features features = mixed::Features::Draw(run.seed);
+  run.options.make_workload = [=](sim::World& world) {
+    return mixed::MakeWorkload(world, features, is_calm, is_traced);
+  };
+  absl::StrAppend(&run.workload, " with ", features.ToString(), is_traced ? "+tracing" : "");
+}
+
+void ConfigureScaling(ChosenRun& run) {
+  const uint64_t drawn = base::KeyedDraw(run.seed, "scaling.shape", 0, 0);
+  const bool is_calm = run.profile == "calm" || run.profile == "jitter";
+  int64_t least_factor = is_calm ? static_cast<int64_t>(1 + drawn / 4 % 3) : 3;
+  if (run.options.nodes == campaign::UniverseOptions().nodes) {
+    // A minority of four nodes is a minority of every three.
+    if (drawn % 4 == 0) least_factor = 0;
+    if (least_factor > 0) run.options.nodes = is_calm && drawn % 4 == 1 ? 6 : 4;
+  }
+  run.options.make_workload = [least_factor](sim::World& world) {
+    auto workload = std::make_unique<system::RangesSimWorkload>(world.seed());
+    workload->EnableScaling(least_factor);
+    return workload;
+  };
+}
+
+void ConfigureSerial(ChosenRun& run) {
+  serial::Configure(run.options);
+  run.profile = "calm";
+}
+
+// For a run whose tape has only its limits.
+template <sim::RunResult (*kRun)(uint64_t seed)>
+sim::RunResult WithSmallLimits(uint64_t seed, const sim::Tape* replay) {
+  sim::SmallLimitsScope limits(seed, replay);
+  sim::RunResult result = kRun(seed);
+  result.tape = limits.tape();
+  return result;
+}
+
+constexpr WorkloadInfo kWorkloads[] = {
+    {"all", nullptr, kv::kMarks},
+    {"mixed", nullptr, {}, nullptr, ConfigureMixed},
+    {"documents", nullptr, {}, RunDocuments},
+    {"sharing", nullptr, {}, RunSharing},
+    {"sync", nullptr, {}, RunSync},
+    {"keyspaces", MakeKeyspacesWorkload, {}},
+    {"kv", MakeKvWorkload, kv::kMarks},
+    {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
+    {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
+    {"kubernetes", Make<kv::KubeSimWorkload>, {}},
+    {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
+    {"partitions", MakeRangesWorkload, ranges::kStateMarks},
+    {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
+    {"serial", nullptr, {}, nullptr, ConfigureSerial},
+    {"service", MakeServiceWorkload, {}},
+    {"users", MakeAuthWorkload, {}},
+    {"watches", MakeWatchWorkload, {}},
+};
+
+absl::StatusOr<const WorkloadInfo*> FindWorkload(const std::string& name) {
+  std::string known;
+  for (const WorkloadInfo& info : kWorkloads) {
+    if (info.name == name) return &info;
+    absl::StrAppend(&known, known.empty() ? "" : ", ", info.name);
+  }
+  return absl::InvalidArgumentError(absl::StrCat("--workload ", name, ": known are ", known));
+}
+
+std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
+  std::vector<std::string> names;
+  for (const marks::Mark& mark : raft::kMarks) names.emplace_back(mark.name);
+  for (const marks::Mark& mark : replica::kLogMarks) names.emplace_back(mark.name);
+  for (const marks::Mark& mark : replica::kMarks) names.emplace_back(mark.name);
+  for (const marks::Mark& mark : replica::kNodeMarks) names.emplace_back(mark.name);
+  for (const marks::Mark& mark : workload.marks) names.emplace_back(mark.name);
+  return names;
+}
+
+// For the workloads without `make`.
+sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed,
+                         sim::RunOptions common, const sim::Tape* replay) {
+  ChosenRun run{seed, options.workload == "all", options.workload, options.profile,
+                std::move(common)};
+  if (run.is_default || run.workload == "scaling") {
+    const SeedChoice choice =
+        run.is_default ? ChooseForSeed(seed) : ChooseFaults(seed, run.workload);
+    run.workload = choice.workload;
+    if (run.profile == campaign::UniverseOptions().profile) {
+      run.profile = choice.profile_name;
+      run.options.profile = choice.profile;
+    }
+  }
+  const WorkloadInfo& workload = *FindWorkload(run.workload).value();
+  run.options.make_workload = workload.make;
+  if (workload.configure) workload.configure(run);
+  if (run.is_default) sim::MaybeScheduleBackups(seed, run.options);
+  sim::RunResult result = workload.run_alone ? workload.run_alone(seed, replay)
+                                             : sim::RunSeed(seed, run.options, replay);
+  ++result.marks[absl::StrCat("workload.", workload.name)];
+  if (workload.run_alone) return result;
+  ++result.marks["profile." + run.profile];
+  if (result.violation)
+    absl::StrAppend(&result.violation->where, "; workload ", run.workload, ", profile ",
+                    run.profile);
+  return result;
+}
+
+}  // namespace
+
+bool IsRareMark(std::string_view mark) {
+  static constexpr std::string_view kRare[] = {
+      raft::kMarkCaretaker.name,
+      raft::kMarkLateSnapshot.name,
+      raft::kMarkLetsOthersLead.name,
+      replica::kMarkAnswerInSnapshot.name,
+      replica::kMarkCompactedPastFollower.name,
+      replica::kMarkLogWaitsForSpace.name,
+      replica::kMarkScrubFoundLog.name,
+      replica::kMarkScrubFoundStore.name,
+      replica::kMarkSnapshotResumed.name,
+      replica::kMarkSnapshotOvertakes.name,
+      replica::kMarkStoreWaitsForSpace.name,
+  };
+  return std::find(std::begin(kRare), std::end(kRare), mark) != std::end(kRare);
+}
+
+absl::StatusOr<sim::RunOptions> MakeRunOptions(const campaign::UniverseOptions& options) {
+  sim::RunOptions run;
+  ASSIGN_OR_RETURN(run.profile, campaign::LoadProfile(options.profile));
+  if (options.store == "rocks") {
+    run.open_stores = sim::OpenSimulatedRocks;
+  } else if (options.store == "memory") {
+    run.open_stores = OpenMemory;
+    // (Nor may a rare path compact it.)
+    run.profile.fault_point_site_percent.on_ppm = 0;
+  } else {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--store ", options.store, ": known are rocks and memory"));
+  }
+  const Adaptation adaptation{options.store == "memory", options.is_astray};
+  ASSIGN_OR_RETURN(const WorkloadInfo* const workload, FindWorkload(options.workload));
+  run.make_workload = [adaptation, make = workload->make](sim::World& world) {
+    return std::make_unique<AdaptedWorkload>(make(world), adaptation);
+  };
+  if (workload->make == nullptr) {
+    if (adaptation.whole_log || adaptation.astray) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--workload ", options.workload,
+          " supports neither --store memory nor --plant-nondeterminism; use --workload kv"));
+    }
+    run.for_seed = std::bind_front(RunChosen, options);
+  }
+  run.marks = KnownMarks(*workload);
+  run.horizon = options.is_short ? Seconds(15) : Seconds(60);
+  run.nodes = options.nodes;
+  run.shards = options.shards;
+  run.clients = options.clients;
+  run.operations_per_second = options.operations_per_second;
+  return run;
+}
+
+}  // namespace lockstep::cli
