@@ -4,7 +4,7 @@ lockstep_library(node
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
     admin_service.cc machine_upgrade.cc
-    config/initial_cluster.cc config/node_config.cc config/tls_settings.cc config/urls.cc
+    config/initial_cluster.cc config/node_config.cc config/setting.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
     monitoring/node_health.cc monitoring/node_metrics.cc
@@ -36,4 +36,4 @@ lockstep_library(node
     threads/thread_service.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
           lockstep_metrics lockstep_log lockstep_members lockstep_replica lockstep_telemetry
-  LIBS absl::status absl::statusor absl::strings)
+  LIBS absl::status absl::statusor absl::strings absl::time)
