@@ -113,7 +113,8 @@ class HubWatch::Machine final : public machine::StateMachine {
     const int64_t now_ms = context.time().ns / 1'000'000;
     if (what == "push") {
       if (watch_.IsFirst(context.index()))
-        watch_.NotePush(FindField(command, "body")->bytes, reply, now_ms);
+        watch_.NotePush(FindField(command, "body")->bytes, reply, now_ms,
+                        context.machine_version());
     } else if (what == "erase" && DecodeReply(reply)->status == 200) {
       RETURN_IF_ERROR(watch_.NoteErasure(fiber, store, context.index(),
                                          FindField(command, "body")->bytes, now_ms));
@@ -235,7 +236,8 @@ void HubWatch::NoteTime(const machine::ApplyContext& context) {
   times_.may_go_back = context.protocol_version() >= replica::kGroupTimeVersion;
 }
 
-void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_t now_ms) {
+void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_t now_ms,
+                        uint32_t machine_version) {
   const auto push = DecodePushRequest(request);
   const auto told = DecodeReply(reply);
   if (!push.ok() || !told.ok() || push->space != space_) return;
@@ -267,6 +269,7 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
     version.base = change.edit.base;
     version.resolves = change.edit.resolves;
     version.head = change.edit.head;
+    version.follows_bookkeeping = machine_version >= kHubPushRulesVersion;
     version.is_returned = ever_undone_.contains(version.head.rev);
     if (!version.head.deleted)
       version.head.document = FromPortable(std::move(version.head.document));

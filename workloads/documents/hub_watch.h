@@ -89,7 +89,8 @@ class HubWatch final {
   void NoteTime(const machine::ApplyContext& context);
   void CheckGrave(const std::string& tenant, const std::string& id, const Edit& edit);
   void CheckLife(const std::string& tenant, const std::string& id, const Edit& edit);
-  void NotePush(std::string_view request, std::string_view reply, int64_t now_ms);
+  void NotePush(std::string_view request, std::string_view reply, int64_t now_ms,
+                uint32_t machine_version);
   absl::StatusOr<std::vector<Fate>> ReadFates(Fiber& fiber, const machine::StoreView& view,
                                               const std::map<std::string, uint64_t>& before) const;
   absl::Status NoteRetention(Fiber& fiber, const machine::StoreView& view, uint64_t index,

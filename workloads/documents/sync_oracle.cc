@@ -61,6 +61,17 @@ std::string ToText(const Heads& heads) {
   return absl::StrCat("[", text, "] evicted ", heads.evicted);
 }
 
+std::string ToText(const HubTruth::One& ever) {
+  std::string text;
+  for (const auto& [rev, version] : ever.versions) {
+    absl::StrAppend(&text, "\n  at ", version.sequence, ": ", rev.ToText(), " ",
+                    version.head.deleted ? "deleted" : MarkOf(version.head.document), " replaces ",
+                    version.base.ToText());
+    for (const Revision& other : version.resolves) absl::StrAppend(&text, " ", other.ToText());
+  }
+  return text;
+}
+
 bool SameHeads(const Heads& a, const Heads& b) {
   if (a.all.size() != b.all.size()) return false;
   for (size_t i = 0; i < a.all.size(); ++i) {
@@ -84,7 +95,7 @@ void AddReplacedByExpiryRule(const HubTruth::One& ever, std::set<Revision>& repl
       return rev != version.first && IsSameWrite(rev, version.first);
     };
     for (const auto& [rev, later] : ever.versions) {
-      if (later.sequence > version.second.sequence &&
+      if (later.follows_bookkeeping && later.sequence > version.second.sequence &&
           (names(rev) || names(later.base) || std::ranges::any_of(later.resolves, names)))
         replaced.insert(version.first);
     }
@@ -262,8 +273,8 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
   const Head* const last = wanted.winner();
   if (last != nullptr && last->rev.node == 0 && !ever.versions.at(last->rev).erases) return {};
   if (IsExpiryOf(last, heads.winner()) && !ever.versions.at(last->rev).erases) return {};
-  const std::string wrong =
-      absl::StrCat("the heads of ", id, " are ", ToText(heads), ", should be ", ToText(wanted));
+  const std::string wrong = absl::StrCat("the heads of ", id, " are ", ToText(heads),
+                                         ", should be ", ToText(wanted), ToText(ever));
   for (const Head& head : heads.all) {
     if (wanted.Find(head.rev) == nullptr) return wrong;
   }

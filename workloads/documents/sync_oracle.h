@@ -26,6 +26,9 @@ struct HubTruth final {
     Head head;
     bool erases = false;       // the hub was told to
     bool is_returned = false;  // a restore had undone it, and a store uploaded it again
+    // False at a hub before kHubPushRulesVersion, where it replaces only the revisions that it
+    // names.
+    bool follows_bookkeeping = true;
   };
   struct One final {
     Heads heads;
