@@ -60,11 +60,11 @@ void BudgetedRoom::ReserveNow(size_t bytes) {
   budget_.ReserveNow(bytes);
 }
 
-GrpcStatus BudgetedRoom::Admit(size_t bytes) {
+GrpcStatus BudgetedRoom::Admit(size_t bytes, bool has_large_queued) {
   MemoryBudget& large = budget_.server_.large;
   // Half of that budget is kept for calls that reserve it in advance.
-  if (bytes > limits::kResponseRoomBytes && !is_large() && !large.has_waiters() &&
-      large.free_bytes() >= bytes + large.pool_bytes_max() / 2) {
+  if (bytes > limits::kResponseRoomBytes && !is_large() && !has_large_queued &&
+      !large.has_waiters() && large.free_bytes() >= bytes + large.pool_bytes_max() / 2) {
     lease_ = MemoryLease(large, 0);
   }
   lease_.Resize(bytes);

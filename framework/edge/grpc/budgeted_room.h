@@ -26,8 +26,10 @@ class BudgetedRoom : public ResponseRoom {
   // Does not wait, and may exceed the budgets.
   void ReserveNow(size_t bytes);
 
-  // OK, or what the client gets in place of a finished response of that size.
-  GrpcStatus Admit(size_t bytes);
+  // OK, or what the client gets in place of a finished response of that size. While another
+  // large response waits for this client, the client's own bound pays, so that it stops a client
+  // that keeps asking and reads nothing.
+  GrpcStatus Admit(size_t bytes, bool has_large_queued = false);
   // Whether GrpcBudget::large pays for the response. If not, the connection must count it.
   bool is_large() const { return lease_.budget() == &budget_.server().large; }
   // The room in GrpcBudget::small or large, if any. Keep it until the response is sent.

@@ -438,7 +438,8 @@ void GrpcConnection::RunUnary(Fiber& fiber, ServerCall& call, const GrpcRequest&
                               Room& room) {
   std::string& response = RunOf(call).response;
   GrpcStatus status = call.method().unary(fiber, request, &response);
-  if (status.ok() && room.sent_bytes() == 0) status = room.Admit(response.size());
+  if (status.ok() && room.sent_bytes() == 0)
+    status = room.Admit(response.size(), session_.prepaid_bytes() > 0);
   if (!status.ok() || room.sent_bytes() > 0) return session_.Finish(call, std::move(status));
   if (room.is_large()) session_.SetPrepaid(call, true);
   if (response.size() > kKeptBufferBytes()) {
