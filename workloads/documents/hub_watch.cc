@@ -10,6 +10,7 @@
 #include "docs-memory/hub/hub_commit.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_node.h"
+#include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/store/portable.h"
