@@ -10,6 +10,7 @@
 #include "framework/node/config/urls.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/peer_schemes.h"
+#include "framework/replica/time_jumps.h"
 #include "framework/runtime/timeline.h"
 
 namespace lockstep::replica {

@@ -15,6 +15,7 @@
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
+#include "framework/node/peers/clock_report.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
@@ -527,15 +528,17 @@ void Shard::OnProgress(NodeId peer, const wire::Progress& progress) {
   if (progress.wall_ns == 0) {
     peer_clocks_.erase(peer);
   } else {
-    peer_clocks_[peer] = {{std::clamp<int64_t>(progress.wall_ns, 1, kWallNsMax)},
-                          environment_.scheduler.now()};
+    std::unique_ptr<ClockReport>& report = peer_clocks_[peer];
+    if (report == nullptr) report = std::make_unique<ClockReport>();
+    *report = {{std::clamp<int64_t>(progress.wall_ns, 1, kWallNsMax)},
+               environment_.scheduler.now()};
   }
 }
 
 std::optional<WallTime> Shard::ClockOf(NodeId peer, MonoTime now) const {
   const auto report = peer_clocks_.find(peer);
   if (report == peer_clocks_.end()) return std::nullopt;
-  return report->second.Extrapolated(now);
+  return report->second->Extrapolated(now);
 }
 
 void Shard::OnVersionPoll(NodeId from, const wire::VersionPoll& poll) {

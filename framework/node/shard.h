@@ -17,7 +17,6 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/node/directory/twin_file.h"
 #include "framework/node/monitoring/shard_counts.h"
-#include "framework/node/peers/clock_report.h"
 #include "framework/node/peers/node_calls.h"
 #include "framework/node/peers/peer_admission.h"
 #include "framework/node/peers/peer_transport.h"
@@ -31,6 +30,8 @@
 #include "framework/runtime/environment.h"
 
 namespace lockstep::replica {
+
+struct ClockReport;
 
 // The defaults of ShardOptions::tick and compaction_interval.
 inline constexpr Duration kShardTick = Milliseconds(10);
@@ -218,7 +219,7 @@ class Shard final : private PeerHandler, public PeerLink {
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;
   uint64_t late_heartbeats_ = 0;
-  std::map<NodeId, ClockReport> peer_clocks_;  // a peer that is down still counts
+  std::map<NodeId, std::unique_ptr<ClockReport>> peer_clocks_;  // a peer that is down still counts
   std::map<GroupId, RecoveredGroup> recovered_;
   Pulse::Groups groups_;
   // A cache of groups_, in which each message is looked up three times. No group is ever removed.

@@ -9,7 +9,7 @@
 #include "framework/machine/state_machine.h"
 #include "framework/members/member_list.h"
 #include "framework/raft/entry.h"
-#include "framework/replica/replay_options.h"
+#include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 
 namespace lockstep::replica {

@@ -7,7 +7,7 @@ lockstep_library(replica
           replica_divergence.cc replica_machine_version.cc proposal_tracker.cc replica_placement.cc
   HEADERS appended_requests.h applier.h client_sessions.h effect_runner.h entry_digest.h keyed_results.h late_registration.h leader_calls.h leader_office.h log_backlog.h log_feed.h marks.h mutants.h observer.h
           proposals.h reads.h reconfiguration.h replica.h replica_ids.h row_segments.h snapshot_store.h stamping.h store_space.h
-          outcome_journal.h outcome_records.h promotion_check.h refusal_notice.h replay_check.h replay_options.h
+          outcome_journal.h outcome_records.h promotion_check.h refusal_notice.h replay_check.h
           apply_failure.h crash_report.h digesting_transaction.h divergence_check.h hash_comparison.h hash_history.h
           premise_observer.h proposal_tracker.h placement.h majority_clock.h time_jumps.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log

@@ -14,6 +14,7 @@
 #include "framework/machine/migration.h"
 #include "framework/members/backup_receipt.h"
 #include "framework/members/envelope.h"
+#include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/crash_report.h"
@@ -24,6 +25,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
+#include "framework/replica/time_jumps.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -111,7 +113,7 @@ class Applier::Context final : public machine::ApplyContext {
   uint64_t index() const override { return entry_->index.value(); }
   uint64_t term() const override { return entry_->term.value(); }
   WallTime time() const override { return WallTime{entry_->timestamp_ns}; }
-  WallTime settled_time() const override { return applier_.time_jumps_.settled(); }
+  WallTime settled_time() const override { return applier_.time_jumps_->settled(); }
   void Publish(std::string event) override {
     published_.emplace_back(entry_->index, std::move(event));
   }
@@ -144,6 +146,8 @@ Applier::Applier(const Parts& parts, raft::Configuration bootstrap, MemberList m
     : parts_(parts),
       bootstrap_(std::move(bootstrap)),
       members_(std::move(members)),
+      time_jumps_(std::make_unique<TimeJumps>()),
+      history_(std::make_unique<HistoryKeeper>()),
       visible_members_(members_.list()) {
   if (parts_.hashes_state) hashes_ = std::make_unique<HashHistory>();
   if (parts_.hashes_state || parts_.observer != nullptr) {
@@ -194,8 +198,8 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(sessions_.Load(fiber, *view));
   RETURN_IF_ERROR(members_.Load(fiber, *view));
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));
-  RETURN_IF_ERROR(time_jumps_.Load(fiber, *view, {reached.timestamp_ns}));
-  RETURN_IF_ERROR(history_.Load(fiber, *view));
+  RETURN_IF_ERROR(time_jumps_->Load(fiber, *view, {reached.timestamp_ns}));
+  RETURN_IF_ERROR(history_->Load(fiber, *view));
   ASSIGN_OR_RETURN(machine_version_, machine::ReadMachineVersion(fiber, *view));
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
@@ -387,7 +391,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   }
   request.session = envelope->session;
   request.number = envelope->number;
-  history_.BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
+  history_->BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
   if (envelope->kind == EnvelopeKind::kRegister) {
     RETURN_IF_ERROR(Register(fiber, *envelope, context));
     return request;
@@ -404,8 +408,8 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     if (version > parts_.protocol_version_max)
       return TooOldFor(version, parts_.protocol_version_max);
     agreement_.Apply(envelope->command, context.unhashed_store());
-    history_.BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
-    history_.ApplyRelease(envelope->command, context.unhashed_store());
+    history_->BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
+    history_->ApplyRelease(envelope->command, context.unhashed_store());
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
     if (envelope->command == kAcceptClockCommand) AcceptClock(context);
@@ -524,14 +528,14 @@ absl::StatusOr<std::string> Applier::ApplyMeasured(Fiber& fiber, std::string_vie
 }
 
 void Applier::AdvanceTime(Context& context) {
-  if (agreed_version() < kGroupTimeVersion) return time_jumps_.SettleAt(context.time());
-  if (time_jumps_.Advance(context.time())) time_jumps_.Save(context.unhashed_store());
+  if (agreed_version() < kGroupTimeVersion) return time_jumps_->SettleAt(context.time());
+  if (time_jumps_->Advance(context.time())) time_jumps_->Save(context.unhashed_store());
 }
 
 void Applier::AcceptClock(Context& context) {
   clock_accepted_at_ = context.time();
-  time_jumps_.SettleAt(context.time());
-  time_jumps_.Save(context.unhashed_store());
+  time_jumps_->SettleAt(context.time());
+  time_jumps_->Save(context.unhashed_store());
 }
 
 void Applier::ShowMembers() {

@@ -24,7 +24,6 @@
 #include "framework/machine/ordered_store.h"
 #include "framework/machine/state_machine.h"
 #include "framework/members/agreement.h"
-#include "framework/members/history_keeper.h"
 #include "framework/members/member_book.h"
 #include "framework/raft/entry.h"
 #include "framework/raft/types.h"
@@ -32,7 +31,6 @@
 #include "framework/replica/observer.h"
 #include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
-#include "framework/replica/time_jumps.h"
 #include "framework/runtime/clock.h"
 #include "framework/runtime/fault_points.h"
 
@@ -40,7 +38,9 @@ namespace lockstep::replica {
 
 class DigestingTransaction;
 class HashHistory;
+class HistoryKeeper;
 class ReplayCheck;
+class TimeJumps;
 
 // How one request of a session ended, as seen when its entry was applied here.
 struct AppliedRequest final {
@@ -136,7 +136,7 @@ class Applier final {
   const std::shared_ptr<const MemberList>& members() const { return visible_members_; }
   uint32_t agreed_version() const { return agreement_.version(); }
   uint32_t machine_version() const { return machine_version_; }
-  const TimeJumps& time_jumps() const { return time_jumps_; }
+  const TimeJumps& time_jumps() const { return *time_jumps_; }
   WallTime clock_accepted_at() const { return clock_accepted_at_; }
   // Null without Parts::hashes_state.
   HashHistory* hashes() { return hashes_.get(); }
@@ -187,9 +187,9 @@ class Applier final {
   ClientSessions sessions_;
   MemberBook members_;
   Agreement agreement_;
-  TimeJumps time_jumps_;
+  std::unique_ptr<TimeJumps> time_jumps_;
   WallTime clock_accepted_at_;
-  HistoryKeeper history_;
+  std::unique_ptr<HistoryKeeper> history_;
   uint32_t machine_version_ = machine::kFirstMachineVersion;
   std::unique_ptr<DigestingTransaction> digesting_;  // null: nothing needs digests
   std::unique_ptr<HashHistory> hashes_;

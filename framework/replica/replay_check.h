@@ -15,7 +15,7 @@
 #include "framework/raft/raft.h"
 #include "framework/replica/entry_digest.h"
 #include "framework/replica/outcome_journal.h"
-#include "framework/replica/replay_options.h"
+#include "framework/replica/replica.h"
 
 namespace lockstep::replica {
 

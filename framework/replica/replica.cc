@@ -18,6 +18,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/divergence_check.h"
 #include "framework/replica/keyed_results.h"
+#include "framework/replica/majority_clock.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
@@ -117,6 +118,7 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       machine_(std::move(parts.machine)),
       proposals_(DrawSession(parts.environment), parts.environment.node, options.proposals,
                  [this] { return backlog_->IsFull(); }),
+      majority_clock_(std::make_unique<MajorityClock>()),
       reconfiguration_(parts.environment.node, options_.raft, options.ids),
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);

@@ -27,21 +27,19 @@
 #include "framework/replica/leader_calls.h"
 #include "framework/replica/leader_office.h"
 #include "framework/replica/log_backlog.h"
-#include "framework/replica/majority_clock.h"
 #include "framework/replica/proposals.h"
 #include "framework/replica/reads.h"
 #include "framework/replica/reconfiguration.h"
-#include "framework/replica/replay_options.h"
 #include "framework/replica/replica_ids.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/replica/stamping.h"
-#include "framework/replica/time_jumps.h"
 #include "framework/runtime/environment.h"
 #include "framework/wire/frames.h"
 
 namespace lockstep::replica {
 
 class DivergenceCheck;
+class MajorityClock;
 class OutcomeJournal;
 
 enum class Consistency {
@@ -69,6 +67,16 @@ class PeerLink : public MessageSink {
   virtual void SendFrame(NodeId /*to*/, wire::Frame /*frame*/) {}
   // The peer's wall clock at `now`, extrapolated from its last report. Nothing: it has sent none.
   virtual std::optional<WallTime> ClockOf(NodeId /*peer*/, MonoTime /*now*/) const { return {}; }
+};
+
+// Keeps a changed program from rewriting what was acknowledged. See docs/operations/replay.md.
+struct ReplayOptions final {
+  // Records what entries did, checks replays against that, and flushes the state at a clean stop.
+  bool is_guarded = true;
+  // Differs between builds of the program; Serve and Node set it. 0: unknown.
+  uint64_t build = 0;
+  // Tokens from the messages of refused replays. Each lets that replay go ahead.
+  std::vector<std::string> accepted{};
 };
 
 // How much the logs of all groups of a shard together may hold in memory, unless a node says more.
@@ -156,7 +164,7 @@ struct GroupTime final {
   WallTime settled;     // `clock`, less the provisional jumps
 
   // The group's time stands still until the clocks reach it, or until Replica::AcceptClock.
-  bool is_ahead() const { return next_entry - clock > kTimeStepMax; }
+  bool is_ahead() const;
 };
 
 struct ReplicaStatus final {
@@ -476,7 +484,7 @@ class Replica final : private ApplySink, private EffectListener {
   SessionTerm session_term_;
   AppendedRequests appended_;  // while this replica leads
   Reads reads_;
-  MajorityClock majority_clock_;
+  std::unique_ptr<MajorityClock> majority_clock_;
   Reconfiguration reconfiguration_;
   std::unique_ptr<Stamping> stamping_;      // null: the group has no stamps
   std::unique_ptr<LeaderCalls> calls_;      // null: nor has it an office

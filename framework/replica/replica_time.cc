@@ -6,7 +6,9 @@
 #include "absl/container/inlined_vector.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
+#include "framework/replica/majority_clock.h"
 #include "framework/replica/replica.h"
+#include "framework/replica/time_jumps.h"
 
 namespace lockstep::replica {
 namespace {
@@ -25,6 +27,8 @@ bool AcceptsClock(const raft::Proposal& proposal) {
 
 }  // namespace
 
+bool GroupTime::is_ahead() const { return next_entry - clock > kTimeStepMax; }
+
 std::optional<WallTime> Replica::ReadMajorityClock() {
   const WallTime own = environment_.clock.Wall();
   const MonoTime now = environment_.clock.Monotonic();
@@ -35,7 +39,7 @@ std::optional<WallTime> Replica::ReadMajorityClock() {
         voter == id() ? own : peers_.ClockOf(ids().NodeOf(voter), now);
     if (clock) known.push_back(*clock);
   }
-  return majority_clock_.Read(
+  return majority_clock_->Read(
       {absl::MakeSpan(known), voters.size(), own, TimeOfLastEntry(*raft_), now});
 }
 

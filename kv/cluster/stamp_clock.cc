@@ -5,6 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/replica.h"
+#include "framework/replica/time_jumps.h"
 #include "kv/cluster/clock_poll.h"
 #include "kv/cluster/lost_stamps.h"
 #include "kv/cluster/system_rows.h"
