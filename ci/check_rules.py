@@ -207,7 +207,7 @@ def check_graph(tree):
         folder = tree.folder(path)
         for number, name, quoted in includes(code_only(tree.read(path))):
             target = tree.folder(name) if quoted else None
-            if target is None or target == folder:
+            if target is None or target == folder or ("layers", path) in tree.exceptions:
                 continue
             used.setdefault(folder, {}).setdefault(target, (path, number))
             if target in tree.also.get(folder, ()):

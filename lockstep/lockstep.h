@@ -1,4 +1,4 @@
-// All that a server and its clients need. Tests also include <lockstep/simulation.h>, and programs
+// All that a server and its clients need. Tests also include <lockstep/sim_test.h>, and programs
 // with Cap'n Proto messages <lockstep/capnp.h>.
 #ifndef LOCKSTEP_LOCKSTEP_LOCKSTEP_H_
 #define LOCKSTEP_LOCKSTEP_LOCKSTEP_H_

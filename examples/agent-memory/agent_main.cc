@@ -4,12 +4,12 @@
 //   agent-memory DIRECTORY remember AGENT TOPIC TEXT     agent-memory DIRECTORY recall AGENT
 //   [TOPIC] agent-memory DIRECTORY correct ID TEXT               agent-memory DIRECTORY history ID
 //   agent-memory DIRECTORY believed AGENT SEQUENCE       agent-memory DIRECTORY forget ID
+#include <lockstep/documents.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <vector>
-
-#include "docs-memory/blocking/blocking_store.h"
 
 namespace {
 

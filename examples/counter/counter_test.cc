@@ -1,6 +1,6 @@
 #include "counter.h"
 
-#include <lockstep/simulation.h>
+#include <lockstep/sim_test.h>
 
 lockstep::Operation AddOrGet(lockstep::Turn& turn) {
   if (turn.Below(3) == 0) return kGet(Name());

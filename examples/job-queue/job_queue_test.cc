@@ -1,6 +1,6 @@
 #include "job_queue.h"
 
-#include <lockstep/simulation.h>
+#include <lockstep/sim_test.h>
 
 #include <set>
 

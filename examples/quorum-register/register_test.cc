@@ -1,4 +1,4 @@
-#include <lockstep/simulation.h>
+#include <lockstep/sim_test.h>
 
 #include <algorithm>
 

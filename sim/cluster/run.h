@@ -12,6 +12,7 @@
 
 #include "checkers/violation.h"
 #include "framework/base/time.h"
+#include "lockstep/simulation_options.h"  // IWYU pragma: export
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/event_pairs.h"
 #include "sim/cluster/workload.h"
@@ -20,55 +21,6 @@
 #include "sim/tape.h"
 
 namespace lockstep::sim {
-
-// A run as somebody may steer it between two events.
-class RunControl {
- public:
-  virtual ~RunControl() = default;
-  virtual VirtualTime now() const = 0;
-  // From here on the tape is no longer followed: everything is drawn, from the seed and the salt,
-  // and the run gets the whole horizon.
-  virtual void GoFresh(uint64_t salt) = 0;
-  // What the replicas are to each other, leaving out how far they are and who is who.
-  virtual uint64_t AbstractState() = 0;
-};
-
-struct RunResult;
-
-struct RunOptions final {
-  FaultProfile profile = DefaultProfile();
-  // Virtual time of a run, healing and final checks included: 60 s, or 15 s for a short one.
-  Duration horizon = Seconds(60);
-  // Also whether nodes have two shards is drawn; 0 draws, other values say.
-  uint32_t shards = 0;
-  uint32_t nodes = 3;
-  uint32_t clients = 4;
-  uint32_t operations_per_second = 50;
-  // After healing, how long the cluster may take beyond the horizon to be whole again.
-  Duration recovery_limit = Seconds(60);
-  // How often the run looks whether it is over, and calls `on_look`, if there is one.
-  Duration look_interval = Milliseconds(100);
-  std::function<void(RunControl&)> on_look;
-  // Null, or is told everything; see sim/recorder.h.
-  Recorder* recorder = nullptr;
-  GroupId shown{1};  // of which group, if there are several
-  // Called for each group. Up to three have clients; the others only configure an idle group.
-  std::function<std::unique_ptr<Workload>(World&)> make_workload;
-  StoreOpenerFactory open_stores;
-  // Names of the marks that universes like this one have to reach now and then.
-  std::vector<std::string> marks;
-  // The stack size on the nodes, at least NodeOptions::fiber_stack_bytes.
-  size_t fiber_stack_bytes = fiber::Scheduler::Options().stack_bytes;
-  // Whether SIM_TEST repeats one seed in a second process and compares the runs.
-  bool repeats_in_second_process = true;
-  // Whether to fill RunResult::commands.
-  bool lists_commands = false;
-  // If set, RunSeed calls this with the other options, so that seeds can differ in workload and
-  // profile. It usually calls RunSeed again.
-  std::function<RunResult(uint64_t seed, RunOptions, const Tape* replay)> for_seed{};
-  // If set, RunSeed calls this before the first event. The world lives until RunSeed returns.
-  std::function<void(World&)> on_world{};
-};
 
 struct RunResult final {
   uint64_t seed = 0;

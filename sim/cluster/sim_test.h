@@ -1,5 +1,4 @@
-// SIM_TEST: a service in simulated clusters, as one GoogleTest. For services of other repositories,
-// too; docs/simulate-your-service.md shows one.
+// SIM_TEST for a Workload. docs/simulate-your-service.md is the guide.
 #ifndef LOCKSTEP_SIM_CLUSTER_SIM_TEST_H_
 #define LOCKSTEP_SIM_CLUSTER_SIM_TEST_H_
 
@@ -25,42 +24,7 @@ RunOptions ShortUniverses(std::function<std::unique_ptr<Workload>(World&)> make_
 // Unless one seed or tape is chosen, each of RunOptions::marks must be reached in some run.
 std::string FirstFailure(const RunOptions& options, uint64_t seeds, uint64_t only_seed,
                          const std::string& test = "");
-// For a planted bug: "" if one of the seeds 1 to `seeds` fails by this oracle; otherwise why not.
-// Universes that are undecided show nothing.
-std::string MissedBug(const RunOptions& options, uint64_t seeds, const std::string& oracle);
-
-// For the macros below. RunSimTest is FirstFailure, and executes this program again with a filter
-// for `test`: to repeat one seed in a second process, and to shrink a seed that has crashed.
-std::string RunSimTest(const RunOptions& options, uint64_t seeds, uint64_t only_seed,
-                       const std::string& test);
-bool RegisterSimTest(const char* test, RunOptions (*make_options)(), bool has_planted_bug);
 
 }  // namespace lockstep::sim
-
-#define LOCKSTEP_DEFINE_SIM_OPTIONS(suite, name, has_planted_bug, ...)                    \
-  static ::lockstep::sim::RunOptions suite##_##name##_Options() { return (__VA_ARGS__); } \
-  [[maybe_unused]] static const bool suite##_##name##_is_registered =                     \
-      ::lockstep::sim::RegisterSimTest(#suite "." #name, suite##_##name##_Options,        \
-                                       has_planted_bug);
-
-// A test that `seeds` universes pass. With --gtest_random_seed=N it runs universe N alone. The last
-// argument is a lockstep::Simulation or RunOptions. Needs <gtest/gtest.h>.
-#define SIM_TEST(suite, name, seeds, ...)                                                        \
-  LOCKSTEP_DEFINE_SIM_OPTIONS(suite, name, false, __VA_ARGS__)                                   \
-  TEST(suite, name) {                                                                            \
-    const auto only_seed = static_cast<uint64_t>(::testing::GTEST_FLAG(random_seed));            \
-    const std::string failure = ::lockstep::sim::RunSimTest(suite##_##name##_Options(), (seeds), \
-                                                            only_seed, #suite "." #name);        \
-    if (!failure.empty()) ADD_FAILURE() << failure;                                              \
-  }
-
-// A test that passes if one of `seeds` universes fails by `oracle`: for a bug that the options
-// plant.
-#define SIM_TEST_FINDS(suite, name, seeds, oracle, ...)                                  \
-  LOCKSTEP_DEFINE_SIM_OPTIONS(suite, name, true, __VA_ARGS__)                            \
-  TEST(suite, name) {                                                                    \
-    EXPECT_EQ(::lockstep::sim::MissedBug(suite##_##name##_Options(), (seeds), (oracle)), \
-              std::string());                                                            \
-  }
 
 #endif  // LOCKSTEP_SIM_CLUSTER_SIM_TEST_H_
