@@ -13,6 +13,7 @@
 #include "sim/backups/backup_bucket.h"
 #include "sim/backups/patience_oracle.h"
 #include "sim/backups/s3_server.h"
+#include "sim/cluster/companion.h"
 
 namespace lockstep::sim {
 namespace {
@@ -58,10 +59,9 @@ bool AddBackupsOfRelatives(BackupBucket& bucket) {
   return false;
 }
 
-class BackedUpWorkload final : public Workload {
+class ScheduledBackups final : public Companion {
  public:
-  BackedUpWorkload(std::unique_ptr<Workload> workload, uint64_t seed)
-      : workload_(std::move(workload)), bucket_{base::SequentialRandom(seed)} {
+  explicit ScheduledBackups(uint64_t seed) : bucket_{base::SequentialRandom(seed)} {
     bucket_.keep = 1 + bucket_.random.Below(3);
     bucket_.fault_percent = bucket_.random.Below(4);
     const std::string foreign = backups::BackupName{"often", WallTime(), 1, 7, 7}.ToString();
@@ -82,16 +82,17 @@ class BackedUpWorkload final : public Workload {
   }
 
   void Configure(replica::NodeOptions& options) override {
-    workload_->Configure(options);
     options.backup.scheduler = std::make_shared<backups::Scheduler>(schedule_);
   }
 
-  void RunClient(Fiber& fiber, runtime::Environment& environment, const ClientPlan& plan) override {
-    constexpr Duration kPause = Milliseconds(100);
-    fiber::Scope server(fiber.scheduler());
+  void BeforeClient(Fiber&, fiber::Scope& scope, runtime::Environment& environment,
+                    const ClientPlan& plan) override {
     if (uses_s3_ && plan.index == 0)
-      server.Spawn("backups.s3", [&](Fiber& own) { ServeS3(own, environment, bucket_); });
-    workload_->RunClient(fiber, environment, plan);
+      scope.Spawn("backups.s3", [&](Fiber& own) { ServeS3(own, environment, bucket_); });
+  }
+
+  void AfterClient(Fiber& fiber, const ClientPlan& plan) override {
+    constexpr Duration kPause = Milliseconds(100);
     if (plan.index != 0) return;
     while (plan.go_on()) fiber.SleepFor(kPause);
     bucket_.fault_percent = 0;
@@ -100,34 +101,12 @@ class BackedUpWorkload final : public Workload {
     is_finished_ = true;
   }
 
-  bool HasFailed() const override { return !bucket_.violation.empty() || workload_->HasFailed(); }
-  std::optional<checkers::Violation> Check() override {
-    if (bucket_.violation.empty()) return workload_->Check();
+  std::optional<checkers::Violation> violation() const override {
+    if (bucket_.violation.empty()) return std::nullopt;
     return checkers::Violation{"scheduled backups", bucket_.violation, "the backup target"};
   }
 
-  void OnApplied(std::string_view command, std::string_view result) override {
-    workload_->OnApplied(command, result);
-  }
-  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
-    workload_->OnAppliedIn(group, command, result);
-  }
-  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
-    return workload_->LogInOperator(fiber, channel);
-  }
-  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
-                              const runtime::Address& endpoint) override {
-    return workload_->CheckRecovered(fiber, environment, endpoint);
-  }
-  bool HostsGroups() const override { return workload_->HostsGroups(); }
-  bool PlacesGroups() const override { return workload_->PlacesGroups(); }
-  bool RaisesProtocol() const override { return workload_->RaisesProtocol(); }
-  uint64_t invoked() const override { return workload_->invoked(); }
-  uint64_t completed() const override { return workload_->completed(); }
-  RunHooks* hooks() override { return workload_->hooks(); }
-
  private:
-  const std::unique_ptr<Workload> workload_;
   BackupBucket bucket_;
   backups::SchedulerOptions schedule_;
   bool uses_s3_ = false;
@@ -144,7 +123,7 @@ void MaybeScheduleBackups(uint64_t seed, RunOptions& run) {
   run.make_workload = [drawn, make = run.make_workload,
                        is_first = true](World& world) mutable -> std::unique_ptr<Workload> {
     if (!std::exchange(is_first, false)) return make(world);
-    return std::make_unique<BackedUpWorkload>(make(world), drawn);
+    return Accompany(make(world), std::make_unique<ScheduledBackups>(drawn));
   };
 }
 

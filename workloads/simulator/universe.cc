@@ -18,6 +18,7 @@
 #include "kv/partitions/state/marks.h"
 #include "kv/state/marks.h"
 #include "sim/backups/scheduled_backups.h"
+#include "sim/cluster/companion.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
@@ -44,56 +45,21 @@ replica::StoreOpener OpenMemory(sim::SimNode&) {
   };
 }
 
-struct Adaptation final {
-  // On a store that forgets with its process, the log must stay whole.
-  bool whole_log = false;
-  // Clients wait for as long as an address says: what the determinism guard is there to find.
-  bool astray = false;
-};
-
-class AdaptedWorkload final : public sim::Workload {
- public:
-  AdaptedWorkload(std::unique_ptr<sim::Workload> inner, const Adaptation& adaptation)
-      : inner_(std::move(inner)), adaptation_(adaptation) {}
-
+// On a store that forgets with its process, the log must stay whole.
+class WholeLog final : public sim::Companion {
   void Configure(replica::NodeOptions& options) override {
-    inner_->Configure(options);
-    if (!adaptation_.whole_log) return;
     options.log_bytes_retained = uint64_t{1} << 40;
     options.compaction_interval = Seconds(1'000'000);
   }
-  void RunClient(Fiber& fiber, runtime::Environment& environment,
-                 const sim::ClientPlan& plan) override {
-    if (adaptation_.astray) {
-      fiber.SleepFor(Nanoseconds(
-          static_cast<int64_t>((reinterpret_cast<uintptr_t>(this) >> 12) % 50'000'000)));
-    }
-    inner_->RunClient(fiber, environment, plan);
-  }
-  void OnApplied(std::string_view command, std::string_view result) override {
-    inner_->OnApplied(command, result);
-  }
-  bool HostsGroups() const override { return inner_->HostsGroups(); }
-  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
-    inner_->OnAppliedIn(group, command, result);
-  }
-  bool RaisesProtocol() const override { return inner_->RaisesProtocol(); }
-  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
-    return inner_->LogInOperator(fiber, channel);
-  }
-  bool HasFailed() const override { return inner_->HasFailed(); }
-  std::optional<checkers::Violation> Check() override { return inner_->Check(); }
-  absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
-                              const runtime::Address& endpoint) override {
-    return inner_->CheckRecovered(fiber, environment, endpoint);
-  }
-  sim::RunHooks* hooks() override { return inner_->hooks(); }
-  uint64_t invoked() const override { return inner_->invoked(); }
-  uint64_t completed() const override { return inner_->completed(); }
+};
 
- private:
-  std::unique_ptr<sim::Workload> inner_;
-  Adaptation adaptation_;
+// Clients wait for as long as an address says: what the determinism guard is there to find.
+class Nondeterminism final : public sim::Companion {
+  void BeforeClient(Fiber& fiber, fiber::Scope&, runtime::Environment&,
+                    const sim::ClientPlan&) override {
+    fiber.SleepFor(
+        Nanoseconds(static_cast<int64_t>((reinterpret_cast<uintptr_t>(this) >> 12) % 50'000'000)));
+  }
 };
 
 // The same for every group of a universe: they are upheld alike.
@@ -286,13 +252,15 @@ absl::StatusOr<sim::RunOptions> MakeRunOptions(const campaign::UniverseOptions& 
     return absl::InvalidArgumentError(
         absl::StrCat("--store ", options.store, ": known are rocks and memory"));
   }
-  const Adaptation adaptation{options.store == "memory", options.is_astray};
   ASSIGN_OR_RETURN(const WorkloadInfo* const workload, FindWorkload(options.workload));
-  run.make_workload = [adaptation, make = workload->make](sim::World& world) {
-    return std::make_unique<AdaptedWorkload>(make(world), adaptation);
+  run.make_workload = [options, make = workload->make](sim::World& world) {
+    std::unique_ptr<sim::Workload> made = make(world);
+    if (options.store == "memory") made = Accompany(std::move(made), std::make_unique<WholeLog>());
+    if (options.is_astray) made = Accompany(std::move(made), std::make_unique<Nondeterminism>());
+    return made;
   };
   if (workload->make == nullptr) {
-    if (adaptation.whole_log || adaptation.astray) {
+    if (options.store == "memory" || options.is_astray) {
       return absl::InvalidArgumentError(absl::StrCat(
           "--workload ", options.workload,
           " supports neither --store memory nor --plant-nondeterminism; use --workload kv"));

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "sim/cluster/companion.h"
 #include "sim/cluster/run.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/profile_text.h"
@@ -19,36 +20,19 @@ namespace {
 using MethodCounts = std::multimap<std::string, std::shared_ptr<edge::GrpcCounts>>;
 
 // Collects the servers' own counters of all methods that they have registered.
-class CountedWorkload final : public sim::Workload {
+class MethodCounter final : public sim::Companion {
  public:
-  CountedWorkload(sim::World& world, MethodCounts& counts)
-      : inner_(MakeWorkload(world, Features::All(), /*is_calm=*/false)), counts_(counts) {}
+  explicit MethodCounter(MethodCounts& counts) : counts_(counts) {}
 
   void Configure(replica::NodeOptions& options) override {
-    inner_->Configure(options);
     options.add_services = [this, add = options.add_services](edge::GrpcRegistry& registry,
                                                               auto& client, auto& environment) {
       add(registry, client, environment);
       for (const auto& [name, method] : registry.methods()) counts_.emplace(name, method.counts);
     };
   }
-  void RunClient(Fiber& fiber, runtime::Environment& environment,
-                 const sim::ClientPlan& plan) override {
-    inner_->RunClient(fiber, environment, plan);
-  }
-  bool HostsGroups() const override { return true; }
-  void OnAppliedIn(GroupId group, std::string_view command, std::string_view result) override {
-    inner_->OnAppliedIn(group, command, result);
-  }
-  edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
-    return inner_->LogInOperator(fiber, channel);
-  }
-  std::optional<checkers::Violation> Check() override { return inner_->Check(); }
-  uint64_t invoked() const override { return inner_->invoked(); }
-  uint64_t completed() const override { return inner_->completed(); }
 
  private:
-  const std::unique_ptr<sim::Workload> inner_;
   MethodCounts& counts_;
 };
 
@@ -69,7 +53,8 @@ TEST(MixedWorkload, CallsEveryRegisteredMethod) {
   options.horizon = Seconds(15);
   options.open_stores = sim::OpenSimulatedRocks;
   options.make_workload = [&](sim::World& world) {
-    return std::make_unique<CountedWorkload>(world, counts);
+    return sim::Accompany(MakeWorkload(world, Features::All(), /*is_calm=*/false),
+                          std::make_unique<MethodCounter>(counts));
   };
   for (uint64_t seed = 1; seed <= 40 && (counts.empty() || !NeverCalled(counts).empty()); ++seed) {
     const sim::RunResult result = sim::RunSeed(seed, options);
