@@ -312,7 +312,9 @@ ReplicaCopy Cluster::CopyAt(size_t target, GroupId group) {
 void Cluster::CheckImage(SimNode& node) {
   if (IsWiped(node.id().value() - 1)) return;
   if (nemesis_->has_swapped_disk(node.id())) return;
-  for (const GroupId group : GroupsInUse()) oracle_.CheckImage(node.id(), group);
+  log_image_.ReadTogether([&] {
+    for (const GroupId group : GroupsInUse()) oracle_.CheckImage(node.id(), group);
+  });
 }
 
 void Cluster::Heal() {

@@ -90,9 +90,23 @@ class ImageDisk final : public runtime::Disk {
 
 std::optional<checkers::RecoveredState> LogImage::Read(NodeId node, GroupId group) {
   const Place place = place_(node, group);
+  std::optional<States>& states = recovered_[place.shard];
+  if (!states || !reads_together_) states = Recover(node, place);
+  if (!states) return std::nullopt;
+  return (*states)[group];
+}
+
+void LogImage::ReadTogether(const std::function<void()>& reads) {
+  recovered_.clear();
+  reads_together_ = true;
+  reads();
+  reads_together_ = false;
+}
+
+std::optional<LogImage::States> LogImage::Recover(NodeId node, const Place& place) {
   Files files;
   const auto names = place.disk->List(place.directory);
-  if (!names.ok()) return checkers::RecoveredState{};  // nothing was ever logged
+  if (!names.ok()) return States();  // nothing was ever logged
   for (const std::string& name : *names) {
     const std::string path = absl::StrCat(place.directory, "/", name);
     if (auto image = place.disk->SyncedImage(path)) files[path] = *std::move(image);
@@ -100,7 +114,7 @@ std::optional<checkers::RecoveredState> LogImage::Read(NodeId node, GroupId grou
   ImageDisk disk(std::move(files));
   fiber::Scheduler scheduler;
   fiber::Scope scope(scheduler);
-  std::optional<checkers::RecoveredState> state;
+  std::optional<States> states;
   scope.Spawn("image.recover", [&](Fiber& fiber) {
     auto recovered = replica::RecoverLog(fiber, disk, place.directory,
                                          replica::LogIdentity{place.cluster, node, place.shard});
@@ -108,12 +122,12 @@ std::optional<checkers::RecoveredState> LogImage::Read(NodeId node, GroupId grou
       objection_ = recovered.status().ToString();
       return;
     }
-    replica::RecoveredGroup& found = recovered->groups[group];
-    state = checkers::RecoveredState{found.hard_state, std::move(found.snapshot),
-                                     std::move(found.entries)};
+    states.emplace();
+    for (auto& [group, found] : recovered->groups)
+      (*states)[group] = {found.hard_state, std::move(found.snapshot), std::move(found.entries)};
   });
   scheduler.RunReady();
-  return state;
+  return states;
 }
 
 }  // namespace lockstep::sim

@@ -3,6 +3,7 @@
 #define LOCKSTEP_SIM_CLUSTER_DURABLE_IMAGE_H_
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -29,8 +30,18 @@ class LogImage final : public checkers::DurableImage {
   std::string objection() const override { return objection_; }
 
  private:
+  friend class Cluster;
+  using States = std::map<GroupId, checkers::RecoveredState>;
+
+  // Calls `reads`, which reads groups of one node and changes no disk. The groups of a shard share
+  // a log, which is then recovered only once.
+  void ReadTogether(const std::function<void()>& reads);
+  std::optional<States> Recover(NodeId node, const Place& place);
+
   std::function<Place(NodeId, GroupId)> place_;
   std::string objection_;
+  bool reads_together_ = false;
+  std::map<ShardId, std::optional<States>> recovered_;
 };
 
 }  // namespace lockstep::sim
