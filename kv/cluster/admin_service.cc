@@ -176,6 +176,9 @@ absl::Status AdminService::AddToCatalog(Fiber& fiber,
 absl::Status AdminService::CreatePartitions(Fiber& fiber, const std::vector<std::string>& bounds,
                                             MonoTime deadline) {
   RETURN_IF_ERROR(CheckBounds(bounds));
+  // Until an upgrade is finished, partitions stay on every member.
+  const bool sets_factor =
+      parts_.sets_first_factor && AwaitCanPlace(fiber, parts_.follower, deadline).ok();
   const auto plan = [&](const Catalog& catalog, const std::vector<NodeId>& voters,
                         SystemChange& change) {
     // An application may have used the keyspace before its operator came to cut it.
@@ -189,6 +192,7 @@ absl::Status AdminService::CreatePartitions(Fiber& fiber, const std::vector<std:
                        " partitions: see lockstep admin partitions list, and change their bounds "
                        "with split and merge"));
     }
+    if (sets_factor) SetFirstReplicationFactor(catalog, change);
     for (size_t i = 0; i + 1 < bounds.size(); ++i) {
       AddPartition(catalog.NextGroup() + i, voters,
                    {{bounds[i], bounds[i + 1]}, 1, parts_.transaction_lifetime}, change);

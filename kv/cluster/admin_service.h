@@ -39,6 +39,7 @@ class AdminService final {
     Duration transaction_lifetime;
     runtime::Trace* trace = nullptr;  // for warnings
     const replica::BackupScheduler* backups = nullptr;
+    bool sets_first_factor = true;  // SystemOptions::creates_partitions
   };
 
   explicit AdminService(const Parts& parts) : parts_(parts) {}

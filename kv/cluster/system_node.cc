@@ -82,7 +82,8 @@ class SystemNode final {
             }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
-                &environment.trace, setup_->node.backup.scheduler.get()}) {
+                &environment.trace, setup_->node.backup.scheduler.get(),
+                setup_->system.creates_partitions}) {
     gateway_.partitions().set_history(lost_stamps_);
     follower_.set_on_change([this](const Catalog& catalog) {
       if (catalog.partitions.empty()) return;

@@ -18,7 +18,8 @@ struct SystemOptions final {
   Duration history = ranges::kDefaultHistory;
   // Unless the setting partitions/gather-leaders says.
   bool gathers_leaders = true;
-  // Whether the first call to the partitions creates one.
+  // Whether the first call to the partitions creates one, and the first partitions get a
+  // replication factor.
   bool creates_partitions = true;
   // Between two rounds of the planner. An old replica serves on for two of them after a move.
   Duration planner_pause = Seconds(1);

@@ -191,6 +191,12 @@ absl::Status AddSplitKeys(const Catalog& catalog, const std::vector<std::string>
                                                     " partitions: give fewer keys, or merge some"));
 }
 
+void SetFirstReplicationFactor(const Catalog& catalog, SystemChange& change) {
+  if (catalog.config.contains(kReplicationFactor.name)) return;
+  change.puts.emplace_back(absl::StrCat(kConfigPrefix, kReplicationFactor.name),
+                           absl::StrCat(kFirstReplicationFactor));
+}
+
 absl::Status CreateFirstPartition(Fiber& fiber, CatalogFollower& follower, Duration lifetime,
                                   MonoTime deadline) {
   const auto create = [&](const Catalog& catalog, const std::vector<NodeId>& voters,
@@ -198,10 +204,7 @@ absl::Status CreateFirstPartition(Fiber& fiber, CatalogFollower& follower, Durat
     if (!catalog.partitions.empty()) return absl::AlreadyExistsError("there are partitions");
     AddPartition(catalog.NextGroup(), voters, {{}, 1, lifetime}, change);
     SetRange({catalog.NextGroup(), {}}, /*is_automatic=*/true, change);
-    if (!catalog.config.contains(kReplicationFactor.name)) {
-      change.puts.emplace_back(absl::StrCat(kConfigPrefix, kReplicationFactor.name),
-                               absl::StrCat(kFirstReplicationFactor));
-    }
+    SetFirstReplicationFactor(catalog, change);
     return absl::OkStatus();
   };
   const absl::Status status = follower.Change(fiber, deadline, create);

@@ -29,6 +29,9 @@ struct LayoutService final {
 };
 void RegisterLayoutService(edge::GrpcRegistry& registry, const LayoutService& service);
 
+// For the change that creates a cluster's first partitions. Keeps a factor that was set before.
+void SetFirstReplicationFactor(const Catalog& catalog, SystemChange& change);
+
 }  // namespace lockstep::system
 
 #endif  // LOCKSTEP_KV_CLUSTER_PLACEMENT_LAYOUT_SERVICE_H_
