@@ -72,7 +72,8 @@ def check_links(path):
 
 def check_planted_bugs():
     planted = set(re.findall(r'"(M\d+)"', read("workloads/simulator/mutant_table.cc")))
-    listed = set(re.findall(r"^\| (M\d+) \|", read("docs/planted-bugs.md"), re.M))
+    table = " ".join(re.findall(r"^\|.*", read("docs/planted-bugs.md"), re.M))
+    listed = set(re.findall(r"\bM\d+\b", table))
     findings = ["docs/planted-bugs.md: %s is %s" % (name, "not planted" if name in listed else "not listed")
                 for name in sorted(planted ^ listed)]
     return findings + check_numbers_of_planted_bugs()

@@ -83,11 +83,10 @@ def reachable_files() -> set[str]:
 
 
 def on_config(config: Any) -> None:
-    """Each section of the index becomes a menu, with the links in the first column of its table."""
+    """Each section of the index becomes a menu of its links."""
     config["nav"] = [{"Overview": "README.md"}, {"Contents": INDEX}]
     for section in (ROOT / INDEX).read_text(encoding="utf-8").split("\n## ")[1:]:
-        first_column = " ".join(re.findall(r"^\|([^|]*)", section, re.M))
-        pages = [{title: resolve(INDEX, url)} for title, url in re.findall(r"\[(.*?)\]\((.*?)\)", first_column)]
+        pages = [{title: resolve(INDEX, url)} for title, url in re.findall(r"\[(.*?)\]\((.*?)\)", section)]
         config["nav"].append({section.partition("\n")[0]: pages})
     # The theme's error page has absolute links, which break when the site is served below a prefix.
     config["theme"].static_templates.discard("404.html")
