@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "kv/api/auth/audit_chain.h"
+#include "framework/access/audit_chain.h"
 
 namespace lockstep::cli {
 namespace {
@@ -39,7 +39,7 @@ int Fail(const std::string& text) {
 int Verify(const AuditFlags& flags) {
   std::ifstream in(flags.file, std::ios::binary);
   if (!in) return Fail(absl::StrCat(flags.file, " cannot be read"));
-  kv::AuditChain chain;
+  access::AuditChain chain;
   bool has_known = flags.known.empty();
   bool is_unfinished = false;
   int64_t lines = 0;

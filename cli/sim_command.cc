@@ -19,7 +19,7 @@ int RunSim(std::vector<std::string> arguments) {
   std::error_code error;
   const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
   const std::string simulator = (self.parent_path() / "lockstep-sim").string();
-  if (error || access(simulator.c_str(), X_OK) != 0) {
+  if (error || ::access(simulator.c_str(), X_OK) != 0) {
     PrintError("sim", simulator + " is not there: build or install lockstep-sim beside lockstep");
     return kExitFailed;
   }

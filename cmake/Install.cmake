@@ -10,7 +10,7 @@ add_custom_target(lockstep_packaged)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 
 set(LOCKSTEP_INSTALLED
-  arguments backups ciphers diagnostics telemetry
+  access arguments backups ciphers diagnostics telemetry
   base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery net disk
   checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags)
 

@@ -16,10 +16,11 @@
 #include "absl/status/statusor.h"
 #include "framework/base/check.h"
 #include "framework/machine/state_machine.h"
-#include "lockstep/effects.h"       // IWYU pragma: export
-#include "lockstep/method.h"        // IWYU pragma: export
-#include "lockstep/node_service.h"  // IWYU pragma: export
-#include "lockstep/table.h"         // IWYU pragma: export
+#include "lockstep/client_limits.h"  // IWYU pragma: export
+#include "lockstep/effects.h"        // IWYU pragma: export
+#include "lockstep/method.h"         // IWYU pragma: export
+#include "lockstep/node_service.h"   // IWYU pragma: export
+#include "lockstep/table.h"          // IWYU pragma: export
 
 namespace lockstep {
 namespace service {
@@ -113,9 +114,15 @@ class Service : public NodeService {
   // Forgets the stored type of the table, timer or outbox with this name, and stops checking it.
   // For rows that you abandon, or a change that you know to be safe.
   void IgnoreStoredType(std::string name) { ignored_types_.insert(std::move(name)); }
+  // For Node and simulations, and as the defaults of Serve's flags. Call it before a node starts.
+  void SetLimits(ClientLimits limits) { limits_ = std::move(limits); }
 
   // Decides on each client call, on the node that received it. An error is the call's answer.
   virtual absl::Status Authorize(const Caller& /*caller*/) const { return absl::OkStatus(); }
+  // Whether a command is accepted above ClientLimits::quota_bytes, whatever it writes. A plain
+  // state machine names its deletions here. Handlers rarely need it, because a trial run shows
+  // whether they add data. Method::Parse reads `command`.
+  virtual bool IsExemptFromQuota(std::string_view /*command*/) const { return false; }
   // Converts the tables from `version` - 1 to `version`, also the empty ones of a new cluster.
   // If it throws, the cluster stays at its version. It also runs as a trial that writes nothing.
   virtual void Migrate(Transaction& /*transaction*/, uint32_t /*version*/) const {}
@@ -167,6 +174,7 @@ class Service : public NodeService {
   MakeMachine make_machine_;
   std::map<Kind, HandlerMap> handlers_;
   std::set<std::string, std::less<>> ignored_types_;
+  ClientLimits limits_;
 };
 
 }  // namespace lockstep

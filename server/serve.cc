@@ -14,6 +14,7 @@
 #include "disk/posix_disk.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
@@ -144,7 +145,8 @@ replica::NodeOptions ReplicaOptions(const ServePlan& plan, const NodeService& se
 void WarnOfClearToken(const ServePlan& plan, runtime::Trace& trace) {
   const replica::NodeOptions& node = plan.config.node;
   const auto& plain = plan.config.client_tls ? node.client_listen_plain : node.client_listen;
-  if (!plan.admin || plan.admin->token.empty() || std::ranges::all_of(plain, IsOnThisHost)) return;
+  if (!plan.admin || plan.admin->token.empty() || std::ranges::all_of(plain, edge::IsOnThisHost))
+    return;
   trace.Emit(runtime::TraceLevel::kWarning, "serve.admin_token_unencrypted",
              {{"advice", "use https:// in --listen-client-urls"}});
 }

@@ -43,7 +43,7 @@ endforeach()
 lockstep_library(console
   SOURCES cluster.cc cluster_api.cc console.cc key_tree.cc origin.cc sessions.cc store_api.cc
   HEADERS assets.h cluster.h cluster_api.h console.h key_tree.h options.h origin.h sessions.h store_api.h
-  DEPS lockstep_console_assets lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_gateway lockstep_net lockstep_node
+  DEPS lockstep_access lockstep_console_assets lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_gateway lockstep_net lockstep_node
     lockstep_server lockstep_server_proto lockstep_kv_gateway lockstep_kv_proto lockstep_system_proto
     lockstep_docs_bson lockstep_docs_store lockstep_docs_blocking lockstep_docs_command
   LIBS absl::status absl::statusor absl::strings)

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "cli/console/origin.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/config/urls.h"
 #include "server/admin/admin.pb.h"
@@ -63,7 +63,7 @@ void ExplainTimeout(Fiber& fiber, Cluster::Node& node) {
 bool IsLocalEndpoint(const std::string& endpoint) {
   const std::string address = BareAddress(endpoint);
   return address.starts_with("unix:") || address.starts_with("0.0.0.0:") ||
-         address.starts_with("[::]:") || IsLoopback(address);
+         address.starts_with("[::]:") || edge::IsLoopback(address);
 }
 
 }  // namespace

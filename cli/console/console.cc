@@ -10,7 +10,9 @@
 #include "cli/console/origin.h"
 #include "cli/console/sessions.h"
 #include "cli/console/store_api.h"
+#include "framework/access/credentials.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "framework/edge/http/http_server.h"
 #include "framework/gateway/answers.h"
 #include "framework/runtime/offload.h"
@@ -49,13 +51,6 @@ Answer ServeAsset(const edge::HttpRequest& request) {
   return absl::NotFoundError("no such page: the console is at /");
 }
 
-// A cookie would also go to the host's other ports, which other users may own.
-std::string_view BearerToken(const edge::HttpRequest& request) {
-  constexpr std::string_view kBearer = "Bearer ";
-  const std::string_view header = request.headers.Find("Authorization").value_or("");
-  return header.starts_with(kBearer) ? header.substr(kBearer.size()) : "";
-}
-
 Answer TokenAnswer(const absl::StatusOr<std::string>& token) {
   RETURN_IF_ERROR(token.status());
   return gateway::JsonAnswer(200, absl::StrCat(R"({"token":")", *token, "\"}"));
@@ -84,9 +79,11 @@ class Router final : public edge::HttpHandler {
     if (request.method != "POST" || !request.path().starts_with(kApiPrefix))
       return ServeAsset(request);
     const std::string_view name = request.path().substr(kApiPrefix.size());
-    if (name == "/link") return TokenAnswer(sessions_.LogInWithLink(fiber, BearerToken(request)));
+    // A cookie would also go to the host's other ports, which other users may own.
+    const std::string_view token = access::BearerToken(request);
+    if (name == "/link") return TokenAnswer(sessions_.LogInWithLink(fiber, token));
     if (name == "/login") return LogIn(fiber, request.body);
-    const std::shared_ptr<Session> session = sessions_.Find(BearerToken(request), fiber.now());
+    const std::shared_ptr<Session> session = sessions_.Find(token, fiber.now());
     if (session == nullptr) return absl::UnauthenticatedError("your session has expired");
     if (name == "/logout") session->expires = fiber.now();
     if (name == "/logout" || name == "/session") return Describe(*session);
@@ -166,7 +163,7 @@ absl::Status CheckOptions(const Options& options) {
         "this program was built without the console: install Node 18 or later and npm, run "
         "cmake -DLOCKSTEP_CONSOLE=ON BUILD_DIRECTORY, and build again");
   }
-  if (!options.is_shared() && !IsLoopback(options.listen)) {
+  if (!options.is_shared() && !edge::IsLoopback(options.listen)) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--listen '", options.listen,
         "' is not a loopback HOST:PORT; other addresses need --cert-file and --key-file"));

@@ -1,28 +1,15 @@
 #include "cli/console/origin.h"
 
-#include <string>
-
-#include "framework/node/config/urls.h"
+#include "framework/access/web_policy.h"
 
 namespace lockstep::console {
 
-bool IsLoopback(std::string_view authority) {
-  const std::string host(authority.ends_with(']') ? authority
-                                                  : authority.substr(0, authority.rfind(':')));
-  return host == "localhost" || host == "[::1]" ||
-         (host.starts_with("127.") && replica::IsLiteralHost(host));
-}
-
 absl::Status CheckOrigin(const edge::HttpRequest& request) {
-  const std::string host(request.headers.Find("Host").value_or(""));
-  // With TLS, a rebound name fails the browser's check of the certificate. Any port is accepted,
-  // because an SSH tunnel may have another.
-  if (!request.is_encrypted && !IsLoopback(host)) {
+  if (!request.is_encrypted && !access::HasLoopbackHost(request)) {
     return absl::PermissionDeniedError(
         "without TLS, the console answers only at localhost, 127.0.0.1 or [::1]");
   }
-  const std::string own = (request.is_encrypted ? "https://" : "http://") + host;
-  if (request.headers.Find("Origin").value_or(own) != own) {
+  if (access::IsFromPage(request) && !access::IsFromOwnPage(request)) {
     return absl::PermissionDeniedError("the console refuses requests from other origins");
   }
   return absl::OkStatus();

@@ -2,15 +2,11 @@
 #ifndef LOCKSTEP_CLI_CONSOLE_ORIGIN_H_
 #define LOCKSTEP_CLI_CONSOLE_ORIGIN_H_
 
-#include <string_view>
-
 #include "absl/status/status.h"
 #include "framework/edge/http/http_types.h"
 
 namespace lockstep::console {
 
-// Whether HOST or HOST:PORT is localhost or a loopback address. Resolves no name.
-bool IsLoopback(std::string_view authority);
 // PERMISSION_DENIED for a request from another origin, or through DNS rebinding.
 absl::Status CheckOrigin(const edge::HttpRequest& request);
 edge::HttpResponse WithSecurityHeaders(edge::HttpResponse response);

@@ -20,6 +20,7 @@
 #include "docs-memory/mcp/id_scanner.h"
 #include "docs-memory/mcp/server.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "framework/edge/http/http_server.h"
 #include "server/admin/command_loop.h"
 #include "server/tls_files.h"
@@ -176,7 +177,7 @@ absl::Status ServeMcpStdio(const McpFlags& flags) {
 
 absl::StatusOr<mcp::HttpAccess> McpAccessOf(const McpFlags& flags, const std::string& address) {
   if (!flags.token_file) {
-    if (mcp::IsLoopback(address)) return mcp::HttpAccess{"", flags.origins};
+    if (edge::IsLoopback(address)) return mcp::HttpAccess{"", flags.origins};
     return absl::InvalidArgumentError(
         "--http " + address + ": any host but 127.0.0.1, [::1] and localhost needs --token-file");
   }

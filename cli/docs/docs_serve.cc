@@ -10,6 +10,7 @@
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "kv/gateway/http_access.h"
 #include "server/admin/token_file.h"
 #include "server/process/serve_process.h"
@@ -47,11 +48,6 @@ struct HubServeFlags final {
   CLI::Option* cors = nullptr;
 };
 
-bool IsLoopback(const runtime::Address& address) {
-  return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
-         absl::StartsWith(address, "[::1]:");
-}
-
 struct HubNodeService final : NodeService {
   std::string name() const override { return docs::kHubServiceName; }
   void Configure(replica::NodeOptions& node) const override { docs::ConfigureHub(node, options); }
@@ -66,7 +62,7 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
   std::vector<runtime::Address> in_the_clear = plan.config.node.client_listen_plain;
   if (!plan.config.client_tls) in_the_clear = plan.config.node.client_listen;
   for (const runtime::Address& address : in_the_clear) {
-    if (flags.is_insecure || IsLoopback(address)) continue;
+    if (flags.is_insecure || edge::IsLoopback(address)) continue;
     return absl::InvalidArgumentError(absl::StrCat("--listen-client-urls '", address,
                                                    "': tokens would cross the network in the ",
                                                    "clear: use https, or say --insecure"));
@@ -81,7 +77,7 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
   const std::string& cors = flags.node.kv().cors;
   if (cors != "*" || flags.cors->count() > 0) {
     ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
-    service.cors_origins = std::move(access.origins);
+    service.limits.origins = std::move(access.origins);
   }
   return plan;
 }

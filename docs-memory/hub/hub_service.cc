@@ -7,10 +7,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/json.h"
-#include "docs-memory/hub/hub_cors.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/sync/fields.h"
+#include "framework/access/web_policy.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/history_keeper.h"
 #include "framework/runtime/timeline.h"
@@ -28,6 +28,8 @@ constexpr size_t kBucketsMax = 100'000;
 // No node serves more requests a second, and a bucket of this rate cannot overflow.
 constexpr int64_t kRateMax = 1'000'000'000;
 constexpr std::string_view kEventsType = "text/event-stream";
+constexpr std::string_view kHeadersOfPages =
+    "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol, traceparent, tracestate";
 
 // What the sender of a push has pulled. The state machine reports malformed fields.
 PullRequest PulledBySenderOf(const Document& push) {
@@ -53,7 +55,8 @@ HubService::HubService(replica::GroupClient& client, runtime::Environment& envir
 
 edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   edge::HttpResponse response = Respond(fiber, request);
-  AddCorsHeaders(options_.cors_origins, request, response);
+  access::AddCorsHeaders(options_.limits.origins, {MethodsOf(request.path()), kHeadersOfPages},
+                         request, response);
   return response;
 }
 
@@ -105,7 +108,7 @@ edge::HttpResponse HubService::Refuse(const edge::HttpRefusal& refusal) {
   response.status = reply.status;
   response.headers.Add("Content-Type", kJsonType);
   // The origin of an unread request is not known, and this answer holds nothing of the hub.
-  if (!options_.cors_origins.empty()) response.headers.Add("Access-Control-Allow-Origin", "*");
+  if (!options_.limits.origins.empty()) response.headers.Add("Access-Control-Allow-Origin", "*");
   response.body = RenderJson(reply.body);
   return response;
 }

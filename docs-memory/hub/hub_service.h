@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "docs-memory/hub/hub_machine.h"
 #include "docs-memory/hub/write_lanes.h"
@@ -15,6 +14,7 @@
 #include "framework/edge/metric_registry.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"
+#include "lockstep/client_limits.h"
 
 namespace lockstep::docs {
 
@@ -23,8 +23,8 @@ struct HubServiceOptions final {
   std::string admin_token_hash;
   Duration push_timeout = Seconds(10);
   Duration read_timeout = Seconds(5);
-  // Origins whose web pages may call the hub, like "https://app.example", or "*".
-  std::vector<std::string> cors_origins = {};
+  ClientLimits limits = {};      // a user is a token
+  int64_t tenant_bytes_max = 0;  // --user-space-limit
 };
 
 // What a node has been asked, for /metrics.

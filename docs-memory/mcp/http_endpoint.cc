@@ -1,14 +1,13 @@
 #include "docs-memory/mcp/http_endpoint.h"
 
-#include <algorithm>
-
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/strip.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/mcp/server.h"
-#include "framework/edge/tls/digest.h"
+#include "framework/access/credentials.h"
+#include "framework/access/web_policy.h"
 
 namespace lockstep::docs::mcp {
 namespace {
@@ -35,13 +34,6 @@ bool HasJsonBody(const edge::HttpRequest& request) {
                                 "application/json");
 }
 
-bool HasToken(const edge::HttpRequest& request, const std::string& token) {
-  const std::string scheme = "Bearer ";
-  const std::string given = HeaderOf(request, "Authorization");
-  return absl::StartsWithIgnoreCase(given, scheme) &&
-         edge::AreEqualSecrets(given.substr(scheme.size()), token);
-}
-
 edge::HttpResponse ToHttp(Response response) {
   edge::HttpResponse http;
   http.status = response.http_status;
@@ -52,27 +44,14 @@ edge::HttpResponse ToHttp(Response response) {
 
 }  // namespace
 
-bool IsLoopback(std::string_view authority) {
-  const size_t colon = authority.find_last_not_of("0123456789");
-  if (colon != std::string_view::npos && authority[colon] == ':')
-    authority = authority.substr(0, colon);
-  const std::string host = absl::AsciiStrToLower(std::string(authority));
-  return host == "localhost" || host == "127.0.0.1" || host == "[::1]";
-}
-
-// A web page can reach a local port, also under its own name by DNS rebinding. It cannot choose
-// Host or Origin.
 std::optional<edge::HttpRefusal> HttpEndpoint::CheckAccess(const edge::HttpRequest& request) const {
-  const std::string host = HeaderOf(request, "Host");
-  if (access_.token.empty() && !IsLoopback(host))
+  const bool is_loopback = access::HasLoopbackHost(request);
+  if (access_.token.empty() && !is_loopback)
     return edge::HttpRefusal{403, "Host must be localhost unless the server has --token-file"};
-  if (const auto origin = request.headers.Find("Origin")) {
-    const bool is_own =
-        IsLoopback(host) && *origin == (request.is_encrypted ? "https://" : "http://") + host;
-    if (!is_own && std::count(access_.origins.begin(), access_.origins.end(), *origin) == 0)
-      return edge::HttpRefusal{403, "this Origin is not allowed; see --allow-origin"};
-  }
-  if (!access_.token.empty() && !HasToken(request, access_.token))
+  const bool is_own = is_loopback && access::IsFromOwnPage(request);
+  if (access::IsFromPage(request) && !is_own && !access::IsFromListedPage(access_.origins, request))
+    return edge::HttpRefusal{403, "this Origin is not allowed; see --allow-origin"};
+  if (!access_.token.empty() && !access::MatchesSecret(access::BearerToken(request), access_.token))
     return edge::HttpRefusal{401, "send the server's token as Authorization: Bearer TOKEN"};
   return std::nullopt;
 }

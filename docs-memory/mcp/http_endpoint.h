@@ -20,9 +20,6 @@ struct HttpAccess final {
   std::vector<std::string> origins = {};  // accepted besides the server's own on loopback
 };
 
-// Whether "host" or "host:port" is localhost, 127.0.0.1 or [::1].
-bool IsLoopback(std::string_view authority);
-
 // Borrows `tools` and `offload`, on whose threads the tools run.
 class HttpEndpoint final : public edge::HttpHandler {
  public:

@@ -5,7 +5,7 @@ find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 
 lockstep_library(edge
   SOURCES
-    accept_loop.cc connection_limit.cc memory_budget.cc shared_port.cc
+    accept_loop.cc connection_limit.cc host_names.cc memory_budget.cc shared_port.cc
     grpc/budgeted_room.cc grpc/grpc_budget.cc grpc/grpc_client.cc grpc/grpc_client_session.cc grpc/grpc_connection.cc grpc/grpc_health.cc
     grpc/grpc_message.cc grpc/grpc_metrics.cc grpc/grpc_server.cc grpc/grpc_server_session.cc grpc/grpc_service.cc
     grpc/grpc_types.cc grpc/gzip.cc grpc/http2.cc grpc/http2_session.cc grpc/stream_places.cc
@@ -14,7 +14,7 @@ lockstep_library(edge
     tls/digest.cc tls/signature.cc tls/tls_context.cc tls/tls_issuer.cc tls/tls_network.cc tls/tls_revocation.cc tls/tls_stream.cc
     tls/md5.cc tls/tls_verify.cc
   HEADERS
-    accept_loop.h connection_limit.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
+    accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/edge/host_names.h"
 #include "framework/runtime/movable_stream.h"
 
 namespace lockstep::edge {
@@ -94,10 +95,7 @@ absl::StatusOr<std::unique_ptr<runtime::Listener>> ConnectionLimit::Listen(
 std::unique_ptr<runtime::Stream> ConnectionLimit::Admit(std::unique_ptr<runtime::Stream> stream) {
   FillVacancy();  // moved streams end without notice
   if (within_limit() < max_) return std::make_unique<Counted>(*this, regular_, std::move(stream));
-  const runtime::Address& peer = stream->peer();
-  const bool is_local =
-      peer.starts_with("127.") || peer.starts_with("[::1]:") || peer.starts_with("unix:");
-  Overflow& overflow = is_local ? local_ : remote_;
+  Overflow& overflow = IsOnThisHost(stream->peer()) ? local_ : remote_;
   if (overflow.slots.size() == kOverflowSlots) {
     if (overflow.closing.size() == 2 * kOverflowSlots) {
       NoteDropped(*stream);

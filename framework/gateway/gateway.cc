@@ -142,8 +142,8 @@ HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                 bool may_chunk) {
   if (api_.authorize) {
     AnswerRoom room(server_);
-    const GrpcStatus allowed = GrpcStatus::Of(
-        api_.authorize({facts.method, "", facts.metadata, facts.deadline, facts.peer, room}));
+    const GrpcStatus allowed = api_.authorize(
+        fiber, {facts.method, body, facts.metadata, facts.deadline, facts.peer, room});
     if (!allowed.ok()) {
       CallRecord(method.counts, nullptr).End(allowed.code);
       return ErrorAnswer(allowed);

@@ -22,13 +22,15 @@
 
 namespace lockstep::gateway {
 
+// Decides on a unary call before its body is converted: the message is still JSON. May suspend.
+using Authorizer = edge::GrpcRegistry::Guard;
+
 // What a gateway serves.
 struct Api final {
   JsonSchema schema;
   // The gRPC method that a path calls; "": none. Nothing: the path is not the gateway's.
   std::function<std::optional<std::string_view>(std::string_view path)> method_at;
-  // Optional. Decides on a unary call before its body is converted, so the request has no message.
-  std::function<absl::Status(const edge::GrpcRequest&)> authorize{};
+  Authorizer authorize{};  // may be null
 };
 
 // Whether a unary call came through a Gateway, and so has passed Api::authorize.

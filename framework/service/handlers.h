@@ -20,6 +20,7 @@ class Handlers final {
 
   const Service& service() const { return *service_; }
   uint32_t version() const { return service_->version_; }
+  const ClientLimits& limits() const { return service_->limits_; }
   const Service::HandlerMap& all(Kind kind) const { return service_->handlers_.at(kind); }
   // The handler that applies at `version`, or null.
   const Handler* Find(Kind kind, std::string_view name, uint32_t version = UINT32_MAX) const;

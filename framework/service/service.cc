@@ -56,10 +56,11 @@ gateway::Api JsonApiOf(service::Handlers handlers) {
     if (path.starts_with('/') && std::ranges::count(rpcs, path.substr(1)) > 0) return path;
     return std::nullopt;
   };
-  const auto authorize = [handlers](const edge::GrpcRequest& request) {
+  const auto authorize = [handlers](Fiber&, const edge::GrpcRequest& request) {
     const std::string method(request.method.substr(1));
     const bool is_query = handlers.Find(service::Handlers::Kind::kMethod, method)->is_query;
-    return service::AuthorizeCall(handlers.service(), request, method, is_query);
+    return edge::GrpcStatus::Of(
+        service::AuthorizeCall(handlers.service(), request, method, is_query));
   };
   return {{.descriptors = "", .uses_linked_types = true}, method_at, authorize};
 }

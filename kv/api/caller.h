@@ -12,6 +12,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "framework/access/call.h"
 #include "framework/base/ids.h"
 #include "framework/base/time.h"
 #include "framework/edge/grpc/grpc_service.h"
@@ -31,13 +32,7 @@ class ResponseHeader;
 
 namespace lockstep::kv {
 
-// One call of a client. Borrowed while its method runs.
-struct Call final {
-  Fiber& fiber;
-  const edge::GrpcRequest& request;
-  // Serialized; filled by a method that returns OK. Null if the method streams.
-  std::string* response;
-};
+using access::Call;
 
 // False if the bytes are no such message. The message must be empty.
 bool Parse(std::string_view bytes, google::protobuf::MessageLite& message);

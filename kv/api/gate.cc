@@ -2,8 +2,9 @@
 
 #include <optional>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "kv/api/auth/audit_log.h"
+#include "kv/api/members.h"
 #include "kv/api/quota/space.h"
 #include "kv/api/request_size.h"
 #include "kv/state/auth/auth_refusals.h"
@@ -21,31 +22,6 @@ constexpr size_t kChargedRowBytes = 256;
 constexpr Refusal kReadOnly{GrpcCode::kPermissionDenied,
                             "the system keyspace can only be read: change it with lockstep admin"};
 
-// A stream whose first message the gate has read.
-class PeekedStream final : public edge::GrpcServerStream {
- public:
-  PeekedStream(Fiber& fiber, edge::GrpcServerStream& stream)
-      : stream_(stream), has_first_(stream.Read(fiber, &first_)) {}
-
-  const std::string& first() const { return first_; }
-
-  bool Read(Fiber& fiber, std::string* message) override {
-    if (!std::exchange(has_first_, false)) return stream_.Read(fiber, message);
-    *message = first_;
-    return true;
-  }
-  void Write(Fiber& fiber, absl::string_view message) override { stream_.Write(fiber, message); }
-  size_t queued_bytes() const override { return stream_.queued_bytes(); }
-  void KeepOpen(std::unique_ptr<edge::GrpcStreamKeeper> keeper) override {
-    stream_.KeepOpen(std::move(keeper));
-  }
-
- private:
-  edge::GrpcServerStream& stream_;
-  std::string first_;
-  bool has_first_;
-};
-
 MethodPolicy::Need NeedOf(const edge::GrpcRequest& request, MethodPolicy policy) {
   using enum MethodPolicy::Need;
   if (policy.need == kPermission && request.message.size() > kAnonymousBytesMax) return kUser;
@@ -62,14 +38,17 @@ bool NeedsLeader(const Call& call) {
   return needs_leader.has_value() && *needs_leader == "true";
 }
 
-Gate::Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options, Space* space)
-    : caller_(caller),
-      audit_(audit),
+Gate::Gate(Caller& caller, const ServiceOptions& options, Space* space)
+    : access::Gate(
+          caller.environment(),
+          {.request_bytes = static_cast<int64_t>(options.request_bytes_max),
+           .user_rate = options.user_rate_max,
+           .audit_log = options.has_audit_log},
+          options.keyspace.empty() ? access::kAuditLogFile : "audit-" + options.keyspace + ".log"),
+      caller_(caller),
       space_(space),
       is_read_only_(options.is_read_only),
-      request_bytes_max_(options.request_bytes_max),
-      fields_max_(RequestFieldsMax(options.txn_ops_max)),
-      rates_(options.user_rate_max) {}
+      fields_max_(RequestFieldsMax(options.txn_ops_max)) {}
 
 void Gate::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
   for (const auto& [name, method] : registry.methods()) {
@@ -92,73 +71,45 @@ void Gate::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const vo
   }
 }
 
-void Gate::Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
-                 const std::shared_ptr<const void>& owner) {
-  if (registry.Find(method)->takes_one_message) policy.traits |= MethodPolicy::kOneRequest;
-  const auto unary = [this, owner, method, policy](Fiber& fiber, const edge::GrpcRequest& request,
-                                                   std::string* response,
-                                                   const edge::UnaryHandler& next) {
-    return Serve({fiber, request, response}, method, policy,
-                 [&] { return next(fiber, request, response); });
-  };
-  const auto streaming = [this, owner, method, policy](
-                             Fiber& fiber, const edge::GrpcRequest& request,
-                             edge::GrpcServerStream& stream, const edge::StreamHandler& next) {
-    if (!policy.Has(MethodPolicy::kOneRequest)) {
-      return Serve({fiber, request, nullptr}, method, policy,
-                   [&] { return next(fiber, request, stream); });
-    }
-    // The request comes first: a client could hold it back until it has lost its permission.
-    PeekedStream peeked(fiber, stream);
-    edge::GrpcRequest whole = request;
-    whole.message = peeked.first();
-    return Serve({fiber, whole, nullptr}, method, policy,
-                 [&] { return next(fiber, request, peeked); });
-  };
-  registry.Intercept(method, unary, streaming);
+edge::GrpcStatus Gate::PreviewJson(Fiber& fiber, const edge::GrpcRequest& request) {
+  // A small body is converted first, because etcd reports its mistakes to anybody.
+  if (request.message.size() <= 4 * kAnonymousBytesMax) return {};
+  MethodPolicy policy =
+      PolicyOf(std::string(request.method)).value_or(MethodPolicy{Need::kPermission});
+  // etcd's limits count the bytes of the converted message.
+  policy.traits &= ~unsigned{MethodPolicy::kSized | MethodPolicy::kCharged};
+  policy.traits |= MethodPolicy::kRawBytes;
+  return Preview(fiber, request, policy);
 }
 
-edge::GrpcStatus Gate::Serve(const Call& call, std::string_view method, MethodPolicy policy,
-                             absl::FunctionRef<edge::GrpcStatus()> serve) {
-  const std::string_view message(call.request.message.data(), call.request.message.size());
-  const bool is_txn = policy.Has(MethodPolicy::kNestsTxns);
-  if (!policy.Has(MethodPolicy::kRawBytes) && HasMoreFieldsThan(fields_max_, message, is_txn)) {
-    // The audit log must not parse it either.
-    edge::GrpcRequest unread = call.request;
-    unread.message = {};
-    return Noted({call.fiber, unread, nullptr}, method,
-                 [&] { return ToGrpcStatus(is_txn ? kTooManyOps : kRequestTooLarge); });
-  }
-  return Noted(call, method, [&] {
-    edge::GrpcStatus passed = Pass(call, policy);
-    return passed.ok() ? serve() : passed;
-  });
+bool Gate::HasTooManyFields(std::string_view message, MethodPolicy policy) const {
+  return !policy.Has(MethodPolicy::kRawBytes) &&
+         HasMoreFieldsThan(fields_max_, message, policy.Has(MethodPolicy::kNestsTxns));
 }
 
-edge::GrpcStatus Gate::Pass(const Call& call, MethodPolicy policy) {
+edge::GrpcStatus Gate::Screen(const Call& call, MethodPolicy policy) {
+  if (HasTooManyFields(call.message(), policy))
+    return ToGrpcStatus(policy.Has(MethodPolicy::kNestsTxns) ? kTooManyOps : kRequestTooLarge);
   if (is_read_only_ && !policy.Has(MethodPolicy::kInReadOnly)) return ToGrpcStatus(kReadOnly);
   if (NeedsLeader(call) && !HasLeader(call.fiber)) return ToGrpcStatus(kNoLeader);
-  if (rates_.is_on()) {
-    if (edge::GrpcStatus counted = Count(call); !counted.ok()) return counted;
-  }
-  const size_t bytes = call.request.message.size();
-  if (policy.Has(MethodPolicy::kSized) && bytes > request_bytes_max_)
-    return ToGrpcStatus(kRequestTooLarge);
+  return {};
+}
+
+edge::GrpcStatus Gate::Authorize(const Call& call, MethodPolicy policy) {
   const Need need = NeedOf(call.request, policy);
   if (need != Need::kNobody && need != Need::kPermission) {
     if (edge::GrpcStatus admitted = Admit(call, need); !admitted.ok()) return admitted;
   }
   if (space_ == nullptr || !policy.Has(MethodPolicy::kCharged)) return {};
-  return space_->Admit(call, kChargedRowBytes + bytes);
+  return space_->Admit(call, kChargedRowBytes + call.message().size());
 }
 
 bool Gate::PassesLocally(const Call& call, MethodPolicy policy) const {
   if (is_read_only_ && !policy.Has(MethodPolicy::kInReadOnly)) return false;
-  if (rates_.is_on() || policy.Has(MethodPolicy::kSized) || policy.Has(MethodPolicy::kCharged))
+  if (has_rate_limit() || policy.Has(MethodPolicy::kSized) || policy.Has(MethodPolicy::kCharged))
     return false;
-  const std::string_view message(call.request.message.data(), call.request.message.size());
   return NeedOf(call.request, policy) == Need::kPermission &&
-         !HasMoreFieldsThan(fields_max_, message, policy.Has(MethodPolicy::kNestsTxns));
+         !HasTooManyFields(call.message(), policy);
 }
 
 edge::GrpcStatus Gate::Admit(const Call& call, Need need) {
@@ -176,23 +127,39 @@ edge::GrpcStatus Gate::Admit(const Call& call, Need need) {
   return reply.ok() || !is_refused ? edge::GrpcStatus() : reply.status();
 }
 
-edge::GrpcStatus Gate::Count(const Call& call) {
+std::string Gate::UserOf(Fiber& fiber, const Credentials& credentials, const std::string&) {
+  Identities& identities = caller_.identities();
+  // A call that is refused early has not told this member that authentication is enabled.
+  if (!credentials.token.empty() && !identities.facts().is_on) identities.Refresh(fiber);
   Identity identity;
-  const MonoTime deadline = Caller::LocalDeadline(call.fiber);
-  // (Whoever is no user is refused when the call is judged.)
-  const edge::GrpcStatus known =
-      caller_.identities().Recognize(call.fiber, call.request, deadline, &identity);
-  if (!known.ok() || !identity.is_known() || rates_.Take(identity.user, call.fiber.now())) {
-    return {};
-  }
+  identities.Recognize(fiber, credentials, Caller::LocalDeadline(fiber), &identity);
+  return identity.user;
+}
+
+edge::GrpcStatus Gate::TooManyRequests() const {
   return {edge::GrpcCode::kResourceExhausted,
           absl::StrCat(std::string(kTooManyRequests.text),
                        ": this user may make no more (--user-rate-limit)")};
 }
 
-edge::GrpcStatus Gate::Noted(const Call& call, std::string_view method,
-                             absl::FunctionRef<edge::GrpcStatus()> serve) {
-  return audit_ == nullptr ? serve() : audit_->Serve(call, method, serve);
+std::string Gate::Summarize(std::string_view method, std::string_view message) {
+  if (HasTooManyFields(message, PolicyOf(method).value_or(MethodPolicy()))) return "";
+  if (!summary_) summary_.emplace();
+  return summary_->Of(method, message, access::kAuditedRequestBytesMax);
+}
+
+// The framework's methods answer OK, and have the refusal in their response.
+edge::GrpcStatus Gate::RefusalIn(const Call& call) const {
+  if (absl::StartsWith(call.request.method, "/lockstep.Group/Propose"))
+    return Reply(*call.response).status();
+  if (call.request.method != "/lockstep.Group/ChangeMembers") return {};
+  const auto refusal = replica::DecodeRefusal(*call.response);
+  const Verdict verdict = refusal ? VerdictOf(*refusal) : nullptr;
+  return verdict == nullptr ? edge::GrpcStatus() : ToGrpcStatus(*verdict);
+}
+
+bool Gate::LacksPermission(const edge::GrpcStatus& status) const {
+  return access::Gate::LacksPermission(status) || status.message == kUserEmpty.text;
 }
 
 bool Gate::HasLeader(Fiber& fiber) {

@@ -1,39 +1,36 @@
 // Gate: where the methods of all services are registered, and what every call passes.
 //
-// What holds for every call stands in Gate::Pass and nowhere else: who may call and how much
-// (authentication, limits). What a user may do to keys is the state machine's to say.
+// It gives access::Gate etcd's users and error texts. What a user may do to keys is the state
+// machine's to say.
 #ifndef LOCKSTEP_KV_API_GATE_H_
 #define LOCKSTEP_KV_API_GATE_H_
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
+#include "framework/access/gate.h"
 #include "framework/edge/grpc/grpc_service.h"
-#include "kv/api/auth/user_rates.h"
 #include "kv/api/caller.h"
 #include "kv/api/errors.h"
 #include "kv/api/method_policy.h"
+#include "kv/gateway/request_summary.h"
 
 namespace lockstep::kv {
 
-class AuditLog;
 class Space;
 
 // etcd's clients say so when they would rather ask another member than wait here.
 bool NeedsLeader(const Call& call);
 
-// Borrows the caller, the audit log and the space (null: there is none), and the services. Complete
-// before Register.
-class Gate final {
+// Borrows the caller, the space (null: there is none), and the services. Complete before Register.
+class Gate final : public access::Gate {
  public:
-  Gate(Caller& caller, AuditLog* audit, const ServiceOptions& options, Space* space = nullptr);
-  Gate(const Gate&) = delete;
-  Gate& operator=(const Gate&) = delete;
+  Gate(Caller& caller, const ServiceOptions& options, Space* space = nullptr);
 
   // `name`: "/package.Service/Method". The method is called with the request parsed; one that is
   // malformed is refused.
@@ -70,8 +67,8 @@ class Gate final {
   // Whether the guards would let the call through without asking the group, provided that the node
   // knows a leader.
   bool PassesLocally(const Call& call, MethodPolicy policy) const;
-  // For refusals within a stream. Null: there is none.
-  AuditLog* audit() { return audit_; }
+  // For gateway::Api::authorize.
+  edge::GrpcStatus PreviewJson(Fiber& fiber, const edge::GrpcRequest& request);
 
  private:
   using Method = std::function<edge::GrpcStatus(const Call&)>;
@@ -80,27 +77,27 @@ class Gate final {
 
   using Need = MethodPolicy::Need;
 
-  void Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
-             const std::shared_ptr<const void>& owner);
-  // Runs the guards, then the method, and audits the result. Suspends.
-  edge::GrpcStatus Serve(const Call& call, std::string_view method, MethodPolicy policy,
-                         absl::FunctionRef<edge::GrpcStatus()> serve);
-  // What speaks against the call before its method runs. Suspends.
-  edge::GrpcStatus Pass(const Call& call, MethodPolicy policy);
+  Credentials CredentialsOf(const edge::GrpcRequest& request) const override {
+    return EtcdCredentials(request);
+  }
+  std::string UserOf(Fiber& fiber, const Credentials& credentials, const std::string&) override;
+  edge::GrpcStatus Screen(const Call& call, MethodPolicy policy) override;
+  edge::GrpcStatus Authorize(const Call& call, MethodPolicy policy) override;
+  edge::GrpcStatus TooManyRequests() const override;
+  edge::GrpcStatus TooLarge(size_t) const override { return ToGrpcStatus(kRequestTooLarge); }
+  std::string Summarize(std::string_view method, std::string_view message) override;
+  edge::GrpcStatus RefusalIn(const Call& call) const override;
+  bool LacksPermission(const edge::GrpcStatus& status) const override;
+
   edge::GrpcStatus Admit(const Call& call, Need need);
-  // OK: the user, if there is one, has not asked too often.
-  edge::GrpcStatus Count(const Call& call);
-  edge::GrpcStatus Noted(const Call& call, std::string_view method,
-                         absl::FunctionRef<edge::GrpcStatus()> serve);
+  bool HasTooManyFields(std::string_view message, MethodPolicy policy) const;
   bool HasLeader(Fiber& fiber);
 
   Caller& caller_;
-  AuditLog* const audit_;
   Space* const space_;
   const bool is_read_only_;
-  const size_t request_bytes_max_;
   const size_t fields_max_;
-  UserRates rates_;
+  std::optional<RequestSummary> summary_;  // from its first use on
   std::vector<std::pair<std::string, Method>> methods_;
   std::vector<std::pair<std::string, StreamingMethod>> streaming_;
 };

@@ -20,10 +20,6 @@ inline constexpr Id kM312WatchPromisesTooMuch{312};
 inline constexpr Id kM315PreviousOfSameRevision{315};
 // A watch that has ended still counts as one of its client's.
 inline constexpr Id kM362EndedWatchCounts{362};
-// Requests that are refused for a user's rate count towards it.
-inline constexpr Id kM363RefusedRequestCounts{363};
-// The audit log is written and not synced.
-inline constexpr Id kM364AuditLogNotSynced{364};
 // A user is refused space for what this member knew a moment ago.
 inline constexpr Id kM371SpaceNotMeasuredAnew{371};
 // A client thread keeps the permissions of an earlier view.

@@ -5,11 +5,9 @@ namespace lockstep::kv {
 Services::Services(replica::GroupClient& group, runtime::Environment& environment,
                    ClusterId cluster, const ServiceOptions& options)
     : caller_(group, environment, cluster, options),
-      audit_(options.has_audit_log ? std::make_unique<AuditLog>(caller_, options.keyspace)
-                                   : nullptr),
       space_(caller_, options),
       user_quota_(caller_, options.user_space_max),
-      gate_(caller_, audit_.get(), options, &space_),
+      gate_(caller_, options, &space_),
       kv_(caller_, space_, user_quota_, options),
       maintenance_(caller_, space_, options),
       cluster_(caller_, options),

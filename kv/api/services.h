@@ -9,7 +9,6 @@
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"
-#include "kv/api/auth/audit_log.h"
 #include "kv/api/auth/auth_service.h"
 #include "kv/api/caller.h"
 #include "kv/api/cluster_service.h"
@@ -55,10 +54,10 @@ class Services final {
   // The latest of each client thread.
   std::map<ShardId, ThreadReport>& thread_reports() { return thread_reports_; }
   Space& space() { return space_; }
+  Gate& gate() { return gate_; }
 
  private:
   Caller caller_;
-  std::unique_ptr<AuditLog> audit_;  // null: there is none
   Space space_;
   UserQuota user_quota_;
   Gate gate_;

@@ -4,22 +4,14 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "framework/edge/tls/digest.h"
+#include "framework/access/credentials.h"
+#include "framework/edge/host_names.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_service.h"
 
 namespace lockstep::server {
 namespace {
-
-bool HasToken(absl::string_view authorization, const std::string& token) {
-  constexpr absl::string_view kScheme = "Bearer ";
-  if (token.empty() || !absl::StartsWithIgnoreCase(authorization, kScheme)) return false;
-  // Comparing hashes also hides the token's length.
-  return edge::AreEqualSecrets(edge::Sha256(std::string(authorization.substr(kScheme.size()))),
-                               edge::Sha256(token));
-}
 
 void GuardGroup(const AdminAccess& access, decltype(replica::GroupOptions::add_services)& add) {
   add = [access, add_own = std::move(add)](edge::GrpcRegistry& registry,
@@ -37,20 +29,16 @@ void GuardGroup(const AdminAccess& access, decltype(replica::GroupOptions::add_s
 
 }  // namespace
 
-bool IsOnThisHost(const runtime::Address& address) {
-  return address.starts_with("127.") || address.starts_with("[::1]:") ||
-         address.starts_with("localhost:") || address.starts_with("unix:");
-}
-
 absl::Status AdminAccess::Check(const runtime::Address& peer, absl::string_view authorization,
                                 absl::string_view common_name) const {
   if (token.empty() && common_names.empty()) {
-    if (IsOnThisHost(peer)) return absl::OkStatus();
+    if (edge::IsOnThisHost(peer)) return absl::OkStatus();
     return absl::PermissionDeniedError(
         "this member accepts admin calls only over loopback or a Unix socket: start it with "
         "--admin-token-file or --admin-cert-cn");
   }
-  if (HasToken(authorization, token)) return absl::OkStatus();
+  if (access::MatchesSecret(std::string(access::BearerToken(authorization)), token))
+    return absl::OkStatus();
   if (!common_name.empty() && std::ranges::count(common_names, std::string(common_name)) > 0)
     return absl::OkStatus();
   return absl::UnauthenticatedError(token.empty()
@@ -67,11 +55,8 @@ void GuardAdminMethods(const AdminAccess& access, replica::NodeOptions& options)
   options.backup.authorize_http =
       [token = access.token](
           Fiber&, const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
-    if (HasToken(std::string(request.headers.Find("Authorization").value_or("")), token))
-      return std::nullopt;
-    edge::HttpResponse refusal = edge::PlainText(401, "the admin token is missing or wrong\n");
-    refusal.headers.Add("WWW-Authenticate", "Bearer");
-    return refusal;
+    if (access::MatchesSecret(access::BearerToken(request), token)) return std::nullopt;
+    return access::Unauthorized("the admin token is missing or wrong\n");
   };
 }
 

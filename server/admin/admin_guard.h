@@ -21,9 +21,6 @@ struct AdminAccess final {
                      absl::string_view common_name) const;
 };
 
-// Whether it is a Unix socket or on the loopback interface.
-bool IsOnThisHost(const runtime::Address& address);
-
 // Guards the admin methods of all fixed groups. The service's own guards apply as well.
 void GuardAdminMethods(const AdminAccess& access, replica::NodeOptions& options);
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/access/audit_chain.h"
+#include "framework/access/audit_log.h"
 #include "framework/base/status_macros.h"
-#include "kv/api/auth/audit_chain.h"
-#include "kv/api/auth/audit_log.h"
 
 namespace lockstep::kv {
 namespace {
@@ -16,7 +16,7 @@ namespace {
 using sim::FaultClass;
 
 absl::StatusOr<std::string> ReadAuditLog(Fiber& fiber, runtime::Disk& disk) {
-  const auto file = disk.Open(fiber, kAuditLogFile, runtime::OpenMode::kRead);
+  const auto file = disk.Open(fiber, access::kAuditLogFile, runtime::OpenMode::kRead);
   if (absl::IsNotFound(file.status())) return std::string();
   RETURN_IF_ERROR(file.status());
   ASSIGN_OR_RETURN(const uint64_t size, (*file)->Size(fiber));
@@ -66,7 +66,7 @@ void AuditMonitor::Judge(const runtime::Address& member, const std::string& file
   // What does not follow may be what is left of the last write, which nobody was told of. Later
   // lines take its place.
   uint64_t lines = 0;
-  AuditChain chain;
+  access::AuditChain chain;
   std::string_view rest = file;
   for (size_t end = rest.find('\n'); end != std::string_view::npos; end = rest.find('\n')) {
     if (!chain.Follow(rest.substr(0, end))) break;

@@ -1,5 +1,6 @@
 #include "workloads/simulator/mutant_table.h"
 
+#include "framework/access/mutants.h"
 #include "framework/edge/mutants.h"
 #include "framework/log/mutants.h"
 #include "framework/members/mutants.h"

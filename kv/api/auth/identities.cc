@@ -4,7 +4,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/tls/digest.h"
 #include "framework/node/timeouts.h"
@@ -22,11 +21,10 @@ constexpr size_t kInstanceBytes = 8;
 
 }  // namespace
 
-// As etcd's clients send it, and as its HTTP gateway does.
-Credentials Credentials::Of(const edge::GrpcRequest& request) {
+Credentials EtcdCredentials(const edge::GrpcRequest& request) {
   auto token = request.metadata.Find("token");
   if (!token) token = request.metadata.Find("authorization");
-  return {absl::StripPrefix(token.value_or(absl::string_view()), "Bearer "), request.client_name};
+  return {token ? access::BearerToken(*token, *token) : absl::string_view(), request.client_name};
 }
 
 bool Identities::Refresh(Fiber& fiber) {

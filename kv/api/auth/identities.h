@@ -13,6 +13,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "framework/access/credentials.h"
 #include "framework/base/time.h"
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/fiber/scheduler.h"
@@ -36,13 +37,9 @@ struct Identity final {
   Actor actor() const { return is_known() ? Actor::User(user, revision) : Actor(); }
 };
 
-// What a client shows to prove who it is. A view.
-struct Credentials final {
-  static Credentials Of(const edge::GrpcRequest& request);
-
-  absl::string_view token;        // "": none
-  absl::string_view client_name;  // that its certificate proves; "": none
-};
+using access::Credentials;
+// As etcd's clients send them, and as its HTTP gateway does.
+Credentials EtcdCredentials(const edge::GrpcRequest& request);
 
 // Borrows the group's client and the environment. Methods with a Fiber suspend.
 class Identities final {
@@ -63,7 +60,7 @@ class Identities final {
                              Identity* identity) {
     *identity = {};
     if (!facts_.is_on) return {};
-    return Recognize(fiber, Credentials::Of(request), deadline, identity);
+    return Recognize(fiber, EtcdCredentials(request), deadline, identity);
   }
   edge::GrpcStatus Recognize(Fiber& fiber, const Credentials& credentials, MonoTime deadline,
                              Identity* identity);

@@ -99,7 +99,7 @@ GrpcStatus LeaseService::LeaseRevoke(const Call& call) {
 }
 
 GrpcStatus LeaseService::LeaseKeepAlive(const Call& call, edge::GrpcServerStream& stream) {
-  const Credentials asker = Credentials::Of(call.request);
+  const Credentials asker = EtcdCredentials(call.request);
   if (!NeedsLeader(call)) return KeepAlive(call.fiber, asker, stream);
   GrpcStatus ended = ToGrpcStatus(kNoLeader);
   fiber::Event is_over;

@@ -64,7 +64,7 @@ bool UserQuota::Recognize(const Call& call, Identity* identity) {
   };
   if (is_known()) return true;
   // A member that has just started finds out by whoever shows something.
-  const Credentials shown = Credentials::Of(call.request);
+  const Credentials shown = EtcdCredentials(call.request);
   if (shown.token.empty() && shown.client_name.empty()) return false;
   return identities.Refresh(call.fiber) && is_known();
 }

@@ -35,7 +35,7 @@ class KvThreadService final : public replica::ThreadService {
       : on_shard_(on_shard),
         group_(context.environment, context.directory, context.group),
         caller_(group_, context.environment, options.cluster, options.service),
-        gate_(caller_, nullptr, options.service),
+        gate_(caller_, options.service),
         reads_(context, options, caller_, gate_),
         watch_(caller_, options.cluster, options.service) {
     caller_.SetReadShortcut(std::bind_front(&KvThreadService::MayStillWatch, this));
@@ -99,9 +99,10 @@ void ServeOnClientThreads(edge::GrpcRegistry& registry, Services& services, Thre
   if (options.service.user_rate_max > 0) return;
   options.service.current_quota_bytes = nullptr;
   options.service.on_snapshot = nullptr;
+  const bool has_audit_log = std::exchange(options.service.has_audit_log, false);
   const auto factory = std::make_shared<KvThreadFactory>(options, &services);
   registry.ServeOnClientThreads(kThreadRangeMethod, factory);
-  if (options.service.has_audit_log) return;
+  if (has_audit_log) return;
   registry.ServeOnClientThreads(kThreadTxnMethod, factory);
   registry.ServeOnClientThreads("/etcdserverpb.Watch/Watch", factory);
 }

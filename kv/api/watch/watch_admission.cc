@@ -4,13 +4,13 @@
 #include <string>
 #include <utility>
 
-#include "kv/api/auth/audit_log.h"
+#include "kv/api/gate.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
 
 WatchAdmission AdmitReaders(Caller& caller, const edge::GrpcRequest& request) {
-  const Credentials shown = Credentials::Of(request);
+  const Credentials shown = EtcdCredentials(request);
   return [&caller, token = std::string(shown.token), client = std::string(shown.client_name),
           proven = std::make_shared<Identity>()](Fiber& fiber, const WatchWish& wish,
                                                  bool is_running) {
@@ -21,10 +21,10 @@ WatchAdmission AdmitReaders(Caller& caller, const edge::GrpcRequest& request) {
   };
 }
 
-WatchAdmission AuditRefusals(AuditLog& audit, const edge::GrpcRequest& request,
+WatchAdmission AuditRefusals(Gate& gate, const edge::GrpcRequest& request,
                              WatchAdmission admission) {
-  const Credentials shown = Credentials::Of(request);
-  return [&audit, admission = std::move(admission), peer = request.peer,
+  const Credentials shown = EtcdCredentials(request);
+  return [&gate, admission = std::move(admission), peer = request.peer,
           token = std::string(shown.token), client = std::string(shown.client_name)](
              Fiber& fiber, const WatchWish& wish, bool is_running) {
     edge::GrpcStatus admitted = admission(fiber, wish, is_running);
@@ -32,8 +32,8 @@ WatchAdmission AuditRefusals(AuditLog& audit, const edge::GrpcRequest& request,
     etcdserverpb::WatchRequest watch;
     watch.mutable_create_request()->set_key(wish.key);
     watch.mutable_create_request()->set_range_end(wish.range_end);
-    audit.NoteRefusal(fiber, "/etcdserverpb.Watch/Watch", watch.SerializeAsString(), peer,
-                      {token, client}, admitted);
+    gate.NoteRefusal(fiber, "/etcdserverpb.Watch/Watch", watch.SerializeAsString(), peer,
+                     {token, client}, admitted);
     return admitted;
   };
 }

@@ -8,13 +8,13 @@
 
 namespace lockstep::kv {
 
-class AuditLog;
+class Gate;
 
 // Of whoever has made the request. A token that runs out opens no new watch and ends none: what it
 // has proved is true as long as the user has that password. Borrows the caller.
 WatchAdmission AdmitReaders(Caller& caller, const edge::GrpcRequest& request);
 // Decides as `admission` does, and notes each watch that it refuses or ends. Borrows the log.
-WatchAdmission AuditRefusals(AuditLog& audit, const edge::GrpcRequest& request,
+WatchAdmission AuditRefusals(Gate& gate, const edge::GrpcRequest& request,
                              WatchAdmission admission);
 
 }  // namespace lockstep::kv

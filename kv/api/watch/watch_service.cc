@@ -14,7 +14,7 @@ WatchService::WatchService(Caller& caller, ClusterId cluster, const ServiceOptio
             options.watch_limits}) {}
 
 void WatchService::AddTo(Gate& gate) {
-  audit_ = gate.audit();
+  gate_ = &gate;
   gate.AddStreaming("/etcdserverpb.Watch/Watch", this, &WatchService::Watch);
 }
 
@@ -22,8 +22,8 @@ edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& s
   WatchStreamOptions options;
   options.needs_leader = NeedsLeader(call);
   options.admission = AdmitReaders(caller_, call.request);
-  if (audit_ != nullptr)
-    options.admission = AuditRefusals(*audit_, call.request, std::move(options.admission));
+  if (gate_->has_audit_log())
+    options.admission = AuditRefusals(*gate_, call.request, std::move(options.admission));
   options.fragment_bytes = fragment_bytes_;
   options.client = call.request.peer;
   stream.KeepOpen(hub_.Open(std::move(options)));

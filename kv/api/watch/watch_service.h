@@ -25,7 +25,7 @@ class WatchService final {
   edge::GrpcStatus Watch(const Call& call, edge::GrpcServerStream& stream);
 
   Caller& caller_;
-  AuditLog* audit_ = nullptr;
+  Gate* gate_ = nullptr;
   size_t fragment_bytes_;
   WatchHub hub_;
 };

@@ -3,6 +3,7 @@
 
 #include "docs-memory/mcp/http_endpoint.h"
 #include "docs-memory/mcp/server.h"
+#include "framework/edge/host_names.h"
 #include "tests/docs-memory/command/command_test.h"
 
 namespace lockstep::docs::mcp {
@@ -76,9 +77,10 @@ TEST_F(McpTest, LimitsTheRate) {
 
 TEST(McpHttp, KnowsLoopbackNames) {
   for (const char* name : {"LocalHost", "127.0.0.1:80", "[::1]", "[::1]:8"})
-    EXPECT_TRUE(IsLoopback(name)) << name;
-  for (const char* name : {"", ":80", "0.0.0.0:80", "localhost.example", "localhost:80@example"})
-    EXPECT_FALSE(IsLoopback(name)) << name;
+    EXPECT_TRUE(edge::IsLoopback(name)) << name;
+  for (const char* name :
+       {"", ":80", "0.0.0.0:80", "localhost.example", "127.example:80", "localhost:80@example"})
+    EXPECT_FALSE(edge::IsLoopback(name)) << name;
 }
 
 }  // namespace

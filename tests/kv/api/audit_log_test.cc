@@ -1,5 +1,5 @@
 // Who has changed what, as a file that nobody changes unnoticed.
-#include "kv/api/auth/audit_log.h"
+#include "framework/access/audit_log.h"
 
 #include <gtest/gtest.h>
 
@@ -8,12 +8,14 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "kv/api/auth/audit_chain.h"
+#include "framework/access/audit_chain.h"
 #include "tests/framework/log/memory_disk.h"
 #include "tests/kv/api/service_testing.h"
 
 namespace lockstep::kv {
 namespace {
+
+using access::AuditChain, access::FindAuditEnd, access::kAuditLogFile;
 
 std::vector<std::string> Sealed(int lines) {
   AuditChain chain;

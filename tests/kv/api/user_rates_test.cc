@@ -1,9 +1,11 @@
-#include "kv/api/auth/user_rates.h"
+#include "framework/access/user_rates.h"
 
 #include <gtest/gtest.h>
 
 namespace lockstep::kv {
 namespace {
+
+using access::UserRates;
 
 int Taken(UserRates& rates, const std::string& user, MonoTime now, int asked) {
   int taken = 0;

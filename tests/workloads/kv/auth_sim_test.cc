@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "framework/access/mutants.h"
 #include "framework/base/mutant_on.h"
 #include "kv/api/mutants.h"
 #include "kv/state/mutants.h"

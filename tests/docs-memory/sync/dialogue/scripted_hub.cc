@@ -108,7 +108,7 @@ void ScriptedHub::AddMachineCommands() {
 
 void ScriptedHub::Serve(std::string origins) {
   HubServiceOptions options{.admin_token_hash = TokenHash("root")};
-  while (!origins.empty()) options.cors_origins.push_back(TakeWord(origins));
+  while (!origins.empty()) options.limits.origins.push_back(TakeWord(origins));
   replica::NodeOptions node;
   ConfigureHub(node, options);
   CHECK(node.make_machine() != nullptr);

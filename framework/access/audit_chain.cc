@@ -1,4 +1,4 @@
-#include "kv/api/auth/audit_chain.h"
+#include "framework/access/audit_chain.h"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/edge/tls/digest.h"
 
-namespace lockstep::kv {
+namespace lockstep::access {
 namespace {
 
 constexpr std::string_view kName = ",\"hash\":\"";
@@ -73,4 +73,4 @@ std::optional<AuditEnd> FindAuditEnd(std::string_view tail, bool is_whole, size_
   return end;
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::access

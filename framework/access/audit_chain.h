@@ -4,15 +4,15 @@
 //
 // So nobody changes, removes or inserts a line, or cuts off the beginning, without changing the
 // last hash. Whoever keeps that elsewhere can tell.
-#ifndef LOCKSTEP_KV_API_AUTH_AUDIT_CHAIN_H_
-#define LOCKSTEP_KV_API_AUTH_AUDIT_CHAIN_H_
+#ifndef LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_CHAIN_H_
+#define LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_CHAIN_H_
 
 #include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
 
-namespace lockstep::kv {
+namespace lockstep::access {
 
 // A value: how far the chain has come.
 class AuditChain final {
@@ -45,6 +45,6 @@ struct AuditEnd final {
 // were changed: they stay, for whoever verifies the file. Nothing: there is no line.
 std::optional<AuditEnd> FindAuditEnd(std::string_view tail, bool is_whole, size_t write_bytes_max);
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::access
 
-#endif  // LOCKSTEP_KV_API_AUTH_AUDIT_CHAIN_H_
+#endif  // LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_CHAIN_H_

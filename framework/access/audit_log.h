@@ -1,64 +1,57 @@
 // AuditLog: who has asked this member to change what, in a file of its data directory.
-#ifndef LOCKSTEP_KV_API_AUTH_AUDIT_LOG_H_
-#define LOCKSTEP_KV_API_AUTH_AUDIT_LOG_H_
+#ifndef LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_LOG_H_
+#define LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_LOG_H_
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "framework/access/audit_chain.h"
 #include "framework/edge/grpc/grpc_types.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/disk.h"
-#include "kv/api/auth/audit_chain.h"
-#include "kv/api/caller.h"
-#include "kv/gateway/request_summary.h"
+#include "framework/runtime/environment.h"
 
-namespace lockstep::kv {
+namespace lockstep::access {
 
 inline constexpr char kAuditLogFile[] = "audit.log";
 
-// Borrows the caller.
+// A request that is longer as JSON is truncated.
+inline constexpr size_t kAuditedRequestBytesMax = size_t{64} * 1024;
+
+// Borrows the environment.
 class AuditLog final {
  public:
-  // `keyspace`: "" for the main one; the others have the file audit-NAME.log.
-  explicit AuditLog(Caller& caller, const std::string& keyspace = "");
-  AuditLog(const AuditLog&) = delete;
-  AuditLog& operator=(const AuditLog&) = delete;
-
-  // Has the call served and notes what came of it, unless it read something that it was allowed to
-  // read; also if the client gives it up, as it may have been carried out. Suspends until the line
-  // is on the disk; while the disk takes none, lines wait and calls do not.
-  edge::GrpcStatus Serve(const Call& call, std::string_view method,
-                         absl::FunctionRef<edge::GrpcStatus()> serve);
-  // Notes one message of an open stream, if it was refused for lack of permission. Suspends, but
-  // does not wait for the disk.
-  void NoteRefusal(Fiber& fiber, std::string_view method, std::string_view message,
-                   const std::string& peer, const Credentials& credentials,
-                   const edge::GrpcStatus& status);
-
- private:
-  // What is told of a call.
+  // What is told of a call. Copies, because the message of a call that is given up goes first.
   struct Asked final {
     std::string method;
     std::string request;  // as JSON; "": there is nothing to show
     std::string peer;
-    std::string token;
-    std::string client_name;
-    std::string user{};  // "": to be found by the two above
+    std::function<std::string(Fiber&)> find_user;
+    std::string user{};  // "": not found yet
   };
 
-  std::string UserOf(Fiber& fiber, const Asked& asked);
+  AuditLog(runtime::Environment& environment, std::string path);
+  AuditLog(const AuditLog&) = delete;
+  AuditLog& operator=(const AuditLog&) = delete;
+
+  // Has the call served and notes the result that `serve` stores. If the client gives it up, notes
+  // `status`. Suspends until the line is on the disk, or until the deadline; while the disk takes
+  // none, lines wait and calls do not.
+  void Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStatus status,
+            absl::FunctionRef<void(edge::GrpcStatus&)> serve);
+
+ private:
   void Add(std::string line);
   // Of what waits, if that is too much.
   void DropOldest();
   std::string LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status);
-  // The request as JSON, without values and passwords.
-  std::string RequestOf(std::string_view method, std::string_view bytes);
   // Writes what waits, for ever.
   void Run(Fiber& fiber);
   absl::Status Write(Fiber& fiber);
@@ -67,9 +60,8 @@ class AuditLog final {
   absl::Status Open(Fiber& fiber);
   absl::Status FindEnd(Fiber& fiber, runtime::File& file);
 
-  Caller& caller_;
+  runtime::Environment& environment_;
   const std::string path_;
-  RequestSummary summary_;
   std::unique_ptr<runtime::File> file_;  // null: to be opened
   bool has_end_ = false;                 // the next two are known
   uint64_t end_ = 0;
@@ -85,6 +77,6 @@ class AuditLog final {
   fiber::Scope scope_;
 };
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::access
 
-#endif  // LOCKSTEP_KV_API_AUTH_AUDIT_LOG_H_
+#endif  // LOCKSTEP_FRAMEWORK_ACCESS_AUDIT_LOG_H_

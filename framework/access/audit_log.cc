@@ -1,4 +1,4 @@
-#include "kv/api/auth/audit_log.h"
+#include "framework/access/audit_log.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,46 +7,22 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "framework/access/mutants.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
-#include "kv/api/errors.h"
-#include "kv/api/members.h"
-#include "kv/api/method_policy.h"
-#include "kv/api/mutants.h"
-#include "kv/state/auth/auth_refusals.h"
 
-namespace lockstep::kv {
+namespace lockstep::access {
 namespace {
 
 constexpr limits::TunableCap kAuditBatchCap{"audit.batch_bytes", 1, 1024};
 // Lines that wait while the disk takes none; older ones are lost then.
 constexpr size_t kLinesWaitingMax = 10'000;
 constexpr Duration kWriteAgainPause = Seconds(1);
-// A request that is longer as JSON is truncated.
-constexpr size_t kRequestBytesMax = size_t{64} * 1024;
 constexpr size_t kTextBytesMax = 1024;  // of a name or an error
-constexpr size_t kLineBytesMax = 2 * kRequestBytesMax;
+constexpr size_t kLineBytesMax = 2 * kAuditedRequestBytesMax;
 // Of one write, so that a start knows what may be torn. The last line may go beyond it.
 constexpr size_t kWriteBytesMax = 2 * kLineBytesMax;
-
-constexpr std::string_view kRawPropose = "/lockstep.Group/Propose";
-
-bool LacksRights(const edge::GrpcStatus& status) {
-  return status.code == edge::GrpcCode::kPermissionDenied ||
-         status.code == edge::GrpcCode::kUnauthenticated || status.message == kUserEmpty.text;
-}
-
-// The framework's methods answer OK, and have the refusal in their response.
-edge::GrpcStatus ResultOf(const Call& call, std::string_view method,
-                          const edge::GrpcStatus& status) {
-  if (!status.ok()) return status;
-  if (method.starts_with(kRawPropose)) return Reply(*call.response).status();
-  if (method != "/lockstep.Group/ChangeMembers") return status;
-  const auto refusal = replica::DecodeRefusal(*call.response);
-  const Verdict verdict = refusal ? VerdictOf(*refusal) : nullptr;
-  return verdict == nullptr ? status : ToGrpcStatus(*verdict);
-}
 
 void AppendAuditText(std::string& line, const char* name, std::string_view text) {
   // Cut between two characters: UTF-8 continuation bytes are 10xxxxxx.
@@ -58,53 +34,25 @@ void AppendAuditText(std::string& line, const char* name, std::string_view text)
 
 }  // namespace
 
-AuditLog::AuditLog(Caller& caller, const std::string& keyspace)
-    : caller_(caller),
-      path_(keyspace.empty() ? kAuditLogFile : "audit-" + keyspace + ".log"),
-      scope_(caller.environment().scheduler) {
+AuditLog::AuditLog(runtime::Environment& environment, std::string path)
+    : environment_(environment), path_(std::move(path)), scope_(environment.scheduler) {
   scope_.Spawn("kv.audit_log", [this](Fiber& fiber) { Run(fiber); });
 }
 
-edge::GrpcStatus AuditLog::Serve(const Call& call, std::string_view method,
-                                 absl::FunctionRef<edge::GrpcStatus()> serve) {
-  const edge::GrpcRequest& request = call.request;
-  const bool is_always_noted =
-      PolicyOf(method).value_or(MethodPolicy()).Has(MethodPolicy::kAudited);
-  edge::GrpcStatus status{edge::GrpcCode::kCancelled, "the client gave up; it may have been done"};
-  if (!is_always_noted) {
-    status = serve();
-    if (!LacksRights(status)) return status;
-  }
-  // Copies, because the message of a call that is given up goes first.
-  const Credentials credentials = Credentials::Of(request);
-  Asked asked{std::string(method),
-              RequestOf(method, {request.message.data(), request.message.size()}), request.peer,
-              std::string(credentials.token), std::string(credentials.client_name)};
+void AuditLog::Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStatus status,
+                    absl::FunctionRef<void(edge::GrpcStatus&)> serve) {
   absl::Cleanup note_later = [&] {
     if (scope_.cancelled()) return;
     scope_.Spawn("kv.audit_given_up",
-                 [this, asked, status](Fiber& fiber) { Add(LineOf(fiber, asked, status)); });
+                 [this, asked, status](Fiber& own) { Add(LineOf(own, asked, status)); });
   };
-  if (is_always_noted) {
-    // The token may expire during the call, or be ended by it.
-    asked.user = UserOf(call.fiber, asked);
-    status = serve();
-  }
-  Add(LineOf(call.fiber, asked, ResultOf(call, method, status)));
+  // The token may expire during the call, or be ended by it.
+  asked.user = asked.find_user(fiber);
+  serve(status);
+  Add(LineOf(fiber, asked, status));
   std::move(note_later).Cancel();
   const uint64_t mine = noted_;
-  while (written_ < mine && !is_failing_ && done_.Wait(call.fiber, request.deadline)) {
-  }
-  return status;
-}
-
-void AuditLog::NoteRefusal(Fiber& fiber, std::string_view method, std::string_view message,
-                           const std::string& peer, const Credentials& credentials,
-                           const edge::GrpcStatus& status) {
-  if (!LacksRights(status)) return;
-  const Asked asked{std::string(method), RequestOf(method, message), peer,
-                    std::string(credentials.token), std::string(credentials.client_name)};
-  Add(LineOf(fiber, asked, status));
+  while (written_ < mine && !is_failing_ && fiber.now() < deadline) done_.Wait(fiber, deadline);
 }
 
 void AuditLog::Add(std::string line) {
@@ -118,20 +66,9 @@ void AuditLog::DropOldest() {
   for (; waiting_.size() > kLinesWaitingMax; ++lost_) waiting_.pop_front();
 }
 
-std::string AuditLog::UserOf(Fiber& fiber, const Asked& asked) {
-  if (!asked.user.empty()) return asked.user;
-  Identities& identities = caller_.identities();
-  // A call that is refused early has not told this member that authentication is enabled.
-  if (!asked.token.empty() && !identities.facts().is_on) identities.Refresh(fiber);
-  Identity identity;
-  identities.Recognize(fiber, {asked.token, asked.client_name}, Caller::LocalDeadline(fiber),
-                       &identity);
-  return identity.user;
-}
-
 std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status) {
-  const std::string user = UserOf(fiber, asked);
-  const absl::Time now = absl::FromUnixNanos(caller_.environment().clock.Wall().ns);
+  const std::string user = asked.user.empty() ? asked.find_user(fiber) : asked.user;
+  const absl::Time now = absl::FromUnixNanos(environment_.clock.Wall().ns);
   std::string line = absl::StrCat(
       "{\"ts\":\"", absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ", now, absl::UTCTimeZone()), "\"");
   AppendAuditText(line, "user", user);
@@ -143,17 +80,13 @@ std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcS
   return line + "}";
 }
 
-std::string AuditLog::RequestOf(std::string_view method, std::string_view bytes) {
-  return bytes.empty() ? "" : summary_.Of(method, bytes, kRequestBytesMax);
-}
-
 void AuditLog::Run(Fiber& fiber) {
   while (true) {
     while (waiting_.empty()) work_.Wait(fiber);
     const absl::Status written = Write(fiber);
     if (written.ok() == is_failing_) {
       const std::string text = written.ToString();
-      caller_.environment().trace.Emit(
+      environment_.trace.Emit(
           written.ok() ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kError,
           written.ok() ? "kv.audit_log_works" : "kv.audit_log_failed",
           {{"file", path_}, {"status", text}});
@@ -197,7 +130,7 @@ absl::Status AuditLog::Write(Fiber& fiber) {
 }
 
 absl::Status AuditLog::Open(Fiber& fiber) {
-  runtime::Disk& disk = caller_.environment().disk;
+  runtime::Disk& disk = environment_.disk;
   auto file = disk.Open(fiber, path_, runtime::OpenMode::kReadWrite);
   if (absl::IsNotFound(file.status())) {
     file = disk.Open(fiber, path_, runtime::OpenMode::kCreate);
@@ -226,4 +159,4 @@ absl::Status AuditLog::FindEnd(Fiber& fiber, runtime::File& file) {
   return absl::OkStatus();
 }
 
-}  // namespace lockstep::kv
+}  // namespace lockstep::access

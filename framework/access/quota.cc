@@ -1,0 +1,84 @@
+#include "framework/access/quota.h"
+
+#include <vector>
+
+#include "framework/base/status_macros.h"
+
+namespace lockstep::access {
+namespace {
+
+constexpr size_t kCountedPageBytes = size_t{128} * 1024;
+constexpr Duration kCountLasts = Seconds(1);
+// Counting a large store takes longer. A write then goes by the last count.
+constexpr Duration kCountWait = Seconds(1);
+constexpr int64_t kCountPauseFactor = 9;
+// Other members admit writes too, and rows are larger than requests.
+constexpr int64_t kAllowanceShare = 8;
+
+}  // namespace
+
+absl::StatusOr<int64_t> CountRowBytes(Fiber& fiber, const machine::StoreView& view,
+                                      machine::Column column, std::string_view prefix) {
+  int64_t bytes = 0;
+  for (std::string from(prefix);;) {
+    ASSIGN_OR_RETURN(const std::vector<machine::Row> rows,
+                     view.ReadRows(fiber, column, from, kCountedPageBytes));
+    if (rows.empty()) return bytes;
+    for (const machine::Row& row : rows) {
+      if (!row.key.starts_with(prefix)) return bytes;
+      bytes += static_cast<int64_t>(row.key.size() + row.value.size());
+    }
+    from = rows.back().key + '\0';
+  }
+}
+
+absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t bytes,
+                                  absl::FunctionRef<absl::StatusOr<Growth>()> examine) {
+  if (!is_on()) return true;
+  Account& account = accounts_[owner];
+  if (account.allowance <= static_cast<int64_t>(bytes)) {
+    ASSIGN_OR_RETURN(const Growth growth, examine());
+    if (growth == Growth::kNone) return true;
+    const uint64_t awaited = RequestCount(owner, account);
+    const MonoTime deadline = fiber.now() + kCountWait;
+    // Cleaning up must not be slow.
+    const bool waits = growth == Growth::kData || account.used / 2 >= bytes_max_;
+    while (waits && account.ended < awaited && counted_.Wait(fiber, deadline)) {
+    }
+    if (account.used / (growth == Growth::kCleanup ? 2 : 1) >= bytes_max_) return false;
+  } else if (fiber.now() >= account.fresh_until && account.ended == account.requested) {
+    RequestCount(owner, account);
+  }
+  account.allowance -= static_cast<int64_t>(bytes);
+  return true;
+}
+
+uint64_t Quota::RequestCount(const std::string& owner, Account& account) {
+  if (account.requested > account.started) return account.requested;
+  if (worker_.size() == 0) worker_.Spawn("access.quota", [this](Fiber& fiber) { Run(fiber); });
+  queue_.push_back(owner);
+  queued_.WakeOne();
+  return ++account.requested;
+}
+
+void Quota::Run(Fiber& fiber) {
+  for (;; queue_.pop_front()) {
+    while (queue_.empty()) queued_.Wait(fiber);
+    Account& account = accounts_.at(queue_.front());
+    const MonoTime began = fiber.now();
+    const int64_t allowance = account.allowance;
+    ++account.started;
+    const absl::StatusOr<int64_t> used = count_(fiber, queue_.front());
+    ++account.ended;
+    counted_.WakeAll();
+    // A member that cannot read its state keeps the last result.
+    if (!used.ok()) continue;
+    account.used = *used;
+    // The count lacks what was admitted meanwhile.
+    account.allowance += (bytes_max_ - *used) / kAllowanceShare - allowance;
+    account.fresh_until = fiber.now() + kCountLasts;
+    fiber.SleepFor((fiber.now() - began) * kCountPauseFactor);
+  }
+}
+
+}  // namespace lockstep::access

@@ -1,0 +1,74 @@
+// Quota: a limit on the bytes of a service's rows, or of each owner's, as this member sees them.
+//
+// It counts rows and not files, so a deletion makes room at once. Counting reads all those rows. It
+// runs in the background while clients write, for at most a tenth of the time. The rows can exceed
+// the limit by what members admit between two counts.
+#ifndef LOCKSTEP_FRAMEWORK_ACCESS_QUOTA_H_
+#define LOCKSTEP_FRAMEWORK_ACCESS_QUOTA_H_
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "framework/fiber/sync.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::access {
+
+// What a write would do to the rows.
+enum class Growth {
+  kNone,     // always admitted
+  kCleanup,  // adds some data on the way to freeing more; admitted up to twice the limit
+  kData,     // admitted below the limit
+};
+
+// Of the keys with the prefix, and their values. Suspends.
+absl::StatusOr<int64_t> CountRowBytes(Fiber& fiber, const machine::StoreView& view,
+                                      machine::Column column, std::string_view prefix);
+
+class Quota final {
+ public:
+  using Count = std::function<absl::StatusOr<int64_t>(Fiber&, const std::string& owner)>;
+
+  Quota(fiber::Scheduler& scheduler, int64_t bytes_max, Count count)
+      : bytes_max_(bytes_max), count_(std::move(count)), worker_(scheduler) {}
+
+  bool is_on() const { return bytes_max_ > 0; }
+  int64_t bytes_max() const { return bytes_max_; }
+  // Whether a write of about `bytes` may be proposed. Unless there is clearly room, it calls
+  // `examine`, which must first catch up with the leader, and whose error it returns. Suspends.
+  absl::StatusOr<bool> Admit(Fiber& fiber, const std::string& owner, size_t bytes,
+                             absl::FunctionRef<absl::StatusOr<Growth>()> examine);
+
+ private:
+  struct Account final {
+    int64_t used = 0;       // at the last count
+    int64_t allowance = 0;  // admitted without waiting for the next
+    MonoTime fresh_until;
+    uint64_t requested = 0;  // counts, as the next two
+    uint64_t started = 0;
+    uint64_t ended = 0;
+  };
+
+  // Returns the number of a count that has yet to start.
+  uint64_t RequestCount(const std::string& owner, Account& account);
+  void Run(Fiber& fiber);
+
+  const int64_t bytes_max_;
+  const Count count_;
+  std::map<std::string, Account> accounts_;
+  std::deque<std::string> queue_;  // of owners to count
+  fiber::WaitQueue queued_;
+  fiber::WaitQueue counted_;
+  fiber::Scope worker_;
+};
+
+}  // namespace lockstep::access
+
+#endif  // LOCKSTEP_FRAMEWORK_ACCESS_QUOTA_H_
