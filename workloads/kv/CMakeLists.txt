@@ -20,10 +20,10 @@ lockstep_library(kv_kube
 
 # What drives whole clusters: apart, because it needs the simulator.
 lockstep_library(kv_sim
-  SOURCES alarm_log.cc applied_log.cc audit_monitor.cc auth_sim_workload.cc keys_comparison.cc kube_sim_workload.cc kv_sim_workload.cc lease_book.cc lease_sim_workload.cc
-    lost_answers.cc lost_time.cc prediction_checker.cc retention_monitor.cc rights_log.cc staleness_monitor.cc user_rate_monitor.cc user_space_monitor.cc watch_session.cc watch_sim_workload.cc
-  HEADERS alarm_log.h applied_log.h audit_monitor.h auth_sim_workload.h forwarding_machine.h keys_comparison.h kube_sim_workload.h kv_sim_workload.h lease_book.h lease_sim_workload.h
-    lost_answers.h lost_time.h prediction_checker.h retention_monitor.h rights_log.h staleness_monitor.h user_rate_monitor.h user_space_monitor.h watch_session.h watch_sim_workload.h
+  SOURCES alarm_log.cc audit_monitor.cc keys_comparison.cc kv_sim_workload.cc
+    lost_answers.cc lost_time.cc prediction_checker.cc retention_monitor.cc staleness_monitor.cc user_rate_monitor.cc
+  HEADERS alarm_log.h audit_monitor.h forwarding_machine.h keys_comparison.h kv_sim_workload.h
+    lost_answers.h lost_time.h prediction_checker.h retention_monitor.h staleness_monitor.h user_rate_monitor.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv lockstep_kv_api lockstep_kv_proto lockstep_kv_call lockstep_kv_kube lockstep_checkers lockstep_edge
     lockstep_node lockstep_runtime lockstep_wire lockstep_sim lockstep_sim_cluster lockstep_kv_state lockstep_kv_testing
   LIBS absl::strings)

@@ -32,9 +32,10 @@ void AuditMonitor::Listen(replica::NodeOptions& options) {
   options.upkeep = [this, member = options.client_listen.front(), keep = options.upkeep](
                        Fiber& fiber, replica::GroupClient& client,
                        runtime::Environment& environment) {
+    const uint64_t changes = changes_[member];
     // (It may have come to be before the node was up, and it only grows.)
     const absl::StatusOr<std::string> file = ReadAuditLog(fiber, environment.disk);
-    if (file.ok()) Judge(member, *file);
+    if (file.ok()) Judge(member, *file, changes);
     if (keep) keep(fiber, client, environment);
   };
 }
@@ -61,7 +62,8 @@ bool AuditMonitor::DisksAreGood() const {
                       [&](FaultClass fault) { return world_.faults().of(fault) > 0; });
 }
 
-void AuditMonitor::Judge(const runtime::Address& member, const std::string& file) {
+void AuditMonitor::Judge(const runtime::Address& member, const std::string& file,
+                         uint64_t changes) {
   if (violation_ || !DisksAreGood()) return;
   // What does not follow may be what is left of the last write, which nobody was told of. Later
   // lines take its place.
@@ -73,7 +75,6 @@ void AuditMonitor::Judge(const runtime::Address& member, const std::string& file
     ++lines;
     rest.remove_prefix(end + 1);
   }
-  const uint64_t changes = changes_[member];
   if (lines >= changes) return;
   violation_ =
       checkers::Violation{"audit log",

@@ -18,10 +18,11 @@ namespace lockstep::kv {
 // as many lines that follow from each other as changes that were acknowledged. Where disks fail,
 // lose something or are exchanged, nothing is promised.
 //
-// The universe's nodes refer to it. Borrows the world.
+// The universe's nodes refer to it. Borrows the world, and the run's first violation.
 class AuditMonitor final {
  public:
-  explicit AuditMonitor(sim::World& world) : world_(world) {}
+  AuditMonitor(sim::World& world, std::optional<checkers::Violation>& violation)
+      : world_(world), violation_(violation) {}
   AuditMonitor(const AuditMonitor&) = delete;
   AuditMonitor& operator=(const AuditMonitor&) = delete;
 
@@ -30,15 +31,13 @@ class AuditMonitor final {
   // The member with that client port has answered that it has changed something.
   void OnChanged(const runtime::Address& member) { ++changes_[member]; }
 
-  const std::optional<checkers::Violation>& violation() const { return violation_; }
-
  private:
   bool DisksAreGood() const;
-  void Judge(const runtime::Address& member, const std::string& file);
+  void Judge(const runtime::Address& member, const std::string& file, uint64_t changes);
 
   sim::World& world_;
   std::map<runtime::Address, uint64_t> changes_;
-  std::optional<checkers::Violation> violation_;
+  std::optional<checkers::Violation>& violation_;
 };
 
 }  // namespace lockstep::kv

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "framework/base/random.h"
+#include "sim/draws.h"
 #include "sim/profile_text.h"
 
 namespace lockstep::cli {
@@ -13,7 +14,7 @@ struct Share final {
   uint64_t weight;
 };
 
-// The single-feature workloads have oracles that `mixed` lacks, such as those for limits.
+// The presets of `mixed` turn on further oracles, such as those for limits.
 constexpr Share kWorkloadShares[] = {
     {"mixed", 37},     {"serial", 8},     {"kv-api", 6},   {"kv-machine", 7},
     {"kv", 12},        {"partitions", 3}, {"scaling", 10}, {"service", 2},

@@ -26,11 +26,7 @@
 #include "workloads/cluster/mixed/mixed_workload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/cluster/serial/serial_workload.h"
-#include "workloads/kv/auth_sim_workload.h"
-#include "workloads/kv/kube_sim_workload.h"
 #include "workloads/kv/kv_sim_workload.h"
-#include "workloads/kv/lease_sim_workload.h"
-#include "workloads/kv/watch_sim_workload.h"
 #include "workloads/simulator/document_runs.h"
 #include "workloads/simulator/seed_mix.h"
 #include "workloads/simulator/service_workload.h"
@@ -88,21 +84,6 @@ struct WorkloadInfo final {
   sim::RunResult (*run_alone)(uint64_t seed, const sim::Tape*) = nullptr;  // instead of a cluster
   void (*configure)(ChosenRun& run) = nullptr;                             // instead of `make`
 };
-
-template <typename Workload>
-std::unique_ptr<sim::Workload> Make(sim::World&) {
-  return std::make_unique<Workload>(typename Workload::Options{});
-}
-
-std::unique_ptr<sim::Workload> MakeAuthWorkload(sim::World& world) {
-  return std::make_unique<kv::AuthSimWorkload>(world);
-}
-
-// (Every universe needs logs of its own.)
-std::unique_ptr<sim::Workload> MakeWatchWorkload(sim::World& world) {
-  static const auto make = kv::WatchSimWorkload::Factory({});
-  return make(world);
-}
 
 std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
   return std::make_unique<system::KeyspacesSimWorkload>();
@@ -162,14 +143,14 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
-    {"kubernetes", Make<kv::KubeSimWorkload>, {}},
-    {"leases", Make<kv::LeaseSimWorkload>, kv::kLeaseMarks},
+    {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
+    {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},
-    {"users", MakeAuthWorkload, {}},
-    {"watches", MakeWatchWorkload, {}},
+    {"users", mixed::MakePreset<mixed::Preset::kUsers>, {}},
+    {"watches", mixed::MakePreset<mixed::Preset::kWatches>, {}},
 };
 
 absl::StatusOr<const WorkloadInfo*> FindWorkload(const std::string& name) {

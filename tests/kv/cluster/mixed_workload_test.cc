@@ -76,7 +76,8 @@ class LedgerTest : public testing::Test {
 
   const std::string put_ = kv::EncodeCommand(CommandKind::kPut, RangeOf("key"));
   uint64_t index_ = 0;
-  Referee referee_{.now_ns = [] { return 0; }};
+  int64_t now_ns_ = 0;
+  Referee referee_{.now_ns = [this] { return now_ns_; }};
   Ledger ledger_{referee_, "main"};
 };
 
@@ -118,6 +119,23 @@ TEST_F(LedgerTest, RejectsLeaseTimeThatIsAheadOfTrueTime) {
     Apply(kv::EncodeCommand(CommandKind::kLeaseTick, tick));
   }
   EXPECT_EQ(oracle(), "lease: not early");
+}
+
+TEST_F(LedgerTest, RejectsALateLeaseUnlessAnOutageExplainsIt) {
+  pb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(1);
+  const auto write_until = [&](Duration end) {
+    for (; now_ns_ < end.count(); now_ns_ += Milliseconds(100).count())
+      ledger_.OnLeaderWrote(now_ns_, /*term=*/1);
+  };
+  Apply(kv::EncodeCommand(CommandKind::kLeaseGrant, grant));
+  write_until(Seconds(1));
+  now_ns_ = Seconds(10).count();
+  write_until(Seconds(11));
+  EXPECT_EQ(oracle(), "");
+  write_until(Seconds(12));
+  EXPECT_EQ(oracle(), "lease: not late");
 }
 
 }  // namespace

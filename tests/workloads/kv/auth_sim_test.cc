@@ -8,37 +8,35 @@
 #include "kv/api/mutants.h"
 #include "kv/state/mutants.h"
 #include "sim/cluster/sim_test.h"
-#include "workloads/kv/auth_sim_workload.h"
+#include "workloads/cluster/mixed/mixed_workload.h"
 
 namespace lockstep::kv {
 namespace {
 
-sim::RunOptions Universes(mutant::Id planted = mutant::Id::kNone) {
+using mixed::Feature;
+
+sim::RunOptions Universes(mutant::Id planted = mutant::Id::kNone, Feature needed = Feature::kAuth) {
   mutant::Plant(planted);
-  return sim::ShortUniverses(
-      [](sim::World& world) { return std::make_unique<AuthSimWorkload>(world); });
-}
-sim::RunOptions UniversesWith(const AuthSimWorkload::Options& options,
-                              mutant::Id planted = mutant::Id::kNone) {
-  mutant::Plant(planted);
-  return sim::ShortUniverses(
-      [options](sim::World& world) { return std::make_unique<AuthSimWorkload>(world, options); });
+  return sim::ShortUniverses([needed](sim::World& world) {
+    const auto features = mixed::Features::Draw(world.seed(), mixed::Preset::kUsers);
+    return mixed::MakeWorkload(world, features.With(needed), /*is_calm=*/false);
+  });
 }
 
 SIM_TEST(AuthSim, RightsAreWhatWasSaid, 30, Universes())
 
-SIM_TEST_FINDS(AuthSim, NoticesRightsOfThePast, 20, "rights",
+SIM_TEST_FINDS(AuthSim, NoticesRightsOfThePast, 20, "model: apply",
                Universes(mutant::kM320RightsMadeOnce))
-SIM_TEST_FINDS(AuthSim, NoticesTokensThatOneMemberKnows, 20, "rights",
+SIM_TEST_FINDS(AuthSim, NoticesTokensThatOneMemberKnows, 20, "model: answer",
                Universes(mutant::kM323TokensOfOneMember))
-SIM_TEST_FINDS(AuthSim, NoticesWhoReadsBehindTheirKey, 20, "rights",
+SIM_TEST_FINDS(AuthSim, NoticesWhoReadsBehindTheirKey, 20, "model: answer",
                Universes(mutant::kM324OpenEndedRangeIsItsFirstKey))
 SIM_TEST_FINDS(AuthSim, NoticesRolesThatWereNotLoaded, 20, "deterministic apply",
                Universes(mutant::kM325PermissionsNotLoaded))
 SIM_TEST_FINDS(AuthSim, NoticesWhoPaysForRefusals, 20, "user rate",
-               UniversesWith({.user_rate_max = 3}, mutant::kM363RefusedRequestCounts))
+               Universes(mutant::kM363RefusedRequestCounts, Feature::kUserRate))
 SIM_TEST_FINDS(AuthSim, NoticesAuditLogsThatAreNotSynced, 50, "audit log",
-               UniversesWith({.has_audit_log = true}, mutant::kM364AuditLogNotSynced))
+               Universes(mutant::kM364AuditLogNotSynced, Feature::kAuditLog))
 
 }  // namespace
 }  // namespace lockstep::kv

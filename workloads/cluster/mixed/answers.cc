@@ -8,8 +8,8 @@ namespace lockstep::mixed {
 // Every response has its header in field 1. This type keeps the other fields as bytes.
 using AnyResponse = pb::CompactionResponse;
 
-int64_t RevisionOf(const Answer& answer) {
-  return Parse<AnyResponse>(answer.body).header().revision();
+pb::ResponseHeader HeaderOf(const Answer& answer) {
+  return Parse<AnyResponse>(answer.body).header();
 }
 
 Answer HeaderOnly(const Answer& answer) {

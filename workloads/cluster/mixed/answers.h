@@ -40,7 +40,8 @@ inline Answer FromOutcome(std::string_view bytes) {
   return {bytes.front(), std::string(bytes.substr(1))};
 }
 
-int64_t RevisionOf(const Answer& answer);
+pb::ResponseHeader HeaderOf(const Answer& answer);
+inline int64_t RevisionOf(const Answer& answer) { return HeaderOf(answer).revision(); }
 // Keeps only the header of a response.
 Answer HeaderOnly(const Answer& answer);
 // Of the header, only the revision counts, and only if `expected` has one.

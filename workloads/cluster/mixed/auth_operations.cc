@@ -121,6 +121,7 @@ void ChangePassword(Turn& turn) {
 void Enable(Turn& turn) { ChangeAuth(turn, "AuthEnable", AuthOp::kEnable, Names()); }
 
 void Disable(Turn& turn) {
+  if (turn.stage.features.Has(Feature::kUserSpace)) return;  // it would suspend the quota
   ChangeAuth(turn, "AuthDisable", AuthOp::kDisable, Names());
   if (turn.Chance(50)) Enable(turn);
 }
@@ -214,6 +215,19 @@ void SetUpAuth(Turn& turn) {
     GrantRole(turn, kUsers[i], kRoles[i]);
   }
   Enable(turn);
+}
+
+void SetUpOwner(Turn& turn, const std::string& user, const std::string& prefix) {
+  if (turn.ledger.model().auth().PasswordOf(user).empty() && !AddUser(turn, user)) return;
+  ChangeAuth(turn, "RoleAdd", AuthOp::kRoleAdd, Names(user));
+  pb::AuthRoleGrantPermissionRequest request;
+  request.set_name(user);
+  request.mutable_perm()->set_permtype(authpb::Permission::READWRITE);
+  request.mutable_perm()->set_key(prefix);
+  request.mutable_perm()->set_range_end(PrefixRange(prefix).range_end());
+  ChangeAuth(turn, "RoleGrantPermission", AuthOp::kRoleGrantPermission, request);
+  GrantRole(turn, user, user);
+  GrantRole(turn, user, turn.Pick(kRoles));
 }
 
 void LogIn(Turn& turn, const std::string& user) {

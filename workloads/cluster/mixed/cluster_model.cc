@@ -60,6 +60,7 @@ class ClusterModel::Observer final : public replica::ReplicaObserver,
     Ledger::Progress& progress = keyspace->second.ledger.progress(node_);
     if (raft.applied().value() < progress.applied) ++progress.starts;
     progress.applied = raft.applied().value();
+    progress.leads = raft.role() == raft::Role::kLeader;
   }
 
   ClusterModel& model_;

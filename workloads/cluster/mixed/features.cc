@@ -1,5 +1,6 @@
 #include "workloads/cluster/mixed/features.h"
 
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +15,24 @@ constexpr std::pair<const char*, uint64_t> kFeatureShares[] = {
     {"elections", 35}, {"gateway", 20}, {"keyspaces", 30}, {"partitions", 25}, {"alarms", 25},
     {"admin", 40},     {"backups", 45}, {"compaction", 60}};
 
+constexpr std::tuple<Preset, Feature, uint64_t> kPresetShares[] = {
+    {Preset::kKubernetes, Feature::kKubernetes, 100},
+    {Preset::kLeases, Feature::kLeases, 100},
+    {Preset::kLeases, Feature::kLeaseTiming, 100},
+    {Preset::kUsers, Feature::kAuth, 100},
+    {Preset::kUsers, Feature::kFreshDenials, 100},
+    {Preset::kUsers, Feature::kOldMembers, 50},
+    {Preset::kUsers, Feature::kUserRate, 25},
+    {Preset::kUsers, Feature::kUserSpace, 33},
+    {Preset::kUsers, Feature::kAuditLog, 50},
+    {Preset::kWatches, Feature::kWatches, 100},
+    {Preset::kWatches, Feature::kCompaction, 100},
+    {Preset::kWatches, Feature::kLastingWatches, 100},
+    {Preset::kWatches, Feature::kOldMembers, 50},
+    {Preset::kWatches, Feature::kWatchLimit, 25},
+    {Preset::kWatches, Feature::kStreamLimit, 25},
+};
+
 }  // namespace
 
 Features Features::Draw(uint64_t seed) {
@@ -24,6 +43,18 @@ Features Features::Draw(uint64_t seed) {
   }
   return Features(bits);
 }
+
+Features Features::Draw(uint64_t seed, Preset preset) {
+  Features features = Features(0).With(Feature::kKv);
+  for (const auto& [owner, feature, percent] : kPresetShares) {
+    const uint64_t drawn =
+        base::KeyedDraw(seed, "mixed.feature", static_cast<uint64_t>(feature), 0);
+    if (owner == preset && drawn % 100 < percent) features = features.With(feature);
+  }
+  return features;
+}
+
+Features Features::All() { return Features((1U << std::size(kFeatureShares)) - 1); }
 
 std::string Features::ToString() const {
   std::string text;

@@ -76,6 +76,17 @@ void PutMany(Turn& turn) {
   turn.Write(kKv + "Txn", CommandKind::kTxn, txn);
 }
 
+// Two events for one key in one revision. Only nested transactions may do that.
+void PutAndDelete(Turn& turn) {
+  pb::TxnRequest txn;
+  const auto nest = [&] { return txn.add_success()->mutable_request_txn()->add_success(); };
+  pb::PutRequest& put = *nest()->mutable_request_put();
+  put.set_key(turn.Key());
+  put.set_value(turn.Value());
+  nest()->mutable_request_delete_range()->set_key(put.key());
+  turn.Write(kKv + "Txn", CommandKind::kTxn, txn);
+}
+
 void ListInPages(Turn& turn) {
   pb::RangeRequest request = PrefixRange("k");
   request.set_limit(turn.Between(1, 5));
@@ -185,7 +196,8 @@ std::vector<Operation> KvOperations() {
           {Feature::kCompaction, 8, ReadAtCompaction},
           {Feature::kCompaction, 2, Advance},
           {Feature::kAdmin, 6, ProposeBytes, kAsRoot},
-          {Feature::kAdmin, 3, QueryBytes, kAsRoot}};
+          {Feature::kAdmin, 3, QueryBytes, kAsRoot},
+          {Feature::kLastingWatches, 20, PutAndDelete}};
 }
 
 }  // namespace lockstep::mixed

@@ -30,6 +30,24 @@ void Revoke(Turn& turn) {
   if (turn.Chance(40)) GrantWithId(turn, request.id());
 }
 
+// Among more leases, some are left alone until they expire.
+void GrantAnother(Turn& turn) {
+  constexpr size_t kLeasesMax = 16;
+  if (turn.ledger.model().keys().LeaseTtls().size() < kLeasesMax) GrantWithId(turn, 0);
+}
+
+// Whether a state of the window explains an answer. With predictions and a stalled applier, the
+// answer may reflect a committed entry that the ledger lacks. It has that entry once a later write
+// has succeeded; until then nothing is certain.
+bool IsExplained(Turn& turn, Window window, absl::FunctionRef<bool(const State&)> fits) {
+  if (turn.ledger.Any(window, fits)) return true;
+  if (!turn.stage.features.Has(Feature::kLeaseTiming)) return false;
+  pb::DeleteRangeRequest barrier;
+  barrier.set_key("absent");
+  return !turn.Write("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange, barrier).ok() ||
+         turn.ledger.Any({window.last + 1, turn.ledger.position()}, fits);
+}
+
 bool Renews(const State& state, int64_t id, int64_t ttl) {
   if (!state.command.starts_with(static_cast<char>(CommandKind::kLeaseRenew))) return false;
   const auto renewal = Parse<kv::internal::LeaseRenewRequest>(state.command.substr(1));
@@ -62,8 +80,8 @@ void KeepAlive(Turn& turn) {
     }
     const auto response = Parse<pb::LeaseKeepAliveResponse>(reply.messages[i]);
     const bool is_logged =
-        turn.ledger.Any({reply.during.first + 1, reply.during.last},
-                        [&](const State& state) { return Renews(state, id, response.ttl()); });
+        IsExplained(turn, {reply.during.first + 1, reply.during.last},
+                    [&](const State& state) { return Renews(state, id, response.ttl()); });
     turn.Require(is_logged && response.id() == id, reply,
                  "acknowledged a renewal that is not in the log");
     turn.Require(
@@ -110,9 +128,9 @@ void TimeToLive(Turn& turn) {
     return actual.ttl() == -1 || std::ranges::equal(actual.keys(), expected_at(state).keys());
   };
   // A node reads the keys first and the time afterwards.
-  turn.Require(actual.id() == request.id() && turn.ledger.Any(reply.fresh, has_time), reply,
+  turn.Require(actual.id() == request.id() && IsExplained(turn, reply.fresh, has_time), reply,
                "reports a wrong TTL");
-  turn.Require(turn.ledger.Any(reply.fresh, has_keys), reply, "reports wrong keys");
+  turn.Require(IsExplained(turn, reply.fresh, has_keys), reply, "reports wrong keys");
 }
 
 void ListLeases(Turn& turn) {
@@ -127,7 +145,8 @@ void ListLeases(Turn& turn) {
     return std::ranges::all_of(
         missing, [&](const auto& lease) { return NanosecondsLeft(turn, state, lease.first) <= 0; });
   };
-  turn.Require(turn.ledger.Any(reply.fresh, fits), reply, "lists other leases than the model has");
+  turn.Require(IsExplained(turn, reply.fresh, fits), reply,
+               "lists other leases than the model has");
 }
 
 }  // namespace
@@ -137,11 +156,9 @@ int64_t GrantLease(Turn& turn) { return GrantWithId(turn, turn.Between(-1, 5)); 
 
 std::vector<Operation> LeaseOperations() {
   constexpr Feature kLeases = Feature::kLeases;
-  return {{kLeases, 30, Grant},
-          {kLeases, 10, Revoke},
-          {kLeases, 12, KeepAlive},
-          {kLeases, 25, TimeToLive},
-          {kLeases, 10, ListLeases}};
+  return {{kLeases, 30, Grant},      {kLeases, 10, Revoke},
+          {kLeases, 12, KeepAlive},  {kLeases, 25, TimeToLive},
+          {kLeases, 10, ListLeases}, {Feature::kLeaseTiming, 30, GrantAnother}};
 }
 
 }  // namespace lockstep::mixed

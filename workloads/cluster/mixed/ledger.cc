@@ -18,6 +18,8 @@ namespace {
 // Lease time counts whole milliseconds.
 constexpr int64_t kLeaseRoundingNs = 20'000'000;
 constexpr int64_t kLeaseLateNs = 3'000'000'000;
+// The tick that a lease counts from and the tick that ends it, each as slow as LostTime allows.
+constexpr int64_t kLeaseTicksNs = 1'500'000'000;
 
 template <typename Request>
 std::string Unhashed(AuthOp op, std::string_view body) {
@@ -106,6 +108,20 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
   }
   std::erase_if(state.safe_until_ns,
                 [&](const auto& lease) { return !ttls.contains(lease.first); });
+}
+
+void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
+  lost_.OnWritten(called_ns, referee_.now_ns(), term);
+  const int64_t drift_ns = 1000 * referee_.clocks.drift_ppm;  // in a second
+  for (const auto& [id, ttl] : model().keys().LeaseTtls()) {
+    const int64_t earliest_ns = states_.back().safe_until_ns.at(id) + kLeaseRoundingNs;
+    const int64_t renewed_ns = earliest_ns - ttl * (1'000'000'000 - drift_ns);
+    const int64_t late_ns = referee_.now_ns() - earliest_ns - 2 * ttl * drift_ns -
+                            lost_.Between(renewed_ns, referee_.now_ns());
+    if (late_ns <= kLeaseTicksNs) continue;
+    Fail("lease: not late", absl::StrCat("lease ", id, " exists ", late_ns,
+                                         " ns after its TTL, not counting outages"));
+  }
 }
 
 void Ledger::OnMembers(uint64_t index, const replica::MemberChange& change) {

@@ -20,6 +20,7 @@
 #include "framework/members/member_change.h"
 #include "sim/cluster/workload.h"
 #include "workloads/cluster/mixed/keyspace_model.h"
+#include "workloads/kv/lost_time.h"
 
 namespace lockstep::mixed {
 
@@ -56,6 +57,7 @@ class Ledger final {
   struct Progress final {
     uint64_t starts = 0;
     uint64_t applied = 0;
+    bool leads = false;
   };
 
   Ledger(Referee& referee, std::string name) : referee_(referee), name_(std::move(name)) {}
@@ -66,6 +68,9 @@ class Ledger final {
   void OnMembers(uint64_t index, const replica::MemberChange& change);
   // +1: a client sends the command. -1: it took effect, or the client was told that it did not.
   void CountSent(const std::string& command, int change);
+  // The leader has just acknowledged a write. While it does that promptly, it must also expire
+  // leases on time. REQUIRES: clocks keep their bounds, and disks have space.
+  void OnLeaderWrote(int64_t called_ns, uint64_t term);
   void Fail(const std::string& oracle, const std::string& verdict) const;
 
   size_t position() const { return states_.size() - 1; }
@@ -92,6 +97,7 @@ class Ledger final {
   std::multimap<int64_t, mvccpb::Event> events_;  // by revision
   std::map<std::string, int> sent_;
   std::map<size_t, Progress> progress_;
+  kv::LostTime lost_;
   bool is_closed_ = false;
   bool was_corrupt_ = false;  // lease time stands still under that alarm
 };

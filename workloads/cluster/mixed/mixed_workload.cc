@@ -21,12 +21,14 @@
 #include "workloads/cluster/mixed/operations.h"
 #include "workloads/cluster/mixed/ranges_json.h"
 #include "workloads/cluster/mixed/tracing.h"
+#include "workloads/kv/kube_api_server.h"
+#include "workloads/kv/prediction_checker.h"
 
 namespace lockstep::mixed {
 namespace {
 
 // The ledger learns of an entry when it is applied, and a predicted renewal is answered before
-// that. The `leases` workload checks predictions.
+// that. Feature::kLeaseTiming checks predictions.
 void DisablePredictions(replica::NodeOptions& options) {
   const auto disable = [](machine::StateMachine* machine) {
     if (auto* const keyspace = dynamic_cast<kv::KvMachine*>(machine))
@@ -67,7 +69,36 @@ kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features feature
     kv.service.json_tokens = std::make_shared<kv::JsonTokens>(
         edge::SignatureKey::Make("HS256", "", std::string(32, 's')).value(), kDecades);
   }
+  if (features.Has(Feature::kAuditLog)) kv.service.has_audit_log = true;
+  if (features.Has(Feature::kUserRate))
+    kv.service.user_rate_max = 1 + static_cast<int64_t>(random.Below(8));
+  // A little more than a node counts for a watch of these keys.
+  constexpr size_t kBytesPerWatch = 700;
+  if (features.Has(Feature::kWatchLimit))
+    kv.service.watch_limits.client_bytes_max = kWatchesPerConnection * kBytesPerWatch;
+  // Only the answering replica builds a response that has keys.
+  if (features.Has(Feature::kKubernetes)) kv.responses.result_bytes_max = kv::kKeyObjectBytes;
   return kv;
+}
+
+// Its cache is compared with the store now and then, and has to equal it in the end.
+void RunApiServer(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
+                  kv::KubeJudge& judge) {
+  constexpr uint64_t kTurnsPerCompaction = 20;
+  kv::KubeApiServer server(environment.scheduler, environment.network, judge,
+                           {.endpoints = plan.endpoints, .is_fresh = plan.clocks.leases_hold},
+                           plan.index);
+  const auto longest = static_cast<uint64_t>(2 * plan.think_time.count());
+  for (Duration think(0); plan.turns->Await(fiber, think);) {
+    base::SequentialRandom random = plan.turns->Random();
+    if ((plan.turns->number() + 1) % kTurnsPerCompaction == 0) {
+      server.Compact(fiber);
+    } else {
+      server.Act(fiber, random);
+    }
+    think = Nanoseconds(static_cast<int64_t>(random.Below(longest + 1)));
+  }
+  static_cast<void>(server.Settle(fiber, fiber.now() + Seconds(30)));
 }
 
 // No role here covers the partitions, so their clients log in as root when a node refuses them.
@@ -108,14 +139,18 @@ class MixedWorkload final : public sim::Workload {
     stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
     for (const auto table :
          {KvOperations, LeaseOperations, AuthOperations, LockOperations, AdminOperations,
-          CatalogOperations, BackupOperations, CacheOperations}) {
+          CatalogOperations, BackupOperations, CacheOperations, QuotaOperations}) {
       for (const Operation& operation : table()) {
-        const uint64_t weight = uint64_t{operation.weight} << random.Below(3);
+        const bool is_of_preset = !Features::All().Has(operation.feature);
+        const uint64_t weight = uint64_t{operation.weight} << (is_of_preset ? 1 : random.Below(3));
         if (features.Has(operation.feature)) operations_.emplace(weights_ += weight, operation);
       }
     }
     upgrades_ = world.rates().upgrades != 0 && random.Below(2) == 0;
     if (random.Below(2) == 0) stage_.partitions.EnableScaling(/*least_factor=*/0);
+    if (Has(Feature::kUserSpace))
+      stage_.quota.bytes_max = 1000 * static_cast<int64_t>(1 + random.Below(8));
+    if (Has(Feature::kAuditLog)) stage_.audit.emplace(world, stage_.referee.violation);
   }
 
   void EnableTracing() { tracing_.emplace(seed_, stage_.referee); }
@@ -128,13 +163,18 @@ class MixedWorkload final : public sim::Workload {
     options.name = absl::StrCat("m", node % options.members.size());
     options.client_urls = {"http://" + address};
     // Otherwise the nodes begin with the oldest protocol, and features wait for the upgrade.
-    if (!upgrades_) {
+    if (!upgrades_ && !Has(Feature::kOldMembers)) {
       options.protocol_version_max = wire::kProtocolVersion;
       options.is_new_cluster = true;
     }
     // Certificates expire under every profile.
     if (options.peer_tls) stage_.referee.is_calm = false;
     if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
+    if (Has(Feature::kStreamLimit)) {
+      options.client_port.budget.streams.calls_max = kStreamsPerNode;
+      // The streams of broken connections soon end.
+      options.client_port.keepalive_interval = options.client_port.keepalive_timeout = Seconds(1);
+    }
     options.diagnose = [](auto&... arguments) -> absl::StatusOr<std::string> {
       ASSIGN_OR_RETURN(const auto report, diagnostics::ReportMember(arguments...));
       return boost::json::serialize(report);
@@ -144,20 +184,28 @@ class MixedWorkload final : public sim::Workload {
     if (tracing_) tracing_->Configure(options);
     kv::KvNodeOptions kv = DrawKvOptions(random, stage_.features);
     kv.cluster = options.cluster;
+    kv.service.user_space_max = stage_.quota.bytes_max;
     system::Configure(options, std::move(kv), stage_.partitions.options());
-    DisablePredictions(options);
+    if (stage_.audit) stage_.audit->Listen(options);
+    if (!Has(Feature::kLeaseTiming)) return DisablePredictions(options);
+    options.make_machine = [this, make = options.make_machine] {
+      return kv::WithPredictionChecker(make(), stage_.referee.violation);
+    };
   }
 
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override {
     stage_.referee.clocks = plan.clocks;
-    if (stage_.features.Has(Feature::kPartitions) && plan.index % 2 == 1) {
+    if (Has(Feature::kKubernetes)) return RunApiServer(fiber, environment, plan, kubernetes_);
+    if (Has(Feature::kPartitions) && plan.index % 2 == 1) {
       return stage_.partitions.RunClient(fiber, environment, plan);
     }
     fiber::Scope collector(fiber.scheduler());
     if (tracing_ && plan.index == 0) tracing_->SpawnCollector(collector, environment);
     Host host{environment, plan};
+    ++busy_clients_;
     TakeTurns(fiber, host);
+    --busy_clients_;
     if (plan.index != 0) return;
     while (plan.go_on()) fiber.SleepFor(kRetryPause);
     // If a keyspace never answers, the run fails for its liveness.
@@ -170,6 +218,10 @@ class MixedWorkload final : public sim::Workload {
         if (ReadAllKeys(turn)) break;
       }
     }
+    if (!Has(Feature::kStreamLimit)) return;
+    while (busy_clients_ > 0) fiber.SleepFor(kRetryPause);
+    Turn turn(fiber, stage_, host, stage_.cluster.main(), random.Next());
+    CheckRoomForStreams(turn);
   }
 
   bool HostsGroups() const override { return true; }
@@ -179,20 +231,23 @@ class MixedWorkload final : public sim::Workload {
       stage_.partitions.OnAppliedIn(group, command, result);
   }
   edge::Metadata LogInOperator(Fiber& fiber, edge::GrpcChannel& channel) override {
-    return stage_.features.Has(Feature::kAuth) ? RootMetadata(fiber, channel) : edge::Metadata();
+    return Has(Feature::kAuth) ? RootMetadata(fiber, channel) : edge::Metadata();
   }
   bool HasFailed() const override {
-    return stage_.referee.violation || stage_.partitions.HasFailed();
+    return stage_.referee.violation || kubernetes_.violation || stage_.partitions.HasFailed();
   }
   std::optional<checkers::Violation> Check() override {
-    return stage_.referee.violation ? stage_.referee.violation : stage_.partitions.Check();
+    if (stage_.referee.violation) return stage_.referee.violation;
+    return kubernetes_.violation ? kubernetes_.violation : stage_.partitions.Check();
   }
 
   absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
                               const runtime::Address& endpoint) override {
-    // --force-new-cluster leaves the only member of a cluster as it is.
+    // --force-new-cluster leaves the only member of a cluster as it is, and skips revisions only
+    // under a recent protocol.
     const Ledger& main = stage_.cluster.main().ledger;
-    const int64_t bump_min = main.at(main.position()).members->size() > 1 ? 1 : 0;
+    const int64_t bump_min =
+        main.at(main.position()).members->size() > 1 && !Has(Feature::kOldMembers) ? 1 : 0;
     for (const Keyspace* keyspace : Served()) {
       edge::GrpcChannel channel(environment.scheduler, environment.network,
                                 replica::ShiftPorts({endpoint}, keyspace->port_offset).front());
@@ -201,10 +256,16 @@ class MixedWorkload final : public sim::Workload {
     return stage_.partitions.CheckRecovered(fiber, environment, endpoint);
   }
 
-  uint64_t invoked() const override { return stage_.invoked + stage_.partitions.invoked(); }
-  uint64_t completed() const override { return stage_.completed + stage_.partitions.completed(); }
+  uint64_t invoked() const override {
+    return stage_.invoked + kubernetes_.calls + stage_.partitions.invoked();
+  }
+  uint64_t completed() const override {
+    return stage_.completed + kubernetes_.answers + stage_.partitions.completed();
+  }
 
  private:
+  bool Has(Feature feature) const { return stage_.features.Has(feature); }
+
   // The keyspaces that clients can write.
   std::vector<Keyspace*> Served() {
     std::vector<Keyspace*> served = {&stage_.cluster.main()};
@@ -221,11 +282,12 @@ class MixedWorkload final : public sim::Workload {
     fiber::Scope running(fiber.scheduler());
     fiber::Scope watching(fiber.scheduler());
     base::SequentialRandom random(plan.seed);
+    const size_t streams = Has(Feature::kLastingWatches) ? 2 : 1 - plan.index % 2;
     const auto longest = static_cast<uint64_t>(3 * plan.think_time.count());
     while (plan.turns->Await(fiber, Nanoseconds(static_cast<int64_t>(random.Below(longest))))) {
       random = plan.turns->Random();
       const uint64_t watch_seed = random.Next();
-      if (stage_.features.Has(Feature::kWatches) && plan.index % 2 == 0 && watching.size() == 0) {
+      if (Has(Feature::kWatches) && watching.size() < streams) {
         Start(watching, host, {Feature::kWatches, 0, RunWatchStream}, watch_seed);
       }
       for (uint64_t left = 1 + random.Below(4); left > 0; --left) {
@@ -250,6 +312,8 @@ class MixedWorkload final : public sim::Workload {
 
   const uint64_t seed_;
   Stage stage_;
+  kv::KubeJudge kubernetes_;
+  size_t busy_clients_ = 0;
   std::optional<Tracing> tracing_;
   std::map<uint64_t, Operation> operations_;  // by the sum of the weights up to each
   uint64_t weights_ = 0;

@@ -16,6 +16,11 @@ namespace lockstep::mixed {
 std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
                                             bool is_traced = false);
 
+template <Preset kPreset>
+std::unique_ptr<sim::Workload> MakePreset(sim::World& world) {
+  return MakeWorkload(world, Features::Draw(world.seed(), kPreset), /*is_calm=*/false);
+}
+
 }  // namespace lockstep::mixed
 
 #endif  // LOCKSTEP_WORKLOADS_CLUSTER_MIXED_MIXED_WORKLOAD_H_

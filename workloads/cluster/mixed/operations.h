@@ -30,6 +30,11 @@ std::vector<Operation> AdminOperations();
 std::vector<Operation> CatalogOperations();
 std::vector<Operation> BackupOperations();
 std::vector<Operation> CacheOperations();
+std::vector<Operation> QuotaOperations();
+
+// With Feature::kWatchLimit and Feature::kStreamLimit.
+inline constexpr size_t kWatchesPerConnection = 4;
+inline constexpr size_t kStreamsPerNode = 5;
 
 // All of the following suspend.
 
@@ -39,6 +44,8 @@ void LogIn(Turn& turn, const std::string& user);
 void DrawLogin(Turn& turn, bool prefers_root);
 // Creates root and two users with roles, and enables authentication.
 void SetUpAuth(Turn& turn);
+// Creates a user who may read and write the prefix, and also has a role that others keep changing.
+void SetUpOwner(Turn& turn, const std::string& user, const std::string& prefix);
 // Returns the lease's id, even if the grant failed.
 int64_t GrantLease(Turn& turn);
 // Reads all keys. False: the node did not return them.
@@ -46,6 +53,8 @@ bool ReadAllKeys(Turn& turn);
 void DisarmAlarms(Turn& turn);
 // One watch stream, for a few seconds.
 void RunWatchStream(Turn& turn);
+// When all other streams have ended, each node must accept as many as its limit allows.
+void CheckRoomForStreams(Turn& turn);
 // Compares the keyspace of a recovered cluster with the model's last state.
 absl::Status CheckRecoveredKeyspace(Fiber& fiber, edge::GrpcChannel& channel,
                                     const Keyspace& keyspace, int64_t bump_min);

@@ -120,6 +120,15 @@ bool Turn::IsDefinite(const Answer& answer) const {
   }
 }
 
+void Turn::JudgeRate(const Reply& reply, int64_t called_ns) {
+  if (reply.ok() || !absl::StrContains(reply.answer.body, "--user-rate-limit"))
+    return stage.rates.OnReturned(node, login.user, stage.referee.now_ns(), reply.is_definite);
+  const auto violation = stage.rates.OnRefused(node, login.user, called_ns);
+  // The simulator's operator uses root's rate, too.
+  if (violation && login.user != kRoot && !stage.referee.clocks.freezes)
+    ledger.Fail(violation->oracle, violation->verdict + " at " + violation->where);
+}
+
 Reply Turn::Exchange(const std::string& method, const std::string& request,
                      absl::FunctionRef<void(Reply&)> send) {
   const uint64_t id = ++stage.invoked;
@@ -134,8 +143,11 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   const Ledger::Progress progress = ledger.progress(node);
   const MonoTime began = fiber.now();
   Reply reply{method, request};
+  const int64_t called_ns = stage.referee.now_ns();
+  stage.rates.OnCall(node, login.user);
   send(reply);
   reply.is_definite = IsDefinite(reply.answer);
+  JudgeRate(reply, called_ns);
   reply.during = {called, ledger.position()};
   reply.local = {ledger.OldestAt(node, progress), ledger.position()};
   reply.fresh = stage.referee.clocks.leases_hold ? reply.during : reply.local;
@@ -240,7 +252,11 @@ bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expecte
 void Turn::Judge(const Reply& reply, Window window, Expected expected) {
   if (!reply.is_definite) return;
   const auto fits = [&](const State& state) { return Matches(expected(state), reply.answer); };
-  if (ledger.Any(window, fits) || ExplainsRefusal(reply.answer, reply.local, expected)) return;
+  if (ledger.Any(window, fits)) return;
+  const bool must_be_fresh = stage.features.Has(Feature::kFreshDenials) &&
+                             reply.method.starts_with("/etcdserverpb.KV/") &&
+                             reply.answer == Refuse(kv::kPermissionDenied);
+  if (!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected)) return;
   Require(false, reply,
           "fits no state of the model: the newest gives " + Show(expected(ledger.at(window.last))));
 }
@@ -262,6 +278,7 @@ void Turn::JudgeWrite(const Reply& reply, const std::string& command,
     return convert == nullptr ? answer : convert(answer);
   };
   if (!reply.ok()) return Judge(reply, reply.fresh, expected);
+  if (stage.audit) stage.audit->OnChanged(Address());
   for (size_t at = reply.during.first; at < reply.during.last; ++at) {
     if (ledger.at(at + 1).command == command && Matches(expected(ledger.at(at)), reply.answer))
       return;
@@ -283,8 +300,14 @@ Reply Turn::Write(const std::string& method, CommandKind kind, const Message& re
   // Nodes propose compactions, too.
   const bool is_counted = kind != CommandKind::kCompact;
   if (is_counted) ledger.CountSent(command, 1);
+  const int64_t called_ns = stage.referee.now_ns();
   Reply reply = Call(method, request.SerializeAsString());
   JudgeWrite(reply, command);
+  const sim::ClockBudget& clocks = stage.referee.clocks;
+  if (stage.features.Has(Feature::kLeaseTiming) && reply.ok() && ledger.progress(node).leads &&
+      clocks.leases_hold && !clocks.freezes && !host.plan.disks_fill) {
+    ledger.OnLeaderWrote(called_ns, HeaderOf(reply.answer).raft_term());
+  }
   const bool is_refused = (reply.is_definite && !reply.ok()) ||
                           reply.answer == Refuse(kv::kTooManyRequests) ||
                           reply.answer == Refuse(kv::kNoLeader);

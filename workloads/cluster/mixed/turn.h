@@ -18,12 +18,22 @@
 #include "workloads/cluster/mixed/cluster_model.h"
 #include "workloads/cluster/mixed/features.h"
 #include "workloads/cluster/ranges_sim_workload.h"
+#include "workloads/kv/audit_monitor.h"
 #include "workloads/kv/kv_workload.h"
+#include "workloads/kv/user_rate_monitor.h"
 
 namespace lockstep::mixed {
 
 // What the clients of one run share.
 struct Stage final {
+  // Of the user who fills a quota.
+  struct Quota final {
+    int64_t bytes_max = 0;
+    int64_t acknowledged_bytes = 0;  // of all puts
+    int64_t puts = 0;                // in flight
+    int64_t puts_peak = 0;
+  };
+
   Stage(uint64_t seed, Features its_features, Referee its_referee)
       : features(its_features), referee(std::move(its_referee)), partitions(seed) {}
 
@@ -34,16 +44,26 @@ struct Stage final {
   int keys = 0;
   std::set<std::string> created;  // keyspaces whose creation was acknowledged
   std::optional<gateway::MessageJson> json;
+  Quota quota;
+  kv::UserRateMonitor rates;
+  std::optional<kv::AuditMonitor> audit;
   uint64_t invoked = 0;
   uint64_t completed = 0;
 };
 
 // One client's machine.
 struct Host final {
+  struct WatchCount final {
+    size_t requested = 0;
+    size_t ended = 0;
+  };
+
   runtime::Environment& environment;
   const sim::ClientPlan& plan;
   std::map<runtime::Address, std::shared_ptr<edge::GrpcChannel>> channels{};
-  size_t node = 0;  // the last that answered
+  size_t node = 0;                                    // the last that answered
+  std::map<size_t, WatchCount> watches{};             // by node
+  std::vector<pb::WatchCreateRequest> interrupted{};  // for the next stream to resume
 };
 
 struct Reply final {
@@ -124,6 +144,7 @@ class Turn final {
   Reply Exchange(const std::string& method, const std::string& request,
                  absl::FunctionRef<void(Reply&)> send);
   Answer PostJson(std::string_view path, const Reply& call);
+  void JudgeRate(const Reply& reply, int64_t called_ns);
   bool IsDefinite(const Answer& answer) const;
 
   base::SequentialRandom random_;

@@ -2,25 +2,36 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <memory>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kv/api/errors.h"
 #include "workloads/cluster/mixed/operations.h"
 
 namespace lockstep::mixed {
 namespace {
 
+constexpr char kWatchMethod[] = "/etcdserverpb.Watch/Watch";
+// How long a node of a healed cluster may keep a watcher waiting.
+constexpr Duration kHealedTimeout = Seconds(10);
+
 // Each watch must get exactly the ledger's events for its keys, in order and in whole revisions.
 class WatchStream final {
  public:
   explicit WatchStream(Turn& turn)
-      : turn_(turn), ledger_(turn.ledger), progress_(ledger_.progress(turn.node)) {}
+      : turn_(turn),
+        ledger_(turn.ledger),
+        progress_(ledger_.progress(turn.node)),
+        count_(turn.host.watches[turn.node]) {}
 
   void Run(edge::GrpcClientStream& stream) {
     Fiber& fiber = turn_.fiber;
+    for (const pb::WatchCreateRequest& create : std::exchange(turn_.host.interrupted, {}))
+      stream.Write(fiber, Create(create).SerializeAsString());
     for (int64_t left = turn_.Between(3, 25); left > 0 && turn_.host.plan.go_on(); --left) {
       ++turn_.stage.invoked;
       if (!stream.Write(fiber, DrawRequest().SerializeAsString())) break;
@@ -38,6 +49,37 @@ class WatchStream final {
     Require(stream.is_done(), "a watch stalled in a run without faults");
   }
 
+  // A node that answers a linearizable read must bring its watches to that revision.
+  void CatchUp(edge::GrpcChannel& channel, edge::GrpcClientStream& stream) {
+    Fiber& fiber = turn_.fiber;
+    const edge::GrpcResult read =
+        channel.Call(fiber, "/etcdserverpb.KV/Range", RangeOf("k").SerializeAsString(),
+                     {fiber.now() + kHealedTimeout});
+    if (!read.ok()) return;
+    const int64_t revision = RevisionOf({0, read.response});
+    Await(stream, [&] { return creating_.empty(); });
+    // A watch of a future revision would hold the progress notification back.
+    for (const auto& [id, watch] : watches_) {
+      if (watch.request.start_revision() > revision + 1)
+        stream.Write(fiber, Cancel(id).SerializeAsString());
+    }
+    pb::WatchRequest request;
+    request.mutable_progress_request();
+    notified_ = 0;
+    stream.Write(fiber, request.SerializeAsString());
+    Await(stream, [&] { return notified_ >= revision; });
+  }
+
+  // Leaves the open watches to the client's next stream.
+  void Interrupt() {
+    count_.ended += creating_.size() + watches_.size();
+    for (auto& [id, watch] : watches_) {
+      watch.request.clear_watch_id();
+      watch.request.set_start_revision(watch.next);
+      if (turn_.Chance(70)) turn_.host.interrupted.push_back(watch.request);
+    }
+  }
+
  private:
   struct Watch final {
     pb::WatchCreateRequest request;
@@ -46,15 +88,34 @@ class WatchStream final {
     std::vector<mvccpb::Event> fragments{};
   };
 
+  struct Creation final {
+    pb::WatchCreateRequest request;
+    size_t ended = 0;  // the client's watches at this node that had ended before
+  };
+
+  pb::WatchRequest Create(const pb::WatchCreateRequest& create) {
+    ++count_.requested;
+    creating_.push_back({create, count_.ended});
+    pb::WatchRequest request;
+    *request.mutable_create_request() = create;
+    return request;
+  }
+
+  pb::WatchRequest Cancel(int64_t id) {
+    cancelling_.insert(id);
+    pb::WatchRequest request;
+    request.mutable_cancel_request()->set_watch_id(id);
+    return request;
+  }
+
   pb::WatchRequest DrawRequest() {
     pb::WatchRequest request;
     if (!watches_.empty() && turn_.Chance(30)) {
       request.mutable_progress_request();
     } else if (turn_.Below(8) < watches_.size()) {
-      request.mutable_cancel_request()->set_watch_id(turn_.Pick(watches_).first);
-      cancelling_.insert(request.cancel_request().watch_id());
+      request = Cancel(turn_.Pick(watches_).first);
     } else {
-      creating_.push_back(*request.mutable_create_request() = DrawWatch());
+      request = Create(DrawWatch());
     }
     return request;
   }
@@ -83,12 +144,25 @@ class WatchStream final {
     while (stream.Read(turn_.fiber, &message_, deadline)) Take(Parse<pb::WatchResponse>(message_));
   }
 
+  // A long backlog may take longer than the timeout, as long as events keep coming.
+  void Await(edge::GrpcClientStream& stream, absl::FunctionRef<bool()> is_reached) {
+    MonoTime deadline = turn_.fiber.now() + kHealedTimeout;
+    while (!is_reached() && stream.Read(turn_.fiber, &message_, deadline)) {
+      const auto response = Parse<pb::WatchResponse>(message_);
+      Take(response);
+      if (!response.events().empty()) deadline = turn_.fiber.now() + kHealedTimeout;
+    }
+    Require(is_reached() || stream.is_done(), "a node answers reads, but its watches stall",
+            "watch: live");
+  }
+
   void Take(const pb::WatchResponse& response) {
     const int64_t revision = response.header().revision();
     Require(revision <= turn_.revision(), "a response has a future revision");
     if (response.created()) return TakeCreated(response);
     if (response.watch_id() == -1) {
       for (auto& [id, watch] : watches_) TakeProgress(watch, revision);
+      notified_ = revision;
       return;
     }
     const auto found = watches_.find(response.watch_id());
@@ -97,6 +171,7 @@ class WatchStream final {
     if (response.canceled()) {
       TakeCancelled(watch, response);
       watches_.erase(found);
+      ++count_.ended;
     } else if (response.events().empty()) {
       Require(watch.request.progress_notify(), "a progress notification was not asked for");
       TakeProgress(watch, revision);
@@ -111,13 +186,21 @@ class WatchStream final {
   void TakeCreated(const pb::WatchResponse& response) {
     if (creating_.empty()) return Require(false, "a watch was created twice");
     const int64_t revision = response.header().revision();
-    Watch watch{creating_.front(), creating_.front().start_revision(),
+    const Creation creation = creating_.front();
+    Watch watch{creation.request, creation.request.start_revision(),
                 std::max(Local().first, ledger_.PositionOfRevision(revision))};
     creating_.pop_front();
     const pb::WatchCreateRequest& request = watch.request;
     const bool is_empty = !InRange(request.key(), request.key(), request.range_end());
     if (response.canceled()) {
       const std::string& reason = response.cancel_reason();
+      ++count_.ended;
+      if (turn_.stage.features.Has(Feature::kWatchLimit) &&
+          reason.ends_with(kv::kTooManyRequests.text)) {
+        // Later requests on other streams may have overtaken this one.
+        return Require(count_.requested - creation.ended > kWatchesPerConnection,
+                       "a watch was refused below the limit", "watch: limit");
+      }
       if (absl::StrContains(reason, "range is empty"))
         return Require(is_empty, "a range is not empty");
       if (!absl::StrContains(reason, "duplicate watch ID")) return JudgeReason(watch, reason);
@@ -151,6 +234,7 @@ class WatchStream final {
                                 [&](const State& state) { return Access(watch, state); }),
           "a permitted watch was refused");
     }
+    Require(!is_lasting_, "a watch failed on a node without users");
     Require(!turn_.stage.referee.is_calm || absl::StrContains(reason, "Unavailable"),
             "a watch failed in a run without faults");
   }
@@ -172,7 +256,7 @@ class WatchStream final {
     }
     for (size_t i = 0; i < due.size(); ++i) {
       const bool is_compacted = due[i].kv().mod_revision() <= ledger_.model().keys().compacted();
-      if (!watch.request.prev_kv() || (is_compacted && !events[i].has_prev_kv()))
+      if (!watch.request.prev_kv() || (is_compacted && !is_lasting_ && !events[i].has_prev_kv()))
         due[i].clear_prev_kv();
       if (Ok(due[i]) == Ok(events[i])) continue;
       Require(false, absl::StrCat("an event is wrong: ", Show(Ok(events[i])), " instead of ",
@@ -210,21 +294,39 @@ class WatchStream final {
 
   Window Local() const { return {ledger_.OldestAt(turn_.node, progress_), ledger_.position()}; }
 
-  void Require(bool holds, const std::string& problem) const {
+  void Require(bool holds, const std::string& problem, const char* oracle = "model: watch") const {
     if (holds) return;
-    ledger_.Fail("model: watch", absl::StrCat(problem, "; client c", turn_.host.plan.index + 1,
-                                              " as '", turn_.login.user, "' got ",
-                                              ShowBytes(message_), " from n", turn_.node + 1));
+    ledger_.Fail(oracle, absl::StrCat(problem, "; client c", turn_.host.plan.index + 1, " as '",
+                                      turn_.login.user, "' got ", ShowBytes(message_), " from n",
+                                      turn_.node + 1));
   }
 
   Turn& turn_;
   Ledger& ledger_;
   const Ledger::Progress progress_;
-  std::string message_;  // the last one
-  std::deque<pb::WatchCreateRequest> creating_;
+  Host::WatchCount& count_;
+  const bool is_lasting_ = turn_.stage.features.Has(Feature::kLastingWatches);
+  int64_t notified_ = 0;  // the revision of the last answer to a progress request
+  std::string message_;   // the last one
+  std::deque<Creation> creating_;
   std::multiset<int64_t> cancelling_;
   std::map<int64_t, Watch> watches_;
 };
+
+bool RefusesStreams(Turn& turn) {
+  const auto channel = turn.Channel();
+  const MonoTime deadline = turn.fiber.now() + Seconds(1);
+  std::vector<std::unique_ptr<edge::GrpcClientStream>> streams;
+  while (streams.size() < kStreamsPerNode) {
+    auto stream = channel->OpenStream(turn.fiber, kWatchMethod, {deadline});
+    if (!stream.ok()) return false;
+    streams.push_back(*std::move(stream));
+  }
+  turn.fiber.SleepFor(Milliseconds(200));
+  return std::ranges::any_of(streams, [](const auto& stream) {
+    return stream->is_done() && stream->status().code == edge::GrpcCode::kResourceExhausted;
+  });
+}
 
 }  // namespace
 
@@ -233,9 +335,24 @@ void RunWatchStream(Turn& turn) {
   if (turn.Chance(30)) turn.headers.Add("hasleader", "true");
   const edge::Metadata metadata = turn.Metadata();
   const auto channel = turn.Channel();
-  const auto stream =
-      channel->OpenStream(turn.fiber, "/etcdserverpb.Watch/Watch", {kNoDeadline, &metadata});
-  if (stream.ok()) watches.Run(**stream);
+  const auto stream = channel->OpenStream(turn.fiber, kWatchMethod, {kNoDeadline, &metadata});
+  if (!stream.ok()) return;
+  watches.Run(**stream);
+  if (!turn.stage.features.Has(Feature::kLastingWatches)) return;
+  if (!turn.host.plan.go_on()) watches.CatchUp(*channel, **stream);
+  watches.Interrupt();
+}
+
+void CheckRoomForStreams(Turn& turn) {
+  for (turn.node = 0; turn.node < turn.host.plan.endpoints.size(); ++turn.node) {
+    const MonoTime deadline = turn.fiber.now() + kHealedTimeout;
+    for (; RefusesStreams(turn); turn.fiber.SleepFor(Milliseconds(200))) {
+      if (turn.fiber.now() < deadline) continue;
+      return turn.ledger.Fail(
+          "watch: room",
+          absl::StrCat("n", turn.node + 1, " keeps refusing streams below its limit"));
+    }
+  }
 }
 
 }  // namespace lockstep::mixed
