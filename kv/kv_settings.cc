@@ -43,55 +43,82 @@ absl::StatusOr<CompactionPolicy> KeepFor(const std::string& retention) {
   return policy;
 }
 
+Setting::Check NumberFrom(int64_t min, const std::string& problem) {
+  return [=](const Setting& row) {
+    return *std::get<int64_t*>(row.value) >= min ? absl::OkStatus() : row.Invalid(problem);
+  };
+}
+
 }  // namespace
 
-absl::Status Check(const KvSettings& settings) {
-  if (settings.max_request_bytes < 1) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--max-request-bytes ", settings.max_request_bytes,
-                     " is not a number of bytes: etcd's is ", limits::kRequestBytesMax));
-  }
-  if (settings.max_response_bytes < 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--max-response-bytes ", settings.max_response_bytes,
-                     " is negative: give a number of bytes, or 0 for the default"));
-  }
-  if (settings.max_txn_ops < 1 || settings.max_txn_ops > kTxnOpsCeiling) {
-    return absl::InvalidArgumentError(absl::StrCat("--max-txn-ops ", settings.max_txn_ops,
-                                                   " is not between 1 and ", kTxnOpsCeiling));
-  }
-  if (settings.max_concurrent_streams < 0) {
-    return absl::InvalidArgumentError(absl::StrCat("--max-concurrent-streams ",
-                                                   settings.max_concurrent_streams,
-                                                   " is negative: use 0 for the default"));
-  }
-  if (settings.keepalive_interval < Duration(0) || settings.keepalive_timeout < Duration(0)) {
-    return absl::InvalidArgumentError(
-        "--grpc-keepalive-interval or --grpc-keepalive-timeout is negative: use 0 for the default");
-  }
-  if (settings.metrics != "basic" && settings.metrics != "extensive") {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--metrics '", settings.metrics, "' is unknown: use basic or extensive"));
-  }
-  if (const auto flag = ParseAuthToken(settings.auth_token); !flag.ok()) return flag.status();
-  if (settings.auth_token_ttl < 0 || settings.auth_token_ttl > kTokenTtlMax) {
-    return absl::InvalidArgumentError(absl::StrCat("--auth-token-ttl ", settings.auth_token_ttl,
-                                                   " is not a number of seconds up to ",
-                                                   kTokenTtlMax));
-  }
-  if (const auto notices = WatchNoticeInterval(settings); !notices.ok()) return notices.status();
-  if (settings.user_rate_limit < 0) {
-    return absl::InvalidArgumentError(absl::StrCat("--user-rate-limit ", settings.user_rate_limit,
-                                                   " is no number of requests; 0 is no limit"));
-  }
-  if (settings.user_space_limit < 0) {
-    return absl::InvalidArgumentError(absl::StrCat("--user-space-limit ", settings.user_space_limit,
-                                                   " is no number of bytes; 0 is no limit"));
-  }
-  if (const auto checks = CorruptionCheckPolicyOf(settings); !checks.ok()) return checks.status();
-  const absl::Status access = ParseHttpAccess(settings.cors, settings.host_whitelist).status();
-  return access.ok() ? CompactionPolicyOf(settings).status() : access;
+std::vector<Setting> KvTable(KvSettings& settings) {
+  const auto parsed_by = [&settings](auto parse) -> Setting::Check {
+    return [&settings, parse](const Setting&) { return parse(settings).status(); };
+  };
+  const Setting::Check not_negative = Setting::NotNegative("use 0 for the default");
+  return {
+      {"max-request-bytes", &settings.max_request_bytes, "Size limit of one request, up to 16 MiB",
+       NumberFrom(1,
+                  absl::StrCat("is not a number of bytes: etcd's is ", limits::kRequestBytesMax))},
+      {"max-response-bytes", &settings.max_response_bytes,
+       "Size limit of one response, up to 2 GiB",
+       Setting::NotNegative("give a number of bytes, or 0 for the default"),
+       "2 GiB for reads, 1/16 of --memory-limit for writes"},
+      {"max-txn-ops", &settings.max_txn_ops, "Maximum operations per transaction, up to 1024",
+       Setting::Between(1, kTxnOpsCeiling)},
+      {"quota-backend-bytes", &settings.quota_backend_bytes,
+       "Storage quota, above which puts are rejected; 0: 2 GiB; negative: none"},
+      {"auth-token", &settings.auth_token, "Auth token type: simple, or jwt,OPTION=...",
+       [](const Setting& row) { return ParseAuthToken(row.text()).status(); }},
+      {"auth-token-ttl", &settings.auth_token_ttl,
+       "Lifetime of simple tokens in seconds; 0: until the password changes",
+       Setting::Between(0, kTokenTtlMax)},
+      {"bcrypt-cost", &settings.bcrypt_cost, "bcrypt cost for new passwords, 4 to 31"},
+      {"audit-log", &settings.audit_log,
+       "Record who changes what in audit.log in the data directory"},
+      {"user-rate-limit", &settings.user_rate_limit,
+       "Per-user limit of requests per second on this member; 0: none",
+       NumberFrom(0, "is no number of requests; 0 is no limit")},
+      {"user-space-limit", &settings.user_space_limit,
+       "Per-user storage quota in bytes, counted over all keys the user can write; 0: none",
+       NumberFrom(0, "is no number of bytes; 0 is no limit")},
+      {"auto-compaction-retention", &settings.auto_compaction_retention,
+       "History to keep: hours, a duration such as 30m, or a revision count; 0 keeps all",
+       parsed_by(CompactionPolicyOf)},
+      {"auto-compaction-mode", &settings.auto_compaction_mode,
+       "periodic retains by time, revision by count"},
+      {"watch-progress-notify-interval", &settings.watch_progress_notify_interval,
+       "Interval of progress notifications to idle watches that request them, at least 100ms",
+       parsed_by(WatchNoticeInterval)},
+      {"corrupt-check-time", &settings.corrupt_check_time,
+       "Interval of corruption checks that compare all members' keys; 0s: never",
+       parsed_by(CorruptionCheckPolicyOf)},
+      {"initial-corrupt-check", &settings.initial_corrupt_check,
+       "Run a corruption check after this member starts"},
+      {"compact-hash-check-enabled", &settings.has_hash_check,
+       "Run corruption checks even without --corrupt-check-time"},
+      {"compact-hash-check-time", &settings.hash_check_time, "Interval of those checks"},
+      {"feature-gates", &settings.feature_gates,
+       "etcd's gates: InitialCorruptCheck=true, CompactHashCheck=true, or AllAlpha=true for both"},
+      {"enable-grpc-gateway", &settings.enable_grpc_gateway, "Serve the JSON gateway at /v3/"},
+      {"cors", &settings.cors, "Comma-separated origins allowed by CORS",
+       [](const Setting& row) { return ParseHttpAccess(row.text(), "").status(); }},
+      {"host-whitelist", &settings.host_whitelist,
+       "Host header values accepted in HTTP requests without TLS"},
+      {"max-concurrent-streams", &settings.max_concurrent_streams,
+       "Maximum concurrent calls per gRPC client, and for all JSON together; 0: 4096, and no limit "
+       "for JSON",
+       not_negative},
+      {"grpc-keepalive-interval", &settings.keepalive_interval,
+       "Idle time before a client is sent a keepalive ping; 0: 1m", not_negative},
+      {"grpc-keepalive-timeout", &settings.keepalive_timeout,
+       "Timeout for the reply to a keepalive ping; 0: 20s", not_negative},
+      {"metrics", &settings.metrics, "basic, or extensive to add call latencies to /metrics",
+       Setting::OneOf({"basic", "extensive"})},
+  };
 }
+
+absl::Status Check(KvSettings settings) { return CheckSettings(KvTable(settings)); }
 
 absl::StatusOr<Duration> WatchNoticeInterval(const KvSettings& settings) {
   const std::string& typed = settings.watch_progress_notify_interval;

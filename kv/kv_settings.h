@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -15,6 +16,7 @@
 #include "kv/api/auth/json_tokens.h"
 #include "kv/compaction_schedule.h"
 #include "kv/corruption_check.h"
+#include "lockstep/setting.h"
 
 namespace lockstep::kv {
 
@@ -39,6 +41,11 @@ struct KvSettings final {
   int64_t user_space_limit = 0;           // bytes; 0: none
   std::string corrupt_check_time = "0s";  // never
   bool initial_corrupt_check = false;
+  // The command line turns these three into the two above.
+  std::string feature_gates;
+  bool has_hash_check = false;
+  // etcd hashes at each compaction, which Kubernetes asks for every 5 minutes.
+  std::string hash_check_time = "5m";
   // Not typed: made of the files that auth_token names, if it names some.
   std::shared_ptr<const JsonTokens> json_tokens;
   // Of HTTP at the client port.
@@ -50,8 +57,9 @@ struct KvSettings final {
   uint64_t memory_bytes = 0;
 };
 
+std::vector<Setting> KvTable(KvSettings& settings);
 // INVALID_ARGUMENT names the flag, its value and what is allowed.
-absl::Status Check(const KvSettings& settings);
+absl::Status Check(KvSettings settings);
 
 // --max-request-bytes, or the most that a node takes, whatever is typed.
 size_t RequestBytesMax(const KvSettings& settings);

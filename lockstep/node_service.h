@@ -3,11 +3,16 @@
 #define LOCKSTEP_LOCKSTEP_NODE_SERVICE_H_
 
 #include <string>
+#include <vector>
+
+#include "lockstep/setting.h"  // IWYU pragma: export
 
 namespace lockstep {
 namespace replica {
 struct NodeOptions;
 }  // namespace replica
+
+struct ClientLimits;
 
 // Most programs use Service (service.h). Derive from this class for a service with a protocol or
 // groups of its own. The object must outlive every node that it configures.
@@ -20,6 +25,13 @@ class NodeService {
   // Sets the state machine and the methods. Called for each node before it starts; does not
   // suspend.
   virtual void Configure(replica::NodeOptions& options) const = 0;
+
+  // The settings of the service and of its modules. Serve sets their variables once, before
+  // Configure, so declare those `mutable`. In a Node or a simulation they keep their values.
+  virtual std::vector<Setting> DeclareSettings() const { return {}; }
+  // Null, or the limits that the service enforces. Serve has flags for them, and sets them
+  // likewise.
+  virtual ClientLimits* enforced_limits() const { return nullptr; }
 };
 
 }  // namespace lockstep

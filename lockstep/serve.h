@@ -15,7 +15,7 @@
 namespace lockstep {
 
 struct ServeOptions final {
-  // A flag of the service. The environment and the configuration file can set it too.
+  // A Setting (setting.h) without a check, whose default --help does not show.
   // Members may get different values, so the results of commands must not depend on it.
   struct Flag final {
     std::string name;  // without the leading dashes: "webhook-url"

@@ -13,7 +13,7 @@ lockstep_library(server
     admin/admin_guard.cc admin/backup_download.cc admin/client.cc admin/command_loop.cc admin/token_file.cc
     bootstrap/auto_bootstrap.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
     config/config_file.cc config/log_outputs.cc config/open_ports.cc config/plain_text.cc config/serve_flags.cc config/serve_plan.cc
-    config/service_plan.cc config/telemetry_settings.cc
+    config/serve_settings.cc config/service_plan.cc config/telemetry_settings.cc
     directory/etcd_fence.cc directory/log_place.cc directory/node_directory.cc directory/restore_target.cc directory/self_signed.cc
     directory/forced_mark.cc directory/service_restore.cc process/build_id.cc process/cgroups.cc process/core_limit.cc
     admin/diagnostics.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
@@ -24,7 +24,7 @@ lockstep_library(server
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
     bootstrap/auto_bootstrap.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
     config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
-    config/service_plan.h config/telemetry_settings.h
+    config/serve_settings.h config/service_plan.h config/telemetry_settings.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h
     directory/forced_mark.h directory/service_restore.h process/build_id.h process/cgroups.h process/core_limit.h
     admin/diagnostics.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h

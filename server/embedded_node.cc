@@ -58,12 +58,8 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
                         .service_name = options.tracing.service_name,
                         .instance_id = options.tracing.instance_id,
                         .sampling_rate = options.tracing.samples_per_million};
-  settings.fiber_stack_bytes = options.machine.stack_bytes;
-  settings.skip_entries = options.machine.skip_entries;
-  settings.accepted_replays = options.machine.accepted_replays;
-  settings.divergence_check_interval = options.machine.divergence_check_interval;
-  settings.backups = {options.backups.targets, options.backups.schedules, options.backups.key_file,
-                      options.backups.unencrypted};
+  settings.machine = options.machine;
+  settings.backups = options.backups;
   return settings;
 }
 

@@ -301,9 +301,10 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   options.backup.service = service.name();
   options.backup.holds_outbox = plan.holds_outbox;
   if (options.make_http && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
-  if (plan.fiber_stack_bytes != 0) options.fiber_stack_bytes = plan.fiber_stack_bytes;
-  if (plan.divergence_check_interval)
-    options.divergence_check_interval = *plan.divergence_check_interval;
+  if (plan.machine.stack_bytes != 0)
+    options.fiber_stack_bytes = static_cast<size_t>(plan.machine.stack_bytes);
+  if (plan.machine.divergence_check_interval)
+    options.divergence_check_interval = *plan.machine.divergence_check_interval;
   if (plan.admin) GuardAdminMethods(*plan.admin, options);
   return options;
 }

@@ -12,6 +12,7 @@
 #include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
 #include "framework/telemetry/options.h"
+#include "lockstep/node.h"
 #include "lockstep/node_service.h"
 #include "net/json_trace.h"
 #include "net/loop.h"
@@ -35,8 +36,7 @@ struct ServePlan {
   std::vector<OpenPort> open_ports;
   std::optional<ClientOptions> join;  // how to reach the cluster of --join
   std::optional<AdminAccess> admin;   // none: the service guards the admin methods itself
-  std::optional<Duration> divergence_check_interval;  // see ServeSettings
-  size_t fiber_stack_bytes = 0;                       // see ServeSettings
+  Node::Options::Machine machine;     // overrides the service's choices
   // Runs right before the node starts, to read the service's own files. An error ends the start.
   std::function<absl::Status()> prepare;
   bool is_state_auto = false;  // --initial-cluster-state auto; `join` is set

@@ -17,6 +17,7 @@
 #include "framework/base/status_macros.h"
 #include "lockstep/serve.h"
 #include "server/admin/token_file.h"
+#include "server/config/serve_flags.h"
 #include "server/config/service_plan.h"
 #include "server/directory/service_restore.h"
 #include "server/process/serve_process.h"
@@ -86,44 +87,43 @@ class ServiceCommand final {
   bool is_restore() const { return app_.count("--restore-from") > 0; }
 
   void AdaptNodeFlags() {
-    flags_.settings().node.initial_cluster_token.clear();
-    flags_.Add({{"admin-token-file", &token_file_, false,
-                 "File whose first line is the token for admin calls and --join"},
-                {"admin-cert-cn", &admin_.common_names, false,
-                 "Common names of client certificates that may make admin calls"}},
-               "initial-cluster-token");
-    flags_.Add({{"hold-outbox", &flags_.settings().hold_outbox, true,
-                 "With --restore-from or --force-new-cluster: deliver no message until `lockstep "
-                 "outbox release`"}},
-               "force-new-cluster");
-    flags_.Find("advertise-client-urls")->help =
-        "Client URLs to advertise (default: --listen-client-urls)";
-    flags_.Find("initial-advertise-peer-urls")->help =
-        "Peer URLs to advertise (default: --listen-peer-urls)";
-    flags_.Find("initial-cluster-token")->help =
-        "Token that distinguishes clusters with the same URLs (default: " + service_.name() + ")";
-    flags_.Find("disk-reserve-bytes")->help =
-        "Free disk space below which /health fails (default: 67108864)";
-    flags_.Find("config-file")->help = "YAML file with these flags as keys";
+    flags_.settings().node.initial_cluster_token = service_.name();
+    const std::vector<Setting> table = {
+        {"admin-token-file", &token_file_,
+         "File whose first line is the token for admin calls and --join"},
+        {"admin-cert-cn", &admin_.common_names,
+         "Common names of client certificates that may make admin calls"},
+        {"hold-outbox", &flags_.settings().hold_outbox,
+         "With --restore-from or --force-new-cluster: deliver no message until `lockstep outbox "
+         "release`"},
+    };
+    flags_.Add("Administration", table);
+    flags_.Find("advertise-client-urls")->row.default_text = "--listen-client-urls";
+    flags_.Find("initial-advertise-peer-urls")->row.default_text = "--listen-peer-urls";
+    flags_.Find("disk-reserve-bytes")->row.help = "Free disk space below which /health fails";
+  }
+
+  absl::Status AddServiceFlag(const char* declarer, const Setting& row) {
+    const auto bad = [&](const char* why) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(declarer, ": the flag '", row.name, "' ", why));
+    };
+    if (!IsFlagName(row.name)) return bad("needs a name such as webhook-url");
+    if (flags_.Find(row.name) != nullptr || app_.get_option_no_throw("--" + row.name) != nullptr)
+      return bad("exists already: choose another name");
+    if (std::visit([](auto* value) { return value == nullptr; }, row.value))
+      return bad("has no variable");
+    flags_.Add("Service", {row});
+    return absl::OkStatus();
   }
 
   absl::Status AddServiceFlags() {
     for (const ServeOptions::Flag& flag : options_.flags) {
-      const auto bad = [&](const char* why) {
-        return absl::InvalidArgumentError(
-            absl::StrCat("ServeOptions: the flag '", flag.name, "' ", why));
-      };
-      if (!IsFlagName(flag.name)) return bad("needs a name such as webhook-url");
-      if (flags_.Find(flag.name) != nullptr ||
-          app_.get_option_no_throw("--" + flag.name) != nullptr) {
-        return bad("exists already: choose another name");
-      }
-      if (std::visit([](auto* value) { return value == nullptr; }, flag.value))
-        return bad("has no variable");
-      flags_.Add({{flag.name, flag.value, std::holds_alternative<bool*>(flag.value), flag.help,
-                   "Service"}},
-                 "name");
+      RETURN_IF_ERROR(AddServiceFlag("ServeOptions", {flag.name, flag.value, flag.help}));
+      flags_.Find(flag.name)->shows_default = false;
     }
+    for (const Setting& row : service_.DeclareSettings())
+      RETURN_IF_ERROR(AddServiceFlag("DeclareSettings", row));
     return absl::OkStatus();
   }
 

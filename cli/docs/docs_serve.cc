@@ -42,10 +42,18 @@ Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the 
 could not start; 2 usage error.)";
 
 struct HubServeFlags final {
-  EtcdServeFlags node;
   std::string admin_token_file;
   bool is_insecure = false;
-  CLI::Option* cors = nullptr;
+  std::string cors;
+  EtcdServeFlags node{
+      "Hub",
+      {
+          {"admin-token-file", &admin_token_file,
+           "File whose first line is the admin token, which creates and revokes other tokens"},
+          {"insecure", &is_insecure,
+           "Allow listening without TLS on addresses that other machines can reach"},
+          {"cors", &cors, "Comma-separated origins allowed by CORS, or *"},
+      }};
 };
 
 struct HubNodeService final : NodeService {
@@ -74,8 +82,8 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
     if (plan.join) plan.join->token = *token;
   }
   // The default of `lockstep serve` is "*". A hub allows only what its operator has named.
-  const std::string& cors = flags.node.kv().cors;
-  if (cors != "*" || flags.cors->count() > 0) {
+  const std::string& cors = flags.cors;
+  if (!cors.empty()) {
     ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
     service.limits.origins = std::move(access.origins);
   }
@@ -95,13 +103,8 @@ Command AddDocsServe(CLI::App& docs) {
   app->footer(kHubFooter);
   auto flags = std::make_shared<HubServeFlags>();
   flags->node.AddTo(*app);
-  flags->cors = app->get_option("--cors")->description(
-      "Comma-separated origins allowed by CORS, or * (default: none)");
-  app->add_option(
-      "--admin-token-file", flags->admin_token_file,
-      "File whose first line is the admin token, which creates and revokes other tokens");
-  app->add_flag("--insecure", flags->is_insecure,
-                "Allow listening without TLS on addresses that other machines can reach");
+  flags->node.flag("admin-token-file").overrides_file = true;
+  flags->node.flag("insecure").overrides_file = true;
   return {app, [flags] { return RunServe(*flags); }};
 }
 

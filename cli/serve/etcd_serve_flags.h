@@ -1,4 +1,4 @@
-// EtcdServeFlags: the flags of `lockstep serve`, which `lockstep docs serve` accepts too.
+// The flags of `lockstep serve` and `lockstep docs serve`.
 //
 // Names, defaults, values and precedence are etcd's. What etcd 3.4 to 3.6 starts with is accepted,
 // unless the operator would rely on a feature that is missing.
@@ -18,26 +18,34 @@ namespace lockstep::cli {
 // Owned by the command; the app keeps pointers into it.
 class EtcdServeFlags final {
  public:
-  EtcdServeFlags();
+  // The flags of etcd and of the key-value store that `claimed` lacks have no effect.
+  EtcdServeFlags(const std::string& group, const std::vector<lockstep::Setting>& claimed);
 
   void AddTo(CLI::App& app);
   // Call it once, after parsing. `ending` ends the name of the default data directory.
   // INVALID_ARGUMENT names the flag.
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment,
                                          const std::string& ending);
-  const kv::KvSettings& kv() const { return kv_; }
+  server::ServeFlags::Flag& flag(std::string_view name) { return *flags_.Find(name); }
 
  private:
-  void AddStoreFlags();
-  absl::Status ApplyFeatureGates();
   absl::Status Settle();
 
   server::ServeFlags flags_{"ETCD_", server::ServeFlags::FileRule::kReplaces};
+};
+
+// The same with the table of the key-value store.
+class KvServeFlags final {
+ public:
+  void AddTo(CLI::App& app) { node_.AddTo(app); }
+  absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment);
+  const kv::KvSettings& kv() const { return kv_; }
+
+ private:
+  absl::Status ApplyFeatureGates(std::vector<std::string>& ignored);
+
   kv::KvSettings kv_;
-  std::string feature_gates_;
-  bool has_hash_check_ = false;
-  // etcd hashes at each compaction, which Kubernetes asks for every 5 minutes.
-  std::string hash_check_time_ = "5m";
+  EtcdServeFlags node_{"Key-value store", kv::KvTable(kv_)};
 };
 
 }  // namespace lockstep::cli

@@ -54,9 +54,9 @@ class KvNodeService final : public NodeService {
   replica::NodeConfig config_;
 };
 
-int RunServe(EtcdServeFlags& flags, const std::vector<std::string>& environment) {
+int RunServe(KvServeFlags& flags, const std::vector<std::string>& environment) {
   KvNodeService service;
-  auto plan = flags.Plan(environment, ".lockstep");
+  auto plan = flags.Plan(environment);
   if (plan.ok()) service.Adopt(flags.kv(), *plan);
   return server::ServeProcess(plan, service,
                               [](const std::string& text) { PrintError("serve", text); });
@@ -67,7 +67,7 @@ int RunServe(EtcdServeFlags& flags, const std::vector<std::string>& environment)
 Command AddServe(CLI::App& root, const std::vector<std::string>& environment) {
   CLI::App* const app = root.add_subcommand("serve", "Run a node of the key-value store");
   app->footer(kServeFooter);
-  auto flags = std::make_shared<EtcdServeFlags>();
+  auto flags = std::make_shared<KvServeFlags>();
   flags->AddTo(*app);
   return {app, [flags, environment] { return RunServe(*flags, environment); }};
 }

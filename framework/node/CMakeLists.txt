@@ -4,7 +4,7 @@ lockstep_library(node
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
     admin_service.cc machine_upgrade.cc
-    config/initial_cluster.cc config/node_config.cc config/setting.cc config/tls_settings.cc config/urls.cc
+    config/initial_cluster.cc config/node_config.cc config/node_settings.cc config/setting.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
     monitoring/node_health.cc monitoring/node_metrics.cc
@@ -21,7 +21,7 @@ lockstep_library(node
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     backup/pins.h backup/history_calls.h backup/placed_backup.h
     admin_service.h machine_upgrade.h
-    config/initial_cluster.h config/node_config.h config/tls_settings.h config/urls.h
+    config/initial_cluster.h config/node_config.h config/node_settings.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
     directory/start_records.h directory/twin_file.h
     monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/shard_counts.h

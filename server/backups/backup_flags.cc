@@ -33,8 +33,8 @@ absl::Status AddFlagSchedule(const std::string& flag, backups::SchedulerOptions&
 
 }  // namespace
 
-absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(const BackupSettings& settings,
-                                                              const ServePlan& plan) {
+absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(
+    const Node::Options::Backups& settings, const ServePlan& plan) {
   backups::SchedulerOptions options;
   const auto bad = [](const char* flag, const absl::Status& why) {
     return absl::InvalidArgumentError(absl::StrCat(flag, ": ", why.message()));
@@ -49,7 +49,7 @@ absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(const BackupSettin
   }
   ASSIGN_OR_RETURN(options.key, ReadBackupKeyBlocking("--backup-key-file", settings.key_file));
   // A node cannot tell whether its disk is encrypted, so clear text is never the default.
-  if (!options.targets.empty() && options.key.has_value() == settings.is_unencrypted) {
+  if (!options.targets.empty() && options.key.has_value() == settings.unencrypted) {
     return absl::InvalidArgumentError(
         "--backup-target needs either --backup-key-file (make one with `openssl rand -hex 32`) or "
         "--backup-unencrypted");

@@ -3,15 +3,14 @@
 #define LOCKSTEP_SERVER_BACKUPS_BACKUP_FLAGS_H_
 
 #include "framework/backups/scheduler.h"
-#include "server/config/serve_flags.h"
 #include "server/serve.h"
 
 namespace lockstep::server {
 
 // A target that is away is no error, because the node must start without it. INVALID_ARGUMENT names
 // the flag. Blocks.
-absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(const BackupSettings& settings,
-                                                              const ServePlan& plan);
+absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(
+    const Node::Options::Backups& settings, const ServePlan& plan);
 
 }  // namespace lockstep::server
 

@@ -1,19 +1,15 @@
-// ServeFlags: the flags of every node, from the command line, the environment or a file.
+// ServeFlags: fills tables of settings from the command line, the environment or a file.
 #ifndef LOCKSTEP_SERVER_CONFIG_SERVE_FLAGS_H_
 #define LOCKSTEP_SERVER_CONFIG_SERVE_FLAGS_H_
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "framework/base/time.h"
-#include "framework/node/config/node_config.h"
-#include "lockstep/serve.h"
 #include "server/config/config_file.h"
-#include "server/config/telemetry_settings.h"
+#include "server/config/serve_settings.h"
 
 namespace CLI {
 class App;
@@ -22,53 +18,15 @@ class Option;
 
 namespace lockstep::server {
 
-struct BackupSettings final {
-  std::vector<std::string> targets;
-  std::vector<std::string> schedules;
-  std::string key_file;
-  bool is_unencrypted = false;
-};
-
-struct ServeSettings final {
-  replica::NodeSettings node;
-  std::string data_dir;   // "": NAME.lockstep
-  std::string wal_dir;    // "": in data_dir
-  std::string join;       // client URLs, separated by commas
-  std::string join_user;  // NAME:PASSWORD
-  std::string discovery_srv;
-  std::string discovery_srv_name;
-  std::string log_level = "info";
-  std::string log_outputs;  // "": standard error
-  std::string logger = "zap";
-  std::string log_format;  // "": auto
-  TelemetrySettings telemetry;
-  std::string client_threads = "auto";
-  std::string config_file;
-  std::string memory_limit;  // "": auto
-  bool force_new_cluster = false;
-  bool hold_outbox = false;  // at a restore or with force_new_cluster
-  bool check_config = false;
-  BackupSettings backups;
-  std::vector<std::string> skip_entries;
-  std::optional<Duration> divergence_check_interval;  // overrides the service's
-  int64_t fiber_stack_bytes = 0;                      // overrides the service's, unless it is 0
-  // What was given and has no effect here: for one line of the log.
-  std::vector<std::string> ignored;
-  // Why these flags cannot start a member without data. A member with data ignores it.
-  absl::Status bootstrap_error{};
-  std::vector<std::string> accepted_replays;
-};
-
 // Owned by the command; the app keeps pointers into it.
 class ServeFlags final {
  public:
-  using Target = decltype(ServeOptions::Flag::value);
   struct Flag {
-    std::string name;
-    std::optional<Target> target;  // none: it is accepted and has no effect
-    bool is_switch = false;        // may be given without a value
-    std::string help{};            // "": --help leaves it out
-    std::string group = "Node";
+    Setting row;
+    std::string group{};  // its heading in --help
+    bool has_effect = true;
+    bool shows_default = true;
+    bool overrides_file = false;  // even with FileRule::kReplaces
     std::string typed{};
     std::vector<std::string> typed_list{};
     std::optional<std::string> value{};  // that counts, wherever it stood
@@ -80,24 +38,26 @@ class ServeFlags final {
     kUnderlies,  // flags and variables override the file
   };
 
-  // A flag overrides its variable, which is the prefix and its name in UPPER_SNAKE.
+  // Starts with the tables of every server. A flag overrides its variable, which is the prefix and
+  // its name in UPPER_SNAKE.
   ServeFlags(std::string variable_prefix, FileRule file_rule);
   ServeFlags(const ServeFlags&) = delete;
   ServeFlags& operator=(const ServeFlags&) = delete;
 
-  // Call it before AddTo. --help lists the flags in front of `before`, or else last.
-  void Add(const std::vector<Flag>& flags, std::string_view before = "");
+  // Call these three before AddTo. The variables must outlive Resolve.
+  void Add(const std::string& group, const std::vector<Setting>& table);
+  // Another name for a flag, which --help leaves out.
+  void AddAlias(const std::string& alias, std::string_view name);
+  // Unless a table has claimed the name, accepts it and reports that it has no effect.
+  void Accept(const std::string& name, bool is_switch);
   // Null if there is none.
   Flag* Find(std::string_view name);
   void AddTo(CLI::App& app);
-  // After the command line was parsed. INVALID_ARGUMENT names what is wrong.
+  // After parsing: sets the variables and runs the checks. INVALID_ARGUMENT names what is wrong.
   absl::Status Resolve(const std::vector<std::string>& environment);
   ServeSettings& settings() { return settings_; }
 
  private:
-  void AddNodeFlags();
-  void AddTlsFlags();
-  void AddBackupFlags();
   std::string VariableOf(const std::string& flag) const;
   absl::Status Set(Flag& flag, const std::string& value, const std::string& source);
   absl::Status ReadEnvironment(const std::vector<std::string>& environment);
@@ -108,8 +68,9 @@ class ServeFlags final {
   const std::string variable_prefix_;
   const FileRule file_rule_;
   ServeSettings settings_;
-  bool is_debug_ = false;
-  Duration divergence_check_interval_{};
+  // The variables of the flags without effect.
+  bool unused_switch_ = false;
+  std::string unused_text_;
   std::vector<Flag> flags_;
 };
 

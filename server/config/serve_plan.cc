@@ -118,24 +118,11 @@ absl::StatusOr<replica::NodeConfig> NodeConfigOf(ServeSettings settings,
   return config;
 }
 
-absl::Status PlanMachine(const ServeSettings& settings, ServePlan& plan) {
-  constexpr int64_t kStackBytesMin = int64_t{256} << 10;
-  constexpr int64_t kStackBytesMax = int64_t{256} << 20;
-  const int64_t stack = settings.fiber_stack_bytes;
-  if (stack != 0 && (stack < kStackBytesMin || stack > kStackBytesMax)) {
-    return absl::InvalidArgumentError(absl::StrCat("--fiber-stack-bytes ", stack,
-                                                   " is not between ", kStackBytesMin, " and ",
-                                                   kStackBytesMax));
-  }
-  if (settings.divergence_check_interval.value_or(Duration(0)) < Duration(0)) {
-    return absl::InvalidArgumentError(
-        "--divergence-check-interval is negative: use a time such as 250ms, or 0 for never");
-  }
-  plan.fiber_stack_bytes = static_cast<size_t>(stack);
-  plan.divergence_check_interval = settings.divergence_check_interval;
-  plan.config.node.skip_entries = settings.skip_entries;
-  plan.config.node.replay.accepted = settings.accepted_replays;
-  return absl::OkStatus();
+absl::Status PlanMachine(ServeSettings settings, ServePlan& plan) {
+  plan.machine = settings.machine;
+  plan.config.node.skip_entries = settings.machine.skip_entries;
+  plan.config.node.replay.accepted = settings.machine.accepted_replays;
+  return CheckSettings(ResourceTable(settings));
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "server/config/serve_flags.h"
+#include "server/config/serve_settings.h"
 #include "server/serve.h"
 
 namespace lockstep::server {

@@ -4,7 +4,6 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/config/urls.h"
-#include "server/config/serve_flags.h"
 
 namespace lockstep::server {
 namespace {
@@ -27,40 +26,33 @@ absl::StatusOr<runtime::Address> ParseCollector(const std::string& text) {
 
 }  // namespace
 
-void AddTelemetryFlags(ServeFlags& flags, const std::string& prefix) {
-  TelemetrySettings& settings = flags.settings().telemetry;
-  const auto add = [&](const char* name, ServeFlags::Target target, const char* help) {
-    flags.Add({{prefix + name, target, std::holds_alternative<bool*>(target),
-                prefix.empty() ? help : ""}},
-              "config-file");
+std::vector<Setting> TelemetryTable(TelemetrySettings& settings) {
+  const auto check_rate = [&settings](const Setting& rate) {
+    if (!settings.enables_tracing) return absl::OkStatus();
+    return Setting::Between(0, telemetry::kSampleAll)(rate);
   };
-  add("warning-unary-request-duration", &settings.slow_request,
-      "Log a request that takes longer than this (default or 0: 300ms)");
-  add("enable-distributed-tracing", &settings.enables_tracing,
-      "Send OpenTelemetry traces of sampled requests to a collector");
-  add("distributed-tracing-address", &settings.collector,
-      "The collector's OTLP/gRPC port (default: localhost:4317)");
-  add("distributed-tracing-service-name", &settings.service_name,
-      "service.name of the traces (default: lockstep-SERVICE, such as lockstep-kv)");
-  add("distributed-tracing-instance-id", &settings.instance_id,
-      "service.instance.id of the traces (default: the member's id)");
-  add("distributed-tracing-sampling-rate", &settings.sampling_rate,
-      "Traces per million requests that have no traceparent header (default: 0)");
+  return {
+      {"warning-unary-request-duration", &settings.slow_request,
+       "Log a request that takes longer than this; 0: the default",
+       Setting::NotNegative("use a time such as 300ms"), "300ms"},
+      {"enable-distributed-tracing", &settings.enables_tracing,
+       "Send OpenTelemetry traces of sampled requests to a collector"},
+      {"distributed-tracing-address", &settings.collector, "The collector's OTLP/gRPC port",
+       nullptr, "localhost:4317"},
+      {"distributed-tracing-service-name", &settings.service_name, "service.name of the traces",
+       nullptr, "lockstep-SERVICE, such as lockstep-kv"},
+      {"distributed-tracing-instance-id", &settings.instance_id,
+       "service.instance.id of the traces", nullptr, "the member's id"},
+      {"distributed-tracing-sampling-rate", &settings.sampling_rate,
+       "Traces per million requests that have no traceparent header", check_rate},
+  };
 }
 
-absl::StatusOr<telemetry::Options> TelemetryOptionsOf(const TelemetrySettings& settings) {
+absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings) {
+  RETURN_IF_ERROR(CheckSettings(TelemetryTable(settings)));
   telemetry::Options options;
-  if (settings.slow_request < Duration(0)) {
-    return absl::InvalidArgumentError(
-        "--warning-unary-request-duration is negative: use a time such as 300ms");
-  }
   if (settings.slow_request > Duration(0)) options.slow_request = settings.slow_request;
   if (!settings.enables_tracing) return options;
-  if (settings.sampling_rate < 0 || settings.sampling_rate > telemetry::kSampleAll) {
-    return absl::InvalidArgumentError(absl::StrCat("--distributed-tracing-sampling-rate ",
-                                                   settings.sampling_rate, " is not between 0 and ",
-                                                   telemetry::kSampleAll));
-  }
   ASSIGN_OR_RETURN(const runtime::Address collector, ParseCollector(settings.collector));
   options.tracing =
       telemetry::TracingOptions{collector, settings.service_name, settings.instance_id,

@@ -4,13 +4,13 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "framework/telemetry/options.h"
+#include "lockstep/setting.h"
 
 namespace lockstep::server {
-
-class ServeFlags;
 
 // As typed.
 struct TelemetrySettings final {
@@ -22,10 +22,9 @@ struct TelemetrySettings final {
   int64_t sampling_rate = 0;
 };
 
-// With a prefix, the flags are aliases that --help leaves out.
-void AddTelemetryFlags(ServeFlags& flags, const std::string& prefix = "");
+std::vector<Setting> TelemetryTable(TelemetrySettings& settings);
 // INVALID_ARGUMENT names the flag.
-absl::StatusOr<telemetry::Options> TelemetryOptionsOf(const TelemetrySettings& settings);
+absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings);
 
 }  // namespace lockstep::server
 

@@ -27,12 +27,12 @@ struct KvPlan final : server::ServePlan {
 
 absl::StatusOr<KvPlan> Read(const Words& words, const Words& environment = {}) {
   CLI::App app("", "serve");
-  EtcdServeFlags flags;
+  KvServeFlags flags;
   flags.AddTo(app);
   std::ostringstream output;
   std::ostringstream errors;
   if (ParseArguments(app, words, output, errors)) return absl::InvalidArgumentError(errors.str());
-  ASSIGN_OR_RETURN(const server::ServePlan plan, flags.Plan(environment, ".lockstep"));
+  ASSIGN_OR_RETURN(const server::ServePlan plan, flags.Plan(environment));
   return KvPlan{plan, flags.kv()};
 }
 

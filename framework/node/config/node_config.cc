@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/config/initial_cluster.h"
+#include "framework/node/config/node_settings.h"
 
 namespace lockstep::replica {
 namespace {
@@ -20,7 +21,6 @@ constexpr Duration kTick = Milliseconds(10);
 // Often enough for a rate over a minute.
 constexpr Duration kEchoInterval = Seconds(2);
 constexpr int64_t kElectionTimeoutMsMax = 50'000;
-constexpr int64_t kShardsMax = 64;
 constexpr char kPeerUrl[] = "http://localhost:2380";
 constexpr char kClientUrl[] = "http://localhost:2379";
 
@@ -47,64 +47,9 @@ absl::Status CheckTimes(const NodeSettings& settings) {
   return absl::OkStatus();
 }
 
-// Half as fast again; worse clocks are broken.
-constexpr int64_t kLeaseDriftPpmMax = 500'000;
-constexpr int64_t kPriorityMax = 1'000'000;
-
-absl::Status CheckLimits(const NodeSettings& settings) {
-  if (settings.scrub_rate < 0) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--scrub-rate ", settings.scrub_rate, " is negative: use bytes per second, or 0 for none"));
-  }
-  if (settings.max_client_connections < 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--max-client-connections ", settings.max_client_connections,
-                     " is negative: use a number of connections, or 0 for the default"));
-  }
-  if (settings.disk_reserve_bytes < 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--disk-reserve-bytes ", settings.disk_reserve_bytes,
-                     " is negative: use a number of bytes, or 0 for none"));
-  }
-  const int64_t version = settings.max_protocol_version;
-  if (version < wire::kProtocolVersionMin || version > wire::kProtocolVersion) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--max-protocol-version ", version, " is not between ", wire::kProtocolVersionMin, " and ",
-        wire::kProtocolVersion, ", which this program speaks"));
-  }
-  if (settings.snapshot_rate < 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--snapshot-rate ", settings.snapshot_rate,
-                     " is negative: use bytes per second, or 0 for no limit"));
-  }
-  if (settings.shards < 1 || settings.shards > kShardsMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--shards ", settings.shards, " is not between 1 and ", kShardsMax,
-                     ": use 1, or one per core that the node may use"));
-  }
-  if (settings.read_lease_drift_ppm < 0 || settings.read_lease_drift_ppm > kLeaseDriftPpmMax) {
-    return absl::InvalidArgumentError(absl::StrCat("--read-lease-max-drift-ppm ",
-                                                   settings.read_lease_drift_ppm,
-                                                   " is not between 0 and ", kLeaseDriftPpmMax));
-  }
-  if (settings.slow_apply <= Duration(0)) {
-    return absl::InvalidArgumentError(
-        "--warning-apply-duration has to be more than 0: use a time such as 100ms");
-  }
-  if (settings.leader_priority < 0 || settings.leader_priority > kPriorityMax) {
-    return absl::InvalidArgumentError(absl::StrCat("--leader-priority ", settings.leader_priority,
-                                                   " is not between 0 and ", kPriorityMax));
-  }
-  return absl::OkStatus();
-}
-
-absl::Status CheckNames(const NodeSettings& settings) {
-  if (settings.name.empty())
-    return absl::InvalidArgumentError("--name is empty: give this member a name");
-  if (settings.name.find_first_of("=,") != std::string::npos) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--name '", settings.name, "' must not contain '=' or ',', which --initial-cluster needs"));
-  }
+absl::Status CheckValues(NodeSettings settings) {
+  RETURN_IF_ERROR(CheckSettings(MemberTable(settings)));
+  RETURN_IF_ERROR(CheckSettings(TuningTable(settings)));
   if (settings.initial_cluster_state != "new" && settings.initial_cluster_state != "existing") {
     return absl::InvalidArgumentError(absl::StrCat("--initial-cluster-state '",
                                                    settings.initial_cluster_state,
@@ -268,8 +213,7 @@ void SetTimersAndRates(const NodeSettings& settings, NodeOptions& options) {
 }  // namespace
 
 absl::StatusOr<NodeConfig> ParseMembership(const NodeSettings& settings) {
-  RETURN_IF_ERROR(CheckNames(settings));
-  RETURN_IF_ERROR(CheckLimits(settings));
+  RETURN_IF_ERROR(CheckValues(settings));
   NodeConfig config;
   config.shards = static_cast<uint32_t>(settings.shards);
   config.is_new_cluster = settings.initial_cluster_state == "new";

@@ -1,0 +1,76 @@
+#include "server/config/serve_settings.h"
+
+namespace lockstep::server {
+namespace {
+
+absl::Status CheckStackBytes(const Setting& bytes) {
+  if (bytes.text() == "0") return absl::OkStatus();  // the service chooses
+  return Setting::Between(int64_t{256} << 10, int64_t{256} << 20)(bytes);
+}
+
+}  // namespace
+
+std::vector<Setting> StartTable(ServeSettings& settings) {
+  return {
+      {"discovery-srv", &settings.discovery_srv,
+       "Domain whose DNS SRV records name the initial members"},
+      {"discovery-srv-name", &settings.discovery_srv_name,
+       "Suffix of those records, for several clusters in one domain"},
+      {"join", &settings.join,
+       "Client URLs of a running cluster to join; the node adds itself as a member"},
+      {"data-dir", &settings.data_dir, "Data directory", nullptr, "NAME.lockstep"},
+      {"wal-dir", &settings.wal_dir, "Directory for the write-ahead log", nullptr,
+       "inside --data-dir"},
+      {"config-file", &settings.config_file, "YAML file with these flags as keys"},
+      {"check-config", &settings.check_config, "Validate the configuration and exit"},
+  };
+}
+
+std::vector<Setting> ResourceTable(ServeSettings& settings) {
+  std::optional<Duration>& interval = settings.machine.divergence_check_interval;
+  if (!interval) interval = replica::NodeOptions().divergence_check_interval;
+  return {
+      {"memory-limit", &settings.memory_limit,
+       "Memory of this node, such as 2GiB; sizes its caches and budgets", nullptr,
+       "3/4 of the cgroup's limit, at most half of the machine"},
+      {"client-threads", &settings.client_threads,
+       "Threads for client connections, 0 to 64; auto uses up to 8 spare cores"},
+      {"fiber-stack-bytes", &settings.machine.stack_bytes,
+       "Stack size of Apply, Query and request handlers, 256 KiB to 256 MiB", CheckStackBytes,
+       "262144"},
+      {"divergence-check-interval", &*interval, "How often replicas compare their hashes; 0: never",
+       Setting::NotNegative("use a time such as 250ms, or 0 for never")},
+  };
+}
+
+std::vector<Setting> LogTable(ServeSettings& settings) {
+  return {
+      {"log-level", &settings.log_level, "Log level: debug, info, warn or error"},
+      {"debug", &settings.is_debug, "The same as --log-level=debug"},
+      {"log-outputs", &settings.log_outputs,
+       "Comma-separated log destinations: stderr, stdout or files", nullptr, "stderr"},
+      {"log-format", &settings.log_format,
+       "json, text, or auto: text on a terminal and JSON elsewhere", nullptr, "auto"},
+  };
+}
+
+std::vector<Setting> RecoveryTable(ServeSettings& settings) {
+  return {
+      {"backup-target", &settings.backups.targets,
+       "Where scheduled backups may go: [NAME=]DIRECTORY or [NAME=]s3://BUCKET/PREFIX"},
+      {"backup-schedule", &settings.backups.schedules,
+       "Backups that the leader takes: NAME:every=24h[:offset=3h][:keep=7][:target=NAME]"},
+      {"backup-key-file", &settings.backups.key_file,
+       "File with the 256-bit key that encrypts scheduled backups"},
+      {"backup-unencrypted", &settings.backups.unencrypted,
+       "Write scheduled backups without encryption"},
+      {"force-new-cluster", &settings.force_new_cluster,
+       "After a lost quorum: keep this member's data and remove all other members"},
+      {"skip-entry", &settings.machine.skip_entries,
+       "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; set it on all members"},
+      {"accept-replay", &settings.machine.accepted_replays,
+       "Token from a 'replay refused' message; lets that replay go ahead"},
+  };
+}
+
+}  // namespace lockstep::server
