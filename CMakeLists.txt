@@ -87,7 +87,7 @@ foreach(folder
     docs-memory/memory docs-memory/mcp
     framework/backups framework/calls framework/diagnostics framework/gateway framework/service client kv/cache
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
-    cli/console
+    cli/console compat
     sim/backups sim/campaign sim/scenario
     workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents docs-memory/c
     cli cli/doctor cli/etcdctl cli/partitions workloads/simulator bindings)

@@ -41,6 +41,7 @@ class RunControl {
 struct RunOptions final {
   using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<machine::OrderedStore>>(
       Fiber&, runtime::Environment&, const std::string& directory)>;
+  using StoreOpenerFactory = std::function<StoreOpener(SimNode&)>;
 
   FaultProfile profile = DefaultProfile();
   // Virtual time of a run, healing and final checks included: 60 s, or 15 s for a short one.
@@ -61,7 +62,7 @@ struct RunOptions final {
   // Called for each group. Up to three have clients; the others only configure an idle group.
   std::function<std::unique_ptr<Workload>(World&)> make_workload;
   // Called at each boot of a node.
-  std::function<StoreOpener(SimNode&)> open_stores;
+  StoreOpenerFactory open_stores;
   // Names of the marks that universes like this one have to reach now and then.
   std::vector<std::string> marks;
   // The stack size on the nodes, at least NodeOptions::fiber_stack_bytes.

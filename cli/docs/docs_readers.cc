@@ -16,6 +16,7 @@
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/store/expiry_field.h"
 #include "docs-memory/store/meta_fields.h"
 #include "framework/base/status_macros.h"
 

@@ -8,6 +8,7 @@
 
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/memory_budget.h"
+#include "framework/edge/memory_lease.h"
 
 namespace lockstep::docs {
 

@@ -66,14 +66,6 @@ void AppendDoubts(const Memory& memory, std::vector<std::string>& why) {
 
 }  // namespace
 
-Score ScoreOf(const Memory& memory, Fraction words, Fraction cosine, const Signals& weights,
-              int64_t now_ms) {
-  return ScoreOfMatch(
-      memory, {words, cosine},
-      {weights[kWords], weights[kVector], weights[kImportance], weights[kRecency], weights[kTrust]},
-      now_ms);
-}
-
 Score ScoreOfMatch(const Memory& memory, Signals match, const Signals& weights, int64_t now_ms) {
   match[kImportance] = memory.importance();
   match[kRecency] = RecencyOf(memory, now_ms);
@@ -89,11 +81,6 @@ Score WeighSignals(const Signals& signals, const Signals& weights, Fraction fact
     score.total += score.parts[i];
   }
   return score;
-}
-
-Document ExplainScore(const Memory& memory, const Score& score,
-                      const std::vector<std::string>& keywords, int64_t repeats, int64_t now_ms) {
-  return ExplainMatch(memory, score, KeywordMatcher(keywords, kWordForm), repeats, now_ms);
 }
 
 Document ExplainMatch(const Memory& memory, const Score& score, const KeywordMatcher& keywords,

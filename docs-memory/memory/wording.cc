@@ -6,7 +6,6 @@
 
 #include "absl/strings/ascii.h"
 #include "docs-memory/memory/memory.h"
-#include "docs-memory/memory/statement.h"
 #include "docs-memory/query/text.h"
 
 namespace lockstep::docs::memory {
@@ -69,11 +68,6 @@ std::string RepeatSignature(std::string_view text) {
     if (token != "the") signature.append(token).push_back(' ');
   }
   return signature;
-}
-
-std::optional<Relation> CompareWording(std::string_view a, std::string_view b) {
-  if (RepeatSignature(a) == RepeatSignature(b)) return Relation{kRepeats, "the same words"};
-  return Statement(a).Compare(Statement(b));
 }
 
 int64_t CountChars(std::string_view text) {

@@ -2,9 +2,6 @@
 
 #include <libstemmer.h>
 
-#include <algorithm>
-
-#include "absl/strings/ascii.h"
 #include "framework/base/check.h"
 
 namespace lockstep::docs {
@@ -27,11 +24,6 @@ std::string StemmerAlgorithms() {
   std::string names;
   for (const char** name = sb_stemmer_list(); *name != nullptr; ++name) names.append(*name) += ' ';
   return names;
-}
-
-std::string EnglishStem(std::string_view word) {
-  if (word.size() <= 2 || !std::ranges::all_of(word, absl::ascii_islower)) return std::string(word);
-  return Stemmer().Stem("porter", word);
 }
 
 }  // namespace lockstep::docs

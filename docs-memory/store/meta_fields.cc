@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/store/expiry_field.h"
 
 namespace lockstep::docs {
 namespace {

@@ -26,14 +26,6 @@ Document WithMeta(const Document& document, const MetaFields& meta);
 // a `_rev` that is none of ours is the user's.
 Document WithoutMeta(const Document& document);
 
-// An export carries a document's expiry as the date `_lockstep_expires_at`.
-struct ExpiringDocument final {
-  Document document;
-  int64_t expires_ms = 0;  // 0: never
-};
-Document WithExpiryField(const Document& document, int64_t expires_ms);
-ExpiringDocument TakeExpiryField(Document document);
-
 // Whether this is no document but says that there was one, as CouchDB and its kin export it:
 // `_deleted: true`, and a revision like "3-917fa2".
 bool IsForeignTombstone(const Document& document);

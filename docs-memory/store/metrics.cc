@@ -68,10 +68,4 @@ void WriteMetrics(const StoreStatus& status, const SyncFacts& sync, int64_t now_
   if (status.state.sync.scope != nullptr) WriteSync(status.state.sync, sync, now_ms, text);
 }
 
-std::string MetricsText(const StoreStatus& status, const SyncFacts& sync, int64_t now_ms) {
-  edge::MetricText text;
-  WriteMetrics(status, sync, now_ms, text);
-  return text.text();
-}
-
 }  // namespace lockstep::docs

@@ -15,6 +15,7 @@ lockstep_library(edge
     tls/md5.cc tls/tls_verify.cc
   HEADERS
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
+    memory_lease.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h

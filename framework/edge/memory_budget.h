@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <memory>
-#include <utility>
 
 #include "framework/base/time.h"
 #include "framework/edge/shared_count.h"
@@ -73,37 +72,6 @@ class MemoryBudget final {
   std::shared_ptr<SharedCount> pool_;
   size_t guaranteed_bytes_ = 0;
   size_t published_bytes_ = 0;  // in pool_
-};
-
-// Bytes of a budget, which are released with this object. The budget outlives it.
-class MemoryLease final {
- public:
-  MemoryLease() = default;
-  // Takes over bytes that were acquired or charged.
-  MemoryLease(MemoryBudget& budget, size_t bytes) : budget_(&budget), bytes_(bytes) {}
-  MemoryLease(MemoryLease&& other) noexcept
-      : budget_(std::exchange(other.budget_, nullptr)), bytes_(std::exchange(other.bytes_, 0)) {}
-  MemoryLease& operator=(MemoryLease other) noexcept {
-    std::swap(budget_, other.budget_);
-    std::swap(bytes_, other.bytes_);
-    return *this;
-  }
-  ~MemoryLease() {
-    if (budget_ != nullptr) budget_->Release(bytes_);
-  }
-
-  // Null for an empty lease.
-  const MemoryBudget* budget() const { return budget_; }
-  // Does not wait, and may exceed the budget. An empty lease stays empty.
-  void Resize(size_t bytes) {
-    if (budget_ == nullptr) return;
-    budget_->Charge(bytes);
-    budget_->Release(std::exchange(bytes_, bytes));
-  }
-
- private:
-  MemoryBudget* budget_ = nullptr;
-  size_t bytes_ = 0;
 };
 
 }  // namespace lockstep::edge

@@ -8,6 +8,7 @@
 #include "framework/edge/grpc/grpc_budget.h"
 #include "framework/edge/grpc/grpc_connection.h"
 #include "framework/edge/grpc/grpc_service.h"
+#include "framework/edge/memory_lease.h"
 
 namespace lockstep::edge {
 

@@ -116,15 +116,4 @@ ClusterId SeededCluster(ClusterId cluster, std::string_view content) {
   return ClusterId(std::max<uint64_t>(1, base::Checksum64(content, cluster.value())));
 }
 
-absl::Status SeedGroup(Fiber& fiber, runtime::Environment& environment,
-                       const std::string& directory, const Identity& identity, GroupId group,
-                       machine::OrderedStore& store) {
-  ASSIGN_OR_RETURN(const GroupSeed seed, SeedState(fiber, identity, group, store));
-  RETURN_IF_ERROR(ClaimDirectory(fiber, environment.disk, directory, identity).status());
-  RETURN_IF_ERROR(SeedLog(fiber, environment, directory, identity.cluster, {seed}));
-  // What older programs do not read is in the state from the beginning.
-  TwinFile file(environment.disk, absl::StrCat(directory, "/", kIdentityName));
-  return RaiseFormat(fiber, file, FormatOf(wire::kProtocolVersion));
-}
-
 }  // namespace lockstep::replica
