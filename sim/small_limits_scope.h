@@ -1,5 +1,5 @@
 // SmallLimitsScope: small limits for code that takes no fault profile, such as a unit test or a
-// simulation of the document store.
+// series of runs.
 #ifndef LOCKSTEP_SIM_SMALL_LIMITS_SCOPE_H_
 #define LOCKSTEP_SIM_SMALL_LIMITS_SCOPE_H_
 

@@ -12,6 +12,7 @@
 #include "sim/scenario/observed_machine.h"
 #include "sim/scenario/protocol_run.h"
 #include "sim/scenario/service_upgrade.h"
+#include "sim/scenario/stage.h"
 
 namespace lockstep::sim {
 namespace {
@@ -92,7 +93,13 @@ class ScenarioWorkload final : public Workload, private RunHooks {
     hosts_.reset();
   }
   std::optional<checkers::Violation> RunWithoutCluster(const RunOptions& options) override {
-    RunProtocol(world_, options, script_, *this);
+    if (plan_.direct) {
+      plan_.direct(stage_.emplace(world_, script_, plan_.oracle));
+      invoked_ = completed_ = stage_->turns();
+    } else {
+      script_.CheckWithoutService();
+      RunProtocol(world_, options, script_, *this);
+    }
     return script_.violation();
   }
 
@@ -102,6 +109,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   AnswerModel model_{script_};
   std::optional<ExtraHosts> hosts_;
   std::optional<ServiceUpgrade> upgrade_;
+  std::optional<Stage> stage_;
   uint32_t oldest_version_ = UINT32_MAX;
   uint64_t invoked_ = 0;
   uint64_t completed_ = 0;

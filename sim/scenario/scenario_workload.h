@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "lockstep/node_service.h"
@@ -12,6 +13,8 @@
 
 namespace lockstep::sim {
 
+class Stage;
+
 struct ScenarioPlan final {
   std::shared_ptr<const NodeService> service;      // null: the run has no cluster
   std::shared_ptr<const NodeService> old_service;  // null: it has no upgrade
@@ -19,6 +22,9 @@ struct ScenarioPlan final {
   // For Workload::CheckRecovered; may be null.
   std::function<absl::Status(Fiber&, runtime::Environment&, const runtime::Address&)>
       check_recovered{};
+  // See Directed in stage.h; may be null.
+  std::function<void(Stage&)> direct{};
+  std::string oracle{};
 };
 
 std::unique_ptr<Workload> MakeScenarioWorkload(World& world, const ScenarioPlan& plan);

@@ -14,7 +14,9 @@ Script::Script(const std::vector<std::function<void(Scenario&)>>& setups, bool h
     : has_service_(has_service) {
   for (const auto& setup : setups) setup(*this);
   is_set_up_ = true;
-  if (has_service) return;
+}
+
+void Script::CheckWithoutService() {
   if (parts_.hosts.empty()) Refuse("a simulation without a service needs Scenario::AddHost");
   if (!parts_.on_command.empty() || !parts_.on_query.empty()) {
     Refuse("OnCommand and OnQuery need a service; use Always or Fail");

@@ -55,6 +55,8 @@ class Script final : public Scenario {
 
   const Parts& parts() const { return parts_; }
   void Heal() { is_healed_ = true; }
+  // Reports a setup that cannot work without a service.
+  void CheckWithoutService();
   // Runs the checks of Always.
   void CheckAlways();
   // The first check of Eventually that does not hold yet.

@@ -9,12 +9,8 @@ lockstep_library(docs_testing
   SOURCES edge_disks.cc event_listener.cc hub_operator.cc hub_watch.cc model.cc sealed_disk.cc sync_edge.cc sync_oracle.cc sync_universe.cc universe.cc
           share_process.cc share_universe.cc share_workload.cc hub_writer.cc sync_indexer.cc
           transaction_universe.cc vector_universe.cc workload_universe.cc memory_agent.cc memory_universe.cc
-          names_universe.cc devices_universe.cc
-  HEADERS edge_disks.h event_listener.h hub_operator.h hub_watch.h model.h sealed_disk.h sync_edge.h sync_oracle.h sync_universe.h universe.h
-          share_process.h share_universe.h share_workload.h hub_writer.h sync_indexer.h
-          transaction_universe.h vector_universe.h workload_universe.h memory_agent.h memory_universe.h
-          names_universe.h devices_universe.h
-  DEPS lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster
+          names_universe.cc devices_universe.cc fleet.cc
+  DEPS lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
        lockstep_checkers lockstep_log lockstep_node lockstep_replica lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query lockstep_docs_update lockstep_docs_vector
        lockstep_docs_store lockstep_docs_sync lockstep_docs_share lockstep_docs_hub lockstep_docs_memory lockstep_fiber lockstep_docs_simulated_rows
   LIBS absl::status absl::statusor absl::strings)

@@ -10,12 +10,6 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr uint64_t kRoomyDiskBytes = uint64_t{1} << 40;
-
-Duration UpTo(base::SequentialRandom& random, int64_t ms_min, uint64_t ms_more) {
-  return Milliseconds(ms_min + static_cast<int64_t>(random.Below(ms_more)));
-}
-
 // What the store has written to its manifest is not synced yet, and lies on more than one page.
 bool MayGetAHole(const sim::SimDiskCore& disk) {
   const std::vector<sim::SimDiskCore::DamageSite> sites = disk.DamageSites();
@@ -28,28 +22,24 @@ bool MayGetAHole(const sim::SimDiskCore& disk) {
 
 }  // namespace
 
-void EdgeDisks::Later(SyncEdge& edge, Duration delay, std::function<void()> run) {
-  world_.After(delay, {edge.node().id(), sim::EventKind::kNemesis, 0}, std::move(run));
-}
-
 void EdgeDisks::Damage(SyncEdge& edge, Extent extent) {
-  Later(edge, UpTo(random_, 500, 6000), [this, &edge, extent] {
-    if (is_healed_) return;
-    const bool spoils = extent == Extent::kTable ? edge.SpoilTable(random_) : edge.Spoil(random_);
-    if (spoils) ++report_.spoiled;
-    if (random_.Below(3) != 0) {
-      edge.node().PowerLoss();
-      boot_later_(edge);
-    }
-    Damage(edge, extent);
-  });
+  stage_.PlanFault("nemesis.edge_damage", edge.node(), UpTo(random_, 500, 6000),
+                   [this, &edge, extent] {
+                     const bool spoils =
+                         extent == Extent::kTable ? edge.SpoilTable(random_) : edge.Spoil(random_);
+                     if (spoils) stage_.Count({"edge.spoiled"});
+                     if (stage_.Happens("nemesis.edge_power", random_.Below(3) != 0)) {
+                       edge.node().PowerLoss();
+                       boot_later_(edge);
+                     }
+                     Damage(edge, extent);
+                   });
 }
 
 void EdgeDisks::Hang(SyncEdge& edge) {
-  Later(edge, UpTo(random_, 200, 2500), [this, &edge] {
-    if (is_healed_) return;
-    edge.node().disk().Hang(world_.now() + Seconds(1));
-    Later(edge, UpTo(random_, 20, 900), [this, &edge] {
+  stage_.PlanFault("nemesis.edge_hang", edge.node(), UpTo(random_, 200, 2500), [this, &edge] {
+    edge.node().disk().Hang(stage_.world().now() + Seconds(1));
+    stage_.After(edge.node(), UpTo(random_, 20, 900), [this, &edge] {
       edge.node().PowerLoss();
       boot_later_(edge);
       Hang(edge);
@@ -58,16 +48,15 @@ void EdgeDisks::Hang(SyncEdge& edge) {
 }
 
 void EdgeDisks::Stall(SyncEdge& edge) {
-  Later(edge, UpTo(random_, 100, 1500), [this, &edge] {
-    if (is_healed_) return;
-    edge.node().disk().Hang(world_.now() + UpTo(random_, 50, 600));
+  stage_.PlanFault("nemesis.edge_stall", edge.node(), UpTo(random_, 100, 1500), [this, &edge] {
+    edge.node().disk().Hang(stage_.world().now() + UpTo(random_, 50, 600));
     Stall(edge);
   });
 }
 
 void EdgeDisks::Misdirect(SyncEdge& edge) {
   edge.Misdirect();
-  world_.rates().misdirected_ppm = 200 + random_.Below(3000);
+  stage_.world().rates().misdirected_ppm = 200 + random_.Below(3000);
 }
 
 void EdgeDisks::Copy(SyncEdge& edge, sim::SimNode& shelf) {
@@ -78,31 +67,30 @@ void EdgeDisks::Copy(SyncEdge& edge, sim::SimNode& shelf) {
 }
 
 void EdgeDisks::PlanCopy(Shelf& shelf) {
-  Later(*shelf.edge, UpTo(random_, 300, 3000), [this, &shelf] {
-    if (is_healed_) return;
-    CopySomewhere(shelf);
-    PlanCopy(shelf);
-  });
+  stage_.PlanFault("nemesis.edge_copy", shelf.edge->node(), UpTo(random_, 300, 3000),
+                   [this, &shelf] {
+                     CopySomewhere(shelf);
+                     PlanCopy(shelf);
+                   });
 }
 
 void EdgeDisks::CopySomewhere(Shelf& shelf) {
   SyncEdge& edge = *shelf.edge;
-  SyncEdge& other =
-      *std::next(shelves_.begin(), static_cast<int64_t>(random_.Below(shelves_.size())))
-           ->second.edge;
+  const uint64_t to = stage_.Choose("nemesis.edge_copy_to", random_, shelves_.size());
+  SyncEdge& other = *std::next(shelves_.begin(), static_cast<int64_t>(to))->second.edge;
   edge.node().PowerLoss();
-  const uint64_t what = random_.Below(4);
+  const uint64_t what = stage_.Choose("nemesis.edge_copy_kind", random_, 4);
   if (what == 0 && &other != &edge && other.plan().tenant == edge.plan().tenant) {
     other.node().PowerLoss();
     other.node().disk().CopyContents(edge.node().disk());
     other.BecameCopy();
     boot_later_(other);
-    ++report_.copied;
+    stage_.Count({"edge.copied"});
     on_copied_(edge, other);
   } else if (what <= 2 && shelf.is_filled) {
     edge.node().disk().CopyContents(shelf.machine->disk());
     edge.WentBack(shelf.writes);
-    ++report_.copied;
+    stage_.Count({"edge.copied"});
   } else {
     shelf.machine->disk().CopyContents(edge.node().disk());
     shelf.writes = edge.writes();
@@ -112,7 +100,7 @@ void EdgeDisks::CopySomewhere(Shelf& shelf) {
 }
 
 void EdgeDisks::Replace(SyncEdge& edge) {
-  ++report_.replaced;
+  stage_.Count({"edge.replaced"});
   edge.node().PowerLoss();
   edge.node().disk().Wipe();
   edge.Replaced();
@@ -120,25 +108,25 @@ void EdgeDisks::Replace(SyncEdge& edge) {
 }
 
 void EdgeDisks::Fill(SyncEdge& edge, base::SequentialRandom& random) {
-  ++report_.full;
+  stage_.Count({"edge.full"});
   edge.ExpectTrouble();
   edge.node().disk().set_capacity(edge.node().disk().used_bytes() + random.Below(64 * 1024));
-  Later(edge, UpTo(random, 50, 1500),
-        [&edge] { edge.node().disk().set_capacity(kRoomyDiskBytes); });
+  stage_.After(edge.node(), UpTo(random, 50, 1500),
+               [&edge] { edge.node().disk().set_capacity(kRoomyDiskBytes); });
 }
 
 void EdgeDisks::Pinch(SyncEdge& edge) {
   constexpr uint64_t kDropsPages = 3;  // FaultRates::sync_error_mode
-  world_.rates().full_at_sync = 1;
-  world_.rates().sync_error_mode = kDropsPages;
+  stage_.world().rates().full_at_sync = 1;
+  stage_.world().rates().sync_error_mode = kDropsPages;
   edge.ExpectTrouble();
   sim::SimDiskCore& disk = edge.node().disk();
   disk.set_on_sync([this, &edge, &disk] {
-    if (is_healed_ || disk.FreeSpace().total_bytes == 0 || !MayGetAHole(disk)) return;
-    ++report_.full;
+    if (stage_.is_healed() || disk.FreeSpace().total_bytes == 0 || !MayGetAHole(disk)) return;
+    if (!stage_.Happens("nemesis.edge_pinch")) return;
     marks::Reach({"edge.full_at_manifest_sync"});
     disk.set_capacity(0);
-    Later(edge, UpTo(random_, 1, 10), [this, &edge, &disk] {
+    stage_.After(edge.node(), UpTo(random_, 1, 10), [this, &edge, &disk] {
       // The next process finds what the system has made of it.
       edge.node().Kill();
       boot_later_(edge);

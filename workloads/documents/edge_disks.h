@@ -9,20 +9,24 @@
 #include <utility>
 
 #include "framework/base/random.h"
-#include "sim/sim_node.h"
-#include "sim/world.h"
+#include "sim/scenario/stage.h"
 #include "workloads/documents/sync_edge.h"
-#include "workloads/documents/sync_universe.h"
 
 namespace lockstep::docs {
 
-// Borrows everything. Each disaster plans the next one of its kind, until Heal.
+inline constexpr uint64_t kRoomyDiskBytes = uint64_t{1} << 40;
+
+inline Duration UpTo(base::SequentialRandom& random, int64_t ms_min, uint64_t ms_more) {
+  return Milliseconds(ms_min + static_cast<int64_t>(random.Below(ms_more)));
+}
+
+// Borrows everything. Each disaster plans the next one of its kind, until the run heals.
 class EdgeDisks final {
  public:
   // `boot_later`: a store whose power is gone.
-  EdgeDisks(sim::World& world, base::SequentialRandom& random, SyncUniverseReport& report,
+  EdgeDisks(sim::Stage& stage, base::SequentialRandom& random,
             std::function<void(SyncEdge&)> boot_later)
-      : world_(world), random_(random), report_(report), boot_later_(std::move(boot_later)) {}
+      : stage_(stage), random_(random), boot_later_(std::move(boot_later)) {}
   EdgeDisks(const EdgeDisks&) = delete;
   EdgeDisks& operator=(const EdgeDisks&) = delete;
 
@@ -49,7 +53,6 @@ class EdgeDisks final {
   // It has no room just when the store syncs its manifest, and the system drops some of what was
   // written. Then the process ends.
   void Pinch(SyncEdge& edge);
-  void Heal() { is_healed_ = true; }
 
  private:
   struct Shelf final {
@@ -59,17 +62,14 @@ class EdgeDisks final {
     uint64_t writes = 0;  // that the store had made when its disk was put there
   };
 
-  void Later(SyncEdge& edge, Duration delay, std::function<void()> run);
   void CopySomewhere(Shelf& shelf);
   void PlanCopy(Shelf& shelf);
 
-  sim::World& world_;
+  sim::Stage& stage_;
   base::SequentialRandom& random_;
-  SyncUniverseReport& report_;
   const std::function<void(SyncEdge&)> boot_later_;
   std::function<void(SyncEdge&, SyncEdge&)> on_copied_ = [](SyncEdge&, SyncEdge&) {};
   std::map<std::string, Shelf> shelves_;  // by the store's name
-  bool is_healed_ = false;
 };
 
 }  // namespace lockstep::docs

@@ -42,12 +42,11 @@ void EventListener::Follow(Fiber& fiber, runtime::Environment& environment,
   const auto stream = environment.network.Dial(fiber, hub_[current_], fiber.now() + Seconds(3));
   if (!stream.ok()) return;
   // (HTTP/1.0, so that the events come as they are and not in chunks.)
-  std::string request = absl::StrCat("GET /v1/changes?tenant=", tenant_, "&ns=", space_,
+  std::string request = absl::StrCat("GET /v1/changes?tenant=ours&ns=", HubOperator::kSpace,
                                      "&limit=", 1 + random_.Below(6), " HTTP/1.0\r\nHost: hub\r\n",
                                      "X-Docs-Protocol: 1\r\nAuthorization: Bearer ", token,
                                      "\r\nAccept: text/event-stream\r\n");
   if (!id_.empty()) absl::StrAppend(&request, "Last-Event-ID: ", id_, "\r\n");
-  if (!id_.empty()) ++resumed_;
   (*stream)->SetWriteDeadline(fiber.now() + Seconds(3));
   if (!(*stream)->Write(fiber, request + "\r\n").ok()) return;
   // Now and then he has had enough, in the middle of whatever it is.
@@ -67,7 +66,7 @@ void EventListener::Follow(Fiber& fiber, runtime::Environment& environment,
       if (status == "HTTP/1.1 409" || status == "HTTP/1.1 410") Forget();
       // [HTML 9.2.3] A browser would not come back.
       if (status == "HTTP/1.1 429" || status == "HTTP/1.1 503")
-        failure_ = absl::StrCat("was sent away for good by a passing trouble: ", status);
+        stage_.Fail(absl::StrCat("was sent away for good by a passing trouble: ", status));
       if (status != "HTTP/1.1 200") return;
       has_header = true;
       bytes.erase(0, end + 4);
@@ -108,7 +107,7 @@ void EventListener::Forget() {
 }
 
 void EventListener::Fold(std::string_view data) {
-  ++events_;
+  marks::Reach({"hub.event_told"});
   const auto page = ParseEnvelope(
       absl::StrCat(R"({"epoch": "0000000000000001", "checkpoint": "0000000000000001.1", )",
                    R"("more": false, "own": [], "server_time": 0, "changes": [)", std::string(data),
@@ -116,12 +115,12 @@ void EventListener::Fold(std::string_view data) {
       kJsonType);
   const auto answer = page.ok() ? DecodePullAnswer(page->view()) : page.status();
   if (!answer.ok() || answer->changes.size() != 1) {
-    failure_ = absl::StrCat("an event that makes no sense: ", std::string(data.substr(0, 200)));
+    stage_.Fail(absl::StrCat("an event that makes no sense: ", std::string(data.substr(0, 200))));
     return;
   }
   const PulledChange& change = answer->changes[0];
   if (change.heads.sequence <= sequence_)
-    failure_ = absl::StrCat("events went back to ", change.heads.sequence, " from ", sequence_);
+    stage_.Fail(absl::StrCat("events went back to ", change.heads.sequence, " from ", sequence_));
   sequence_ = change.heads.sequence;
   documents_[std::string(change.id.ref().string())] = FromPortable(change.heads);
 }

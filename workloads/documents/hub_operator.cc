@@ -3,6 +3,8 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/hub/hub_node.h"
+#include "docs-memory/hub/token.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/hub_client.h"
@@ -37,6 +39,16 @@ absl::Status TakeHistory(const Document& history, HubTruth::One& one) {
 }
 
 }  // namespace
+
+void StartPlainHub(sim::Stage& stage, uint32_t machine_version) {
+  const auto configure = [machine_version](replica::NodeOptions& options) {
+    HubServiceOptions service;
+    service.admin_token_hash = TokenHash(HubOperator::kToken);
+    ConfigureHub(options, service);
+    if (machine_version != 0) options.initial_machine_version = machine_version;
+  };
+  stage.AddCluster({}, configure).Start();
+}
 
 absl::StatusOr<HubOperator::Answer> HubOperator::Call(Fiber& fiber,
                                                       runtime::Environment& environment,
@@ -73,7 +85,7 @@ int HubOperator::Post(Fiber& fiber, runtime::Environment& environment, const std
 void HubOperator::Insist(Fiber& fiber, runtime::Environment& environment, const std::string& target,
                          const std::string& body) {
   const int status = Post(fiber, environment, kToken, target, body);
-  if (status != 200) failure_ = absl::StrCat(target, ": ", status);
+  if (status != 200) stage_.Fail(absl::StrCat(target, ": ", status));
 }
 
 void HubOperator::MakeKeeperToken(Fiber& fiber, runtime::Environment& environment) {
@@ -85,7 +97,7 @@ void HubOperator::Erase(Fiber& fiber, runtime::Environment& environment, const s
   const std::string body =
       absl::StrCat(R"({"tenant": "ours", "ns": "agents", "coll": "facts", "id": ")", id, R"("})");
   const int status = Post(fiber, environment, keeper_token_, "/v1/erase", body);
-  if (status != 200 && status != 404) failure_ = absl::StrCat("/v1/erase: ", status);
+  if (status != 200 && status != 404) stage_.Fail(absl::StrCat("/v1/erase: ", status));
 }
 
 void HubOperator::SetSchema(Fiber& fiber, runtime::Environment& environment,
@@ -93,7 +105,7 @@ void HubOperator::SetSchema(Fiber& fiber, runtime::Environment& environment,
   const std::string body = absl::StrCat(
       R"({"tenant": "ours", "ns": "agents", "coll": "facts", "schema": )", schema, "}");
   const int status = Post(fiber, environment, keeper_token_, "/v1/schemas", body);
-  if (status != 200) failure_ = absl::StrCat("/v1/schemas: ", status);
+  if (status != 200) stage_.Fail(absl::StrCat("/v1/schemas: ", status));
 }
 
 void HubOperator::MakeTokens(Fiber& fiber, runtime::Environment& environment) {
@@ -128,7 +140,7 @@ void HubOperator::TryDoor(Fiber& fiber, runtime::Environment& environment) {
   const Door& door = doors[random_.Below(std::size(doors))];
   const auto answer = Call(fiber, environment, door.token, "GET", door.target, "");
   if (!answer.ok() || answer->first == door.status || answer->first == 503) return;
-  failure_ = absl::StrCat(door.target, " was answered with ", answer->first);
+  stage_.Fail(absl::StrCat(door.target, " was answered with ", answer->first));
 }
 
 bool HubOperator::HasEnding(Fiber& fiber, runtime::Environment& environment) {
@@ -183,7 +195,7 @@ bool HubOperator::ReadVersions(Fiber& fiber, runtime::Environment& environment,
     const auto history = Call(fiber, environment, tokens_[tenant], "GET", target, "");
     if (!history.ok() || history->first != 200) continue;
     if (const absl::Status taken = TakeHistory(history->second, one); !taken.ok())
-      failure_ = taken.ToString();
+      stage_.Fail(taken.ToString());
     return true;
   }
   return false;

@@ -11,9 +11,16 @@
 #include "absl/status/statusor.h"
 #include "framework/base/random.h"
 #include "framework/runtime/environment.h"
+#include "sim/scenario/stage.h"
 #include "workloads/documents/sync_oracle.h"
 
 namespace lockstep::docs {
+
+inline std::vector<runtime::Address> HubAddresses() { return {"n1:2379", "n2:2379", "n3:2379"}; }
+
+// A hub of three nodes without a HubWatch. With `machine_version` 0 it is raised as in production,
+// once the members have agreed.
+void StartPlainHub(sim::Stage& stage, uint32_t machine_version = 0);
 
 // Makes tokens, tries doors that must be locked, and asks for everything in the end. Whatever takes
 // a Fiber& suspends, and asks again until a node of the hub answers.
@@ -23,8 +30,7 @@ class HubOperator final {
   static constexpr char kSpace[] = "agents";
 
   // `random` outlives this.
-  HubOperator(std::vector<runtime::Address> hub, base::SequentialRandom& random)
-      : hub_(std::move(hub)), random_(random) {}
+  HubOperator(sim::Stage& stage, base::SequentialRandom& random) : stage_(stage), random_(random) {}
   HubOperator(const HubOperator&) = delete;
   HubOperator& operator=(const HubOperator&) = delete;
 
@@ -47,9 +53,6 @@ class HubOperator final {
   // What the hub has of the tenant, with all versions that it tells.
   HubTruth ReadTruth(Fiber& fiber, runtime::Environment& environment, const std::string& tenant);
 
-  // A door that was open, or an answer that makes no sense. Empty: none was.
-  const std::string& failure() const { return failure_; }
-
   // One request to a random node: status and body.
   using Answer = std::pair<int, Document>;
   absl::StatusOr<Answer> Call(Fiber& fiber, runtime::Environment& environment,
@@ -69,11 +72,11 @@ class HubOperator final {
   bool ReadVersions(Fiber& fiber, runtime::Environment& environment, const std::string& tenant,
                     const std::string& id, HubTruth::One& one);
 
-  const std::vector<runtime::Address> hub_;
+  sim::Stage& stage_;
+  const std::vector<runtime::Address> hub_ = HubAddresses();
   base::SequentialRandom& random_;
   std::map<std::string, std::string> tokens_;  // by tenant
   std::string keeper_token_;                   // of who may change more than documents
-  std::string failure_;
 };
 
 }  // namespace lockstep::docs

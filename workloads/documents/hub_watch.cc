@@ -346,6 +346,7 @@ absl::Status HubWatch::NoteErasure(Fiber& fiber, const machine::StoreView& view,
   erasure.erases = true;
   versions.emplace(erasure.head.rev, erasure);
   erased_[{tenant, text}] = heads.sequence;
+  marks::Reach({"hub.erased"});
   return absl::OkStatus();
 }
 
@@ -415,7 +416,7 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
   for (const Fate& fate : fates) {
     auto& versions = ever_[fate.tenant].documents[fate.id].versions;
     if (fate.is_purge) {
-      ++purged_;
+      marks::Reach({"hub.purged"});
       purged_ids_.insert(fate.id);
       Grave& grave = graves_[{fate.tenant, fate.id}];
       grave.rev = std::max(grave.rev, fate.rev);
@@ -423,7 +424,7 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
       if (const auto deleted = versions.find(fate.rev); deleted != versions.end())
         grave.sequence = deleted->second.sequence;
     } else {
-      ++expired_;
+      marks::Reach({"hub.expired"});
       const auto base = versions.find(fate.tombstone.base);
       const int64_t due_ms = base == versions.end() ? 0 : base->second.head.expires_ms;
       if (due_ms == 0 || due_ms > fate.tombstone.time_ms)
@@ -466,7 +467,8 @@ absl::Status HubWatch::NoteRestore(Fiber& fiber, const machine::StoreView& view,
     last[tenant] = counts.last;
   }
   if (!IsFirst(index)) return absl::OkStatus();
-  ++(epoch == 0 ? rolled_back_ : restored_);
+  marks::Reach({epoch == 0 ? "hub.rolled_back" : "hub.restored"});
+  if (epoch != 0) ++restored_;
   if (epoch != 0) epochs_.push_back(epoch);
   told_.clear();
   graves_.clear();

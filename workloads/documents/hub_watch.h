@@ -14,6 +14,7 @@
 #include "docs-memory/hub/hub_service.h"
 #include "framework/machine/state_machine.h"
 #include "framework/node/node.h"
+#include "sim/scenario/stage.h"
 #include "workloads/documents/sync_oracle.h"
 
 namespace lockstep::docs {
@@ -22,7 +23,7 @@ namespace lockstep::docs {
 // it has forgotten since.
 class HubWatch final {
  public:
-  explicit HubWatch(std::string space) : space_(std::move(space)) {}
+  HubWatch(sim::Stage& stage, std::string space) : stage_(stage), space_(std::move(space)) {}
 
   // As ConfigureHub, with more paths. "/test/backup" copies all rows, and "/test/restore" brings
   // them back under a new epoch. "/test/rollback" does that and keeps the epoch, as a copied
@@ -34,16 +35,10 @@ class HubWatch final {
   // What was applied after the backup that came back; by document and revision.
   using Undone = std::map<std::pair<std::string, Revision>, Head>;
   const Undone& undone() const { return undone_; }
-  // An old change brought back what had been deleted and purged. [reference: I17] Empty: none did.
-  const std::string& failure() const { return failure_; }
   // Whether the hub has deleted and purged the document, and nobody has begun it anew.
   bool HasPurged(const std::string& tenant, const std::string& id) const;
   // The ids of all documents that a hub has purged, also before a restore.
   const std::set<std::string>& purged_ids() const { return purged_ids_; }
-  uint64_t rolled_back() const { return rolled_back_; }
-  uint64_t expired() const { return expired_; }
-  uint64_t purged() const { return purged_; }
-  uint64_t erased() const { return erased_.size(); }
   uint64_t restored() const { return restored_; }
   // After which restore that epoch began; 0: the first one, or none that is known.
   size_t RestoresBefore(uint64_t epoch) const;
@@ -83,10 +78,9 @@ class HubWatch final {
   // may find out that its disk is damaged, or another one may be faster.)
   bool IsNews(uint64_t index) const { return index > index_; }
   bool IsFirst(uint64_t index);
-  void Fail(const std::string& text) {
-    if (failure_.empty()) failure_ = text;
-  }
+  void Fail(const std::string& text) { stage_.Fail(text, "hub"); }
   void NoteTime(const machine::ApplyContext& context);
+  // An old change must not bring back what was deleted and purged. [reference: I17]
   void CheckGrave(const std::string& tenant, const std::string& id, const Edit& edit);
   void CheckLife(const std::string& tenant, const std::string& id, const Edit& edit);
   void NotePush(std::string_view request, std::string_view reply, int64_t now_ms,
@@ -102,6 +96,7 @@ class HubWatch final {
   absl::Status NoteRestore(Fiber& fiber, const machine::StoreView& view, uint64_t index,
                            uint64_t epoch);
 
+  sim::Stage& stage_;
   const std::string space_;
   uint64_t index_ = 0;
   Times times_;
@@ -122,10 +117,6 @@ class HubWatch final {
   std::map<std::pair<std::string, std::string>, uint64_t> erased_;
   std::set<std::string> erased_marks_;
   std::set<std::string> purged_ids_;
-  uint64_t rolled_back_ = 0;
-  std::string failure_;
-  uint64_t expired_ = 0;
-  uint64_t purged_ = 0;
   uint64_t restored_ = 0;
 };
 

@@ -28,22 +28,25 @@ int64_t CounterIn(const Document& document, std::string_view field) {
 
 }  // namespace
 
-HubWriter::HubWriter(std::string name, const std::vector<runtime::Address>& hub, uint64_t seed,
-                     bool keeps_ledger, SyncOracle& oracle, HubLedger& ledger)
-    : name_(std::move(name)),
+HubWriter::HubWriter(sim::Stage& stage, std::string name, uint64_t seed, bool keeps_ledger,
+                     SyncOracle& oracle, HubLedger& ledger)
+    : stage_(stage),
+      name_(std::move(name)),
       keeps_ledger_(keeps_ledger),
       oracle_(oracle),
       ledger_(ledger),
       random_(seed),
-      http_(hub, random_) {}
+      http_(stage, random_) {}
 
 void HubWriter::Live(Fiber& fiber, runtime::Environment& environment, const std::string& token) {
   environment_ = &environment;
   while (token.empty()) fiber.SleepFor(Milliseconds(20));
   ChangeFact(fiber, token);
   if (keeps_ledger_) OpenLedger(fiber);
-  for (int turn = 0; !has_given_up_ && (!is_calm_ || turn < kWriterTurnsMin); ++turn) {
-    if (keeps_ledger_ && random_.Below(4) != 0) {
+  for (int turn = 0; !has_given_up_ && (!stage_.is_healed() || turn < kWriterTurnsMin); ++turn) {
+    if (!stage_.TakesTurn(environment.node.value())) {
+      fiber.SleepFor(Milliseconds(100));
+    } else if (keeps_ledger_ && random_.Below(4) != 0) {
       UseLedger(fiber);
     } else {
       ChangeFact(fiber, token);
@@ -66,7 +69,7 @@ std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
     if (answer->first == 200) return answer->second;
     const std::string code = CodeIn({answer->first, answer->second});
     // Some universes end with older members.
-    has_given_up_ = has_given_up_ || (code == "E_UPGRADE" && is_calm_);
+    has_given_up_ = has_given_up_ || (code == "E_UPGRADE" && stage_.is_healed());
     if (has_given_up_) return std::nullopt;
     if (code == "E_UPGRADE" || code == "E_CONTENDED" || code == "E_TIMEOUT") continue;
     if (excused.find(code) == std::string_view::npos)
@@ -81,8 +84,8 @@ std::optional<Document> HubWriter::Write(Fiber& fiber, const std::string& token,
   const std::string body = absl::StrCat(fields, R"(, "request_id": ")", name_, ++requests_, "\"");
   if (random_.Below(8) == 0) Post(fiber, token, path, body, excused);
   auto answer = Post(fiber, token, path, body, excused);
-  if (answer) ++ledger_.writes;
-  if (answer && answer->Find("replayed")->boolean()) ++ledger_.replays;
+  if (answer) marks::Reach(kMarkApiWrite);
+  if (answer && answer->Find("replayed")->boolean()) marks::Reach({"hub.api_write_replayed"});
   return answer;
 }
 
@@ -205,10 +208,6 @@ void HubWriter::CheckCounts(const std::vector<Document>& counters,
     Fail(absl::StrCat("an increment is ", read < least ? "missing: " : "doubled: ", place.first,
                       ".", place.second, " is ", read, ", not ", least, " to ", most));
   }
-}
-
-void HubWriter::Fail(const std::string& text) {
-  if (ledger_.failure.empty()) ledger_.failure = absl::StrCat(name_, ": ", text);
 }
 
 }  // namespace lockstep::docs

@@ -14,6 +14,8 @@
 
 namespace lockstep::docs {
 
+inline constexpr marks::Mark kMarkApiWrite{"hub.api_write"};
+
 // What the writers of a universe know together about the counters in the namespace "ledger".
 struct HubLedger final {
   // Increments by document and field. A read must lie between the two.
@@ -21,9 +23,6 @@ struct HubLedger final {
   Counts begun;
   Counts acknowledged;
   std::set<std::string> replaced;  // revisions that a write with expect_rev has replaced
-  std::string failure;             // the first; empty: none
-  uint64_t writes = 0;
-  uint64_t replays = 0;
 };
 
 // Writes the documents that the stores write, which SyncOracle judges. If `keeps_ledger`, it also
@@ -31,12 +30,11 @@ struct HubLedger final {
 // each request to random nodes until one answers.
 class HubWriter final {
  public:
-  HubWriter(std::string name, const std::vector<runtime::Address>& hub, uint64_t seed,
-            bool keeps_ledger, SyncOracle& oracle, HubLedger& ledger);
+  HubWriter(sim::Stage& stage, std::string name, uint64_t seed, bool keeps_ledger,
+            SyncOracle& oracle, HubLedger& ledger);
 
-  // Returns after Calm, once the last request is answered. `token` is filled in at some time.
+  // Returns after healing, once the last request is answered. `token` is filled in at some time.
   void Live(Fiber& fiber, runtime::Environment& environment, const std::string& token);
-  void Calm() { is_calm_ = true; }
   bool is_done() const { return is_done_; }
 
  private:
@@ -54,8 +52,9 @@ class HubWriter final {
   void ReadPages(Fiber& fiber);
   void ReadSnapshot(Fiber& fiber);
   void CheckCounts(const std::vector<Document>& counters, const HubLedger::Counts& before);
-  void Fail(const std::string& text);
+  void Fail(const std::string& text) { stage_.Fail(text, name_); }
 
+  sim::Stage& stage_;
   const std::string name_;
   const bool keeps_ledger_;
   SyncOracle& oracle_;
@@ -65,7 +64,6 @@ class HubWriter final {
   runtime::Environment* environment_ = nullptr;
   std::string ledger_token_;
   uint64_t requests_ = 0;
-  bool is_calm_ = false;
   bool has_given_up_ = false;
   bool is_done_ = false;
 };

@@ -1,5 +1,4 @@
-#include "workloads/documents/names_universe.h"
-
+// NamesRun of runs.h.
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -13,6 +12,7 @@
 #include "docs-memory/bson/error.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/workload_universe.h"
 
 namespace lockstep::docs {
@@ -45,9 +45,6 @@ class ReusedCollection final {
     return absl::OkStatus();
   }
 
-  uint64_t checks() const { return checks_; }
-  uint64_t reused() const { return reused_; }
-
  private:
   static constexpr int64_t kIds = 4;
   static constexpr int64_t kValues = 5;
@@ -73,7 +70,7 @@ class ReusedCollection final {
         std::ranges::any_of(model_.values, [&](const auto& one) { return one.second == value; });
     Contents next = model_;
     next.values[id] = value;
-    reused_ += inserts_since_purge_.count(id);
+    marks::Sometimes(inserts_since_purge_.contains(id), {"docs.name_reused"});
     ++inserts_since_purge_[id];
     const Document document{{"_id", id}, {"a", value}, {"b", value + 1}};
     const absl::Status status = Write(fiber, store, InsertOp(name_, {document}), next);
@@ -94,7 +91,7 @@ class ReusedCollection final {
     const IndexOptions options{.name = kIndex, .unique = random_.Below(2) == 0};
     ASSIGN_OR_RETURN(const IndexDefinition definition, IndexDefinition::Make(key, options));
     ASSIGN_OR_RETURN(Operation create, CreateIndexOp(name_, key, options));
-    reused_ += std::exchange(had_index_, true) ? 1 : 0;
+    marks::Sometimes(std::exchange(had_index_, true), {"docs.name_reused"});
     return Write(fiber, store, std::move(create),
                  {model_.values, std::pair(definition.Key().bytes(), options.unique)});
   }
@@ -113,7 +110,7 @@ class ReusedCollection final {
   }
 
   absl::Status Compare(Fiber& fiber, Store& store, const Contents& expected) {
-    ++checks_;
+    marks::Reach(kMarkCompared);
     const Collection collection(store, name_);
     Contents found;
     for (const IndexDefinition& index : collection.Indexes()) {
@@ -144,15 +141,13 @@ class ReusedCollection final {
   std::optional<Contents> pending_;
   std::map<int64_t, uint64_t> inserts_since_purge_;  // attempts, by id
   bool had_index_ = false;
-  uint64_t checks_ = 0;
-  uint64_t reused_ = 0;
 };
 
 class NamesWorkload final : public StoreWorkload {
  public:
-  explicit NamesWorkload(const UniverseOptions& options) {
-    for (int client = 0; client < options.clients; ++client) {
-      collections_.emplace_back(absl::StrCat("c", client), sim::KeyOf(options.seed, client));
+  NamesWorkload(sim::Stage& stage, bool mistakes) : StoreWorkload(stage, mistakes) {
+    for (int client = 0; client < kClients; ++client) {
+      collections_.emplace_back(absl::StrCat("c", client), sim::KeyOf(stage.seed(), client));
     }
   }
 
@@ -164,26 +159,15 @@ class NamesWorkload final : public StoreWorkload {
   absl::Status TakeTurn(Fiber& fiber, Store& store, int client) override {
     return collections_[static_cast<size_t>(client)].TakeTurn(fiber, store);
   }
-  uint64_t checks() const override { return Sum(&ReusedCollection::checks); }
-  uint64_t reused() const { return Sum(&ReusedCollection::reused); }
 
  private:
-  uint64_t Sum(uint64_t (ReusedCollection::*count)() const) const {
-    uint64_t sum = 0;
-    for (const ReusedCollection& one : collections_) sum += (one.*count)();
-    return sum;
-  }
-
   std::vector<ReusedCollection> collections_;
 };
 
 }  // namespace
 
-UniverseReport RunNamesUniverse(const UniverseOptions& options) {
-  NamesWorkload workload(options);
-  UniverseReport report = RunWorkloadUniverse(options, workload);
-  report.reused = workload.reused();
-  return report;
+sim::RunOptions NamesRun(bool operator_mistakes) {
+  return sim::DirectedBy<NamesWorkload>("documents", PowerLossProfile(), operator_mistakes);
 }
 
 }  // namespace lockstep::docs

@@ -64,7 +64,7 @@ ShareProcess::ShareProcess(SharedMachine& machine, runtime::Environment& base)
 absl::StatusOr<bool> ShareProcess::TryLock() {
   if (machine_.is_locked) return false;
   machine_.is_locked = has_lock_ = true;
-  ++machine_.hosts;
+  marks::Reach({"share.lock_taken"});
   return true;
 }
 

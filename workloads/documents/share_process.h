@@ -17,7 +17,6 @@ struct SharedMachine final {
   sim::SimNode& node;
   const runtime::Cipher* keys = nullptr;
   bool is_locked = false;
-  uint64_t hosts = 0;  // times that the lock was taken
 };
 
 // Outlives the SharedStore that uses it.
@@ -50,6 +49,18 @@ class ShareProcess final : public share::Directory, private runtime::Network {
   runtime::Environment environment_;
   bool has_lock_ = false;
   MonoTime stalled_until_;
+};
+
+// Destroying it is SIGKILL.
+struct SharingProgram final {
+  SharingProgram(SharedMachine& machine, runtime::Environment& environment,
+                 const share::ShareOptions& options)
+      : process(machine, environment),
+        store(process.environment(), process, options),
+        clients(environment.scheduler) {}
+  ShareProcess process;
+  share::SharedStore store;
+  fiber::Scope clients;
 };
 
 }  // namespace lockstep::docs

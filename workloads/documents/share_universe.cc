@@ -1,15 +1,14 @@
-#include "workloads/documents/share_universe.h"
-
+// ShareRun of runs.h.
 #include <array>
 #include <memory>
 #include <optional>
 
-#include "absl/strings/str_cat.h"
 #include "docs-memory/crypto/keyring.h"
 #include "framework/base/check.h"
-#include "sim/sim_network.h"
-#include "sim/world.h"
+#include "sim/scenario/stage.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/share_process.h"
+#include "workloads/documents/share_workload.h"
 
 namespace lockstep::docs {
 namespace {
@@ -45,41 +44,24 @@ share::ShareOptions SimShareOptions() {
   return options;
 }
 
-// Destroying it is SIGKILL.
-struct SharingProgram final {
-  SharingProgram(SharedMachine& machine, runtime::Environment& environment)
-      : process(machine, environment),
-        store(process.environment(), process, SimShareOptions()),
-        clients(environment.scheduler) {}
-  ShareProcess process;
-  share::SharedStore store;
-  fiber::Scope clients;
-};
-
 class ShareUniverse final {
  public:
-  explicit ShareUniverse(uint64_t seed)
-      : world_(seed, OneMachineProfile()),
-        network_(world_),
-        random_(seed),
-        workload_(~seed, kSimReceiptLifetime - Milliseconds(1)),
-        node_(world_, network_, {NodeId(1), "device"}) {}
+  explicit ShareUniverse(sim::Stage& stage) : stage_(stage) {}
 
-  ShareReport Run() {
-    for (int boot = 0; boot <= kBootsBeforeVerdict && failure_.ok(); ++boot) {
+  void Run() {
+    for (int boot = 0; boot <= kBootsBeforeVerdict; ++boot) {
+      const bool is_last = boot == kBootsBeforeVerdict;
+      if (!is_last && !stage_.Happens("nemesis.machine_power")) continue;
       is_boot_over_ = false;
-      node_.Boot([this, boot](Fiber& fiber, runtime::Environment& environment) {
-        RunBoot(fiber, environment, boot == kBootsBeforeVerdict);
+      node_.Boot([this, is_last](Fiber& fiber, runtime::Environment& environment) {
+        RunBoot(fiber, environment, is_last);
       });
-      for (int ms = 0; ms < 60'000 && !is_boot_over_ && failure_.ok(); ++ms)
-        world_.RunFor(Milliseconds(1));
-      if (!is_boot_over_) failure_.Update(absl::InternalError("the processes hang"));
+      stage_.Await(
+          Seconds(60), "the processes hang", [this] { return is_boot_over_; }, Milliseconds(1));
+      if (stage_.has_failed()) return;
       node_.PowerLoss();
-      world_.RunFor(Milliseconds(1));
+      stage_.RunFor(Milliseconds(1));
     }
-    const std::string failure =
-        failure_.ok() ? "" : absl::StrCat("seed ", world_.seed(), ": ", failure_.message());
-    return {failure, workload_.counts(), hosts_, world_.log().hash()};
   }
 
  private:
@@ -88,24 +70,25 @@ class ShareUniverse final {
   // Half of the universes seal the store. The power fails while the programs run.
   void RunBoot(Fiber& fiber, runtime::Environment& environment, bool is_last) {
     std::optional<std::string> passphrase;
-    if (world_.seed() % 2 == 0) passphrase = "correct horse";
+    if (stage_.seed() % 2 == 0) passphrase = "correct horse";
     const auto keys = Keyring::ForStore(fiber, environment, "KEYS", passphrase, false, {16, 1, 1});
     CHECK_OK(keys.status());
     SharedMachine machine{node_, keys->get()};
+    const auto start = [&] {
+      return std::make_unique<SharingProgram>(machine, environment, SimShareOptions());
+    };
     Programs programs;
-    if (is_last)
-      failure_.Update(
-          workload_.Verify(fiber, std::make_unique<SharingProgram>(machine, environment)->store));
+    if (is_last) stage_.Judge(node_, workload_.Verify(fiber, start()->store));
     for (int strike = 0; strike < kStrikesPerBoot && !is_last; ++strike) {
       for (std::unique_ptr<SharingProgram>& program : programs) {
         if (program != nullptr) continue;
-        program = std::make_unique<SharingProgram>(machine, environment);
+        program = start();
         StartClients(*program);
       }
       fiber.SleepFor(UpTo(Milliseconds(120)));
-      if (strike + 1 < kStrikesPerBoot) Strike(fiber, programs);
+      if (strike + 1 < kStrikesPerBoot && stage_.Happens("nemesis.process_ends"))
+        Strike(fiber, programs);
     }
-    hosts_ += machine.hosts;
     is_boot_over_ = true;
     fiber::Event().Wait(fiber);
   }
@@ -114,8 +97,9 @@ class ShareUniverse final {
     for (const auto client :
          {&ShareWorkload::Increment, &ShareWorkload::Increment, &ShareWorkload::Scribble,
           &ShareWorkload::Scan, &ShareWorkload::Follow}) {
+      if (!stage_.TakesTurn(0)) continue;
       program.clients.Spawn("share.client", [this, client, &program](Fiber& fiber) {
-        failure_.Update((workload_.*client)(fiber, program.store));
+        stage_.Judge(node_, (workload_.*client)(fiber, program.store));
       });
     }
   }
@@ -123,14 +107,14 @@ class ShareUniverse final {
   // Stalls one program now and then, and ends one: mostly the host.
   void Strike(Fiber& fiber, Programs& programs) {
     std::unique_ptr<SharingProgram>* victim = &programs[random_.Below(programs.size())];
-    if (random_.Below(3) == 0)
+    if (stage_.Happens("nemesis.process_stalls", random_.Below(3) == 0))
       (*victim)->process.StallUntil(fiber.now() + UpTo(kSimBusyTimeout * 3 / 2));
     for (std::unique_ptr<SharingProgram>& program : programs) {
       if (program->process.has_lock() && random_.Below(4) != 0) victim = &program;
     }
     if (random_.Below(3) == 0) {
       (*victim)->clients.Cancel();
-      failure_.Update((*victim)->store.Close(fiber));
+      stage_.Judge(node_, (*victim)->store.Close(fiber));
     }
     victim->reset();
   }
@@ -139,18 +123,17 @@ class ShareUniverse final {
     return Nanoseconds(static_cast<int64_t>(random_.Below(static_cast<uint64_t>(longest.count()))));
   }
 
-  sim::World world_;
-  sim::SimNetwork network_;
-  base::SequentialRandom random_;
-  ShareWorkload workload_;
-  absl::Status failure_;
-  uint64_t hosts_ = 0;
+  sim::Stage& stage_;
+  sim::SimNode& node_ = stage_.AddHost({NodeId(1), "device"});
+  base::SequentialRandom random_{stage_.seed()};
+  ShareWorkload workload_{~stage_.seed(), kSimReceiptLifetime - Milliseconds(1)};
   bool is_boot_over_ = false;
-  sim::SimNode node_;  // last: its fibers use the rest
 };
 
 }  // namespace
 
-ShareReport RunShareUniverse(uint64_t seed) { return ShareUniverse(seed).Run(); }
+sim::RunOptions ShareRun() {
+  return sim::DirectedBy<ShareUniverse>("sharing", OneMachineProfile());
+}
 
 }  // namespace lockstep::docs

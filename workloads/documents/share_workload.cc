@@ -6,6 +6,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/share/resuming_cursor.h"
 #include "docs-memory/store/collection.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -58,9 +59,9 @@ absl::Status ShareWorkload::IncrementOne(Fiber& fiber, share::SharedStore& store
   for (;; Pause(fiber, Milliseconds(20))) {
     const MonoTime began = fiber.now();
     const auto result = store.Write(fiber, {increment}, std::nullopt, Durability::kSync);
-    if (Is(result.status(), ErrorCode::kOutcomeUnknown)) ++counts_.unknown;
+    if (Is(result.status(), ErrorCode::kOutcomeUnknown)) marks::Reach({"share.outcome_unknown"});
     if (!result.ok()) return Excuse(fiber, result.status(), began);
-    ++counts_.writes;
+    marks::Reach({"docs.written"});
     const int64_t expected = ++acknowledged_[at];
     RETURN_IF_ERROR(CheckCounter("write", id, NumberIn(result->document.value_or(Document()), "n"),
                                  expected, expected));
@@ -88,7 +89,7 @@ absl::Status ShareWorkload::ScanOnce(Fiber& fiber, share::SharedStore& store) {
   std::vector<int64_t> at_first_document;
   std::map<int64_t, int64_t> values;
   const auto newest = [&](Fiber& reading) {
-    if (!values.empty()) ++counts_.resumed;
+    if (!values.empty()) marks::Reach({"share.cursor_resumed"});
     return store.Newest(reading);
   };
   ASSIGN_OR_RETURN(auto cursor, share::ResumingCursor::Open(fiber, newest, {kCounters, {}, {}}));
@@ -128,7 +129,7 @@ absl::Status ShareWorkload::CatchUp(Fiber& fiber, share::SharedStore& store, Seq
   for (;;) {
     ASSIGN_OR_RETURN(const auto change, NextChange(fiber, *state, {kCounters}, &after));
     if (!change) return absl::OkStatus();
-    ++counts_.changes;
+    marks::Reach({"share.change_watched"});
     const int64_t id = NumberIn(change->document, "_id");
     const int64_t value = NumberIn(change->document, "n");
     const int64_t expected = ++values.try_emplace(id, value - 1).first->second;

@@ -13,13 +13,6 @@
 
 namespace lockstep::docs {
 
-struct ShareCounts final {
-  uint64_t writes = 0;   // acknowledged
-  uint64_t unknown = 0;  // E_OUTCOME_UNKNOWN
-  uint64_t changes = 0;  // that watches returned
-  uint64_t resumed = 0;  // times that a cursor went on after a takeover
-};
-
 // Each writer increments a counter of its own, so a lost or repeated write shows in its value.
 // The clients run until they are unwound, or return what the oracle found. Outlives all processes.
 class ShareWorkload final {
@@ -37,8 +30,6 @@ class ShareWorkload final {
   // At the end: every acknowledged write, and every change that a guest saw, is there.
   absl::Status Verify(Fiber& fiber, share::SharedStore& store);
 
-  const ShareCounts& counts() const { return counts_; }
-
  private:
   absl::Status IncrementOne(Fiber& fiber, share::SharedStore& store);
   absl::Status ScanOnce(Fiber& fiber, share::SharedStore& store);
@@ -52,7 +43,6 @@ class ShareWorkload final {
   const Duration patience_;
   std::vector<int64_t> acknowledged_;  // by counter; at most one more increment has been sent
   std::map<Sequence, Revision> seen_by_guests_;
-  ShareCounts counts_;
 };
 
 }  // namespace lockstep::docs

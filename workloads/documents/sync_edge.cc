@@ -127,7 +127,7 @@ void SyncEdge::Fail(const std::string& text) {
     media_ = Media::kBroken;
     return;
   }
-  if (failure_.empty()) failure_ = absl::StrCat(plan_.name, ": ", text);
+  stage_.Fail(text, plan_.name);
 }
 
 // (What is damaged says so, also on a full disk.)
@@ -261,7 +261,7 @@ void SyncEdge::Watch(Fiber& fiber, Store& store, const Syncer& syncer, Beginning
     const SyncState sync = store.state()->state.sync;
     // (A replica of the hub may have told it of before the last restore.)
     const bool is_of_now = watch_.RestoresBefore(sync.epoch) == watch_.restored();
-    is_quiet_ = is_calm_ && is_of_now && sync.scope != nullptr && sync.queued == 0 &&
+    is_quiet_ = stage_.is_healed() && is_of_now && sync.scope != nullptr && sync.queued == 0 &&
                 !sync.reconciling && syncer.status().is_caught_up;
     noise_ = absl::StrCat(sync.queued, " queued, at ", sync.checkpoint,
                           sync.reconciling ? ", reconciling, " : ", ", requests_, " requests, ",
@@ -279,7 +279,7 @@ void SyncEdge::Watch(Fiber& fiber, Store& store, const Syncer& syncer, Beginning
     if (wrong.empty() && plan_.n_max != 0)
       wrong = SyncOracle::CheckViolations(fiber, *store.state(), plan_.n_max);
     if (!wrong.empty()) return Fail(wrong);
-    if (store.state()->state.sync.clock_offset_ms != 0) ++restamped_;
+    if (store.state()->state.sync.clock_offset_ms != 0) marks::Reach({"edge.restamped"});
     marks::Sometimes(plan_.has_foreign && !truth_->documents.empty(),
                      {"edge.foreign_names_compared"});
     is_compared_ = true;
@@ -306,15 +306,15 @@ bool SyncEdge::Excuses(const absl::Status& status) const {
 
 void SyncEdge::Act(Fiber& fiber, Store& store) {
   if (plan_.only_reads) return;
-  while (!is_calm_ && failure_.empty()) {
+  while (!stage_.is_healed()) {
     fiber.SleepFor(Milliseconds(static_cast<int64_t>(1 + random_.Below(200))));
-    if (!is_calm_) TakeTurn(fiber, store);
+    if (!stage_.is_healed() && stage_.TakesTurn(node_.id().value())) TakeTurn(fiber, store);
   }
 }
 
 // Whoever writes without waiting shows what others have written before it is durable.
 void SyncEdge::WritePrivately(Fiber& fiber, Store& store) {
-  while (!is_calm_ && failure_.empty()) {
+  while (!stage_.is_healed()) {
     fiber.SleepFor(Milliseconds(static_cast<int64_t>(1 + random_.Below(60))));
     Operation write = InsertOp(kPrivate, {Draw(absl::StrCat(plan_.name, "-", writes_), false)});
     write.options.durability = Durability::kAsync;

@@ -37,14 +37,20 @@ struct EdgePlan final {
   Duration live_wait = Seconds(2);
   Document filter;                 // what it pulls
   SyncIndexer* indexer = nullptr;  // if set, indexes change and are synced
-  bool makes_mistakes = false;     // SyncUniverseOptions::operator_mistakes
+  bool makes_mistakes = false;     // SyncRunOptions::operator_mistakes
 };
 
 // Lives through its process's deaths; what must survive them is in the oracle.
 class SyncEdge final {
  public:
-  SyncEdge(EdgePlan plan, uint64_t seed, sim::SimNode& node, SyncOracle& oracle, HubWatch& watch)
-      : plan_(std::move(plan)), node_(node), oracle_(oracle), watch_(watch), random_(seed) {}
+  SyncEdge(sim::Stage& stage, EdgePlan plan, uint64_t seed, sim::SimNode& node, SyncOracle& oracle,
+           HubWatch& watch)
+      : stage_(stage),
+        plan_(std::move(plan)),
+        node_(node),
+        oracle_(oracle),
+        watch_(watch),
+        random_(seed) {}
   SyncEdge(const SyncEdge&) = delete;
   SyncEdge& operator=(const SyncEdge&) = delete;
 
@@ -52,9 +58,7 @@ class SyncEdge final {
   // some time.
   void Live(Fiber& fiber, runtime::Environment& environment, const std::string& token);
 
-  // No more writes.
-  void Calm() { is_calm_ = true; }
-  // Then: compare with the truth, once everything is pulled.
+  // After healing: compare with the truth, once everything is pulled.
   void Compare(const HubTruth* truth) { truth_ = truth; }
 
   // Nothing is queued, and the last pull found nothing new.
@@ -64,9 +68,7 @@ class SyncEdge final {
   bool is_compared() const { return is_compared_; }
   // It pulls everything once more, and has not come to the end.
   bool is_comparing() const { return is_comparing_; }
-  const std::string& failure() const { return failure_; }
   const EdgePlan& plan() const { return plan_; }
-  uint64_t restamped() const { return restamped_; }
   // Its disk has no room, or had none lately: what it cannot write is refused, and it may have to
   // open its store again.
   void ExpectTrouble() { has_trouble_ = true; }
@@ -115,25 +117,23 @@ class SyncEdge final {
   absl::Status Resolve(Fiber& fiber, Store& store, const std::string& id);
   void Watch(Fiber& fiber, Store& store, const Syncer& syncer, Beginnings& beginnings);
 
+  sim::Stage& stage_;
   const EdgePlan plan_;
   sim::SimNode& node_;
   SyncOracle& oracle_;
   HubWatch& watch_;
   base::SequentialRandom random_;
   uint64_t writes_ = 0;
-  uint64_t restamped_ = 0;
   uint64_t requests_ = 0;
   bool has_trouble_ = false;
   Media media_ = Media::kWell;
   bool misdirects_ = false;
   bool is_copy_ = false;          // what is on its disk was, or is, somewhere else
   bool trusts_its_disk_ = false;  // a store is not verified when it is opened
-  bool is_calm_ = false;
   bool is_quiet_ = false;
   bool is_compared_ = false;
   bool is_comparing_ = false;
   const HubTruth* truth_ = nullptr;
-  std::string failure_;
   std::string noise_;
 };
 

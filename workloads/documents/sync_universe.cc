@@ -1,5 +1,4 @@
-#include "workloads/documents/sync_universe.h"
-
+// SyncRun of runs.h.
 #include <algorithm>
 #include <deque>
 #include <functional>
@@ -11,90 +10,37 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "checkers/violation.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/token.h"
-#include "framework/base/check.h"
-#include "sim/cluster/cluster.h"
-#include "sim/cluster/simulated_store.h"
 #include "workloads/documents/edge_disks.h"
 #include "workloads/documents/event_listener.h"
 #include "workloads/documents/hub_operator.h"
 #include "workloads/documents/hub_watch.h"
 #include "workloads/documents/hub_writer.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/sync_edge.h"
 #include "workloads/documents/workload_universe.h"
 
 namespace lockstep::docs {
 namespace {
 
-constexpr Duration kLook = Milliseconds(50);
-constexpr uint64_t kRoomyBytes = uint64_t{1} << 40;
+constexpr Duration kDisastersLast = Seconds(12);
+constexpr Duration kConvergenceLimit = Seconds(300);
 // Of all stores together, once all is healed. Who has nothing to say and hears nothing new waits.
 constexpr uint64_t kRequestsToRest = 20'000;
 
 sim::FaultProfile Profile(bool operator_mistakes) {
-  sim::FaultProfile profile = sim::DefaultProfile();
+  sim::FaultProfile profile = PowerLossProfile();
   // Media that fail end a store for good; this is about what can be survived.
-  for (const char* name :
-       {"read_error_ppm", "write_error_ppm", "sync_error_ppm", "disk_full_every_ns",
-        "damage_every_ns", "lost_node_every_ns", "disk_swap_every_ns"}) {
-    sim::Knob* const knob = sim::KnobNamed(profile, name);
-    CHECK(knob != nullptr) << name;
-    knob->on_ppm = 0;
-  }
+  profile.damage_every_ns.on_ppm = profile.lost_node_every_ns.on_ppm = 0;
+  profile.disk_swap_every_ns.on_ppm = 0;
   return operator_mistakes ? sim::WithOperatorMistakes(profile) : profile;
-}
-
-std::vector<runtime::Address> Hub() { return {"n1:2379", "n2:2379", "n3:2379"}; }
-
-// The nodes of the hub; whoever talks to them lives elsewhere.
-class HubWorkload final : public sim::Workload {
- public:
-  HubWorkload(HubWatch& watch, bool agrees_at_once)
-      : watch_(watch), agrees_at_once_(agrees_at_once) {}
-  void Configure(replica::NodeOptions& options) override {
-    options.is_new_cluster = agrees_at_once_;
-    HubServiceOptions service;
-    service.admin_token_hash = TokenHash(HubOperator::kToken);
-    watch_.Configure(options, service);
-    if (agrees_at_once_) options.initial_machine_version = kHubPushRulesVersion;
-  }
-  void RunClient(Fiber&, runtime::Environment&, const sim::ClientPlan&) override {}
-  std::optional<checkers::Violation> Check() override { return std::nullopt; }
-  uint64_t invoked() const override { return 0; }
-  uint64_t completed() const override { return 0; }
-
- private:
-  HubWatch& watch_;
-  const bool agrees_at_once_;  // on the protocol version
-};
-
-sim::ClusterShape Shape(bool mixes_versions) {
-  sim::ClusterShape shape;
-  shape.mixes_versions = mixes_versions;
-  shape.clients = 0;
-  shape.log_segment_bytes = 64 * 1024;
-  shape.log_bytes_retained = 32 * 1024;
-  return shape;
 }
 
 class Universe final {
  public:
-  explicit Universe(const SyncUniverseOptions& options)
-      : options_(options),
-        world_(varied_seed(), Profile(options.operator_mistakes)),
-        random_(varied_seed() ^ 0x73796e63),
-        traits_(options.seed ^ 0x74726169),
-        rare_(varied_seed() ^ 0x72617265),
-        governing_(varied_seed() ^ 0x676f7665),
-        watch_(HubOperator::kSpace),
-        workload_(watch_, has_writers() && !mixes_versions()),
-        admin_(Hub(), random_),
-        listener_("ours", HubOperator::kSpace, Hub(), options.seed ^ 0x6c697374),
-        cluster_((FitDisasters(), world_), Shape(mixes_versions()), {&workload_},
-                 sim::OpenSimulatedRocks) {
+  Universe(sim::Stage& stage, const SyncRunOptions& options) : stage_(stage), options_(options) {
     retains_ = traits_.Below(2) == 0 || wakes_late();
     if (retains_) oracle_.ExpectPurges();
     oracle_.WatchPurges(watch_.purged_ids());
@@ -111,21 +57,17 @@ class Universe final {
     const size_t count = 2 + random_.Below(4);
     for (size_t i = 0; i < count; ++i) AddEdge(i, count);
     operator_ = AddMachine(150, "operator");
-    if (options.seed % 3 == 0) listening_ = AddMachine(160, "listener");
-  }
-  ~Universe() {
-    for (auto& machine : machines_) machine->Kill();
-    edges_.clear();
-    machines_.clear();
+    if (situation_ % 3 == 0) listening_ = AddMachine(160, "listener");
   }
 
-  SyncUniverseReport Run() {
+  void Run() {
+    stage_.set_after_step([this] { Look(); });
     cluster_.Start();
     operator_->Boot([this](Fiber& fiber, runtime::Environment& env) { Operate(fiber, env); });
     for (auto& edge : edges_) {
       BootEdge(*edge);
       PlanTrouble(*edge);
-      if (options_.seed % 13 == 5) disks_.Damage(*edge, extent());
+      if (situation_ % 13 == 5) disks_.Damage(*edge, extent());
       if (hangs()) disks_.Hang(*edge);
       if (restores_often()) HoldAnswers(*edge);
     }
@@ -139,53 +81,69 @@ class Universe final {
         listener_.Live(fiber, env, admin_.TokenOf("ours"));
       });
     }
-    RunUntil(world_.now() + options_.disasters, [] { return false; });
+    stage_.RunFor(kDisastersLast);
+    if (stage_.has_failed()) return;
     Heal();
-    const sim::VirtualTime limit = world_.now() + options_.limit;
-    if (!RunUntil(limit, [this] { return AllQuiet(); })) Fail(DescribeNoise());
-    if (!RunUntil(limit, [this] { return is_audited_; })) Fail("the hub does not tell its state");
+    const sim::VirtualTime limit = world_.now() + kConvergenceLimit;
+    if (!stage_.RunUntil(limit, [this] { return AllQuiet(); })) Fail(DescribeNoise());
+    if (!stage_.RunUntil(limit, [this] { return is_audited_; }))
+      Fail("the hub does not tell its state");
     for (auto& edge : edges_) edge->Compare(&truths_[edge->plan().tenant]);
     const auto compared = [this] {
       return std::all_of(edges_.begin(), edges_.end(),
                          [](const auto& edge) { return edge->is_compared(); });
     };
-    if (!RunUntil(limit, compared)) Fail(DescribeNoise());
+    if (!stage_.RunUntil(limit, compared)) Fail(DescribeNoise());
     CheckHub(limit);
     if (listening_ != nullptr) CheckListener(limit);
-    if (shares_indexes() && ledger_.writes > 0) CheckIndexes(limit);
-    return Report();
+    if (shares_indexes() && world_.marks().contains(kMarkApiWrite.name)) CheckIndexes(limit);
+    CountTotals();
   }
 
  private:
-  uint64_t varied_seed() const { return options_.seed ^ (options_.variant << 40); }
+  sim::Cluster& AddHub() {
+    FitDisasters();
+    sim::ClusterShape shape;
+    shape.mixes_versions = mixes_versions();
+    shape.log_segment_bytes = 64 * 1024;
+    shape.log_bytes_retained = 32 * 1024;
+    return stage_.AddCluster(shape, [this](replica::NodeOptions& node) {
+      const bool agrees_at_once = has_writers() && !mixes_versions();  // on the protocol version
+      node.is_new_cluster = agrees_at_once;
+      HubServiceOptions service;
+      service.admin_token_hash = TokenHash(HubOperator::kToken);
+      watch_.Configure(node, service);
+      if (agrees_at_once) node.initial_machine_version = kHubPushRulesVersion;
+    });
+  }
 
   // The hub again and again, from the same backup.
-  bool restores_often() const { return options_.seed % 7 == 2; }
+  bool restores_often() const { return situation_ % 7 == 2; }
 
   // Of what goes bad on disks of stores.
   EdgeDisks::Extent extent() const {
-    return options_.seed % 4 == 0 ? EdgeDisks::Extent::kTable : EdgeDisks::Extent::kSector;
+    return situation_ % 4 == 0 ? EdgeDisks::Extent::kTable : EdgeDisks::Extent::kSector;
   }
 
   // Disks of stores, just before the power fails, while the hub is told all the time.
-  bool hangs() const { return options_.seed % 13 == 9; }
+  bool hangs() const { return situation_ % 13 == 9; }
 
   // Stores, to where others were, and to where they were themselves some time ago.
-  bool copies() const { return options_.seed % 17 == 0 && options_.seed % 13 != 5; }
+  bool copies() const { return situation_ % 17 == 0 && situation_ % 13 != 5; }
 
   // Disks of stores read and write elsewhere now and then.
-  bool misdirects() const { return options_.seed % 19 == 8; }
+  bool misdirects() const { return situation_ % 19 == 8; }
 
   // Disks of stores have no room for what stores write of themselves.
-  bool pinches() const { return options_.seed % 43 == 4; }
+  bool pinches() const { return situation_ % 43 == 4; }
 
   // There are documents that are read as BSON only. (Who listens is told in JSON.)
-  bool outgrows_json() const { return options_.seed % 5 == 4 && options_.seed % 3 != 0; }
+  bool outgrows_json() const { return situation_ % 5 == 4 && situation_ % 3 != 0; }
 
   // What only some universes have besides: drawn by its name, so that all others stay as they are.
   // `key`: one with which those have none of it whose seeds are kept in tests.
   bool Has(std::string_view what, uint64_t key, uint64_t one_in) const {
-    return base::KeyedDraw(options_.seed, what, key, 0) % one_in == 0;
+    return base::KeyedDraw(situation_, what, key, 0) % one_in == 0;
   }
 
   // The operator erases documents. (Of backups, and of stores that go back, they would come back.)
@@ -219,19 +177,19 @@ class Universe final {
   // Disks of stores hang for a moment, while the hub is restored again and again.
   bool stalls() const { return restores_often() && Has("docs.stalls", 109, 2); }
 
-  bool has_writers() const { return options_.seed >= kFirstSeedWithHubWriters; }
+  bool has_writers() const { return options_.hub_writers; }
   // Nodes of the hub start as the older release now and then.
-  bool mixes_versions() const { return has_writers() && options_.seed % 10 == 7; }
+  bool mixes_versions() const { return has_writers() && situation_ % 10 == 7; }
   // All clocks of the hub are an hour to two years ahead for some seconds.
-  bool jumps() const { return has_writers() && options_.seed % 5 == 3; }
-  bool shares_indexes() const { return has_writers() && options_.seed % 2 == 0; }
+  bool jumps() const { return has_writers() && situation_ % 5 == 3; }
+  bool shares_indexes() const { return has_writers() && situation_ % 2 == 0; }
 
   void BootWriters() {
     for (uint64_t i = 0; i < 3; ++i) {
       const std::string name = absl::StrCat("h", i, "_");
       // A restore takes acknowledged increments back.
-      HubWriter& writer = writers_.emplace_back(name, Hub(), options_.seed * 37 + i,
-                                                restore_at_ == 0, oracle_, ledger_);
+      HubWriter& writer = writers_.emplace_back(stage_, name, situation_ * 37 + i, restore_at_ == 0,
+                                                oracle_, ledger_);
       AddMachine(180 + i, name)->Boot([this, &writer](Fiber& fiber, runtime::Environment& env) {
         writer.Live(fiber, env, admin_.TokenOf("ours"));
         fiber::Event().Wait(fiber);
@@ -250,10 +208,10 @@ class Universe final {
       return true;
     };
     indexers_[0].Toggle("last");
-    if (!RunUntil(limit, [&] { return agree(true); })) Fail("the stores' indexes differ");
-    RunUntil(world_.now() + Seconds(5), [] { return false; });
+    if (!stage_.RunUntil(limit, [&] { return agree(true); })) Fail("the stores' indexes differ");
+    stage_.RunFor(Seconds(5));
     indexers_[1].Toggle("last");
-    if (!RunUntil(limit, [&] { return agree(false); })) Fail("a dropped index stays");
+    if (!stage_.RunUntil(limit, [&] { return agree(false); })) Fail("a dropped index stays");
   }
 
   // The profile's intervals are for a minute.
@@ -276,9 +234,7 @@ class Universe final {
     hub_clock_error_ = error;
   }
   void PlanJump() {
-    const Duration delay = Milliseconds(static_cast<int64_t>(500 + rare_.Below(4000)));
-    world_.After(delay, {operator_->id(), sim::EventKind::kNemesis, 0}, [this] {
-      if (is_healed_) return;
+    stage_.PlanFault("nemesis.hub_clocks", *operator_, UpTo(rare_, 500, 4000), [this] {
       if (hub_clock_error_ > Duration(0)) return SetHubClocks(Duration(0));
       if (watch_.times().may_go_back) SetHubClocks(Seconds(int64_t{3600} << rare_.Below(15)));
       PlanJump();
@@ -291,9 +247,7 @@ class Universe final {
   }
 
   sim::SimNode* AddMachine(uint64_t id, const std::string& name) {
-    machines_.push_back(std::make_unique<sim::SimNode>(world_, cluster_.network(),
-                                                       sim::SimNode::Options{NodeId(id), name}));
-    return machines_.back().get();
+    return &stage_.AddHost({NodeId(id), name});
   }
 
   // The last of several is of another tenant, with documents of the same names.
@@ -301,7 +255,7 @@ class Universe final {
     EdgePlan plan;
     plan.name = absl::StrCat("e", i);
     plan.tenant = count > 2 && i + 1 == count ? "other" : "ours";
-    plan.hub = Hub();
+    plan.hub = HubAddresses();
     std::rotate(plan.hub.begin(), plan.hub.begin() + static_cast<int64_t>(i % 3), plan.hub.end());
     plan.speaks_json = random_.Below(2) == 0;
     plan.pull_count = static_cast<int64_t>(1 + random_.Below(6));
@@ -326,45 +280,38 @@ class Universe final {
     plan.has_foreign = has_foreign();
     plan.ends = ends();
     plan.makes_mistakes = options_.operator_mistakes;
-    if (shares_indexes()) plan.indexer = &indexers_.emplace_back(options_.seed * 41 + i);
+    if (shares_indexes()) plan.indexer = &indexers_.emplace_back(situation_ * 41 + i);
     if (wakes_late() && i == 0) {
       plan.only_reads = true;
       plan.pull_count = 1;
     }
     sim::SimNode* const node = AddMachine(101 + i, plan.name);
     edges_.push_back(
-        std::make_unique<SyncEdge>(plan, varied_seed() * 31 + i, *node, oracle_, watch_));
+        std::make_unique<SyncEdge>(stage_, plan, stage_.seed() * 31 + i, *node, oracle_, watch_));
     SyncEdge* const edge = edges_.back().get();
     node->set_on_exit([this, edge] { BootLater(*edge); });
   }
 
   void BootEdge(SyncEdge& edge) {
-    edge.node().Boot([this, &edge](Fiber& fiber, runtime::Environment& environment) {
+    stage_.Boot(edge.node(), [this, &edge](Fiber& fiber, runtime::Environment& environment) {
       edge.Live(fiber, environment, admin_.TokenOf(edge.plan().tenant));
+      return absl::OkStatus();
     });
   }
-  void BootLater(SyncEdge& edge) {
-    Later(edge, Milliseconds(static_cast<int64_t>(1 + random_.Below(800))), [this, &edge] {
-      if (edge.node().state() == sim::SimNode::State::kOff) BootEdge(edge);
-    });
-  }
-  void Later(SyncEdge& edge, Duration delay, std::function<void()> run) {
-    world_.After(delay, {edge.node().id(), sim::EventKind::kNemesis, 0}, std::move(run));
-  }
+  void BootLater(SyncEdge& edge) { stage_.BootLater(edge.node(), UpTo(random_, 1, 800)); }
 
   // Power, the network and the clock of one device.
   void PlanTrouble(SyncEdge& edge) {
-    Later(edge, Milliseconds(static_cast<int64_t>(100 + random_.Below(2500))), [this, &edge] {
-      if (is_healed_) return;
-      if (traits_.Below(6) == 0) disks_.Fill(edge, traits_);
-      if (options_.operator_mistakes && rare_.Below(8) == 0) {
+    stage_.PlanFault("nemesis.edge", edge.node(), UpTo(random_, 100, 2500), [this, &edge] {
+      if (stage_.Happens("nemesis.edge_full", traits_.Below(6) == 0)) disks_.Fill(edge, traits_);
+      if (options_.operator_mistakes && stage_.Happens("nemesis.edge_clock", rare_.Below(8) == 0)) {
         marks::Reach({"edge.clock_wrong"});
         SetClockWrong(edge.node(), rare_);
       }
-      switch (random_.Below(4)) {
+      switch (stage_.Choose("nemesis.edge_kind", random_, 4)) {
         case 0:
           edge.node().PowerLoss();
-          ++report_.power_losses;
+          stage_.Count({"edge.power_loss"});
           BootLater(edge);
           break;
         case 1:
@@ -372,7 +319,8 @@ class Universe final {
           GoOffline(edge);
           break;
         default:
-          edge.node().clock().StepWall(Seconds(static_cast<int64_t>(random_.Below(600)) - 200));
+          edge.node().clock().StepWall(Seconds(
+              static_cast<int64_t>(stage_.Choose("nemesis.edge_step", random_, 600)) - 200));
       }
       PlanTrouble(edge);
     });
@@ -393,65 +341,59 @@ class Universe final {
   // Both are used until both come back, with clocks that stand behind what they have seen.
   void Travel(SyncEdge& one, SyncEdge& other) {
     for (SyncEdge* const edge : {&one, &other}) {
-      CutOff(*edge);
+      CutOff(edge->node());
       edge->node().clock().StepWall(Seconds(-300));
     }
-    Later(one, Milliseconds(static_cast<int64_t>(1000 + rare_.Below(2000))), [this, &one, &other] {
-      GoOnline(one);
-      GoOnline(other);
+    stage_.After(one.node(), UpTo(rare_, 1000, 2000), [this, &one, &other] {
+      GoOnline(one.node());
+      GoOnline(other.node());
     });
   }
 
   void Interrupt(SyncEdge& edge) {
     if (!edge.is_comparing() || !edge.node().running() || interruptions_left_ == 0) return;
-    if (rare_.Below(3) != 0) return;
-    if (is_healed_) --interruptions_left_;
-    ++report_.interrupted;
+    if (!stage_.Happens("nemesis.edge_interrupt", rare_.Below(3) == 0)) return;
+    if (stage_.is_healed()) --interruptions_left_;
+    stage_.Count({"edge.comparison_interrupted"});
     edge.node().PowerLoss();
     BootLater(edge);
   }
 
   // What one of the hub's nodes says comes late: by then the hub may be another.
   void HoldAnswers(SyncEdge& edge) {
-    Later(edge, Milliseconds(static_cast<int64_t>(500 + rare_.Below(4000))), [this, &edge] {
-      if (is_healed_) return;
+    stage_.PlanFault("nemesis.edge_clog", edge.node(), UpTo(rare_, 500, 4000), [this, &edge] {
       const sim::HostId from = cluster_.nodes()[rare_.Below(cluster_.nodes().size())]->host();
-      cluster_.network().Clog(from, edge.node().host(),
-                              Milliseconds(static_cast<int64_t>(1000 + rare_.Below(3500))));
+      cluster_.network().Clog(from, edge.node().host(), UpTo(rare_, 1000, 3500));
       HoldAnswers(edge);
     });
   }
 
-  void CutOff(SyncEdge& edge) {
-    const sim::HostId host = edge.node().host();
-    for (const auto& node : cluster_.nodes()) cluster_.network().CutBoth(host, node->host());
+  // From the hub's nodes, or from the other ones.
+  void CutOff(const sim::SimNode& host) {
+    for (const auto& node : cluster_.nodes()) {
+      if (node.get() != &host) cluster_.network().CutBoth(host.host(), node->host());
+    }
   }
   void GoOffline(SyncEdge& edge) {
-    CutOff(edge);
-    Later(edge, Milliseconds(static_cast<int64_t>(100 + random_.Below(4000))),
-          [this, &edge] { GoOnline(edge); });
+    CutOff(edge.node());
+    const auto ms = static_cast<int64_t>(stage_.Choose("nemesis.edge_cut_lasts", random_, 4000));
+    stage_.After(edge.node(), Milliseconds(100 + ms), [this, &edge] { GoOnline(edge.node()); });
   }
-  void GoOnline(SyncEdge& edge) {
-    const sim::HostId host = edge.node().host();
+  void GoOnline(const sim::SimNode& host) {
     for (const auto& node : cluster_.nodes()) {
-      cluster_.network().Restore(host, node->host());
-      cluster_.network().Restore(node->host(), host);
+      cluster_.network().Restore(host.host(), node->host());
+      cluster_.network().Restore(node->host(), host.host());
     }
   }
 
   void Heal() {
-    is_healed_ = true;
     SetHubClocks(Duration(0));
     requests_max_ = Requests() + kRequestsToRest;
-    disks_.Heal();
-    world_.rates().power_loss_in_operation_ppm = 0;
-    cluster_.Heal();
-    for (HubWriter& writer : writers_) writer.Calm();
+    stage_.Heal();
     for (SyncIndexer& indexer : indexers_) indexer.Calm();
     for (auto& edge : edges_) {
-      edge->node().disk().set_capacity(kRoomyBytes);
-      GoOnline(*edge);
-      edge->Calm();
+      edge->node().disk().set_capacity(kRoomyDiskBytes);
+      GoOnline(edge->node());
     }
   }
 
@@ -473,27 +415,15 @@ class Universe final {
         absl::StrAppend(&text, " ", edge->plan().name, " (", edge->noise(),
                         edge->node().running() ? "" : ", not running", ")");
     }
-    return absl::StrCat(text, "; hub: ", const_cast<sim::Cluster&>(cluster_).DescribeProgress());
+    return absl::StrCat(text, "; hub: ", cluster_.DescribeProgress());
   }
 
-  // Until `done`, the limit or a failure. True if done.
-  bool RunUntil(sim::VirtualTime limit, const std::function<bool()>& done) {
-    while (report_.failure.empty() && world_.now() < limit) {
-      if (done()) return true;
-      world_.RunUntil(std::min(limit, world_.now() + kLook));
-      for (const auto& edge : edges_) {
-        if (!edge->failure().empty()) Fail(edge->failure());
-        if (edge->is_broken()) disks_.Replace(*edge);
-        if (wakes_late()) Interrupt(*edge);
-      }
-      if (is_healed_ && Requests() > requests_max_) Fail(DescribeNoise());
-      Fail(admin_.failure());
-      Fail(listener_.failure());
-      Fail(watch_.failure());
-      Fail(ledger_.failure);
-      if (cluster_.oracle().violation()) Fail(cluster_.oracle().violation()->verdict);
+  void Look() {
+    for (const auto& edge : edges_) {
+      if (edge->is_broken()) disks_.Replace(*edge);
+      if (wakes_late()) Interrupt(*edge);
     }
-    return report_.failure.empty() && done();
+    if (stage_.is_healed() && Requests() > requests_max_) Fail(DescribeNoise());
   }
 
   // The hub's operator makes tokens, tries doors that must be locked, and reads everything at last.
@@ -503,19 +433,21 @@ class Universe final {
     if (erases() || has_rules()) admin_.MakeKeeperToken(fiber, environment);
     if (retains_) SetPolicy(fiber, environment);
     uint64_t round = 0;
-    while (!is_healed_ || !AllQuiet()) {
+    while (!stage_.is_healed() || !AllQuiet()) {
       admin_.TryDoor(fiber, environment);
       fiber.SleepFor(Milliseconds(300));
       ++round;
-      if (!is_healed_) Govern(fiber, environment);
+      if (!stage_.is_healed() && stage_.TakesTurn(operator_->id().value()))
+        Govern(fiber, environment);
       if (round == backup_at_) admin_.Insist(fiber, environment, "/test/backup", "{}");
-      if (round != restore_at_) continue;
+      if (round != restore_at_ || !stage_.Happens("nemesis.hub_restore")) continue;
       if (restores_often()) LeaveBehind();
       const char* const restore = wipes() ? "/test/wipe" : "/test/restore";
       admin_.Insist(fiber, environment, rolls_back() ? "/test/rollback" : restore, "{}");
-      if (is_healed_)
-        fiber.SleepFor(4 * kLook);  // until the stores no longer report that they are quiet
-      if (restores_often() && !is_healed_) restore_at_ = round + 2 + rare_.Below(5);
+      if (stage_.is_healed())
+        fiber.SleepFor(4 *
+                       sim::Stage::kStep);  // until the stores no longer report that they are quiet
+      if (restores_often() && !stage_.is_healed()) restore_at_ = round + 2 + rare_.Below(5);
     }
     // (What a store pushed before it went back may still be under way within the hub.)
     // After a rollback, a store looks quiet until its long poll ends.
@@ -554,20 +486,13 @@ class Universe final {
 
   // One of the nodes does not hear of what is to come for a while, and others may ask it.
   void LeaveBehind() {
-    const sim::HostId left = cluster_.nodes()[rare_.Below(cluster_.nodes().size())]->host();
-    if (is_healed_ || rare_.Below(3) == 0) return;
-    for (const auto& node : cluster_.nodes()) {
-      if (node->host() != left) cluster_.network().CutBoth(left, node->host());
-    }
-    world_.After(Milliseconds(static_cast<int64_t>(200 + rare_.Below(2000))),
-                 {operator_->id(), sim::EventKind::kNemesis, 0}, [this, left] {
-                   // (By then all links are restored but those of who stays broken.)
-                   if (is_healed_) return;
-                   for (const auto& node : cluster_.nodes()) {
-                     cluster_.network().Restore(left, node->host());
-                     cluster_.network().Restore(node->host(), left);
-                   }
-                 });
+    const sim::SimNode& left = *cluster_.nodes()[rare_.Below(cluster_.nodes().size())];
+    if (stage_.is_healed() || !stage_.Happens("nemesis.hub_node_cut", rare_.Below(3) != 0)) return;
+    CutOff(left);
+    stage_.After(*operator_, UpTo(rare_, 200, 2000), [this, &left] {
+      // (By then all links are restored but those of who stays broken.)
+      if (!stage_.is_healed()) GoOnline(left);
+    });
   }
 
   void CheckHub(sim::VirtualTime limit) {
@@ -576,16 +501,16 @@ class Universe final {
     for (const char* tenant : {"ours", "other"}) {
       const auto ever = watch_.ever().find(tenant);
       const HubTruth nothing;
-      if (report_.failure.empty()) {
+      if (!stage_.has_failed()) {
         Fail(oracle_.CheckTruth(tenant, truths_[tenant],
                                 ever == watch_.ever().end() ? nothing : ever->second));
       }
     }
-    if (ends() && report_.failure.empty()) Fail(CheckEnded());
+    if (ends() && !stage_.has_failed()) Fail(CheckEnded());
     for (const auto& [version, head] : watch_.undone()) oracle_.Lost(head);
-    if (report_.failure.empty()) Fail(oracle_.CheckNothingLost());
-    if (!report_.failure.empty() || !cluster_.must_converge()) return;
-    if (!RunUntil(limit, [this] { return cluster_.Converged(); }))
+    if (!stage_.has_failed()) Fail(oracle_.CheckNothingLost());
+    if (stage_.has_failed() || !cluster_.must_converge()) return;
+    if (!stage_.RunUntil(limit, [this] { return cluster_.Converged(); }))
       return Fail(absl::StrCat("the hub is not whole: ", cluster_.DescribeProgress()));
     bool met_damage = false;  // (there is none here)
     if (const auto differ = cluster_.CompareStates(met_damage)) Fail(differ->verdict);
@@ -616,68 +541,36 @@ class Universe final {
       std::erase_if(truth.documents, is_gone);
       return listener_.Compare(truth).empty();
     };
-    if (!RunUntil(limit, is_told)) Fail(absl::StrCat("the listener ", listener_.Compare(truth)));
+    if (!stage_.RunUntil(limit, is_told))
+      Fail(absl::StrCat("the listener ", listener_.Compare(truth)));
   }
 
-  void Fail(const std::string& text) {
-    if (!text.empty() && report_.failure.empty())
-      report_.failure = absl::StrCat("seed ", options_.seed, ": ", text);
+  void Fail(const std::string& text) { stage_.Fail(text); }
+
+  void CountTotals() {
+    stage_.Count({"docs.written"}, oracle_.acknowledged());
+    stage_.Count({"edge.request"}, Requests());
+    stage_.Count({"hub.rejected"}, oracle_.rejected());
+    stage_.Count({"hub.conflict"}, oracle_.conflicts());
+    if (wipes()) stage_.Count({"hub.wiped"}, watch_.restored());
   }
 
-  SyncUniverseReport Report() {
-    report_.acknowledged = oracle_.acknowledged();
-    report_.rejected = oracle_.rejected();
-    report_.conflicts = oracle_.conflicts();
-    for (const auto& [tenant, truth] : watch_.ever()) {
-      for (const auto& [id, one] : truth.documents) report_.versions += one.versions.size();
-    }
-    report_.expired = watch_.expired();
-    report_.purged = watch_.purged();
-    report_.restored = watch_.restored();
-    report_.wiped = wipes() ? watch_.restored() : 0;
-    report_.rolled_back = watch_.rolled_back();
-    report_.events = listener_.events();
-    report_.erased = watch_.erased();
-    for (const auto& edge : edges_) report_.restamped += edge->restamped();
-    report_.hub_writes = ledger_.writes;
-    report_.hub_replays = ledger_.replays;
-    report_.requests = Requests();
-    report_.virtual_ms = world_.now().ns / 1'000'000;
-    report_.hash = world_.log().hash();
-    NoteReached();
-    return report_;
-  }
-
-  void NoteReached() {
-    auto& reached = report_.reached;
-    reached = {{"hub.purged", report_.purged},    {"hub.restored", report_.restored},
-               {"hub.wiped", report_.wiped},      {"hub.rolled_back", report_.rolled_back},
-               {"edge.spoiled", report_.spoiled}, {"edge.replaced", report_.replaced},
-               {"edge.copied", report_.copied}};
-    for (const auto& [mark, count] : world_.marks()) reached[std::string(mark)] = count;
-    for (size_t i = 0; i < static_cast<size_t>(sim::FaultClass::kCount); ++i) {
-      const auto fault = static_cast<sim::FaultClass>(i);
-      reached[std::string(sim::NameOf(fault))] = world_.faults().of(fault);
-    }
-    std::erase_if(reached, [](const auto& one) { return one.second == 0; });
-  }
-
-  const SyncUniverseOptions options_;
-  sim::World world_;
-  base::SequentialRandom random_;
-  base::SequentialRandom traits_;  // of what only some universes have
-  base::SequentialRandom rare_;
-  base::SequentialRandom governing_;  // what the operator does to documents
-  HubWatch watch_;
-  HubWorkload workload_;
-  HubOperator admin_;
-  EventListener listener_;
-  sim::Cluster cluster_;
+  sim::Stage& stage_;
+  const SyncRunOptions options_;
+  sim::World& world_ = stage_.world();
+  const uint64_t situation_ = stage_.seed() % kSyncVariantStep;
+  base::SequentialRandom random_{stage_.seed() ^ 0x73796e63};
+  base::SequentialRandom traits_{situation_ ^ 0x74726169};  // of what only some universes have
+  base::SequentialRandom rare_{stage_.seed() ^ 0x72617265};
+  base::SequentialRandom governing_{stage_.seed() ^ 0x676f7665};  // for Govern
+  HubWatch watch_{stage_, HubOperator::kSpace};
+  HubOperator admin_{stage_, random_};
+  EventListener listener_{stage_, situation_ ^ 0x6c697374};
+  sim::Cluster& cluster_ = AddHub();
   SyncOracle oracle_;
   HubLedger ledger_;
   std::deque<HubWriter> writers_;
   std::deque<SyncIndexer> indexers_;  // by store
-  SyncUniverseReport report_;
   std::map<std::string, HubTruth> truths_;
   bool retains_ = false;  // the hub forgets soon
   // Rounds of the operator; 0: never.
@@ -686,19 +579,17 @@ class Universe final {
   uint64_t interruptions_left_ = 4;  // once all is healed
   uint64_t requests_max_ = 0;        // then
   Duration hub_clock_error_{0};
-  bool is_healed_ = false;
   bool is_audited_ = false;
-  std::vector<std::unique_ptr<sim::SimNode>> machines_;
   std::vector<std::unique_ptr<SyncEdge>> edges_;
-  EdgeDisks disks_{world_, rare_, report_, [this](SyncEdge& edge) { BootLater(edge); }};
+  EdgeDisks disks_{stage_, rare_, [this](SyncEdge& edge) { BootLater(edge); }};
   sim::SimNode* operator_ = nullptr;
   sim::SimNode* listening_ = nullptr;  // in some universes
 };
 
 }  // namespace
 
-SyncUniverseReport RunSyncUniverse(const SyncUniverseOptions& options) {
-  return Universe(options).Run();
+sim::RunOptions SyncRun(const SyncRunOptions& options) {
+  return sim::DirectedBy<Universe>("sync", Profile(options.operator_mistakes), options);
 }
 
 }  // namespace lockstep::docs

@@ -1,5 +1,4 @@
-#include "workloads/documents/transaction_universe.h"
-
+// TransactionRun of runs.h.
 #include <array>
 #include <cstdint>
 #include <map>
@@ -12,8 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/aggregation.h"
-#include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/workload_universe.h"
 
 namespace lockstep::docs {
@@ -21,13 +20,12 @@ namespace {
 
 class TransactionWorkload final : public StoreWorkload {
  public:
-  explicit TransactionWorkload(uint64_t seed) : random_(seed) {}
+  using StoreWorkload::StoreWorkload;
 
   absl::Status Recover(Fiber& fiber, Store& store) override { return CheckSnapshot(fiber, store); }
   absl::Status TakeTurn(Fiber& fiber, Store& store, int /*client*/) override {
     return random_.Below(20) == 0 ? CheckSnapshot(fiber, store) : Transact(fiber, store);
   }
-  uint64_t checks() const override { return checks_; }
 
  private:
   // A slot is a document that holds the number of the transaction that wrote it.
@@ -100,7 +98,7 @@ class TransactionWorkload final : public StoreWorkload {
       }
       for (const auto& [slot, written] : attempt.writes) slots[slot] = written;
       required.erase(number);
-      ++checks_;
+      marks::Reach(kMarkCompared);
     }
     if (required.empty()) return slots;
     return absl::InternalError(
@@ -136,17 +134,14 @@ class TransactionWorkload final : public StoreWorkload {
     return absl::InternalError("the documents are not what the committed transactions wrote");
   }
 
-  base::SequentialRandom random_;
   std::map<int64_t, Attempt> attempts_;
   std::set<int64_t> durable_;
-  uint64_t checks_ = 0;
 };
 
 }  // namespace
 
-UniverseReport RunTransactionUniverse(const UniverseOptions& options) {
-  TransactionWorkload workload(options.seed);
-  return RunWorkloadUniverse(options, workload);
+sim::RunOptions TransactionRun(bool operator_mistakes) {
+  return sim::DirectedBy<TransactionWorkload>("documents", PowerLossProfile(), operator_mistakes);
 }
 
 }  // namespace lockstep::docs

@@ -1,5 +1,4 @@
-#include "workloads/documents/vector_universe.h"
-
+// VectorRun of runs.h.
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,8 +9,8 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/vector/flat_cache.h"
 #include "docs-memory/vector/vector_index.h"
-#include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/workload_universe.h"
 
 namespace lockstep::docs {
@@ -19,7 +18,7 @@ namespace {
 
 class VectorWorkload final : public StoreWorkload, public VectorSearcher {
  public:
-  explicit VectorWorkload(uint64_t seed) : random_(seed), is_synced_(seed % 3 == 0) {}
+  using StoreWorkload::StoreWorkload;
 
   absl::Status Recover(Fiber& fiber, Store& store) override {
     Collection points(store, kPoints);
@@ -40,13 +39,12 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
   absl::Status TakeTurn(Fiber& fiber, Store& store, int client) override {
     return client == 0 ? Follow(fiber, store.state()) : WriteAndSearch(fiber, store);
   }
-  uint64_t checks() const override { return checks_; }
 
   absl::StatusOr<std::optional<VectorCandidates>> Search(Fiber& fiber,
                                                          const VectorQuery& query) override {
     const std::shared_ptr<VectorIndex> index = index_;
     ASSIGN_OR_RETURN(auto candidates, index->Search(fiber, query));
-    if (candidates) ++checks_;
+    if (candidates) marks::Reach(kMarkCompared);
     return candidates;
   }
   absl::StatusOr<std::optional<VectorCandidates>> SearchExactly(Fiber& fiber,
@@ -166,20 +164,17 @@ class VectorWorkload final : public StoreWorkload, public VectorSearcher {
                                results[1]);
   }
 
-  base::SequentialRandom random_;
-  const bool is_synced_;
+  const bool is_synced_ = stage_.seed() % 3 == 0;
   uint64_t hub_sequence_ = 0;
   std::shared_ptr<VectorIndex> index_;
   std::optional<FlatCache> flat_;
   std::string saved_;
-  uint64_t checks_ = 0;
 };
 
 }  // namespace
 
-UniverseReport RunVectorUniverse(const UniverseOptions& options) {
-  VectorWorkload workload(options.seed);
-  return RunWorkloadUniverse(options, workload);
+sim::RunOptions VectorRun(bool operator_mistakes) {
+  return sim::DirectedBy<VectorWorkload>("documents", PowerLossProfile(), operator_mistakes);
 }
 
 }  // namespace lockstep::docs

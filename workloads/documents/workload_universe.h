@@ -7,9 +7,7 @@
 #include <vector>
 
 #include "docs-memory/store/collection.h"
-#include "sim/sim_node.h"
-#include "sim/world.h"
-#include "workloads/documents/universe.h"
+#include "sim/scenario/stage.h"
 
 namespace lockstep::docs {
 
@@ -19,21 +17,56 @@ sim::FaultProfile PowerLossProfile();
 // Sets the wall clock between an hour and two years ahead or behind, or corrects it.
 void SetClockWrong(sim::SimNode& node, base::SequentialRandom& random);
 
+// An oracle has made a comparison.
+inline constexpr marks::Mark kMarkCompared{"docs.compared"};
+
 // Survives the power losses. A status that is not OK fails the universe. The calls may suspend, and
 // do not return if the power fails meanwhile.
 class StoreWorkload {
  public:
+  static constexpr int kClients = 3;
+
+  // With `operator_mistakes`, between two lives the options change, the clock is set wrong, or the
+  // store is opened while its rows are elsewhere.
+  StoreWorkload(sim::Stage& stage, bool operator_mistakes);
   virtual ~StoreWorkload() = default;
-  // Called after each opening of the store, before any turn.
+
+  void Run();
+
+ protected:
+  using Rows = absl::StatusOr<std::unique_ptr<machine::OrderedStore>>;
+
+  // Called at each boot; may change `store_options_`.
+  virtual Rows OpenRows(Fiber& fiber, runtime::Environment& environment);
+  // Called after each opening of the store, before any turn, and after it is closed.
   virtual absl::Status Recover(Fiber& fiber, Store& store) = 0;
+  // Called before a client's first turn of each life.
+  virtual absl::Status Prepare(Fiber&, Store&, int /*client*/) { return absl::OkStatus(); }
   // One action of one client. Clients run concurrently.
   virtual absl::Status TakeTurn(Fiber& fiber, Store& store, int client) = 0;
-  // How many comparisons the oracle has made.
-  virtual uint64_t checks() const = 0;
-};
+  // Does not suspend.
+  virtual void BeforePowerLoss() {}
 
-// Fills `failure`, `checks`, `mistakes` and `hash` of the report.
-UniverseReport RunWorkloadUniverse(const UniverseOptions& options, StoreWorkload& workload);
+  sim::Stage& stage_;
+  sim::SimNode& node_;
+  base::SequentialRandom random_;
+  StoreOptions store_options_;
+  Duration think_max_ = Milliseconds(10);
+
+ private:
+  Duration UpTo(Duration most);
+  void RunLife();
+  void MakeMistake();
+  void OpenWithoutRows();
+  absl::Status OpenAndCheck(Fiber& fiber, runtime::Environment& environment,
+                            const std::string& directory);
+  absl::Status Live(Fiber& fiber, runtime::Environment& environment);
+  absl::Status Act(Fiber& fiber, Store& store, int client);
+
+  const bool makes_mistakes_;
+  base::SequentialRandom schedule_;
+  uint64_t life_ = 0;
+};
 
 // All results of a find in this state.
 absl::StatusOr<std::vector<StoredDocument>> FindAllIn(Fiber& fiber, ReadStateRef state,

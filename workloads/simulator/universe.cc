@@ -81,8 +81,9 @@ struct WorkloadInfo final {
   const char* name;
   std::unique_ptr<sim::Workload> (*make)(sim::World& world);
   std::span<const marks::Mark> marks;
-  sim::RunResult (*run_alone)(uint64_t seed, const sim::Tape*) = nullptr;  // instead of a cluster
-  void (*configure)(ChosenRun& run) = nullptr;                             // instead of `make`
+  sim::RunResult (*run_alone)(const ChosenRun&,
+                              const sim::Tape*) = nullptr;  // instead of a cluster
+  void (*configure)(ChosenRun& run) = nullptr;              // instead of `make`
 };
 
 std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
@@ -124,11 +125,21 @@ void ConfigureSerial(ChosenRun& run) {
   run.profile = "calm";
 }
 
+// For a run that chooses its own faults and length.
+template <sim::RunOptions (*kChoose)(uint64_t seed)>
+sim::RunResult RunDirected(const ChosenRun& run, const sim::Tape* replay) {
+  sim::RunOptions options = kChoose(run.seed);
+  options.profile = sim::WithSmallLimits(options.profile);
+  options.recorder = run.options.recorder;
+  options.on_world = run.options.on_world;
+  return sim::RunSeed(run.seed, options, replay);
+}
+
 // For a run whose tape has only its limits.
 template <sim::RunResult (*kRun)(uint64_t seed)>
-sim::RunResult WithSmallLimits(uint64_t seed, const sim::Tape* replay) {
-  sim::SmallLimitsScope limits(seed, replay);
-  sim::RunResult result = kRun(seed);
+sim::RunResult WithSmallLimits(const ChosenRun& run, const sim::Tape* replay) {
+  sim::SmallLimitsScope limits(run.seed, replay);
+  sim::RunResult result = kRun(run.seed);
   result.tape = limits.tape();
   return result;
 }
@@ -136,9 +147,9 @@ sim::RunResult WithSmallLimits(uint64_t seed, const sim::Tape* replay) {
 constexpr WorkloadInfo kWorkloads[] = {
     {"all", nullptr, kv::kMarks},
     {"mixed", nullptr, {}, nullptr, ConfigureMixed},
-    {"documents", nullptr, {}, RunDocuments},
-    {"sharing", nullptr, {}, RunSharing},
-    {"sync", nullptr, {}, RunSync},
+    {"documents", nullptr, {}, RunDirected<ChooseDocumentsRun>},
+    {"sharing", nullptr, {}, RunDirected<ChooseSharingRun>},
+    {"sync", nullptr, {}, RunDirected<ChooseSyncRun>},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
@@ -190,7 +201,7 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   run.options.make_workload = workload.make;
   if (workload.configure) workload.configure(run);
   if (run.is_default) sim::MaybeScheduleBackups(seed, run.options);
-  sim::RunResult result = workload.run_alone ? workload.run_alone(seed, replay)
+  sim::RunResult result = workload.run_alone ? workload.run_alone(run, replay)
                                              : sim::RunSeed(seed, run.options, replay);
   ++result.marks[absl::StrCat("workload.", workload.name)];
   if (workload.run_alone) return result;

@@ -1,6 +1,4 @@
 // Takeovers in simulated universes, and the bugs that these must find.
-#include "workloads/documents/share_universe.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -8,7 +6,7 @@
 
 #include "docs-memory/share/mutants.h"
 #include "docs-memory/store/mutants.h"
-#include "framework/base/mutant_on.h"
+#include "tests/docs-memory/seeds.h"
 
 namespace lockstep::docs {
 namespace {
@@ -18,41 +16,22 @@ using testing::HasSubstr;
 TEST(ShareUniverse, AppliesEachWriteOnceThroughTakeovers) {
   const char* const wanted = std::getenv("LOCKSTEP_SHARE_SEEDS");
   const uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 8;
-  ShareReport all;
-  for (uint64_t seed = 1; seed <= seeds; ++seed) {
-    const ShareReport report = RunShareUniverse(seed);
-    ASSERT_EQ(report.failure, "");
-    all.hosts += report.hosts;
-    all.counts.writes += report.counts.writes;
-    all.counts.unknown += report.counts.unknown;
-    all.counts.changes += report.counts.changes;
-    all.counts.resumed += report.counts.resumed;
-  }
-  EXPECT_GT(all.hosts, 10 * seeds);
-  EXPECT_GT(all.counts.writes, 100 * seeds);
-  EXPECT_GT(all.counts.changes, 100 * seeds);
-  EXPECT_GT(all.counts.resumed, seeds);
-  EXPECT_GT(all.counts.unknown, 0u);
+  Reached all = ExpectSeedsPass(ShareRun(), 1, seeds);
+  EXPECT_GT(all["share.lock_taken"], 10 * seeds);
+  EXPECT_GT(all["docs.written"], 100 * seeds);
+  EXPECT_GT(all["share.change_watched"], 100 * seeds);
+  EXPECT_GT(all["share.cursor_resumed"], seeds);
+  EXPECT_GT(all["share.outcome_unknown"], 0u);
 }
 
-TEST(ShareUniverse, IsTheSameForTheSameSeed) {
-  EXPECT_EQ(RunShareUniverse(3).hash, RunShareUniverse(3).hash);
-}
-
-std::string FirstFailureWith(mutant::Id bug) {
-  mutant::Plant(bug);
-  std::string failure;
-  for (uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed)
-    failure = RunShareUniverse(seed).failure;
-  mutant::Plant(mutant::Id{});
-  return failure;
-}
+TEST(ShareUniverse, IsTheSameForTheSameSeed) { ExpectReplays(ShareRun(), 3); }
 
 TEST(ShareUniverse, FindsARenumberedRetry) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM382RetryRenumbered), HasSubstr("too high"));
+  EXPECT_THAT(FirstVerdict(ShareRun(), mutant::kM382RetryRenumbered, 100), HasSubstr("too high"));
 }
 TEST(ShareUniverse, FindsWritesThatShareAReceipt) {
-  EXPECT_THAT(FirstFailureWith(mutant::kM385OneReceiptSlot), HasSubstr("E_OUTCOME_UNKNOWN"));
+  EXPECT_THAT(FirstVerdict(ShareRun(), mutant::kM385OneReceiptSlot, 100),
+              HasSubstr("E_OUTCOME_UNKNOWN"));
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 lockstep_test(docs_universe_test
-  SOURCES universe_test.cc
+  SOURCES shrink_test.cc universe_test.cc
   DEPS lockstep_docs_testing lockstep_sim_interpose
   LIBS GTest::gmock
   MUTANTS)
@@ -28,5 +28,5 @@ lockstep_test(docs_reference_test
 # For hunts.
 add_executable(docs_universes universe_main.cc)
 target_link_libraries(docs_universes PRIVATE
-  lockstep_flags lockstep_docs_testing lockstep_sim_interpose lockstep_mutants_off)
+  lockstep_flags lockstep_docs_testing lockstep_sim_campaign lockstep_sim_interpose lockstep_mutants_on)
 set_target_properties(docs_universes PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -1,43 +1,56 @@
-// Universes of the document store, as many as one likes:
-// docs_universes FIRST_SEED COUNT [transactions|vectors|names [mistakes]]
-#include <cstdio>
-#include <cstdlib>
-#include <string_view>
+// docs_universes: the command line of `lockstep sim` for one kind of document run, with the usual
+// limits and any planted bug.
+#include <deque>
+#include <map>
+#include <string>
 
-#include "workloads/documents/names_universe.h"
-#include "workloads/documents/transaction_universe.h"
-#include "workloads/documents/universe.h"
-#include "workloads/documents/vector_universe.h"
+#include "absl/strings/str_cat.h"
+#include "sim/campaign/command_line.h"
+#include "workloads/documents/runs.h"
 
-int main(int argc, char** argv) {
-  const uint64_t first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
-  const uint64_t count = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 100;
-  const std::string_view workload = argc > 3 ? argv[3] : "";
-  auto* run = workload.empty() ? lockstep::docs::RunUniverse : nullptr;
-  if (workload == "transactions") run = lockstep::docs::RunTransactionUniverse;
-  if (workload == "vectors") run = lockstep::docs::RunVectorUniverse;
-  if (workload == "names") run = lockstep::docs::RunNamesUniverse;
-  const bool mistakes = argc > 4 && std::string_view(argv[4]) == "mistakes";
-  if (run == nullptr)
-    return std::fputs("the workloads are transactions, vectors and names\n", stderr), 2;
-  lockstep::docs::UniverseReport all;
-  int failures = 0;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
-    const lockstep::docs::UniverseReport report =
-        run({.seed = seed, .operator_mistakes = mistakes});
-    all.writes += report.writes;
-    all.unknown += report.unknown;
-    all.checks += report.checks;
-    all.hash = all.hash * 31 + report.hash;
-    if (report.failure.empty()) continue;
-    ++failures;
-    std::printf("%s\n", report.failure.c_str());
+namespace lockstep::docs {
+namespace {
+
+constexpr int kHighestBug = 499;
+
+std::map<std::string, sim::RunOptions> RunsByName() {
+  std::map<std::string, sim::RunOptions> runs = {{"store", StoreRun()},
+                                                 {"sharing", ShareRun()},
+                                                 {"memory", MemoryRun()},
+                                                 {"devices", DevicesRun()}};
+  for (const bool mistakes : {false, true}) {
+    const std::string suffix = mistakes ? "+mistakes" : "";
+    runs["transactions" + suffix] = TransactionRun(mistakes);
+    runs["vectors" + suffix] = VectorRun(mistakes);
+    runs["names" + suffix] = NamesRun(mistakes);
+    runs["sync" + suffix] = SyncRun({.operator_mistakes = mistakes});
+    runs["sync+writers" + suffix] = SyncRun({.hub_writers = true, .operator_mistakes = mistakes});
   }
-  std::printf("%llu universes, %d failed, hash %016llx\n", static_cast<unsigned long long>(count),
-              failures, static_cast<unsigned long long>(all.hash));
-  std::printf("%llu writes acknowledged, %llu unknown, %llu documents checked after restarts\n",
-              static_cast<unsigned long long>(all.writes),
-              static_cast<unsigned long long>(all.unknown),
-              static_cast<unsigned long long>(all.checks));
-  return failures == 0 ? 0 : 1;
+  return runs;
 }
+
+int Main(int argc, char** argv) {
+  const auto runs = RunsByName();
+  campaign::Simulator simulator;
+  simulator.command = argv[0];
+  simulator.description = "Simulates the document store. The runs choose their faults and length.";
+  simulator.defaults.workload = "store";
+  simulator.workload_help = "One of";
+  for (const auto& [name, run] : runs) absl::StrAppend(&simulator.workload_help, " ", name);
+  simulator.make_run =
+      [&](const campaign::UniverseOptions& options) -> absl::StatusOr<sim::RunOptions> {
+    if (runs.contains(options.workload)) return runs.at(options.workload);
+    return absl::InvalidArgumentError("--workload: " + simulator.workload_help);
+  };
+  std::deque<std::string> names;
+  for (int bug = 1; bug <= kHighestBug; ++bug) {
+    const char* const name = names.emplace_back(absl::StrCat("M", bug)).c_str();
+    simulator.mutants.push_back({static_cast<mutant::Id>(bug), name, "see mutants.h"});
+  }
+  return campaign::RunCommandLine(simulator, argc, argv);
+}
+
+}  // namespace
+}  // namespace lockstep::docs
+
+int main(int argc, char** argv) { return lockstep::docs::Main(argc, argv); }

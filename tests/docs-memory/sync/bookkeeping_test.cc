@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "workloads/documents/devices_universe.h"
+#include "tests/docs-memory/seeds.h"
 
 namespace lockstep::docs {
 namespace {
@@ -27,17 +27,19 @@ TEST(Bookkeeping, SortsBetweenItsBaseAndTheNextWrite) {
 
 TEST(DevicesUniverse, KeepsEveryWrite) {
   for (uint64_t seed = 1; seed <= 3; ++seed) {
-    const DevicesReport report = RunDevicesUniverse({.seed = seed});
-    EXPECT_EQ(report.failure, "") << "seed " << seed;
-    EXPECT_GT(report.writes, 10U);
-    EXPECT_THAT(report.documents, testing::HasSubstr("reads"));
+    Reached reached = ExpectSeedsPass(DevicesRun(), seed);
+    EXPECT_GT(reached["docs.written"], 10U);
+    EXPECT_GT(reached["edge.bookkeeping_kept"], 0U);
   }
 }
 
+TEST(DevicesUniverse, ReplaysItsTape) { ExpectReplays(DevicesRun(), 4); }
+
 TEST(DevicesUniverse, NoticesOrdinaryWritesAndUnfilteredTokens) {
   const auto violation = testing::ContainsRegex("the authors wrote|a conflict");
-  EXPECT_THAT(RunDevicesUniverse({.marks_bookkeeping = false}).failure, violation);
-  EXPECT_THAT(RunDevicesUniverse({.filters_token = false}).failure, violation);
+  EXPECT_THAT(FirstVerdict(DevicesRun({.marks_bookkeeping = false}), mutant::Id::kNone, 1),
+              violation);
+  EXPECT_THAT(FirstVerdict(DevicesRun({.filters_token = false}), mutant::Id::kNone, 1), violation);
 }
 
 }  // namespace

@@ -1,6 +1,4 @@
 // Synced stores and their hub in universes, and bugs that these must find.
-#include "workloads/documents/sync_universe.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -11,8 +9,8 @@
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/sync/mutants.h"
-#include "framework/base/mutant_on.h"
 #include "framework/store/mutants.h"
+#include "tests/docs-memory/seeds.h"
 
 namespace lockstep::docs {
 namespace {
@@ -23,34 +21,25 @@ using testing::IsEmpty;
 using testing::Not;
 
 TEST(SyncUniverse, ConvergesAndLosesNothing) {
-  SyncUniverseReport all;
-  for (uint64_t seed = 1; seed <= 9; ++seed) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = seed});
-    ASSERT_EQ(report.failure, "");
-    all.acknowledged += report.acknowledged;
-    all.conflicts += report.conflicts;
-    all.power_losses += report.power_losses;
-  }
-  EXPECT_GT(all.acknowledged, 400u);
-  EXPECT_GT(all.conflicts, 5u);
-  EXPECT_GT(all.power_losses, 5u);
+  Reached all = ExpectSeedsPass(SyncRun(), 1, 9);
+  EXPECT_GT(all["docs.written"], 400u);
+  EXPECT_GT(all["hub.conflict"], 5u);
+  EXPECT_GT(all["edge.power_loss"], 5u);
 }
 
 // Runs variants of the seed's scenario, which must pass, until one reaches the whole situation. So
 // a change of the timing costs more runs, but cannot leave a test that passes without its
 // situation.
 void ExpectSurvives(std::initializer_list<uint64_t> seeds,
-                    const std::vector<std::string>& situation, SyncUniverseOptions options = {}) {
+                    const std::vector<std::string>& situation, const SyncRunOptions& options = {}) {
   constexpr uint64_t kVariantsMax = 40;
   for (const uint64_t seed : seeds) {
-    options.seed = seed;
     std::vector<std::string> missed = situation;
-    for (options.variant = 0; options.variant < kVariantsMax && !missed.empty();
-         ++options.variant) {
-      const SyncUniverseReport report = RunSyncUniverse(options);
-      ASSERT_EQ(report.failure, "") << "variant " << options.variant;
+    for (uint64_t variant = 0; variant < kVariantsMax && !missed.empty(); ++variant) {
+      Reached reached = ExpectSeedsPass(SyncRun(options), seed + variant * kSyncVariantStep);
+      if (testing::Test::HasFailure()) return;
       missed = situation;
-      std::erase_if(missed, [&](const std::string& mark) { return report.reached.contains(mark); });
+      std::erase_if(missed, [&](const std::string& mark) { return reached[mark] > 0; });
     }
     EXPECT_THAT(missed, IsEmpty()) << "seed " << seed << " no longer reaches its situation";
   }
@@ -112,21 +101,11 @@ TEST(SyncUniverse, SurvivesOperatorMistakes) {
                  {"edge.wrong_scope_refused", "edge.clock_wrong", "edge.collection_dropped"},
                  {.operator_mistakes = true});
 }
-TEST(SyncUniverse, IsTheSameForTheSameSeed) {
-  EXPECT_EQ(RunSyncUniverse({.seed = 5}).hash, RunSyncUniverse({.seed = 5}).hash);
-}
+TEST(SyncUniverse, IsTheSameForTheSameSeed) { ExpectReplays(SyncRun(), 5); }
 
 // The first failure that universes of a planted bug show.
-std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint64_t step = 1,
-                         uint64_t variants = 1) {
-  mutant::Plant(id);
-  std::string failure;
-  for (uint64_t seed = first; seed <= seeds && failure.empty(); seed += step) {
-    for (uint64_t variant = 0; variant < variants && failure.empty(); ++variant)
-      failure = RunSyncUniverse({.seed = seed, .variant = variant}).failure;
-  }
-  mutant::Plant(mutant::Id::kNone);
-  return failure;
+std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint64_t step = 1) {
+  return FirstVerdict(SyncRun(), id, seeds, first, step);
 }
 
 TEST(SyncUniverse, FindsChangesThatAreDroppedOnceTheyAreProcessed) {
@@ -164,12 +143,13 @@ TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(FirstFailure(mutant::kM63ComparingForgotten, 286, 286, 1, /*variants=*/200),
-              HasSubstr("converge"));
+  EXPECT_THAT(
+      FirstFailure(mutant::kM63ComparingForgotten, 200 * kSyncVariantStep, 286, kSyncVariantStep),
+      HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
-  EXPECT_EQ(RunSyncUniverse({.seed = 345}).failure, "");
+  ExpectSeedsPass(SyncRun(), 345);
   EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 345, 345), HasSubstr("write is lost"));
 }
 // (In every 17th stores are copied.)
@@ -194,31 +174,30 @@ TEST(SyncUniverse, FindsRevisionsThatArePushedAheadOfTheHub) {
               HasSubstr("ahead of the hub"));
 }
 
+constexpr uint64_t kWriterSeeds = 1'000'000;
+sim::RunOptions WithWriters() { return SyncRun({.hub_writers = true}); }
+
 TEST(SyncUniverse, ClientsOfTheJsonApiLoseAndDoubleNothing) {
-  SyncUniverseReport all;
-  for (const uint64_t offset : {0, 2, 7}) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = kFirstSeedWithHubWriters + offset});
-    EXPECT_EQ(report.failure, "");
-    all.hub_writes += report.hub_writes;
-    all.hub_replays += report.hub_replays;
+  Reached all;
+  for (const uint64_t offset : {0U, 2U, 7U}) {
+    for (const auto& [mark, times] : ExpectSeedsPass(WithWriters(), kWriterSeeds + offset))
+      all[mark] += times;
   }
-  EXPECT_GT(all.hub_writes, 150u);
-  EXPECT_GT(all.hub_replays, 15u);
+  EXPECT_GT(all["hub.api_write"], 150u);
+  EXPECT_GT(all["hub.api_write_replayed"], 15u);
 }
 
 TEST(SyncUniverse, AJumpOfAllHubClocksIsUndone) {
   for (uint64_t offset = 3; offset < 100; offset += 5) {
-    const SyncUniverseReport report = RunSyncUniverse({.seed = kFirstSeedWithHubWriters + offset});
-    ASSERT_EQ(report.failure, "");
-    if (report.reached.contains("hub.time_set_back")) return;
+    if (ExpectSeedsPass(WithWriters(), kWriterSeeds + offset)["hub.time_set_back"] > 0) return;
   }
   FAIL() << "the hub's time never went back";
 }
 
 TEST(SyncUniverse, FindsBugsOfTheJsonApiAndOfSyncedIndexes) {
   const auto failure = [](mutant::Id id, uint64_t offset, uint64_t step = 1) {
-    const uint64_t first = kFirstSeedWithHubWriters + offset;
-    return FirstFailure(id, first + 30 * step, first, step);
+    const uint64_t first = kWriterSeeds + offset;
+    return FirstVerdict(WithWriters(), id, first + 30 * step, first, step);
   };
   const auto says_or_torn = [](const char* text) {
     return AnyOf(HasSubstr(text), HasSubstr("torn"));

@@ -26,7 +26,7 @@ std::string PathOfMethod(const std::string& method) {
 
 }  // namespace
 
-ApiScript::ApiScript(std::string name, sim::RunResult& result) : Script(std::move(name), result) {
+ApiScript::ApiScript(const Context& context) : Script(context) {
   settings.bcrypt_cost = kv::kBcryptCostMin;
 }
 
@@ -237,7 +237,9 @@ sim::RunResult RunKvApi(uint64_t seed) {
        {RequestScenarios, AuthScenarios, QuotaScenarios, WatchScenarios, LeaseScenarios,
         OperatorScenarios, HttpScenarios, MigrationScenarios, LargeReadScenarios}) {
     for (const auto& [name, run] : table()) {
-      ApiScript(absl::StrCat("kv-api ", name), result).Run(run);
+      Script::AddRun(
+          absl::StrCat("kv-api ", name), result,
+          [body = run](const Script::Context& context) { ApiScript(context).Run(body); });
     }
   }
   return result;

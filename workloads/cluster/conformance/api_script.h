@@ -26,7 +26,7 @@ class ApiScript final : public Script {
  public:
   using Stream = std::unique_ptr<edge::GrpcClientStream>;
 
-  ApiScript(std::string name, sim::RunResult& result);
+  explicit ApiScript(const Context& context);
   void Run(void (*scenario)(ApiScript&));
 
   // Starts a cluster on the next free hosts, and waits until it serves. `node` is then its first.

@@ -119,8 +119,8 @@ void RunMachineSteps(MachineScript& script) {
 
 }  // namespace
 
-MachineScript::MachineScript(std::string name, sim::RunResult& result)
-    : Script(std::move(name), result),
+MachineScript::MachineScript(const Context& context)
+    : Script(context),
       requests{Below(SIZE_MAX),
                {.keys = 6 << Below(4), .lease_permille = Chance(50) ? 1 : 0, .leases = 3}} {
   if (Chance(40)) limits.result_bytes_max = 100 + Below(300);
@@ -264,8 +264,10 @@ sim::RunResult RunKvMachine(uint64_t seed) {
   sim::RunResult result;
   result.seed = seed;
   for (int i = 0; i < kScripts; ++i) {
-    MachineScript script(absl::StrCat("kv-machine ", i), result);
-    script.Play([&] { RunMachineSteps(script); });
+    Script::AddRun(absl::StrCat("kv-machine ", i), result, [](const Script::Context& context) {
+      MachineScript script(context);
+      script.Play([&] { RunMachineSteps(script); });
+    });
   }
   return result;
 }

@@ -22,7 +22,7 @@ inline const Login kMember{.is_member = true};
 // Any read of the store may fail. The machine must then fail too, or still give the right answer.
 class MachineScript final : public Script {
  public:
-  MachineScript(std::string name, sim::RunResult& result);
+  explicit MachineScript(const Context& context);
 
   // These return the machine's answer. A query reads `view`, or else the newest state.
   Answer Apply(const Login& login, const std::string& command);

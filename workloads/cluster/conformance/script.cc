@@ -13,38 +13,45 @@
 
 namespace lockstep::mixed {
 
-Script::Script(std::string name, sim::RunResult& result)
-    : name_(std::move(name)), result_(result), random_(base::KeyedDraw(result.seed, name_, 0, 0)) {}
+void Script::AddRun(const std::string& name, sim::RunResult& result,
+                    const std::function<void(const Context&)>& play) {
+  if (result.violation) return;
+  base::SequentialRandom random(base::KeyedDraw(result.seed, name, 0, 0));
+  const auto direct = [&](sim::Stage& stage) { play({stage, name, result, random}); };
+  const sim::RunResult run =
+      sim::RunSeed(random.Next(), sim::Directed("conformance", sim::CalmProfile(), direct));
+  result.hash = base::Mix64(result.hash ^ run.hash);
+  result.events += run.events;
+  result.virtual_time += run.virtual_time;
+  for (const auto& [mark, count] : run.marks) result.marks[mark] += count;
+}
+
+Script::Script(const Context& context)
+    : name_(context.name),
+      result_(context.result),
+      random_(context.random),
+      stage_(context.stage) {}
 
 sim::SimNode& Script::host(size_t id) {
   constexpr size_t kScriptNode = 100;
   for (size_t next = hosts_.size(); next <= id; ++next) {
-    hosts_.emplace_back(world_, network_,
-                        sim::SimNode::Options{.id = NodeId(next == 0 ? kScriptNode : next),
-                                              .host = absl::StrCat("n", next),
-                                              .stack_bytes = size_t{512} * 1024});
+    hosts_.push_back(&stage_.AddHost({.id = NodeId(next == 0 ? kScriptNode : next),
+                                      .host = absl::StrCat("n", next),
+                                      .stack_bytes = size_t{512} * 1024}));
   }
-  return hosts_[id];
+  return *hosts_[id];
 }
 
 void Script::Play(const std::function<void()>& body) {
   constexpr Duration kTimeMax = Seconds(1000);
-  if (result_.violation) return;
   bool is_done = false;
   host(0).Boot([&](Fiber&, runtime::Environment&) {
     body();
     is_done = true;
   });
-  const sim::VirtualTime start = world_.now();
-  while (!is_done && !result_.violation && world_.now() - start < kTimeMax)
-    world_.RunFor(Milliseconds(50));
-  if (!is_done && !result_.violation)
+  if (!stage_.RunUntil(world().now() + kTimeMax, [&] { return is_done || result_.violation; }))
     result_.violation = {"liveness", "the script hangs after " + last_request_.first, name_};
-  result_.hash = base::Mix64(result_.hash ^ world_.log().hash());
-  result_.events += world_.log().count();
-  result_.virtual_time += world_.now() - start;
-  for (const auto& [mark, count] : world_.marks()) result_.marks[std::string(mark)] += count;
-  for (sim::SimNode& node : hosts_) node.Kill();
+  for (sim::SimNode* node : hosts_) node->Kill();
 }
 
 void Script::NoteRequest(const std::string& name, const std::string& bytes) {

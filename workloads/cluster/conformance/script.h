@@ -3,16 +3,15 @@
 #define LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_SCRIPT_H_
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <source_location>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "framework/base/random.h"
 #include "framework/fiber/sync.h"
-#include "sim/cluster/run.h"
-#include "sim/sim_node.h"
+#include "sim/scenario/stage.h"
 #include "workloads/cluster/mixed/answers.h"
 
 namespace lockstep::mixed {
@@ -21,10 +20,21 @@ class Script {
  public:
   using Where = std::source_location;
 
-  // Adds its events, operations and violation to `result`. `name` also selects the random draws.
-  Script(std::string name, sim::RunResult& result);
+  struct Context final {
+    sim::Stage& stage;
+    std::string name;
+    sim::RunResult& result;
+    base::SequentialRandom random;
+  };
 
-  // Does nothing if the result already has a violation. Kills all hosts at the end.
+  // Calls `play` in a run of its own, and adds its events, operations and violation to `result`.
+  // Does nothing if that already has a violation. `name` also selects the random draws.
+  static void AddRun(const std::string& name, sim::RunResult& result,
+                     const std::function<void(const Context&)>& play);
+
+  explicit Script(const Context& context);
+
+  // Kills all hosts at the end.
   void Play(const std::function<void()>& body);
 
   // Both bounds are included.
@@ -54,11 +64,11 @@ class Script {
   // Counts an operation. A violation names the last one.
   void NoteRequest(const std::string& name, const std::string& bytes);
 
-  runtime::Environment& environment() { return hosts_.front().environment(ShardId(0)); }
+  runtime::Environment& environment() { return hosts_.front()->environment(ShardId(0)); }
   Fiber& fiber() { return *environment().scheduler.current(); }
   void Sleep(Duration time) { fiber().SleepFor(time); }
-  sim::World& world() { return world_; }
-  sim::SimNetwork& network() { return network_; }
+  sim::World& world() { return stage_.world(); }
+  sim::SimNetwork& network() { return stage_.network(); }
   // The host "nID", which is created on first use. The script runs on host 0.
   sim::SimNode& host(size_t id);
 
@@ -66,9 +76,8 @@ class Script {
   const std::string name_;
   sim::RunResult& result_;
   base::SequentialRandom random_;
-  sim::World world_{random_.Next(), sim::CalmProfile()};
-  sim::SimNetwork network_{world_};
-  std::deque<sim::SimNode> hosts_;
+  sim::Stage& stage_;
+  std::vector<sim::SimNode*> hosts_;
   std::pair<std::string, std::string> last_request_;
 };
 

@@ -1,5 +1,4 @@
-#include "workloads/documents/reference/hub_universe.h"
-
+// HubModelRun of workloads/documents/runs.h.
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,31 +7,17 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/share/guest_store.h"
 #include "framework/base/status_macros.h"
-#include "sim/cluster/simulated_store.h"
-#include "workloads/documents/plain_hub.h"
+#include "workloads/documents/hub_operator.h"
 #include "workloads/documents/reference/hub_caller.h"
 #include "workloads/documents/reference/read_checks.h"
-#include "workloads/documents/reference/run_result.h"
 #include "workloads/documents/reference/write_checks.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/share_process.h"
 
 namespace lockstep::docs::reference {
 namespace {
 
 constexpr uint64_t kHubTurns = 60;
-
-// Destroying it is SIGKILL.
-struct Program final {
-  Program(SharedMachine& machine, runtime::Environment& environment)
-      : process(machine, environment), store(process.environment(), process, Options()) {}
-  static share::ShareOptions Options() {
-    share::ShareOptions options;
-    options.store.log_segment_bytes = uint64_t{64} << 10;
-    return options;
-  }
-  ShareProcess process;
-  share::SharedStore store;
-};
 
 // Invariant: between turns, the hub has what the model has.
 class SyncingDevice final {
@@ -73,8 +58,10 @@ class SyncingDevice final {
   }
 
  private:
-  std::unique_ptr<Program> NewProgram() {
-    return std::make_unique<Program>(machine_, environment_);
+  std::unique_ptr<SharingProgram> NewProgram() {
+    share::ShareOptions options;
+    options.store.log_segment_bytes = uint64_t{64} << 10;
+    return std::make_unique<SharingProgram>(machine_, environment_, options);
   }
 
   absl::Status Compare(Fiber& fiber) {
@@ -165,34 +152,28 @@ class SyncingDevice final {
   StoreModel model_;
   HubCaller hub_{environment_.network, model_};
   SyncTarget target_;
-  std::unique_ptr<Program> host_;
-  std::unique_ptr<Program> guest_;
+  std::unique_ptr<SharingProgram> host_;
+  std::unique_ptr<SharingProgram> guest_;
 };
 
 }  // namespace
 
-sim::RunResult RunHubUniverse(uint64_t seed, const sim::Tape* replay) {
-  sim::World world(seed, sim::WithSmallLimits(sim::CalmProfile()), replay);
-  PlainHub hub;
-  sim::Cluster cluster(world, PlainHub::WithoutClients(), {&hub}, sim::OpenSimulatedRocks);
-  std::optional<absl::Status> outcome;
-  uint64_t turn = 0;
-  sim::SimNode node(world, cluster.network(), {NodeId(101), "device"});
-  cluster.Start();
-  node.Boot([&](Fiber& fiber, runtime::Environment& environment) {
-    SyncingDevice device(node, environment);
-    absl::Status status = device.Start(fiber);
-    while (status.ok() && turn < kHubTurns) {
-      Generator draw(sim::KeyOf(seed, ++turn), 0);
-      if (world.draws().Given("client.turn", 0, turn, 0) != 0)
-        status = device.TakeTurn(fiber, draw);
-    }
-    outcome = status;
-  });
-  for (const sim::VirtualTime limit = world.now() + Seconds(300); !outcome && world.now() < limit;)
-    world.RunFor(Milliseconds(50));
-  node.Kill();
-  return ResultOf(world, "hub model", outcome.value_or(absl::InternalError("a call hangs")), turn);
+sim::RunOptions HubModelRun() {
+  return sim::Directed("hub model", sim::WithSmallLimits(sim::CalmProfile()),
+                       [](sim::Stage& stage) {
+                         StartPlainHub(stage);
+                         sim::SimNode& node = stage.AddHost({NodeId(101), "device"});
+                         stage.Boot(node, [&](Fiber& fiber, runtime::Environment& environment) {
+                           SyncingDevice device(node, environment);
+                           absl::Status status = device.Start(fiber);
+                           for (uint64_t turn = 1; status.ok() && turn <= kHubTurns; ++turn) {
+                             Generator draw(sim::KeyOf(stage.seed(), turn), 0);
+                             if (stage.TakesTurn(0)) status = device.TakeTurn(fiber, draw);
+                           }
+                           return status;
+                         });
+                         stage.Await(Seconds(300), "a call hangs", [&] { return !node.running(); });
+                       });
 }
 
 }  // namespace lockstep::docs::reference

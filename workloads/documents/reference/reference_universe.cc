@@ -1,5 +1,4 @@
-#include "workloads/documents/reference/reference_universe.h"
-
+// StoreModelRun of workloads/documents/runs.h.
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,10 +10,10 @@
 #include "docs-memory/vector/flat_cache.h"
 #include "framework/base/status_macros.h"
 #include "sim/profile_text.h"
-#include "sim/sim_network.h"
+#include "sim/scenario/stage.h"
 #include "workloads/documents/reference/bad_input.h"
 #include "workloads/documents/reference/client.h"
-#include "workloads/documents/reference/run_result.h"
+#include "workloads/documents/runs.h"
 #include "workloads/documents/sealed_disk.h"
 #include "workloads/documents/simulated_rows.h"
 
@@ -99,24 +98,21 @@ class Machine final : public share::Directory, public VectorSearcher {
 
 class ReferenceUniverse final {
  public:
-  ReferenceUniverse(uint64_t seed, const sim::Tape* replay)
-      : world_(seed, ReferenceFaults(), replay) {}
+  explicit ReferenceUniverse(sim::Stage& stage) : stage_(stage) {}
 
-  sim::RunResult Run() {
+  void Run() {
     SetWallClock(node_, kStartMs);
-    const sim::VirtualTime limit = world_.now() + Seconds(600);
-    while (failure_.ok() && !is_over_) {
-      if (node_.state() == sim::SimNode::State::kOff) Boot();
-      world_.RunFor(Milliseconds(10));
-      if (limit < world_.now()) failure_.Update(absl::InternalError("the store hangs"));
-    }
-    node_.Kill();
-    return ResultOf(world_, "document model", failure_, turn_);
+    Boot();
+    stage_.set_after_step([this] {
+      if (!is_over_ && !stage_.has_failed() && !node_.running()) Boot();
+    });
+    stage_.Await(
+        Seconds(600), "the store hangs", [this] { return is_over_; }, Milliseconds(10));
   }
 
  private:
   bool OneIn(sim::Stream stream, uint64_t count) {
-    return world_.draws().Chance(stream, turn_, sim::kMillion / count);
+    return stage_.world().draws().Chance(stream, turn_, sim::kMillion / count);
   }
   int64_t now_ms() { return node_.clock().Wall().ns / 1'000'000; }
   void LeaveRoom(bool is_tight) {
@@ -125,22 +121,18 @@ class ReferenceUniverse final {
   }
 
   void Boot() {
-    if (++lives_ > kFaultyLivesMax) world_.rates().power_loss_in_operation_ppm = 0;
-    if (is_sealed_)
-      failure_.Update(ExpectSame("the encryption is broken", sealed_disk_.Check(node_), ""));
+    if (++lives_ > kFaultyLivesMax) stage_.Heal();
+    if (is_sealed_) stage_.Fail(sealed_disk_.Check(node_));
     if (OneIn("docs.power_loss", 2)) node_.PowerLoss();
     LeaveRoom(false);
-    node_.Boot([this](Fiber& fiber, runtime::Environment& environment) {
-      const absl::Status status = Live(fiber, environment);
-      if (node_.process().alive()) failure_.Update(status);
-    });
+    stage_.Boot(node_, std::bind_front(&ReferenceUniverse::Live, this));
     if (OneIn("docs.crash_while_opening", 6)) PlanCrash(Milliseconds(80));
   }
 
   void PlanCrash(Duration within) {
-    const Duration delay(world_.draws().Entropy("docs.crash_delay", turn_) %
+    const Duration delay(stage_.world().draws().Entropy("docs.crash_delay", turn_) %
                          static_cast<uint64_t>(within.count()));
-    world_.After(delay, {node_.id(), sim::EventKind::kNemesis, 0}, [this] { node_.Kill(); });
+    stage_.After(node_, delay, [this] { node_.Kill(); });
   }
 
   StoreOptions DrawOptions() {
@@ -194,8 +186,8 @@ class ReferenceUniverse final {
       ++turn_;
       LeaveRoom(lacks_room);
       if (OneIn("docs.crash", 2 * kTurnsPerLife)) PlanCrash(Milliseconds(10));
-      if (world_.draws().Given("client.turn", 0, turn_, 0) != 0) {
-        Generator draw(sim::KeyOf(world_.seed(), turn_), now_ms());
+      if (stage_.TakesTurn(0)) {
+        Generator draw(sim::KeyOf(stage_.seed(), turn_), now_ms());
         RETURN_IF_ERROR(turn_ == 1 ? client.Populate(fiber, draw) : client.TakeTurn(fiber, draw));
       }
       if (OneIn("docs.exit", 2 * kTurnsPerLife)) break;
@@ -234,8 +226,8 @@ class ReferenceUniverse final {
     return absl::InternalError("an offline read differs from the model");
   }
 
-  sim::World world_;
-  sim::SimNetwork network_{world_};
+  sim::Stage& stage_;
+  sim::SimNode& node_ = stage_.AddHost({NodeId(1), "device"});
   uint64_t turn_ = 0;
   uint64_t lives_ = 0;
   const bool is_sealed_ = OneIn("docs.sealed", 3);
@@ -243,16 +235,14 @@ class ReferenceUniverse final {
   const bool limits_versions_ = OneIn("docs.few_versions", 3);
   SealedDisk sealed_disk_{{"secret-"}};
   Ledger ledger_;
-  absl::Status failure_;
   bool is_created_ = false;
   bool is_over_ = false;
-  sim::SimNode node_{world_, network_, {NodeId(1), "device"}};  // last: its fibers use the rest
 };
 
 }  // namespace
 
-sim::RunResult RunReferenceUniverse(uint64_t seed, const sim::Tape* replay) {
-  return ReferenceUniverse(seed, replay).Run();
+sim::RunOptions StoreModelRun() {
+  return sim::DirectedBy<ReferenceUniverse>("document model", ReferenceFaults());
 }
 
 }  // namespace lockstep::docs::reference
