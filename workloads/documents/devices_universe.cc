@@ -22,7 +22,7 @@ class DevicesUniverse final {
  public:
   DevicesUniverse(sim::Stage& stage, const DevicesOptions& options)
       : stage_(stage), options_(options) {
-    for (const char* user : {"ann", "eve", kFiltered, kReader}) devices_.push_back({user});
+    for (const char* user : {"ann", kColleague, kFiltered, kReader}) devices_.push_back({user});
   }
 
   void Run() {
@@ -42,6 +42,7 @@ class DevicesUniverse final {
  private:
   static constexpr char kItems[] = "items";
   static constexpr char kFiltered[] = "bob";
+  static constexpr char kColleague[] = "eve";
   static constexpr char kReader[] = "reader";
   // Never deleted, because any token may take the id of a deleted document.
   static constexpr char kLastingId[] = "ann0";
@@ -52,6 +53,8 @@ class DevicesUniverse final {
     std::string token = {};
     std::string writing = {};  // the id of a write that a power loss may have undone
     bool has_begun = false;
+    std::string other_token = {};  // if its scope changes
+    bool is_wide = false;          // its filter includes the documents of kColleague
   };
 
   void MakeTokens(Fiber& fiber, runtime::Environment& environment) {
@@ -67,15 +70,35 @@ class DevicesUniverse final {
     const auto token = [&](const std::string& claims) {
       return post(HubOperator::kToken, "/v1/tokens", R"("ns": ["agents"], )" + claims, "token");
     };
-    const std::string filter = post(token(R"("perms": ["admin"])"), "/v1/filters",
-                                    R"("ns": "agents", "filter": {"user": "bob"})", "id");
+    const std::string admin = token(R"("perms": ["admin"])");
+    const auto filtered_token = [&](bool is_wide) {
+      const std::string id = post(
+          admin, "/v1/filters", R"("ns": "agents", "filter": )" + ToJson(FilterOf(is_wide)), "id");
+      return token(R"("perms": ["pull", "push"], "filters": [")" + id + R"("])");
+    };
     for (Device& device : devices_) {
-      std::string claims =
-          device.user == kReader ? R"("perms": ["pull"])" : R"("perms": ["pull", "push"])";
-      if (device.user == kFiltered && options_.filters_token)
-        absl::StrAppend(&claims, R"(, "filters": [")", filter, R"("])");
-      device.token = token(claims);
+      if (device.user == kFiltered && options_.filters_token) {
+        device.token = filtered_token(/*is_wide=*/false);
+        if (stage_.seed() % 2 == 0) device.other_token = filtered_token(/*is_wide=*/true);
+      } else {
+        device.token =
+            token(device.user == kReader ? R"("perms": ["pull"])" : R"("perms": ["pull", "push"])");
+      }
     }
+  }
+
+  static Document FilterOf(bool is_wide) {
+    if (!is_wide) return Document{{"user", kFiltered}};
+    return Document{{"user", Document{{"$in", Value::Array({kFiltered, kColleague})}}}};
+  }
+
+  // Bookkeeping on documents that the new token does not cover may still be queued.
+  void MaybeChangeScope(Device& device) {
+    if (device.other_token.empty() || stage_.is_healed()) return;
+    if (!stage_.Happens("nemesis.device_scope", random_.Below(2) == 0)) return;
+    std::swap(device.token, device.other_token);
+    device.is_wide = !device.is_wide;
+    marks::Reach({device.is_wide ? "edge.scope_widened" : "edge.scope_narrowed"});
   }
 
   absl::Status Live(Fiber& fiber, Store& store, Device& device) {
@@ -87,7 +110,10 @@ class DevicesUniverse final {
         return absl::InternalError("the hub accepts a mistyped tenant");
     }
     const auto turn = [&](Fiber& on) { return Step(on, store, device); };
-    const auto sync = [&](Fiber& on) { return Sync(on, store, device); };
+    const auto sync = [&](Fiber& on) {
+      MaybeChangeScope(device);
+      return Sync(on, store, device);
+    };
     RETURN_IF_ERROR(fleet_.Work(fiber, store, /*turns_per_power_loss=*/20, turn, sync));
     const ReadStateRef state = store.state();
     RETURN_IF_ERROR(CheckDocuments(fiber, *state, device));
@@ -99,7 +125,7 @@ class DevicesUniverse final {
     sync.hub = {HubAddresses(), device.token, /*speaks_json=*/random_.Below(2) == 0};
     sync.scope.tenant = tenant;
     sync.scope.space = HubOperator::kSpace;
-    if (device.user == kFiltered) sync.scope.filter = Document{{"user", device.user}};
+    if (device.user == kFiltered) sync.scope.filter = FilterOf(device.is_wide);
     sync.push_count = 1 + random_.Below(20);
     const bool has_lasting =
         device.user == "ann" && device.writing.empty() && values_.contains(kLastingId);
@@ -161,8 +187,10 @@ class DevicesUniverse final {
       }));
     }
     std::map<std::string, int64_t> written = values_;
-    if (device.user == kFiltered)
-      std::erase_if(written, [](const auto& one) { return !one.first.starts_with(kFiltered); });
+    std::erase_if(written, [&](const auto& one) {
+      return device.user == kFiltered && !one.first.starts_with(kFiltered) &&
+             !(device.is_wide && one.first.starts_with(kColleague));
+    });
     if (found == written) return absl::OkStatus();
     return absl::InternalError(absl::StrCat(
         "wrong documents: has ", absl::StrJoin(found, " ", absl::PairFormatter("=")),

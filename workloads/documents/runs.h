@@ -47,6 +47,7 @@ struct DevicesOptions final {
 
 // Two devices with full access, one with a filtered token and one that cannot push. Each document
 // has one author, and every device does bookkeeping on all that it sees. First syncs are mistyped.
+// With an even seed, the filtered device alternates between a narrow and a wide token and filter.
 // No sync with the right scope is refused. In the end every device has the authors' last writes and
 // no conflict, and only writes outside a token's filter are dead letters.
 sim::RunOptions DevicesRun(const DevicesOptions& options = {});

@@ -33,6 +33,13 @@ TEST(DevicesUniverse, KeepsEveryWrite) {
   }
 }
 
+TEST(DevicesUniverse, FollowsAFilteredTokenThatChanges) {
+  for (uint64_t seed = 6; seed <= 40; seed += 2) {
+    if (ExpectSeedsPass(DevicesRun(), seed)["edge.scope_narrowed"] > 0) return;
+  }
+  FAIL() << "no scope was widened and narrowed again";
+}
+
 TEST(DevicesUniverse, ReplaysItsTape) { ExpectReplays(DevicesRun(), 4); }
 
 TEST(DevicesUniverse, NoticesOrdinaryWritesAndUnfilteredTokens) {
