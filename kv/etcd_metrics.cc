@@ -234,8 +234,10 @@ void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& option
   if (shards.ok()) AddPeers(*shards, caller.self(), text);
   using State = std::pair<KvCounts, Head>;
   const auto replica = caller.group().Ask(fiber, deadline, [](Fiber&, replica::Replica& one) {
-    const auto& machine = static_cast<const KvMachine&>(one.machine());
-    return std::pair(one.counts(), State(machine.counts(), machine.head()));
+    // A simulation may wrap the machine.
+    const auto* machine = dynamic_cast<const KvMachine*>(&one.machine());
+    return std::pair(one.counts(),
+                     machine != nullptr ? State(machine->counts(), machine->head()) : State());
   });
   if (replica.ok()) {
     AddReplica(replica->first, text);

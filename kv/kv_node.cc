@@ -4,13 +4,13 @@
 #include <bit>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "framework/base/limits.h"
 #include "framework/node/group_client.h"
-#include "framework/node/machine_upgrade.h"
 #include "kv/api/errors.h"
 #include "kv/api/large_reads.h"
 #include "kv/api/quota/raised_alarms.h"
@@ -46,59 +46,86 @@ std::vector<std::string> NamesOfRaisedAlarms(Fiber& fiber, Caller& caller) {
   return names;
 }
 
-}  // namespace
+class KvModule final : public Module {
+ public:
+  KvModule(const ModuleHost& host, KvNodeOptions kv)
+      : group_(host.group), environment_(host.environment), kv_(std::move(kv)) {}
 
-void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
-  options.client_port.limits.busy_text = std::string(kTooManyRequests.text);
-  options.make_machine = [limits = kv.responses, recent_bytes = kv.recent_keys_bytes] {
-    return std::make_unique<KvMachine>(limits, recent_bytes);
-  };
-  options.alarms = [kv](Fiber& fiber, replica::GroupClient& client,
-                        runtime::Environment& environment) {
-    Caller caller(client, environment, kv.cluster, kv.service);
-    return NamesOfRaisedAlarms(fiber, caller);
-  };
-  // For the metrics, while there are any. (Both are called on one thread.)
-  const auto running = std::make_shared<std::weak_ptr<Services>>();
-  options.add_services = [kv, running](edge::GrpcRegistry& registry, replica::GroupClient& client,
-                                       runtime::Environment& environment) {
-    ServiceOptions service = kv.service;
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddAlarms([this](Fiber& fiber) { return NamesOfRaisedAlarms(fiber, caller_); });
+  }
+  void AddPages(edge::HttpRegistry& pages) override { kv::AddPages(pages, kv_.service.version); }
+
+  // With their own guards, which the client threads enforce too.
+  void AddMethods(edge::GrpcRegistry& methods) override {
+    ServiceOptions service = kv_.service;
     service.watch_limits.pool = std::make_shared<edge::SharedCount>();
     service.large_reads =
-        std::make_shared<LargeReads>(kv.streamed_bytes_max, kv.responses.bytes_max);
-    const auto services = std::make_shared<Services>(client, environment, kv.cluster, service);
-    services->Register(registry, services);
-    ServeOnClientThreads(registry, *services, {kv.cluster, service, kv.responses});
-    *running = services;
-  };
-  options.add_metrics = [kv, running](Fiber& fiber, replica::GroupClient& client,
-                                      runtime::Environment& environment,
-                                      const edge::GrpcRegistry& calls, edge::MetricText& text) {
-    WriteMemoryBudgets(kv, text);
-    Caller caller(client, environment, kv.cluster, kv.service);
-    const auto services = running->lock();
-    const size_t watches = services != nullptr ? services->watches() : 0;
-    WriteEtcdMetrics(fiber, caller, kv.service, calls, watches, text, services.get());
-  };
-  if (kv.compaction.is_on() || kv.corruption_check.is_on()) {
-    options.upkeep = [kv](Fiber& fiber, replica::GroupClient& client,
-                          runtime::Environment& environment) {
-      Caller caller(client, environment, kv.cluster, kv.service);
-      if (!kv.compaction.is_on()) return RunCorruptionChecks(fiber, caller, kv.corruption_check);
-      fiber::Scope checks(fiber.scheduler());
-      if (kv.corruption_check.is_on()) {
-        checks.Spawn("kv.corruption_check",
-                     [&](Fiber& one) { RunCorruptionChecks(one, caller, kv.corruption_check); });
-      }
-      RunAutoCompaction(fiber, caller, kv.compaction);
-    };
+        std::make_shared<LargeReads>(kv_.streamed_bytes_max, kv_.responses.bytes_max);
+    services_.emplace(group_.client(), environment_, kv_.cluster, service).Register(methods);
+    ServeOnClientThreads(methods, *services_, {kv_.cluster, service, kv_.responses});
+    calls_ = &methods;
   }
-  replica::AddFirstMachineUpgrade(options);
-  options.add_pages = [kv](edge::HttpRegistry& pages, replica::GroupClient&,
-                           runtime::Environment&) { AddPages(pages, kv.service.version); };
-  options.make_http_beside = [kv](edge::GrpcServer& server, edge::HttpHandler& pages) {
-    return MakeHttpSide(server, pages, kv.gateway, kv.http_access);
+  void GuardMethods(edge::GrpcRegistry& methods) override { services_->GuardOthers(methods); }
+
+  std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& next,
+                                               edge::GrpcServer* grpc) override {
+    return MakeHttpSide(*grpc, next, kv_.gateway, kv_.http_access);
+  }
+  void Spawn(fiber::Scope& work) override {
+    work.Spawn("node.upkeep", [this](Fiber& fiber) { Maintain(fiber); });
+  }
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text) override {
+    WriteMemoryBudgets(kv_, text);
+    WriteEtcdMetrics(fiber, caller_, kv_.service, *calls_, services_->watches(), text, &*services_);
+  }
+
+ private:
+  void Maintain(Fiber& fiber) {
+    const auto upgrade = [this](Fiber& own) { group_.RaiseFirstVersion(own); };
+    const auto check = [this](Fiber& own) {
+      RunCorruptionChecks(own, caller_, kv_.corruption_check);
+    };
+    if (!kv_.compaction.is_on() && !kv_.corruption_check.is_on()) return upgrade(fiber);
+    fiber::Scope others(fiber.scheduler());
+    others.Spawn("node.machine_upgrade", upgrade);
+    if (kv_.compaction.is_on()) {
+      if (kv_.corruption_check.is_on()) others.Spawn("kv.corruption_check", check);
+      RunAutoCompaction(fiber, caller_, kv_.compaction);
+    } else {
+      check(fiber);
+    }
+    // Keeps the other fibers alive.
+    fiber::Event().Wait(fiber);
+  }
+
+  const Group group_;
+  runtime::Environment& environment_;
+  const KvNodeOptions kv_;
+  Caller caller_{group_.client(), environment_, kv_.cluster, kv_.service};
+  // A group without a client port has neither.
+  std::optional<Services> services_;
+  const edge::GrpcRegistry* calls_ = nullptr;
+};
+
+}  // namespace
+
+void StartKvModule(const ModuleHost& host, KvNodeOptions kv) {
+  host.Start<KvModule>(std::move(kv));
+}
+
+ModuleSpec PrepareModule(replica::NodeOptions& options, const KvNodeOptions& kv) {
+  options.client_port.limits.busy_text = std::string(kTooManyRequests.text);
+  ModuleSpec spec{.predates_versions = true};
+  spec.start = [kv](const ModuleHost& host) { StartKvModule(host, kv); };
+  spec.make_machine = [limits = kv.responses, recent_bytes = kv.recent_keys_bytes] {
+    return std::make_unique<KvMachine>(limits, recent_bytes);
   };
+  return spec;
+}
+
+void Configure(replica::NodeOptions& options, KvNodeOptions kv) {
+  AddModule(options, PrepareModule(options, kv));
 }
 
 namespace {

@@ -14,6 +14,7 @@
 #include "kv/kv_settings.h"
 #include "kv/state/mvcc/recent_keys.h"
 #include "kv/state/response_meter.h"
+#include "lockstep/module.h"
 
 namespace lockstep::kv {
 
@@ -31,8 +32,11 @@ struct KvNodeOptions final {
   size_t recent_keys_bytes = RecentKeys::kDefaultBytes;
 };
 
-// Sets what makes a node one of this service: state machine, services, alarms, upkeep, pages,
-// gateway.
+// The module with etcd's API, for one keyspace: services, alarms, upkeep, pages and gateway.
+void StartKvModule(const ModuleHost& host, KvNodeOptions kv);
+// Returns the spec that starts it, and gives the client port etcd's error text.
+ModuleSpec PrepareModule(replica::NodeOptions& options, const KvNodeOptions& kv);
+// Adds that module.
 void Configure(replica::NodeOptions& options, KvNodeOptions kv);
 // What an operator configured. Sets the limits and the client port in `options`.
 KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,

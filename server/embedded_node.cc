@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "lockstep/module.h"
 #include "lockstep/node.h"
 #include "server/config/service_plan.h"
 
@@ -155,17 +156,7 @@ class Node::Runner final : private server::NodeOwner {
 
  private:
   void Adjust(replica::NodeOptions& options) override {
-    options.upkeep = [this, first = options.group, upkeep = std::move(options.upkeep)](
-                         Fiber& fiber, replica::GroupClient& client,
-                         runtime::Environment& environment) {
-      fiber::Scope scope(environment.scheduler);
-      if (client.group() == first) {
-        self_ = environment.node;
-        scope.Spawn("node.calls", [&](Fiber& accepting) { AcceptCalls(accepting, client); });
-      }
-      if (upkeep) upkeep(fiber, client, environment);
-      fiber::Event().Wait(fiber);
-    };
+    AddTask(options, std::bind_front(&Runner::AcceptCalls, this));
   }
 
   void Attach(net::Loop& loop, std::function<void()> stop) override {
@@ -180,10 +171,11 @@ class Node::Runner final : private server::NodeOwner {
   }
 
   // Suspends until the shard ends. A shard that reopens its store calls it again.
-  void AcceptCalls(Fiber& fiber, replica::GroupClient& client) {
+  void AcceptCalls(Fiber& fiber, const Group& group, runtime::Environment& environment) {
     fiber::Scope calls(fiber.scheduler());
     calls_ = &calls;
-    client_ = &client;
+    client_ = &group.client();
+    self_ = environment.node;
     const absl::Cleanup refuse = [this] { calls_ = nullptr; };
     {
       const std::lock_guard lock(mutex_);

@@ -18,6 +18,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/node.h"
 #include "framework/node/peers/node_members.h"
 #include "framework/node/threads/client_threads.h"
@@ -122,6 +123,10 @@ class NodeRun final {
   bool is_stopping_ = false;
   absl::Status result_;
 };
+
+bool HasNoGrpc(const replica::NodeOptions& options) {
+  return replica::IsHttpOnly(replica::GroupLikeFirst(options, options.group));
+}
 
 net::NodeOptions RuntimeOptions(const ServePlan& plan, const net::JsonTrace::Options& trace,
                                 size_t stack_bytes) {
@@ -257,7 +262,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   }
   owner.Adjust(options);
   // HTTP/1.1 is served by shard 0.
-  if (options.make_http && options.groups.empty()) plan.client_threads = 0;
+  if (HasNoGrpc(options) && options.groups.empty()) plan.client_threads = 0;
   const auto open_disk =
       [&](ShardId shard,
           runtime::Offload& offload) -> absl::StatusOr<std::unique_ptr<runtime::Disk>> {
@@ -300,7 +305,7 @@ replica::NodeOptions NodeOptionsOf(const ServePlan& plan, const NodeService& ser
   AddDiagnostics(plan, scheduler, options);
   options.backup.service = service.name();
   options.backup.holds_outbox = plan.holds_outbox;
-  if (options.make_http && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
+  if (HasNoGrpc(options) && options.client_tls) options.client_tls->policy.protocols = {"http/1.1"};
   if (plan.machine.stack_bytes != 0)
     options.fiber_stack_bytes = static_cast<size_t>(plan.machine.stack_bytes);
   if (plan.machine.divergence_check_interval)

@@ -15,6 +15,7 @@
 #include "cli/progress_bar.h"
 #include "docs-memory/hub/hub_node.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/directory/identity.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/restore.h"
 #include "kv/cluster/backup.h"
@@ -72,8 +73,9 @@ absl::Status ConfigureService(const BackupRestoreFlags& flags,
           "--bump-revision and --partitions-at apply only to backups of `lockstep serve`");
     }
     node.backup.service = manifest.service;
-    if (is_hub) docs::ConfigureHub(node, {});
-    if (flags.keeps_tokens) docs::KeepTokensAtRestore(node);
+    if (is_hub) docs::ConfigureHub(node, {}, flags.keeps_tokens);
+    // Members that were restored without it have other rows, and must be refused.
+    if (flags.keeps_tokens) node.cluster = replica::RestoredCluster(node.cluster, "tokens");
     return absl::OkStatus();
   }
   if (flags.revision_bump.value_or(0) < 0 || flags.partitions_at < 0) {

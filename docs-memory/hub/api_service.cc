@@ -65,7 +65,7 @@ HubReply HubService::CallApi(Fiber& fiber, const edge::HttpRequest& request,
   }
   if (!verb) return ExchangeCatalog(fiber, call);
   if (*verb != ApiVerb::kPut) {
-    const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+    const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
     if (!caught_up.ok()) return Unavailable(caught_up);
   }
   return IsWrite(*verb) ? Write(fiber, std::move(call), *claims) : Evaluate(fiber, call);
@@ -123,17 +123,17 @@ HubReply HubService::ExchangeCatalog(Fiber& fiber, const HubCall& call) {
 std::optional<HubReply> HubService::RequireAgreement(Fiber& fiber, bool may_agree) {
   if (is_agreed_) return std::nullopt;
   const MonoTime deadline = fiber.now() + options_.read_timeout;
-  absl::Status agreed = client_.CatchUp(fiber, deadline);
+  absl::Status agreed = group_.CatchUp(fiber, deadline);
   if (!agreed.ok()) return Unavailable(agreed);
   for (const MonoTime until = fiber.now() + kAgreePatience; may_agree;
        fiber.SleepFor(kAgreePause)) {
-    agreed = client_.EnsureAgreed(fiber, kHubCommitVersion, deadline);
+    agreed = group_.AgreeOnProtocol(fiber, kHubCommitVersion, deadline);
     if (!absl::IsFailedPrecondition(agreed) || fiber.now() >= until) break;
   }
   if (!agreed.ok() && !absl::IsFailedPrecondition(agreed)) return Unavailable(agreed);
-  const auto status = client_.Status(fiber, deadline);
+  const auto status = group_.GetState(fiber, deadline);
   if (!status.ok()) return Unavailable(status.status());
-  is_agreed_ = status->agreed_version >= kHubCommitVersion;
+  is_agreed_ = status->protocol_version >= kHubCommitVersion;
   if (is_agreed_) return std::nullopt;
   return Fail(409, "E_UPGRADE",
               absl::StrCat("the upgrade of the hub is not finished: ",

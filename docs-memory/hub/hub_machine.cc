@@ -29,7 +29,7 @@
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/history.h"
-#include "framework/replica/time_jumps.h"
+#include "lockstep/group.h"
 
 namespace lockstep::docs {
 namespace {
@@ -42,8 +42,7 @@ constexpr int64_t kRetentionMsMax = int64_t{100} * 366 * 24 * 3600 * 1000;
 constexpr Duration kRetentionPause = Milliseconds(250);
 constexpr Duration kRetentionTimeout = Seconds(5);
 constexpr int64_t kRetentionWaitMsMax = 600'000;
-static_assert(Milliseconds(kRetentionWaitMsMax) < replica::kTimeStepMax,
-              "idleness must be no jump");
+static_assert(Milliseconds(kRetentionWaitMsMax) < Group::kTimeStepMax, "idleness must be no jump");
 
 HubReply Refuse(int status, std::string_view code, std::string_view message) {
   WireError error;

@@ -13,42 +13,61 @@
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/history_keeper.h"
-#include "framework/node/machine_upgrade.h"
-#include "framework/recovery/restored_groups.h"
 
 namespace lockstep::docs {
 namespace {
 
-absl::Status FinishHubRestore(GroupId group, bool keeps_tokens, Fiber& fiber,
-                              replica::RestoredGroups& groups) {
-  auto transaction = groups.Rows(group).Begin();
-  SetHubEpoch(groups.cluster().value() >> 1, *transaction);
-  if (keeps_tokens || groups.AgreedVersion(group) < replica::kHistoriesVersion) {
-    groups.Report("tokens that were revoked after the backup work again: revoke them once more");
+absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredState& state) {
+  SetHubEpoch(state.cluster.value() >> 1, state.rows);
+  if (keeps_tokens || state.protocol_version < replica::kHistoriesVersion) {
+    state.report("tokens that were revoked after the backup work again: revoke them once more");
   } else {
-    ASSIGN_OR_RETURN(const int64_t count, SetSuspended(fiber, "", true, *transaction));
+    ASSIGN_OR_RETURN(const int64_t count, SetSuspended(fiber, "", true, state.rows));
     if (count > 0) {
-      groups.Report(absl::StrCat("all tokens (", count,
-                                 ") are suspended, because later revocations are lost: repeat "
-                                 "those, and then run `lockstep docs token --reinstate-all`"));
+      state.report(absl::StrCat("all tokens (", count,
+                                ") are suspended, because later revocations are lost: repeat "
+                                "those, and then run `lockstep docs token --reinstate-all`"));
     }
   }
-  return replica::CommitWaiting(fiber, groups.Rows(group), std::move(transaction));
+  return absl::OkStatus();
 }
+
+class HubModule final : public Module {
+ public:
+  HubModule(const ModuleHost& host, const HubServiceOptions& options)
+      : group_(host.group),
+        environment_(host.environment),
+        page_bytes_(host.large_response_bytes),
+        options_(options) {}
+
+  std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& /*next*/,
+                                               edge::GrpcServer* /*grpc*/) override {
+    return std::make_unique<PageBudget>(
+        std::make_unique<HubService>(group_, environment_, options_), page_bytes_,
+        options_.read_timeout);
+  }
+  void Spawn(fiber::Scope& work) override {
+    work.Spawn("node.upkeep", [this](Fiber& fiber) { group_.RaiseFirstVersion(fiber); });
+  }
+
+ private:
+  const Group group_;
+  runtime::Environment& environment_;
+  const size_t page_bytes_;
+  const HubServiceOptions options_;
+};
 
 }  // namespace
 
-void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service) {
-  options.make_machine = [] { return std::make_unique<HubMachine>(); };
-  const size_t page_bytes = options.client_port.budget.large_bytes_max();
-  options.make_http = [service, page_bytes](replica::GroupClient& client,
-                                            runtime::Environment& environment) {
-    return std::make_unique<PageBudget>(std::make_unique<HubService>(client, environment, service),
-                                        page_bytes, service.read_timeout);
-  };
-  replica::AddFirstMachineUpgrade(options);
-  options.backup.service = kHubServiceName;
-  options.backup.authorize_http =
+void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service,
+                  bool keeps_tokens) {
+  ModuleSpec spec{.start = [service](const ModuleHost& host) { host.Start<HubModule>(service); },
+                  .make_machine = [] { return std::make_unique<HubMachine>(); },
+                  .service = kHubServiceName,
+                  .finish_restore = std::bind_front(FinishHubRestore, keeps_tokens),
+                  .is_http_only = true,
+                  .predates_versions = true};
+  spec.authorize_admin =
       [admin = service.admin_token_hash](
           Fiber&, const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
     if (!admin.empty() && EqualSecrets(TokenHash(TokenOf(request)), admin)) return std::nullopt;
@@ -56,15 +75,7 @@ void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& servic
     refusal.headers.Add("WWW-Authenticate", "Bearer");
     return refusal;
   };
-  options.backup.finish_restore =
-      std::bind_front(FinishHubRestore, options.group, /*keeps_tokens=*/false);
-}
-
-void KeepTokensAtRestore(replica::NodeOptions& options) {
-  options.backup.finish_restore =
-      std::bind_front(FinishHubRestore, options.group, /*keeps_tokens=*/true);
-  // Members that were restored without it have other rows, and must be refused.
-  options.cluster = replica::RestoredCluster(options.cluster, "tokens");
+  AddModule(options, std::move(spec));
 }
 
 }  // namespace lockstep::docs

@@ -46,9 +46,8 @@ PullRequest PulledBySenderOf(const Document& push) {
 
 }  // namespace
 
-HubService::HubService(replica::GroupClient& client, runtime::Environment& environment,
-                       HubServiceOptions options)
-    : client_(client), environment_(environment), options_(std::move(options)) {
+HubService::HubService(Group group, runtime::Environment& environment, HubServiceOptions options)
+    : group_(std::move(group)), environment_(environment), options_(std::move(options)) {
   AddCounters();
   metrics_.AddGroup([this](Fiber& fiber, edge::MetricText& text) { WriteState(fiber, text); });
 }
@@ -147,27 +146,25 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
 }
 
 HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
-  const auto result = client_.Propose(fiber, Encode(call), fiber.now() + options_.push_timeout);
+  const auto result = group_.Propose(fiber, Encode(call), fiber.now() + options_.push_timeout);
   if (!result.ok()) return Unavailable(result.status());
   auto reply = DecodeReply(*result);
   return reply.ok() ? *std::move(reply) : Malformed(reply.status());
 }
 
 HubReply HubService::Ask(Fiber& fiber, HubCall call, Duration extra_time) {
-  const auto time = client_.Ask(fiber, fiber.now() + options_.read_timeout,
-                                [](Fiber&, replica::Replica& one) { return one.ReadTime(); });
+  const auto time = group_.GetTime(fiber, fiber.now() + options_.read_timeout);
   call.now_ms = (time.ok() ? time->clock : environment_.clock.Wall()).ns / 1'000'000;
   if (time.ok()) call.provisional_ms = (time->clock - time->settled) / Milliseconds(1);
   for (bool is_fresh = false;; is_fresh = true) {
     const MonoTime deadline = fiber.now() + options_.read_timeout + extra_time;
-    const auto result =
-        client_.Query(fiber, Encode(call), replica::Consistency::kSerializable, deadline);
+    const auto result = group_.QueryLocally(fiber, Encode(call), deadline);
     if (!result.ok()) return Unavailable(result.status());
     auto reply = DecodeReply(*result);
     if (!reply.ok()) return Malformed(reply.status());
     if (reply->status != 401 || is_fresh) return *std::move(reply);
     // A token that was made just now may not have come here yet.
-    const absl::Status caught_up = client_.CatchUp(fiber, deadline);
+    const absl::Status caught_up = group_.CatchUp(fiber, deadline);
     if (!caught_up.ok()) return Unavailable(caught_up);
   }
 }
@@ -239,7 +236,7 @@ HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request) {
 }
 
 HubReply HubService::AskFreshly(Fiber& fiber, const HubCall& call) {
-  const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+  const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
   if (!caught_up.ok()) return Unavailable(caught_up);
   HubReply reply = Ask(fiber, call);
   if (CodeIn(reply) != "E_BEHIND") return reply;
@@ -249,7 +246,7 @@ HubReply HubService::AskFreshly(Fiber& fiber, const HubCall& call) {
 HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequest& pull) {
   const MonoTime until = fiber.now() + Milliseconds(pull.wait_ms);
   for (;;) {
-    const auto applied = client_.AwaitApplied(fiber, raft::Index(0), until);
+    const auto applied = group_.AwaitApplied(fiber, 0, until);
     HubReply reply = Ask(fiber, call);
     // (A node that has not heard of a restore yet would send everybody back.)
     if (CodeIn(reply) == "E_EPOCH") return AskFreshly(fiber, call);
@@ -257,7 +254,7 @@ HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequ
     if (!waits || !applied.ok()) return reply;
     std::optional<runtime::StageTimer> long_poll(std::in_place, fiber, runtime::Stage::kWait);
     // (Whatever is applied next may be somebody else's.)
-    if (fiber.now() < until && client_.AwaitApplied(fiber, *applied + 1, until).ok()) {
+    if (fiber.now() < until && group_.AwaitApplied(fiber, *applied + 1, until).ok()) {
       fiber.SleepFor(kNewsPause);
       continue;
     }
@@ -274,7 +271,7 @@ HubReply HubService::Read(Fiber& fiber, const edge::HttpRequest& request, std::s
   call.what = what;
   call.token_hash = TokenHash(TokenOf(request));
   call.body = *std::move(envelope);
-  const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+  const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
   if (!caught_up.ok()) return Unavailable(caught_up);
   return Ask(fiber, std::move(call));
 }
@@ -314,7 +311,7 @@ HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) 
   }
   if (request.method == "POST") return Propose(fiber, call);
   if (request.method != "GET") return Fail(405, "E_METHOD", "not with this method");
-  const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+  const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
   return caught_up.ok() ? Ask(fiber, std::move(call)) : Unavailable(caught_up);
 }
 
@@ -336,11 +333,11 @@ HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& req
     const auto all = envelope->Find("all");
     if (token ? all || !token->is(Type::kString) : !all || !all->is(Type::kBool) || !all->boolean())
       return Malformed(ParseError("token", "", "or all: true must be given, but not both"));
-    const absl::Status caught_up = client_.CatchUp(fiber, fiber.now() + options_.read_timeout);
+    const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
     if (!caught_up.ok()) return Unavailable(caught_up);
-    const auto status = client_.Status(fiber, fiber.now() + options_.read_timeout);
+    const auto status = group_.GetState(fiber, fiber.now() + options_.read_timeout);
     if (!status.ok()) return Unavailable(status.status());
-    if (status->agreed_version < replica::kHistoriesVersion)
+    if (status->protocol_version < replica::kHistoriesVersion)
       return Fail(409, "E_UPGRADE",
                   "the upgrade of the hub is not finished: run `lockstep upgrade finish`");
     call.what = request.path() == "/v1/tokens/suspend" ? "suspend" : "reinstate";
@@ -389,17 +386,17 @@ std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& to
 }
 
 HubReply HubService::Ready(Fiber& fiber) {
-  const auto status = client_.Status(fiber, fiber.now() + Seconds(1));
+  const auto status = group_.GetState(fiber, fiber.now() + Seconds(1));
   std::string reason;
   if (!status.ok()) {
     reason = std::string(status.status().message());
   } else if (status->leader == NodeId(0)) {
     reason = "there is no leader";
-  } else if (status->no_space) {
+  } else if (status->is_disk_full) {
     reason = "the disk is full";
   } else if (status->awaits_state) {
     reason = "the state is being fetched from the leader";
-  } else if (status->divergence && !status->divergence->is_serving) {
+  } else if (status->has_diverged) {
     reason = "the state has diverged from the other nodes";
   }
   if (reason.empty()) return {200, Document{{"status", Value("ready")}}};
@@ -471,9 +468,9 @@ void HubService::WriteState(Fiber& fiber, edge::MetricText& text) {
   gauge("sequence", "The last change");
   gauge("lag", "How far the store that has pulled least is behind its scope");
   gauge("verdicts", "Verdicts that stores have not confirmed");
-  const auto status = client_.Status(fiber, fiber.now() + Seconds(1));
+  const auto status = group_.GetState(fiber, fiber.now() + Seconds(1));
   if (!status.ok()) return;
-  text.Gauge("docs_hub_applied_index", "The last entry applied here", status->applied.value());
+  text.Gauge("docs_hub_applied_index", "The last entry applied here", status->applied_index);
   text.Gauge("docs_hub_has_leader", "1 if this node knows a leader", status->leader != NodeId(0));
   text.Gauge("docs_hub_is_leader", "1 if this node leads", status->leader == environment_.node);
 }

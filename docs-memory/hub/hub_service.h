@@ -12,9 +12,9 @@
 #include "docs-memory/hub/write_lanes.h"
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/metric_registry.h"
-#include "framework/node/group_client.h"
 #include "framework/runtime/environment.h"
 #include "lockstep/client_limits.h"
+#include "lockstep/group.h"
 
 namespace lockstep::docs {
 
@@ -43,11 +43,10 @@ struct HubCounters final {
 
 // Authenticates nothing by itself but administrators: tokens travel to the state machine, as
 // hashes. Pulls are answered by this node's state, unless the caller asks for a linear one, and may
-// wait for news. Borrows client and environment. Handlers suspend.
+// wait for news. Borrows the environment. Handlers suspend.
 class HubService final : public edge::HttpHandler {
  public:
-  HubService(replica::GroupClient& client, runtime::Environment& environment,
-             HubServiceOptions options);
+  HubService(Group group, runtime::Environment& environment, HubServiceOptions options);
   HubService(const HubService&) = delete;
   HubService& operator=(const HubService&) = delete;
 
@@ -109,7 +108,7 @@ class HubService final : public edge::HttpHandler {
   HubReply AskClaims(Fiber& fiber, const std::string& token_hash);
   void Count(const HubReply& reply);
 
-  replica::GroupClient& client_;
+  const Group group_;
   runtime::Environment& environment_;
   const HubServiceOptions options_;
   HubCounters counters_;

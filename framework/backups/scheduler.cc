@@ -11,6 +11,7 @@
 #include "framework/edge/http/retry_policy.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::backups {
@@ -80,9 +81,10 @@ absl::Status Scheduler::Check(const std::string& name, const std::string& settin
                                        "' already: choose another name");
 }
 
-const Scheduler::States& Scheduler::Refresh(const replica::BackupOptions& service) {
+const Scheduler::States& Scheduler::Refresh(const replica::GroupClient& node) {
   std::map<std::string, std::string> wanted = options_.schedules;
-  if (service.stored_schedules) wanted.merge(service.stored_schedules());
+  if (auto stored = replica::GroupModules::OfNode(node).manager().StoredSchedules())
+    wanted.merge(*stored);
   std::erase_if(states_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   for (const auto& [name, settings] : wanted) {
     std::shared_ptr<ScheduleState>& state = states_[name];
@@ -98,12 +100,15 @@ const Scheduler::States& Scheduler::Refresh(const replica::BackupOptions& servic
 
 void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
                     replica::ShardDirectory& directory, const replica::NodeOptions& options) {
-  if (options_.schedules.empty() && !options.backup.stored_schedules) return;
+  const replica::GroupClient node(environment, directory, options.group);
+  if (options_.schedules.empty() &&
+      !replica::GroupModules::OfNode(node).manager().StoredSchedules())
+    return;
   const auto serve = [&](Fiber& own, const std::set<std::string>& urls) {
-    Host host{environment, directory, options, {environment, directory, options.group}};
+    Host host{environment, directory, options, node};
     for (;; own.SleepFor(kSchedulePollPause)) {
       // A copy, because the schedules can change during an attempt.
-      for (const auto& [name, state] : States(Refresh(options.backup))) {
+      for (const auto& [name, state] : States(Refresh(node))) {
         if (urls.contains(state->url)) Attempt(own, host, name, *state);
       }
     }
@@ -166,7 +171,7 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
     archive.AbortUploads(fiber, [](WallTime) { return true; }).IgnoreError();
   RETURN_IF_ERROR(added);
   // This node may have started with an outdated schedule that keeps fewer backups.
-  const auto current = Refresh(host.options.backup).find(name);
+  const auto current = Refresh(host.group).find(name);
   if (current != states_.end() && current->second.get() == &state)
     cleaned.Update(archive.Prune(fiber, state.schedule.keep));
   NoteArchive(fiber, *target, archive, state);

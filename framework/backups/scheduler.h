@@ -64,7 +64,7 @@ class Scheduler final : public replica::BackupScheduler {
   void WriteMetrics(edge::MetricText& text) const override;
 
   // Reads the stored schedules again. Does not suspend.
-  const States& Refresh(const replica::BackupOptions& service);
+  const States& Refresh(const replica::GroupClient& node);
   const SchedulerOptions& options() const { return options_; }
 
  private:

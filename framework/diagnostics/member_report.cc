@@ -11,6 +11,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/backup/history_calls.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 
@@ -67,10 +68,10 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   const machine::History history =
       replica::HistoryOf(fiber, group, deadline).value_or(machine::History());
   const auto space = environment.disk.FreeSpace(fiber);
-  const auto alarms =
-      options.alarms ? options.alarms(fiber, group, environment) : std::vector<std::string>();
+  replica::GroupModules& modules = replica::GroupModules::OfNode(group);
+  const std::vector<std::string> alarms = modules.Alarms(fiber);
   const replica::RivalWatch* const rivals = group.local().rivals;
-  return boost::json::object{
+  boost::json::object report{
       {"member", ShownId(environment.node)},
       {"name", AsUtf8(options.name)},
       {"leader", ShownId(status.leader)},
@@ -91,10 +92,11 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
        status.no_space || (space.ok() && space->free_bytes < options.disk_reserve_bytes)},
       {"disk_free_bytes", space.ok() ? space->free_bytes : 0},
       {"disk_reserve_bytes", options.disk_reserve_bytes},
-      {"type_mismatch", options.type_mismatch ? AsUtf8(options.type_mismatch(fiber, group)) : ""},
       {"alarms", boost::json::array(alarms.begin(), alarms.end())},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
+  for (const auto& [name, finding] : modules.Findings(fiber)) report.emplace(name, AsUtf8(finding));
+  return report;
 }
 
 }  // namespace lockstep::diagnostics

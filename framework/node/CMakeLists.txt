@@ -3,7 +3,7 @@ lockstep_library(node
     client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc node.cc node_networks.cc node_options.cc
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
-    admin_service.cc machine_upgrade.cc
+    admin_service.cc modules/callback_adapter.cc modules/group.cc modules/group_modules.cc modules/module.cc
     config/initial_cluster.cc config/node_config.cc config/node_settings.cc config/setting.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
@@ -20,7 +20,7 @@ lockstep_library(node
     node_options.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     backup/pins.h backup/history_calls.h backup/placed_backup.h
-    admin_service.h machine_upgrade.h
+    admin_service.h modules/callback_adapter.h modules/group_manager.h modules/group_modules.h
     config/initial_cluster.h config/node_config.h config/node_settings.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
     directory/start_records.h directory/twin_file.h

@@ -15,6 +15,7 @@
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/group_service.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/log_level.h"
@@ -39,35 +40,39 @@ absl::StatusOr<uint64_t> AdminArgument(std::string_view request) {
   return absl::InvalidArgumentError("the request is malformed");
 }
 
-class AdminMethods final {
+class AdminModule final : public Module {
  public:
-  AdminMethods(const NodeOptions& options, ClusterId cluster, GroupClient& client,
-               runtime::Environment& environment)
-      : options_(options), cluster_(cluster), client_(client), environment_(environment) {}
+  AdminModule(const ModuleHost& host, const NodeOptions& options, ClusterId cluster)
+      : options_(options),
+        cluster_(cluster),
+        client_(host.group.client()),
+        environment_(host.environment) {}
 
-  // The handlers own copies of this object.
-  void AddTo(edge::GrpcRegistry& registry) const {
+  void AddMethods(edge::GrpcRegistry& registry) override {
     if (options_.diagnose) AddDiagnose(registry);
     AddCheckMember(registry);
-    Add(registry, kStatusMethod, &AdminMethods::Status);
-    Add(registry, kMemberListMethod, &AdminMethods::ListMembers);
-    Add(registry, kMoveLeaderMethod, &AdminMethods::MoveLeader);
-    Add(registry, kAcceptClockMethod, &AdminMethods::AcceptClock);
-    Add(registry, kReleaseOutboxMethod, &AdminMethods::Release);
+    Add(registry, kStatusMethod, &AdminModule::Status);
+    Add(registry, kMemberListMethod, &AdminModule::ListMembers);
+    Add(registry, kMoveLeaderMethod, &AdminModule::MoveLeader);
+    Add(registry, kAcceptClockMethod, &AdminModule::AcceptClock);
+    Add(registry, kReleaseOutboxMethod, &AdminModule::Release);
     if (options_.telemetry == nullptr || !options_.telemetry->log_level) return;
     registry.AddUnary(kLogLevelMethod,
                       telemetry::LogLevelHandler(*options_.telemetry, environment_.trace));
   }
+  void GuardMethods(edge::GrpcRegistry& registry) override;
+  std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& next,
+                                               edge::GrpcServer* grpc) override;
 
  private:
-  using Method = absl::Status (AdminMethods::*)(Fiber&, uint64_t argument, MonoTime deadline,
-                                                AdminMessage& response) const;
+  using Method = absl::Status (AdminModule::*)(Fiber&, uint64_t argument, MonoTime deadline,
+                                               AdminMessage& response) const;
 
   void Add(edge::GrpcRegistry& registry, const char* name, Method method) const {
-    registry.AddUnary(name, [self = *this, method](Fiber& fiber, const edge::GrpcRequest& request,
-                                                   std::string* bytes) {
-      return edge::GrpcStatus::Of(self.Run(fiber, method, request, *bytes));
-    });
+    registry.AddUnary(
+        name, [this, method](Fiber& fiber, const edge::GrpcRequest& request, std::string* bytes) {
+          return edge::GrpcStatus::Of(Run(fiber, method, request, *bytes));
+        });
   }
 
   void AddCheckMember(edge::GrpcRegistry& registry) const {
@@ -86,12 +91,10 @@ class AdminMethods final {
 
   void AddDiagnose(edge::GrpcRegistry& registry) const {
     registry.AddUnary(
-        kDiagnoseMethod,
-        [self = *this](Fiber& fiber, const edge::GrpcRequest& request, std::string* json) {
+        kDiagnoseMethod, [this](Fiber& fiber, const edge::GrpcRequest& request, std::string* json) {
           if (!request.message.empty())
             return edge::GrpcStatus(edge::GrpcCode::kInvalidArgument, "the request must be empty");
-          const auto answer =
-              self.options_.diagnose(fiber, self.client_, self.environment_, self.options_);
+          const auto answer = options_.diagnose(fiber, client_, environment_, options_);
           *json = answer.value_or("");
           return edge::GrpcStatus::Of(answer.status());
         });
@@ -143,8 +146,7 @@ class AdminMethods final {
     if (status.awaits_state) errors.emplace_back("this member is fetching the leader's state");
     if (status.abstains) errors.emplace_back("this member lost log entries and cannot vote yet");
     if (status.no_space) errors.emplace_back("this member's disk is full");
-    if (!options_.alarms) return errors;
-    for (const std::string& alarm : options_.alarms(fiber, client_, environment_)) {
+    for (const std::string& alarm : GroupModules::OfNode(client_).Alarms(fiber)) {
       errors.push_back("alarm:" + alarm);
     }
     return errors;
@@ -190,13 +192,13 @@ class AdminMethods final {
 class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseRoom {
  public:
   AdminHttpHandler(const BackupOptions& options, edge::GrpcRegistry methods,
-                   std::unique_ptr<edge::HttpHandler> service)
-      : options_(options), methods_(std::move(methods)), service_(std::move(service)) {}
+                   edge::HttpHandler& service)
+      : options_(options), methods_(std::move(methods)), service_(service) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     if (request.method != "POST" || !IsUnaryAdminMethod(request.target) ||
         methods_.Find(request.target) == nullptr) {
-      return service_->Handle(fiber, request);
+      return service_.Handle(fiber, request);
     }
     edge::HttpResponse response;
     edge::GrpcStatus status(edge::GrpcCode::kUnauthenticated,
@@ -213,7 +215,7 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
   }
 
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
-    return service_->Refuse(refusal);
+    return service_.Refuse(refusal);
   }
 
  private:
@@ -231,12 +233,12 @@ class AdminHttpHandler final : public edge::HttpHandler, private edge::ResponseR
 
   const BackupOptions& options_;
   const edge::GrpcRegistry methods_;
-  const std::unique_ptr<edge::HttpHandler> service_;
+  edge::HttpHandler& service_;
 };
 
 // A client that may change the members can already list them and unseat the leader. But a service
 // that guards methods one by one may not know these.
-void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
+void AdminModule::GuardMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
   for (const char* const method :
        {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod,
@@ -250,29 +252,23 @@ void RefuseUnguardedAdminMethods(edge::GrpcRegistry& registry) {
   }
 }
 
+std::unique_ptr<edge::HttpHandler> AdminModule::ServeHttp(edge::HttpHandler& next,
+                                                          edge::GrpcServer* grpc) {
+  if (grpc != nullptr || !options_.backup.authorize_http) return nullptr;
+  edge::GrpcRegistry methods;
+  AddGroupService(methods, client_, environment_.random);
+  AddMethods(methods);
+  return std::make_unique<AdminHttpHandler>(options_.backup, std::move(methods), next);
+}
+
 }  // namespace
 
 bool IsUnaryAdminMethod(std::string_view method) {
   return std::ranges::any_of(kUnaryAdminMethods, [&](const char* one) { return method == one; });
 }
 
-void AddAdminService(const NodeOptions& options, ClusterId cluster, GroupOptions& first) {
-  first.add_services = [&options, cluster, add = std::move(first.add_services)](
-                           edge::GrpcRegistry& registry, GroupClient& client,
-                           runtime::Environment& environment) {
-    AdminMethods(options, cluster, client, environment).AddTo(registry);
-    if (add) add(registry, client, environment);
-    RefuseUnguardedAdminMethods(registry);
-  };
-  if (!first.make_http || !options.backup.authorize_http) return;
-  first.make_http = [&options, cluster, make = std::move(first.make_http)](
-                        GroupClient& client, runtime::Environment& environment) {
-    edge::GrpcRegistry methods;
-    AddGroupService(methods, client, environment.random);
-    AdminMethods(options, cluster, client, environment).AddTo(methods);
-    return std::make_unique<AdminHttpHandler>(options.backup, std::move(methods),
-                                              make(client, environment));
-  };
+void StartAdminModule(const ModuleHost& host, const NodeOptions& options, ClusterId cluster) {
+  host.Start<AdminModule>(options, cluster);
 }
 
 }  // namespace lockstep::replica

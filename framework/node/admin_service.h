@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "framework/node/node_options.h"
+#include "lockstep/module.h"
 
 namespace lockstep::replica {
 
@@ -36,13 +37,13 @@ bool IsUnaryAdminMethod(std::string_view method);
 // Stands for an empty BackupOptions::service.
 inline constexpr char kUnnamedService[] = "other";
 
-// Adds Status, MemberList and MoveLeader to `first`. If the service guards ChangeMembers and not
-// these, they are refused. `options` must outlive the client port.
+// Serves Status, MemberList and MoveLeader. If the later modules guard ChangeMembers and not these,
+// they are refused. Borrows `options`.
 //
-// A service with `make_http` and BackupOptions::authorize_http gets kUnaryAdminMethods as POST
+// A service without gRPC that has BackupOptions::authorize_http gets kUnaryAdminMethods as POST
 // requests to the same paths. The bodies are the messages. The response has the header grpc-status;
 // if that is not 0, its body is the error message.
-void AddAdminService(const NodeOptions& options, ClusterId cluster, GroupOptions& first);
+void StartAdminModule(const ModuleHost& host, const NodeOptions& options, ClusterId cluster);
 
 }  // namespace lockstep::replica
 

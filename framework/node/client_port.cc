@@ -6,6 +6,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_health.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/threads/port_dispatcher.h"
 #include "framework/telemetry/request_monitor.h"
 
@@ -20,29 +21,35 @@ constexpr Duration kShardsPause = Milliseconds(50);
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory,
                        const GroupOptions& options, edge::HttpHandler& pages, PortBudget budget)
     : environment_(environment),
-      client_(environment, directory, options.group),
-      monitor_(directory.slot(environment.shard).monitor),
-      threads_(directory.slot(environment.shard).client_threads),
+      own_modules_(std::make_unique<GroupModules>(environment, directory, options, nullptr)),
+      modules_(*own_modules_),
       budget_(std::move(budget)) {
-  MakeServers(options, pages);
+  MakeServers(pages);
 }
 
 ClientPort::ClientPort(runtime::Environment& environment, ShardDirectory& directory, GroupId group,
                        const NodeOptions& options)
     : environment_(environment),
-      client_(environment, directory, group),
-      monitor_(directory.slot(environment.shard).monitor),
-      threads_(directory.slot(environment.shard).client_threads) {
-  MakeServers(GroupLikeFirst(options, group), no_pages_);
+      own_modules_(std::make_unique<GroupModules>(environment, directory,
+                                                  GroupLikeFirst(options, group), nullptr)),
+      modules_(*own_modules_) {
+  MakeServers(no_pages_);
+}
+
+ClientPort::ClientPort(runtime::Environment& environment, GroupModules& modules,
+                       edge::HttpHandler& pages, PortBudget budget)
+    : environment_(environment), modules_(modules), budget_(std::move(budget)) {
+  MakeServers(pages);
 }
 
 ClientPort::~ClientPort() = default;
 
-void ClientPort::MakeServers(const GroupOptions& options, edge::HttpHandler& pages) {
-  if (options.make_http) {
-    http_handler_ = options.make_http(client_, environment_);
-    if (monitor_ != nullptr)
-      http_handler_ = monitor_->Observe(options.group, std::move(http_handler_));
+void ClientPort::MakeServers(edge::HttpHandler& pages) {
+  const GroupOptions& options = modules_.options();
+  if (IsHttpOnly(options)) {
+    http_handler_ = modules_.MakeHttp(no_pages_, nullptr);
+    if (auto* const monitor = modules_.client().local().monitor)
+      http_handler_ = monitor->Observe(options.group, std::move(http_handler_));
     http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace,
                                                *http_handler_, options.http_port);
   } else {
@@ -51,30 +58,30 @@ void ClientPort::MakeServers(const GroupOptions& options, edge::HttpHandler& pag
 }
 
 void ClientPort::MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& pages) {
-  AddGroupService(registry_, client_, environment_.random);
+  const ShardDirectory::Slot& slot = modules_.client().local();
+  AddGroupService(registry_, modules_.client(), environment_.random);
   edge::AddHealthService(registry_, [](absl::string_view service) {
     return service.empty() ? edge::GrpcHealth::kServing : edge::GrpcHealth::kServiceUnknown;
   });
-  if (options.add_services) options.add_services(registry_, client_, environment_);
+  modules_.AddMethods(registry_);
   std::optional<PortPlan> plan;
-  if (threads_ != nullptr) plan = PlanPort(options, registry_);
-  if (monitor_ != nullptr) monitor_->Observe(options.group, registry_);
+  if (slot.client_threads != nullptr) plan = PlanPort(options, registry_);
+  if (slot.monitor != nullptr) slot.monitor->Observe(options.group, registry_);
   if (options.measures_calls) registry_.MeasureTimes();
   server_ = std::make_unique<edge::GrpcServer>(environment_.scheduler, environment_.trace,
                                                registry_, options.client_port);
-  if (options.make_http_beside) http_handler_ = options.make_http_beside(*server_, pages);
-  edge::HttpHandler& http = http_handler_ ? *http_handler_ : pages;
-  registry_.SetHttp(http);
-  http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace, http,
-                                             options.http_port);
+  http_handler_ = modules_.MakeHttp(pages, server_.get());
+  registry_.SetHttp(*http_handler_);
+  http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace,
+                                             *http_handler_, options.http_port);
   shared_ = std::make_unique<edge::SharedPort>(
       environment_.scheduler, environment_.trace, *server_, *http_,
       edge::SharedPortOptions{.connections_max = options.client_port.connections_max,
                               .greeting_timeout = options.client_port.preface_timeout});
   if (!plan) return budget_.Bind(server_->budget(), 1);
   plan->budget = budget_;
-  dispatcher_ = std::make_unique<PortDispatcher>(environment_, *threads_, *std::move(plan),
-                                                 *server_, *shared_);
+  dispatcher_ = std::make_unique<PortDispatcher>(environment_, *slot.client_threads,
+                                                 *std::move(plan), *server_, *shared_);
 }
 
 absl::Status ClientPort::Listen(runtime::Network& network,
@@ -94,7 +101,7 @@ void ClientPort::Spawn(fiber::Scope& accepting) {
   for (auto& listener : listeners_) {
     accepting.Spawn("node.serve", [this, &listener](Fiber& serving) {
       // What a client asks of a shard that is not there yet would be lost.
-      while (!client_.Storage(serving, serving.now() + kShardsPause).ok()) {
+      while (!modules_.client().Storage(serving, serving.now() + kShardsPause).ok()) {
       }
       if (shared_ != nullptr) return shared_->Serve(serving, *listener);
       http_->Serve(serving, *listener);

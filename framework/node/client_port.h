@@ -46,13 +46,17 @@ class ClientPort final {
   void Shutdown(Fiber& fiber, MonoTime until);
 
  private:
-  void MakeServers(const GroupOptions& options, edge::HttpHandler& pages);
+  friend class GroupModules;
+
+  ClientPort(runtime::Environment& environment, GroupModules& modules, edge::HttpHandler& pages,
+             PortBudget budget);
+
+  void MakeServers(edge::HttpHandler& pages);
   void MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& pages);
 
   runtime::Environment& environment_;
-  GroupClient client_;
-  telemetry::RequestMonitor* const monitor_;  // may be null
-  ClientThreads* const threads_;              // may be null
+  std::unique_ptr<GroupModules> own_modules_;  // null in a node, which owns them
+  GroupModules& modules_;
   const PortBudget budget_;
   edge::GrpcRegistry registry_;
   edge::HttpRegistry no_pages_;

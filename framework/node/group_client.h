@@ -29,6 +29,7 @@ class RequestMonitor;
 namespace lockstep::replica {
 
 class ClientThreads;
+class GroupModules;
 class MemberSafety;
 class RivalWatch;
 class ViewLender;
@@ -76,6 +77,9 @@ class ShardDirectory final {
   }
 
  private:
+  friend class GroupModules;
+
+  GroupModules* modules_ = nullptr;  // of the first group; only shard 0 uses it
   std::vector<Slot> slots_;
   std::vector<StorageCounts> storage_;
 };
@@ -188,6 +192,8 @@ class GroupClient {
   virtual absl::Status CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline);
 
  private:
+  friend class GroupModules;
+
   // A question on its way to another shard and back. That shard writes the results before it posts
   // the errand back, and the asker reads them only after that.
   struct Errand {

@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/node/client_port.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/mutants.h"
 
@@ -128,26 +129,22 @@ absl::Status HostedGroups::Serve(Fiber& fiber, const NodeOptions& options) {
     changed_.WakeAll();
   };
   runtime::Environment& environment = networks_.environment();
-  GroupClient client(environment, directory_, options.group);
-  NodeMetrics pages(client, environment, options);
+  GroupModules modules(environment, directory_, GroupLikeFirst(options, options.group), &options);
+  NodeMetrics pages(modules.client(), environment, options);
   pages.AddConnections(networks_.connections());
-  if (options.add_pages) options.add_pages(pages, client, environment);
-  ClientPort port(environment, directory_, GroupLikeFirst(options, options.group), pages,
-                  port_budget_.ForFurtherPort());
-  pages.metrics().AddGroup(std::bind_front(&ClientPort::CollectMetrics, &port));
-  pages.AddService(port.calls());
-  RETURN_IF_ERROR(port.Listen(networks_.clients(), options.client_listen));
-  RETURN_IF_ERROR(port.Listen(networks_.plain(), options.client_listen_plain));
+  modules.AddPages(pages);
+  const std::unique_ptr<ClientPort> port = modules.MakePort(pages, port_budget_.ForFurtherPort());
+  pages.metrics().AddGroup(std::bind_front(&ClientPort::CollectMetrics, port.get()));
+  modules.AddMetrics(*port);
+  RETURN_IF_ERROR(port->Listen(networks_.clients(), options.client_listen));
+  RETURN_IF_ERROR(port->Listen(networks_.plain(), options.client_listen_plain));
   fiber::Scope work(environment.scheduler);
-  port.Spawn(work);
-  if (options.upkeep) {
-    work.Spawn("node.upkeep",
-               [&](Fiber& keeping) { options.upkeep(keeping, client, environment); });
-  }
+  port->Spawn(work);
+  modules.Spawn(work);
   while (!stop_until_) changed_.Wait(fiber);
   work.Cancel();
-  port.StopListening();
-  port.Shutdown(fiber, *stop_until_);
+  port->StopListening();
+  port->Shutdown(fiber, *stop_until_);
   return absl::OkStatus();
 }
 

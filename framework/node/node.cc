@@ -1,6 +1,7 @@
 #include "framework/node/node.h"
 
 #include <algorithm>
+#include <list>
 #include <optional>
 #include <utility>
 
@@ -16,6 +17,7 @@
 #include "framework/node/config/initial_cluster.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/hosted_groups.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/node_networks.h"
 #include "framework/node/safety/member_safety.h"
@@ -66,10 +68,8 @@ class NodeShard final {
 
   absl::Status Open(Fiber& fiber) {
     ASSIGN_OR_RETURN(groups_, GroupsOf(options_));
-    AddBackupService(options_, directory_, groups_.front());
     const std::string directory = ShardPath(environment_.shard);
     ASSIGN_OR_RETURN(identity_, Claim(fiber, directory));
-    AddAdminService(options_, identity_.cluster, groups_.front());
     absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
         options_.open_store(fiber, environment_, directory);
     if (!store.ok()) {
@@ -83,14 +83,15 @@ class NodeShard final {
     hosted_ = std::make_unique<HostedGroups>(networks_, directory_, options_, *shard_);
     RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
+    StartModules();
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
     metrics_->AddConnections(networks_.connections());
     AddTelemetry();
     AddReadyChecks();
-    if (options_.add_pages) options_.add_pages(*metrics_, client_, environment_);
+    modules_.front().AddPages(*metrics_);
     RETURN_IF_ERROR(ListenForMetrics());
     RETURN_IF_ERROR(Listen());
-    metrics_->AddService(client_ports_.front()->calls());
+    modules_.front().AddMetrics(*client_ports_.front());
     return absl::OkStatus();
   }
 
@@ -134,24 +135,14 @@ class NodeShard final {
         WatchReserve(watching, environment_, options_.disk_reserve_bytes);
       });
     }
-    for (const GroupOptions& one : groups_) {
-      if (environment_.shard != ShardId(0) || !one.upkeep) continue;
-      scope.Spawn("node.upkeep", [this, &one](Fiber& keeping) {
-        GroupClient client(environment_, directory_, one.group);
-        one.upkeep(keeping, client, environment_);
-      });
-    }
+    for (GroupModules& modules : modules_) modules.Spawn(scope);
     if (options_.describe_hosted) {
       scope.Spawn("node.open_groups", [&](Fiber& opening) {
         ended = hosted_->OpenWanted(opening);
         over.Set();
       });
     }
-    if (environment_.shard == ShardId(0) && options_.host_groups) {
-      scope.Spawn("node.host_groups", [this](Fiber& hosting) {
-        options_.host_groups(hosting, *hosted_, client_, environment_);
-      });
-    }
+    if (environment_.shard == ShardId(0)) modules_.front().manager().SpawnHosting(scope, *hosted_);
     if (environment_.shard == ShardId(0) && options_.backup.scheduler) {
       scope.Spawn("node.backups", [this](Fiber& own) { RunBackupSchedules(own); });
     }
@@ -334,7 +325,7 @@ class NodeShard final {
     if (is_first) replica.initial_machine_version = UINT32_MAX;
     if (options_.initial_machine_version > 0)
       replica.initial_machine_version = options_.initial_machine_version;
-    replica.keeps_removed = options_.host_groups != nullptr;
+    replica.keeps_removed = ManagesGroups(options_);
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
     ASSIGN_OR_RETURN(Replica* const opened, shard_->AddGroup(fiber, replica, group.make_machine()));
     if (group.on_event) opened->SetSubscriber(group.on_event);
@@ -350,13 +341,25 @@ class NodeShard final {
     options_.backup.scheduler->Run(fiber, unencrypted, directory_, options_);
   }
 
+  void StartModules() {
+    const auto own = std::make_shared<ModuleSpec>();
+    own->start = [this](const ModuleHost& host) {
+      StartAdminModule(host, options_, identity_.cluster);
+      StartBackupModule(host, options_, directory_);
+    };
+    // In front, where they see which of their methods the service has left without a guard.
+    groups_.front().modules.insert(groups_.front().modules.begin(), own);
+    for (const GroupOptions& one : groups_)
+      modules_.emplace_back(environment_, directory_, one, modules_.empty() ? &options_ : nullptr);
+  }
+
   absl::Status Listen() {
-    for (const GroupOptions& one : groups_) {
-      const bool is_first = &one == &groups_.front();
+    for (GroupModules& modules : modules_) {
+      const GroupOptions& one = modules.options();
+      const bool is_first = one.group == options_.group;
       if (!is_first && one.client_listen.empty() && one.client_listen_plain.empty()) continue;
       client_ports_.push_back(
-          std::make_unique<ClientPort>(environment_, directory_, one, *metrics_,
-                                       is_first ? hosted_->port_budget() : PortBudget()));
+          modules.MakePort(*metrics_, is_first ? hosted_->port_budget() : PortBudget()));
       RETURN_IF_ERROR(client_ports_.back()->Listen(networks_.clients(), one.client_listen));
       RETURN_IF_ERROR(client_ports_.back()->Listen(networks_.plain(), one.client_listen_plain));
     }
@@ -455,6 +458,7 @@ class NodeShard final {
   std::unique_ptr<Shard> shard_;
   std::unique_ptr<HostedGroups> hosted_;
   fiber::Scope* accepting_ = nullptr;  // on the stack of Run
+  std::list<GroupModules> modules_;    // of each of groups_; only on shard 0
   std::unique_ptr<NodeMetrics> metrics_;
   std::vector<std::unique_ptr<ClientPort>> client_ports_;
   std::vector<std::unique_ptr<runtime::Listener>> metrics_listeners_;

@@ -39,6 +39,7 @@ GroupOptions GroupLikeFirst(const NodeOptions& options, GroupId id) {
   group.make_http = options.make_http;
   group.http_port = options.http_port;
   group.on_event = options.on_event;
+  group.modules = options.modules;
   LiftPortLimits(options, group);
   return group;
 }

@@ -31,13 +31,15 @@
 #include "framework/replica/replica.h"
 #include "framework/runtime/environment.h"
 
+namespace lockstep {
+struct ModuleSpec;
+}
+
 namespace lockstep::telemetry {
 struct Options;
 }
 
 namespace lockstep::replica {
-
-struct GroupPlan;
 
 // Opens the shard's store below `directory` of the shard's disk. May suspend.
 using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<machine::OrderedStore>>(
@@ -79,6 +81,8 @@ struct GroupOptions {
   // thread of the group's shard. Must not suspend. After a restart it hears again what is applied
   // again, and it hears nothing of entries that came as a snapshot.
   std::function<void(raft::Index, const std::string& event)> on_event;
+  // AddModule (lockstep/module.h) fills those of the first group.
+  std::vector<std::shared_ptr<const ModuleSpec>> modules{};
 };
 
 // The default of NodeOptions::log.
@@ -89,6 +93,8 @@ LogOptions NodeLogOptions();
 // Programs fill it with designated initializers, which reach no field of a base class and depend on
 // the order. So it has no base class, and a new field goes to the end. A comment that names a
 // struct says where the field is documented; those of GroupOptions describe the first group.
+// The callbacks for methods, pages, metrics, alarms and upkeep are for released programs. New code
+// adds a Module.
 struct NodeOptions final {
   ClusterId cluster;  // a restored data directory has an id that is derived from it
   // Whom the cluster begins with: every member's peer addresses, one per shard, and its name, if it
@@ -195,16 +201,12 @@ struct NodeOptions final {
   // Like `metrics_listen`, with `metrics_tls` or else with `client_tls`.
   std::vector<runtime::Address> metrics_listen_tls{};
   std::optional<NodeTls> metrics_tls{};
-  // For `lockstep doctor`: how the program's types differ from the stored ones, or "". May suspend.
-  std::function<std::string(Fiber&, GroupClient&)> type_mismatch{};
-  // Appends all hosted groups of the cluster, for a census (safety/census.h). Runs on shard 0, and
-  // may suspend. Null: they are those of this node.
-  std::function<absl::Status(Fiber&, MonoTime deadline, std::vector<GroupPlan>&)> list_hosted{};
   // With --initial-cluster-state auto, the first peer address of each node of --initial-cluster.
   // Unless it is empty, the node watches for a second cluster (safety/rival_watch.h).
   std::vector<runtime::Address> bootstrap_peers{};
   // No outcomes are recorded while `divergence_check_interval` is 0.
   ReplayOptions replay{};
+  decltype(GroupOptions::modules) modules{};
 };
 
 // A group with that id, and otherwise the options of the node's first group.

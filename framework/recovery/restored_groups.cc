@@ -15,6 +15,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/row_segments.h"
 #include "framework/wire/codec.h"
+#include "lockstep/module.h"
 
 namespace lockstep::replica {
 namespace {
@@ -77,6 +78,14 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
   }
   const auto& finish = parts.options.backup.finish_restore;
   if (finish) RETURN_IF_ERROR(finish(fiber, restored));
+  for (const auto& spec : parts.options.modules) {
+    if (!spec->finish_restore) continue;
+    Group& first = restored.groups_.at(parts.options.group);
+    auto rows = first.rows->Begin();
+    RETURN_IF_ERROR(spec->finish_restore(
+        fiber, {*rows, parts.cluster, first.seed.agreed_version, parts.report}));
+    RETURN_IF_ERROR(CommitWaiting(fiber, *first.rows, std::move(rows)));
+  }
   std::vector<GroupSeed> seeds;
   for (auto& [id, group] : restored.groups_) {
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));

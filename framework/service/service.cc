@@ -13,6 +13,7 @@
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
 #include "framework/service/typed_port.h"
+#include "lockstep/module.h"
 
 namespace lockstep {
 namespace {
@@ -33,22 +34,6 @@ void GuardPlainMethods(const Service& service, edge::GrpcRegistry& registry) {
   }
 }
 
-// Messages that are queued before the history has begun have keys that other clusters use too.
-void BeginHistoryEarly(replica::NodeOptions& options) {
-  if (options.protocol_version_max < replica::kHistoriesVersion) return;
-  if (options.is_new_cluster) {
-    options.assumed_protocol_version = replica::kHistoriesVersion;
-    return;
-  }
-  options.upkeep = [other = std::move(options.upkeep)](Fiber& fiber, replica::GroupClient& group,
-                                                       runtime::Environment& environment) {
-    fiber::Scope scope(fiber.scheduler());
-    scope.Spawn("service.history", [&](Fiber& own) { replica::BeginRestoredHistory(own, group); });
-    if (other) other(fiber, group, environment);
-    fiber::Event().Wait(fiber);
-  };
-}
-
 // A path is that of the gRPC method.
 gateway::Api JsonApiOf(service::Handlers handlers) {
   const auto method_at =
@@ -63,13 +48,6 @@ gateway::Api JsonApiOf(service::Handlers handlers) {
         service::AuthorizeCall(handlers.service(), request, method, is_query));
   };
   return {{.descriptors = "", .uses_linked_types = true}, method_at, authorize};
-}
-
-std::string TypeMismatchOf(Fiber& fiber, replica::GroupClient& client) {
-  return client
-      .Query(fiber, internal::EncodeRequest(service::kMismatchQuery, ""),
-             replica::Consistency::kSerializable, fiber.now() + replica::kLocalTimeout)
-      .value_or("");
 }
 
 // Any web page can make a browser post to a port on localhost. Browsers send Origin with every POST
@@ -91,6 +69,49 @@ class GatewayForPrograms final : public edge::HttpHandler {
 
  private:
   gateway::Gateway gateway_;
+};
+
+class PlainServiceModule final : public Module {
+ public:
+  PlainServiceModule(const ModuleHost& /*host*/, const Service& service) : service_(service) {}
+
+  void GuardMethods(edge::GrpcRegistry& methods) override { GuardPlainMethods(service_, methods); }
+
+ private:
+  const Service& service_;
+};
+
+class TypedServiceModule final : public Module {
+ public:
+  TypedServiceModule(const ModuleHost& host, service::Handlers handlers, bool is_new_cluster,
+                     bool begins_history)
+      : group_(host.group),
+        environment_(host.environment),
+        handlers_(handlers),
+        is_new_cluster_(is_new_cluster),
+        begins_history_(begins_history) {}
+
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddFinding("type_mismatch", [this](Fiber& fiber) {
+      const std::string query = internal::EncodeRequest(service::kMismatchQuery, "");
+      return group_.QueryLocally(fiber, query, fiber.now() + replica::kLocalTimeout).value_or("");
+    });
+  }
+  void AddMethods(edge::GrpcRegistry& methods) override {
+    service::AddTypedMethods(handlers_, is_new_cluster_, methods, group_.client(), environment_);
+  }
+  void Spawn(fiber::Scope& work) override {
+    if (!begins_history_ || is_new_cluster_) return;
+    work.Spawn("service.history",
+               [this](Fiber& own) { replica::BeginRestoredHistory(own, group_.client()); });
+  }
+
+ private:
+  const Group group_;
+  runtime::Environment& environment_;
+  const service::Handlers handlers_;
+  const bool is_new_cluster_;
+  const bool begins_history_;
 };
 
 }  // namespace
@@ -133,18 +154,23 @@ void Service::Register(Kind kind, std::string_view name, Since since, Handler ha
 void Service::Configure(replica::NodeOptions& options) const {
   // A new cluster must serve its clients before its last member has started.
   options.assumed_protocol_version = wire::kKeyedCommandsVersion;
+  // Released programs wrap this callback, and call it without a check.
+  options.add_services = [](auto&...) {};
   if (make_machine_) {
-    options.make_machine = make_machine_;
-    options.add_services = [this](edge::GrpcRegistry& registry, replica::GroupClient&,
-                                  runtime::Environment&) { GuardPlainMethods(*this, registry); };
-    return;
+    const auto start = [this](const ModuleHost& host) { host.Start<PlainServiceModule>(*this); };
+    return AddModule(options, {start, make_machine_});
   }
   const service::Handlers handlers(*this);
-  if (!handlers.all(Kind::kOutbox).empty()) BeginHistoryEarly(options);
-  options.make_machine = std::bind_front(service::MakeTypedMachine, handlers);
-  options.add_services =
-      std::bind_front(service::AddTypedMethods, handlers, options.is_new_cluster);
-  options.type_mismatch = TypeMismatchOf;
+  // Messages that are queued before the history has begun have keys that other clusters use too.
+  const bool begins_history = !handlers.all(Kind::kOutbox).empty() &&
+                              options.protocol_version_max >= replica::kHistoriesVersion;
+  if (begins_history && options.is_new_cluster)
+    options.assumed_protocol_version = replica::kHistoriesVersion;
+  const auto start = [=, is_new = options.is_new_cluster](const ModuleHost& host) {
+    host.Start<TypedServiceModule>(handlers, is_new, begins_history);
+  };
+  AddModule(options, {start, std::bind_front(service::MakeTypedMachine, handlers)});
+  // A callback, because released programs wrap or clear it to guard the JSON calls.
   options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {
     return std::make_unique<GatewayForPrograms>(JsonApiOf(handlers), server, pages);
   };

@@ -1,5 +1,6 @@
 #include "kv/api/gate.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "absl/strings/match.h"
@@ -50,24 +51,29 @@ Gate::Gate(Caller& caller, const ServiceOptions& options, Space* space)
       is_read_only_(options.is_read_only),
       fields_max_(RequestFieldsMax(options.txn_ops_max)) {}
 
-void Gate::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
+void Gate::GuardOthers(edge::GrpcRegistry& registry) {
   for (const auto& [name, method] : registry.methods()) {
-    if (const auto policy = PolicyOf(name)) Guard(registry, name, *policy, owner);
+    const auto is_it = [&other = name](const auto& own) { return own.first == other; };
+    if (std::ranges::any_of(methods_, is_it) || std::ranges::any_of(streaming_, is_it)) continue;
+    if (const auto policy = PolicyOf(name)) Guard(registry, name, *policy);
   }
+}
+
+void Gate::Register(edge::GrpcRegistry& registry) {
   const MethodPolicy unlisted{Need::kPermission};
   for (const auto& [name, method] : methods_) {
     registry.AddUnary(name, [&method = method](Fiber& fiber, const edge::GrpcRequest& request,
                                                std::string* response) {
       return method({fiber, request, response});
     });
-    Guard(registry, name, PolicyOf(name).value_or(unlisted), owner);
+    Guard(registry, name, PolicyOf(name).value_or(unlisted));
   }
   for (const auto& [name, method] : streaming_) {
     registry.AddStreaming(name, [&method = method](Fiber& fiber, const edge::GrpcRequest& request,
                                                    edge::GrpcServerStream& stream) {
       return method({fiber, request, nullptr}, stream);
     });
-    Guard(registry, name, PolicyOf(name).value_or(unlisted), owner);
+    Guard(registry, name, PolicyOf(name).value_or(unlisted));
   }
 }
 

@@ -61,9 +61,10 @@ class Gate final : public access::Gate {
                             });
   }
 
-  // Serves all that was added, and guards the methods of the registry that have a policy
-  // (method_policy.h). The handlers keep `owner`: whatever owns this and the services.
-  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+  // Serves all that was added.
+  void Register(edge::GrpcRegistry& registry);
+  // Guards the registry's other methods that have a policy (method_policy.h).
+  void GuardOthers(edge::GrpcRegistry& registry);
   // Whether the guards would let the call through without asking the group, provided that the node
   // knows a leader.
   bool PassesLocally(const Call& call, MethodPolicy policy) const;

@@ -43,11 +43,9 @@ class Services final {
   Services(const Services&) = delete;
   Services& operator=(const Services&) = delete;
 
-  // Methods that are not there are Unimplemented by the server. The handlers keep `owner`, if there
-  // is one: whatever owns this.
-  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner = nullptr) {
-    gate_.Register(registry, owner);
-  }
+  // Methods that are not there are Unimplemented by the server.
+  void Register(edge::GrpcRegistry& registry) { gate_.Register(registry); }
+  void GuardOthers(edge::GrpcRegistry& registry) { gate_.GuardOthers(registry); }
   // Of all clients of this node, now.
   size_t watches();
   size_t unsynced_watches();

@@ -40,11 +40,10 @@ absl::Status CheckBounds(const std::vector<std::string>& bounds) {
 
 }  // namespace
 
-void AdminService::Register(edge::GrpcRegistry& registry,
-                            const std::shared_ptr<const void>& owner) {
+void AdminService::Register(edge::GrpcRegistry& registry) {
   using admin::v1::Empty;
   const std::string service = "/lockstep.admin.v1.Admin/";
-  const auto until = [this, owner](Fiber& fiber, const edge::GrpcRequest& call) {
+  const auto until = [this](Fiber& fiber, const edge::GrpcRequest& call) {
     return edge::AnswerDeadline(fiber.now(), call, parts_.request_timeout);
   };
   edge::AddMethod<Empty, Empty>(
@@ -79,8 +78,7 @@ void AdminService::Register(edge::GrpcRegistry& registry,
         return List(fiber, request.prefix(), until(fiber, call), response);
       });
   edge::AddMethod<Empty, admin::v1::StatusResponse>(
-      registry, service + "Status",
-      [this, owner](Fiber& fiber, const auto&, auto&, auto& response) {
+      registry, service + "Status", [this](Fiber& fiber, const auto&, auto&, auto& response) {
         response.set_cluster(parts_.cluster.value());
         return FillClusterStatus(fiber, parts_.follower, parts_.ports, parts_.partitions, response);
       });

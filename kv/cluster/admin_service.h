@@ -44,8 +44,7 @@ class AdminService final {
 
   explicit AdminService(const Parts& parts) : parts_(parts) {}
 
-  // The handlers keep `owner`: whatever owns this.
-  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+  void Register(edge::GrpcRegistry& registry);
 
  private:
   absl::Status CreateKeyspace(Fiber& fiber, const admin::v1::CreateKeyspaceRequest& request,

@@ -35,7 +35,7 @@ struct RestoreOptions final {
 // Sets all that a restore needs to know about the service.
 void ConfigureRestore(replica::NodeOptions& options, const RestoreOptions& restore = {});
 
-// For BackupOptions::prepare. Waits until this node has the newest catalog and has opened all
+// For Module::PrepareBackup. Waits until this node has the newest catalog and has opened all
 // keyspaces. Returns a new stamp, or 0 without partitions. Suspends.
 absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, CatalogFollower& follower,
                                       ranges::Partitions& partitions, MonoTime deadline);

@@ -194,14 +194,22 @@ std::optional<ranges::Descriptor> DescriptorOf(const replica::HostedGroup& group
 
 absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
                                                      runtime::Environment& environment) {
+  return DescribeGroupWith([] { return std::make_unique<kv::KvMachine>(); }, nullptr, group,
+                           environment);
+}
+
+absl::StatusOr<replica::HostedService> DescribeGroupWith(
+    const ModuleSpec::MakeMachine& make_keyspace, uint64_t* oracle_batches,
+    const replica::HostedGroup& group, runtime::Environment& environment) {
   if (group.spec.starts_with(kSystemSpec)) {
+    const auto oracle = std::make_shared<StampClock>(environment.clock);
+    if (oracle_batches != nullptr) oracle->CountBatches(*oracle_batches);
     return replica::HostedService{
-        .machine = std::make_unique<kv::KvMachine>(),
-        .office = std::make_shared<StampClock>(environment.clock),
+        .machine = make_keyspace(),
+        .office = oracle,
         .keeps_removed = !mutant::Enabled(mutant::kM479SystemGroupDropsMemberEarly)};
   }
-  if (group.spec.starts_with(kKeyspaceSpec))
-    return replica::HostedService{std::make_unique<kv::KvMachine>()};
+  if (group.spec.starts_with(kKeyspaceSpec)) return replica::HostedService{make_keyspace()};
   const auto first = DescriptorOf(group);
   if (first && replica::ReplicaIds::AreValid(first->replicas)) {
     return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),

@@ -18,6 +18,7 @@
 #include "kv/cluster/system_rows.h"
 #include "kv/partitions/partition_map.h"
 #include "kv/partitions/state/partition_state.h"
+#include "lockstep/module.h"
 
 namespace lockstep::system {
 
@@ -70,6 +71,11 @@ std::optional<ranges::Descriptor> DescriptorOf(const replica::HostedGroup& group
 // For NodeOptions::describe_hosted.
 absl::StatusOr<replica::HostedService> DescribeGroup(const replica::HostedGroup& group,
                                                      runtime::Environment& environment);
+// The same with the node's own machines for keyspaces. The timestamp oracle counts its batches in
+// `oracle_batches`, unless that is null.
+absl::StatusOr<replica::HostedService> DescribeGroupWith(
+    const ModuleSpec::MakeMachine& make_keyspace, uint64_t* oracle_batches,
+    const replica::HostedGroup& group, runtime::Environment& environment);
 
 }  // namespace lockstep::system
 

@@ -35,7 +35,7 @@ replica::NodeOptions KeyspacePorts::OptionsOf(const std::string& keyspace, Group
     kv.corruption_check = {};
   }
   kv::Configure(options, std::move(kv));
-  options.group = group;  // Configure needs the main group's id, for the agreed version.
+  options.group = group;
   return options;
 }
 

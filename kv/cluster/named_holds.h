@@ -35,7 +35,6 @@ struct NamedHoldParts final {
   PartitionGrants& grants;
   ClusterId cluster;
   Duration request_timeout;
-  std::shared_ptr<const void> owner;  // of the references
 };
 
 // Also registers Ranges/NoteRestore, which spares the stamps that are held.

@@ -6,7 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
-#include "framework/node/monitoring/node_metrics.h"
+#include "framework/node/modules/group_manager.h"
 #include "kv/api/caller.h"
 #include "kv/api/quota/space.h"
 #include "kv/auto_compaction.h"
@@ -40,14 +40,11 @@ constexpr limits::Tunable<int64_t> kSystemRevisionsKept{"system.kept_revisions",
 // For --force-new-cluster. A later restore of an older backup must still end up above it.
 constexpr int64_t kForcedRevisionBump = kv::kDefaultRevisionBump / 10;
 
-class SystemNode;
-
-// What the callbacks in NodeOptions share. All of them that use `running` are called on shard 0.
+// Outlives the module, which starts again when the store is reopened.
 struct Setup final {
   replica::NodeOptions node;  // without a service
   kv::KvNodeOptions kv;
   SystemOptions system;
-  std::weak_ptr<SystemNode> running;
   uint64_t oracle_batches = 0;  // only for the system group's shard
 };
 
@@ -57,22 +54,20 @@ kv::ServiceOptions WithDiskReserve(const replica::NodeOptions& node) {
   return options;
 }
 
-// Lives as long as the handlers of the main client port.
-class SystemNode final {
+class SystemModule final : public Module, private replica::GroupManager {
  public:
-  SystemNode(std::shared_ptr<const Setup> setup, replica::GroupClient& main,
-             runtime::Environment& environment)
+  SystemModule(const ModuleHost& host, std::shared_ptr<const Setup> setup)
       : setup_(std::move(setup)),
-        environment_(environment),
-        follower_(main, environment.trace),
-        main_caller_(main, environment, setup_->kv.cluster, setup_->kv.service),
+        environment_(host.environment),
+        follower_(host.group.client(), environment_.trace),
+        main_caller_(host.group.client(), environment_, setup_->kv.cluster, setup_->kv.service),
         space_(main_caller_, WithDiskReserve(setup_->node)),
-        rows_(follower_, environment, setup_->kv.service.peer_scheme),
+        rows_(follower_, environment_, setup_->kv.service.peer_scheme),
         ports_(
-            {follower_, setup_->node, setup_->kv, environment.trace,
+            {follower_, setup_->node, setup_->kv, environment_.trace,
              [this](const std::string& keyspace, uint64_t bytes) { NoteBackup(keyspace, bytes); }}),
         gateway_(
-            environment, follower_.system(),
+            environment_, follower_.system(),
             [this](Fiber& fiber, MonoTime deadline) { return FindMap(fiber, deadline); },
             [this](Fiber& fiber) { return space_.IsShort(fiber); },
             setup_->kv.service.request_timeout,
@@ -82,7 +77,7 @@ class SystemNode final {
             }),
         admin_({follower_, ports_, gateway_.partitions(), setup_->kv.cluster,
                 setup_->kv.service.request_timeout, setup_->system.transaction_lifetime,
-                &environment.trace, setup_->node.backup.scheduler.get(),
+                &environment_.trace, setup_->node.backup.scheduler.get(),
                 setup_->system.creates_partitions}) {
     gateway_.partitions().set_history(lost_stamps_);
     follower_.set_on_change([this](const Catalog& catalog) {
@@ -92,13 +87,17 @@ class SystemNode final {
     });
   }
 
-  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
-    gateway_.Register(registry, owner);
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddReadyCheck("partitions", [this](Fiber& fiber) { return readiness_.Check(fiber); });
+  }
+
+  void AddMethods(edge::GrpcRegistry& registry) override {
+    gateway_.Register(registry);
     RegisterNamedHolds(registry, {follower_, gateway_.partitions(), grants_, setup_->kv.cluster,
-                                  setup_->kv.service.request_timeout, owner});
-    admin_.Register(registry, owner);
+                                  setup_->kv.service.request_timeout});
+    admin_.Register(registry);
     RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
-                                     setup_->kv.service.request_timeout, owner});
+                                     setup_->kv.service.request_timeout});
   }
 
   void Run(Fiber& fiber, replica::GroupHost& host) {
@@ -126,15 +125,13 @@ class SystemNode final {
     follower_.Follow(fiber, host, environment_.node);
   }
 
-  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) {
+  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) override {
     return system::PrepareBackup(fiber, follower_, gateway_.partitions(), deadline);
   }
 
   const Catalog& catalog() const { return follower_.catalog(); }
 
-  CatalogFollower& follower() { return follower_; }
-
-  absl::Status CheckReady(Fiber& fiber) { return readiness_.Check(fiber); }
+  replica::GroupManager* group_manager() override { return this; }
 
   void NoteBackup(const std::string& keyspace, uint64_t bytes) {
     rows_.NoteBackup(keyspace, bytes);
@@ -145,7 +142,7 @@ class SystemNode final {
          {"advice", "other keyspaces and partitions are left out; use lockstep backup create"}});
   }
 
-  void WriteMetrics(Fiber& fiber, edge::MetricText& text) {
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text) override {
     if (catalog().partitions.empty()) return;
     gateway_.WriteMetrics(fiber, text);
     mover_.WriteMetrics(text);
@@ -158,6 +155,16 @@ class SystemNode final {
   }
 
  private:
+  void SpawnHosting(fiber::Scope& work, replica::GroupHost& host) override {
+    work.Spawn("node.host_groups", [this, &host](Fiber& own) { Run(own, host); });
+  }
+  absl::Status ListGroups(Fiber& fiber, MonoTime deadline,
+                          std::vector<replica::GroupPlan>& plans) override {
+    return AppendGroupPlans(fiber, follower_, deadline, plans);
+  }
+  const replica::PlacedBackup* placed_backup() const override { return &placed_; }
+  std::optional<Schedules> StoredSchedules() const override { return catalog().backup_schedules; }
+
   void RunPartitions(Fiber& fiber) {
     while (catalog().partitions.empty()) follower_.changed().Wait(fiber);
     const ranges::UpkeepPolicy policy{
@@ -239,74 +246,37 @@ class SystemNode final {
                      setup_->node.disk_reserve_bytes};
   Mover mover_{follower_, gateway_.partitions(), gateway_.settler(), environment_.trace};
   AdminService admin_;
+  const replica::PlacedBackup placed_{
+      .locate = [this] { return LocatePartitions(catalog()); },
+      .check =
+          [this](const std::map<GroupId, std::string>& descriptions, int64_t timestamp) {
+            return CheckPinnedPartitions(catalog(), descriptions, timestamp);
+          }};
 };
 
 }  // namespace
 
 void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const SystemOptions& system) {
   CHECK(options.group < kSystemGroup && options.more_groups.empty() && options.groups.empty());
-  const auto setup = std::make_shared<Setup>(Setup{options, kv, system, {}});
-  kv.service.on_snapshot = [setup](uint64_t bytes) {
-    if (const auto node = setup->running.lock()) node->NoteBackup(kMainKeyspace, bytes);
+  const auto setup = std::make_shared<Setup>(Setup{options, std::move(kv), system});
+  ModuleSpec spec = kv::PrepareModule(options, setup->kv);
+  spec.start = [setup](const ModuleHost& host) {
+    SystemModule& started = host.Start<SystemModule>(setup);
+    kv::KvNodeOptions main = setup->kv;
+    main.service.on_snapshot = [&started](uint64_t bytes) {
+      started.NoteBackup(kMainKeyspace, bytes);
+    };
+    kv::StartKvModule(host, std::move(main));
   };
-  kv::Configure(options, std::move(kv));
-  options.add_services = [setup, add_kv = std::move(options.add_services)](
-                             edge::GrpcRegistry& registry, replica::GroupClient& main,
-                             runtime::Environment& environment) {
-    const auto node = std::make_shared<SystemNode>(setup, main, environment);
-    setup->running = node;
-    // First, because etcd's services put their guard in front of what is there.
-    node->Register(registry, node);
-    add_kv(registry, main, environment);
+  spec.manages_groups = true;
+  AddModule(options, std::move(spec));
+  // Every keyspace has the response limits of the main one, and a quarter of its key cache.
+  const auto make_keyspace = [setup] {
+    return std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4);
   };
-  options.add_metrics = [setup, add_kv = std::move(options.add_metrics)](
-                            Fiber& fiber, replica::GroupClient& main,
-                            runtime::Environment& environment, const edge::GrpcRegistry& calls,
-                            edge::MetricText& text) {
-    add_kv(fiber, main, environment, calls, text);
-    if (const auto node = setup->running.lock()) node->WriteMetrics(fiber, text);
-  };
-  options.add_pages = [setup, add_kv = std::move(options.add_pages)](
-                          edge::HttpRegistry& pages, replica::GroupClient& main,
-                          runtime::Environment& environment) {
-    dynamic_cast<replica::NodeMetrics&>(pages).health().AddReadyCheck(
-        pages, "partitions", [setup](Fiber& fiber) {
-          const auto node = setup->running.lock();
-          return node ? node->CheckReady(fiber) : absl::UnavailableError("the node is not up");
-        });
-    add_kv(pages, main, environment);
-  };
-  options.describe_hosted = [setup](const replica::HostedGroup& group,
-                                    runtime::Environment& environment) {
-    absl::StatusOr<replica::HostedService> service = DescribeGroup(group, environment);
-    // Every keyspace has the response limits of the main one, and a quarter of its key cache.
-    if (service.ok() && dynamic_cast<kv::KvMachine*>(service->machine.get()) != nullptr) {
-      service->machine =
-          std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4);
-    }
-    if (auto* clock = service.ok() ? dynamic_cast<StampClock*>(service->office.get()) : nullptr)
-      clock->CountBatches(setup->oracle_batches);
-    return service;
-  };
+  options.describe_hosted =
+      std::bind_front(DescribeGroupWith, make_keyspace, &setup->oracle_batches);
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
-  options.backup.prepare = [setup](Fiber& fiber, MonoTime deadline) {
-    return setup->running.lock()->PrepareBackup(fiber, deadline);
-  };
-  options.backup.placed = std::make_shared<replica::PlacedBackup>(replica::PlacedBackup{
-      .locate = [setup] { return LocatePartitions(setup->running.lock()->catalog()); },
-      .check =
-          [setup](const auto& descriptions, int64_t timestamp) {
-            return CheckPinnedPartitions(setup->running.lock()->catalog(), descriptions, timestamp);
-          }});
-  options.backup.stored_schedules = [setup] {
-    return setup->running.lock()->catalog().backup_schedules;
-  };
-  options.list_hosted = [setup](Fiber& fiber, MonoTime deadline,
-                                std::vector<replica::GroupPlan>& plans) {
-    return AppendGroupPlans(fiber, setup->running.lock()->follower(), deadline, plans);
-  };
-  options.host_groups = [setup](Fiber& fiber, replica::GroupHost& host, replica::GroupClient&,
-                                runtime::Environment&) { setup->running.lock()->Run(fiber, host); };
 }
 
 }  // namespace lockstep::system

@@ -39,15 +39,14 @@ absl::Status Gateway::Explain(const Grants* grants, absl::Status status) {
   return WithBounds(grants, partitions_.router().map().get(), std::move(status));
 }
 
-void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner) {
+void Gateway::Register(edge::GrpcRegistry& registry) {
   edge::AddMethod<v1::BeginRequest, v1::BeginResponse>(
-      registry, kBeginMethod, [this, owner](Fiber& fiber, const auto& call, auto&, auto& response) {
+      registry, kBeginMethod, [this](Fiber& fiber, const auto& call, auto&, auto& response) {
         RETURN_IF_ERROR(GrantsOf(fiber, call).status());
         return Begin(fiber, DeadlineOf(fiber, call), response);
       });
   edge::AddMethod<v1::ReadRequest, v1::ReadResponse>(
-      registry, kReadMethod,
-      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+      registry, kReadMethod, [this](Fiber& fiber, const auto& call, auto& request, auto& response) {
         if (!request.ranges().empty()) {
           const v1::KeyRange& first = request.ranges(0).range();
           runtime::NoteKeys(fiber, first.begin(), first.end());
@@ -59,24 +58,24 @@ void Gateway::Register(edge::GrpcRegistry& registry, const std::shared_ptr<const
       });
   edge::AddMethod<v1::CommitRequest, v1::CommitResponse>(
       registry, kCommitMethod,
-      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+      [this](Fiber& fiber, const auto& call, auto& request, auto& response) {
         return Commit(fiber, call, request, response);
       });
   edge::AddMethod<v1::OutcomeRequest, v1::OutcomeResponse>(
       registry, kOutcomeMethod,
-      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+      [this](Fiber& fiber, const auto& call, auto& request, auto& response) {
         ASSIGN_OR_RETURN(const auto grants, GrantsOf(fiber, call));
         RETURN_IF_ERROR(CheckAccess(grants.get(), request));
         return Outcome(fiber, request, DeadlineOf(fiber, call), response);
       });
   edge::AddMethod<v1::ChangesRequest, v1::ChangesResponse>(
       registry, kChangesMethod,
-      [this, owner](Fiber& fiber, const auto& call, auto& request, auto& response) {
+      [this](Fiber& fiber, const auto& call, auto& request, auto& response) {
         return PollChanges(fiber, call, request, response);
       });
   registry.AddStreaming(
       kScanMethod,
-      [this, owner](Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream) {
+      [this](Fiber& fiber, const edge::GrpcRequest& call, edge::GrpcServerStream& stream) {
         return edge::GrpcStatus::Of(Scan(fiber, call, stream));
       },
       /*takes_one_message=*/true);

@@ -39,8 +39,7 @@ class Gateway final {
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
-  // The handlers keep `owner`: whatever owns this.
-  void Register(edge::GrpcRegistry& registry, const std::shared_ptr<const void>& owner);
+  void Register(edge::GrpcRegistry& registry);
   // Call it as soon as there is a map. Suspends until it is unwound.
   void Run(Fiber& fiber, const UpkeepPolicy& policy);
   // Suspends.

@@ -9,23 +9,27 @@
 #include "framework/edge/host_names.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_service.h"
+#include "lockstep/module.h"
 
 namespace lockstep::server {
 namespace {
 
-void GuardGroup(const AdminAccess& access, decltype(replica::GroupOptions::add_services)& add) {
-  add = [access, add_own = std::move(add)](edge::GrpcRegistry& registry,
-                                           replica::GroupClient& client,
-                                           runtime::Environment& environment) {
-    if (add_own) add_own(registry, client, environment);
-    const auto guard = [access](Fiber&, const edge::GrpcRequest& call) {
-      return edge::GrpcStatus::Of(access.Check(
+class AdminGuard final : public Module {
+ public:
+  AdminGuard(const ModuleHost& /*host*/, AdminAccess access) : access_(std::move(access)) {}
+
+  void GuardMethods(edge::GrpcRegistry& registry) override {
+    const auto guard = [this](Fiber&, const edge::GrpcRequest& call) {
+      return edge::GrpcStatus::Of(access_.Check(
           call.peer, call.metadata.Find("authorization").value_or(""), call.client_name));
     };
     for (const char* const method : replica::kUnaryAdminMethods) registry.AddGuard(method, guard);
     registry.AddGuard(replica::kBackupMethod, guard);
-  };
-}
+  }
+
+ private:
+  const AdminAccess access_;
+};
 
 }  // namespace
 
@@ -48,8 +52,9 @@ absl::Status AdminAccess::Check(const runtime::Address& peer, absl::string_view 
 }
 
 void GuardAdminMethods(const AdminAccess& access, replica::NodeOptions& options) {
-  GuardGroup(access, options.add_services);
-  for (replica::GroupOptions& group : options.groups) GuardGroup(access, group.add_services);
+  AddModule<AdminGuard>(options, access);
+  for (replica::GroupOptions& group : options.groups)
+    group.modules.push_back(options.modules.back());
   if (options.backup.authorize_http) return;
   // A web page can make a browser post to loopback, so HTTP/1.1 always needs the token.
   options.backup.authorize_http =

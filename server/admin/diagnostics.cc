@@ -21,10 +21,10 @@ std::string ShownPath(const std::string& path) {
   return AsUtf8(std::filesystem::absolute(path, ignored));
 }
 
-boost::json::array SchedulesAsJson(backups::Scheduler& scheduler,
-                                   const replica::BackupOptions& service, WallTime now) {
+boost::json::array SchedulesAsJson(backups::Scheduler& scheduler, const replica::GroupClient& group,
+                                   WallTime now) {
   boost::json::array all;
-  for (const auto& [name, state] : scheduler.Refresh(service)) {
+  for (const auto& [name, state] : scheduler.Refresh(group)) {
     all.push_back(boost::json::object{
         {"name", AsUtf8(name)},
         {"source", scheduler.options().schedules.contains(name) ? "flag" : "cluster"},
@@ -77,7 +77,7 @@ struct Diagnostics final {
                      diagnostics::ReportMember(fiber, group, environment, options));
     report["data_dir"] = data_dir;
     report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
-    report["backups"] = SchedulesAsJson(*scheduler, options.backup, environment.clock.Wall());
+    report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
     return boost::json::serialize(report);
   }
 

@@ -9,6 +9,7 @@
 
 #include "framework/base/limits.h"
 #include "framework/fiber/sanitizers.h"
+#include "lockstep/module.h"
 
 namespace lockstep::server {
 namespace {
@@ -27,6 +28,28 @@ size_t OpenTablesMax(const MemoryPlan& plan, size_t connections) {
   const uint64_t spare = files.rlim_cur - std::min<uint64_t>(files.rlim_cur, connections);
   return std::min(plan.open_tables(), spare / 2 / plan.shards);
 }
+
+class MemoryMetrics final : public Module {
+ public:
+  MemoryMetrics(const ModuleHost& /*host*/, uint64_t limit,
+                std::shared_ptr<store::BlockCache> cache, std::map<std::string, uint64_t> budgets)
+      : limit_(limit), cache_(std::move(cache)), budgets_(std::move(budgets)) {}
+
+  void WriteMetrics(Fiber& /*fiber*/, edge::MetricText& text) override {
+    text.Gauge("lockstep_memory_limit_bytes", "The value of --memory-limit", limit_);
+    text.Gauge("lockstep_block_cache_bytes", "Memory in the block cache", cache_->used_bytes());
+    budgets_["block_cache"] = cache_->capacity();
+    for (const auto& [part, bytes] : budgets_) {
+      text.Gauge("lockstep_memory_budget_bytes", "Memory that one part of the node may use", bytes,
+                 {{"part", part}});
+    }
+  }
+
+ private:
+  const uint64_t limit_;
+  const std::shared_ptr<store::BlockCache> cache_;
+  std::map<std::string, uint64_t> budgets_;
+};
 
 }  // namespace
 
@@ -85,20 +108,7 @@ void NodeMemory::AddMetrics(replica::NodeOptions& options) const {
       {"small_responses", port.response_bytes_max},
       {"lists", port.large_bytes_max()},
       {"large_responses", port.overflow_bytes_max}};
-  options.add_metrics =
-      [budgets, limit = plan_.limit, cache = cache_, add_service = std::move(options.add_metrics)](
-          Fiber& fiber, replica::GroupClient& client, runtime::Environment& environment,
-          const edge::GrpcRegistry& calls, edge::MetricText& text) {
-        const auto budget = [&](const std::string& part, uint64_t bytes) {
-          text.Gauge("lockstep_memory_budget_bytes", "Memory that one part of the node may use",
-                     bytes, {{"part", part}});
-        };
-        text.Gauge("lockstep_memory_limit_bytes", "The value of --memory-limit", limit);
-        text.Gauge("lockstep_block_cache_bytes", "Memory in the block cache", cache->used_bytes());
-        budget("block_cache", cache->capacity());
-        for (const auto& [part, bytes] : budgets) budget(part, bytes);
-        if (add_service) add_service(fiber, client, environment, calls, text);
-      };
+  AddModule<MemoryMetrics>(options, plan_.limit, cache_, budgets);
 }
 
 }  // namespace lockstep::server

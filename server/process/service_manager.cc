@@ -10,7 +10,6 @@
 
 #include "absl/status/status.h"
 #include "framework/base/status_macros.h"
-#include "framework/fiber/sync.h"
 #include "net/socket_address.h"
 #include "net/unique_fd.h"
 
@@ -41,12 +40,13 @@ absl::Status SendReadyBlocking(std::string path) {
   return absl::OkStatus();
 }
 
-void ReportWhenReady(Fiber& fiber, replica::GroupClient& client, runtime::Environment& environment,
-                     const std::string& path) {
+void ReportWhenReady(const std::string& path, Fiber& fiber, const Group& group,
+                     runtime::Environment& environment) {
   // The group may be on another shard, which answers nothing while it recovers.
-  while (!client.Term(fiber, fiber.now() + kReadyShardPoll).ok()) fiber.SleepFor(kReadyShardPoll);
-  const bool has_caught_up = client.AwaitLeader(fiber, fiber.now() + kReadyLeaderWait) &&
-                             client.CatchUp(fiber, fiber.now() + kReadyCatchUpWait).ok();
+  while (!group.GetState(fiber, fiber.now() + kReadyShardPoll).ok())
+    fiber.SleepFor(kReadyShardPoll);
+  const bool has_caught_up = group.AwaitLeader(fiber, fiber.now() + kReadyLeaderWait) &&
+                             group.CatchUp(fiber, fiber.now() + kReadyCatchUpWait).ok();
   absl::Status sent;
   environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] { sent = SendReadyBlocking(path); });
   if (!sent.ok()) {
@@ -63,17 +63,7 @@ void ReportWhenReady(Fiber& fiber, replica::GroupClient& client, runtime::Enviro
 void ReportReadiness(replica::NodeOptions& options) {
   const char* const variable = std::getenv("NOTIFY_SOCKET");
   if (variable == nullptr || *variable == '\0') return;
-  options.upkeep = [path = std::string(variable), upkeep = std::move(options.upkeep)](
-                       Fiber& fiber, replica::GroupClient& client,
-                       runtime::Environment& environment) {
-    fiber::Scope scope(environment.scheduler);
-    if (upkeep) {
-      scope.Spawn("serve.upkeep", [&](Fiber& keeping) { upkeep(keeping, client, environment); });
-    }
-    ReportWhenReady(fiber, client, environment, path);
-    // Keeps the scope alive until the node unwinds this fiber.
-    fiber::Event().Wait(fiber);
-  };
+  AddTask(options, std::bind_front(ReportWhenReady, std::string(variable)));
 }
 
 }  // namespace lockstep::server

@@ -3,11 +3,11 @@
 #ifndef LOCKSTEP_SERVER_PROCESS_SERVICE_MANAGER_H_
 #define LOCKSTEP_SERVER_PROCESS_SERVICE_MANAGER_H_
 
-#include "framework/node/node.h"
+#include "lockstep/module.h"
 
 namespace lockstep::server {
 
-// If NOTIFY_SOCKET is set, extends `options.upkeep` so that the node sends READY=1 there
+// If NOTIFY_SOCKET is set, adds a module that sends READY=1 there
 // (sd_notify(3)) once it has caught up with its cluster. A node that finds no leader in 5 s, or is
 // still behind after 60 s, reports ready too: a restart would not help it. A report that cannot be
 // sent is a warning in the log.

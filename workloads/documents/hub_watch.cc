@@ -19,6 +19,7 @@
 #include "framework/base/check.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/node_options.h"
 #include "framework/replica/time_jumps.h"
 
 namespace lockstep::docs {
@@ -183,19 +184,18 @@ class HubWatch::Machine final : public machine::StateMachine {
 // A node's HTTP.
 class HubWatch::Door final : public edge::HttpHandler {
  public:
-  Door(replica::GroupClient& client, runtime::Environment& environment,
-       const HubServiceOptions& options)
-      : client_(client), environment_(environment), service_(client, environment, options) {}
+  Door(const Group& group, runtime::Random& random, edge::HttpHandler& service)
+      : group_(group), random_(random), service_(service) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     if (request.path().substr(0, 6) != "/test/") return service_.Handle(fiber, request);
     HubCall call;
     call.what = "test." + std::string(request.path().substr(6));
-    call.salt = environment_.random.Draw("test.epoch") >> 1;
+    call.salt = random_.Draw("test.epoch") >> 1;
     edge::HttpResponse response;
     response.headers.Add("Content-Type", kJsonType);
     response.body = "{}";
-    const auto done = client_.Propose(fiber, Encode(call), fiber.now() + Seconds(5));
+    const auto done = group_.Propose(fiber, Encode(call), fiber.now() + Seconds(5));
     if (!done.ok()) response.status = 503;
     return response;
   }
@@ -204,18 +204,26 @@ class HubWatch::Door final : public edge::HttpHandler {
   }
 
  private:
-  replica::GroupClient& client_;
-  runtime::Environment& environment_;
-  HubService service_;
+  const Group& group_;
+  runtime::Random& random_;
+  edge::HttpHandler& service_;
 };
 
 void HubWatch::Configure(replica::NodeOptions& options, const HubServiceOptions& service) {
+  struct DoorModule final : Module {
+    explicit DoorModule(const ModuleHost& host)
+        : group(host.group), random(host.environment.random) {}
+    std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& next,
+                                                 edge::GrpcServer* /*grpc*/) override {
+      return std::make_unique<Door>(group, random, next);
+    }
+    const Group group;
+    runtime::Random& random;
+  };
+  AddModule<DoorModule>(options);
   ConfigureHub(options, service);
   options.make_machine = [this, is_older = options.protocol_version_max < kHubCommitVersion] {
     return std::make_unique<Machine>(*this, is_older);
-  };
-  options.make_http = [service](replica::GroupClient& client, runtime::Environment& environment) {
-    return std::make_unique<Door>(client, environment, service);
   };
 }
 

@@ -11,6 +11,7 @@
 #include "framework/edge/grpc/grpc_client.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/tunables.h"
+#include "lockstep/module.h"
 #include "workloads/kv/forwarding_machine.h"
 #include "workloads/kv/kv_call.h"
 
@@ -174,22 +175,22 @@ void KeysComparison::Listen(replica::NodeOptions& options) {
       return std::make_unique<OddMachine>(make());
     };
   }
-  options.upkeep = [this, keep = options.upkeep](Fiber& fiber, replica::GroupClient& client,
-                                                 runtime::Environment& environment) {
-    ListeningTrace trace(environment, *this);
-    runtime::Environment heard{environment.node,
-                               environment.shard,
-                               environment.scheduler,
-                               environment.clock,
-                               environment.random,
-                               environment.network,
-                               environment.disk,
-                               environment.offload,
-                               environment.mailbox,
-                               environment.fault_points,
-                               trace};
-    keep(fiber, client, heard);
+  // Owns the environment of the KV's module.
+  struct Listener final : Module {
+    Listener(const ModuleHost& /*host*/, runtime::Environment& real, KeysComparison& comparison)
+        : trace(real, comparison), heard{real.node,         real.shard,   real.scheduler,
+                                         real.clock,        real.random,  real.network,
+                                         real.disk,         real.offload, real.mailbox,
+                                         real.fault_points, trace} {}
+    ListeningTrace trace;
+    runtime::Environment heard;
   };
+  const auto spec = std::make_shared<ModuleSpec>(*options.modules.back());
+  spec->start = [this, start = spec->start](const ModuleHost& host) {
+    runtime::Environment& heard = host.Start<Listener>(host.environment, *this).heard;
+    start({host.group, heard, host.is_first_group, host.large_response_bytes, host.started});
+  };
+  options.modules.back() = spec;
 }
 
 void KeysComparison::OnHashed(NodeId node, int64_t check, int64_t revision) {

@@ -16,11 +16,15 @@ namespace {
 // Each backup holds buffers, and keeps the store from dropping overwritten rows.
 constexpr int kConcurrentBackupsMax = 2;
 
-class BackupRunner final {
+class BackupModule final : public Module {
  public:
-  BackupRunner(const NodeOptions& options, ShardDirectory& directory,
-               runtime::Environment& environment)
-      : options_(options), directory_(directory), environment_(environment) {}
+  BackupModule(const ModuleHost& host, const NodeOptions& options, ShardDirectory& directory)
+      : options_(options), directory_(directory), environment_(host.environment) {}
+
+  void AddMethods(edge::GrpcRegistry& registry) override;
+  void GuardMethods(edge::GrpcRegistry& registry) override;
+  std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& next,
+                                               edge::GrpcServer* grpc) override;
 
   absl::Status Run(Fiber& fiber, const std::string& client, const BackupOutput& output) {
     if (running_ == kConcurrentBackupsMax) {
@@ -47,13 +51,12 @@ class BackupRunner final {
 // Answers kBackupPath, and passes every other request to the service.
 class BackupHttpHandler final : public edge::HttpHandler {
  public:
-  BackupHttpHandler(const BackupOptions& options, const BackupRunner& runner,
-                    std::unique_ptr<edge::HttpHandler> service)
-      : options_(options), runner_(runner), service_(std::move(service)) {}
+  BackupHttpHandler(const BackupOptions& options, BackupModule& runner, edge::HttpHandler& service)
+      : options_(options), runner_(runner), service_(service) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     if (request.path() != kBackupPath || request.method != "GET") {
-      return service_->Handle(fiber, request);
+      return service_.Handle(fiber, request);
     }
     if (auto refusal = options_.authorize_http(fiber, request)) return *std::move(refusal);
     const auto transfer = std::make_shared<Transfer>(fiber.scheduler());
@@ -77,7 +80,7 @@ class BackupHttpHandler final : public edge::HttpHandler {
   }
 
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
-    return service_->Refuse(refusal);
+    return service_.Refuse(refusal);
   }
 
  private:
@@ -90,29 +93,30 @@ class BackupHttpHandler final : public edge::HttpHandler {
   };
 
   const BackupOptions& options_;
-  BackupRunner runner_;
-  const std::unique_ptr<edge::HttpHandler> service_;
+  BackupModule& runner_;
+  edge::HttpHandler& service_;
 };
 
-edge::StreamHandler BackupHandler(std::shared_ptr<BackupRunner> runner) {
-  return [runner = std::move(runner)](Fiber& fiber, const edge::GrpcRequest& request,
-                                      edge::GrpcServerStream& stream) -> edge::GrpcStatus {
+void BackupModule::AddMethods(edge::GrpcRegistry& registry) {
+  const auto serve = [this](Fiber& fiber, const edge::GrpcRequest& request,
+                            edge::GrpcServerStream& stream) -> edge::GrpcStatus {
     std::string message;
     if (!stream.Read(fiber, &message) || !message.empty()) {
       return {edge::GrpcCode::kInvalidArgument, "a backup request is one empty message"};
     }
     const absl::Status status =
-        runner->Run(fiber, request.peer, [&](Fiber& writing, std::string_view bytes) {
+        Run(fiber, request.peer, [&](Fiber& writing, std::string_view bytes) {
           stream.Write(writing, {bytes.data(), bytes.size()});
           return absl::OkStatus();
         });
     return status.ok() ? edge::GrpcStatus() : edge::GrpcStatus::Of(status);
   };
+  registry.AddStreaming(kBackupMethod, serve, /*takes_one_message=*/true);
 }
 
 // A service that guards the framework's methods one by one may not know this one, which would give
 // all of its data to any client.
-void RefuseIfOverlooked(edge::GrpcRegistry& registry) {
+void BackupModule::GuardMethods(edge::GrpcRegistry& registry) {
   const bool guards_others = std::ranges::any_of(registry.methods(), [](const auto& method) {
     return method.first.starts_with("/lockstep.Group/") && method.second.is_guarded;
   });
@@ -124,24 +128,17 @@ void RefuseIfOverlooked(edge::GrpcRegistry& registry) {
   });
 }
 
+std::unique_ptr<edge::HttpHandler> BackupModule::ServeHttp(edge::HttpHandler& next,
+                                                           edge::GrpcServer* grpc) {
+  if (grpc != nullptr || !options_.backup.authorize_http) return nullptr;
+  return std::make_unique<BackupHttpHandler>(options_.backup, *this, next);
+}
+
 }  // namespace
 
-void AddBackupService(const NodeOptions& options, ShardDirectory& directory, GroupOptions& first) {
-  first.add_services = [&options, &directory, add = std::move(first.add_services)](
-                           edge::GrpcRegistry& registry, GroupClient& client,
-                           runtime::Environment& environment) {
-    registry.AddStreaming(
-        kBackupMethod,
-        BackupHandler(std::make_shared<BackupRunner>(options, directory, environment)), true);
-    if (add) add(registry, client, environment);
-    RefuseIfOverlooked(registry);
-  };
-  if (!first.make_http || !options.backup.authorize_http) return;
-  first.make_http = [&options, &directory, make = std::move(first.make_http)](
-                        GroupClient& client, runtime::Environment& environment) {
-    return std::make_unique<BackupHttpHandler>(
-        options.backup, BackupRunner(options, directory, environment), make(client, environment));
-  };
+void StartBackupModule(const ModuleHost& host, const NodeOptions& options,
+                       ShardDirectory& directory) {
+  host.Start<BackupModule>(options, directory);
 }
 
 }  // namespace lockstep::replica

@@ -4,6 +4,7 @@
 
 #include "framework/node/group_client.h"
 #include "framework/node/node_options.h"
+#include "lockstep/module.h"
 
 namespace lockstep::replica {
 
@@ -12,10 +13,10 @@ inline constexpr char kBackupMethod[] = "/lockstep.Group/Backup";
 // The same by GET, for a service that speaks only HTTP/1.1 (BackupOptions::authorize_http).
 inline constexpr char kBackupPath[] = "/v1/backup";
 
-// Adds the method or the path to `first`. The service's guards for "/lockstep.Group/" cover the
-// method; if it guards only other methods there, backups are refused. `options` and `directory`
-// must outlive the client port.
-void AddBackupService(const NodeOptions& options, ShardDirectory& directory, GroupOptions& first);
+// Serves the method or the path. If the later modules guard only other methods of
+// "/lockstep.Group/", backups are refused. Borrows `options` and `directory`.
+void StartBackupModule(const ModuleHost& host, const NodeOptions& options,
+                       ShardDirectory& directory);
 
 }  // namespace lockstep::replica
 

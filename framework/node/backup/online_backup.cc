@@ -13,6 +13,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/node/backup/placed_backup.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/snapshots/snapshot_rows.h"
 
 namespace lockstep::replica {
@@ -84,14 +85,13 @@ absl::StatusOr<raft::Index> CatchUpForBackup(Fiber& fiber, GroupClient group, Mo
 }
 
 // Sets the manifest's timestamp, and returns the placed groups that are pinned at it.
-absl::StatusOr<std::vector<BackupGroup>> PrepareAndPin(Fiber& fiber, const BackupOptions& options,
+absl::StatusOr<std::vector<BackupGroup>> PrepareAndPin(Fiber& fiber, GroupModules& modules,
                                                        BackupPins& pins, BackupManifest& manifest,
                                                        MonoTime deadline) {
   std::vector<BackupGroup> pinned;
-  if (!options.prepare) return pinned;
-  const PlacedBackup* const placed = options.placed.get();
+  const PlacedBackup* const placed = modules.manager().placed_backup();
   for (Duration pause = kBackupRetryPause;; pause += kBackupRetryPause) {
-    ASSIGN_OR_RETURN(manifest.timestamp, options.prepare(fiber, deadline));
+    ASSIGN_OR_RETURN(manifest.timestamp, modules.PrepareBackup(fiber, deadline));
     if (placed == nullptr || manifest.timestamp == 0) return pinned;
     const std::vector<PlacedGroup> groups = placed->locate();
     const absl::Status reached = pins.Pin(fiber, groups, manifest.timestamp, deadline);
@@ -123,7 +123,8 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   manifest.shards = identity.shard_count;
   manifest.created = environment.clock.Wall();
   RETURN_IF_ERROR(CatchUpForBackup(fiber, client, deadline).status());
-  const auto pinned = PrepareAndPin(fiber, options.backup, pins, manifest, deadline);
+  GroupModules& modules = GroupModules::OfNode(client);
+  const auto pinned = PrepareAndPin(fiber, modules, pins, manifest, deadline);
   if (!pinned.ok()) return BackupUnavailable(std::string(pinned.status().message()));
   deadline = fiber.now() + kBackupCatchUpTimeout;
   ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(options));
@@ -132,7 +133,7 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   for (const HostedGroup& one : hosted) {
     if (!IsPlacedGroup(options, environment, one)) {
       manifest.groups.push_back({one.group, one});
-    } else if (options.backup.placed == nullptr || !options.backup.prepare) {
+    } else if (modules.manager().placed_backup() == nullptr) {
       return absl::FailedPreconditionError(
           "the service places groups, so its BackupOptions need `prepare` and `placed`");
     }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/node.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
@@ -159,7 +160,11 @@ std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
 
 std::vector<std::string> NodeHealth::Alarms(Fiber& fiber, const ReplicaStatus& status) {
   std::vector<std::string> alarms;
-  if (options_.alarms) alarms = options_.alarms(fiber, client_, environment_);
+  if (modules_ != nullptr) {
+    alarms = modules_->Alarms(fiber);
+  } else if (options_.alarms) {
+    alarms = options_.alarms(fiber, client_, environment_);
+  }
   if (status.awaits_state) alarms.emplace_back(kCorrupt);
   bool is_short = status.no_space;
   if (!is_short && options_.disk_reserve_bytes > 0) {

@@ -51,6 +51,8 @@ class NodeHealth final {
   uint64_t other_answers() const { return other_answers_; }
 
  private:
+  friend class GroupModules;
+
   struct Check {
     std::string name;
     Run run;
@@ -76,6 +78,7 @@ class NodeHealth final {
   GroupClient& client_;
   runtime::Environment& environment_;
   const NodeOptions& options_;
+  GroupModules* modules_ = nullptr;  // null outside a node
   const edge::ConnectionLimit* connections_ = nullptr;
   std::vector<Check> ready_checks_;
   uint64_t healthy_answers_ = 0;

@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/copy_report.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
@@ -104,12 +105,7 @@ absl::StatusOr<std::vector<GroupPlan>> MemberSafety::ListGroups(Fiber& fiber, Mo
   const auto add = [&](GroupId id) { plans.push_back({id, absl::StrCat("group ", id.value())}); };
   for (const GroupId id : options_.more_groups) add(id);
   for (const GroupOptions& one : options_.groups) add(one.group);
-  if (options_.list_hosted) {
-    RETURN_IF_ERROR(options_.list_hosted(fiber, deadline, plans));
-  } else if (options_.describe_hosted) {
-    ASSIGN_OR_RETURN(const std::vector<HostedGroup> hosted, first_.Hosted(fiber, deadline));
-    for (const HostedGroup& one : hosted) add(one.group);
-  }
+  RETURN_IF_ERROR(GroupModules::OfNode(first_).manager().ListGroups(fiber, deadline, plans));
   return plans;
 }
 

@@ -43,7 +43,7 @@ class KvThreadService final : public replica::ThreadService {
   }
 
   void Register(edge::GrpcRegistry& registry) override {
-    gate_.Register(registry, nullptr);
+    gate_.Register(registry);
     reads_.Register(registry);
   }
 

@@ -9,7 +9,7 @@
 
 namespace lockstep::system {
 
-// For NodeOptions::list_hosted. UNAVAILABLE: the newest catalog cannot be read. Suspends.
+// For GroupManager::ListGroups. UNAVAILABLE: the newest catalog cannot be read. Suspends.
 absl::Status AppendGroupPlans(Fiber& fiber, CatalogFollower& follower, MonoTime deadline,
                               std::vector<replica::GroupPlan>& plans);
 

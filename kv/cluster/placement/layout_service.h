@@ -19,13 +19,12 @@ absl::Status AddSplitKeys(const Catalog& catalog, const std::vector<std::string>
 absl::Status CreateFirstPartition(Fiber& fiber, CatalogFollower& follower, Duration lifetime,
                                   MonoTime deadline);
 
-// The references are borrowed from `owner`, which the handlers keep.
+// The references outlive the handlers.
 struct LayoutService final {
   CatalogFollower& follower;
   ranges::Partitions& partitions;
   Balancer& balancer;
   Duration request_timeout;
-  std::shared_ptr<const void> owner;
 };
 void RegisterLayoutService(edge::GrpcRegistry& registry, const LayoutService& service);
 

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "framework/node/group_client.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/log/log_test_support.h"
 
@@ -27,7 +28,7 @@ TEST(HubService, CountsWhatItWasAskedAndWhatItHasRefused) {
                                      forbidden, disk,       forbidden,         forbidden, forbidden,
                                      trace};
     replica::GroupClient client(environment, directory, GroupId(1));
-    HubService service(client, environment, {});
+    HubService service(Group{client}, environment, {});
     const auto get = [&](const std::string& target) {
       edge::HttpRequest request;
       request.target = target;

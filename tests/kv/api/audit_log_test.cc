@@ -99,7 +99,8 @@ class AuditLogTest : public ServiceTest {
 TEST_F(AuditLogTest, WhoDoesNotWaitForTheAnswerIsNotedToo) {
   Services services(group_, with_disk_, ClusterId(11), {.has_audit_log = true});
   edge::GrpcRegistry registry;
-  services.Register(registry, nullptr);
+  services.Register(registry);
+  services.GuardOthers(registry);
   group_.answers_after = Seconds(1);
   {
     fiber::Scope client(kv_.machine.scheduler());

@@ -249,6 +249,7 @@ class ServiceTest : public testing::Test {
     registry_ = edge::GrpcRegistry();
     services_ = std::make_unique<Services>(group_, environment_.parts, ClusterId(11), options);
     services_->Register(registry_);
+    services_->GuardOthers(registry_);
   }
 
   template <typename Request>

@@ -301,7 +301,7 @@ TEST_F(Recovery, AServiceThatGuardsOnlyOtherMethodsGivesNoBackups) {
   const auto ask = [&](int id, const char* guarded) {
     bank.AddNodes({id}, 1);
     replica::NodeOptions& options = bank.options(id);
-    options.host_groups = nullptr;
+    options.modules.clear();
     options.backup = {};
     options.add_services = [guarded](edge::GrpcRegistry& registry, auto&, auto&) {
       registry.AddGuard(guarded,

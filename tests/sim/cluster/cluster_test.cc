@@ -11,9 +11,11 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/mutant_on.h"
 #include "framework/edge/grpc/grpc_client.h"
+#include "framework/node/modules/group_manager.h"
 #include "framework/node/safety/census.h"
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
+#include "lockstep/module.h"
 #include "sim/cluster/run.h"
 #include "sim/profile_text.h"
 
@@ -160,11 +162,18 @@ class MiscountingWorkload final : public CounterWorkload {
  public:
   void Configure(replica::NodeOptions& options) override {
     CounterWorkload::Configure(options);
-    options.list_hosted = [](Fiber&, MonoTime, std::vector<replica::GroupPlan>& plans) {
+    AddModule<Miscounter>(options);
+  }
+
+ private:
+  struct Miscounter final : Module, replica::GroupManager {
+    explicit Miscounter(const ModuleHost&) {}
+    replica::GroupManager* group_manager() override { return this; }
+    absl::Status ListGroups(Fiber&, MonoTime, std::vector<replica::GroupPlan>& plans) override {
       plans = {replica::GroupPlan{GroupId(9999), "elsewhere", {NodeId(99)}}};
       return absl::OkStatus();
-    };
-  }
+    }
+  };
 };
 
 TEST(Cluster, ReportsAMemberThatIsWronglyCalledSafeToStop) {

@@ -166,12 +166,13 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
     system::Configure(
         options, std::move(kv),
         {.transaction_lifetime = kLifetime, .gathers_leaders = false, .creates_partitions = false});
-    options.add_services = [this, add = options.add_services](edge::GrpcRegistry& registry,
-                                                              replica::GroupClient& main,
-                                                              runtime::Environment& real) {
-      probes_.main_groups[real.node] = &main;
-      add(registry, main, environments_.emplace_back(real, probes_).environment);
+    const auto spec = std::make_shared<ModuleSpec>(*options.modules.back());
+    spec->start = [this, start = spec->start](const ModuleHost& host) {
+      probes_.main_groups[host.environment.node] = &host.group.client();
+      auto& probed = environments_.emplace_back(host.environment, probes_).environment;
+      start({host.group, probed, host.is_first_group, host.large_response_bytes, host.started});
     };
+    options.modules.back() = spec;
   }
 
   void RunClient(Fiber& fiber, runtime::Environment& environment,

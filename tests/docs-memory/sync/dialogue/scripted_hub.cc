@@ -7,6 +7,7 @@
 #include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/openapi.h"
+#include "framework/node/node_options.h"
 #include "tests/docs-memory/json.h"
 #include "tests/docs-memory/sync/dialogue/notation.h"
 
@@ -112,7 +113,9 @@ void ScriptedHub::Serve(std::string origins) {
   replica::NodeOptions node;
   ConfigureHub(node, options);
   CHECK(node.make_machine() != nullptr);
-  service_ = node.make_http(group_, host_.environment());
+  node.modules.back()->start({Group(group_), host_.environment(), true,
+                              node.client_port.budget.large_bytes_max(), modules_});
+  service_ = modules_.back()->ServeHttp(no_pages_, nullptr);
 }
 
 void ScriptedHub::Request(Fiber& fiber, const std::string& method, std::string rest) {

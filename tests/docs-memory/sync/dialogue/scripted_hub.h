@@ -7,6 +7,7 @@
 #include <string>
 
 #include "framework/edge/http/http_types.h"
+#include "lockstep/module.h"
 #include "tests/docs-memory/sync/dialogue/scripted_group.h"
 
 namespace lockstep::docs::dialogue {
@@ -31,6 +32,8 @@ class ScriptedHub final {
   Host host_{script_};
   replica::ShardDirectory directory_{1};
   ScriptedGroup group_{script_, host_, directory_};
+  std::vector<std::unique_ptr<Module>> modules_;
+  edge::HttpRegistry no_pages_;
   std::unique_ptr<edge::HttpHandler> service_;
   // For the next request only.
   Headers headers_;

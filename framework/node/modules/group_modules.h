@@ -1,0 +1,77 @@
+// GroupModules: starts the modules of one group, owns them, and calls their hooks.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_MODULES_GROUP_MODULES_H_
+#define LOCKSTEP_FRAMEWORK_NODE_MODULES_GROUP_MODULES_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "framework/node/modules/group_manager.h"
+#include "framework/node/node_options.h"
+#include "framework/node/port_budget.h"
+#include "lockstep/module.h"
+
+namespace lockstep::replica {
+
+class ClientPort;
+class NodeMetrics;
+
+// Whether the group's client port has no gRPC.
+bool IsHttpOnly(const GroupOptions& group);
+// Whether the node opens groups while it runs.
+bool ManagesGroups(const NodeOptions& node);
+
+// Belongs to shard 0. Outlives the group's client port and the fibers of Spawn.
+class GroupModules final : private HealthChecks {
+ public:
+  // With `node`, which it borrows, the group is served as the first one of such a node: it has
+  // pages, metrics and health checks.
+  GroupModules(runtime::Environment& environment, ShardDirectory& directory, GroupOptions options,
+               const NodeOptions* node);
+  GroupModules(const GroupModules&) = delete;
+  GroupModules& operator=(const GroupModules&) = delete;
+  ~GroupModules() override;
+
+  // Those of the node's first group. REQUIRES: the client is one of shard 0, which is up.
+  static GroupModules& OfNode(const GroupClient& client);
+
+  const GroupOptions& options() const { return options_; }
+  GroupClient& client() { return client_; }
+  std::unique_ptr<ClientPort> MakePort(edge::HttpHandler& pages, PortBudget budget);
+  void Spawn(fiber::Scope& work);
+  // For the port.
+  void AddMethods(edge::GrpcRegistry& methods);
+  std::unique_ptr<edge::HttpHandler> MakeHttp(edge::HttpHandler& pages, edge::GrpcServer* grpc);
+
+  // The following need `node`. Call AddPages first; it adds the health checks too.
+  void AddPages(NodeMetrics& pages);
+  void AddMetrics(const ClientPort& port);
+  std::vector<std::string> Alarms(Fiber& fiber);
+  std::map<std::string, std::string> Findings(Fiber& fiber);
+  // The last timestamp that a module returns, or 0.
+  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline);
+  GroupManager& manager() { return *manager_; }
+
+ private:
+  void AddReadyCheck(std::string name, std::function<absl::Status(Fiber&)> check) override;
+  void AddAlarms(std::function<std::vector<std::string>(Fiber&)> raised) override {
+    alarms_.push_back(std::move(raised));
+  }
+  void AddFinding(std::string name, std::function<std::string(Fiber&)> find) override {
+    findings_[std::move(name)] = std::move(find);
+  }
+
+  const GroupOptions options_;
+  GroupClient client_;
+  std::vector<std::unique_ptr<Module>> modules_;
+  GroupManager* manager_ = nullptr;
+  NodeMetrics* pages_ = nullptr;
+  std::vector<std::function<std::vector<std::string>(Fiber&)>> alarms_;
+  std::map<std::string, std::function<std::string(Fiber&)>> findings_;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_MODULES_GROUP_MODULES_H_
