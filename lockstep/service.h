@@ -131,6 +131,7 @@ class Service : public NodeService {
 
   std::string name() const override { return name_; }
   void Configure(replica::NodeOptions& options) const override;
+  ClientLimits* enforced_limits() const override { return &limits_; }
 
  private:
   friend class service::Handlers;
@@ -174,7 +175,7 @@ class Service : public NodeService {
   MakeMachine make_machine_;
   std::map<Kind, HandlerMap> handlers_;
   std::set<std::string, std::less<>> ignored_types_;
-  ClientLimits limits_;
+  mutable ClientLimits limits_;
 };
 
 }  // namespace lockstep

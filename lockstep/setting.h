@@ -1,5 +1,6 @@
 // Setting: one row of the table from which a server gets its flags, its environment variables, the
-// keys of its configuration file and its --help.
+// keys of its configuration file and its --help. NodeService::DeclareSettings returns a service's
+// rows.
 //
 //   {"batch-size", &batch_size_, "Jobs per delivery", Setting::Between(1, 1000)}
 #ifndef LOCKSTEP_LOCKSTEP_SETTING_H_

@@ -124,6 +124,12 @@ class ServiceCommand final {
     }
     for (const Setting& row : service_.DeclareSettings())
       RETURN_IF_ERROR(AddServiceFlag("DeclareSettings", row));
+    if (ClientLimits* const limits = service_.enforced_limits()) {
+      for (const Setting& row : server::LimitTable(*limits)) {
+        // A released service may have a flag of its own with this name.
+        if (flags_.Find(row.name) == nullptr) flags_.Add("Client limits", {row});
+      }
+    }
     return absl::OkStatus();
   }
 

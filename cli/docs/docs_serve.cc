@@ -1,7 +1,6 @@
 // lockstep docs serve: a node of the hub that stores of documents are synced with.
 #include <CLI/CLI.hpp>
 #include <memory>
-#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -11,7 +10,6 @@
 #include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/host_names.h"
-#include "kv/gateway/http_access.h"
 #include "server/admin/token_file.h"
 #include "server/process/serve_process.h"
 
@@ -41,21 +39,6 @@ Examples:
 Exit status: 0 stopped by SIGINT or SIGTERM, or removed from its cluster; 1 the node failed or
 could not start; 2 usage error.)";
 
-struct HubServeFlags final {
-  std::string admin_token_file;
-  bool is_insecure = false;
-  std::string cors;
-  EtcdServeFlags node{
-      "Hub",
-      {
-          {"admin-token-file", &admin_token_file,
-           "File whose first line is the admin token, which creates and revokes other tokens"},
-          {"insecure", &is_insecure,
-           "Allow listening without TLS on addresses that other machines can reach"},
-          {"cors", &cors, "Comma-separated origins allowed by CORS, or *"},
-      }};
-};
-
 struct HubNodeService final : NodeService {
   std::string name() const override { return docs::kHubServiceName; }
   void Configure(replica::NodeOptions& node) const override { docs::ConfigureHub(node, options); }
@@ -63,8 +46,26 @@ struct HubNodeService final : NodeService {
   docs::HubServiceOptions options;
 };
 
-absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
-                                            docs::HubServiceOptions& service) {
+struct HubServeFlags final {
+  EtcdServeFlags node;
+  HubNodeService hub;
+  std::string admin_token_file;
+  bool is_insecure = false;
+};
+
+std::vector<lockstep::Setting> HubTable(HubServeFlags& flags) {
+  return {
+      {"admin-token-file", &flags.admin_token_file,
+       "File whose first line is the admin token, which creates and revokes other tokens"},
+      {"insecure", &flags.is_insecure,
+       "Allow listening without TLS on addresses that other machines can reach"},
+      {"user-space-limit", &flags.hub.options.tenant_bytes_max,
+       "Storage quota of each tenant in bytes; 0: none",
+       lockstep::Setting::NotNegative("use 0 for no limit")},
+  };
+}
+
+absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags) {
   // (The variables are etcd's, and this is not.)
   ASSIGN_OR_RETURN(server::ServePlan plan, flags.node.Plan({}, ".hub"));
   std::vector<runtime::Address> in_the_clear = plan.config.node.client_listen_plain;
@@ -78,21 +79,14 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags,
   if (!flags.admin_token_file.empty()) {
     const auto token = server::ReadToken(flags.admin_token_file);
     if (!token.ok()) return token.status();
-    service.admin_token_hash = docs::TokenHash(*token);
+    flags.hub.options.admin_token_hash = docs::TokenHash(*token);
     if (plan.join) plan.join->token = *token;
-  }
-  // The default of `lockstep serve` is "*". A hub allows only what its operator has named.
-  const std::string& cors = flags.cors;
-  if (!cors.empty()) {
-    ASSIGN_OR_RETURN(kv::HttpAccessPolicy access, kv::ParseHttpAccess(cors, ""));
-    service.limits.origins = std::move(access.origins);
   }
   return plan;
 }
 
 int RunServe(HubServeFlags& flags) {
-  HubNodeService hub;
-  return server::ServeProcess(HubPlanOf(flags, hub.options), hub,
+  return server::ServeProcess(HubPlanOf(flags), flags.hub,
                               [](const std::string& text) { PrintError("docs serve", text); });
 }
 
@@ -102,9 +96,12 @@ Command AddDocsServe(CLI::App& docs) {
   CLI::App* const app = docs.add_subcommand("serve", "Run a node of the sync hub");
   app->footer(kHubFooter);
   auto flags = std::make_shared<HubServeFlags>();
-  flags->node.AddTo(*app);
+  flags->node.Add("Hub", HubTable(*flags));
+  flags->node.Add("Client limits", server::LimitTable(flags->hub.options.limits));
   flags->node.flag("admin-token-file").overrides_file = true;
   flags->node.flag("insecure").overrides_file = true;
+  flags->node.flag("data-dir").row.default_text = "NAME.hub";
+  flags->node.AddTo(*app);
   return {app, [flags] { return RunServe(*flags); }};
 }
 

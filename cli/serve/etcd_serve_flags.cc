@@ -16,16 +16,16 @@
 
 namespace lockstep::cli {
 
-EtcdServeFlags::EtcdServeFlags(const std::string& group,
-                               const std::vector<lockstep::Setting>& claimed) {
+EtcdServeFlags::EtcdServeFlags() {
   server::ServeSettings& settings = flags_.settings();
   flags_.Add("Member", {{"join-user", &settings.join_user,
                          "root:PASSWORD for --join, if authentication is enabled"}});
   flags_.Add("Logs and traces",
              {{"logger", &settings.logger, "etcd's logger; use --log-format instead"}});
   flag("config-file").row.help += "; other flags and variables are then ignored";
-  flags_.Add(group, claimed);
+}
 
+void EtcdServeFlags::AddTo(CLI::App& app) {
   kv::KvSettings unused;
   for (const auto& row : kv::KvTable(unused))
     flags_.Accept(row.name, std::holds_alternative<bool*>(row.value));
@@ -33,16 +33,14 @@ EtcdServeFlags::EtcdServeFlags(const std::string& group,
 
   // The names in etcd 3.4 and 3.5.
   flags_.AddAlias("log-output", "log-outputs");
-  for (const auto& row : server::TelemetryTable(settings.telemetry))
+  for (const auto& row : server::TelemetryTable(flags_.settings().telemetry))
     flags_.AddAlias("experimental-" + row.name, row.name);
   for (const char* const name :
        {"warning-apply-duration", "watch-progress-notify-interval", "corrupt-check-time",
         "initial-corrupt-check", "compact-hash-check-enabled", "compact-hash-check-time"}) {
     flags_.AddAlias(absl::StrCat("experimental-", name), name);
   }
-}
 
-void EtcdServeFlags::AddTo(CLI::App& app) {
   flags_.AddTo(app);
   app.set_version_flag("--version", VersionText(), "Print version information");
 }

@@ -18,9 +18,12 @@ namespace lockstep::cli {
 // Owned by the command; the app keeps pointers into it.
 class EtcdServeFlags final {
  public:
-  // The flags of etcd and of the key-value store that `claimed` lacks have no effect.
-  EtcdServeFlags(const std::string& group, const std::vector<lockstep::Setting>& claimed);
+  EtcdServeFlags();
 
+  void Add(const std::string& group, const std::vector<lockstep::Setting>& table) {
+    flags_.Add(group, table);
+  }
+  // The flags of etcd and of the key-value store that no table has claimed have no effect.
   void AddTo(CLI::App& app);
   // Call it once, after parsing. `ending` ends the name of the default data directory.
   // INVALID_ARGUMENT names the flag.
@@ -37,7 +40,10 @@ class EtcdServeFlags final {
 // The same with the table of the key-value store.
 class KvServeFlags final {
  public:
-  void AddTo(CLI::App& app) { node_.AddTo(app); }
+  void AddTo(CLI::App& app) {
+    node_.Add("Key-value store", kv::KvTable(kv_));
+    node_.AddTo(app);
+  }
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment);
   const kv::KvSettings& kv() const { return kv_; }
 
@@ -45,7 +51,7 @@ class KvServeFlags final {
   absl::Status ApplyFeatureGates(std::vector<std::string>& ignored);
 
   kv::KvSettings kv_;
-  EtcdServeFlags node_{"Key-value store", kv::KvTable(kv_)};
+  EtcdServeFlags node_;
 };
 
 }  // namespace lockstep::cli

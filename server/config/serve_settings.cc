@@ -1,11 +1,27 @@
 #include "server/config/serve_settings.h"
 
+#include "absl/strings/ascii.h"
+#include "framework/access/web_policy.h"
+#include "framework/base/status_macros.h"
+
 namespace lockstep::server {
 namespace {
 
 absl::Status CheckStackBytes(const Setting& bytes) {
   if (bytes.text() == "0") return absl::OkStatus();  // the service chooses
   return Setting::Between(int64_t{256} << 10, int64_t{256} << 20)(bytes);
+}
+
+// As in etcd, these lists may have spaces around their commas.
+absl::Status TrimEntries(const Setting& list) {
+  for (std::string& entry : *std::get<std::vector<std::string>*>(list.value))
+    absl::StripAsciiWhitespace(&entry);
+  return absl::OkStatus();
+}
+
+absl::Status CheckOriginList(const Setting& list) {
+  RETURN_IF_ERROR(access::ParseOrigins(list.text()).status());
+  return TrimEntries(list);
 }
 
 }  // namespace
@@ -70,6 +86,24 @@ std::vector<Setting> RecoveryTable(ServeSettings& settings) {
        "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; set it on all members"},
       {"accept-replay", &settings.machine.accepted_replays,
        "Token from a 'replay refused' message; lets that replay go ahead"},
+  };
+}
+
+std::vector<Setting> LimitTable(ClientLimits& limits) {
+  return {
+      {"max-request-bytes", &limits.request_bytes,
+       "Size limit of one request; 0: only the service's own",
+       Setting::NotNegative("use a number of bytes")},
+      {"quota-backend-bytes", &limits.quota_bytes,
+       "Storage quota, above which writes that add data are rejected; 0: none"},
+      {"user-rate-limit", &limits.user_rate,
+       "Per-user limit of requests per second on this member; 0: none",
+       Setting::NotNegative("use 0 for no limit")},
+      {"audit-log", &limits.audit_log,
+       "Record who changes what in audit.log in the data directory"},
+      {"cors", &limits.origins, "Origins allowed by CORS, or *", CheckOriginList},
+      {"host-whitelist", &limits.hosts,
+       "The only Host header values accepted in HTTP requests without TLS", TrimEntries},
   };
 }
 

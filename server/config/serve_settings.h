@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "framework/node/config/node_config.h"
+#include "lockstep/client_limits.h"
 #include "lockstep/node.h"
 #include "lockstep/setting.h"
 #include "server/config/telemetry_settings.h"
@@ -46,6 +47,8 @@ std::vector<Setting> StartTable(ServeSettings& settings);
 std::vector<Setting> ResourceTable(ServeSettings& settings);
 std::vector<Setting> LogTable(ServeSettings& settings);
 std::vector<Setting> RecoveryTable(ServeSettings& settings);
+// For the hub and typed services. The key-value store has these flags with etcd's defaults.
+std::vector<Setting> LimitTable(ClientLimits& limits);
 
 }  // namespace lockstep::server
 

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "absl/strings/match.h"
+#include "lockstep/client_limits.h"
 #include "lockstep/serve.h"
 #include "tests/server/journal.h"
 
@@ -50,6 +51,52 @@ TEST(Serve, FlagsOverrideVariablesWhichOverrideTheFile) {
   std::ofstream(file) << "short\n";
   ExpectCheck({"--admin-token-file", file.c_str()}, {}, 2, "at least 16");
   std::filesystem::remove(file);
+}
+
+struct TunableService final : NodeService {
+  std::string name() const override { return "tunable"; }
+  void Configure(replica::NodeOptions& /*node*/) const override {}
+  std::vector<Setting> DeclareSettings() const override {
+    return {{"batch-size", &batch_size, "Jobs per delivery", Setting::Between(1, 1000)}};
+  }
+  ClientLimits* enforced_limits() const override { return &limits; }
+
+  // Returns the exit code and all output.
+  std::string Run(std::vector<const char*> words, const ServeOptions& options = {}) const {
+    words.insert(words.begin(), {"tunable", "--check-config"});
+    testing::internal::CaptureStdout();
+    testing::internal::CaptureStderr();
+    const int code = Serve(static_cast<int>(words.size()), words.data(), *this, options);
+    return absl::StrCat(code, " ", testing::internal::GetCapturedStdout(),
+                        testing::internal::GetCapturedStderr());
+  }
+
+  mutable int64_t batch_size = 16;
+  mutable ClientLimits limits;
+};
+
+TEST(Serve, ARowGivesAFlagAVariableACheckAndHelp) {
+  const TunableService service;
+  EXPECT_TRUE(absl::StrContains(service.Run({"--help"}), "Jobs per delivery (default: 16)"));
+  setenv("TUNABLE_BATCH_SIZE", "0", 1);
+  EXPECT_EQ(service.Run({}),
+            "2 tunable: TUNABLE_BATCH_SIZE: --batch-size 0 is not between 1 and 1000\n");
+  EXPECT_TRUE(service.Run({"--batch-size=1000"}).starts_with("0 "));
+  unsetenv("TUNABLE_BATCH_SIZE");
+  EXPECT_EQ(service.batch_size, 1000);
+}
+
+TEST(Serve, SetsTheLimitsUnlessTheServiceHasAFlagOfThatName) {
+  const TunableService service;
+  std::string own;
+  EXPECT_TRUE(service
+                  .Run({"--audit-log=file", "--user-rate-limit=5", "--cors=http://a, http://b"},
+                       {.flags = {{"audit-log", &own, ""}}})
+                  .starts_with("0 "));
+  EXPECT_EQ(own, "file");
+  EXPECT_FALSE(service.limits.audit_log);
+  EXPECT_EQ(service.limits.user_rate, 5);
+  EXPECT_EQ(service.limits.origins, (std::vector<std::string>{"http://a", "http://b"}));
 }
 
 TEST(Serve, NamesTheOperatorsMistakes) {
