@@ -16,7 +16,8 @@
 #include "framework/members/keys.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
-#include "framework/replica/divergence_check.h"
+#include "framework/replica/divergence_alarm.h"
+#include "framework/replica/dormancy.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/majority_clock.h"
 #include "framework/replica/marks.h"
@@ -27,6 +28,7 @@
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
+#include "framework/replica/version_agreement.h"
 #include "framework/runtime/timeline.h"
 #include "framework/wire/codec.h"
 
@@ -125,6 +127,8 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
   proposals_.set_tracker(tracker_.get());
   replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
       options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
+  alarm_ = std::make_unique<DivergenceAlarm>(*this, *replay_);
+  dormancy_ = std::make_unique<Dormancy>(*this);
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
   CHECK(options_.is_hosted || ids().are_node_ids());
   options_.raft.self = ids().ReplicaAt(environment_.node);
@@ -158,6 +162,8 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                      options.skip_entries,
                      options.replay.is_guarded ? replica->replay_.get() : nullptr},
       options.bootstrap, options.members);
+  replica->versions_ = std::make_unique<VersionAgreement>(
+      *replica, replica->options_, replica->environment_, replica->peers_, *replica->applier_);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
   const raft::Index confirmed = replica->replay_->Start(initial.applied, initial.entries);
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
@@ -171,11 +177,6 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                         replica->snapshots_},
       replica->options_.log_bytes_retained, options.raft.unapplied_max);
   replica->OpenLeaderCalls();
-  if (options.hashes_state) {
-    replica->check_ = std::make_unique<DivergenceCheck>(*replica, *replica->applier_->hashes(),
-                                                        replica->peers_, options.hash_history_bytes,
-                                                        confirmed, replica->replay_->outvoted());
-  }
   if (options.keeps_removed) replica->reconfiguration_.KeepRemoved();
   replica->log_.Register(options.group, *replica->effects_);
   if (replica->observer_ != nullptr) {
@@ -186,8 +187,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
     premises->OnOpened(*replica->raft_, replica->options_.raft, replica->environment_.clock,
                        replica->stamping_ != nullptr);
   }
-  if (replica->check_ != nullptr && replica->check_->outvoted().index != 0)
-    replica->UpdateDivergence();
+  if (options.hashes_state) replica->alarm_->Arm(*replica->applier_->hashes(), confirmed);
   return replica;
 }
 
@@ -272,7 +272,7 @@ absl::Status Replica::CheckReadable() const {
   if (AwaitsState()) {
     return absl::UnavailableError("the state of this node is being fetched from the leader");
   }
-  return CheckServing();
+  return alarm_->CheckServing();
 }
 
 absl::Status Replica::Run(Fiber& fiber) {
@@ -280,9 +280,7 @@ absl::Status Replica::Run(Fiber& fiber) {
   absl::Status failure;
   fiber::Event failed;
   replay_->set_on_refusal([&] {
-    // The machine's caches have the refused entry.
-    divergence_ = Divergence{applier_->applied().index + 1,
-                             std::string(replay_->refusal().message()), false, false};
+    alarm_->OnReplayRefused(applier_->applied().index + 1);
     waiters_.role.WakeAll();
     failed.Set();
   });
@@ -381,11 +379,11 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
     return absl::ResourceExhaustedError("too many requests are pending");
   }
-  RETURN_IF_ERROR(CheckServing());
+  RETURN_IF_ERROR(alarm_->CheckServing());
   if (const auto inner = MachineCommand(kind, command)) {
-    RETURN_IF_ERROR(CheckVersionOf(fiber, *inner, deadline));
+    RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
   }
-  RETURN_IF_ERROR(AgreeOnSize(fiber, command.size(), deadline));
+  RETURN_IF_ERROR(versions_->AgreeOnSize(fiber, command.size(), deadline));
   WakeUp();
   Proposals::Predictor predict;
   if (purpose == machine::Purpose::kUrgent) {
@@ -502,7 +500,7 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optional<int64_t> stamp) {
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
-    return !MayPropose(item.payload) ||
+    return !versions_->MayPropose(item.payload) ||
            ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
                                 applier_->loaded_term(), *raft_);
   });
@@ -519,7 +517,8 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   for (wire::ForwardItem& item : items) {
     raft::Payload seen = WithWhatIsSeen(item.payload, *raft_, environment_.node, options_.raft,
                                         options_.group, environment_.trace);
-    if (check_ != nullptr && seen != item.payload) seen = WithoutDivergedPromotion(seen, *check_);
+    if (alarm_->check() != nullptr && seen != item.payload)
+      seen = WithoutDivergedPromotion(seen, *alarm_->check());
     proposals.push_back({std::move(seen), stamp ? (*stamp)++ : 0, is_upkeep});
   }
   if (leads && !stamp) SetEntryTimes(proposals);
@@ -653,7 +652,7 @@ bool Replica::FallAsleep() {
 
 void Replica::ManageDuty(Fiber& fiber) {
   for (;;) {
-    while (raft_->role() != raft::Role::kLeader || !IsServing()) waiters_.role.Wait(fiber);
+    while (raft_->role() != raft::Role::kLeader || !alarm_->IsServing()) waiters_.role.Wait(fiber);
     const raft::Term term = raft_->term();
     DutyContext context(*this, term);
     fiber::Scope duty(environment_.scheduler);
@@ -663,7 +662,7 @@ void Replica::ManageDuty(Fiber& fiber) {
       duty.Spawn("replica.office",
                  [this](Fiber& holding) { options_.office->Hold(holding, *this); });
     }
-    while (raft_->role() == raft::Role::kLeader && raft_->term() == term && IsServing()) {
+    while (raft_->role() == raft::Role::kLeader && raft_->term() == term && alarm_->IsServing()) {
       waiters_.role.Wait(fiber);
     }
   }
@@ -676,11 +675,56 @@ HeldBytes Replica::held() const {
 }
 
 absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due) {
-  if (is_dormant()) return DiscardStateIfDue(fiber);
+  if (is_dormant()) return dormancy_->DiscardStateIfDue(fiber);
   ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure, is_shard_due));
   proposals_.OnLogCut();
   return wants_flush ? StartFlushIfThereIsSpace(store_) : absl::OkStatus();
 }
+
+// ---- Versions, divergence and placement
+
+absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
+  WakeUp();
+  const SessionId session = proposals_.session();
+  ASSIGN_OR_RETURN(const std::string result,
+                   proposals_.Propose(fiber, std::move(command), deadline,
+                                      machine::Purpose::kUpkeep, EnvelopeKind::kAgree));
+  return CheckWasApplied(result, session);
+}
+
+absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  return versions_->AgreeOn(fiber, version, deadline);
+}
+
+absl::Status Replica::EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  return versions_->EnsureAgreed(fiber, version, deadline);
+}
+
+absl::Status Replica::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
+  return versions_->FinishUpgrade(fiber, deadline);
+}
+
+void Replica::ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll) {
+  versions_->ReceiveVersionPoll(from, poll);
+}
+
+void Replica::CompareStates(Fiber& fiber) { alarm_->CompareStates(fiber); }
+
+void Replica::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
+  alarm_->ReceiveStateReport(from, report);
+}
+
+const std::optional<Divergence>& Replica::divergence() const { return alarm_->divergence(); }
+
+void Replica::SetPlacement(Placement placement) { dormancy_->SetPlacement(std::move(placement)); }
+
+bool Replica::IsPlaced(uint64_t version) const {
+  return placement().version == version && reconfiguration_.IsDone(*raft_);
+}
+
+bool Replica::is_dormant() const { return dormancy_->is_dormant(); }
+
+void Replica::RewriteDormantLog() { dormancy_->RewriteDormantLog(); }
 
 // ---- Members
 
@@ -722,7 +766,7 @@ void Replica::ConfirmWanted(Fiber& fiber) {
     waiters_.change_wanted.Wait(fiber);
     const uint64_t changes = reconfiguration_.changes();
     const raft::Term term = raft_->term();
-    const absl::Status placed = ConfirmPlacement(fiber, fiber.now() + kConfirmTimeout);
+    const absl::Status placed = dormancy_->ConfirmPlacement(fiber, fiber.now() + kConfirmTimeout);
     const auto list = options_.newest_members(fiber, fiber.now() + kConfirmTimeout);
     // The next tick asks again.
     WakeUp();
@@ -735,7 +779,8 @@ void Replica::ConfirmWanted(Fiber& fiber) {
 
 void Replica::ApproachWanted(bool is_newest) {
   Reconfiguration::Step next = reconfiguration_.Next(*raft_);
-  if (check_ != nullptr && HoldBackUnverified(*this, reconfiguration_, *check_, next)) {
+  if (alarm_->check() != nullptr &&
+      HoldBackUnverified(*this, reconfiguration_, *alarm_->check(), next)) {
     // The next tick asks again.
     WakeUp();
   }
@@ -784,8 +829,8 @@ ReplicaStatus Replica::status() const {
           .store_no_space = store_lacks_space,
           .machine_version = applier_->machine_version(),
           .highest_machine_version = machine_->HighestMachineVersion(),
-          .divergence = divergence_,
-          .verified = check_ != nullptr ? check_->Verified() : raft::Index(0)};
+          .divergence = divergence(),
+          .verified = alarm_->check() != nullptr ? alarm_->check()->Verified() : raft::Index(0)};
 }
 
 uint64_t Replica::store_bytes() const {
@@ -872,11 +917,7 @@ void Replica::OnMachineVersionRaised(raft::Index index, uint32_t version) {
 }
 
 void Replica::OnSnapshotWanted(NodeId follower) {
-  // A copy of a diverged state could give that state the majority.
-  if (!IsServing()) {
-    withheld_snapshots_.insert(follower);
-    return;
-  }
+  if (alarm_->WithholdSnapshot(follower)) return;
   peers_.StartSnapshot(options_.group, ids().NodeOf(follower));
 }
 
@@ -887,7 +928,7 @@ void Replica::OnEvent(const raft::Event& event) {
                              {"role", static_cast<int>(role->role)},
                              {"term", role->term.value()}});
     appended_.Clear();
-    withheld_snapshots_.clear();
+    alarm_->OnRoleChanged();
     waiters_.role.WakeAll();
   } else if (const auto* leader = std::get_if<raft::LeaderChanged>(&event)) {
     environment_.trace.Emit(runtime::TraceLevel::kInfo, "raft.leader",

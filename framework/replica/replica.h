@@ -38,9 +38,11 @@
 
 namespace lockstep::replica {
 
-class DivergenceCheck;
+class DivergenceAlarm;
+class Dormancy;
 class MajorityClock;
 class OutcomeJournal;
+class VersionAgreement;
 
 enum class Consistency {
   kLinearizable,  // reflects every write that was acknowledged before the call
@@ -285,7 +287,7 @@ class Replica final : private ApplySink, private EffectListener {
   const Placement& placement() const { return reconfiguration_.placement(); }
   // Whether this replica leads, and the configuration has reached that version of the placement.
   bool IsPlaced(uint64_t version) const;
-  bool is_dormant() const { return dormancy_ != Dormancy::kNone; }
+  bool is_dormant() const;
   // Writes a dormant replica's unapplied entries again, so that they pin no old log segment.
   void RewriteDormantLog();
   // No other group needs this removed member any more (ReplicaOptions::keeps_removed). Only this
@@ -355,7 +357,7 @@ class Replica final : private ApplySink, private EffectListener {
   bool FallAsleep();
   // One round of the divergence check. The Shard calls it regularly, also while the group is idle.
   void CompareStates(Fiber& fiber);
-  const std::optional<Divergence>& divergence() const { return divergence_; }
+  const std::optional<Divergence>& divergence() const;
   // Lets the log forget what the flushed state covers; asks for a flush if it retains too much.
   // LogBacklog explains `is_shard_due` and the share.
   absl::Status CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due = false);
@@ -401,7 +403,9 @@ class Replica final : private ApplySink, private EffectListener {
 
  private:
   class DutyContext;
-  enum class Dormancy : uint8_t { kNone, kUnconfirmed, kConfirmed, kDiscarded };
+  // They step the core.
+  friend class DivergenceAlarm;
+  friend class Dormancy;
 
   Replica(Parts parts, const ReplicaOptions& options);
 
@@ -424,25 +428,10 @@ class Replica final : private ApplySink, private EffectListener {
   // At a leader: the last index of its log, once the stamps that it has asked for are in it.
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
-  // OK if every member, voter or learner, is known to speak this version now.
-  absl::Status AllSpeak(uint32_t version) const;
-  // Whether all who will read it understand it.
-  bool MayPropose(const raft::Payload& payload) const;
-  // Before a command of that size is proposed: has the members agree that they read it, if need be.
-  // INVALID_ARGUMENT: it is too large, for all or for older members. Suspends.
-  absl::Status AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline);
-  absl::Status CheckVersionOf(Fiber& fiber, std::string_view command, MonoTime deadline);
-  // Returns the highest state machine version of each member; 0 if it did not answer.
-  std::map<NodeId, uint32_t> PollMachineVersions(Fiber& fiber, MonoTime deadline);
-  void UpdateDivergence();
   void UpdatePriority();
-  bool IsServing() const { return !divergence_ || divergence_->is_serving; }
-  absl::Status CheckServing() const;
   // `is_newest`: the wanted list was asked for after the configuration last changed.
   void ApproachWanted(bool is_newest = false);
   [[noreturn]] void ConfirmWanted(Fiber& fiber);
-  absl::Status ConfirmPlacement(Fiber& fiber, MonoTime deadline);
-  absl::Status DiscardStateIfDue(Fiber& fiber);
   absl::Status Recover(Fiber& fiber, raft::InitialState& initial);
   void LeaveIfFull();
   absl::Status CheckState(raft::InitialState& initial);
@@ -486,17 +475,11 @@ class Replica final : private ApplySink, private EffectListener {
   Reads reads_;
   std::unique_ptr<MajorityClock> majority_clock_;
   Reconfiguration reconfiguration_;
-  std::unique_ptr<Stamping> stamping_;      // null: the group has no stamps
-  std::unique_ptr<LeaderCalls> calls_;      // null: nor has it an office
-  std::unique_ptr<DivergenceCheck> check_;  // null: no hashes are compared
-  std::optional<Divergence> divergence_;
-  std::set<ReplicaId> withheld_snapshots_;  // wanted of this leader while it was not serving
-  struct VersionPolls final {
-    uint64_t count = 0;
-    std::map<uint64_t, std::map<NodeId, uint32_t>> open;  // answers, by wire::VersionPoll::id
-    fiber::WaitQueue answered;
-  };
-  VersionPolls polls_;
+  std::unique_ptr<Stamping> stamping_;  // null: the group has no stamps
+  std::unique_ptr<LeaderCalls> calls_;  // null: nor has it an office
+  std::unique_ptr<VersionAgreement> versions_;
+  std::unique_ptr<DivergenceAlarm> alarm_;
+  std::unique_ptr<Dormancy> dormancy_;
   // Who waits for what.
   struct Waiters final {
     fiber::WaitQueue applied;  // a higher applied index
@@ -512,8 +495,6 @@ class Replica final : private ApplySink, private EffectListener {
   bool is_asleep_ = false;      // nobody ticks it
   bool is_preferred_ = false;
   bool is_stopping_ = false;
-  Dormancy dormancy_ = Dormancy::kNone;
-  MonoTime next_rewrite_;
   uint64_t disk_stalls_ = 0;
   ReplicaCounts counts_;  // counts() adds what others count
 };

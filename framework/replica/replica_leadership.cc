@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "framework/raft/configuration.h"
+#include "framework/replica/divergence_alarm.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -42,7 +43,7 @@ void Replica::SetPreferred(bool is_preferred) {
 }
 
 void Replica::UpdatePriority() {
-  const bool should_lead = !is_stopping_ && IsServing();
+  const bool should_lead = !is_stopping_ && alarm_->IsServing();
   raft_->SetPriority(should_lead ? options_.raft.priority + (is_preferred_ ? 1 : 0) : 0);
   // The leader learns it from the answers to its heartbeats.
   WakeUp();

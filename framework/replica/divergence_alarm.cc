@@ -1,0 +1,113 @@
+#include "framework/replica/divergence_alarm.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/replica/dormancy.h"
+#include "framework/replica/refusal_notice.h"
+#include "framework/replica/replay_check.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr Duration kHashRestartTimeout = Seconds(1);
+
+const char* AdviceOn(const Divergence& divergence) {
+  if (divergence.is_in_majority)
+    return "a majority has confirmed this member's state; repair the other one";
+  if (divergence.is_serving)
+    return "no state is known to have a majority; this member still serves";
+  return "this member has stopped serving; correct the program and repair the member";
+}
+
+}  // namespace
+
+void DivergenceAlarm::Arm(HashHistory& history, raft::Index confirmed) {
+  check_ = std::make_unique<DivergenceCheck>(replica_, history, replica_.peers_,
+                                             replica_.options_.hash_history_bytes, confirmed,
+                                             replay_.outvoted());
+  if (check_->outvoted().index != 0) UpdateDivergence();
+}
+
+void DivergenceAlarm::CompareStates(Fiber& fiber) {
+  if (check_ == nullptr || !replay_.refusal().ok()) return;
+  if (replica_.dormancy_->has_discarded_state() && divergence_) {
+    check_->Forget();
+    UpdateDivergence();
+  }
+  if (replica_.is_dormant()) return;
+  check_->RunRound();
+  UpdateDivergence();
+  const std::string_view restart = check_->TakeWantedRestart();
+  if (replica_.raft().role() != raft::Role::kLeader) return;
+  if (!IsServing()) {
+    const NodeId target = check_->MajorityVoter();
+    if (target != NodeId(0))
+      replica_.Step(replica_.Core().TransferLeadership(replica_.ids().ReplicaAt(target)));
+  } else if (!restart.empty() && replica_.agreed_version() >= wire::kStateReportsVersion) {
+    // After a failure, the next report asks for it again.
+    replica_.ProposeAgreement(fiber, std::string(restart), fiber.now() + kHashRestartTimeout)
+        .IgnoreError();
+  }
+}
+
+void DivergenceAlarm::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
+  if (replica_.is_dormant() || !replay_.refusal().ok()) return;
+  if (const auto outcomes = ReadRefusalNotice(report))
+    return replay_.Learn(*outcomes, replica_.raft());
+  if (check_ != nullptr) {
+    check_->Receive(from, report);
+    UpdateDivergence();
+  } else if (report.wants_reply) {
+    wire::StateReport without_hashes;
+    without_hashes.group = replica_.group();
+    replica_.peers_.SendFrame(from, std::move(without_hashes));
+  }
+}
+
+void DivergenceAlarm::UpdateDivergence() {
+  std::optional<Divergence> verdict = check_->Judge();
+  replay_.SetVerdict(!verdict || verdict->is_serving, check_->confirmed(), check_->Upholds(),
+                     check_->outvoted());
+  if (verdict == divergence_) return;
+  const bool was_serving = IsServing();
+  divergence_ = std::move(verdict);
+  if (divergence_) {
+    replica_.environment_.trace.Emit(
+        runtime::TraceLevel::kError, "replica.diverged",
+        {{"group", replica_.group().value()},
+         {"index", divergence_->index.value()},
+         {"error", divergence_->message},
+         {"advice", absl::StrCat(AdviceOn(*divergence_), " (docs/operations/divergence.md)")}});
+    if (replica_.observer_ != nullptr)
+      replica_.observer_->OnDivergenceAlarm(replica_.group(), divergence_->message);
+  } else {
+    replica_.environment_.trace.Emit(runtime::TraceLevel::kInfo, "replica.divergence_cleared",
+                                     {{"group", replica_.group().value()}});
+  }
+  if (was_serving == IsServing()) return;
+  replica_.UpdatePriority();
+  replica_.waiters_.role.WakeAll();
+  for (const ReplicaId follower : std::exchange(withheld_snapshots_, {}))
+    replica_.OnSnapshotWanted(follower);
+}
+
+// The message goes to any client, so it names no key.
+absl::Status DivergenceAlarm::CheckServing() const {
+  if (!divergence_ || divergence_->is_serving) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat("the state of this member has diverged (index ",
+                                             divergence_->index.value(), "); use another member"));
+}
+
+// The machine's caches have the refused entry.
+void DivergenceAlarm::OnReplayRefused(raft::Index index) {
+  divergence_ = Divergence{index, std::string(replay_.refusal().message()), false, false};
+}
+
+// A copy of a diverged state could give that state the majority.
+bool DivergenceAlarm::WithholdSnapshot(ReplicaId follower) {
+  if (!IsServing()) withheld_snapshots_.insert(follower);
+  return !IsServing();
+}
+
+}  // namespace lockstep::replica

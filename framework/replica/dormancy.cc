@@ -1,0 +1,68 @@
+#include "framework/replica/dormancy.h"
+
+#include <utility>
+
+#include "framework/base/status_macros.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr Duration kDormantRewritePause = Seconds(5);
+
+}  // namespace
+
+void Dormancy::SetPlacement(Placement placement) {
+  if (placement.version <= replica_.placement().version) return;
+  const bool is_dormant = !placement.Includes(replica_.environment_.node);
+  replica_.reconfiguration_.SetPlacement(std::move(placement));
+  replica_.WakeUp();
+  if (is_dormant == this->is_dormant()) return;
+  stage_ = is_dormant ? Stage::kUnconfirmed : Stage::kNone;
+  replica_.Step(is_dormant ? replica_.Core().Withdraw() : replica_.Core().Wake());
+  replica_.peers_.OnConfigurationChanged(replica_.group());
+}
+
+// A placement may be stale, after a restart for example. One that is still the newest after this
+// replica fell silent proves that no leader relies on its state.
+absl::Status Dormancy::ConfirmPlacement(Fiber& fiber, MonoTime deadline) {
+  if (!replica_.options_.newest_placement) return absl::OkStatus();
+  const uint64_t version = replica_.placement().version;
+  ASSIGN_OR_RETURN(Placement newest, replica_.options_.newest_placement(fiber, deadline));
+  SetPlacement(std::move(newest));
+  if (stage_ == Stage::kUnconfirmed && replica_.placement().version == version) {
+    stage_ = Stage::kConfirmed;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
+  if (stage_ == Stage::kUnconfirmed) replica_.waiters_.change_wanted.WakeOne();
+  if (stage_ != Stage::kConfirmed || !replica_.raft_->has_applied_all_handed()) {
+    return absl::OkStatus();
+  }
+  stage_ = Stage::kDiscarded;
+  const raft::SnapshotMeta applied = replica_.applier_->applied();
+  if (applied.index > raft::Index(0)) {
+    replica_.raft_->ForgetState(applied);
+    replica_.log_.Compact(replica_.group(), applied);
+    replica_.applier_->Discard();
+    if (replica_.observer_ != nullptr)
+      replica_.observer_->OnDiscarded(replica_.group(), *replica_.raft_);
+    replica_.environment_.trace.Emit(
+        runtime::TraceLevel::kInfo, "replica.discarded",
+        {{"group", replica_.group().value()}, {"index", applied.index.value()}});
+  }
+  replica_.log_.KeepFor(replica_.group(), std::nullopt);
+  return replica_.snapshots_.RemoveUpTo(fiber, replica_.group(), applied.index);
+}
+
+void Dormancy::RewriteDormantLog() {
+  const MonoTime now = replica_.environment_.scheduler.now();
+  if (stage_ != Stage::kDiscarded || now < next_rewrite_) return;
+  if (replica_.raft_->last_index() == replica_.raft_->snapshot().index) return;
+  next_rewrite_ = now + kDormantRewritePause;
+  if (auto whole = replica_.effects_->WholeLog())
+    replica_.log_.Append(replica_.group(), *std::move(whole));
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,181 @@
+#include "framework/replica/version_agreement.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/limits.h"
+#include "framework/base/status_macros.h"
+#include "framework/members/agreement.h"
+#include "framework/raft/configuration.h"
+#include "framework/replica/apply_failure.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr Duration kVersionPollTimeout = Seconds(2);
+constexpr Duration kVersionPollPause = Milliseconds(200);
+
+}  // namespace
+
+absl::Status VersionAgreement::AllSpeak(uint32_t version) const {
+  const auto check = [&](NodeId member) -> absl::Status {
+    if (member == environment_.node) return absl::OkStatus();
+    const uint32_t speaks = peers_.VersionOf(member);
+    if ((speaks == 0 ? options_.assumed_protocol_version : speaks) >= version)
+      return absl::OkStatus();
+    const std::string who = absl::StrCat("member ", absl::Hex(member.value()));
+    return absl::FailedPreconditionError(
+        speaks == 0
+            ? absl::StrCat(who, " is not connected, and may be too old: start it, or remove it")
+            : absl::StrCat(who, " speaks protocol version ", speaks, ", not ", version,
+                           ": upgrade it first, or remove it"));
+  };
+  for (const ReplicaId member : raft::Members(replica_.raft().configuration())) {
+    RETURN_IF_ERROR(check(replica_.ids().NodeOf(member)));
+  }
+  // Who was added and is in no configuration yet.
+  for (const Member& member : replica_.members()->members) RETURN_IF_ERROR(check(member.id));
+  return absl::OkStatus();
+}
+
+bool VersionAgreement::MayPropose(const raft::Payload& payload) const {
+  // An agreement is the only kind that may come before it is agreed on.
+  if (const std::optional<uint32_t> proposed = VersionProposed(payload)) {
+    return *proposed <= replica_.agreed_version() || AllSpeak(*proposed).ok();
+  }
+  return VersionNeeded(payload) <= replica_.agreed_version();
+}
+
+// Whoever lets in requests that older programs cannot read has decided that nobody is taken back to
+// one. So the first of them has the members agree.
+absl::Status VersionAgreement::AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline) {
+  if (bytes > limits::kEntryBytesMax - kEnvelopeHeaderBytes) {
+    return absl::InvalidArgumentError(absl::StrCat("a command of ", bytes, " bytes is too large: ",
+                                                   limits::kRequestBytesCeiling, " is the most"));
+  }
+  if (bytes + kEnvelopeHeaderBytes <= limits::kEntryBytesForAll) return absl::OkStatus();
+  absl::Status agreed = EnsureAgreed(fiber, wire::kLargeEntriesVersion, deadline);
+  if (!absl::IsFailedPrecondition(agreed)) return agreed;
+  return absl::InvalidArgumentError(absl::StrCat("a request of more than ",
+                                                 limits::kEntryBytesForAll,
+                                                 " bytes needs newer members: ", agreed.message()));
+}
+
+absl::Status VersionAgreement::EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  if (replica_.agreed_version() >= version) return absl::OkStatus();
+  if (options_.protocol_version_max < version) {
+    return TooOldFor(version, options_.protocol_version_max);
+  }
+  RETURN_IF_ERROR(AllSpeak(version));
+  return replica_.ProposeAgreement(fiber, EncodeVersion(version), deadline);
+}
+
+absl::Status VersionAgreement::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  if (version < wire::kAgreeingVersion || version > options_.protocol_version_max) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("protocol version ", version, " is not from ", wire::kAgreeingVersion, " to ",
+                     options_.protocol_version_max, ", which this node speaks"));
+  }
+  if (replica_.raft().role() != raft::Role::kLeader) {
+    return absl::FailedPreconditionError("this node does not lead");
+  }
+  if (version >= wire::kStateReportsVersion) RETURN_IF_ERROR(FinishUpgrade(fiber, deadline));
+  return EnsureAgreed(fiber, version, deadline);
+}
+
+// The applier would refuse the command, too. But an older program might give it some meaning.
+absl::Status VersionAgreement::CheckVersionOf(Fiber& fiber, std::string_view command,
+                                              MonoTime deadline) {
+  uint32_t needed = 0;
+  if (const auto thrown =
+          ExceptionOf([&] { needed = replica_.machine().MachineVersionNeeded(command); })) {
+    return absl::InvalidArgumentError("MachineVersionNeeded threw " + *thrown);
+  }
+  if (needed <= applier_.machine_version()) return absl::OkStatus();
+  if (needed > replica_.machine().HighestMachineVersion()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the command is unknown in state machine version ",
+        replica_.machine().HighestMachineVersion(), ", the highest of this member's program"));
+  }
+  if (applier_.sessions().size() == 0 &&
+      options_.initial_machine_version > machine::kFirstMachineVersion) {
+    // The first proposal sets a new group's version. This one has no other effect.
+    RETURN_IF_ERROR(replica_.ChangeMembers(fiber, {}, deadline).status());
+  } else {
+    RETURN_IF_ERROR(replica_.CatchUp(fiber, deadline));
+  }
+  if (needed <= applier_.machine_version()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the command needs state machine version ", needed, ", and the cluster is at version ",
+      applier_.machine_version(), "; upgrade all members and run `lockstep upgrade finish`"));
+}
+
+void VersionAgreement::ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll) {
+  if (poll.highest == 0) {
+    const uint32_t highest = replica_.machine().HighestMachineVersion();
+    return peers_.SendFrame(from, wire::VersionPoll{replica_.group(), poll.id, highest});
+  }
+  const auto open = open_polls_.find(poll.id);
+  if (open == open_polls_.end() || !open->second.contains(from)) return;
+  open->second[from] = poll.highest;
+  answered_.WakeAll();
+}
+
+std::map<NodeId, uint32_t> VersionAgreement::PollMachineVersions(Fiber& fiber, MonoTime deadline) {
+  // An answer to this node's previous process must not count: the peer may be downgraded by now.
+  const uint64_t poll = options_.raft.random_seed + ++poll_count_;
+  std::map<NodeId, uint32_t>& versions = open_polls_[poll];
+  const absl::Cleanup close = [this, poll] { open_polls_.erase(poll); };
+  for (const NodeId node : raft::Members(replica_.ids().NodesOf(replica_.raft().configuration())))
+    versions[node] = 0;
+  for (const Member& member : replica_.members()->members) versions[member.id] = 0;
+  versions[environment_.node] = replica_.machine().HighestMachineVersion();
+  deadline = std::min(deadline, fiber.now() + kVersionPollTimeout);
+  while (fiber.now() < deadline) {
+    bool has_asked = false;
+    for (const auto& [node, version] : versions) {
+      if (version > 0 || peers_.VersionOf(node) < wire::kStateReportsVersion) continue;
+      peers_.SendFrame(node, wire::VersionPoll{replica_.group(), poll, 0});
+      has_asked = true;
+    }
+    if (!has_asked) break;
+    answered_.Wait(fiber, std::min(deadline, fiber.now() + kVersionPollPause));
+  }
+  return versions;
+}
+
+absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
+  if (options_.protocol_version_max < wire::kStateReportsVersion) {
+    return TooOldFor(wire::kStateReportsVersion, options_.protocol_version_max);
+  }
+  const std::map<NodeId, uint32_t> versions = PollMachineVersions(fiber, deadline);
+  uint32_t highest = 0;
+  for (const auto& [node, version] : versions) highest = std::max(highest, version);
+  if (highest <= applier_.machine_version()) {
+    return EnsureAgreed(fiber, wire::kStateReportsVersion, deadline);
+  }
+  RETURN_IF_ERROR(AllSpeak(wire::kStateReportsVersion));
+  for (const auto& [node, version] : versions) {
+    if (version == highest) continue;
+    const std::string problem =
+        version == 0 ? " did not report its state machine version: try again, or remove it"
+                     : absl::StrCat(" supports state machine version ", version, ", not ", highest,
+                                    ": upgrade it first, or remove it");
+    return absl::FailedPreconditionError(absl::StrCat("member ", absl::Hex(node.value()), problem));
+  }
+  // After a failed trial the log has no entry that the previous program could not replay.
+  RETURN_IF_ERROR(replica_.machine().TryMigration(fiber, *replica_.Snapshot(),
+                                                  environment_.clock.Wall(),
+                                                  fiber.now() + (deadline - fiber.now()) / 2));
+  // This shuts out the programs that would ignore the next entry.
+  RETURN_IF_ERROR(EnsureAgreed(fiber, wire::kStateReportsVersion, deadline));
+  RETURN_IF_ERROR(replica_.ProposeAgreement(fiber, EncodeMachineVersion(highest), deadline));
+  if (applier_.machine_version() >= highest) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the migration failed, and the cluster stays at version ", applier_.machine_version(),
+      "; the leader's log has the cause. Correct the program and try again"));
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,55 @@
+// VersionAgreement: raises a group's protocol and state machine versions, and refuses commands that
+// come too early (framework/members/agreement.h).
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_VERSION_AGREEMENT_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_VERSION_AGREEMENT_H_
+
+#include <map>
+#include <string_view>
+
+#include "framework/replica/replica.h"
+
+namespace lockstep::replica {
+
+// Owned by the Replica. Everything is borrowed.
+class VersionAgreement final {
+ public:
+  VersionAgreement(Replica& replica, const ReplicaOptions& options,
+                   runtime::Environment& environment, PeerLink& peers, const Applier& applier)
+      : replica_(replica),
+        options_(options),
+        environment_(environment),
+        peers_(peers),
+        applier_(applier) {}
+
+  // See Replica.
+  absl::Status AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline);
+  absl::Status EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline);
+  absl::Status FinishUpgrade(Fiber& fiber, MonoTime deadline);
+  void ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll);
+
+  // Whether all who will read it understand it.
+  bool MayPropose(const raft::Payload& payload) const;
+  // Before a command of that size is proposed: has the members agree that they read it, if need be.
+  // INVALID_ARGUMENT: it is too large, for all or for older members.
+  absl::Status AgreeOnSize(Fiber& fiber, size_t bytes, MonoTime deadline);
+  absl::Status CheckVersionOf(Fiber& fiber, std::string_view command, MonoTime deadline);
+
+ private:
+  // OK if every member, voter or learner, is known to speak this version now.
+  absl::Status AllSpeak(uint32_t version) const;
+  // Returns the highest state machine version of each member; 0 if it did not answer.
+  std::map<NodeId, uint32_t> PollMachineVersions(Fiber& fiber, MonoTime deadline);
+
+  Replica& replica_;
+  const ReplicaOptions& options_;
+  runtime::Environment& environment_;
+  PeerLink& peers_;
+  const Applier& applier_;
+  uint64_t poll_count_ = 0;
+  std::map<uint64_t, std::map<NodeId, uint32_t>> open_polls_;  // answers, by wire::VersionPoll::id
+  fiber::WaitQueue answered_;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_VERSION_AGREEMENT_H_
