@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "framework/node/admin_service.h"
 #include "lockstep/node.h"
+#include "lockstep/service.h"
 #include "server/admin/client.h"
 #include "server/config/service_plan.h"
 #include "tests/server/journal.h"
@@ -152,6 +153,25 @@ TEST_F(EmbeddedNodeTest, EveryMethodOfTheFrameworkIsForClientsOrNeedsTheToken) {
     if (is_for_clients) continue;
     EXPECT_EQ(Call(method, kToken, "?").code, edge::GrpcCode::kInvalidArgument) << method;
   }
+}
+
+TEST_F(EmbeddedNodeTest, AReleasedProgramWrapsTheCallbacksOfAService) {
+  const Service typed("journal");
+  journal_.adjust = [&](replica::NodeOptions& options) {
+    typed.Configure(options);
+    typed.Configure(options);
+    EXPECT_EQ(options.modules.size(), 1u);
+    EXPECT_TRUE(options.make_machine && options.make_http_beside);
+    options.add_services = [add = options.add_services](edge::GrpcRegistry& registry,
+                                                        auto&... rest) {
+      add(registry, rest...);
+      registry.AddGuard("/lockstep.Group/Query", [](auto&, auto&) {
+        return edge::GrpcStatus(edge::GrpcCode::kPermissionDenied, "wrapped");
+      });
+    };
+  };
+  const auto node = StartWithToken();
+  EXPECT_EQ(Call("/lockstep.Group/Query", "").message, "wrapped");
 }
 
 TEST_F(EmbeddedNodeTest, AnHttpServiceNeedsTheTokenToo) {

@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""A user's modules (tests/server/guestbook_main.cc) serve, guard, report and take part in backups."""
+
+import contextlib
+import http.client
+import os
+
+from any_service import admin, admin_command, expect, page, restart, start
+from support import Cluster, check, main, wait_until
+from transports import Http2
+
+
+def guestbooks(tools, directory, count):
+    return Cluster([os.path.join(tools.build, "tests", "guestbook")], count, directory)
+
+
+def sign(node, text, *headers):
+    metadata = [("content-type", "application/grpc")] + [(name, "1") for name in headers]
+    with Http2(node.client) as connection:
+        said, data = connection.post("/guest.Book/Sign", metadata, len(text).to_bytes(5, "big") + text.encode(), lambda _: False)
+    return data[5:].decode() if said["grpc-status"] == "0" else "code %(grpc-status)s: %(grpc-message)s" % said
+
+
+def get(node, path, *headers):
+    with contextlib.closing(http.client.HTTPConnection(node.client, timeout=60)) as connection:
+        connection.request("GET", path, headers=dict.fromkeys(headers, "1"))
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+
+
+def a_module_serves_two_groups_on_every_node(tools, directory):
+    with guestbooks(tools, directory, 3) as cluster:
+        start(tools, cluster)
+        check([sign(node, "x") for node in cluster.nodes] == ["x", "xx", "xxx"], "the method")
+        for node in cluster.nodes:
+            check(page(node, "/book") == "xxx", "the page")
+            check("\nbook_signatures_total 1\n" in page(node, "/metrics"), "the metric")
+        wait_until("the background work of all nodes", lambda: get(cluster.nodes[0], "/starts") == (200, "sss"), 60)
+
+
+def guards_apply_whichever_module_came_first(tools, directory):
+    with guestbooks(tools, directory, 1) as cluster:
+        node = start(tools, cluster)
+        check(get(node, "/", "greeting") == (200, "greeting"), "the route")
+        for headers in (["early"], ["late"], ["early", "late"]):
+            check(sign(node, "x", *headers) == "code 7: " + headers[0], headers)
+            check(get(node, "/", "greeting", *headers) == get(node, "/book", *headers) == (403, headers[0]), headers)
+        check(page(node, "/book") == "", "a refused call had an effect")
+
+
+def a_module_has_a_say_in_health_and_backups(tools, directory):
+    with guestbooks(tools, directory, 1) as cluster:
+        node, backup = start(tools, cluster), directory + "/backup"
+        check(sign(node, "!") == "!", "closing the book")
+        for path, words in (("/readyz", "[-]open failed: the book is closed"), ("/health", "ALARM CLOSED")):
+            status, body = get(node, path)
+            check(status == 503 and words in body, body)
+        expect(admin_command(tools, [node], "backup", "create", backup), 1, "the book is closed")
+        check(sign(node, "x") == "!x" and get(node, "/readyz/open")[0] == get(node, "/health")[0] == 200, "opening the book")
+        admin(tools, [node], "backup", "create", backup)
+        expect(node.command + ["--restore-from", backup, "--data-dir", directory + "/restored"])
+        restart(tools, node, "--data-dir", directory + "/restored")
+        check(page(node, "/book") == "restored", "the restore hook did not run")
+
+
+if __name__ == "__main__":
+    main([a_module_serves_two_groups_on_every_node, guards_apply_whichever_module_came_first, a_module_has_a_say_in_health_and_backups])
