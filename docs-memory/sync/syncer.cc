@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/portable.h"
@@ -90,6 +91,10 @@ bool MayFollowPush(const Store& store, int64_t server_ms) {
              store.now_ms() + sync.clock_offset_ms + kClockErrorMsMax;
 }
 
+bool IsOverLimit(const absl::Status& pushed) {
+  return CodeOf(pushed) == "E_QUOTA" || CodeOf(pushed) == "E_TOO_LARGE";
+}
+
 SyncOptions Sorted(SyncOptions options) {
   std::sort(options.scope.collections.begin(), options.scope.collections.end());
   return options;
@@ -151,14 +156,18 @@ absl::Status Syncer::Once(Fiber& fiber) {
 
 absl::Status Syncer::OnceThrough(Fiber& fiber) {
   ProgressCheck progress;
+  absl::Status pushed;
   do {
     RETURN_IF_ERROR(progress.Visit({state().checkpoint}));
-    RETURN_IF_ERROR(PushAll(fiber));
+    pushed = PushAll(fiber);
+    // A hub that takes no more changes can still be read.
+    if (!IsOverLimit(pushed)) RETURN_IF_ERROR(pushed);
     RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
   } while (std::exchange(must_push_, false));
   if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
   if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
-  return Report(fiber);
+  pushed.Update(Report(fiber));
+  return pushed;
 }
 
 void Syncer::Run(Fiber& fiber) {
@@ -219,7 +228,7 @@ absl::Status Syncer::Refused(const WireError& refusal, const runtime::Address& b
   const std::string text = absl::StrCat(refusal.code, ": ", refusal.message, " (so says ", by, ")");
   if (refusal.code == "E_DAMAGED")
     return hub_damage_ = HubFailure(absl::StatusCode::kDataLoss, text);
-  if (refusal.retryable || refusal.status >= 500)
+  if (refusal.retryable || (refusal.status >= 500 && refusal.code != "E_QUOTA"))
     return HubFailure(absl::StatusCode::kUnavailable, text);
   if (refusal.status == 401 || refusal.status == 403) return absl::PermissionDeniedError(text);
   return absl::FailedPreconditionError(text);
@@ -299,8 +308,8 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   if (read->state.sync.queued == 0 || Lineage().is_broken) return false;
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   const uint64_t next = FirstWithoutVerdict(first);
-  ASSIGN_OR_RETURN(auto queued, ReadQueue(fiber, *read, next, options_.push_count,
-                                          kPushBytesCap(options_.push_bytes)));
+  ASSIGN_OR_RETURN(auto queued,
+                   ReadQueue(fiber, *read, next, options_.push_count, kPushBytesCap(push_bytes_)));
   if (queued.empty()) return false;
   // Planted bug M419: revisions are sent that the hub may refuse now and accept later.
   const auto ahead = std::find_if(queued.begin(), queued.end(), [this](const QueuedChange& change) {
@@ -334,6 +343,14 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   // (They are asked for once more, with those before them.)
   // Planted bug M201: they count, and those before them are never asked for.
   if (IsPast(life) && !mutant::Enabled(mutant::kM201VerdictsOfBefore)) return true;
+  if (answer->refusal.code == "E_TOO_LARGE") {
+    // Down to one change. If that is too large, the limit must be raised, and then batches fit
+    // again.
+    const bool can_halve = request.changes.size() > 1;
+    push_bytes_ =
+        can_halve ? std::min(push_bytes_, Encode(request).bytes().size()) / 2 : options_.push_bytes;
+    if (can_halve) return true;
+  }
   if (!answer->refusal.code.empty()) {
     RETURN_IF_ERROR(OnPushRefused(fiber, life, answer->refusal));
     return true;

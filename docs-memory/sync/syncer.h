@@ -176,6 +176,7 @@ class Syncer final {
   Store& store_;
   runtime::Environment& environment_;
   const SyncOptions options_;
+  size_t push_bytes_ = options_.push_bytes;  // less for a hub with --max-request-bytes
   HubClient push_client_;
   HubClient pull_client_;
   HubClient catalog_client_;
