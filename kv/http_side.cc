@@ -23,9 +23,9 @@ std::string ClusterVersion(const std::string& version) {
 class HttpSide final : public edge::HttpHandler {
  public:
   HttpSide(edge::GrpcServer& server, edge::HttpHandler& pages, const GatewayOptions& gateway,
-           const HttpAccessPolicy& access)
-      : gateway_(GatewayApi(), server, pages, gateway.calls_max, gateway.values_max),
-        ranges_(server, gateway_, gateway.calls_max),
+           const HttpAccessPolicy& access, const edge::GrpcRegistry::Guard& preview)
+      : gateway_(GatewayApi(preview), server, pages, gateway.calls_max, gateway.values_max),
+        ranges_(server, gateway_, gateway.calls_max, preview),
         access_(access, gateway.is_there ? static_cast<edge::HttpHandler&>(ranges_) : pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
@@ -55,8 +55,9 @@ void AddPages(edge::HttpRegistry& pages, const std::string& version) {
 
 std::unique_ptr<edge::HttpHandler> MakeHttpSide(edge::GrpcServer& server, edge::HttpHandler& pages,
                                                 const GatewayOptions& gateway,
-                                                const HttpAccessPolicy& access) {
-  return std::make_unique<HttpSide>(server, pages, gateway, access);
+                                                const HttpAccessPolicy& access,
+                                                const edge::GrpcRegistry::Guard& preview) {
+  return std::make_unique<HttpSide>(server, pages, gateway, access, preview);
 }
 
 }  // namespace lockstep::kv

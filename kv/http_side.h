@@ -26,7 +26,8 @@ struct GatewayOptions final {
 // Beside gRPC: the gateway, if there is one, in front of the pages. Borrows both.
 std::unique_ptr<edge::HttpHandler> MakeHttpSide(edge::GrpcServer& server, edge::HttpHandler& pages,
                                                 const GatewayOptions& gateway,
-                                                const HttpAccessPolicy& access);
+                                                const HttpAccessPolicy& access,
+                                                const edge::GrpcRegistry::Guard& preview);
 
 }  // namespace lockstep::kv
 

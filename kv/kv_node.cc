@@ -70,7 +70,8 @@ class KvModule final : public Module {
 
   std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& next,
                                                edge::GrpcServer* grpc) override {
-    return MakeHttpSide(*grpc, next, kv_.gateway, kv_.http_access);
+    return MakeHttpSide(*grpc, next, kv_.gateway, kv_.http_access,
+                        std::bind_front(&Gate::PreviewJson, &services_->gate()));
   }
   void Spawn(fiber::Scope& work) override {
     work.Spawn("node.upkeep", [this](Fiber& fiber) { Maintain(fiber); });

@@ -74,11 +74,11 @@ HubReply HubService::CallApi(Fiber& fiber, const edge::HttpRequest& request,
 HubReply HubService::Write(Fiber& fiber, HubCall call, const Claims& claims) {
   call.salt = environment_.random.Draw("hub.id");
   const MonoTime deadline = fiber.now() + options_.push_timeout;
-  if (call.what == "put") return PlanAndCommit(fiber, call, deadline);
+  if (call.what == "put") return PlanAndCommit(fiber, call, claims.tenant, deadline);
   const WriteLanes::Turn turn(fiber, lanes_, LaneOf(call, claims), deadline);
   if (!turn.is_granted()) return TooBusy("too many writes wait for the same documents");
   const MonoTime begun = fiber.now();
-  HubReply reply = PlanAndCommit(fiber, call, deadline);
+  HubReply reply = PlanAndCommit(fiber, call, claims.tenant, deadline);
   // The leader learns of each commit first, so a busy lane there would win every race. A gap of a
   // few commits' length lets the other nodes in.
   if (turn.number() % kTurnsPerGap == 0)
@@ -94,7 +94,8 @@ HubReply HubService::Evaluate(Fiber& fiber, const HubCall& call) {
   return Ask(fiber, call, kQueryTimeMax);
 }
 
-HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, MonoTime deadline) {
+HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, const std::string& tenant,
+                                   MonoTime deadline) {
   for (;;) {
     HubReply plan = Evaluate(fiber, call);
     if (plan.status != 200) return plan;
@@ -104,8 +105,9 @@ HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, MonoTime d
       if (error.empty() || CodeIn(*refusal) != "E_UPGRADE") return *std::move(refusal);
       return *ApiReply(absl::InvalidArgumentError(error));
     }
-    HubReply reply = Propose(
-        fiber, {.what = "commit", .token_hash = call.token_hash, .body = std::move(plan.body)});
+    HubReply reply = ProposeWrite(
+        fiber, {.what = "commit", .token_hash = call.token_hash, .body = std::move(plan.body)},
+        tenant);
     if (CodeIn(reply) != "E_CONTENDED" || fiber.now() >= deadline) return reply;
     ++counters_.replanned;
   }

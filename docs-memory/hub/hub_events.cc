@@ -79,6 +79,8 @@ std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
   return text.empty() ? kComment : text;
 }
 
+}  // namespace
+
 // [HTML 9.2.3] Who is told anything but 200, or another type, never comes back. So whoever only has
 // to wait, for a leader say, gets a stream that ends, with the reason in a comment.
 edge::HttpResponse RefuseListener(const HubReply& reply) {
@@ -96,8 +98,6 @@ edge::HttpResponse RefuseListener(const HubReply& reply) {
   response.body = RenderJson(reply.body);
   return response;
 }
-
-}  // namespace
 
 edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& request) {
   const auto refuse = [&](const HubReply& reply) {

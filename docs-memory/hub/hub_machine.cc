@@ -22,6 +22,7 @@
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/hub_retention.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/query/filter.h"
@@ -680,6 +681,11 @@ absl::StatusOr<std::string> HubMachine::Read(Fiber& fiber, std::string_view requ
     ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, view));
     return Encode(HubReply{200, Describe(policy)});
   }
+  if (call->what == "usage") {
+    ASSIGN_OR_RETURN(const int64_t bytes,
+                     CountHubBytes(fiber, view, Fields(call->body.view()).String("tenant")));
+    return Encode(HubReply{200, Document{{"bytes", Value(bytes)}}});
+  }
   if (call->what == "stats") {
     ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, view));
     ASSIGN_OR_RETURN(const Document stats,
@@ -697,6 +703,13 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
   if (call.what == "claims") return HubReply{200, Encode(admission.claims)};
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
   if (call.what == "screen") return ScreenPush(fiber, call, admission.claims, view);
+  if (call.what == "push-growth" || call.what == "commit-growth") {
+    ASSIGN_OR_RETURN(const access::Growth growth,
+                     call.what == "push-growth"
+                         ? GrowthOfPush(fiber, view, admission.claims, call.body)
+                         : GrowthOfCommit(fiber, view, call.body));
+    return HubReply{200, Document{{"growth", Value(static_cast<int64_t>(growth))}}};
+  }
   if (call.what == "lineage") return ReadLineage(fiber, call, admission.claims, view);
   if (call.what == "audit") return ReadTrail(fiber, call, admission.claims, view);
   if (call.what == "catalog" || ApiVerbNamed(call.what))

@@ -65,8 +65,10 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   history    {tenant, ns, coll, id}
 //   conflicts  {tenant, ns, limit}
 //   audit      {tenant, after, limit}; one that may audit
+//   push-growth, commit-growth  the body of that command. The result: {growth} (hub_usage.h)
 //   claims     what the token is good for
-//   policy     the policy; the service vouches, as for the next
+//   policy     the policy; the service vouches, as for the next two
+//   usage      {tenant}. The result: {bytes}
 //   stats      HubStats, for metrics
 //
 // A token is checked where its call is carried out: one that was revoked before is good nowhere.

@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/hub/hub_epoch.h"
-#include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/hub_gate.h"
 #include "docs-memory/hub/page_budget.h"
 #include "docs-memory/hub/suspended_tokens.h"
-#include "docs-memory/hub/token.h"
+#include "framework/access/credentials.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/history_keeper.h"
 
@@ -46,6 +46,9 @@ class HubModule final : public Module {
         std::make_unique<HubService>(group_, environment_, options_), page_bytes_,
         options_.read_timeout);
   }
+  std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override {
+    return MakeHubGate(group_, environment_, options_, next);
+  }
   void Spawn(fiber::Scope& work) override {
     work.Spawn("node.upkeep", [this](Fiber& fiber) { group_.RaiseFirstVersion(fiber); });
   }
@@ -68,12 +71,9 @@ void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& servic
                   .is_http_only = true,
                   .predates_versions = true};
   spec.authorize_admin =
-      [admin = service.admin_token_hash](
-          Fiber&, const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
-    if (!admin.empty() && EqualSecrets(TokenHash(TokenOf(request)), admin)) return std::nullopt;
-    edge::HttpResponse refusal = edge::PlainText(401, "a backup takes the administrator's token\n");
-    refusal.headers.Add("WWW-Authenticate", "Bearer");
-    return refusal;
+      [service](Fiber&, const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
+    if (service.IsAdmin(access::BearerToken(request))) return std::nullopt;
+    return access::Unauthorized("a backup takes the administrator's token\n");
   };
   AddModule(options, std::move(spec));
 }

@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/sync/protocol.h"
+#include "framework/access/credentials.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -22,7 +23,6 @@ constexpr limits::Tunable<size_t> kEntryBytesMax{"hub.push_entry_bytes", size_t{
 // A document of 1 MiB and what is around it.
 constexpr size_t kChangeBytesMax = kEntryBytesMax.usual() + 64 * 1024;
 constexpr int64_t kRetryAfterMs = 200;
-constexpr std::string_view kBearer = "Bearer ";
 
 bool IsSame(std::string_view a, std::string_view b) {
   return absl::EqualsIgnoreCase(absl::string_view(a.data(), a.size()),
@@ -54,15 +54,8 @@ HubReply Unavailable(const absl::Status& failure) {
   return Fail(503, "E_NO_LEADER", std::string(failure.message()), true);
 }
 
-std::string_view TokenOf(const edge::HttpRequest& request) {
-  const auto header = request.headers.Find("Authorization");
-  if (!header || !IsSame(header->substr(0, kBearer.size()), kBearer)) return {};
-  const std::string_view token = header->substr(kBearer.size());
-  return token.substr(std::min(token.find_first_not_of(' '), token.size()));
-}
-
 absl::StatusOr<std::string> TokenOfHeaderOrQuery(const edge::HttpRequest& request) {
-  const std::string_view token = TokenOf(request);
+  const std::string_view token = access::BearerToken(request);
   if (!token.empty()) return std::string(token);
   ASSIGN_OR_RETURN(const auto parameter, request.Parameter("access_token"));
   return parameter.value_or("");
@@ -91,6 +84,17 @@ bool Prefers(const edge::HttpRequest& request, std::string_view type) {
     if (IsSame(media, kJsonType)) return false;
   }
   return false;
+}
+
+bool WantsEvents(const edge::HttpRequest& request) {
+  return request.method == "GET" && request.path() == "/v1/changes" &&
+         Prefers(request, "text/event-stream");
+}
+
+bool IsRepeatableRead(const edge::HttpRequest& request) {
+  const std::string_view path = request.path();
+  return request.method == "GET" || path.ends_with("/pull") || path == "/v1/changes" ||
+         path == "/v1/find" || path == "/v1/aggregate";
 }
 
 std::optional<std::string_view> VersionOf(const edge::HttpRequest& request) {
@@ -219,6 +223,10 @@ bool IsEmptyPage(const HubReply& reply) {
   const auto changes = reply.body.Find("changes");
   const auto more = reply.body.Find("more");
   return reply.status == 200 && changes && CountElements(*changes) == 0 && more && !more->boolean();
+}
+
+std::string TenantIn(const HubReply& claims) {
+  return std::string(claims.body.Find("tenant")->string());
 }
 
 std::string CodeIn(const HubReply& reply) {

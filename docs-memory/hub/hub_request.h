@@ -23,12 +23,13 @@ HubReply Malformed(const absl::Status& status);
 HubReply Unavailable(const absl::Status& failure);
 // "E_GAP"; empty if it is no refusal.
 std::string CodeIn(const HubReply& reply);
+// REQUIRES: the reply is a successful one of the query "claims".
+std::string TenantIn(const HubReply& claims);
 // A pull's answer that has nothing new.
 bool IsEmptyPage(const HubReply& reply);
 
-// What is behind "Bearer", however that is spelled. [RFC 9110 11.1]
-std::string_view TokenOf(const edge::HttpRequest& request);
-// The same, or else `access_token` of the query: EventSource cannot send headers. [RFC 6750 2.3]
+// The bearer token, or else `access_token` of the query: EventSource cannot send headers. [RFC
+// 6750 2.3]
 absl::StatusOr<std::string> TokenOfHeaderOrQuery(const edge::HttpRequest& request);
 // "find" for "/v1/find"; empty if the path is not one of the JSON API.
 std::string_view ApiCallOf(std::string_view path);
@@ -36,6 +37,8 @@ std::string_view ApiCallOf(std::string_view path);
 std::string_view TypeOf(const edge::HttpRequest& request, std::string_view header);
 // Whether the client accepts this type, and JSON only behind it, or not.
 bool Prefers(const edge::HttpRequest& request, std::string_view type);
+bool WantsEvents(const edge::HttpRequest& request);
+bool IsRepeatableRead(const edge::HttpRequest& request);
 // What the request says of its version; nothing: it does not.
 std::optional<std::string_view> VersionOf(const edge::HttpRequest& request);
 // A refusal, if the request is not of this version.

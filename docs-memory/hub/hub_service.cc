@@ -1,6 +1,7 @@
 #include "docs-memory/hub/hub_service.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -10,10 +11,13 @@
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/sync/fields.h"
+#include "framework/access/credentials.h"
 #include "framework/access/web_policy.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/tls/digest.h"
 #include "framework/members/history_keeper.h"
 #include "framework/runtime/timeline.h"
+#include "framework/wire/frames.h"
 
 namespace lockstep::docs {
 namespace {
@@ -23,11 +27,8 @@ constexpr size_t kAnonymousBodyBytesMax = size_t{64} * 1024;
 // News that come right after each other are told together.
 constexpr Duration kNewsPause = Milliseconds(10);
 // A new hub raises its machine version a moment after it starts to serve.
-constexpr Duration kFirstUpgradePatience = Seconds(1);
-constexpr size_t kBucketsMax = 100'000;
-// No node serves more requests a second, and a bucket of this rate cannot overflow.
-constexpr int64_t kRateMax = 1'000'000'000;
-constexpr std::string_view kEventsType = "text/event-stream";
+constexpr Duration kFirstUpgradePatience = Seconds(2);
+constexpr Duration kCountTimeout = Seconds(600);
 constexpr std::string_view kHeadersOfPages =
     "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol, traceparent, tracestate";
 
@@ -46,8 +47,19 @@ PullRequest PulledBySenderOf(const Document& push) {
 
 }  // namespace
 
+bool HubServiceOptions::IsAdmin(std::string_view token) const {
+  return edge::AreEqualSecrets(TokenHash(token), admin_token_hash);
+}
+
 HubService::HubService(Group group, runtime::Environment& environment, HubServiceOptions options)
-    : group_(std::move(group)), environment_(environment), options_(std::move(options)) {
+    : group_(std::move(group)),
+      environment_(environment),
+      options_(std::move(options)),
+      patient_until_(environment.scheduler.now() + kFirstUpgradePatience),
+      quota_(environment.scheduler, options_.limits.quota_bytes,
+             std::bind_front(&HubService::CountBytes, this)),
+      tenant_quota_(environment.scheduler, options_.tenant_bytes_max,
+                    std::bind_front(&HubService::CountBytes, this)) {
   AddCounters();
   metrics_.AddGroup([this](Fiber& fiber, edge::MetricText& text) { WriteState(fiber, text); });
 }
@@ -68,8 +80,7 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
     return response;
   }
   if (request.path() == "/metrics") return edge::PlainText(200, metrics_.Text(fiber));
-  if (Prefers(request, kEventsType) && request.path() == "/v1/changes" && request.method == "GET")
-    return Stream(fiber, request);
+  if (WantsEvents(request)) return Stream(fiber, request);
   if (request.path() == "/v1/openapi.json" && request.method == "GET") {
     response.headers.Add("Content-Type", kJsonType);
     response.body = HubOpenApi();
@@ -98,14 +109,18 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
 edge::HttpResponse HubService::Refuse(const edge::HttpRefusal& refusal) {
   std::string_view code = "E_PARSE";
   if (refusal.status == 413) code = "E_TOO_LARGE";
+  if (refusal.status == 421) code = "E_HOST";
+  if (refusal.status == 429) code = "E_RATE";
   if (refusal.status == 503) code = "E_OVERLOADED";
   if (refusal.status == 408) code = "E_TIMEOUT";
   const HubReply reply =
-      Fail(refusal.status, code, refusal.reason, refusal.status == 503 || refusal.status == 408);
+      Fail(refusal.status, code, refusal.reason,
+           refusal.status == 503 || refusal.status == 408 || refusal.status == 429);
   Count(reply);
   edge::HttpResponse response;
   response.status = reply.status;
   response.headers.Add("Content-Type", kJsonType);
+  if (refusal.status == 429) response.headers.Add("Retry-After", "1");
   // The origin of an unread request is not known, and this answer holds nothing of the hub.
   if (!options_.limits.origins.empty()) response.headers.Add("Access-Control-Allow-Origin", "*");
   response.body = RenderJson(reply.body);
@@ -119,13 +134,9 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
   if (path == "/health" && is_get) return {200, Document{{"status", Value("healthy")}}};
   if (path == "/ready" && is_get) return Ready(fiber);
   if (auto wrong = CheckVersion(request)) return *std::move(wrong);
-  if (request.body.size() > kAnonymousBodyBytesMax) {
-    HubCall call;
-    call.what = "claims";
-    call.token_hash = TokenHash(TokenOf(request));
-    if (!EqualSecrets(call.token_hash, options_.admin_token_hash)) {
-      if (HubReply admitted = Ask(fiber, call); admitted.status != 200) return admitted;
-    }
+  const std::string_view token = access::BearerToken(request);
+  if (request.body.size() > kAnonymousBodyBytesMax && !options_.IsAdmin(token)) {
+    if (HubReply known = AskClaims(fiber, TokenHash(token)); known.status != 200) return known;
   }
   const bool is_push = path == "/v1/push" || path == "/push";
   const bool is_pull = path == "/v1/pull" || path == "/pull" || path == "/v1/changes";
@@ -152,6 +163,46 @@ HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
   return reply.ok() ? *std::move(reply) : Malformed(reply.status());
 }
 
+HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const std::string& tenant) {
+  std::optional<HubReply> examined;
+  const auto examine = [&]() -> absl::StatusOr<access::Growth> {
+    if (!examined)
+      examined = AskFreshly(
+          fiber, {.what = call.what + "-growth", .token_hash = call.token_hash, .body = call.body});
+    if (examined->status != 200) return absl::AbortedError("the reply is the answer");
+    return static_cast<access::Growth>(examined->body.Find("growth")->int64());
+  };
+  for (const bool is_tenants : {true, false}) {
+    access::Quota& quota = is_tenants ? tenant_quota_ : quota_;
+    const auto fits =
+        quota.Admit(fiber, is_tenants ? tenant : "", call.body.bytes().size(), examine);
+    if (!fits.ok()) return *std::move(examined);
+    if (*fits) continue;
+    const char* const remedy =
+        is_tenants ? "delete documents (POST /v1/delete), or have --user-space-limit raised"
+                   : "delete or erase documents, shorten their history (POST /v1/retention), or "
+                     "raise --quota-backend-bytes";
+    return Fail(507, "E_QUOTA",
+                absl::StrCat(is_tenants ? "the tenant" : "the hub", " has reached its quota of ",
+                             quota.bytes_max(), " bytes: ", remedy,
+                             call.what == "push" ? ". The changes stay queued in the store" : ""));
+  }
+  return Propose(fiber, call);
+}
+
+absl::StatusOr<int64_t> HubService::CountBytes(Fiber& fiber, const std::string& tenant) {
+  const auto count_rows = [&]() -> absl::StatusOr<int64_t> {
+    const HubReply reply =
+        Ask(fiber, {.what = "usage", .token_hash = "", .body = Document{{"tenant", Value(tenant)}}},
+            kCountTimeout);
+    if (reply.status != 200) return absl::UnavailableError(CodeIn(reply));
+    return reply.body.Find("bytes")->int64();
+  };
+  if (!tenant.empty()) return count_rows();
+  return quota_.CountStore(group_.StoreBytes(fiber, fiber.now() + options_.read_timeout),
+                           count_rows);
+}
+
 HubReply HubService::Ask(Fiber& fiber, HubCall call, Duration extra_time) {
   const auto time = group_.GetTime(fiber, fiber.now() + options_.read_timeout);
   call.now_ms = (time.ok() ? time->clock : environment_.clock.Wall()).ns / 1'000'000;
@@ -175,7 +226,7 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
   if (!envelope.ok()) return Malformed(envelope.status());
   HubCall call;
   call.what = "push";
-  call.token_hash = TokenHash(TokenOf(request));
+  call.token_hash = TokenHash(access::BearerToken(request));
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
   HubReply claims = AskClaims(fiber, call.token_hash);
   if (claims.status >= 500) return claims;
@@ -188,22 +239,32 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
   }
   call.body = FirstOf(*envelope);
   if (const auto filters = claims.body.Find("filters"); filters && CountElements(*filters) > 0) {
-    const HubCall screen{.what = "screen", .token_hash = call.token_hash, .body = call.body};
-    HubReply screened = AskFreshly(fiber, screen);
-    if (screened.status == 403) {
-      fiber.SleepFor(kFirstUpgradePatience);
-      screened = AskFreshly(fiber, screen);
-    }
-    if (screened.status != 200) return screened;
+    if (HubReply screened = Screen(fiber, call); screened.status != 200) return screened;
   }
-  return ProtectOlderStore(fiber, request, pulled, Propose(fiber, call));
+  HubReply reply =
+      claims.status == 200 ? ProposeWrite(fiber, call, TenantIn(claims)) : Propose(fiber, call);
+  return ProtectOlderStore(fiber, request, pulled, std::move(reply));
+}
+
+// It refuses only until the hub's first upgrade, so it waits once if that is about to happen.
+HubReply HubService::Screen(Fiber& fiber, HubCall push) {
+  push.what = "screen";
+  for (;; fiber.SleepFor(kFirstUpgradePatience / 40)) {
+    HubReply screened = AskFreshly(fiber, push);
+    if (screened.status != 403) return screened;
+    const auto state = group_.GetState(fiber, fiber.now() + options_.read_timeout);
+    const bool is_due = state.ok() && state->protocol_version >= wire::kStateReportsVersion;
+    if (is_due && !std::exchange(is_upgrade_due_, true))
+      patient_until_ = fiber.now() + kFirstUpgradePatience;
+    if (fiber.now() >= patient_until_) return screened;
+  }
 }
 
 HubReply HubService::AskLineage(Fiber& fiber, const edge::HttpRequest& request,
                                 const PullRequest& pulled) {
   HubCall call;
   call.what = "lineage";
-  call.token_hash = TokenHash(TokenOf(request));
+  call.token_hash = TokenHash(access::BearerToken(request));
   call.body = Encode(pulled);
   HubReply reply = Ask(fiber, call);
   return reply.status == 200 ? reply : AskFreshly(fiber, call);
@@ -228,7 +289,7 @@ HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request) {
   if (!pull.ok()) return Malformed(pull.status());
   HubCall call;
   call.what = "pull";
-  call.token_hash = TokenHash(TokenOf(request));
+  call.token_hash = TokenHash(access::BearerToken(request));
   call.body = *std::move(envelope);
   if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
   HubReply reply = pull->is_linear ? AskFreshly(fiber, call) : AwaitNews(fiber, call, *pull);
@@ -269,7 +330,7 @@ HubReply HubService::Read(Fiber& fiber, const edge::HttpRequest& request, std::s
   if (!envelope.ok()) return Malformed(envelope.status());
   HubCall call;
   call.what = what;
-  call.token_hash = TokenHash(TokenOf(request));
+  call.token_hash = TokenHash(access::BearerToken(request));
   call.body = *std::move(envelope);
   const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
   if (!caught_up.ok()) return Unavailable(caught_up);
@@ -283,7 +344,7 @@ HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request, co
   if (!envelope.ok()) return Malformed(envelope.status());
   HubCall call;
   call.what = what;
-  call.token_hash = TokenHash(TokenOf(request));
+  call.token_hash = TokenHash(access::BearerToken(request));
   call.body = *std::move(envelope);
   return Propose(fiber, call);
 }
@@ -291,8 +352,7 @@ HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request, co
 // POST /v1/retention {...}, or GET; POST /v1/epoch {} after the hub was restored from a backup; and
 // tokens.
 HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) {
-  const std::string given = TokenHash(TokenOf(request));
-  if (options_.admin_token_hash.empty() || !EqualSecrets(given, options_.admin_token_hash))
+  if (!options_.IsAdmin(access::BearerToken(request)))
     return Fail(401, "E_AUTH", "this takes the administrator's token");
   if (absl::StartsWith(std::string(request.path()), "/v1/tokens"))
     return AdministerTokens(fiber, request);
@@ -369,20 +429,8 @@ std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& to
                                              const HubReply& claims) {
   const auto rate = claims.body.Find("rate");
   if (claims.status != 200 || !rate || rate->int64() <= 0) return std::nullopt;
-  const int64_t per_second = std::min(rate->int64(), kRateMax);
-  const int64_t full = per_second * 1000;
-  auto found = buckets_.find(token_hash);
-  if (found == buckets_.end()) {
-    if (buckets_.size() >= kBucketsMax) buckets_.clear();
-    found = buckets_.emplace(token_hash, Bucket{full, fiber.now()}).first;
-  }
-  Bucket& bucket = found->second;
-  const int64_t passed_ms = (fiber.now() - bucket.filled) / Milliseconds(1);
-  bucket.tokens = std::min(full, bucket.tokens + std::min<int64_t>(passed_ms, 1000) * per_second);
-  bucket.filled = bucket.filled + Milliseconds(passed_ms);
-  if (bucket.tokens < 1000) return Fail(429, "E_RATE", "the token's rate is used up", true);
-  bucket.tokens -= 1000;
-  return std::nullopt;
+  if (token_rates_.Take(token_hash, fiber.now(), rate->int64())) return std::nullopt;
+  return Fail(429, "E_RATE", "the token's rate is used up", true);
 }
 
 HubReply HubService::Ready(Fiber& fiber) {

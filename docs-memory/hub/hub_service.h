@@ -10,6 +10,8 @@
 
 #include "docs-memory/hub/hub_machine.h"
 #include "docs-memory/hub/write_lanes.h"
+#include "framework/access/quota.h"
+#include "framework/access/user_rates.h"
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/metric_registry.h"
 #include "framework/runtime/environment.h"
@@ -25,7 +27,12 @@ struct HubServiceOptions final {
   Duration read_timeout = Seconds(5);
   ClientLimits limits = {};      // a user is a token
   int64_t tenant_bytes_max = 0;  // --user-space-limit
+
+  bool IsAdmin(std::string_view token) const;
 };
+
+// The refusal as the answer to a request for server-sent events.
+edge::HttpResponse RefuseListener(const HubReply& reply);
 
 // What a node has been asked, for /metrics.
 struct HubCounters final {
@@ -54,17 +61,13 @@ class HubService final : public edge::HttpHandler {
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override;
 
  private:
-  // A token bucket.
-  struct Bucket final {
-    int64_t tokens = 0;  // in thousandths
-    MonoTime filled;
-  };
-
   static constexpr size_t kConcurrentScansMax = 8;
 
   edge::HttpResponse Respond(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Route(Fiber& fiber, const edge::HttpRequest& request);
   HubReply Push(Fiber& fiber, const edge::HttpRequest& request);
+  // The query "screen" about the push of a token with filters.
+  HubReply Screen(Fiber& fiber, HubCall push);
   HubReply Pull(Fiber& fiber, const edge::HttpRequest& request);
   // The query "lineage" about what a store has pulled. A refusal is confirmed with the leader.
   HubReply AskLineage(Fiber& fiber, const edge::HttpRequest& request, const PullRequest& pulled);
@@ -89,12 +92,16 @@ class HubService final : public edge::HttpHandler {
   // Runs a read, or plans a write, on this node's newest snapshot.
   HubReply Evaluate(Fiber& fiber, const HubCall& call);
   HubReply Write(Fiber& fiber, HubCall call, const Claims& claims);
-  HubReply PlanAndCommit(Fiber& fiber, const HubCall& call, MonoTime deadline);
+  HubReply PlanAndCommit(Fiber& fiber, const HubCall& call, const std::string& tenant,
+                         MonoTime deadline);
   HubReply ExchangeCatalog(Fiber& fiber, const HubCall& call);
   // A refusal, unless the members have agreed on kHubCommitVersion, or `may_agree` and they do now.
   std::optional<HubReply> RequireAgreement(Fiber& fiber, bool may_agree);
 
   HubReply Propose(Fiber& fiber, const HubCall& call);
+  // The same for a push or a commit, unless a quota forbids it.
+  HubReply ProposeWrite(Fiber& fiber, const HubCall& call, const std::string& tenant);
+  absl::StatusOr<int64_t> CountBytes(Fiber& fiber, const std::string& tenant);
   HubReply Ask(Fiber& fiber, HubCall call, Duration extra_time = {});
   // A page that is not empty, or the one at the end of the wait.
   HubReply AwaitNews(Fiber& fiber, const HubCall& call, const PullRequest& pull);
@@ -113,10 +120,14 @@ class HubService final : public edge::HttpHandler {
   const HubServiceOptions options_;
   HubCounters counters_;
   edge::MetricRegistry metrics_;
-  std::map<std::string, Bucket> buckets_;  // by token hash
+  access::UserRates token_rates_;  // by token hash
   fiber::Semaphore scans_{kConcurrentScansMax};
   WriteLanes lanes_;
   bool is_agreed_ = false;
+  bool is_upgrade_due_ = false;  // for Screen, as the next
+  MonoTime patient_until_;
+  access::Quota quota_;
+  access::Quota tenant_quota_;
 };
 
 }  // namespace lockstep::docs

@@ -2,19 +2,14 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
+
+#include "docs-memory/hub/hub_request.h"
 
 namespace lockstep::docs {
 namespace {
 
 // The limit on connections bounds the sum of these.
 constexpr size_t kSmallPageBytes = size_t{64} * 1024;
-
-bool IsRepeatableRead(const edge::HttpRequest& request) {
-  const std::string_view path = request.path();
-  return request.method == "GET" || path.ends_with("/pull") || path == "/v1/changes" ||
-         path == "/v1/find" || path == "/v1/aggregate";
-}
 
 }  // namespace
 

@@ -112,12 +112,4 @@ std::string DrawToken(runtime::Random& random) {
 
 std::string TokenHash(std::string_view token) { return edge::Sha256(token); }
 
-bool EqualSecrets(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  uint8_t difference = 0;
-  for (size_t i = 0; i < a.size(); ++i)
-    difference = static_cast<uint8_t>(difference | (a[i] ^ b[i]));
-  return difference == 0;
-}
-
 }  // namespace lockstep::docs

@@ -46,8 +46,6 @@ Document Encode(const Claims& claims);
 std::string DrawToken(runtime::Random& random);
 // What the hub keeps of it: SHA-256.
 std::string TokenHash(std::string_view token);
-// Takes as long, wherever they differ.
-bool EqualSecrets(std::string_view a, std::string_view b);
 
 }  // namespace lockstep::docs
 

@@ -16,6 +16,7 @@ struct Call final {
   // Serialized; filled by a method that returns OK. Null if the method streams.
   std::string* response;
 
+  std::string_view method() const { return {request.method.data(), request.method.size()}; }
   std::string_view message() const { return {request.message.data(), request.message.size()}; }
 };
 

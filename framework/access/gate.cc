@@ -48,16 +48,15 @@ Gate::Gate(runtime::Environment& environment, const ClientLimits& limits,
       rates_(limits.user_rate),
       audit_(limits.audit_log ? std::make_unique<AuditLog>(environment, audit_file) : nullptr) {}
 
-void Gate::Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
-                 const std::shared_ptr<const void>& owner) {
+void Gate::Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy) {
   if (registry.Find(method)->takes_one_message) policy.traits |= MethodPolicy::kOneRequest;
-  const auto unary = [this, owner, policy](Fiber& fiber, const edge::GrpcRequest& request,
-                                           std::string* response, const edge::UnaryHandler& next) {
+  const auto unary = [this, policy](Fiber& fiber, const edge::GrpcRequest& request,
+                                    std::string* response, const edge::UnaryHandler& next) {
     return Run({fiber, request, response}, policy, [&] { return next(fiber, request, response); });
   };
-  const auto streaming = [this, owner, policy](Fiber& fiber, const edge::GrpcRequest& request,
-                                               edge::GrpcServerStream& stream,
-                                               const edge::StreamHandler& next) {
+  const auto streaming = [this, policy](Fiber& fiber, const edge::GrpcRequest& request,
+                                        edge::GrpcServerStream& stream,
+                                        const edge::StreamHandler& next) {
     if (!policy.Has(MethodPolicy::kOneRequest)) {
       return Run({fiber, request, nullptr}, policy, [&] { return next(fiber, request, stream); });
     }
@@ -125,7 +124,7 @@ edge::GrpcStatus Gate::Audit(const Call& call, MethodPolicy policy,
   }
   const edge::GrpcRequest& request = call.request;
   AuditLog::Asked asked =
-      Describe(std::string(request.method), call.message(), request.peer, CredentialsOf(request));
+      Describe(call.method(), call.message(), request.peer, CredentialsOf(request));
   audit_->Note(call.fiber, std::move(asked), request.deadline, status,
                [&](edge::GrpcStatus& noted) {
                  if (is_always_noted) status = serve();

@@ -31,9 +31,8 @@ class Gate {
   Gate& operator=(const Gate&) = delete;
   virtual ~Gate() = default;
 
-  // Puts the gate in front of a method. Its handler keeps `owner`: whatever owns the gate.
-  void Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy,
-             const std::shared_ptr<const void>& owner = nullptr);
+  // Puts the gate in front of a method. The gate must outlive its calls.
+  void Guard(edge::GrpcRegistry& registry, const std::string& method, MethodPolicy policy);
   // Calls `serve` for an HTTP request that passes. The path stands for the method.
   edge::GrpcStatus Serve(Fiber& fiber, const edge::HttpRequest& request, std::string_view token,
                          MethodPolicy policy, absl::FunctionRef<edge::GrpcStatus()> serve);

@@ -1,5 +1,6 @@
 #include "framework/access/quota.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "framework/base/status_macros.h"
@@ -51,6 +52,15 @@ absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t
   }
   account.allowance -= static_cast<int64_t>(bytes);
   return true;
+}
+
+absl::StatusOr<int64_t> Quota::CountStore(
+    const absl::StatusOr<uint64_t>& file_bytes,
+    absl::FunctionRef<absl::StatusOr<int64_t>()> count_rows) const {
+  const auto in_files = static_cast<int64_t>(file_bytes.value_or(INT64_MAX));
+  if (in_files < bytes_max_) return in_files;
+  ASSIGN_OR_RETURN(const int64_t in_rows, count_rows());
+  return std::min(in_files, in_rows);
 }
 
 uint64_t Quota::RequestCount(const std::string& owner, Account& account) {

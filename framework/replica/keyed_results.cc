@@ -33,19 +33,29 @@ struct KeyedRecord {
   std::string result{};
 };
 
+absl::Status MalformedKeyedRow() {
+  return absl::DataLossError("a row of the idempotency keys is missing or malformed");
+}
+
+absl::StatusOr<std::optional<KeyedRecord>> ReadKeyedRecord(Fiber& fiber,
+                                                           const machine::StoreView& view,
+                                                           const std::string& key) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, key));
+  if (!row) return std::nullopt;
+  MemberReader in(*row);
+  KeyedRecord record{in.U64(), in.U64(), in.U64(), in.U64(), in.String()};
+  if (!in.done()) return MalformedKeyedRow();
+  return record;
+}
+
+std::string RecordKeyOf(const KeyedCommand& keyed) {
+  return (keyed.sequence ? "ks" : "kk") + std::string(keyed.key);
+}
+
 class KeyedRows final {
  public:
   KeyedRows(Fiber& fiber, machine::StoreTransaction& store, uint64_t bytes_max)
       : fiber_(fiber), store_(store), bytes_max_(bytes_max) {}
-
-  absl::StatusOr<std::optional<KeyedRecord>> Read(const std::string& key) {
-    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber_, kColumn, key));
-    if (!row) return std::nullopt;
-    MemberReader in(*row);
-    KeyedRecord record{in.U64(), in.U64(), in.U64(), in.U64(), in.String()};
-    if (!in.done()) return Malformed();
-    return record;
-  }
 
   absl::Status Write(const std::string& key, KeyedRecord record) {
     ASSIGN_OR_RETURN(const auto ends, store_.Get(fiber_, kColumn, kQueueKey));
@@ -53,7 +63,7 @@ class KeyedRows final {
       MemberReader in(*ends);
       tail_ = in.U64();
       head_ = in.U64();
-      if (!in.done()) return Malformed();
+      if (!in.done()) return MalformedKeyedRow();
     }
     // A session in use keeps its slot for a while, so most of its commands write one row.
     const uint64_t bytes = key.size() + record.result.size() + kKeyedSlotOverheadBytes;
@@ -77,9 +87,6 @@ class KeyedRows final {
   static constexpr char kQueueKey[] = "K";
 
   static std::string SlotKey(uint64_t slot) { return kQueueKey + base::BigEndian64(slot); }
-  static absl::Status Malformed() {
-    return absl::DataLossError("a row of the idempotency keys is missing or malformed");
-  }
 
   absl::Status AddSlot(const std::string& key, uint64_t bytes) {
     while (tail_ < head_ && head_ + bytes - tail_ > bytes_max_) RETURN_IF_ERROR(DropOldest());
@@ -96,12 +103,12 @@ class KeyedRows final {
 
   absl::Status DropOldest() {
     ASSIGN_OR_RETURN(const auto row, store_.Get(fiber_, kColumn, SlotKey(tail_)));
-    if (!row) return Malformed();
+    if (!row) return MalformedKeyedRow();
     MemberReader in(*row);
     const uint64_t bytes = in.U64();
     const std::string key = in.String();
-    if (!in.done()) return Malformed();
-    ASSIGN_OR_RETURN(const auto record, Read(key));
+    if (!in.done()) return MalformedKeyedRow();
+    ASSIGN_OR_RETURN(const auto record, ReadKeyedRecord(fiber_, store_, key));
     if (record && record->slot == tail_) store_.Delete(kColumn, key);
     store_.Delete(kColumn, SlotKey(tail_));
     tail_ += bytes;
@@ -156,8 +163,8 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
                                        absl::FunctionRef<absl::StatusOr<std::string>()> apply,
                                        uint64_t bytes_max) {
   KeyedRows rows(fiber, store, bytes_max);
-  const std::string key = (keyed.sequence ? "ks" : "kk") + std::string(keyed.key);
-  ASSIGN_OR_RETURN(std::optional<KeyedRecord> record, rows.Read(key));
+  const std::string key = RecordKeyOf(keyed);
+  ASSIGN_OR_RETURN(std::optional<KeyedRecord> record, ReadKeyedRecord(fiber, store, key));
   if (keyed.opens_session()) {
     if (!record) RETURN_IF_ERROR(rows.Write(key, {}));
     return WithOutcome("", KeyedOutcome::kKnown);
@@ -183,6 +190,12 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
     RETURN_IF_ERROR(rows.Write(key, std::move(next)));
   }
   return ExecutedKeyedResult(std::move(result));
+}
+
+absl::StatusOr<bool> IsKeyedKnown(Fiber& fiber, const machine::StoreView& view,
+                                  const KeyedCommand& keyed) {
+  ASSIGN_OR_RETURN(const auto record, ReadKeyedRecord(fiber, view, RecordKeyOf(keyed)));
+  return record ? keyed.sequence.value_or(0) <= record->sequence : keyed.sequence.has_value();
 }
 
 std::string ExecutedKeyedResult(std::string result) {

@@ -47,6 +47,10 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
                                        absl::FunctionRef<absl::StatusOr<std::string>()> apply,
                                        uint64_t bytes_max = kKeyedResultBytes);
 
+// Whether ApplyKeyed would answer without running the command.
+absl::StatusOr<bool> IsKeyedKnown(Fiber& fiber, const machine::StoreView& view,
+                                  const KeyedCommand& keyed);
+
 // Marks `result` as that of a command which this entry executed.
 std::string ExecutedKeyedResult(std::string result);
 // The reverse. Nothing if the entry did not execute its command.

@@ -110,6 +110,16 @@ void HandlerRun::CheckWrite(const internal::Stored& stored, std::string_view key
        flaw->field);
 }
 
+access::Growth HandlerRun::Growth() const {
+  // A queue is emptied by commands that first move a row and set a timer.
+  constexpr int64_t kCleanupBytesMax = 1024;
+  const Rows::Difference tables = tables_.Compare();
+  const int64_t bytes = tables.bytes + own_.Compare().bytes;
+  if (bytes <= 0) return access::Growth::kNone;
+  return tables.rows <= 0 && bytes <= kCleanupBytesMax ? access::Growth::kCleanup
+                                                       : access::Growth::kData;
+}
+
 void HandlerRun::WriteTo(machine::StoreTransaction& store) {
   tables_.WriteTo(store);
   own_.WriteTo(store);

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "framework/access/quota.h"
 #include "framework/calls/call_format.h"
 #include "framework/service/handler_failure.h"
 #include "framework/service/handlers.h"
@@ -56,6 +57,8 @@ class HandlerRun final : public Transaction {
 
   StoredSchema& schema() { return schema_; }
   const std::optional<Wait>& wait() const { return wait_; }
+  // What WriteTo would do.
+  access::Growth Growth() const;
   void WriteTo(machine::StoreTransaction& store);
 
   uint32_t version() override { return position_.version; }

@@ -20,6 +20,7 @@ class Handlers final {
 
   const Service& service() const { return *service_; }
   uint32_t version() const { return service_->version_; }
+  bool is_plain() const { return service_->make_machine_ != nullptr; }
   const ClientLimits& limits() const { return service_->limits_; }
   const Service::HandlerMap& all(Kind kind) const { return service_->handlers_.at(kind); }
   // The handler that applies at `version`, or null.

@@ -101,6 +101,18 @@ machine::History Rows::History() const {
   return *history;
 }
 
+Rows::Difference Rows::Compare() const {
+  Difference difference;
+  for (const auto& [key, value] : changes_) {
+    const auto stored = view_.Get(fiber_, column_, key);
+    ThrowIfFailed(stored.status());
+    difference.rows += (value ? 1 : 0) - (*stored ? 1 : 0);
+    if (value) difference.bytes += std::ssize(key) + std::ssize(*value);
+    if (*stored) difference.bytes -= std::ssize(key) + std::ssize(**stored);
+  }
+  return difference;
+}
+
 void Rows::WriteTo(machine::StoreTransaction& store) {
   for (const auto& [key, value] : changes_) {
     value ? store.Put(column_, key, *value) : store.Delete(column_, key);

@@ -62,6 +62,12 @@ class Rows final {
   bool IsChanged(std::string_view key) const { return changes_.contains(key); }
   // Without a value, deletes.
   void Set(std::string key, std::optional<std::string> value);
+  // By how much the changes grow the view; negative if they shrink it.
+  struct Difference final {
+    int64_t rows = 0;
+    int64_t bytes = 0;
+  };
+  Difference Compare() const;
   // Moves the changes into `store`.
   void WriteTo(machine::StoreTransaction& store);
   // Of the view.

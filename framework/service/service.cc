@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "framework/access/web_policy.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/gateway/gateway.h"
 #include "framework/members/history_keeper.h"
@@ -23,71 +24,59 @@ void CheckName(std::string_view name) {
       << "the name " << service::Quoted(name) << " must be printable ASCII without spaces";
 }
 
-void GuardPlainMethods(const Service& service, edge::GrpcRegistry& registry) {
-  // As a prefix, the first also covers ProposeOnce.
-  for (const char* prefix : {edge::kGroupPropose, edge::kGroupQuery}) {
-    registry.AddGuard(prefix, [&service](Fiber&, const edge::GrpcRequest& request) {
-      const bool is_query = request.method == edge::kGroupQuery;
-      return edge::GrpcStatus::Of(
-          service::AuthorizeCall(service, request, is_query ? "Query" : "Propose", is_query));
-    });
-  }
-}
+// The gates of a node's ports, by their methods.
+using Gates = std::map<const edge::GrpcRegistry*, service::ServiceGate*>;
 
 // A path is that of the gRPC method.
-gateway::Api JsonApiOf(service::Handlers handlers) {
+gateway::Api JsonApiOf(service::Handlers handlers, service::ServiceGate* gate) {
   const auto method_at =
       [rpcs = service::RpcsOf(handlers)](std::string_view path) -> std::optional<std::string_view> {
     if (path.starts_with('/') && std::ranges::count(rpcs, path.substr(1)) > 0) return path;
     return std::nullopt;
   };
-  const auto authorize = [handlers](Fiber&, const edge::GrpcRequest& request) {
-    const std::string method(request.method.substr(1));
-    const bool is_query = handlers.Find(service::Handlers::Kind::kMethod, method)->is_query;
-    return edge::GrpcStatus::Of(
-        service::AuthorizeCall(handlers.service(), request, method, is_query));
-  };
+  const auto authorize = std::bind_front(&service::ServiceGate::PreviewJson, gate);
   return {{.descriptors = "", .uses_linked_types = true}, method_at, authorize};
 }
 
-// Any web page can make a browser post to a port on localhost. Browsers send Origin with every POST
-// and WebSocket handshake.
+// A service may have no authentication, so it refuses pages that --cors does not name.
 class GatewayForPrograms final : public edge::HttpHandler {
  public:
-  GatewayForPrograms(gateway::Api api, edge::GrpcServer& server, edge::HttpHandler& pages)
-      : gateway_(std::move(api), server, pages) {}
+  GatewayForPrograms(service::Handlers handlers, service::ServiceGate* gate,
+                     edge::GrpcServer& server, edge::HttpHandler& pages)
+      : origins_(handlers.limits().origins), gateway_(JsonApiOf(handlers, gate), server, pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    if (!request.headers.Find("Origin")) return gateway_.Handle(fiber, request);
-    return edge::PlainText(403,
-                           "web pages cannot call this service directly: use a proxy that checks "
-                           "and removes the Origin header\n");
+    if (!access::IsFromPage(request)) return gateway_.Handle(fiber, request);
+    if (access::AllowedOrigin(origins_, request).empty()) {
+      return edge::PlainText(403,
+                             "web pages cannot call this service directly: use a proxy that checks "
+                             "and removes the Origin header, or name the origin in --cors\n");
+    }
+    edge::HttpResponse response;
+    if (request.method != "OPTIONS") response = gateway_.Handle(fiber, request);
+    constexpr access::Preflight kPreflight{
+        "GET, POST", "Authorization, Content-Type, Idempotency-Key, traceparent, tracestate"};
+    access::AddCorsHeaders(origins_, kPreflight, request, response);
+    return response;
   }
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
     return gateway_.Refuse(refusal);
   }
 
  private:
+  const access::Names& origins_;
   gateway::Gateway gateway_;
-};
-
-class PlainServiceModule final : public Module {
- public:
-  PlainServiceModule(const ModuleHost& /*host*/, const Service& service) : service_(service) {}
-
-  void GuardMethods(edge::GrpcRegistry& methods) override { GuardPlainMethods(service_, methods); }
-
- private:
-  const Service& service_;
 };
 
 class TypedServiceModule final : public Module {
  public:
-  TypedServiceModule(const ModuleHost& host, service::Handlers handlers, bool is_new_cluster,
-                     bool begins_history)
+  TypedServiceModule(const ModuleHost& host, service::Handlers handlers,
+                     std::shared_ptr<Gates> gates, bool is_new_cluster, bool begins_history)
       : group_(host.group),
         environment_(host.environment),
         handlers_(handlers),
+        gate_(host.Start<service::ServiceGate>(handlers)),
+        gates_(std::move(gates)),
         is_new_cluster_(is_new_cluster),
         begins_history_(begins_history) {}
 
@@ -98,7 +87,9 @@ class TypedServiceModule final : public Module {
     });
   }
   void AddMethods(edge::GrpcRegistry& methods) override {
-    service::AddTypedMethods(handlers_, is_new_cluster_, methods, group_.client(), environment_);
+    (*gates_)[&methods] = &gate_;
+    service::AddTypedMethods(handlers_, gate_, is_new_cluster_, methods, group_.client(),
+                             environment_);
   }
   void Spawn(fiber::Scope& work) override {
     if (!begins_history_ || is_new_cluster_) return;
@@ -110,6 +101,8 @@ class TypedServiceModule final : public Module {
   const Group group_;
   runtime::Environment& environment_;
   const service::Handlers handlers_;
+  service::ServiceGate& gate_;
+  const std::shared_ptr<Gates> gates_;
   const bool is_new_cluster_;
   const bool begins_history_;
 };
@@ -156,23 +149,25 @@ void Service::Configure(replica::NodeOptions& options) const {
   options.assumed_protocol_version = wire::kKeyedCommandsVersion;
   // Released programs wrap this callback, and call it without a check.
   options.add_services = [](auto&...) {};
+  const service::Handlers handlers(*this);
   if (make_machine_) {
-    const auto start = [this](const ModuleHost& host) { host.Start<PlainServiceModule>(*this); };
+    const auto start = [=](const ModuleHost& host) { host.Start<service::ServiceGate>(handlers); };
     return AddModule(options, {start, make_machine_});
   }
-  const service::Handlers handlers(*this);
   // Messages that are queued before the history has begun have keys that other clusters use too.
   const bool begins_history = !handlers.all(Kind::kOutbox).empty() &&
                               options.protocol_version_max >= replica::kHistoriesVersion;
   if (begins_history && options.is_new_cluster)
     options.assumed_protocol_version = replica::kHistoriesVersion;
+  const auto gates = std::make_shared<Gates>();
   const auto start = [=, is_new = options.is_new_cluster](const ModuleHost& host) {
-    host.Start<TypedServiceModule>(handlers, is_new, begins_history);
+    host.Start<TypedServiceModule>(handlers, gates, is_new, begins_history);
   };
   AddModule(options, {start, std::bind_front(service::MakeTypedMachine, handlers)});
   // A callback, because released programs wrap or clear it to guard the JSON calls.
-  options.make_http_beside = [handlers](edge::GrpcServer& server, edge::HttpHandler& pages) {
-    return std::make_unique<GatewayForPrograms>(JsonApiOf(handlers), server, pages);
+  options.make_http_beside = [handlers, gates](edge::GrpcServer& server, edge::HttpHandler& pages) {
+    return std::make_unique<GatewayForPrograms>(handlers, gates->at(&server.registry()), server,
+                                                pages);
   };
 }
 

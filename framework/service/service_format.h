@@ -32,6 +32,8 @@ inline constexpr std::string_view kDeliveredCommand{"\0delivered", 10};
 inline constexpr std::string_view kEventsQuery{"\0events", 7};
 inline constexpr std::string_view kMismatchQuery{"\0mismatch", 9};
 inline constexpr std::string_view kDryRunQuery{"\0dry-run", 8};
+// Like a dry run, but answers with one byte, an access::Growth.
+inline constexpr std::string_view kGrowthQuery{"\0growth", 7};
 
 }  // namespace lockstep::service
 

@@ -64,18 +64,21 @@ class TypedMachine final : public machine::StateMachine {
       if (call.method == kMismatchQuery) return types_.mismatch;
       HandlerRun::Position position{.version = 0, .index = kDryRunIndex};
       ASSIGN_OR_RETURN(position.version, machine::ReadMachineVersion(fiber, view));
-      const bool is_dry_run = call.method == kDryRunQuery;
+      const bool wants_growth = call.method == kGrowthQuery;
+      const bool is_dry_run = wants_growth || call.method == kDryRunQuery;
       if (is_dry_run) {
         Unpack(call.message.substr(0, sizeof(int64_t)), position.time.ns);
         call = SplitRequest(call.message.substr(sizeof(int64_t)));
       }
       HandlerRun run(fiber, view, handlers_, RunKind::kQuery, position, types_);
       if (!is_dry_run) return ResultOf(run, CallQuery(run, call));
-      // The caller only wants to know whether the command would wait.
+      // The caller only wants to know whether the command would wait, or add data.
       absl::StatusOr<std::string> response;
       if (const auto failure = run.Try([&] { response = CallCommand(run, call); }))
         response = absl::InternalError(failure->message);
-      return ResultOf(run, response);
+      if (!wants_growth) return ResultOf(run, response);
+      const bool writes = response.ok() && !run.wait();
+      return std::string(1, static_cast<char>(writes ? run.Growth() : access::Growth::kNone));
     });
   }
 

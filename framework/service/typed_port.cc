@@ -4,13 +4,11 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/gateway/gateway.h"
 #include "framework/node/group_calls.h"
-#include "framework/replica/apply_failure.h"
 #include "framework/service/event_waits.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/reflection.h"
@@ -45,9 +43,10 @@ absl::Status CheckRequest(const Handlers::Handler& handler, std::string_view mes
 
 class TypedPort final {
  public:
-  TypedPort(Handlers handlers, bool is_new_cluster, replica::GroupClient& client,
+  TypedPort(Handlers handlers, ServiceGate& gate, bool is_new_cluster, replica::GroupClient& client,
             runtime::Environment& environment)
       : handlers_(handlers),
+        gate_(gate),
         client_(client),
         clock_(environment.clock),
         may_agree_(is_new_cluster),
@@ -58,7 +57,6 @@ class TypedPort final {
     const std::string_view bytes = MessageOf(request);
     const auto [method, message] = SplitRequest(bytes);
     ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(method, is_query));
-    RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, is_query));
     if (!is_query && IsRpc(method)) RETURN_IF_ERROR(CheckRequest(*handler, message));
     return is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes);
   }
@@ -67,8 +65,6 @@ class TypedPort final {
   Result ServeRpc(Fiber& fiber, const edge::GrpcRequest& request, const std::string& method) {
     const Handlers::Handler& handler = *handlers_.Find(Handlers::Kind::kMethod, method);
     const bool is_json = gateway::IsJsonCall(request);
-    if (!is_json)
-      RETURN_IF_ERROR(AuthorizeCall(handlers_.service(), request, method, handler.is_query));
     if (is_json || !handler.is_query) RETURN_IF_ERROR(CheckRequest(handler, MessageOf(request)));
     // A retry may have its fields or map entries in another order, and is still the same request.
     const std::string bytes = internal::EncodeRequest(
@@ -115,7 +111,8 @@ class TypedPort final {
         client_.EnsureAgreed(fiber, kCheckedValuesVersion, replica::QuorumDeadline(fiber, request))
             .ok())
       may_agree_ = false;
-    const auto propose = [&] {
+    const auto propose = [&]() -> Result {
+      RETURN_IF_ERROR(gate_.CheckQuota(fiber, request, bytes));
       return replica::ProposeForCall(fiber, request, client_, bytes, kWaitingPrefix);
     };
     Result result = WaitOut(fiber, request, propose(), [&] {
@@ -145,6 +142,7 @@ class TypedPort final {
   }
 
   const Handlers handlers_;
+  ServiceGate& gate_;
   replica::GroupClient& client_;
   runtime::Clock& clock_;
   bool may_agree_;
@@ -154,24 +152,11 @@ class TypedPort final {
 
 }  // namespace
 
-absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& request,
-                           std::string_view method, bool is_query) {
-  constexpr absl::string_view kBearer = "Bearer ";
-  absl::string_view token = request.metadata.Find("authorization").value_or("");
-  token.remove_prefix(absl::StartsWithIgnoreCase(token, kBearer) ? kBearer.size() : token.size());
-  const absl::string_view name = request.client_name;
-  // The caller is not known yet, so it does not get an exception's text.
-  absl::Status decision;
-  const auto thrown = replica::ExceptionOf([&] {
-    decision = service.Authorize(
-        {method, is_query, {token.data(), token.size()}, {name.data(), name.size()}});
-  });
-  return thrown ? absl::InternalError("the service's Authorize threw an exception") : decision;
-}
-
-void AddTypedMethods(Handlers handlers, bool is_new_cluster, edge::GrpcRegistry& registry,
-                     replica::GroupClient& client, runtime::Environment& environment) {
-  const auto port = std::make_shared<TypedPort>(handlers, is_new_cluster, client, environment);
+void AddTypedMethods(Handlers handlers, ServiceGate& gate, bool is_new_cluster,
+                     edge::GrpcRegistry& registry, replica::GroupClient& client,
+                     runtime::Environment& environment) {
+  const auto port =
+      std::make_shared<TypedPort>(handlers, gate, is_new_cluster, client, environment);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
                               const edge::UnaryHandler&) {
@@ -187,6 +172,7 @@ void AddTypedMethods(Handlers handlers, bool is_new_cluster, edge::GrpcRegistry&
       return replica::Respond(port->ServeRpc(fiber, request, rpc), response);
     });
   }
+  gate.GuardOwn(registry);
   if (!rpcs.empty()) AddReflection(registry, rpcs);
 }
 

@@ -5,17 +5,15 @@
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/node/group_client.h"
 #include "framework/service/handlers.h"
+#include "framework/service/service_gate.h"
 
 namespace lockstep::service {
 
-// Asks Service::Authorize about the call.
-absl::Status AuthorizeCall(const Service& service, const edge::GrpcRequest& request,
-                           std::string_view method, bool is_query);
-
 // Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
 // own methods. REQUIRES: the registry has lockstep.Group.
-void AddTypedMethods(Handlers handlers, bool is_new_cluster, edge::GrpcRegistry& registry,
-                     replica::GroupClient& client, runtime::Environment& environment);
+void AddTypedMethods(Handlers handlers, ServiceGate& gate, bool is_new_cluster,
+                     edge::GrpcRegistry& registry, replica::GroupClient& client,
+                     runtime::Environment& environment);
 
 }  // namespace lockstep::service
 

@@ -69,9 +69,10 @@ void AddErrorDetails(std::string_view method, std::string& body) {
 
 }  // namespace
 
-RangesRoutes::RangesRoutes(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max)
-    : gateway_({{.descriptors = std::string(Descriptors())}, RangesMethodAt}, server, others,
-               calls_max, kRangesValuesMax) {}
+RangesRoutes::RangesRoutes(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
+                           const gateway::Authorizer& authorize)
+    : gateway_({{.descriptors = std::string(Descriptors())}, RangesMethodAt, authorize}, server,
+               others, calls_max, kRangesValuesMax) {}
 
 edge::HttpResponse RangesRoutes::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   edge::HttpResponse response = gateway_.Handle(fiber, request);

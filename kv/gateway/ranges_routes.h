@@ -13,7 +13,8 @@ namespace lockstep::kv {
 class RangesRoutes final : public edge::HttpHandler {
  public:
   // The arguments are those of gateway::Gateway.
-  RangesRoutes(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max);
+  RangesRoutes(edge::GrpcServer& server, edge::HttpHandler& others, size_t calls_max,
+               const gateway::Authorizer& authorize);
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {

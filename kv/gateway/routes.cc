@@ -94,11 +94,12 @@ std::string_view MethodAt(std::string_view path) {
 
 bool IsGatewayPath(std::string_view path) { return !BehindPrefix(path).empty(); }
 
-gateway::Api GatewayApi() {
+gateway::Api GatewayApi(gateway::Authorizer authorize) {
   return {{.descriptors = std::string(Descriptors()), .ignores_unknown_fields = true},
           [](std::string_view path) {
             return IsGatewayPath(path) ? std::optional(MethodAt(path)) : std::nullopt;
-          }};
+          },
+          std::move(authorize)};
 }
 
 }  // namespace lockstep::kv

@@ -24,7 +24,7 @@ std::string_view MethodAt(std::string_view path);
 bool IsGatewayPath(std::string_view path);
 
 // These routes and their messages. As in etcd, unknown fields of a request are ignored.
-gateway::Api GatewayApi();
+gateway::Api GatewayApi(gateway::Authorizer authorize = nullptr);
 
 }  // namespace lockstep::kv
 

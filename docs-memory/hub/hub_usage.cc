@@ -1,0 +1,72 @@
+#include "docs-memory/hub/hub_usage.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/hub/hub_commit.h"
+#include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/hub_read.h"
+#include "docs-memory/hub/hub_receipt.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+
+absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
+                                      std::string_view tenant) {
+  const std::string prefix = HubDocumentPrefix(tenant);
+  if (!tenant.empty())
+    return access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix + '\0');
+  ASSIGN_OR_RETURN(const int64_t current,
+                   access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix));
+  ASSIGN_OR_RETURN(
+      const int64_t history,
+      access::CountRowBytes(fiber, view, machine::Column::kHistory, HubVersionPrefix(prefix)));
+  return current + history;
+}
+
+absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,
+                                            const Claims& claims, const Document& body) {
+  const auto push = DecodePushRequest(body.view());
+  if (!push.ok() || CheckScope(claims, kMayPush, push->tenant, push->space, push->node))
+    return access::Growth::kNone;
+  const std::string scope = ScopeOf(push->tenant, push->space);
+  ASSIGN_OR_RETURN(const auto row,
+                   view.Get(fiber, machine::Column::kPrimary, NodeKey(scope, push->node)));
+  ASSIGN_OR_RETURN(const HubNode node, row ? DecodeHubNode(*row) : HubNode());
+  size_t added = 0;
+  size_t freed = 0;
+  std::map<std::string, size_t> sizes;  // of the documents, after the changes so far
+  for (const PushChange& change : push->changes) {
+    if (change.is_skipped || change.number <= node.last) continue;
+    const Head& head = change.edit.head;
+    const auto [size, is_first] =
+        sizes.try_emplace(HubDocumentKey(scope, change.collection, KeyOf(change.id)));
+    if (is_first) {
+      ASSIGN_OR_RETURN(const Heads heads,
+                       ReadHubHeads(fiber, view, scope, change.collection, change.id));
+      if (!heads.all.empty()) size->second = heads.winner()->document.size();
+      if (heads.all.empty() && head.deleted) added += size->first.size();
+    }
+    if (head.deleted) freed += size->second;
+    size->second = head.deleted ? 0 : head.document.size();
+    added += size->second;
+  }
+  if (added == 0) return access::Growth::kNone;
+  // A store pushes in order, so its deletions queue behind the change that was refused.
+  return freed >= added ? access::Growth::kCleanup : access::Growth::kData;
+}
+
+absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::StoreView& view,
+                                              const Document& body) {
+  const auto commit = DecodeHubCommit(body);
+  const auto writes = [](const CommitEdit& edit) { return edit.document.has_value(); };
+  if (!commit.ok() || std::ranges::none_of(commit->edits, writes)) return access::Growth::kNone;
+  if (commit->request_id.empty()) return access::Growth::kData;
+  const std::string key = HubReceiptKey(ScopeOf(commit->tenant, commit->space), commit->request_id);
+  ASSIGN_OR_RETURN(const auto receipt, ReadHubReceipt(fiber, view, key));
+  return receipt ? access::Growth::kNone : access::Growth::kData;
+}
+
+}  // namespace lockstep::docs

@@ -1,0 +1,26 @@
+// The queries behind the hub's quotas. They suspend in the store.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_HUB_USAGE_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_HUB_USAGE_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "docs-memory/hub/hub_machine.h"
+#include "framework/access/quota.h"
+
+namespace lockstep::docs {
+
+// The bytes of a tenant's current documents, or for "" those of all documents and their history.
+// The audit trail does not count, because nothing removes it.
+absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
+                                      std::string_view tenant);
+
+// Of the body of a command. A repetition adds nothing, nor does what Apply refuses whole.
+absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,
+                                            const Claims& claims, const Document& body);
+absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::StoreView& view,
+                                              const Document& body);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_USAGE_H_
