@@ -96,6 +96,21 @@ int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::str
   return ExitCodeOf(answer);
 }
 
+Client::Answer AskLeader(Fiber& fiber, Client& client, std::string_view method,
+                         const std::string& request) {
+  const auto ask = [&](Fiber& own, size_t at) {
+    edge::GrpcResult result = client.AskOne(own, at, method, request);
+    if (result.message == "etcdserver: not leader" || result.message == "this node does not lead")
+      result.code = edge::GrpcCode::kUnavailable;
+    return result;
+  };
+  Client::Answer answer = client.Try(fiber, Client::Retry::kUntilAnswer, client.deadline(), ask);
+  // Beside the leader's refusal, those of its followers are noise.
+  if (!answer.ok() && !answer.may_pass())
+    answer.failures = client.endpoints()[answer.endpoint] + ": " + answer.last.message;
+  return answer;
+}
+
 absl::Status AskForPassword(const std::string& prompt, ClientOptions& options) {
   const bool has_password = !options.password.empty() || absl::StrContains(options.user, ":");
   if (options.user.empty() || has_password) return absl::OkStatus();

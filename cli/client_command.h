@@ -34,6 +34,10 @@ int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::str
 int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::string_view method,
                  const std::string& request, Client::Retry retry, std::string* response);
 
+// For a request that only the leader accepts, and that does no harm if it is repeated. Suspends.
+Client::Answer AskLeader(Fiber& fiber, Client& client, std::string_view method,
+                         const std::string& request);
+
 // Asks for the password of options.user, if that needs one. FAILED_PRECONDITION: there is nobody to
 // ask. Blocks.
 absl::Status AskForPassword(const std::string& prompt, ClientOptions& options);

@@ -30,8 +30,8 @@ int CallLogLevel(Fiber& fiber, Client& client, const std::string& level) {
   bool is_reached = false;
   for (size_t i = 0; i < client.endpoints().size(); ++i) {
     const std::string& endpoint = client.endpoints()[i];
-    const edge::GrpcResult result = client.AskOneUntil(fiber, i, replica::kLogLevelMethod, level,
-                                                       fiber.now() + client.command_timeout());
+    const edge::GrpcResult result = client.endpoint(i).Call(fiber, replica::kLogLevelMethod, level,
+                                                            fiber.now() + client.command_timeout());
     has_failed |= !result.ok();
     is_reached |= result.outcome != edge::GrpcOutcome::kNeverSent;
     if (result.ok()) {

@@ -40,25 +40,22 @@ int RunMemberCheck(Fiber& fiber, Client& client, const MemberCheckOptions& optio
 Client::Answer AwaitSafety(Fiber& fiber, Client& client, const std::string& request,
                            Duration wait) {
   const MonoTime until = fiber.now() + wait;
-  Client::Answer answer;
   for (;; fiber.SleepFor(kSafetyPollPause)) {
     bool may_pass = false;
-    answer.failures.clear();
-    // Each endpoint gets the whole timeout, because the member in question is often the one that
-    // hangs.
-    for (size_t i = 0; i < client.endpoints().size(); ++i) {
-      answer.last = client.AskOneUntil(fiber, i, replica::kCheckMemberMethod, request,
-                                       fiber.now() + client.command_timeout());
-      answer.is_seen |= answer.last.outcome != edge::GrpcOutcome::kNeverSent;
-      if (answer.ok()) break;
-      if (answer.last.code == edge::GrpcCode::kUnimplemented)
-        answer.last.message +=
+    // Each endpoint gets the whole timeout, because the check waits for members that hang.
+    const auto ask = [&](Fiber& own, size_t at) {
+      Client::Answer one{client.endpoint(at).Call(own, replica::kCheckMemberMethod, request,
+                                                  own.now() + client.command_timeout())};
+      may_pass |= one.may_pass();
+      if (one.last.code == edge::GrpcCode::kUnimplemented) {
+        one.last.code = edge::GrpcCode::kUnavailable;  // another member may be newer
+        one.last.message +=
             " (this check needs the main client port of a member with Lockstep 0.5.0 or later)";
-      absl::StrAppend(&answer.failures, i == 0 ? "" : "; ", client.endpoints()[i], ": ",
-                      answer.last.message);
-      if (!answer.may_pass() && answer.last.code != edge::GrpcCode::kUnimplemented) return answer;
-      may_pass |= answer.may_pass();
-    }
+      }
+      return one.last;
+    };
+    Client::Answer answer = client.Try(fiber, Client::Retry::kUntilAnswer, kNoDeadline, ask);
+    may_pass &= answer.may_pass();
     const bool is_final = answer.ok() ? answer.last.response.empty() : !may_pass;
     if (is_final || fiber.now() >= until) return answer;
   }

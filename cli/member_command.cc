@@ -372,26 +372,16 @@ Command AddList(CLI::App& group) {
           }};
 }
 
-// Only the leader can hand leadership over, so each endpoint is asked until one does.
 int Transfer(Fiber& fiber, Client& client, NodeId target) {
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(target.value());
-  std::string failure;
-  bool is_seen = false;
-  for (size_t i = 0; i < client.endpoints().size(); ++i) {
-    const edge::GrpcResult result =
-        client.CallOne(fiber, i, "/etcdserverpb.Maintenance/MoveLeader", request);
-    if (result.ok()) return kExitOk;
-    failure = absl::StrCat(client.endpoints()[i], ": ", result.message);
-    if (result.outcome == edge::GrpcOutcome::kNeverSent) continue;
-    is_seen = true;
-    if (result.message != "etcdserver: not leader" && result.message != "this node does not lead")
-      break;
-  }
-  PrintError("leader transfer", absl::StrCat(failure,
-                                             " (name the endpoints of all members; the "
-                                             "target must be a voter that has caught up)"));
-  return is_seen ? kExitFailed : kExitUnreachable;
+  const Client::Answer answer =
+      AskLeader(fiber, client, "/etcdserverpb.Maintenance/MoveLeader", request.SerializeAsString());
+  if (answer.ok()) return kExitOk;
+  PrintError("leader transfer", answer.failures +
+                                    " (name the endpoints of all members; the "
+                                    "target must be a voter that has caught up)");
+  return ExitCodeOf(answer);
 }
 
 }  // namespace

@@ -3,7 +3,6 @@
 #include <memory>
 #include <string>
 
-#include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
 #include "framework/members/agreement.h"
@@ -34,28 +33,17 @@ void PrintMachineVersion(Fiber& fiber, Client& client, size_t leader) {
   std::printf("the state machine is at version %u\n", status.machine_version());
 }
 
-// Only the leader knows what the others speak, so each endpoint is asked until one is it.
+// Only the leader knows what the others speak.
 int Finish(Fiber& fiber, Client& client, uint32_t version) {
-  std::string failure;
-  bool is_seen = false;
-  for (size_t i = 0; i < client.endpoints().size(); ++i) {
-    const edge::GrpcResult result =
-        client.AskOne(fiber, i, "/lockstep.Group/Agree", replica::EncodeVersion(version));
-    if (result.ok()) {
-      std::printf("the members have agreed on protocol version %u\n", version);
-      PrintMachineVersion(fiber, client, i);
-      return kExitOk;
-    }
-    const bool is_unseen = result.outcome == edge::GrpcOutcome::kNeverSent;
-    const bool asks_on = result.message == "this node does not lead" || is_unseen;
-    is_seen = is_seen || !is_unseen;
-    if (!asks_on || failure.empty()) {
-      failure = absl::StrCat(client.endpoints()[i], ": ", result.message);
-    }
-    if (!asks_on) break;
+  const Client::Answer answer =
+      AskLeader(fiber, client, "/lockstep.Group/Agree", replica::EncodeVersion(version));
+  if (answer.ok()) {
+    std::printf("the members have agreed on protocol version %u\n", version);
+    PrintMachineVersion(fiber, client, answer.endpoint);
+  } else {
+    PrintError("upgrade finish", answer.failures);
   }
-  PrintError("upgrade finish", failure);
-  return is_seen ? kExitFailed : kExitUnreachable;
+  return cli::ExitCodeOf(answer);
 }
 
 }  // namespace

@@ -20,19 +20,20 @@ struct Client::State {
 };
 
 Client::Client(Options options) : state_(std::make_unique<State>()) {
-  auto settings = client::ResolveSettings(std::move(options));
+  auto settings = client::ResolveSettings(options);
   state_->options_status = settings.status();
   if (!settings.ok()) return;
   client::ClientThread& thread = state_->thread.emplace();
-  state_->calls.emplace(thread.devices(), thread.random(), *std::move(settings));
+  state_->calls.emplace(thread.devices(), thread.random(), *std::move(settings), options.timeout);
 }
 
 Client::Client(runtime::Environment& environment, Options options)
     : state_(std::make_unique<State>()) {
-  auto settings = client::ResolveSettings(std::move(options));
+  auto settings = client::ResolveSettings(options);
   state_->options_status = settings.status();
   if (!settings.ok()) return;
-  state_->calls.emplace(client::DevicesOf(environment), environment.random, *std::move(settings));
+  state_->calls.emplace(client::DevicesOf(environment), environment.random, *std::move(settings),
+                        options.timeout);
 }
 
 Client::Client(Client&&) noexcept = default;

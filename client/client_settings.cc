@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
@@ -32,66 +33,87 @@ absl::StatusOr<edge::TlsCredentials> ReadCredentials(Client::Options::Tls files)
   return credentials;
 }
 
-absl::StatusOr<runtime::Address> AddressOf(absl::string_view endpoint) {
-  absl::string_view address = absl::StripSuffix(endpoint, "/");
-  if (!absl::ConsumePrefix(&address, "http://")) absl::ConsumePrefix(&address, "https://");
+}  // namespace
+
+std::optional<Target> ParseTarget(absl::string_view endpoint, bool prefers_tls) {
+  absl::string_view address = endpoint;
+  if (absl::ConsumePrefix(&address, "unix://") && !address.empty()) {
+    return Target{std::string(endpoint), absl::StrCat("unix:", address)};
+  }
+  const bool uses_tls = absl::ConsumePrefix(&address, "https://") ||
+                        (!absl::ConsumePrefix(&address, "http://") && prefers_tls);
+  absl::ConsumeSuffix(&address, "/");  // as browsers copy it
   const size_t colon = address.rfind(':');
   int port = 0;
   if (colon == address.npos || colon == 0 || absl::StrContains(address, '/') ||
       !absl::SimpleAtoi(address.substr(colon + 1), &port) || port < 1 || port > 65535) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the endpoint '", endpoint, "' is not HOST:PORT or http[s]://HOST:PORT"));
+    return std::nullopt;
   }
-  return std::string(address);
+  return Target{std::string(endpoint), std::string(address), uses_tls};
 }
 
-}  // namespace
-
-absl::StatusOr<Settings> ResolveSettings(Client::Options options) {
+absl::StatusOr<Settings> ResolveSettings(const Client::Options& options) {
   if (options.failover_after <= Duration(0) || options.failover_after > Seconds(3600)) {
     return absl::InvalidArgumentError("failover_after must be positive and at most one hour");
   }
   if (!edge::IsPrintableAscii(options.token)) {
     return absl::InvalidArgumentError("the token is not printable ASCII; remove any line break");
   }
-  Settings settings{std::move(options)};
-  const Client::Options::Tls& files = settings.options.tls;
-  bool uses_tls = !(files.ca_file + files.cert_file + files.key_file).empty();
-  bool has_plain = false;
-  for (const std::string& list : settings.options.endpoints) {
-    for (absl::string_view endpoint : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
-      endpoint = absl::StripAsciiWhitespace(endpoint);
-      uses_tls |= absl::StartsWith(endpoint, "https://");
-      has_plain |= absl::StartsWith(endpoint, "http://");
-      ASSIGN_OR_RETURN(settings.addresses.emplace_back(), AddressOf(endpoint));
+  Settings settings{.failover_after = options.failover_after};
+  if (!options.token.empty()) settings.metadata.Add("authorization", "Bearer " + options.token);
+  // Pings find a silent node, also during a call that waits for an event.
+  settings.channel.dial_timeout = options.failover_after;
+  settings.channel.keepalive_interval = options.failover_after / 2;
+  settings.channel.keepalive_timeout = options.failover_after;
+  const Client::Options::Tls& files = options.tls;
+  const std::string list = absl::StrJoin(options.endpoints, ",");
+  const bool uses_tls = !(files.ca_file + files.cert_file + files.key_file).empty() ||
+                        absl::StrContains(list, "https://");
+  for (absl::string_view endpoint : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+    endpoint = absl::StripAsciiWhitespace(endpoint);
+    const std::optional<Target> target = ParseTarget(endpoint, uses_tls);
+    if (!target) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the endpoint '", endpoint, "' is not HOST:PORT or http[s]://HOST:PORT"));
     }
+    if (target->uses_tls != uses_tls) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("TLS is on, but an endpoint is ", endpoint, "; write https://"));
+    }
+    settings.targets.push_back(*target);
   }
-  if (settings.addresses.empty()) return absl::InvalidArgumentError("the client has no endpoints");
+  if (settings.targets.empty()) return absl::InvalidArgumentError("the client has no endpoints");
   if (!uses_tls) return settings;
-  if (has_plain) {
-    return absl::InvalidArgumentError("TLS is on, but an endpoint is http://; write https://");
-  }
   ASSIGN_OR_RETURN(settings.tls, ReadCredentials(files));
+  return settings;
+}
+
+absl::StatusOr<Settings> ResolveKvSettings(const Client::Options& options, const std::string& user,
+                                           const std::string& password) {
+  if (options.timeout <= Duration(0) || options.timeout > Seconds(3600)) {
+    return absl::InvalidArgumentError("client.timeout must be positive and at most one hour");
+  }
+  if (!user.empty() && !options.token.empty()) {
+    return absl::InvalidArgumentError("set either user or client.token, not both");
+  }
+  ASSIGN_OR_RETURN(Settings settings, ResolveSettings(options));
+  settings.user = user;
+  settings.password = password;
+  settings.metadata.Clear();
+  if (!options.token.empty()) settings.metadata.Add("token", options.token);
   return settings;
 }
 
 absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
                                                           const edge::TlsDevices& devices,
-                                                          const Settings& settings) {
+                                                          const Settings& settings,
+                                                          const char* protocol) {
   if (!settings.tls) return std::unique_ptr<edge::TlsNetwork>();
   edge::TlsOptions options;
-  options.policy.protocols = {"h2"};
+  options.policy.verifies_server = settings.verifies_server;
+  options.policy.protocols = {protocol};
   options.load = [&settings](Fiber&) { return *settings.tls; };
   return edge::TlsNetwork::Open(fiber, devices, std::move(options));
-}
-
-edge::GrpcChannelOptions ChannelOptions(const Client::Options& client) {
-  // Pings find a silent node, also during a call that waits for an event.
-  edge::GrpcChannelOptions options;
-  options.dial_timeout = client.failover_after;
-  options.keepalive_interval = client.failover_after / 2;
-  options.keepalive_timeout = client.failover_after;
-  return options;
 }
 
 }  // namespace lockstep::client

@@ -1,4 +1,4 @@
-// Client::Options, checked and with its files read.
+// Settings: where a client connects and as whom, checked and with all files read.
 #ifndef LOCKSTEP_CLIENT_CLIENT_SETTINGS_H_
 #define LOCKSTEP_CLIENT_CLIENT_SETTINGS_H_
 
@@ -14,20 +14,38 @@
 
 namespace lockstep::client {
 
-struct Settings final {
-  Client::Options options;
-  std::vector<runtime::Address> addresses{};
-  std::optional<edge::TlsCredentials> tls{};
+struct Target final {
+  std::string name;  // in errors
+  runtime::Address address;
+  bool uses_tls = false;
 };
 
-// INVALID_ARGUMENT names the option. Blocks only if TLS is on.
-absl::StatusOr<Settings> ResolveSettings(Client::Options options);
+struct Settings final {
+  std::vector<Target> targets{};
+  std::optional<edge::TlsCredentials> tls{};  // set if a target uses TLS
+  bool verifies_server = true;
+  edge::GrpcChannelOptions channel{};
+  std::string user{};  // of etcd's API; empty: the client does not log in
+  std::string password{};
+  edge::Metadata metadata{};  // sent with every call
+  Duration failover_after = Seconds(1);
+  bool names_endpoints = true;  // in errors
+};
 
-// Null if TLS is off. The settings outlive the network.
+// Takes HOST:PORT, http[s]://HOST:PORT or unix://PATH. `prefers_tls` decides for the first form.
+std::optional<Target> ParseTarget(absl::string_view endpoint, bool prefers_tls);
+
+// For a typed service. INVALID_ARGUMENT names the option. Blocks only if TLS is on.
+absl::StatusOr<Settings> ResolveSettings(const Client::Options& options);
+// The same for the key-value service, which has users.
+absl::StatusOr<Settings> ResolveKvSettings(const Client::Options& options, const std::string& user,
+                                           const std::string& password);
+
+// Null if TLS is off. Does not suspend. The settings outlive the network.
 absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
                                                           const edge::TlsDevices& devices,
-                                                          const Settings& settings);
-edge::GrpcChannelOptions ChannelOptions(const Client::Options& client);
+                                                          const Settings& settings,
+                                                          const char* protocol = "h2");
 
 inline edge::TlsDevices DevicesOf(runtime::Environment& environment) {
   return {environment.scheduler, environment.network, environment.clock, environment.trace};

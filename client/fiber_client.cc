@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "client/rotation.h"
 #include "framework/base/bytes.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
@@ -14,14 +15,10 @@ namespace {
 using edge::GrpcCode;
 
 constexpr Duration kLongestCall = Seconds(int64_t{365} * 24 * 3600);
-// The pause after all endpoints have failed. It and the quorum timeout double in each round.
-constexpr Duration kFirstPause = Milliseconds(20);
-constexpr size_t kDoublingsMax = 4;
 
 // Whether another node, or a later attempt, may do better.
 bool IsTransient(const edge::GrpcResult& result) {
-  return result.outcome != edge::GrpcOutcome::kAnswered || result.code == GrpcCode::kUnavailable ||
-         result.code == GrpcCode::kDeadlineExceeded || result.code == GrpcCode::kAborted ||
+  return IsOutage(result) || result.code == GrpcCode::kAborted ||
          result.code == GrpcCode::kCancelled;
 }
 
@@ -29,14 +26,11 @@ bool IsTransient(const edge::GrpcResult& result) {
 
 absl::StatusOr<std::string> FiberClient::Send(Fiber& fiber, bool is_query, std::string_view bytes,
                                               const CallOptions& options) {
-  const Duration timeout = options.timeout.value_or(settings_.options.timeout);
+  const Duration timeout = options.timeout.value_or(timeout_);
   if (timeout <= Duration(0)) return absl::InvalidArgumentError("the timeout must be positive");
-  if (channels_.empty()) RETURN_IF_ERROR(OpenChannels(fiber));
+  RETURN_IF_ERROR(connection_.Prepare(fiber, devices_));
   Call call{is_query ? edge::kGroupQuery : edge::kGroupProposeOnce, bytes,
             fiber.now() + std::min(timeout, kLongestCall)};
-  if (!settings_.options.token.empty()) {
-    call.metadata.Add("authorization", "Bearer " + settings_.options.token);
-  }
   if (is_query) {
     const int64_t staleness_ms = options.max_staleness / Milliseconds(1);
     if (staleness_ms > 0) call.metadata.Add("max-staleness-ms", absl::StrCat(staleness_ms));
@@ -47,16 +41,6 @@ absl::StatusOr<std::string> FiberClient::Send(Fiber& fiber, bool is_query, std::
   call.metadata.Add(edge::kIdempotencyKeyHeader, options.idempotency_key);
   call.has_effect = true;
   return SendWithRetries(fiber, call);
-}
-
-// Does not suspend, because the credentials are in memory.
-absl::Status FiberClient::OpenChannels(Fiber& fiber) {
-  ASSIGN_OR_RETURN(tls_, OpenTls(fiber, devices_, settings_));
-  const edge::GrpcChannelOptions options = ChannelOptions(settings_.options);
-  for (const runtime::Address& address : settings_.addresses) {
-    channels_.emplace_back(devices_.scheduler, tls_ ? *tls_ : devices_.network, address, options);
-  }
-  return absl::OkStatus();
 }
 
 absl::StatusOr<std::string> FiberClient::SendInSession(Fiber& fiber, const Call& call) {
@@ -93,30 +77,30 @@ absl::StatusOr<std::string> FiberClient::SendWithRetries(Fiber& fiber, const Cal
   bool is_in_doubt = false;
   std::string failure;
   for (size_t attempt = 0; fiber.now() < call.deadline; ++attempt) {
-    const int factor = 1 << std::min(attempt / channels_.size(), kDoublingsMax);
+    const size_t round = attempt / connection_.size();
     edge::Metadata metadata = call.metadata;
-    metadata.Add(edge::kQuorumTimeoutHeader,
-                 edge::FormatGrpcTimeout(settings_.options.failover_after * factor));
-    const size_t at = current_;
-    edge::GrpcResult result = channels_[at].Call(
-        fiber, call.method, {call.bytes.data(), call.bytes.size()}, {call.deadline, &metadata});
+    metadata.Add(
+        edge::kQuorumTimeoutHeader,
+        edge::FormatGrpcTimeout(connection_.settings().failover_after * BackoffFactor(round)));
+    const size_t at = connection_.current();
+    Endpoint& member = connection_.endpoint(at);
+    edge::GrpcResult result = member.Call(fiber, call.method, call.bytes, call.deadline, metadata);
     if (result.ok()) return std::move(result.response);
     // An attempt that the deadline cut short says less than the one before.
     if (failure.empty() || fiber.now() < call.deadline) {
-      failure = absl::StrCat(channels_[at].address(), ": ", result.message);
+      failure = absl::StrCat(member.target().address, ": ", result.message);
     }
     if (IsTransient(result)) {
       is_in_doubt |= call.has_effect && result.outcome != edge::GrpcOutcome::kNeverSent;
     } else if (!is_in_doubt) {
-      return absl::Status(static_cast<absl::StatusCode>(result.code), result.message);
+      return StatusOf(result);
     } else if (result.code != GrpcCode::kResourceExhausted) {
       // This refusal says nothing about the earlier attempt.
       return absl::UnavailableError(kInDoubt + failure);
     }
-    // Calls that fail together move on by one endpoint.
-    if (current_ == at) current_ = (at + 1) % channels_.size();
-    if ((attempt + 1) % channels_.size() == 0) {
-      fiber.SleepUntil(std::min(call.deadline, fiber.now() + kFirstPause * factor));
+    connection_.Leave(at);
+    if ((attempt + 1) % connection_.size() == 0) {
+      fiber.SleepUntil(std::min(call.deadline, fiber.now() + BackoffPause(round)));
     }
   }
   return absl::DeadlineExceededError(

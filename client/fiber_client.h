@@ -1,17 +1,14 @@
-// FiberClient: the retries, the failover and the sessions behind lockstep::Client.
+// FiberClient: the sessions behind lockstep::Client. They make every call safe to repeat, and a
+// member reports a missing quorum within a time that the call names, so no probes are needed.
 #ifndef LOCKSTEP_CLIENT_FIBER_CLIENT_H_
 #define LOCKSTEP_CLIENT_FIBER_CLIENT_H_
 
-#include <deque>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "client/client_settings.h"
-#include "framework/edge/grpc/grpc_client.h"
-#include "framework/edge/tls/tls_network.h"
+#include "client/connection.h"
 #include "framework/runtime/random.h"
 
 namespace lockstep::client {
@@ -19,8 +16,9 @@ namespace lockstep::client {
 // For any number of fibers of one scheduler. The devices outlive it.
 class FiberClient final {
  public:
-  FiberClient(const edge::TlsDevices& devices, runtime::Random& random, Settings settings)
-      : devices_(devices), random_(random), settings_(std::move(settings)) {}
+  FiberClient(const edge::TlsDevices& devices, runtime::Random& random, Settings settings,
+              Duration timeout)
+      : devices_(devices), random_(random), timeout_(timeout), connection_(std::move(settings)) {}
 
   absl::StatusOr<std::string> Send(Fiber& fiber, bool is_query, std::string_view bytes,
                                    const CallOptions& options);
@@ -39,17 +37,14 @@ class FiberClient final {
     bool has_effect = false;
   };
 
-  absl::Status OpenChannels(Fiber& fiber);
   absl::StatusOr<std::string> SendInSession(Fiber& fiber, const Call& call);
   absl::StatusOr<std::string> SendNext(Fiber& fiber, Call call, Session& session);
   absl::StatusOr<std::string> SendWithRetries(Fiber& fiber, const Call& call);
 
   const edge::TlsDevices devices_;
   runtime::Random& random_;
-  const Settings settings_;
-  std::unique_ptr<edge::TlsNetwork> tls_;
-  std::deque<edge::GrpcChannel> channels_;
-  size_t current_ = 0;
+  const Duration timeout_;
+  Connection connection_;
   std::vector<Session> idle_sessions_;
 };
 

@@ -30,7 +30,7 @@ lockstep_library(server
     admin/diagnostics.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
     process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h
-  DEPS lockstep_access lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
+  DEPS lockstep_access lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
     lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_telemetry lockstep_server_proto
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time Boost::json $<BUILD_INTERFACE:CLI11::CLI11> ${yaml_target})
 target_compile_definitions(lockstep_server PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")

@@ -127,7 +127,9 @@ absl::StatusOr<std::string> CopyDownload(Fiber& fiber, const replica::BackupInpu
 int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber, Client& client) {
   bool is_reached = false;
   int restarts = 0;
-  for (size_t endpoint = 0; endpoint < client.endpoints().size();) {
+  const size_t first = client.Choose(fiber, client.deadline()).endpoint;
+  for (size_t failed = 0; failed < client.size();) {
+    const size_t endpoint = (first + failed) % client.size();
     bool has_stalled = false;
     absl::StatusOr<std::string> received = std::string();
     absl::Status written;
@@ -148,7 +150,7 @@ int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber,
     // Another endpoint does not help if the target has failed.
     if (received.ok() || !written.ok()) return EndBackupCommand(kBackupCreate, saved);
     PrintError(kBackupCreate, absl::StrCat(client.endpoints()[endpoint], ": ", saved.message()));
-    if (!has_stalled || ++restarts > kRestartsAfterStallMax) ++endpoint;
+    if (!has_stalled || ++restarts > kRestartsAfterStallMax) ++failed;
   }
   return is_reached ? kExitFailed : kExitUnreachable;
 }

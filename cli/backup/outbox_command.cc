@@ -22,8 +22,8 @@ Command AddOutboxRelease(CLI::App& root) {
   const auto release = [](Fiber& fiber, Client& client) -> int {
     bool is_reached = false;
     for (size_t i = 0; i < client.endpoints().size(); ++i) {
-      const edge::GrpcResult result = client.AskOneUntil(
-          fiber, i, replica::kReleaseOutboxMethod, "", fiber.now() + client.command_timeout());
+      const edge::GrpcResult result = client.endpoint(i).Call(
+          fiber, replica::kReleaseOutboxMethod, "", fiber.now() + client.command_timeout());
       if (result.ok()) {
         WriteOutput("the outbox is released\n");
         return kExitOk;

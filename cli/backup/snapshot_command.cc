@@ -105,25 +105,26 @@ absl::Status SaveBlobs(Fiber& fiber, edge::GrpcClientStream& stream, const std::
 int Receive(Fiber& fiber, Client& client, Saving& saving) {
   constexpr char kWhat[] = "snapshot save";
   const std::string& endpoint = client.endpoints().front();
-  const auto stream = client.OpenStream(fiber, 0, "/etcdserverpb.Maintenance/Snapshot",
-                                        edge::Metadata(), fiber.now() + Seconds(10));
-  if (!stream.ok()) {
-    PrintError(kWhat, absl::StrCat(endpoint, ": ", stream.status().message()));
+  std::unique_ptr<edge::GrpcClientStream> stream;
+  const edge::GrpcResult opened = client.endpoint(0).OpenStream(
+      fiber, "/etcdserverpb.Maintenance/Snapshot", fiber.now() + Seconds(10), stream);
+  if (!opened.ok()) {
+    PrintError(kWhat, absl::StrCat(endpoint, ": ", opened.message));
     return kExitUnreachable;
   }
-  (*stream)->Write(fiber, "");
-  (*stream)->EndWrites();
-  if (const absl::Status saved = SaveBlobs(fiber, **stream, endpoint, saving); !saved.ok())
+  stream->Write(fiber, "");
+  stream->EndWrites();
+  if (const absl::Status saved = SaveBlobs(fiber, *stream, endpoint, saving); !saved.ok())
     return ExitCodeOf(kWhat, saved);
-  if ((*stream)->status().ok()) return ExitCodeOf(kWhat, saving.Finish());
-  PrintError(kWhat, absl::StrCat(endpoint, ": ", (*stream)->status().message));
-  return (*stream)->outcome() == edge::GrpcOutcome::kNeverSent ? kExitUnreachable : kExitFailed;
+  if (stream->status().ok()) return ExitCodeOf(kWhat, saving.Finish());
+  PrintError(kWhat, absl::StrCat(endpoint, ": ", stream->status().message));
+  return stream->outcome() == edge::GrpcOutcome::kNeverSent ? kExitUnreachable : kExitFailed;
 }
 
 // etcd and the ports of further keyspaces have no such method.
 void NameWhatIsLeftOut(Fiber& fiber, Client& client) {
-  const edge::GrpcResult answer = client.AskOneUntil(fiber, 0, "/lockstep.admin.v1.Admin/Status",
-                                                     "", fiber.now() + client.command_timeout());
+  const edge::GrpcResult answer = client.endpoint(0).Call(
+      fiber, "/lockstep.admin.v1.Admin/Status", "", fiber.now() + client.command_timeout());
   admin::v1::StatusResponse status;
   if (!answer.ok() || !status.ParseFromString(answer.response)) return;
   std::vector<std::string> missing;

@@ -38,7 +38,7 @@ absl::StatusOr<std::string> ResponseOf(Cluster::Node& node, edge::GrpcResult res
   // etcd reports a missing login and a wrong password as INVALID_ARGUMENT.
   if (result.message == "etcdserver: user name is empty" ||
       result.message.starts_with("etcdserver: authentication failed")) {
-    node.client->ForgetLogin(0);
+    node.client->endpoint(0).ForgetLogin();
     return absl::UnauthenticatedError(result.message);
   }
   // Other services want an admin token, which no login supplies.
@@ -112,28 +112,30 @@ std::vector<Cluster::NodeRef> Cluster::Candidates() const {
 
 absl::StatusOr<std::string> Cluster::Try(
     Fiber& fiber, Retry retry,
-    absl::FunctionRef<edge::GrpcResult(const NodeRef&, MonoTime)> attempt) {
+    absl::FunctionRef<edge::GrpcResult(Fiber&, const NodeRef&, MonoTime)> attempt) {
   const MonoTime deadline = fiber.now() + nodes_.front()->client->command_timeout();
-  std::string failures;
-  for (const NodeRef& node : Candidates()) {
-    edge::GrpcResult result = attempt(node, deadline);
-    const bool is_transient = result.code == edge::GrpcCode::kUnavailable ||
-                              result.code == edge::GrpcCode::kDeadlineExceeded;
-    if (!is_transient) return ResponseOf(*node, std::move(result));
-    absl::StrAppend(&failures, failures.empty() ? "" : "; ", node->endpoint(), ": ",
-                    CauseOf(*node, result));
-    if (retry == Retry::kIfUnseen && result.outcome != edge::GrpcOutcome::kNeverSent) {
-      return absl::UnavailableError("the change may or may not have been applied: " + failures);
-    }
-    if (fiber.now() >= deadline) break;
+  const std::vector<NodeRef> candidates = Candidates();
+  client::Connection all{client::Settings()};
+  for (const NodeRef& node : candidates) all.Borrow(*node->client);
+  auto answer = all.Try(fiber, retry, deadline, [&](Fiber& own, size_t at) {
+    edge::GrpcResult result = attempt(own, candidates[at], deadline);
+    result.message = CauseOf(*candidates[at], result);
+    return result;
+  });
+  if (answer.last.code != edge::GrpcCode::kUnavailable &&
+      answer.last.code != edge::GrpcCode::kDeadlineExceeded) {
+    return ResponseOf(*candidates[answer.endpoint], std::move(answer.last));
   }
-  return absl::UnavailableError(failures);
+  const bool is_in_doubt =
+      retry == Retry::kIfUnseen && answer.last.outcome != edge::GrpcOutcome::kNeverSent;
+  return absl::UnavailableError(absl::StrCat(
+      is_in_doubt ? "the change may or may not have been applied: " : "", answer.failures));
 }
 
 absl::StatusOr<std::string> Cluster::Call(Fiber& fiber, std::string_view method,
                                           const std::string& request, Retry retry) {
-  return Try(fiber, retry, [&](const NodeRef& node, MonoTime deadline) {
-    return node->client->AskOneUntil(fiber, 0, method, request, deadline);
+  return Try(fiber, retry, [&](Fiber& own, const NodeRef& node, MonoTime deadline) {
+    return node->client->endpoint(0).Call(own, method, request, deadline);
   });
 }
 
@@ -152,7 +154,8 @@ void Cluster::ForEachNode(Fiber& fiber, absl::FunctionRef<void(Fiber&, Node&)> w
 }
 
 absl::StatusOr<std::string> Cluster::Node::Ask(Fiber& fiber, std::string_view method) {
-  return ResponseOf(*this, client->AskOneUntil(fiber, 0, method, "", fiber.now() + kProbeTimeout));
+  return ResponseOf(*this,
+                    client->endpoint(0).Call(fiber, method, "", fiber.now() + kProbeTimeout));
 }
 
 void Cluster::Probe(Fiber& fiber, Node& node) const {
@@ -212,19 +215,6 @@ void Cluster::Survey(Fiber& fiber) {
   auto members = Call(fiber, "/etcdserverpb.Cluster/MemberList", "", Retry::kUntilAnswer);
   if (members.ok()) members_ = *std::move(members);
   if (FollowMembers(fiber)) ForEachNode(fiber, probe);
-}
-
-std::unique_ptr<edge::GrpcClientStream> StartStream(Fiber& fiber, Cluster::Node& node,
-                                                    std::string_view method,
-                                                    const std::string& request,
-                                                    const edge::Metadata& metadata,
-                                                    MonoTime deadline, edge::GrpcResult& failure) {
-  auto stream = node.client->OpenStream(fiber, 0, method, metadata, deadline);
-  const edge::GrpcStatus status = edge::GrpcStatus::Of(stream.status());
-  failure = {status.code, status.message, edge::GrpcOutcome::kNeverSent, ""};
-  if (!stream.ok()) return nullptr;
-  (*stream)->Write(fiber, request);
-  return *std::move(stream);
 }
 
 }  // namespace lockstep::console

@@ -39,10 +39,10 @@ class Cluster final {
   // The same user at the ports of another keyspace.
   absl::StatusOr<std::unique_ptr<Cluster>> OpenKeyspace(Fiber& fiber, int port_offset) const;
 
-  // Tries the nodes in turn, within --command-timeout, and returns the response.
+  // client::Connection::Try over the nodes, the healthiest first, within --command-timeout.
   absl::StatusOr<std::string> Try(
       Fiber& fiber, Retry retry,
-      absl::FunctionRef<edge::GrpcResult(const NodeRef&, MonoTime deadline)> attempt);
+      absl::FunctionRef<edge::GrpcResult(Fiber&, const NodeRef&, MonoTime deadline)> attempt);
   absl::StatusOr<std::string> Call(Fiber& fiber, std::string_view method,
                                    const std::string& request, Retry retry);
   // Refreshes the status of every node and the member list.
@@ -71,13 +71,6 @@ class Cluster final {
   std::vector<NodeRef> nodes_;
   std::string members_;
 };
-
-// Sends `request` on a new stream. Returns null and sets `failure` if the stream cannot be opened.
-std::unique_ptr<edge::GrpcClientStream> StartStream(Fiber& fiber, Cluster::Node& node,
-                                                    std::string_view method,
-                                                    const std::string& request,
-                                                    const edge::Metadata& metadata,
-                                                    MonoTime deadline, edge::GrpcResult& failure);
 
 }  // namespace lockstep::console
 

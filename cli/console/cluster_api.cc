@@ -189,14 +189,13 @@ absl::StatusOr<edge::HttpResponse> ClusterApi::Watch(Fiber& fiber,
   metadata.Add("hasleader", "true");
   const auto watch = std::make_shared<OpenWatch>();
   watch->session = session;
-  const auto start = [&](const Cluster::NodeRef& node, MonoTime deadline) {
-    edge::GrpcResult result;
+  const auto open = [&](Fiber& own, const Cluster::NodeRef& node, MonoTime deadline) {
     watch->node = node;
-    watch->stream =
-        StartStream(fiber, *node, "/etcdserverpb.Watch/Watch", request, metadata, deadline, result);
-    return result;
+    return node->client->endpoint(0).OpenStream(own, "/etcdserverpb.Watch/Watch", deadline,
+                                                watch->stream, metadata);
   };
-  RETURN_IF_ERROR(cluster.Try(fiber, Cluster::Retry::kUntilAnswer, start).status());
+  RETURN_IF_ERROR(cluster.Try(fiber, Cluster::Retry::kIfUnseen, open).status());
+  watch->stream->Write(fiber, request);
   edge::HttpResponse response;
   response.headers.Add("Content-Type", "application/x-ndjson");
   response.more = [this, watch](Fiber& own) { return watch->Next(own, json_); };

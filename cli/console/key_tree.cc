@@ -74,10 +74,11 @@ edge::GrpcResult ScanByStream(Fiber& fiber, Cluster::Node& node, const RangeRequ
                               MonoTime deadline, Tree& tree) {
   edge::Metadata metadata;
   metadata.Add("lockstep-count", "skip");
-  edge::GrpcResult failure;
-  const auto stream = StartStream(fiber, node, "/etcdserverpb.KV/RangeStream",
-                                  range.SerializeAsString(), metadata, deadline, failure);
-  if (stream == nullptr) return failure;
+  std::unique_ptr<edge::GrpcClientStream> stream;
+  edge::GrpcResult opened = node.client->endpoint(0).OpenStream(
+      fiber, "/etcdserverpb.KV/RangeStream", deadline, stream, metadata);
+  if (!opened.ok()) return opened;
+  stream->Write(fiber, range.SerializeAsString());
   stream->EndWrites();
   etcdserverpb::RangeStreamResponse piece;
   for (std::string bytes; stream->Read(fiber, &bytes, deadline);) {
@@ -89,26 +90,34 @@ edge::GrpcResult ScanByStream(Fiber& fiber, Cluster::Node& node, const RangeRequ
   return ScanResult(stream->status().code, stream->status().message);
 }
 
+edge::GrpcResult ScanNode(Fiber& fiber, Cluster::Node& node, RangeRequest range, MonoTime deadline,
+                          Tree& tree) {
+  range.set_key(tree.next);
+  edge::GrpcResult result = ScanByStream(fiber, node, range, deadline, tree);
+  // etcd may lack the stream, and a unary call also renews an expired token.
+  if (result.code != edge::GrpcCode::kUnimplemented &&
+      result.code != edge::GrpcCode::kUnauthenticated) {
+    return result;
+  }
+  range.set_key(tree.next);
+  range.set_limit(std::min(range.limit(), kUnaryKeysMax));
+  result = node.client->endpoint(0).Call(fiber, "/etcdserverpb.KV/Range", range.SerializeAsString(),
+                                         deadline);
+  RangeResponse response;
+  if (!result.ok()) return result;
+  if (!response.ParseFromString(result.response)) {
+    return ScanResult(edge::GrpcCode::kInternal, "bad response");
+  }
+  tree.Add(response);
+  return result;
+}
+
 // Adds up to `range.limit()` keys from `tree.next` on.
-absl::Status Scan(Fiber& fiber, Cluster& cluster, RangeRequest range, Tree& tree) {
-  const auto attempt = [&](const Cluster::NodeRef& node, MonoTime deadline) {
-    range.set_key(tree.next);
-    edge::GrpcResult result = ScanByStream(fiber, *node, range, deadline, tree);
-    // etcd may lack the stream, and a unary call also renews an expired token.
-    if (result.code != edge::GrpcCode::kUnimplemented &&
-        result.code != edge::GrpcCode::kUnauthenticated) {
-      return result;
-    }
-    range.set_key(tree.next);
-    range.set_limit(std::min(range.limit(), kUnaryKeysMax));
-    result = node->client->AskOneUntil(fiber, 0, "/etcdserverpb.KV/Range",
-                                       range.SerializeAsString(), deadline);
-    RangeResponse response;
-    if (!result.ok()) return result;
-    if (!response.ParseFromString(result.response)) {
-      return ScanResult(edge::GrpcCode::kInternal, "bad response");
-    }
-    tree.Add(response);
+absl::Status Scan(Fiber& fiber, Cluster& cluster, const RangeRequest& range, Tree& tree) {
+  const auto attempt = [&](Fiber& own, const Cluster::NodeRef& node, MonoTime deadline) {
+    Tree grown = tree;  // attempts may overlap
+    edge::GrpcResult result = ScanNode(own, *node, range, deadline, grown);
+    if (result.ok()) tree = std::move(grown);
     return result;
   };
   return cluster.Try(fiber, Cluster::Retry::kUntilAnswer, attempt).status();

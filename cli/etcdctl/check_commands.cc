@@ -89,8 +89,8 @@ absl::Status CleanUp(Fiber& fiber, Client& client, const Console& console,
   for (size_t i = 0; flags.defragments && i < client.endpoints().size(); ++i) {
     const std::string& endpoint = client.endpoints()[i];
     console.Write(absl::StrCat("Defragmenting \"", endpoint, "\"\n"));
-    const edge::GrpcResult result = client.AskOneUntil(
-        fiber, i, "/etcdserverpb.Maintenance/Defragment", "", fiber.now() + Seconds(30));
+    const edge::GrpcResult result = client.endpoint(i).Call(
+        fiber, "/etcdserverpb.Maintenance/Defragment", "", fiber.now() + Seconds(30));
     if (!result.ok()) return absl::UnknownError(absl::StrCat(endpoint, ": ", result.message));
     console.Write(absl::StrCat("Defragmented \"", endpoint, "\"\n"));
   }

@@ -2,7 +2,6 @@
 #ifndef LOCKSTEP_CLI_ETCDCTL_CONSOLE_H_
 #define LOCKSTEP_CLI_ETCDCTL_CONSOLE_H_
 
-#include <algorithm>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -15,6 +14,7 @@
 #include "cli/etcdctl/answer_fields.h"
 #include "cli/etcdctl/answer_json.h"
 #include "cli/printed_text.h"
+#include "client/rotation.h"
 
 namespace lockstep::cli {
 
@@ -106,10 +106,10 @@ absl::StatusOr<Response> Ask(Fiber& fiber, Client& client, std::string_view meth
 template <typename Response, typename Request>
 absl::StatusOr<Response> Persist(Fiber& fiber, Client& client, std::string_view method,
                                  const Request& request, Client::Retry retry) {
-  for (Duration pause = Milliseconds(50);; pause = std::min(2 * pause, Duration(Seconds(1)))) {
+  for (size_t round = 0;; ++round) {
     const Client::Answer answer = client.Ask(fiber, method, request, retry);
     if (answer.ok() || !answer.may_pass()) return Parse<Response>(answer);
-    fiber.SleepFor(pause);
+    fiber.SleepFor(client::BackoffPause(round));
   }
 }
 

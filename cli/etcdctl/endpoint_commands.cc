@@ -63,8 +63,8 @@ void AskEndpoint(Fiber& fiber, Client& client, size_t at, const char* method,
                  const Request& request, Told<Response>& told) {
   told.endpoint = client.endpoints()[at];
   const MonoTime began = fiber.now();
-  const edge::GrpcResult result = client.AskOneUntil(fiber, at, method, request.SerializeAsString(),
-                                                     began + client.command_timeout());
+  const edge::GrpcResult result = client.endpoint(at).Call(
+      fiber, method, request.SerializeAsString(), began + client.command_timeout());
   told.took += fiber.now() - began;
   if (!result.ok()) {
     told.failure = result.message.empty() ? "no answer" : result.message;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
 #include "cli/etcdctl/console.h"
 #include "framework/base/status_macros.h"
 
@@ -11,49 +10,31 @@ namespace {
 
 using etcdserverpb::LeaseKeepAliveResponse;
 
-constexpr char kKeepAlive[] = "/etcdserverpb.Lease/LeaseKeepAlive";
 // Of an endpoint that is silent: then the next one is asked.
 constexpr Duration kAnswerMax = Seconds(1);
-constexpr Duration kPause = Milliseconds(100);
 
 }  // namespace
 
-std::optional<LeaseKeepAliveResponse> Renewer::Try(Fiber& fiber, MonoTime deadline) {
-  if (stream_ == nullptr) {
-    auto opened = client_.OpenStream(fiber, endpoint_, kKeepAlive, edge::Metadata(), deadline);
-    if (!opened.ok()) {
-      why_ = std::string(opened.status().message());
-      return std::nullopt;
-    }
-    stream_ = *std::move(opened);
-  }
+std::optional<LeaseKeepAliveResponse> Renewer::Renew(Fiber& fiber, MonoTime deadline) {
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease_);
-  std::string bytes;
-  LeaseKeepAliveResponse response;
-  if (stream_->Write(fiber, request.SerializeAsString()) &&
-      stream_->Read(fiber, &bytes, std::min(deadline, fiber.now() + kAnswerMax)) &&
-      response.ParseFromString(bytes)) {
-    return response;
-  }
-  why_ = stream_->is_done() ? stream_->status().message : "no answer in time";
-  if (stream_->is_done() && stream_->status().code == edge::GrpcCode::kUnauthenticated) {
-    client_.ForgetLogin(endpoint_);
-  }
-  return std::nullopt;
-}
-
-std::optional<LeaseKeepAliveResponse> Renewer::Renew(Fiber& fiber, MonoTime deadline) {
-  for (size_t failures = 1;; ++failures) {
-    if (auto response = Try(fiber, deadline)) return response;
-    stream_.reset();
-    why_ = absl::StrCat(client_.endpoints()[endpoint_], ": ", why_);
-    endpoint_ = (endpoint_ + 1) % client_.endpoints().size();
-    if (fiber.now() >= deadline) return std::nullopt;
-    if (failures % client_.endpoints().size() == 0) {
-      fiber.SleepUntil(std::min(deadline, fiber.now() + kPause));
+  why_.clear();
+  do {
+    absl::Status status = stream_.Open(fiber, deadline);
+    if (status.ok()) {
+      stream_.Write(fiber, request.SerializeAsString());
+      std::string bytes;
+      LeaseKeepAliveResponse response;
+      if (stream_.Read(fiber, bytes, std::min(deadline, fiber.now() + kAnswerMax)) &&
+          response.ParseFromString(bytes)) {
+        return response;
+      }
+      status = stream_.Close();
     }
-  }
+    // An attempt that the deadline cut short says less than the one before.
+    if (why_.empty() || fiber.now() < deadline) why_ = std::string(status.message());
+  } while (fiber.now() < deadline);
+  return std::nullopt;
 }
 
 absl::StatusOr<std::unique_ptr<KeptLease>> KeptLease::Grant(Fiber& fiber, Client& client,

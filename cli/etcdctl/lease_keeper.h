@@ -2,7 +2,6 @@
 #ifndef LOCKSTEP_CLI_ETCDCTL_LEASE_KEEPER_H_
 #define LOCKSTEP_CLI_ETCDCTL_LEASE_KEEPER_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,8 +9,8 @@
 
 #include "absl/status/statusor.h"
 #include "cli/client_command.h"
+#include "client/stream.h"
 #include "framework/base/time.h"
-#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary
@@ -21,7 +20,8 @@ namespace lockstep::cli {
 // Renews one lease at whatever endpoint answers. Used by one fiber; the client outlives it.
 class Renewer final {
  public:
-  Renewer(Client& client, int64_t lease) : client_(client), lease_(lease) {}
+  Renewer(Client& client, int64_t lease)
+      : stream_(client, "/etcdserverpb.Lease/LeaseKeepAlive"), lease_(lease) {}
   Renewer(const Renewer&) = delete;
   Renewer& operator=(const Renewer&) = delete;
 
@@ -31,13 +31,8 @@ class Renewer final {
   const std::string& why() const { return why_; }
 
  private:
-  // Asks the endpoint that is next.
-  std::optional<etcdserverpb::LeaseKeepAliveResponse> Try(Fiber& fiber, MonoTime deadline);
-
-  Client& client_;
+  client::Stream stream_;
   const int64_t lease_;
-  size_t endpoint_ = 0;
-  std::unique_ptr<edge::GrpcClientStream> stream_;
   std::string why_;
 };
 

@@ -57,12 +57,12 @@ class Batch final {
   // Writes what is there.
   absl::Status Send(Fiber& fiber) {
     if (request_.success_size() == 0) return absl::OkStatus();
-    // (The same changes twice are the same keys: only the versions differ.)
+    // (The same changes twice are the same keys: only the versions differ.) One member at a
+    // time gets them, because a second copy could arrive after the next batch.
     const auto ask =
         written_ == 0 ? Ask<TxnResponse, TxnRequest> : Persist<TxnResponse, TxnRequest>;
     RETURN_IF_ERROR(
-        ask(fiber, client_, "/etcdserverpb.KV/Txn", request_, Client::Retry::kUntilAnswer)
-            .status());
+        ask(fiber, client_, "/etcdserverpb.KV/Txn", request_, Client::Retry::kIfUnseen).status());
     written_ += request_.success_size();
     request_.Clear();
     keys_.clear();

@@ -3,39 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
-
 namespace lockstep::cli {
 namespace {
 
-constexpr char kWatch[] = "/etcdserverpb.Watch/Watch";
-// Between two rounds over all endpoints.
-constexpr Duration kPauseMin = Milliseconds(50);
-constexpr Duration kPauseMax = Seconds(1);
 // Shorter ones are nobody's business.
 constexpr Duration kOutageMin = Seconds(1);
-
-// Refusals that no other server would take back, as far as codes tell.
-bool IsFinal(absl::StatusCode code) {
-  switch (code) {
-    case absl::StatusCode::kInvalidArgument:
-    case absl::StatusCode::kNotFound:
-    case absl::StatusCode::kPermissionDenied:
-    case absl::StatusCode::kFailedPrecondition:
-    case absl::StatusCode::kOutOfRange:
-    case absl::StatusCode::kUnimplemented:
-      return true;
-    default:
-      return false;
-  }
-}
-
-// A login that the server has forgotten, or that is older than the last change of users.
-bool IsAboutLogin(const std::string& reason) {
-  return absl::StrContains(reason, "invalid auth token") ||
-         absl::StrContains(reason, "revision of auth store is old");
-}
 
 }  // namespace
 
@@ -44,65 +16,42 @@ Watcher::Watcher(Client& client, const etcdserverpb::WatchCreateRequest& request
     : client_(client),
       request_(request),
       tell_outage_(std::move(tell_outage)),
-      next_revision_(request.start_revision()) {}
+      next_revision_(request.start_revision()),
+      stream_(client, "/etcdserverpb.Watch/Watch") {}
 
 void Watcher::Connect(Fiber& fiber) {
-  // Without a leader a member hears of nothing: better ask another one.
-  edge::Metadata metadata;
-  metadata.Add("hasleader", "true");
-  auto stream = client_.OpenStream(fiber, endpoint_, kWatch, metadata,
-                                   fiber.now() + client_.command_timeout());
-  if (!stream.ok()) {
-    Disconnect(IsFinal(stream.status().code()) ? End::kFinal : End::kPasses,
-               std::string(stream.status().message()));
-    return;
-  }
-  stream_ = *std::move(stream);
+  const absl::Status opened = stream_.Open(fiber, fiber.now() + client_.command_timeout());
+  if (!opened.ok()) return NoteOutage(fiber, opened);
+  progress_asked_ = 0;
   etcdserverpb::WatchRequest request;
   *request.mutable_create_request() = request_;
   request.mutable_create_request()->set_start_revision(next_revision_);
   // A watch of keys that rest learns by it from where it has to go on, before that is compacted.
   request.mutable_create_request()->set_progress_notify(true);
-  stream_->Write(fiber, request.SerializeAsString());
+  stream_.Write(fiber, request.SerializeAsString());
 }
 
-void Watcher::ConnectSomewhere(Fiber& fiber, MonoTime deadline) {
-  const size_t count = client_.endpoints().size();
-  while (stream_ == nullptr && !is_over_) {
-    if (failures_ > 0 && failures_ % count == 0) {  // all have been tried, and again
-      if (fiber.now() >= deadline) return;
-      if (tell_outage_ && !has_told_ && fiber.now() - outage_began_ >= kOutageMin) {
-        has_told_ = true;
-        tell_outage_(outage_);
-      }
-      fiber.SleepFor(std::min(kPauseMin * static_cast<int64_t>(failures_ / count), kPauseMax));
-    }
-    Connect(fiber);
-  }
-}
-
-void Watcher::Disconnect(End end, const std::string& why) {
-  stream_.reset();
-  is_over_ = end == End::kFinal;
-  outage_ = is_over_ ? why : absl::StrCat(client_.endpoints()[endpoint_], ": ", why);
-  if (failures_++ == 0) outage_began_ = client_.scheduler().now();
-  endpoint_ = (endpoint_ + 1) % client_.endpoints().size();
-  progress_asked_ = 0;
+void Watcher::NoteOutage(Fiber& fiber, const absl::Status& failure) {
+  is_over_ = !absl::IsUnavailable(failure);
+  outage_ = std::string(failure.message());
+  if (!outage_began_) outage_began_ = fiber.now();
+  if (is_over_ || !tell_outage_ || fiber.now() - *outage_began_ < kOutageMin) return;
+  if (!std::exchange(has_told_, true)) tell_outage_(outage_);
 }
 
 absl::Status Watcher::Begin(Fiber& fiber) {
-  ConnectSomewhere(fiber, fiber.now() + client_.command_timeout());
-  if (stream_ != nullptr) return absl::OkStatus();
-  return is_over_ ? absl::UnknownError(outage_) : absl::UnavailableError(outage_);
+  const MonoTime deadline = fiber.now() + client_.command_timeout();
+  while (!stream_.is_seen() && !is_over_ && fiber.now() < deadline) Connect(fiber);
+  if (is_over_) return absl::UnknownError(outage_);
+  return stream_.is_seen() ? absl::OkStatus() : absl::UnavailableError(outage_);
 }
 
-bool Watcher::Take(const etcdserverpb::WatchResponse& response) {
-  failures_ = 0;
+bool Watcher::Take(Fiber& fiber, const etcdserverpb::WatchResponse& response) {
+  outage_began_.reset();
   has_told_ = false;
   if (response.canceled()) {
-    if (!IsAboutLogin(response.cancel_reason())) return is_over_ = true;
-    client_.ForgetLogin(endpoint_);
-    Disconnect(End::kPasses, response.cancel_reason());
+    if (!client::IsAboutOldToken(response.cancel_reason())) return is_over_ = true;
+    NoteOutage(fiber, stream_.Close(response.cancel_reason()));
     return false;
   }
   const int64_t behind = response.header().revision() + 1;
@@ -128,16 +77,13 @@ etcdserverpb::WatchResponse Watcher::Next(Fiber& fiber) {
   etcdserverpb::WatchResponse response;
   std::string bytes;
   while (!is_over_) {
-    ConnectSomewhere(fiber, kNoDeadline);
-    if (stream_ == nullptr) break;
-    if (!stream_->Read(fiber, &bytes)) {
-      const edge::GrpcStatus status = stream_->status();
-      if (status.code == edge::GrpcCode::kUnauthenticated) client_.ForgetLogin(endpoint_);
-      Disconnect(IsFinal(static_cast<absl::StatusCode>(status.code)) ? End::kFinal : End::kPasses,
-                 status.message);
+    if (!stream_.is_open()) {
+      Connect(fiber);
+    } else if (!stream_.Read(fiber, bytes)) {
+      NoteOutage(fiber, stream_.Close());
     } else if (!response.ParseFromString(bytes)) {
-      Disconnect(End::kPasses, "the answer is malformed");
-    } else if (Take(response)) {
+      NoteOutage(fiber, stream_.Close("the answer is malformed"));
+    } else if (Take(fiber, response)) {
       return response;
     }
   }
@@ -148,11 +94,11 @@ etcdserverpb::WatchResponse Watcher::Next(Fiber& fiber) {
 }
 
 void Watcher::AskProgress(Fiber& fiber) {
-  if (stream_ == nullptr) return;
+  if (!stream_.is_open()) return;
   etcdserverpb::WatchRequest request;
   request.mutable_progress_request();
   ++progress_asked_;
-  stream_->Write(fiber, request.SerializeAsString());
+  stream_.Write(fiber, request.SerializeAsString());
 }
 
 }  // namespace lockstep::cli

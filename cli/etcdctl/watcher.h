@@ -2,15 +2,14 @@
 #ifndef LOCKSTEP_CLI_ETCDCTL_WATCHER_H_
 #define LOCKSTEP_CLI_ETCDCTL_WATCHER_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "cli/client_command.h"
-#include "framework/edge/grpc/grpc_client.h"
+#include "client/stream.h"
 #include "kv/proto/rpc.pb.h"  // lint: allow(heavy) requests and answers are its vocabulary
 
 namespace lockstep::cli {
@@ -29,7 +28,7 @@ class Watcher final {
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
-  // Suspends until a server has the request. UNAVAILABLE: no endpoint was reached in
+  // Suspends until a server is reached. UNAVAILABLE: no endpoint was reached in
   // --command-timeout. May be left out: Next tries for as long as it takes.
   absl::Status Begin(Fiber& fiber);
   // Suspends until there are events, or progress if that was asked for, or the end: `canceled`,
@@ -40,26 +39,20 @@ class Watcher final {
   void AskProgress(Fiber& fiber);
 
  private:
-  enum class End { kPasses, kFinal };
-
-  // Opens a stream to the next endpoint and sends the request, or notes in outage_ why not.
+  // Opens the stream and sends the request, or notes why not.
   void Connect(Fiber& fiber);
-  // Until there is a stream, or a final refusal, or the deadline has passed.
-  void ConnectSomewhere(Fiber& fiber, MonoTime deadline);
-  void Disconnect(End end, const std::string& why);
+  void NoteOutage(Fiber& fiber, const absl::Status& failure);
   // Whether the caller wants to hear of it. Keeps next_revision_.
-  bool Take(const etcdserverpb::WatchResponse& response);
+  bool Take(Fiber& fiber, const etcdserverpb::WatchResponse& response);
 
   Client& client_;
   const etcdserverpb::WatchCreateRequest request_;
   const std::function<void(const std::string&)> tell_outage_;
   int64_t next_revision_;  // 0: from now on
-  size_t endpoint_ = 0;    // of the stream, or to be tried next
-  std::unique_ptr<edge::GrpcClientStream> stream_;
+  client::Stream stream_;
   std::string outage_;    // why there is no stream
   bool is_over_ = false;  // and there will be none
-  size_t failures_ = 0;   // since a server has said something
-  MonoTime outage_began_;
+  std::optional<MonoTime> outage_began_;
   bool has_told_ = false;
   int progress_asked_ = 0;
 };

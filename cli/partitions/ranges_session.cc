@@ -13,6 +13,7 @@
 #include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
 #include "framework/base/status_macros.h"
+#include "kv/partitions/client/connected.h"
 #include "net/system_devices.h"
 
 namespace lockstep::cli {
@@ -116,23 +117,15 @@ int RunRangesOnLoop(
     const std::string& what, const ClientOptions& options,
     const std::function<absl::Status(Fiber&, ranges::Client&, server::CommandLoop&)>& work) {
   return RunClient(what, options, [&](Fiber& fiber, Client& nodes) {
-    bool was_asked = false;
-    bool is_seen = false;
-    const auto call = [&](Fiber& own, size_t endpoint, std::string_view method,
-                          const std::string& request, MonoTime deadline) {
-      edge::GrpcResult result = nodes.AskOneUntil(own, endpoint, method, request, deadline);
-      was_asked = true;
-      is_seen = is_seen || result.outcome != edge::GrpcOutcome::kNeverSent;
-      return result;
-    };
+    std::optional<bool> is_seen;
     net::SystemRandom random;
-    ranges::Client client({nodes.endpoints().size(), call}, random,
+    ranges::Client client(ranges::EndpointsOver(nodes, &is_seen), random,
                           {nodes.command_timeout(), nodes.command_timeout()});
     const absl::Status status = work(fiber, client, nodes.loop());
     if (status.ok()) return kExitOk;
     PrintError(what, std::string(status.message()));
     if (absl::IsDeadlineExceeded(status)) return kExitUndecided;
-    return is_seen || !was_asked ? kExitFailed : kExitUnreachable;
+    return is_seen.value_or(true) ? kExitFailed : kExitUnreachable;
   });
 }
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "client/rotation.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -29,7 +30,7 @@ HubClient::HubClient(runtime::Network& network, HubOptions options)
 
 void HubClient::TryNextNode() {
   client_.reset();
-  current_ = (current_ + 1) % options_.addresses.size();
+  current_ = client::EndpointAfterFailure(current_, current_, options_.addresses.size());
 }
 
 // JSON is read less deep than BSON, and may be many times as long. What is lost on its way is said

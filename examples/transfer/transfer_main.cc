@@ -1,15 +1,12 @@
 // transfer FROM TO AMOUNT ADDRESS...: moves money between two keys, whichever partitions have them.
+// A secured cluster needs the variables TRANSFER_CA_FILE, TRANSFER_USER and TRANSFER_PASSWORD.
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
 #include "framework/base/status_macros.h"
-#include "kv/partitions/client/client.h"
-#include "net/loop.h"
-#include "net/signals.h"
-#include "net/system_devices.h"
-#include "net/tcp_network.h"
-#include "net/thread_offload.h"
+#include "lockstep/partitions.h"
 
 namespace lockstep {
 namespace {
@@ -29,24 +26,21 @@ absl::Status Transfer(Fiber& fiber, ranges::Client& client, const std::string& f
   return client.Run(fiber, body).status();
 }
 
+std::string Variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
 absl::Status Run(const std::vector<std::string>& words) {
   const int64_t amount = words.size() < 4 ? 0 : ranges::ParseNumber(words[2]).value_or(0);
   if (amount <= 0) return absl::InvalidArgumentError("usage: transfer FROM TO AMOUNT ADDRESS...");
-  net::IgnoreBrokenPipes();
-  net::Loop loop;
-  net::ThreadOffload offload(loop, {.general_threads = 1});
-  net::TcpNetwork network(loop, offload);
-  net::SystemRandom random;
-  ranges::Client client(
-      ranges::Connect(loop.scheduler(), network, {words.begin() + 3, words.end()}), random);
-  absl::Status status;
-  fiber::Scope scope(loop.scheduler());
-  scope.Spawn("transfer", [&](Fiber& fiber) {
-    status = Transfer(fiber, client, words[0], words[1], amount);
-    loop.Stop();
+  PartitionClient partitions({.client = {.endpoints = {words.begin() + 3, words.end()},
+                                         .tls = {.ca_file = Variable("TRANSFER_CA_FILE")}},
+                              .user = Variable("TRANSFER_USER"),
+                              .password = Variable("TRANSFER_PASSWORD")});
+  return partitions.Use([&](Fiber& fiber, ranges::Client& client) {
+    return Transfer(fiber, client, words[0], words[1], amount);
   });
-  loop.Run();
-  return status;
 }
 
 }  // namespace

@@ -11,19 +11,15 @@
 namespace lockstep {
 namespace {
 
+constexpr size_t kResponseBytesMax = size_t{16} << 20;
+
 absl::Status CheckCacheOptions(const KeyCache::Options& options) {
   if (options.max_staleness < Milliseconds(10) || options.max_staleness > Seconds(3600)) {
     return absl::InvalidArgumentError("max_staleness must be between 10 ms and one hour");
   }
-  if (options.client.timeout <= Duration(0) || options.client.timeout > Seconds(3600)) {
-    return absl::InvalidArgumentError("client.timeout must be positive and at most one hour");
-  }
   const std::string first_key = std::max(options.range.begin, std::string(1, '\0'));
   if (!options.range.end.empty() && options.range.end <= first_key) {
     return absl::InvalidArgumentError("the range is empty: its end must be after its begin");
-  }
-  if (!options.user.empty() && !options.client.token.empty()) {
-    return absl::InvalidArgumentError("set either user or client.token, not both");
   }
   return absl::OkStatus();
 }
@@ -37,7 +33,9 @@ struct KeyCache::State {
 
   absl::Status Start(const edge::TlsDevices& devices, runtime::Random& random, Options options) {
     RETURN_IF_ERROR(CheckCacheOptions(options));
-    ASSIGN_OR_RETURN(client::Settings settings, client::ResolveSettings(options.client));
+    ASSIGN_OR_RETURN(client::Settings settings,
+                     client::ResolveKvSettings(options.client, options.user, options.password));
+    settings.channel.limits.message_bytes_max = kResponseBytesMax;
     refresher = std::make_unique<kv::cache::Refresher>(devices, random, std::move(settings),
                                                        std::move(options));
     return absl::OkStatus();

@@ -5,7 +5,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/client_settings.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -19,7 +18,6 @@ using edge::GrpcCode;
 constexpr int64_t kPageBytes = 1 << 20;
 constexpr int64_t kPageGrowth = 4;
 constexpr int64_t kPageKeysMax = 2048;
-constexpr size_t kResponseBytesMax = size_t{16} << 20;
 constexpr Duration kBusyPause = Milliseconds(50);
 
 class SingleDialNetwork final : public runtime::Network {
@@ -42,22 +40,17 @@ class SingleDialNetwork final : public runtime::Network {
   bool has_dialed_ = false;
 };
 
-edge::GrpcChannelOptions BoundedChannel(const Client::Options& client) {
-  edge::GrpcChannelOptions options = client::ChannelOptions(client);
-  options.limits.message_bytes_max = kResponseBytesMax;
-  return options;
-}
-
-// etcd reports a missing token and a wrong password as INVALID_ARGUMENT.
-bool RefusesLogin(const edge::GrpcResult& result) {
-  return result.code == GrpcCode::kUnauthenticated || result.code == GrpcCode::kInvalidArgument;
+absl::Status CacheStatusOf(const edge::GrpcResult& result) {
+  // etcd reports a missing token and a wrong password as INVALID_ARGUMENT.
+  const bool refuses_user = result.code == GrpcCode::kUnauthenticated ||
+                            result.code == GrpcCode::kInvalidArgument ||
+                            result.code == GrpcCode::kPermissionDenied;
+  if (result.ok() || refuses_user) return client::StatusOf(result);
+  return absl::UnavailableError(result.message);
 }
 
 absl::Status ParseResult(const edge::GrpcResult& result, google::protobuf::MessageLite& response) {
-  if (RefusesLogin(result) || result.code == GrpcCode::kPermissionDenied) {
-    return {static_cast<absl::StatusCode>(result.code), result.message};
-  }
-  if (!result.ok()) return absl::UnavailableError(result.message);
+  RETURN_IF_ERROR(CacheStatusOf(result));
   if (!response.ParseFromString(result.response))
     return absl::UnavailableError("malformed response");
   return absl::OkStatus();
@@ -82,40 +75,22 @@ Entry TakeEntry(mvccpb::KeyValue& row) {
 }  // namespace
 
 MemberConnection::MemberConnection(fiber::Scheduler& scheduler, runtime::Network& network,
-                                   const runtime::Address& address,
+                                   const client::Target& target, const client::Settings& settings,
                                    const KeyCache::Options& options)
     : options_(options),
       network_(std::make_unique<SingleDialNetwork>(network)),
-      channel_(scheduler, *network_, address, BoundedChannel(options.client)) {
-  if (!options.client.token.empty()) metadata_.Add("token", options.client.token);
-}
+      endpoint_(scheduler, *network_, target, settings) {}
 
 absl::Status MemberConnection::LogIn(Fiber& fiber, MonoTime deadline) {
-  if (options_.user.empty()) return absl::OkStatus();
-  pb::AuthenticateRequest request;
-  request.set_name(options_.user);
-  request.set_password(options_.password);
-  const edge::GrpcResult result = channel_.Call(fiber, "/etcdserverpb.Auth/Authenticate",
-                                                request.SerializeAsString(), {deadline});
-  metadata_.Clear();
-  if (absl::EndsWith(result.message, "authentication is not enabled")) return absl::OkStatus();
-  pb::AuthenticateResponse response;
-  RETURN_IF_ERROR(ParseResult(result, response));
-  metadata_.Add("token", response.token());
-  return absl::OkStatus();
+  return CacheStatusOf(endpoint_.LogIn(fiber, deadline));
 }
 
 // Outlasts an expired token, an election and a rate limit, because a new connection costs a reload.
 edge::GrpcResult MemberConnection::Call(Fiber& fiber, const char* method,
                                         const std::string& request, MonoTime deadline) {
-  for (bool may_log_in = !options_.user.empty();;) {
-    edge::GrpcResult result = channel_.Call(fiber, method, request, {deadline, &metadata_});
+  for (;;) {
+    edge::GrpcResult result = endpoint_.Call(fiber, method, request, deadline);
     if (result.outcome != edge::GrpcOutcome::kAnswered) return result;
-    if (RefusesLogin(result) && std::exchange(may_log_in, false)) {
-      const auto login = edge::GrpcStatus::Of(LogIn(fiber, deadline));
-      if (login.ok()) continue;
-      return {login.code, login.message, result.outcome, ""};
-    }
     const bool is_busy = result.code == GrpcCode::kUnavailable ||
                          absl::EndsWith(result.message, "too many requests");
     if (!is_busy || fiber.now() + 2 * kBusyPause >= deadline) return result;
@@ -160,9 +135,8 @@ absl::StatusOr<Entries> MemberConnection::Load(Fiber& fiber, int64_t revision) {
 }
 
 absl::Status MemberConnection::WatchAfter(Fiber& fiber, int64_t revision) {
-  auto stream = channel_.OpenStream(fiber, "/etcdserverpb.Watch/Watch", {kNoDeadline, &metadata_});
-  if (!stream.ok()) return absl::UnavailableError(stream.status().message());
-  watch_ = *std::move(stream);
+  RETURN_IF_ERROR(CacheStatusOf(endpoint_.OpenStream(
+      fiber, "/etcdserverpb.Watch/Watch", fiber.now() + options_.client.timeout, watch_)));
   pb::WatchRequest request;
   SetRange(options_.range, *request.mutable_create_request());
   request.mutable_create_request()->set_start_revision(revision + 1);

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "framework/edge/grpc/grpc_client.h"
+#include "client/endpoint.h"
 #include "kv/cache/range_copy.h"
 
 namespace lockstep::kv::cache {
@@ -15,7 +15,7 @@ namespace lockstep::kv::cache {
 // restored cluster, in which the same cluster id and revision stand for other data.
 //
 // Errors are UNAVAILABLE, unless the member refuses the user or the range is too large.
-// The network and the options outlive it.
+// The network, the settings and the options outlive it.
 class MemberConnection final {
  public:
   // All changes since the previous update, up to and including `revision`.
@@ -25,7 +25,8 @@ class MemberConnection final {
   };
 
   MemberConnection(fiber::Scheduler& scheduler, runtime::Network& network,
-                   const runtime::Address& address, const KeyCache::Options& options);
+                   const client::Target& target, const client::Settings& settings,
+                   const KeyCache::Options& options);
 
   absl::Status LogIn(Fiber& fiber, MonoTime deadline);
   // A linearizable read of the store's revision, which needs permission for the whole range.
@@ -45,8 +46,7 @@ class MemberConnection final {
 
   const KeyCache::Options& options_;
   const std::unique_ptr<runtime::Network> network_;
-  edge::GrpcChannel channel_;
-  edge::Metadata metadata_;
+  client::Endpoint endpoint_;
   std::unique_ptr<edge::GrpcClientStream> watch_;
 };
 

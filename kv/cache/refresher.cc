@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/rotation.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::kv::cache {
@@ -13,7 +14,6 @@ constexpr int kRoundsPerStalenessBound = 4;
 // The pauses after all members have failed. They double each time.
 constexpr Duration kPauseAfterOutage = Milliseconds(50);
 constexpr Duration kPauseAfterRefusal = Seconds(1);
-constexpr size_t kBackoffDoublingsMax = 4;
 
 }  // namespace
 
@@ -43,12 +43,12 @@ absl::Status Refresher::Sync(Fiber& fiber) {
 }
 
 void Refresher::Run(Fiber& fiber) {
-  const size_t members = settings_.addresses.size();
+  const size_t members = settings_.targets.size();
   for (size_t at = 0;; at = (at + 1) % members) {
-    const runtime::Address& address = settings_.addresses[at];
-    const absl::Status failure = Follow(fiber, address);
+    const client::Target& target = settings_.targets[at];
+    const absl::Status failure = Follow(fiber, target);
     watch_status_ = absl::OkStatus();
-    EndRound({failure.code(), absl::StrCat(address, ": ", failure.message())});
+    EndRound({failure.code(), absl::StrCat(target.address, ": ", failure.message())});
     copy_.Fail(outcome_);
     const Duration pause =
         BackoffFactor() * (absl::IsUnavailable(failure) ? kPauseAfterOutage : kPauseAfterRefusal);
@@ -58,12 +58,13 @@ void Refresher::Run(Fiber& fiber) {
   }
 }
 
-absl::Status Refresher::Follow(Fiber& fiber, const runtime::Address& address) {
+absl::Status Refresher::Follow(Fiber& fiber, const client::Target& target) {
   ++round_begun_;
   if (tls_ == nullptr) {
     ASSIGN_OR_RETURN(tls_, client::OpenTls(fiber, devices_, settings_));
   }
-  MemberConnection member(devices_.scheduler, tls_ ? *tls_ : devices_.network, address, options_);
+  MemberConnection member(devices_.scheduler, tls_ ? *tls_ : devices_.network, target, settings_,
+                          options_);
   RETURN_IF_ERROR(Load(fiber, member));
   fiber::Scope watching(devices_.scheduler);
   watching.Spawn("cache.watch", [&](Fiber& watcher) {
@@ -129,7 +130,7 @@ void Refresher::EndRound(absl::Status outcome) {
 }
 
 int Refresher::BackoffFactor() const {
-  return 1 << std::min(failures_ / settings_.addresses.size(), kBackoffDoublingsMax);
+  return client::BackoffFactor(failures_ / settings_.targets.size());
 }
 
 // With the default options this outlasts an election, after which all caches would reload at once.

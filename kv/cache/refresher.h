@@ -28,7 +28,7 @@ class Refresher final {
  private:
   void Run(Fiber& fiber);
   // Returns why it cannot follow this member any longer.
-  absl::Status Follow(Fiber& fiber, const runtime::Address& address);
+  absl::Status Follow(Fiber& fiber, const client::Target& target);
   absl::Status Load(Fiber& fiber, MemberConnection& member);
   absl::Status ApplyUpdates(Fiber& fiber, MemberConnection& member);
   absl::Status Confirm(Fiber& fiber, MemberConnection& member);

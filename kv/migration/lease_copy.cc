@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/stream.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
@@ -83,21 +84,21 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
   }
   const std::vector<int64_t> stale = Stale(fiber.now());
   if (stale.empty()) return absl::OkStatus();
-  const auto stream = target_.OpenStream(fiber, "/etcdserverpb.Lease/LeaseKeepAlive");
+  client::Stream stream(target_.connection(), "/etcdserverpb.Lease/LeaseKeepAlive");
   // Whatever fails here is tried again by the next call: a lease outlives several of them.
-  if (!stream.ok()) return absl::OkStatus();
+  if (!stream.Open(fiber, fiber.now() + SteadyClient::kAnswerTimeout).ok()) return absl::OkStatus();
   for (size_t sent = 0, answered = 0; answered < stale.size(); ++answered) {
     for (; sent < stale.size() && sent < answered + kTogether(); ++sent) {
       etcdserverpb::LeaseKeepAliveRequest renewal;
       renewal.set_id(stale[sent]);
-      (*stream)->Write(fiber, renewal.SerializeAsString());
+      stream.Write(fiber, renewal.SerializeAsString());
     }
     const MonoTime asked = looked_;
     std::string message;
     etcdserverpb::LeaseKeepAliveResponse answer;
-    if (!(*stream)->Read(fiber, &message, fiber.now() + kRenewalTimeout) ||
+    if (!stream.Read(fiber, message, fiber.now() + kRenewalTimeout) ||
         !answer.ParseFromString(message)) {
-      if ((*stream)->is_done()) target_.EndOf(**stream).IgnoreError();
+      stream.Close().IgnoreError();
       return absl::OkStatus();
     }
     if (answer.ttl() > 0) {

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "client/stream.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -184,19 +185,18 @@ absl::Status LiveCopy::Apply(Fiber& fiber, const etcdserverpb::WatchResponse& ch
 }
 
 absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revision) {
-  ASSIGN_OR_RETURN(const auto stream, source_.OpenStream(fiber, "/etcdserverpb.Watch/Watch"));
+  client::Stream stream(source_.connection(), "/etcdserverpb.Watch/Watch");
+  RETURN_IF_ERROR(source_.Named(stream.Open(fiber, fiber.now() + SteadyClient::kAnswerTimeout)));
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(std::string(1, '\0'));
   create.set_range_end(std::string(1, '\0'));
   create.set_start_revision(revision + 1);
-  stream->Write(fiber, request.SerializeAsString());
+  stream.Write(fiber, request.SerializeAsString());
   while (!stopped.is_set()) {
     std::string message;
-    const bool has_message = stream->Read(fiber, &message, fiber.now() + Milliseconds(500));
-    if (!has_message && stream->is_done()) {
-      return source_.EndOf(*stream);
-    }
+    const bool has_message = stream.Read(fiber, message, fiber.now() + Milliseconds(500));
+    if (!has_message && stream.has_ended()) return source_.Named(stream.Close());
     etcdserverpb::WatchResponse changes;
     if (has_message && !changes.ParseFromString(message)) {
       return absl::DataLossError("the watch is malformed");

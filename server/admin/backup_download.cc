@@ -21,10 +21,10 @@ constexpr size_t kRefusalBytesMax = 1000;
 
 absl::StatusOr<replica::BackupInput> RequestByGrpc(Fiber& fiber, Client& client, size_t endpoint,
                                                    bool& is_reached) {
-  auto opened = client.OpenStream(fiber, endpoint, replica::kBackupMethod, edge::Metadata(),
-                                  fiber.now() + client.command_timeout());
-  if (!opened.ok()) {
-    const absl::Status& status = opened.status();
+  std::unique_ptr<edge::GrpcClientStream> opened;
+  const absl::Status status = client::StatusOf(client.endpoint(endpoint).OpenStream(
+      fiber, replica::kBackupMethod, fiber.now() + client.command_timeout(), opened));
+  if (!status.ok()) {
     is_reached |= !absl::IsUnavailable(status);
     if (absl::IsInvalidArgument(status)) return status;
     return absl::Status(status.code(),
@@ -32,7 +32,7 @@ absl::StatusOr<replica::BackupInput> RequestByGrpc(Fiber& fiber, Client& client,
                                      " (a hub needs --token-file; without a quorum, stop a member "
                                      "and use --data-dir)"));
   }
-  const std::shared_ptr<edge::GrpcClientStream> stream = *std::move(opened);
+  const std::shared_ptr<edge::GrpcClientStream> stream = std::move(opened);
   is_reached = true;
   stream->Write(fiber, "");
   stream->EndWrites();
@@ -88,7 +88,7 @@ absl::StatusOr<replica::BackupInput> RequestBackup(Fiber& fiber, Client& client,
   if (token.empty() || !absl::IsUnavailable(by_grpc.status())) return by_grpc;
   const auto download = std::make_shared<HttpDownload>();
   Client::HttpRoute& route = download->route;
-  ASSIGN_OR_RETURN(route, client.RouteOfHttp(fiber, endpoint));
+  ASSIGN_OR_RETURN(route, client.RouteOfHttp(fiber, client.endpoint(endpoint).target()));
   const MonoTime deadline = fiber.now() + client.command_timeout();
   ASSIGN_OR_RETURN(download->stream, route.network->Dial(fiber, route.address, deadline));
   is_reached = true;

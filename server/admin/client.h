@@ -10,12 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "framework/base/time.h"
-#include "framework/edge/grpc/grpc_client.h"
-#include "framework/edge/tls/tls_network.h"
-#include "framework/fiber/scheduler.h"
-#include "framework/fiber/sync.h"
-#include "framework/runtime/network.h"
+#include "client/connection.h"
 #include "server/admin/command_loop.h"
 
 namespace google::protobuf {
@@ -42,10 +37,11 @@ struct ClientOptions final {
   std::string token;        // read from token_file, if that is set
   std::string config_file;  // read by ClientSettings
   bool is_debug = false;
-  bool names_endpoints = true;   // in what went wrong
-  std::string trusted_file;      // --cacert; "": the system's
-  std::string certificate_file;  // --cert
-  std::string key_file;          // --key
+  bool names_endpoints = true;    // in what went wrong
+  std::string trusted_file;       // --cacert; "": the system's
+  std::string peer_trusted_file;  // trusted beside the system's
+  std::string certificate_file;   // --cert
+  std::string key_file;           // --key
   bool skips_verification = false;
   bool is_plain = true;  // --insecure-transport: no TLS unless something else asks for it
   // Called after each unary call, if set.
@@ -60,34 +56,17 @@ struct ClientOptions final {
 // "5s", "500ms"; a number alone is seconds. INVALID_ARGUMENT names the flag.
 absl::StatusOr<Duration> ParseTimeout(const std::string& flag, const std::string& text);
 
-// Asks one endpoint after the other until one has seen the request. Logs in as the options say, at
-// each endpoint that is asked, and again when a server has forgotten it.
+// A connection as command-line flags describe it.
 //
 // etcd's Status, MemberList and MoveLeader work with every service: where a server lacks them, the
 // client calls those of framework/node/admin_service.h, over HTTP/1.1 if necessary.
-class Client final {
+class Client final : public client::Connection {
  public:
   // INVALID_ARGUMENT: the options make no sense; nothing was asked. The loop outlives the client.
   // Suspends.
   static absl::StatusOr<std::unique_ptr<Client>> Open(Fiber& fiber, CommandLoop& loop,
                                                       const ClientOptions& options);
-  Client(const Client&) = delete;
-  Client& operator=(const Client&) = delete;
 
-  enum class Retry {
-    kIfUnseen,     // the next endpoint is asked only if no server has seen the request
-    kUntilAnswer,  // for what changes nothing
-  };
-  // What came of a request.
-  struct Answer final {
-    edge::GrpcResult last;  // of the endpoint that was asked last
-    std::string failures;   // "": it was answered; else what each endpoint said
-    bool is_seen = false;   // by some server
-
-    bool ok() const { return last.ok(); }
-    // Whether the same may be answered a little later.
-    bool may_pass() const;
-  };
   // Has as much time as --command-timeout says. Suspends.
   Answer Ask(Fiber& fiber, std::string_view method, const google::protobuf::MessageLite& request,
              Retry retry);
@@ -95,24 +74,11 @@ class Client final {
   // The same with a request in bytes, until `deadline`.
   Answer AskAll(Fiber& fiber, std::string_view method, const std::string& request, Retry retry,
                 MonoTime deadline);
-  // Goes along with every call from now on.
-  void AddMetadata(const std::string& name, const std::string& value) {
-    metadata_.Add(name, value);
-  }
   // Asks this endpoint alone, within the time of all calls. Suspends.
-  edge::GrpcResult CallOne(Fiber& fiber, size_t endpoint, std::string_view method,
-                           const google::protobuf::MessageLite& request);
-  edge::GrpcResult AskOne(Fiber& fiber, size_t endpoint, std::string_view method,
-                          const std::string& request);
-  // As CallOne, with a deadline of its own.
-  edge::GrpcResult AskOneUntil(Fiber& fiber, size_t endpoint, std::string_view method,
-                               const std::string& request, MonoTime deadline);
-  // A stream to this endpoint, opened before the deadline; it has no end of its own. It must not
-  // outlive the client. `metadata` goes along. Suspends.
-  absl::StatusOr<std::unique_ptr<edge::GrpcClientStream>> OpenStream(Fiber& fiber, size_t endpoint,
-                                                                     std::string_view method,
-                                                                     const edge::Metadata& metadata,
-                                                                     MonoTime deadline);
+  edge::GrpcResult AskOne(Fiber& fiber, size_t at, std::string_view method,
+                          const std::string& request) {
+    return endpoint(at).Call(fiber, method, request, deadline_);
+  }
   // How an endpoint is dialed for HTTP/1.1.
   struct HttpRoute final {
     std::unique_ptr<edge::TlsNetwork> tls;
@@ -120,50 +86,29 @@ class Client final {
     runtime::Address address;
   };
   // Suspends.
-  absl::StatusOr<HttpRoute> RouteOfHttp(Fiber& fiber, size_t endpoint);
+  absl::StatusOr<HttpRoute> RouteOfHttp(Fiber& fiber, const client::Target& target);
   // GET over HTTP/1.1, from the same port. Anything but 200 is an error. Suspends.
-  absl::StatusOr<std::string> GetPage(Fiber& fiber, size_t endpoint, const std::string& path);
-  // The next call to this endpoint logs in again.
-  void ForgetLogin(size_t endpoint) { endpoints_[endpoint]->token.clear(); }
+  absl::StatusOr<std::string> GetPage(Fiber& fiber, size_t at, const std::string& path);
 
   CommandLoop& loop() { return loop_; }
-  fiber::Scheduler& scheduler() { return scheduler_; }
-  const std::vector<std::string>& endpoints() const { return names_; }
+  fiber::Scheduler& scheduler() { return loop_.devices().scheduler; }
+  const std::vector<std::string>& endpoints() const { return options_.endpoints; }
   const ClientOptions& options() const { return options_; }
   Duration command_timeout() const { return command_timeout_; }
   // When --command-timeout ends the whole command.
   MonoTime deadline() const { return deadline_; }
 
  private:
-  struct Endpoint final {
-    std::unique_ptr<edge::GrpcChannel> channel;
-    std::string token;               // "": nobody has logged in
-    fiber::Semaphore logging_in{1};  // one at a time: a server takes long to check a password
-    bool speaks_only_http = false;
-  };
-
-  Client(CommandLoop& loop, const ClientOptions& options, Duration command_timeout,
-         Duration dial_timeout);
-  // OK: the endpoint's token is there, if one is needed.
-  edge::GrpcResult LogIn(Fiber& fiber, Endpoint& endpoint, MonoTime deadline);
-  edge::Metadata MetadataFor(const Endpoint& endpoint) const;
-  edge::GrpcResult Send(Fiber& fiber, size_t endpoint, std::string_view method,
-                        const std::string& request, MonoTime deadline);
-  edge::GrpcResult SendByHttp(Fiber& fiber, size_t endpoint, std::string_view method,
-                              const std::string& request, MonoTime deadline);
+  Client(CommandLoop& loop, const ClientOptions& options, client::Settings resolved,
+         Duration command_timeout);
+  std::shared_ptr<client::Endpoint> MakeEndpoint(fiber::Scheduler& scheduler,
+                                                 runtime::Network& network,
+                                                 const client::Target& target) override;
 
   CommandLoop& loop_;
-  fiber::Scheduler& scheduler_;
   const ClientOptions options_;
-  const std::vector<std::string> names_;
   const Duration command_timeout_;
-  const Duration dial_timeout_;
   const MonoTime deadline_;
-  std::string user_;
-  std::string password_;
-  edge::Metadata metadata_;
-  std::unique_ptr<edge::TlsNetwork> tls_;  // if an endpoint wants it
-  std::vector<std::unique_ptr<Endpoint>> endpoints_;
 };
 
 // Runs `work` on an event loop of this thread. INVALID_ARGUMENT: bad options; it did not run.

@@ -81,6 +81,7 @@ absl::StatusOr<std::optional<ClientOptions>> JoinOf(const ServeSettings& setting
   RETURN_IF_ERROR(replica::AddressesOf("--join", cluster.endpoints).status());
   cluster.user = settings.join_user;
   cluster.trusted_file = settings.node.client_tls.trusted_ca_file;
+  cluster.peer_trusted_file = settings.node.peer_tls.trusted_ca_file;
   cluster.certificate_file = settings.node.client_tls.cert_file;
   cluster.key_file = settings.node.client_tls.key_file;
   return std::optional(std::move(cluster));

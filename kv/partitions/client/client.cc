@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "kv/partitions/client/connected.h"
 #include "kv/partitions/proto/limit_checks.h"
 #include "kv/partitions/proto/ranges.pb.h"
 
@@ -18,9 +19,7 @@ constexpr Duration kLongestPause = Milliseconds(250);
 // An id with an older stamp would leave its transaction little of its lifetime.
 constexpr Duration kKnownFor = Seconds(1);
 
-absl::Status StatusOf(const edge::GrpcResult& result) {
-  return {static_cast<absl::StatusCode>(result.code), result.message};
-}
+using client::StatusOf;
 
 // Whether a node has looked at the request and refused it, so that others would too.
 bool IsVerdict(const edge::GrpcResult& result) {
@@ -82,6 +81,18 @@ Endpoints Connect(fiber::Scheduler& scheduler, runtime::Network& network,
                                        const std::string& request, MonoTime deadline) {
             return (*channels)[endpoint]->Call(fiber, {method.data(), method.size()}, request,
                                                {deadline});
+          }};
+}
+
+Endpoints EndpointsOver(client::Connection& connection, std::optional<bool>* is_seen) {
+  return {1, [&connection, is_seen](Fiber& fiber, size_t, std::string_view method,
+                                    const std::string& request, MonoTime deadline) {
+            using Retry = client::Connection::Retry;
+            const Retry retry = method == kCommitMethod ? Retry::kIfUnseen : Retry::kUntilAnswer;
+            auto answer = connection.Call(fiber, method, request, retry, deadline);
+            if (!answer.ok() && !IsVerdict(answer.last)) connection.Leave(answer.endpoint);
+            if (is_seen != nullptr) *is_seen = is_seen->value_or(false) || answer.is_seen;
+            return std::move(answer.last);
           }};
 }
 

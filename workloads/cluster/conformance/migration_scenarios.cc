@@ -1,6 +1,7 @@
 // `lockstep import etcd-live` between two clusters, while the source is written and compacted.
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,32 +13,40 @@
 namespace lockstep::mixed {
 namespace {
 
-// What SteadyClient needs. The first endpoint refuses connections.
-class CopyEndpoints final {
+// The first endpoint refuses connections.
+class CopyEndpoints final : public client::Connection {
  public:
-  CopyEndpoints(ApiScript& api, size_t node) : api_(api), nodes_{0, node} {}
-
-  const std::vector<size_t>& endpoints() const { return nodes_; }
-  edge::GrpcResult AskOneUntil(Fiber& fiber, size_t endpoint, std::string_view method,
-                               const std::string& request, MonoTime deadline) {
-    if (const auto error = intercept ? intercept(method) : std::nullopt)
-      return {error->code, error->message, edge::GrpcOutcome::kAnswered, ""};
-    return api_.Channel(nodes_[endpoint]).Call(fiber, std::string(method), request, {deadline});
+  CopyEndpoints(ApiScript& api, size_t node)
+      : Connection({.targets = {{"dead", api.Channel(0).address()},
+                                {"live", api.Channel(node).address()}}}) {
+    api.ExpectOk(Prepare(api.fiber(), client::DevicesOf(api.environment())));
   }
-  absl::StatusOr<ApiScript::Stream> OpenStream(Fiber& fiber, size_t endpoint,
-                                               std::string_view method,
-                                               const edge::Metadata& metadata, MonoTime) {
-    return api_.Channel(nodes_[endpoint])
-        .OpenStream(fiber, std::string(method), {kNoDeadline, &metadata});
-  }
-  void ForgetLogin(size_t) {}
 
-  // Runs before each unary call, and may answer it with an error.
+  // Runs before each unary call of the copy, and may answer it with an error.
   std::function<std::optional<edge::GrpcStatus>(std::string_view method)> intercept;
 
  private:
-  ApiScript& api_;
-  const std::vector<size_t> nodes_;
+  struct Intercepted final : client::Endpoint {
+    using Endpoint::Endpoint;
+
+    edge::GrpcResult Send(Fiber& fiber, std::string_view method, std::string_view request,
+                          const edge::GrpcCallOptions& options) override {
+      const bool asks = owner->intercept && method != client::kProbeMethod;
+      if (const auto error = asks ? owner->intercept(method) : std::nullopt)
+        return {error->code, error->message, edge::GrpcOutcome::kAnswered, ""};
+      return Endpoint::Send(fiber, method, request, options);
+    }
+
+    CopyEndpoints* owner = nullptr;
+  };
+
+  std::shared_ptr<client::Endpoint> MakeEndpoint(fiber::Scheduler& scheduler,
+                                                 runtime::Network& network,
+                                                 const client::Target& target) override {
+    auto made = std::make_shared<Intercepted>(scheduler, network, target, settings());
+    made->owner = this;
+    return made;
+  }
 };
 
 constexpr size_t kCopyTarget = 1;
