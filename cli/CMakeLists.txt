@@ -5,21 +5,21 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(cli
   SOURCES
     audit_command.cc cert_command.cc check_command.cc child_process.cc client_command.cc client_settings.cc command.cc completion.cc
-    discovery.cc import_command.cc inspect_command.cc member_command.cc password.cc printed_text.cc sim_command.cc status_command.cc
+    discovery.cc import_command.cc inspect_command.cc password.cc printed_text.cc sim_command.cc
     member_check.cc progress_bar.cc table.cc upgrade_command.cc version_command.cc
     backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/snapshot_command.cc backup/snapshot_file.cc
     backup/snapshot_restore.cc
     docs/docs_command.cc docs/docs_edit.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_import.cc
     docs/docs_mcp.cc docs/docs_memory.cc docs/docs_queries.cc docs/docs_readers.cc docs/docs_serve.cc docs/docs_sync.cc
     docs/docs_token.cc docs/docs_writers.cc docs/text_source.cc
-    keyspace.cc kv/kv_flags.cc kv/kv_print.cc kv/kv_requests.cc kv/txn_text.cc
+    keyspace.cc kv/kv_flags.cc kv/kv_requests.cc kv/txn_text.cc
     serve/etcd_flags.cc serve/etcd_serve_flags.cc serve/serve_command.cc serve/token_keys.cc
   HEADERS
     audit_command.h child_process.h client_command.h client_settings.h command.h completion.h discovery.h password.h printed_text.h
     keyspace.h member_check.h progress_bar.h table.h
     backup/backup_command.h backup/snapshot_file.h backup/snapshot_restore.h
     docs/docs_command.h docs/docs_expiry.h docs/docs_hub.h docs/docs_memory.h docs/docs_queries.h docs/text_source.h
-    kv/kv_flags.h kv/kv_print.h kv/kv_requests.h
+    kv/kv_flags.h kv/kv_requests.h
     serve/etcd_flags.h serve/etcd_serve_flags.h serve/token_keys.h
   DEPS lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node lockstep_server lockstep_kv_migration
        lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_gateway lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync
@@ -41,7 +41,7 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/cli/counter_files.inc CONT
 
 # All subcommands together.
 lockstep_library(application
-  SOURCES application.cc backup/outbox_command.cc kv/kv_command.cc clock_command.cc log_level_command.cc new_command.cc ui_command.cc HEADERS application.h ui_command.h
+  SOURCES application.cc backup/outbox_command.cc clock_command.cc log_level_command.cc new_command.cc ui_command.cc HEADERS application.h ui_command.h
   DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_partition_commands LIBS CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.

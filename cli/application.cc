@@ -106,12 +106,12 @@ void Application::AddAll(std::string_view first_word) {
   if (first_word == "docs") return Add(AddDocs(*app_));
   // Clients get all of each other's commands, because they share one file of settings.
   const bool is_client = std::ranges::count(kFrequentClients, first_word) != 0;
-  Add(AddKv(*app_));
+  Add(AddKv(*app_, *manner_));
   if (!is_client) Add({AddServe(*app_, manner_->environment)});
-  Add({AddStatus(*app_), AddInspect(*app_)});
-  Add(AddMember(*app_));
+  Add({AddStatus(*app_, *manner_), AddInspect(*app_)});
+  Add(AddMember(*app_, *manner_));
   Add({AddLogLevel(*app_), AddClock(*app_), AddOutboxRelease(*app_)});
-  Add({AddLeader(*app_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
+  Add({AddLeader(*app_, *manner_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));
   Add(AddSnapshot(*app_));

@@ -28,12 +28,8 @@ struct Command final {
 
 // `environment`: "NAME=value", the process's.
 Command AddServe(CLI::App& root, const std::vector<std::string>& environment);
-std::vector<Command> AddKv(CLI::App& root);
 Command AddNew(CLI::App& root);
-Command AddStatus(CLI::App& root);
 Command AddInspect(CLI::App& root);
-std::vector<Command> AddMember(CLI::App& root);
-Command AddLeader(CLI::App& root);
 Command AddClock(CLI::App& root);
 Command AddLogLevel(CLI::App& root);
 Command AddOutboxRelease(CLI::App& root);

@@ -1,6 +1,7 @@
 #include "cli/etcdctl/answer_json.h"
 
 #include <boost/json.hpp>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -136,7 +137,44 @@ std::string WithMembers(const Response& response) {
   return boost::json::serialize(json);
 }
 
+template <typename Response>
+object ToKvJson(const Response& response) {
+  const etcdserverpb::ResponseHeader& header = response.header();
+  object json;
+  json["header"] = object{{"cluster_id", header.cluster_id()},
+                          {"member_id", header.member_id()},
+                          {"revision", header.revision()},
+                          {"raft_term", header.raft_term()}};
+  if constexpr (std::is_same_v<Response, etcdserverpb::TxnResponse>) {
+    json["succeeded"] = response.succeeded();
+    array responses;
+    for (const etcdserverpb::ResponseOp& op : response.responses()) {
+      object one;
+      if (op.has_response_range()) one["response_range"] = ToKvJson(op.response_range());
+      if (op.has_response_put()) one["response_put"] = ToKvJson(op.response_put());
+      if (op.has_response_delete_range()) {
+        one["response_delete_range"] = ToKvJson(op.response_delete_range());
+      }
+      if (op.has_response_txn()) one["response_txn"] = ToKvJson(op.response_txn());
+      responses.push_back(std::move(one));
+    }
+    AddArray(json, "responses", std::move(responses));
+  } else {
+    for (auto& field : ToJson(response)) json.emplace(field.key(), std::move(field.value()));
+  }
+  return json;
+}
+
 }  // namespace
+
+template <typename Response>
+std::string KvJsonOf(const Response& response) {
+  return boost::json::serialize(ToKvJson(response));
+}
+template std::string KvJsonOf(const etcdserverpb::RangeResponse&);
+template std::string KvJsonOf(const etcdserverpb::PutResponse&);
+template std::string KvJsonOf(const etcdserverpb::DeleteRangeResponse&);
+template std::string KvJsonOf(const etcdserverpb::TxnResponse&);
 
 std::string JsonOfHeader(const etcdserverpb::ResponseHeader& header) {
   return boost::json::serialize(ToJson(header));

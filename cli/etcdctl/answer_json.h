@@ -33,6 +33,11 @@ std::string JsonOf(const etcdserverpb::AuthUserListResponse& response);
 std::string JsonOf(const etcdserverpb::AuthRoleGetResponse& response);
 std::string JsonOf(const etcdserverpb::AuthRoleListResponse& response);
 
+// As `lockstep kv` prints the first four: with complete headers, and with protobuf's names in a
+// transaction.
+template <typename Response>
+std::string KvJsonOf(const Response& response);
+
 std::string JsonOfHeader(const etcdserverpb::ResponseHeader& header);
 // Of answers that have nothing else.
 template <typename Response>

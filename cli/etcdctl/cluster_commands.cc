@@ -1,16 +1,10 @@
-// alarm, downgrade, and member as etcdctl has it.
+// alarm and downgrade.
 #include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
-#include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
-#include "cli/etcdctl/ids.h"
-#include "cli/printed_text.h"
-#include "cli/table.h"
 
 namespace lockstep::cli {
 namespace {
@@ -20,10 +14,7 @@ namespace pb = etcdserverpb;
 constexpr auto kOnce = Client::Retry::kIfUnseen;
 
 struct ClusterFlags final : CommonFlags {
-  std::string word;  // a version, a member's id, or a name
-  std::string peer_urls;
-  std::string consistency = "l";
-  bool is_learner = false;
+  std::string word;  // a version
 };
 
 // ---- alarm
@@ -89,131 +80,12 @@ int RunDowngradeCancel(const Console& console, const ClusterFlags& flags) {
   return RunDowngrade(console, flags, pb::DowngradeRequest::CANCEL, "cancel");
 }
 
-// ---- member
-
-int RunMemberList(const Console& console, const ClusterFlags& flags) {
-  if (flags.consistency != "l" && flags.consistency != "s") {
-    return console.Fail(kExitUsage, absl::StrCat("--consistency '", flags.consistency,
-                                                 "' is not l (linearizable) or s (serializable)"));
-  }
-  pb::MemberListRequest request;
-  request.set_linearizable(flags.consistency == "l");
-  return AskOnce<pb::MemberListResponse>(
-      console, "/etcdserverpb.Cluster/MemberList", request, Client::Retry::kUntilAnswer,
-      [&](const pb::MemberListResponse& list) {
-        std::vector<std::vector<std::string>> rows;
-        for (const pb::Member& member : list.members()) {
-          rows.push_back({absl::StrCat(absl::Hex(member.id())),
-                          member.name().empty() ? "unstarted" : "started", member.name(),
-                          absl::StrJoin(member.peerurls(), ","),
-                          absl::StrJoin(member.clienturls(), ","),
-                          member.islearner() ? "true" : "false"});
-        }
-        if (console.form() == "table") {
-          return FormatTable({"ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"},
-                             rows);
-        }
-        std::string text;
-        for (const auto& row : rows) absl::StrAppend(&text, absl::StrJoin(row, ", "), "\n");
-        return text;
-      });
-}
-
-// What the new member is to be started with.
-std::string AddedText(const pb::MemberAddResponse& added, const std::string& name,
-                      const std::string& urls) {
-  std::vector<std::string> cluster;
-  for (const pb::Member& member : added.members()) {
-    for (const std::string& url : member.peerurls()) {
-      const bool is_new = member.id() == added.member().id();
-      cluster.push_back(absl::StrCat(is_new ? name : member.name(), "=", url));
-    }
-  }
-  return absl::StrFormat(
-      "Member %16x added to cluster %16x\n\nETCD_NAME=%s\nETCD_INITIAL_CLUSTER=%s\n"
-      "ETCD_INITIAL_ADVERTISE_PEER_URLS=%s\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
-      added.member().id(), added.header().cluster_id(), GoQuote(name),
-      GoQuote(absl::StrJoin(cluster, ",")), GoQuote(urls));
-}
-
-template <typename Request>
-void SetUrls(const ClusterFlags& flags, Request& request) {
-  for (const auto& url : absl::StrSplit(flags.peer_urls, ',')) {
-    request.add_peerurls(std::string(url));
-  }
-}
-
-int RunMemberAdd(const Console& console, const ClusterFlags& flags) {
-  pb::MemberAddRequest request;
-  SetUrls(flags, request);
-  request.set_islearner(flags.is_learner);
-  return AskOnce<pb::MemberAddResponse>(
-      console, "/etcdserverpb.Cluster/MemberAdd", request, kOnce,
-      [&](const auto& added) { return AddedText(added, flags.word, flags.peer_urls); });
-}
-
-// Of one member: sets its id and asks.
-template <typename Response, typename Request>
-int ChangeMember(const Console& console, const ClusterFlags& flags, const char* method,
-                 Request request, const char* done) {
-  const absl::StatusOr<uint64_t> id = ParseMemberId(flags.word);
-  if (!id.ok()) return console.Fail(id.status());
-  request.set_id(*id);
-  return AskOnce<Response>(console, method, request, kOnce, [&](const Response& response) {
-    return absl::StrFormat("Member %16x %s cluster %16x\n", *id, done,
-                           response.header().cluster_id());
-  });
-}
-
-int RunMemberRemove(const Console& console, const ClusterFlags& flags) {
-  return ChangeMember<pb::MemberRemoveResponse>(console, flags,
-                                                "/etcdserverpb.Cluster/MemberRemove",
-                                                pb::MemberRemoveRequest(), "removed from");
-}
-int RunMemberPromote(const Console& console, const ClusterFlags& flags) {
-  return ChangeMember<pb::MemberPromoteResponse>(console, flags,
-                                                 "/etcdserverpb.Cluster/MemberPromote",
-                                                 pb::MemberPromoteRequest(), "promoted in");
-}
-int RunMemberUpdate(const Console& console, const ClusterFlags& flags) {
-  pb::MemberUpdateRequest request;
-  SetUrls(flags, request);
-  return ChangeMember<pb::MemberUpdateResponse>(
-      console, flags, "/etcdserverpb.Cluster/MemberUpdate", request, "updated in");
-}
-
 // ---- flags
 
 void AddNone(CLI::App&, ClusterFlags&) {}
 
 void AddVersionWord(CLI::App& app, ClusterFlags& flags) {
   app.add_option("VERSION", flags.word, "Target version, such as 3.5")->required();
-}
-
-void AddMemberId(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("ID", flags.word, "Member ID in hexadecimal")->required();
-}
-
-void AddPeerUrls(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("--peer-urls", flags.peer_urls, "The member's peer URLs, separated by commas")
-      ->required();
-}
-
-void AddNewMember(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("NAME", flags.word, "The new member's --name")->required();
-  AddPeerUrls(app, flags);
-  app.add_flag("--learner", flags.is_learner, "Add as a non-voting learner");
-}
-
-void AddChangedMember(CLI::App& app, ClusterFlags& flags) {
-  AddMemberId(app, flags);
-  AddPeerUrls(app, flags);
-}
-
-void AddListFlags(CLI::App& app, ClusterFlags& flags) {
-  app.add_option("--consistency", flags.consistency,
-                 "l: linearizable; s: serializable (the member's local state)")
-      ->option_text("l|s (l)");
 }
 
 }  // namespace
@@ -232,20 +104,6 @@ std::vector<Command> AddClusterCommands(CLI::App& root, const Manner& manner) {
              RunDowngradeEnable),
       Define(downgrade, manner, "cancel", "Cancel a downgrade", kForms, AddNone,
              RunDowngradeCancel),
-  };
-}
-
-std::vector<Command> AddMemberCommands(CLI::App& root, const Manner& manner) {
-  CLI::App& group = DefineGroup(root, "member", "Add, remove and list members");
-  constexpr Forms kForms = Forms::kAllButTable;
-  return {
-      Define(group, manner, "list", "List the members", Forms::kAll, AddListFlags, RunMemberList),
-      Define(group, manner, "add", "Add a member", kForms, AddNewMember, RunMemberAdd),
-      Define(group, manner, "remove", "Remove a member", kForms, AddMemberId, RunMemberRemove),
-      Define(group, manner, "update", "Update a member's peer URLs", kForms, AddChangedMember,
-             RunMemberUpdate),
-      Define(group, manner, "promote", "Promote a learner to a voter", kForms, AddMemberId,
-             RunMemberPromote),
   };
 }
 

@@ -19,6 +19,11 @@ struct Manner;
 std::vector<Command> AddEtcdctl(CLI::App& root, const Manner& manner);
 // range, delete and batch, which etcdctl lacks.
 std::vector<Command> AddMoreKeyCommands(CLI::App& root, const Manner& manner);
+// Lockstep's forms of get, put, del, txn, member, move-leader and endpoint status.
+std::vector<Command> AddKv(CLI::App& root, const Manner& manner);
+std::vector<Command> AddMember(CLI::App& root, const Manner& manner);
+Command AddLeader(CLI::App& root, const Manner& manner);
+Command AddStatus(CLI::App& root, const Manner& manner);
 
 // get, put, del, txn, compaction
 std::vector<Command> AddKeyCommands(CLI::App& root, const Manner& manner);

@@ -8,8 +8,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cli/keyspace.h"
+#include "cli/table.h"
 
 namespace lockstep::cli {
 namespace {
@@ -54,6 +56,14 @@ int Console::Run(const std::function<int(Fiber&, Client&)>& work,
   }
   const absl::StatusOr<int> code = WithClient(options, interrupts, work);
   return code.ok() ? *code : Fail(kExitUsage, std::string(code.status().message()));
+}
+
+std::string Console::Rows(const std::vector<std::string>& header,
+                          const std::vector<std::vector<std::string>>& rows) const {
+  if (form() == "table") return FormatTable(header, rows);
+  std::string text;
+  for (const auto& row : rows) absl::StrAppend(&text, absl::StrJoin(row, ", "), "\n");
+  return text;
 }
 
 void Console::WriteJson(const std::string& json) const {

@@ -65,6 +65,9 @@ class Console final {
     }
   }
   void Write(const std::string& text) const { WriteOutput(text); }
+  // A table with -w table, and otherwise a line with commas for each row.
+  std::string Rows(const std::vector<std::string>& header,
+                   const std::vector<std::vector<std::string>>& rows) const;
   void WriteJson(const std::string& json) const;
   // A line on standard error that is no failure.
   void Note(const std::string& text) const;

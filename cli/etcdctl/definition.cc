@@ -22,6 +22,7 @@ std::set<std::string> NamesOf(Forms forms) {
 
 void AddCommonFlags(CLI::App& app, Forms forms, CommonFlags& flags) {
   AddClientFlags(app, flags.client);
+  if (forms == Forms::kOwn) return;
   AddKeyspaceFlag(app, flags.keyspace);
   const std::set<std::string> names = NamesOf(forms);
   app.add_option("-w,--write-out", flags.form, "Output format")

@@ -16,6 +16,7 @@ enum class Forms {
   kAllButTable,
   kAllButProtobuf,
   kAny,  // its answer is always the same text
+  kOwn,  // it adds -w and --keyspace itself, if it has them, and has no --hex
 };
 
 // Adds --write-out, --hex, and what every client has.

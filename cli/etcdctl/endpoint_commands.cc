@@ -9,10 +9,10 @@
 #include "absl/time/time.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/definition.h"
+#include "cli/etcdctl/each_endpoint.h"
 #include "cli/etcdctl/ids.h"
 #include "cli/printed_text.h"
 #include "cli/table.h"
-#include "framework/fiber/sync.h"
 
 namespace lockstep::cli {
 namespace {
@@ -49,48 +49,6 @@ int RunForEndpoints(const Console& console, const EndpointFlags& flags,
   });
 }
 
-// One endpoint's answer, or why there is none.
-template <typename Response>
-struct Told final {
-  std::string endpoint;
-  std::string failure;
-  Response response;
-  Duration took{0};
-};
-
-template <typename Response, typename Request>
-void AskEndpoint(Fiber& fiber, Client& client, size_t at, const char* method,
-                 const Request& request, Told<Response>& told) {
-  told.endpoint = client.endpoints()[at];
-  const MonoTime began = fiber.now();
-  const edge::GrpcResult result = client.endpoint(at).Call(
-      fiber, method, request.SerializeAsString(), began + client.command_timeout());
-  told.took += fiber.now() - began;
-  if (!result.ok()) {
-    told.failure = result.message.empty() ? "no answer" : result.message;
-  } else if (!told.response.ParseFromString(result.response)) {
-    told.failure = "the answer is malformed";
-  }
-}
-
-// Asks all endpoints at once: one that hangs does not keep the others back.
-template <typename Response>
-std::vector<Told<Response>> AskAll(
-    Fiber& fiber, Client& client, const std::function<void(Fiber&, size_t, Told<Response>&)>& ask) {
-  std::vector<Told<Response>> all(client.endpoints().size());
-  size_t open = all.size();
-  fiber::Event done;
-  fiber::Scope scope(client.scheduler());
-  for (size_t i = 0; i < all.size(); ++i) {
-    scope.Spawn("endpoint", [&, i](Fiber& asking) {
-      ask(asking, i, all[i]);
-      if (--open == 0) done.Set();
-    });
-  }
-  done.Wait(fiber);
-  return all;
-}
-
 // A line for each endpoint that has answered, in any form, and one on standard error for the
 // others. Returns the exit code.
 template <typename Response>
@@ -116,10 +74,8 @@ int Report(const Console& console, const std::vector<Told<Response>>& all, const
     console.WriteJson(absl::StrCat("[", absl::StrJoin(json, ","), "]"));
   } else if (console.form() == "fields") {
     console.Write(lines);
-  } else if (console.form() == "table") {
-    console.Write(FormatTable(header, rows));
   } else {
-    for (const auto& one : rows) console.Write(absl::StrCat(absl::StrJoin(one, ", "), "\n"));
+    console.Write(console.Rows(header, rows));
   }
   if (rows.empty()) return console.exit_code(kExitUnreachable);
   return console.exit_code(rows.size() == all.size() ? kExitOk : kExitFailed);
@@ -131,29 +87,17 @@ int RunStatus(const Console& console, const EndpointFlags& flags) {
   using ToldStatus = Told<pb::StatusResponse>;
   const auto row = [](const ToldStatus& told) -> std::vector<std::string> {
     const pb::StatusResponse& status = told.response;
-    return {told.endpoint,
-            absl::StrCat(absl::Hex(status.header().member_id())),
-            status.version(),
-            FormatBytes(status.dbsize()),
-            TrueOrFalse(status.leader() == status.header().member_id()),
-            TrueOrFalse(status.islearner()),
-            absl::StrCat(status.raftterm()),
-            absl::StrCat(status.raftindex()),
-            absl::StrCat(status.raftappliedindex()),
-            absl::StrJoin(status.errors(), ", ")};
+    auto cells = StatusRow(told, status.version(), TrueOrFalse(status.islearner()));
+    cells.push_back(absl::StrJoin(status.errors(), ", "));
+    return cells;
   };
   const auto fields = [&](const ToldStatus& told) {
     return absl::StrCat(FieldsOf(told.response, console.is_hex()),
                         "\"Endpoint\" : ", GoQuote(told.endpoint), "\n\n");
   };
   return RunForEndpoints(console, flags, [&](Fiber& fiber, Client& client) {
-    const std::vector<ToldStatus> all =
-        AskAll<pb::StatusResponse>(fiber, client, [&](Fiber& asking, size_t at, ToldStatus& told) {
-          AskEndpoint(asking, client, at, "/etcdserverpb.Maintenance/Status", pb::StatusRequest(),
-                      told);
-        });
     return Report<pb::StatusResponse>(
-        console, all, "status", "Status",
+        console, AskStatuses<pb::StatusResponse>(fiber, client), "status", "Status",
         {"ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER", "RAFT TERM",
          "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"},
         row, fields);

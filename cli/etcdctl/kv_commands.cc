@@ -1,8 +1,10 @@
-// get, put, del, txn and compaction; and range, delete and batch, which etcdctl lacks.
+// get, put, del, txn and compaction; and range, delete, batch and kv, which etcdctl lacks.
 #include <algorithm>
 #include <iostream>
 #include <iterator>
 #include <map>
+#include <span>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -12,9 +14,9 @@
 #include "cli/etcdctl/definition.h"
 #include "cli/keyspace.h"
 #include "cli/kv/kv_flags.h"
-#include "cli/kv/kv_print.h"
 #include "cli/kv/kv_requests.h"
 #include "cli/partitions/etcd_requests.h"
+#include "cli/table.h"
 
 namespace lockstep::cli {
 namespace {
@@ -24,7 +26,21 @@ using etcdserverpb::PutResponse;
 using etcdserverpb::RangeResponse;
 using etcdserverpb::TxnResponse;
 
+constexpr char kKvFooter[] = R"(
+Examples:
+  lockstep kv put greeting hello --endpoints 10.0.0.1:2379,10.0.0.2:2379
+  lockstep kv get greeting -w json
+  lockstep kv get --prefix user/ --keys-only --limit 10
+  lockstep kv del user/ --prefix --prev-kv
+  printf 'ver("lock") = "0"\n\nput lock me\n\nget lock\n' | lockstep kv txn
+
+Exit status: 0 success, even if no key was found; 1 the request was rejected or timed out (a
+write may have been applied); 2 usage error; 3 no endpoint is reachable (nothing was applied).)";
+
 struct KeyFlags final : CommonFlags {
+  bool is_kv = false;  // the command is below `lockstep kv`
+  bool is_batch = false;
+  bool deletes_all = false;
   KvFlags kv;
   std::vector<std::string> words;
   bool values_only = false;
@@ -35,24 +51,27 @@ struct KeyFlags final : CommonFlags {
   bool is_physical = false;
 };
 
-// As etcdctl prints them: two lines a key, also where there is no value.
+std::string ReadAllInput() {
+  return {std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>()};
+}
+
+// Answers with -w simple or -w table.
 class KeyText final {
  public:
-  KeyText(const Console& console, bool values_only)
-      : console_(console), values_only_(values_only) {}
+  KeyText(const Console& console, const KeyFlags& flags) : console_(console), flags_(flags) {}
 
   std::string operator()(const RangeResponse& response) const {
-    return console_.form() == "table" ? Table(response) : Lines(response.kvs());
+    return flags_.kv.count_only ? absl::StrCat(response.count(), "\n") : Text(response.kvs());
   }
   std::string operator()(const PutResponse& response) const {
-    if (console_.form() == "table") return Table(response);
-    return response.has_prev_kv() ? absl::StrCat("OK\n", Lines(response.prev_kv())) : "OK\n";
+    return "OK\n" + (response.has_prev_kv() ? Text(std::span(&response.prev_kv(), 1)) : "");
   }
   std::string operator()(const DeleteRangeResponse& response) const {
-    if (console_.form() == "table") return Table(response);
-    return absl::StrCat(response.deleted(), "\n", Lines(response.prev_kvs()));
+    return absl::StrCat(response.deleted(), "\n",
+                        response.prev_kvs().empty() ? "" : Text(response.prev_kvs()));
   }
   std::string operator()(const TxnResponse& response) const {
+    if (flags_.is_batch) return "OK\n";
     std::string text = response.succeeded() ? "SUCCESS\n" : "FAILURE\n";
     for (const etcdserverpb::ResponseOp& op : response.responses()) {
       text += "\n";
@@ -65,25 +84,32 @@ class KeyText final {
   }
 
  private:
-  template <typename Response>
-  static std::string Table(const Response& response) {
-    PrintOptions options;
-    options.format = OutputFormat::kTable;
-    return Format(response, options);
-  }
-  std::string Lines(const mvccpb::KeyValue& kv) const {
-    return absl::StrCat(values_only_ ? "" : console_.Shown(kv.key()) + "\n",
-                        console_.Shown(kv.value()), "\n");
+  template <typename KeyValues>
+  static std::string Table(const KeyValues& kvs) {
+    std::vector<std::vector<std::string>> rows;
+    rows.reserve(static_cast<size_t>(kvs.size()));
+    for (const mvccpb::KeyValue& kv : kvs) {
+      rows.push_back({kv.key(), kv.value(), absl::StrCat(kv.create_revision()),
+                      absl::StrCat(kv.mod_revision()), absl::StrCat(kv.version()),
+                      absl::StrCat(absl::Hex(kv.lease()))});
+    }
+    return FormatTable({"KEY", "VALUE", "CREATED", "MODIFIED", "VERSION", "LEASE"}, rows);
   }
   template <typename KeyValues>
-  std::string Lines(const KeyValues& kvs) const {
+  std::string Text(const KeyValues& kvs) const {
+    if (console_.form() == "table") return Table(kvs);
+    // etcdctl prints two lines a key, also with --keys-only.
+    const bool has_values = !flags_.is_kv || !flags_.kv.keys_only;
     std::string text;
-    for (const mvccpb::KeyValue& kv : kvs) text += Lines(kv);
+    for (const mvccpb::KeyValue& kv : kvs) {
+      if (!flags_.values_only) absl::StrAppend(&text, console_.Shown(kv.key()), "\n");
+      if (has_values) absl::StrAppend(&text, console_.Shown(kv.value()), "\n");
+    }
     return text;
   }
 
   const Console& console_;
-  const bool values_only_;
+  const KeyFlags& flags_;
 };
 
 template <typename Request>
@@ -98,35 +124,45 @@ int AskPartitions(const Console& console, const KeyFlags& flags, const Request& 
       static_cast<ExitCode>(RunInPartitions(console.command(), same, request)));
 }
 
+// Sends a request to the chosen keyspace and prints the answer.
+template <typename Response, typename Request>
+int AskKeyspace(const Console& console, const KeyFlags& flags, const std::string& method,
+                const Request& request) {
+  const absl::StatusOr<Duration> staleness = StalenessOf(flags.kv);
+  if (!staleness.ok()) return console.Fail(staleness.status());
+  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
+  constexpr auto kRetry = std::is_same_v<Response, RangeResponse> ? Client::Retry::kUntilAnswer
+                                                                  : Client::Retry::kIfUnseen;
+  return console.Run([&](Fiber& fiber, Client& client) -> int {
+    AllowStaleness(*staleness, client);
+    const auto response =
+        Ask<Response>(fiber, client, "/etcdserverpb.KV/" + method, request, kRetry);
+    if (!response.ok()) return console.Fail(response.status());
+    if (flags.is_kv && flags.form == "json") {
+      console.Write(KvJsonOf(*response) + "\n");
+    } else {
+      console.Answer(*response, KeyText(console, flags));
+    }
+    return kExitOk;
+  });
+}
+
 int RunGet(const Console& console, const KeyFlags& flags) {
   etcdserverpb::RangeRequest request;
   const absl::Status filled = FillRange(flags.words, flags.kv, request);
   if (!filled.ok()) return console.Fail(filled);
-  const absl::StatusOr<Duration> staleness = StalenessOf(flags.kv);
-  if (!staleness.ok()) return console.Fail(staleness.status());
-  if (flags.values_only && console.form() != "simple") {
+  if (flags.values_only && console.form() != "simple" && !flags.is_kv) {
     return console.Fail(kExitUsage, "--print-value-only goes with -w simple only");
   }
-  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
-  return console.Run([&](Fiber& fiber, Client& client) {
-    AllowStaleness(*staleness, client);
-    const auto response = Ask<RangeResponse>(fiber, client, "/etcdserverpb.KV/Range", request,
-                                             Client::Retry::kUntilAnswer);
-    if (!response.ok()) return console.Fail(response.status());
-    console.Answer(*response, [&](const RangeResponse& range) {
-      if (flags.kv.count_only) return absl::StrCat(range.count(), "\n");
-      return KeyText(console, flags.values_only)(range);
-    });
-    return static_cast<int>(kExitOk);
-  });
+  return AskKeyspace<RangeResponse>(console, flags, "Range", request);
 }
 
 int RunPut(const Console& console, const KeyFlags& flags) {
   std::vector<std::string> words = flags.words;
   if (words.size() == 1 && !flags.kv.ignore_value) {
-    words.emplace_back(std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>());
+    words.emplace_back(ReadAllInput());
     // (As etcdctl: a pipe whose other end has failed must not empty a key.)
-    if (words.back().empty()) {
+    if (words.back().empty() && !flags.is_kv) {
       return console.Fail(kExitUsage,
                           "there is neither a VALUE nor standard input; an empty value is written "
                           "''");
@@ -135,18 +171,21 @@ int RunPut(const Console& console, const KeyFlags& flags) {
   etcdserverpb::PutRequest request;
   const absl::Status filled = FillPut(words, flags.kv, request);
   if (!filled.ok()) return console.Fail(filled);
-  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
-  return AskOnce<PutResponse>(console, "/etcdserverpb.KV/Put", request, Client::Retry::kIfUnseen,
-                              KeyText(console, false));
+  return AskKeyspace<PutResponse>(console, flags, "Put", request);
 }
 
 int RunDelete(const Console& console, const KeyFlags& flags) {
+  KeyFlags del = flags;
+  if (del.deletes_all) {
+    if (!del.words.empty() || del.kv.prefix || del.kv.from_key)
+      return console.Fail(kExitUsage, "--all goes with neither KEY nor --prefix nor --from-key");
+    del.kv.from_key = true;
+    del.words = {""};
+  }
   etcdserverpb::DeleteRangeRequest request;
-  const absl::Status filled = FillDelete(flags.words, flags.kv, request);
+  const absl::Status filled = FillDelete(del.words, del.kv, request);
   if (!filled.ok()) return console.Fail(filled);
-  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
-  return AskOnce<DeleteRangeResponse>(console, "/etcdserverpb.KV/DeleteRange", request,
-                                      Client::Retry::kIfUnseen, KeyText(console, false));
+  return AskKeyspace<DeleteRangeResponse>(console, flags, "DeleteRange", request);
 }
 
 int RunKeyRange(const Console& console, const KeyFlags& flags) {
@@ -159,13 +198,6 @@ int RunKeyRange(const Console& console, const KeyFlags& flags) {
   }
   if (get.is_reversed) get.kv.order = "DESCEND";
   return RunGet(console, get);
-}
-
-int SendBatch(const Console& console, const KeyFlags& flags,
-              const etcdserverpb::TxnRequest& request) {
-  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
-  return AskOnce<TxnResponse>(console, "/etcdserverpb.KV/Txn", request, Client::Retry::kIfUnseen,
-                              [](const TxnResponse&) { return "OK\n"; });
 }
 
 int RunBatchPut(const Console& console, const KeyFlags& flags) {
@@ -181,14 +213,14 @@ int RunBatchPut(const Console& console, const KeyFlags& flags) {
     put.set_key(key);
     put.set_value(value);
   }
-  return SendBatch(console, flags, request);
+  return AskKeyspace<TxnResponse>(console, flags, "Txn", request);
 }
 
 int RunBatchDelete(const Console& console, const KeyFlags& flags) {
   etcdserverpb::TxnRequest request;
   for (const std::string& key : flags.words)
     request.add_success()->mutable_request_delete_range()->set_key(key);
-  return SendBatch(console, flags, request);
+  return AskKeyspace<TxnResponse>(console, flags, "Txn", request);
 }
 
 // Three lists, each with its empty line. What follows is left to others.
@@ -205,7 +237,7 @@ absl::StatusOr<std::string> ReadTxn(const Console& console, bool is_interactive)
       }
       absl::StrAppend(&text, line, "\n");
       if (absl::StrContains(line, '\0')) {  // UTF-16, whose lines ParseTxn finds
-        text.append(std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>());
+        text.append(ReadAllInput());
         return text;
       }
     } while (line.find_first_not_of(" \t\r") != std::string::npos);
@@ -214,14 +246,14 @@ absl::StatusOr<std::string> ReadTxn(const Console& console, bool is_interactive)
 }
 
 int RunTxn(const Console& console, const KeyFlags& flags) {
-  const absl::StatusOr<std::string> text = ReadTxn(console, flags.is_interactive);
+  const absl::StatusOr<std::string> text =
+      flags.is_kv ? ReadAllInput() : ReadTxn(console, flags.is_interactive);
   if (!text.ok()) return console.Fail(text.status());
   etcdserverpb::TxnRequest request;
-  const absl::Status parsed = ParseTxn(*text, request, Quotes::kDoubleAndSingle);
+  const absl::Status parsed =
+      ParseTxn(*text, request, flags.is_kv ? Quotes::kDouble : Quotes::kDoubleAndSingle);
   if (!parsed.ok()) return console.Fail(parsed);
-  if (flags.keyspace == kPartitionsKeyspace) return AskPartitions(console, flags, request);
-  return AskOnce<TxnResponse>(console, "/etcdserverpb.KV/Txn", request, Client::Retry::kIfUnseen,
-                              KeyText(console, false));
+  return AskKeyspace<TxnResponse>(console, flags, "Txn", request);
 }
 
 int RunCompaction(const Console& console, const KeyFlags& flags) {
@@ -259,7 +291,12 @@ void AddPut(CLI::App& app, KeyFlags& flags) {
 void AddDelete(CLI::App& app, KeyFlags& flags) {
   AddWords(app, flags, "KEY [END]");
   AddDeleteFlags(app, flags.kv);
-  app.add_flag("--range", flags.is_range, "Accepted for compatibility; END always deletes a range");
+  if (flags.is_kv) {
+    app.add_flag("--all", flags.deletes_all, "All keys, instead of KEY");
+  } else {
+    app.add_flag("--range", flags.is_range,
+                 "Accepted for compatibility; END always deletes a range");
+  }
 }
 
 void AddKeyRange(CLI::App& app, KeyFlags& flags) {
@@ -274,12 +311,17 @@ void AddKeyRange(CLI::App& app, KeyFlags& flags) {
 }
 
 void AddBatchPut(CLI::App& app, KeyFlags& flags) {
+  flags.is_batch = true;
   AddWords(app, flags, "KEY VALUE [KEY VALUE]...")->required();
 }
 
-void AddBatchDelete(CLI::App& app, KeyFlags& flags) { AddWords(app, flags, "KEY...")->required(); }
+void AddBatchDelete(CLI::App& app, KeyFlags& flags) {
+  flags.is_batch = true;
+  AddWords(app, flags, "KEY...")->required();
+}
 
 void AddTxn(CLI::App& app, KeyFlags& flags) {
+  if (flags.is_kv) return;
   app.add_flag("-i,--interactive", flags.is_interactive, "Prompt for each part of the transaction");
   app.footer(R"(
 Standard input holds three lists: the comparisons, the requests to run if all succeed, and the
@@ -302,7 +344,36 @@ void AddCompaction(CLI::App& app, KeyFlags& flags) {
                "Wait until the old revisions are physically removed");
 }
 
+template <void (*kAddFlags)(CLI::App&, KeyFlags&)>
+void BelowKv(CLI::App& app, KeyFlags& flags) {
+  static const std::map<std::string, std::string> forms = {
+      {"0", "simple"}, {"1", "json"}, {"2", "table"}};
+  flags.is_kv = true;
+  kAddFlags(app, flags);
+  app.add_option("-w,--write-out", flags.form, "Output format: simple, json or table")
+      ->transform(CLI::CheckedTransformer(forms))
+      ->option_text("simple|json|table");
+  AddKeyspaceFlag(app, flags.keyspace);
+  app.footer(kKvFooter);
+}
+
 }  // namespace
+
+std::vector<Command> AddKv(CLI::App& root, const Manner& manner) {
+  CLI::App& kv = DefineGroup(root, "kv", "Put, get and delete keys");
+  kv.footer(kKvFooter);
+  return {
+      Define(kv, manner, "put", "Set a key; reads the value from standard input if it is omitted",
+             Forms::kOwn, BelowKv<AddPut>, RunPut),
+      Define(kv, manner, "get", "Print a key, or the keys from KEY up to END", Forms::kOwn,
+             BelowKv<AddGet>, RunGet),
+      Define(kv, manner, "range", "Alias for get", Forms::kOwn, BelowKv<AddGet>, RunGet),
+      Define(kv, manner, "del", "Delete a key, or the keys from KEY up to END", Forms::kOwn,
+             BelowKv<AddDelete>, RunDelete),
+      Define(kv, manner, "txn", "Run a transaction read from standard input", Forms::kOwn,
+             BelowKv<AddTxn>, RunTxn),
+  };
+}
 
 std::vector<Command> AddKeyCommands(CLI::App& root, const Manner& manner) {
   return {
