@@ -20,14 +20,14 @@ TENANT = ["--tenant", "acme"]
 class Hub(Cluster):
     """Nodes of a hub, and the tokens that open it."""
 
-    def __init__(self, tools, count, directory, certs=None):
+    def __init__(self, tools, count, directory, certs=None, is_proxied=False):
         self.certs = certs
         self.admin = os.path.join(directory, "admin.token")
         with open(self.admin, "w") as file:
             file.write("an administrator's token\n")
         super().__init__([tools.lockstep, "docs", "serve"], count, directory,
                          extra=lambda name: ["--admin-token-file", self.admin] + self.tls_flags(tools, name),
-                         scheme="https" if certs else "http")
+                         scheme="https" if certs else "http", is_proxied=is_proxied)
         self.tools = tools
 
     def tls_flags(self, tools, name):

@@ -155,6 +155,7 @@ def it_caches_all_keys_over_mutual_tls(tools, directory):
             cache.await_value("a/k", "old")
 
 
-main([one_load_and_a_watch_keep_it_current, a_range_beyond_max_bytes_is_refused_until_it_shrinks,
-      a_leader_without_a_quorum_confirms_nothing, a_restored_cluster_with_the_same_revision_is_reloaded,
-      losing_a_part_of_the_permission_drops_the_copy, it_caches_all_keys_over_mutual_tls])
+if __name__ == "__main__":
+    main([one_load_and_a_watch_keep_it_current, a_range_beyond_max_bytes_is_refused_until_it_shrinks,
+          a_leader_without_a_quorum_confirms_nothing, a_restored_cluster_with_the_same_revision_is_reloaded,
+          losing_a_part_of_the_permission_drops_the_copy, it_caches_all_keys_over_mutual_tls])
