@@ -34,6 +34,11 @@ absl::Status VersionGone(Sequence sequence) {
                "that version of a document is not kept any more");
 }
 
+// The deletion of an expired document has a revision with the time of the write before it.
+int64_t TimeOfRecord(const Meta& meta) {
+  return std::max(TimeOfChange(meta.rev, meta.updated_ms), meta.deleted ? meta.updated_ms : 0);
+}
+
 // A document whose deletion was trimmed has no row that could show that it existed at `then_ms`.
 absl::Status CheckNoDeletionTrimmed(Fiber& fiber, const ReadState& state, uint32_t collection,
                                     int64_t then_ms) {
@@ -141,7 +146,7 @@ absl::Status Cursor::OpenPast(Fiber& fiber, int64_t now_ms) {
       if (may_be_earlier && found &&
           TimeOfChange(found->meta.rev, found->meta.updated_ms) > then_ms)
         return VersionGone(sequence);
-    } else if (may_be_earlier && TimeOfChange(record.meta.rev, record.meta.updated_ms) > then_ms) {
+    } else if (may_be_earlier && TimeOfRecord(record.meta) > then_ms) {
       return VersionGone(sequence);
     } else if (!record.meta.deleted) {
       found = Found{id, record.meta, Document::FromBytes(std::string(record.document))};

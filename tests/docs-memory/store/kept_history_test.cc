@@ -50,6 +50,23 @@ TEST_F(KeptHistory, ATrimmedDeletionStillCountsForThePastAndForAPurge) {
   });
 }
 
+TEST_F(KeptHistory, ATrimmedExpiryOfASyncedDocumentStillCountsForThePast) {
+  device_.options.history_ms = 10;
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Do(InsertOp("c", Numbered(1), {.expires_at_ms = kStart + 1000}));
+    SetNow(kStart + 1000);
+    EXPECT_EQ(Do(Op(Kind::kSweep, kStart + 1000)).deleted, 1u);
+    SetNow(kStart + 2000);
+    Do(InsertOp("other", Numbered(1)));
+    SetNow(kStart + kHour);
+    Insert(R"({"_id": 2})");
+    Do(Op(Kind::kTrim));
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart + 500}), "E_HISTORY_TRUNCATED");
+    EXPECT_EQ(Ids("{}", {.as_of_ms = kStart + 1000}), "");
+  });
+}
+
 TEST_F(KeptHistory, APulledVersionCountsFromWhenItCame) {
   Live([&] {
     MustEnable(fiber(), *store_);
