@@ -34,6 +34,8 @@ def an_empty_cluster_gives_way_to_a_survivor(tools: Tools, directory: str) -> No
         for n in (0, 1, 2, 4):
             wait_until("an unready node", lambda: "[-]single_cluster" in cluster.readiness(n), 60)
         check("second_cluster" in cluster.call("doctor", "-w", "json").stdout, "the doctor sees one cluster")
+        check(cluster.call("put", "k", "v", at=[cluster.nodes[0]]).returncode != 0, "the empty cluster takes writes")
+        cluster.ok("backup", "create", directory + "/second", at=[cluster.nodes[0]])
         check(cluster.nodes[3].alive() and "empty" not in cluster.nodes[3].log(), cluster.nodes[3].log())
         cluster.crash(3)
         cluster.lose(0, 1, 2, 4)

@@ -1,4 +1,5 @@
-// RivalWatch: keeps a node unready while another cluster has the better claim to its addresses.
+// RivalWatch: keeps a node unready and read-only while another cluster has the better claim to its
+// addresses.
 //
 // With --initial-cluster-state auto, a cluster can be created or restored while the members of an
 // earlier one are down. When those return, they dial their old peers (docs/decisions/0102).
