@@ -13,7 +13,6 @@
 #include "framework/members/peer_address.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/config/urls.h"
-#include "net/system_devices.h"
 #include "server/admin/admin.pb.h"
 
 namespace lockstep::server {
@@ -21,6 +20,9 @@ namespace {
 
 // Nodes are often started together with the cluster that they join.
 constexpr Duration kJoinPatience = Seconds(10);
+constexpr Duration kJoinCallTimeout = Seconds(5);
+// A restart does not wait long for members that may be starting too.
+constexpr Duration kLocalListTimeout = Seconds(1);
 constexpr Duration kJoinRetryPause = Milliseconds(200);
 // The only service whose answers do not name it.
 constexpr char kEtcdApiService[] = "kv";
@@ -77,12 +79,13 @@ replica::MemberStep StepThatAddsSelf(const replica::NodeConfig& config) {
 }
 
 // Works with every service, unlike etcd's MemberAdd.
-Client::Answer AskForChange(Fiber& fiber, Client& client, const replica::MemberStep& step) {
+Client::Answer AskForChange(Fiber& fiber, client::Connection& client,
+                            const replica::MemberStep& step) {
   using replica::MemberRefusal;
   const replica::MemberChange change{{step}};
   Client::Answer answer =
-      client.AskAll(fiber, replica::kChangeMembersMethod, replica::EncodeMemberChange(change),
-                    Client::Retry::kIfUnseen, fiber.now() + client.command_timeout());
+      client.Call(fiber, replica::kChangeMembersMethod, replica::EncodeMemberChange(change),
+                  Client::Retry::kIfUnseen, fiber.now() + kJoinCallTimeout);
   const auto refusal = replica::DecodeRefusal(answer.last.response.substr(0, 1));
   if (!answer.ok() || refusal == MemberRefusal::kNone) return answer;
   // An earlier request that timed out may have removed the member.
@@ -124,11 +127,12 @@ absl::Status AddSelf(Fiber& fiber, Client& client, replica::NodeConfig& config) 
 
 }  // namespace
 
-Client::Answer ListMembersForJoin(Fiber& fiber, Client& client, bool is_linearizable) {
+Client::Answer ListMembersForJoin(Fiber& fiber, client::Connection& client, bool is_linearizable) {
   adminpb::MemberListRequest request;
   request.set_linearizable(is_linearizable);
-  return client.Ask(fiber, "/etcdserverpb.Cluster/MemberList", request,
-                    Client::Retry::kUntilAnswer);
+  return client.Call(fiber, "/etcdserverpb.Cluster/MemberList", request.SerializeAsString(),
+                     Client::Retry::kUntilAnswer,
+                     fiber.now() + (is_linearizable ? kJoinCallTimeout : kLocalListTimeout));
 }
 
 absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig& config) {
@@ -141,7 +145,8 @@ absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig
                        : "give this node the same --admin-token-file")};
 }
 
-absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& member_list,
+absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client,
+                             const std::string& member_list, runtime::Random& random,
                              runtime::Trace& trace, replica::NodeConfig& config) {
   ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(member_list, config));
   replica::MemberStep add = StepThatAddsSelf(config);
@@ -162,7 +167,6 @@ absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& me
                {{"member", absl::StrCat(absl::Hex(listed.self->id()))}});
     add.member.is_learner = listed.self->islearner();
   }
-  net::SystemRandom random;
   add.member.id = replica::DrawMemberId(random);
   const Client::Answer added = AskForChange(fiber, client, add);
   if (!added.ok()) return JoinFailure(added, config);
@@ -183,7 +187,7 @@ absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& 
 }
 
 absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own) {
-  cluster.dial_timeout = cluster.command_timeout = "1s";
+  cluster.dial_timeout = "1s";
   adminpb::MemberListResponse list;
   RETURN_IF_ERROR(RunWithClient(cluster, Interrupts::kEnd, [&](Fiber& fiber, Client& client) {
     const Client::Answer answer = ListMembersForJoin(fiber, client, false);

@@ -17,14 +17,15 @@ namespace lockstep::server {
 absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config);
 
 // Asks for an adminpb::MemberListResponse. Suspends.
-Client::Answer ListMembersForJoin(Fiber& fiber, Client& client, bool is_linearizable);
+Client::Answer ListMembersForJoin(Fiber& fiber, client::Connection& client, bool is_linearizable);
 
 // Describes a failed call. UNAVAILABLE: it may succeed later.
 absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig& config);
 
 // Removes the member of `member_list` that has this node's peer URLs, if any. Then adds this node
 // under a new id, and puts its identity into `config`. UNAVAILABLE: try again. Suspends.
-absl::Status JoinAsNewMember(Fiber& fiber, Client& client, const std::string& member_list,
+absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client,
+                             const std::string& member_list, runtime::Random& random,
                              runtime::Trace& trace, replica::NodeConfig& config);
 
 // For a node with data of the cluster `own`. FAILED_PRECONDITION: the endpoints belong to another.

@@ -62,13 +62,13 @@ constexpr size_t kPeerQueriesMax = 64;
 // UNAVAILABLE from any step means that the node waits and tries again.
 class AutoBootstrap final {
  public:
-  AutoBootstrap(CommandLoop& loop, runtime::Network& peers, const ClientOptions& cluster,
-                runtime::Trace& trace, replica::NodeConfig& config)
-      : loop_(loop), peers_(peers), cluster_(cluster), trace_(trace), config_(config) {}
+  AutoBootstrap(fiber::Scheduler& scheduler, const BootstrapDevices& devices,
+                replica::NodeConfig& config)
+      : scheduler_(scheduler), devices_(devices), config_(config) {}
 
   absl::Status Run(Fiber& fiber) {
-    ASSIGN_OR_RETURN(const auto listener, peers_.Listen(config_.node.peer_listen.front()));
-    fiber::Scope scope(loop_.devices().scheduler);
+    ASSIGN_OR_RETURN(const auto listener, devices_.peers.Listen(config_.node.peer_listen.front()));
+    fiber::Scope scope(scheduler_);
     scope.Spawn("bootstrap.listen", [&](Fiber& listening) {
       RefusePeers(listening, *listener, scope.scheduler(),
                   std::bind_front(&AutoBootstrap::Answer, this));
@@ -78,34 +78,34 @@ class AutoBootstrap final {
       absl::Status tried = JoinOrCreate(fiber);
       if (!absl::IsUnavailable(tried)) return tried;
       if (fiber.now() < next_log) continue;
-      trace_.Emit(runtime::TraceLevel::kWarning, "bootstrap.waiting",
-                  {{"reason", tried.message()}});
+      devices_.trace.Emit(runtime::TraceLevel::kWarning, "bootstrap.waiting",
+                          {{"reason", tried.message()}});
       next_log = fiber.now() + kBootstrapLogInterval;
-    } while (!loop_.interrupted().Wait(fiber, fiber.now() + kBootstrapPause));
+    } while (!devices_.interrupted.Wait(fiber, fiber.now() + kBootstrapPause));
     return absl::CancelledError("stopped before it became a member");
   }
 
  private:
   // Members with data dial their old peers, also those that --join does not lead to.
   std::string Answer(const wire::Hello& hello) {
-    if (hello.purpose != wire::Purpose::kJoin) dialed_at_ = loop_.devices().scheduler.now();
+    if (hello.purpose != wire::Purpose::kJoin) dialed_at_ = scheduler_.now();
     return NoDataNotice(config_.node.name) +
            (IsDialed() ? "; but a member with data dials it" : "");
   }
 
-  bool IsDialed() const {
-    return dialed_at_ && loop_.devices().scheduler.now() - *dialed_at_ < kDialMemory;
-  }
+  bool IsDialed() const { return dialed_at_ && scheduler_.now() - *dialed_at_ < kDialMemory; }
 
   absl::Status JoinOrCreate(Fiber& fiber) {
     // A node with a running member's URL must not replace that member.
     RETURN_IF_ERROR(CheckHasNoData(fiber, config_.node.name, config_.node.peer_advertise.front(),
                                    /*may_be_dialed=*/true));
     // A new connection may reach another member behind the same name.
-    ASSIGN_OR_RETURN(const auto client, Client::Open(fiber, loop_, cluster_));
+    ASSIGN_OR_RETURN(const auto client, devices_.connect(fiber));
     const Client::Answer listed = ListMembersForJoin(fiber, *client, true);
     has_seen_cluster_ |= listed.ok() || listed.is_seen;
-    if (listed.ok()) return JoinAsNewMember(fiber, *client, listed.last.response, trace_, config_);
+    if (listed.ok())
+      return JoinAsNewMember(fiber, *client, listed.last.response, devices_.random, devices_.trace,
+                             config_);
     if (!listed.may_pass()) return JoinFailure(listed, config_);
     if (has_seen_cluster_ || IsDialed()) {
       return absl::UnavailableError("the cluster exists, but has no quorum or is unreachable: " +
@@ -132,7 +132,7 @@ class AutoBootstrap final {
   absl::Status CheckHasNoData(Fiber& fiber, const std::string& name,
                               const runtime::Address& address, bool may_be_dialed) {
     const auto info =
-        replica::AskForJoinInfo(fiber, peers_, address, fiber.now() + kPeerQueryTimeout);
+        replica::AskForJoinInfo(fiber, devices_.peers, address, fiber.now() + kPeerQueryTimeout);
     if (info.status().message() == NoDataNotice(name)) return absl::OkStatus();
     if (may_be_dialed && absl::StartsWith(info.status().message(), NoDataNotice(name) + ";"))
       return absl::OkStatus();
@@ -149,17 +149,16 @@ class AutoBootstrap final {
 
   // Random ids keep the members of an earlier cluster with the same flags out of this one.
   void Create() {
-    net::SystemRandom random;
     replica::Member self;
-    self.id = replica::DrawMemberId(random);
+    self.id = replica::DrawMemberId(devices_.random);
     self.name = config_.node.name;
     self.peers = config_.node.peer_advertise;
     replica::AdoptIdentity(
         {.cluster = replica::AutoCreatedCluster(self.id), .node = self.id, .initial = {self}},
         config_);
     config_.node.is_new_cluster = true;
-    trace_.Emit(runtime::TraceLevel::kInfo, "bootstrap.created",
-                {{"cluster", absl::StrCat(absl::Hex(config_.node.cluster.value()))}});
+    devices_.trace.Emit(runtime::TraceLevel::kInfo, "bootstrap.created",
+                        {{"cluster", absl::StrCat(absl::Hex(config_.node.cluster.value()))}});
   }
 
   const std::string& Creator() const {
@@ -174,10 +173,8 @@ class AutoBootstrap final {
                         absl::Hex(config_.node.cluster.value()), ", creator ", Creator());
   }
 
-  CommandLoop& loop_;
-  runtime::Network& peers_;
-  const ClientOptions& cluster_;
-  runtime::Trace& trace_;
+  fiber::Scheduler& scheduler_;
+  const BootstrapDevices& devices_;
   replica::NodeConfig& config_;
   bool has_seen_cluster_ = false;
   std::optional<MonoTime> dialed_at_;
@@ -223,11 +220,17 @@ bool IsSupplantedBlocking(const replica::Identity& identity, const replica::Node
   return is_supplanted;
 }
 
+absl::Status Bootstrap(Fiber& fiber, const BootstrapDevices& devices, replica::NodeConfig& config) {
+  return AutoBootstrap(fiber.scheduler(), devices, config).Run(fiber);
+}
+
 absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
                                replica::NodeConfig& config) {
   CommandLoop loop(runtime::TraceLevel::kError, config.self, Interrupts::kTell);
   return RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
-    return AutoBootstrap(loop, peers, cluster, trace, config).Run(fiber);
+    net::SystemRandom random;
+    const auto connect = [&](Fiber& own) { return Client::Open(own, loop, cluster); };
+    return Bootstrap(fiber, {peers, random, trace, loop.interrupted(), connect}, config);
   });
 }
 

@@ -3,6 +3,9 @@
 #ifndef LOCKSTEP_SERVER_BOOTSTRAP_AUTO_BOOTSTRAP_H_
 #define LOCKSTEP_SERVER_BOOTSTRAP_AUTO_BOOTSTRAP_H_
 
+#include <functional>
+#include <memory>
+
 #include "absl/status/status.h"
 #include "framework/node/config/node_config.h"
 #include "framework/node/directory/identity.h"
@@ -19,8 +22,19 @@ absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings&
 // cluster began. Blocks.
 bool IsSupplantedBlocking(const replica::Identity& identity, const replica::NodeConfig& config);
 
-// For a node without data. Waits until it has been added to `cluster` or may create it, and puts
-// its new identity into `config`. CANCELLED: SIGINT or SIGTERM arrived. Blocks.
+struct BootstrapDevices final {
+  runtime::Network& peers;
+  runtime::Random& random;
+  runtime::Trace& trace;
+  fiber::Event& interrupted;
+  // Returns a new connection to the URLs of --join.
+  std::function<absl::StatusOr<std::unique_ptr<client::Connection>>(Fiber&)> connect;
+};
+
+// For a node without data. Waits until it has been added to the cluster or may create it, and puts
+// its new identity into `config`. CANCELLED: it was interrupted. Suspends.
+absl::Status Bootstrap(Fiber& fiber, const BootstrapDevices& devices, replica::NodeConfig& config);
+// The same on a real machine, where SIGINT and SIGTERM interrupt it. Blocks.
 absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
                                replica::NodeConfig& config);
 

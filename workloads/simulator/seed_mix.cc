@@ -16,10 +16,10 @@ struct Share final {
 
 // The presets of `mixed` turn on further oracles, such as those for limits.
 constexpr Share kWorkloadShares[] = {
-    {"mixed", 37},     {"serial", 8},     {"kv-api", 6},   {"kv-machine", 7},
-    {"kv", 12},        {"partitions", 3}, {"scaling", 10}, {"service", 2},
-    {"leases", 2},     {"users", 2},      {"watches", 2},  {"keyspaces", 2},
-    {"kubernetes", 1}, {"documents", 3},  {"sharing", 1},  {"sync", 2}};
+    {"mixed", 37},  {"serial", 6},     {"operations", 2}, {"kv-api", 6},     {"kv-machine", 7},
+    {"kv", 12},     {"partitions", 3}, {"scaling", 10},   {"service", 2},    {"leases", 2},
+    {"users", 2},   {"watches", 2},    {"keyspaces", 2},  {"kubernetes", 1}, {"documents", 3},
+    {"sharing", 1}, {"sync", 2}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},

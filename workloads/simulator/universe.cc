@@ -27,6 +27,7 @@
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/cluster/serial/serial_workload.h"
 #include "workloads/kv/kv_sim_workload.h"
+#include "workloads/operations/runs.h"
 #include "workloads/simulator/document_runs.h"
 #include "workloads/simulator/seed_mix.h"
 #include "workloads/simulator/service_workload.h"
@@ -156,6 +157,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
+    {"operations", nullptr, {}, RunDirected<operations::ChooseRun>},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},

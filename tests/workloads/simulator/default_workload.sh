@@ -10,7 +10,7 @@ all=$(hash --workload all) kv=$(hash --workload kv)
 [ "$(hash)" = "$all" ] || fail "the default is not all"
 [ "$(hash --profile default)" = "$kv" ] || fail "--profile does not imply kv"
 [ "$(hash --nodes 3)" = "$kv" ] || fail "--nodes does not imply kv"
-for workload in mixed documents sharing sync; do
+for workload in mixed documents sharing sync operations; do
   hash --workload "$workload" --double 100 || fail "$workload failed"
 done
 

@@ -1,0 +1,24 @@
+#include "workloads/operations/runs.h"
+
+#include "framework/base/random.h"
+#include "sim/profile_text.h"
+
+namespace lockstep::operations {
+
+sim::FaultProfile OperatorProfile() {
+  sim::FaultProfile profile = sim::CalmProfile();
+  sim::FaultProfile all = sim::DefaultProfile();
+  for (const char* name :
+       {"partial_write_ppm", "partial_read_ppm", "unsynced_lost_percent", "torn_percent",
+        "size_lost_percent", "name_lost_percent", "fiber_shuffle", "tie_shuffle"}) {
+    *sim::KnobNamed(profile, name) = *sim::KnobNamed(all, name);
+  }
+  profile.link_delay_ns = {.on_ppm = 1'000'000, .low = 50'000, .high = 10'000'000};
+  return profile;
+}
+
+sim::RunOptions ChooseRun(uint64_t seed) {
+  return base::KeyedDraw(seed, "operations.kind", 0, 0) % 3 == 0 ? DeploysRun() : VolumesRun();
+}
+
+}  // namespace lockstep::operations

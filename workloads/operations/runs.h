@@ -1,0 +1,26 @@
+// Runs in which an operator follows a procedure of the manual while nodes crash.
+#ifndef LOCKSTEP_WORKLOADS_OPERATIONS_RUNS_H_
+#define LOCKSTEP_WORKLOADS_OPERATIONS_RUNS_H_
+
+#include "sim/cluster/run.h"
+
+namespace lockstep::operations {
+
+// Nodes with --initial-cluster-state auto start in any order and lose their volumes. No key is lost
+// while the operator waits for /readyz, and no empty cluster is ready or takes writes beside a
+// member with data.
+sim::RunOptions VolumesRun();
+
+// A typed service is deployed with other types and handlers. A program that would misread the data
+// or rewrite history does not serve, and the previous one still finds every acknowledged write.
+sim::RunOptions DeploysRun();
+
+// One of them.
+sim::RunOptions ChooseRun(uint64_t seed);
+
+// Timing varies and a power loss takes unsynced data, but only the operator stops a node.
+sim::FaultProfile OperatorProfile();
+
+}  // namespace lockstep::operations
+
+#endif  // LOCKSTEP_WORKLOADS_OPERATIONS_RUNS_H_

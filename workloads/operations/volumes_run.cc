@@ -1,0 +1,238 @@
+// VolumesRun of runs.h.
+#include <memory>
+#include <numeric>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/http/http_client.h"
+#include "kv/cluster/system_node.h"
+#include "server/bootstrap/auto_bootstrap.h"
+#include "sim/cluster/simulated_store.h"
+#include "sim/scenario/stage.h"
+#include "workloads/operations/runs.h"
+
+namespace lockstep::operations {
+namespace {
+
+constexpr size_t kInitialPods = 3;
+constexpr size_t kSurvivor = kInitialPods;  // the pod that is not in --initial-cluster
+constexpr Duration kOperatorPatience = Seconds(120);
+constexpr Duration kProbePause = Milliseconds(200);
+// A returning member dials its peers, and they ask it for its member list.
+constexpr Duration kDiscoveryTime = Seconds(4);
+
+std::string PodName(size_t pod) { return absl::StrCat("n", pod + 1); }
+std::string ClientAddress(size_t pod) { return PodName(pod) + ":2379"; }
+
+absl::Status Bootstrap(Fiber& fiber, runtime::Environment& environment,
+                       replica::NodeConfig& config) {
+  const auto connect = [&](Fiber& own) -> absl::StatusOr<std::unique_ptr<client::Connection>> {
+    client::Settings settings;
+    for (size_t pod = 0; pod < kInitialPods; ++pod)
+      settings.targets.push_back({PodName(pod), ClientAddress(pod)});
+    auto connection = std::make_unique<client::Connection>(std::move(settings));
+    RETURN_IF_ERROR(connection->Prepare(
+        own, {environment.scheduler, environment.network, environment.clock, environment.trace}));
+    return connection;
+  };
+  fiber::Event never;
+  return server::Bootstrap(
+      fiber, {environment.network, environment.random, environment.trace, never, connect}, config);
+}
+
+// What `lockstep serve` does with the flags of the Kubernetes manifest.
+absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNode& host) {
+  replica::NodeSettings settings;
+  settings.name = host.name();
+  settings.initial_advertise_peer_urls = absl::StrCat("http://", host.name(), ":2380");
+  settings.advertise_client_urls = absl::StrCat("http://", host.name(), ":2379");
+  settings.initial_cluster = "n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380";
+  settings.initial_cluster_state = "existing";
+  ASSIGN_OR_RETURN(replica::NodeConfig config, server::ParseAutoConfig(settings));
+  replica::NodeOptions& node = config.node;
+  node.peer_listen = node.peer_advertise;
+  node.client_listen = {host.name() + ":2379"};
+  for (const auto& [id, peers] : node.members) node.bootstrap_peers.push_back(peers.front());
+  node.log.segment_bytes = 256 << 10;
+  node.disk_reserve_bytes = 0;
+  node.open_store = sim::OpenSimulatedRocks(host);
+  node.store_name = "db";
+  system::Configure(node, {});
+
+  const auto identity =
+      replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0)));
+  if (absl::IsNotFound(identity.status())) {
+    RETURN_IF_ERROR(Bootstrap(fiber, environment, config));
+  } else {
+    RETURN_IF_ERROR(identity.status());
+    replica::AdoptIdentity(*identity, config);
+  }
+  runtime::Environment member = environment;
+  member.node = config.self;
+  replica::NodeShared shared(1);
+  fiber::Event never;
+  return replica::RunNode(fiber, member, replica::ToNodeOptions(config), shared, never);
+}
+
+class VolumeOperator final {
+ public:
+  explicit VolumeOperator(sim::Stage& stage) : stage_(stage) {
+    for (size_t pod = 0; pod <= kSurvivor; ++pod)
+      pods_.push_back(&stage.AddHost({NodeId(pod + 1), PodName(pod)}));
+  }
+
+  void Run() {
+    stage_.Boot(desk_, [this](Fiber& fiber, runtime::Environment&) { return Operate(fiber); });
+    stage_.Await(10 * kOperatorPatience, "the operator hangs", [this] { return !desk_.running(); });
+  }
+
+ private:
+  absl::Status Operate(Fiber& fiber) {
+    const bool has_survivor = Below(2) == 0;
+    const size_t count = kInitialPods + (has_survivor ? 1 : 0);
+    for (const size_t pod : Shuffled(count)) Start(fiber, pod);
+    for (size_t pod = 0; pod < count; ++pod) RETURN_IF_ERROR(AwaitReady(fiber, pod));
+    RETURN_IF_ERROR(WriteKey(fiber, Below(count)));
+    if (has_survivor && Below(3) != 0) return LoseInitialPods(fiber);
+    for (const size_t pod : Shuffled(count)) {
+      if (!stage_.Happens("nemesis.volume_replaced")) continue;
+      LoseVolume(fiber, pod);
+      Start(fiber, pod);
+      RETURN_IF_ERROR(AwaitReady(fiber, pod));
+      stage_.Count({"volumes.replaced"});
+      if (Below(3) == 0) RETURN_IF_ERROR(WriteKey(fiber, pod));
+    }
+    return CheckKeys(fiber, Below(count));
+  }
+
+  // The survivor runs all the time, or returns at any moment before or after an empty cluster
+  // forms.
+  absl::Status LoseInitialPods(Fiber& fiber) {
+    RETURN_IF_ERROR(CheckKeys(fiber, kSurvivor));
+    const bool is_away = Below(3) != 0;
+    if (is_away) Stop(fiber, kSurvivor);
+    for (size_t pod = 0; pod < kInitialPods; ++pod) LoseVolume(fiber, pod);
+    for (const size_t pod : Shuffled(kInitialPods)) Start(fiber, pod);
+    if (is_away) {
+      Pause(fiber, Seconds(6));
+      stage_.Count({"volumes.empty_cluster"}, Request(fiber, 0, "/readyz").ok() ? 1 : 0);
+      Start(fiber, kSurvivor);
+      fiber.SleepFor(kDiscoveryTime);
+    }
+    for (const MonoTime end = fiber.now() + Seconds(4); fiber.now() < end;) {
+      for (size_t pod = 0; pod < kInitialPods; ++pod) {
+        if (Request(fiber, pod, "/readyz").ok())
+          return absl::DataLossError("an empty cluster is ready beside a survivor: " +
+                                     PodName(pod));
+        if (Request(fiber, pod, "/v3/kv/put", Row(0)).ok())
+          return absl::DataLossError("an empty cluster writes beside a survivor: " + PodName(pod));
+      }
+      fiber.SleepFor(kProbePause);
+    }
+    stage_.Count({"volumes.survivor"});
+    return absl::OkStatus();
+  }
+
+  // A pod may also crash while it joins.
+  void Start(Fiber& fiber, size_t pod) {
+    sim::SimNode& host = *pods_[pod];
+    for (;; Stop(fiber, pod)) {
+      stage_.Boot(host, [&host](Fiber& own, runtime::Environment& environment) {
+        return RunPod(own, environment, host);
+      });
+      Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
+      if (!stage_.Happens("nemesis.pod_crashes", Below(5) == 0)) return;
+    }
+  }
+
+  void Stop(Fiber& fiber, size_t pod) {
+    Below(2) == 0 ? pods_[pod]->Kill() : pods_[pod]->PowerLoss();
+    while (pods_[pod]->state() != sim::SimNode::State::kOff) fiber.SleepFor(Milliseconds(1));
+  }
+
+  void LoseVolume(Fiber& fiber, size_t pod) {
+    Stop(fiber, pod);
+    pods_[pod]->disk().Wipe();
+  }
+
+  absl::Status AwaitReady(Fiber& fiber, size_t pod) {
+    return Insist(fiber, pod, "/readyz").status();
+  }
+
+  static std::string Key(int number) {
+    return absl::StrCat("\"", absl::Base64Escape(absl::StrCat("key", number)), "\"");
+  }
+  static std::string Row(int number) {
+    return absl::StrCat(R"({"key":)", Key(number), R"(,"value":)", Key(-number), "}");
+  }
+
+  absl::Status WriteKey(Fiber& fiber, size_t pod) {
+    const std::string row = Row(++keys_);
+    RETURN_IF_ERROR(Insist(fiber, pod, "/v3/kv/put", row).status());
+    return Insist(fiber, pod, "/v3/ranges/commit", R"({"writes":[)" + row + "]}").status();
+  }
+
+  absl::Status CheckKeys(Fiber& fiber, size_t pod) {
+    for (int number = 1; number <= keys_; ++number) {
+      const std::pair<std::string, std::string> reads[] = {
+          {"/v3/kv/range", R"({"key":)" + Key(number) + "}"},
+          {"/v3/ranges/read", R"({"keys":[)" + Key(number) + "]}"}};
+      for (const auto& [path, body] : reads) {
+        ASSIGN_OR_RETURN(const std::string answer, Insist(fiber, pod, path, body));
+        if (!absl::StrContains(answer, Key(-number)))
+          return absl::DataLossError(absl::StrCat("a key is lost: ", path, " answers ", answer));
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::string> Request(Fiber& fiber, size_t pod, const std::string& path,
+                                      const std::string& body = "") {
+    edge::HttpClient http(desk_.environment(ShardId(0)).network, ClientAddress(pod));
+    const edge::HttpRequest request{body.empty() ? "GET" : "POST", path, {}, body};
+    ASSIGN_OR_RETURN(auto response, http.Send(fiber, request, fiber.now() + Seconds(10)));
+    if (response.status != 200) return absl::UnavailableError(response.body);
+    return std::move(response.body);
+  }
+
+  absl::StatusOr<std::string> Insist(Fiber& fiber, size_t pod, const std::string& path,
+                                     const std::string& body = "") {
+    for (const MonoTime end = fiber.now() + kOperatorPatience;; fiber.SleepFor(kProbePause)) {
+      auto answer = Request(fiber, pod, path, body);
+      if (answer.ok()) return answer;
+      if (fiber.now() < end) continue;
+      return absl::DeadlineExceededError(
+          absl::StrCat(path, " keeps failing: ", PodName(pod), ": ", answer.status().message()));
+    }
+  }
+
+  uint64_t Below(uint64_t bound) { return stage_.Choose("operator.choice", random_, bound); }
+  void Pause(Fiber& fiber, Duration longest) {
+    fiber.SleepFor(Duration(Below(static_cast<uint64_t>(longest.count()))));
+  }
+  std::vector<size_t> Shuffled(size_t count) {
+    std::vector<size_t> order(count);
+    std::iota(order.begin(), order.end(), 0);
+    for (size_t i = 0; i < count; ++i) std::swap(order[i], order[i + Below(count - i)]);
+    return order;
+  }
+
+  sim::Stage& stage_;
+  sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "operator"});
+  std::vector<sim::SimNode*> pods_;
+  base::SequentialRandom random_{stage_.seed()};
+  int keys_ = 0;
+};
+
+}  // namespace
+
+sim::RunOptions VolumesRun() {
+  return sim::DirectedBy<VolumeOperator>("volumes", OperatorProfile());
+}
+
+}  // namespace lockstep::operations
