@@ -24,6 +24,7 @@ endfunction()
 # One line for each parser of ours.
 lockstep_fuzz(tape DEPS lockstep_sim)
 lockstep_fuzz(log DEPS lockstep_log)
+lockstep_fuzz(manifest DEPS lockstep_store)
 lockstep_fuzz(outcomes DEPS lockstep_replica)
 lockstep_fuzz(backup DEPS lockstep_node)
 lockstep_fuzz(backup_schedule DEPS lockstep_server)
