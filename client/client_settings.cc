@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "disk/system_trust.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
 
@@ -25,7 +26,7 @@ absl::StatusOr<std::string> ReadPem(const char* option, const std::string& path)
 }
 
 absl::StatusOr<edge::TlsCredentials> ReadCredentials(Client::Options::Tls files) {
-  if (files.ca_file.empty()) files.ca_file = "/etc/ssl/certs/ca-certificates.crt";
+  if (files.ca_file.empty()) files.ca_file = disk::SystemTrustFile();
   edge::TlsCredentials credentials;
   ASSIGN_OR_RETURN(credentials.trusted, ReadPem("ca_file", files.ca_file));
   ASSIGN_OR_RETURN(credentials.certificate_chain, ReadPem("cert_file", files.cert_file));

@@ -11,9 +11,6 @@
 
 namespace lockstep::server {
 
-// Whom Debian trusts: for clients that name nobody.
-inline constexpr char kSystemTrust[] = "/etc/ssl/certs/ca-certificates.crt";
-
 // Empty names stand for nothing. Fails with the name of the file that cannot be read. Blocks.
 absl::StatusOr<edge::TlsCredentials> ReadCredentialsBlocking(const std::string& certificate_file,
                                                              const std::string& key_file,

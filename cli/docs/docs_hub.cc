@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_command.h"
+#include "disk/system_trust.h"
 #include "server/tls_files.h"
 
 namespace lockstep::cli {
@@ -39,8 +40,7 @@ edge::TlsOptions HubTls(const HubFlags& flags) {
   tls.policy.verifies_server = true;
   tls.policy.protocols = {"http/1.1"};
   tls.load = [file = flags.trusted_file](Fiber&) {
-    return server::ReadCredentialsBlocking("", "",
-                                           file.empty() ? std::string(server::kSystemTrust) : file);
+    return server::ReadCredentialsBlocking("", "", file.empty() ? disk::SystemTrustFile() : file);
   };
   return tls;
 }

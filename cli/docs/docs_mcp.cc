@@ -13,6 +13,7 @@
 #include "cli/docs/docs_memory.h"
 #include "cli/docs/text_source.h"
 #include "cli/printed_text.h"
+#include "disk/system_trust.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/mcp/embedder.h"
 #include "docs-memory/mcp/graph_import.h"
@@ -45,7 +46,7 @@ struct McpFlags final {
   std::string import_file;
   mcp::EmbeddingOptions embedding;
   std::string embedding_key_file;
-  std::string embedding_ca_file = server::kSystemTrust;
+  std::string embedding_ca_file = disk::SystemTrustFile();
 };
 
 int64_t WallClockMs() {

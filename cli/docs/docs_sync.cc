@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_command.h"
 #include "cli/docs/docs_hub.h"
+#include "disk/system_trust.h"
 #include "disk/text_file.h"
 #include "docs-memory/blocking/blocking_store.h"
 #include "docs-memory/bson/error.h"
@@ -21,7 +22,6 @@
 #include "framework/node/config/urls.h"
 #include "server/admin/command_loop.h"
 #include "server/admin/token_file.h"
-#include "server/tls_files.h"
 
 namespace lockstep::cli {
 namespace {
@@ -101,7 +101,7 @@ absl::StatusOr<docs::SyncTarget> TargetOf(const DocsSyncFlags& flags) {
   if (is_tls) {
     const std::string& file = flags.hub.trusted_file;
     ASSIGN_OR_RETURN(target.trusted,
-                     disk::ReadTextFileBlocking(file.empty() ? server::kSystemTrust : file));
+                     disk::ReadTextFileBlocking(file.empty() ? disk::SystemTrustFile() : file));
   }
   return target;
 }

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "disk/system_trust.h"
 #include "disk/text_file.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/failure.h"
@@ -12,8 +13,6 @@
 
 namespace lockstep::docs {
 namespace {
-
-constexpr char kSystemAuthorities[] = "/etc/ssl/certs/ca-certificates.crt";
 
 // Fields that are left out stay as they were in the store's last sync.
 absl::StatusOr<SyncScope> SyncScopeOf(const Fields& fields, const SyncState& state) {
@@ -49,7 +48,7 @@ absl::StatusOr<SyncTarget> SyncTargetOf(const Fields& fields, const SyncState& s
   }
   if (is_tls) {
     ASSIGN_OR_RETURN(target.trusted,
-                     disk::ReadTextFileBlocking(fields.String("caFile", kSystemAuthorities)));
+                     disk::ReadTextFileBlocking(fields.String("caFile", disk::SystemTrustFile())));
   } else if (fields.Has("caFile")) {
     return Error(ErrorCode::kCommand, "caFile", "", "needs a hub with an https URL");
   }

@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "disk/system_trust.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
@@ -38,7 +39,7 @@ absl::StatusOr<edge::TlsCredentials> CredentialsOf(const ClientOptions& options)
   };
   if (options.skips_verification) return read("");
   if (!options.trusted_file.empty()) return read(options.trusted_file);
-  auto of_system = read(kSystemTrust);
+  auto of_system = read(disk::SystemTrustFile());
   if (options.peer_trusted_file.empty()) return of_system;
   ASSIGN_OR_RETURN(edge::TlsCredentials credentials, read(options.peer_trusted_file));
   if (of_system.ok()) absl::StrAppend(&credentials.trusted, "\n", of_system->trusted);

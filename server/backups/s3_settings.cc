@@ -8,10 +8,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "disk/system_trust.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "server/config/plain_text.h"
-#include "server/tls_files.h"
 
 namespace lockstep::server {
 namespace {
@@ -64,7 +64,7 @@ absl::Status SetS3Endpoint(absl::string_view url, S3Settings& settings) {
   const bool has_port = host.back() != ']' && host.find(':') != std::string::npos;
   settings.config.host = host;
   settings.config.address = has_port ? host : host + port;
-  if (has_tls) settings.trusted_file = AwsVariable("AWS_CA_BUNDLE", kSystemTrust);
+  if (has_tls) settings.trusted_file = AwsVariable("AWS_CA_BUNDLE", disk::SystemTrustFile());
   return absl::OkStatus();
 }
 

@@ -204,9 +204,25 @@ def nodes_make_certificates_for_themselves(tools, directory):
         check(key.st_mode & 0o077 == 0, "others may read the key")
 
 
+def a_client_without_a_ca_file_reads_ssl_cert_file(tools, directory):
+    certs = authority(tools, directory)
+    use_certificate(tools, certs)
+    pair = issue(tools, certs, "reader")
+    with Cluster(tools.serve, 1, directory, extra=secured(tools, certs), scheme="https") as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        get = [tools.lockstep, "kv", "get", "k", "--endpoints", "https://" + cluster.endpoints(),
+               "--cert", pair + ".pem", "--key", pair + "-key.pem"]
+        made(run(get, env={"SSL_CERT_FILE": certs + "/ca.pem"}))
+        check(run(get, env={"SSL_CERT_FILE": ""}).returncode != 0, "the system trusts the test's CA")
+        absent = {"SSL_CERT_FILE": certs + "/absent.pem"}
+        check("absent.pem" in run(get, env=absent).stderr, "the missing file is not named")
+        made(run([*get, "--cacert", certs + "/ca.pem"], env=absent))
+
+
 if __name__ == "__main__":
     main([clients_and_members_with_certificates_work_together, strangers_are_refused_with_the_reason,
-          an_authority_wants_to_see_certificates,
+          an_authority_wants_to_see_certificates, a_client_without_a_ca_file_reads_ssl_cert_file,
           members_have_to_be_on_the_list, certificates_are_replaced_without_a_restart,
           certificates_without_https_protect_nobody_and_say_so, bad_files_are_named_at_the_start,
           nodes_make_certificates_for_themselves])
