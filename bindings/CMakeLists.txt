@@ -34,7 +34,8 @@ set(mcp_sources command.cc printed_text.cc
 list(TRANSFORM mcp_sources PREPEND ${PROJECT_SOURCE_DIR}/cli/)
 list(APPEND mcp_sources ${PROJECT_SOURCE_DIR}/server/admin/command_loop.cc ${PROJECT_SOURCE_DIR}/server/tls_files.cc)
 add_executable(lockstep_docs_mcp_program ${mcp_sources})
-target_compile_options(lockstep_docs_mcp_program PRIVATE -ffunction-sections -fdata-sections)
+# As COMPILE_OPTIONS, these would keep it from sharing a precompiled header.
+set_target_properties(lockstep_docs_mcp_program PROPERTIES COMPILE_FLAGS "-ffunction-sections -fdata-sections")
 target_link_libraries(lockstep_docs_mcp_program PRIVATE lockstep_flags lockstep_arguments lockstep_docs_mcp lockstep_docs_command
   lockstep_mutants_off absl::time -fuse-ld=bfd)
 target_link_options(lockstep_docs_mcp_program PRIVATE -Wl,--gc-sections -Wl,--as-needed)

@@ -10,6 +10,8 @@ import tempfile
 from pathlib import Path
 from typing import Iterator
 
+from symbol_versions import accept_older_libstdcxx
+
 ROOT = Path(__file__).resolve().parent.parent
 # Every system that runs Python or Node has these, except that Python does not need libstdc++.
 SYSTEM_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|z|stdc\+\+))\.so")
@@ -79,6 +81,7 @@ def bundle(module: Path, package: Path, spare: tuple[str, ...] = ()) -> None:
 
 def copy_relinked(source: Path, target: Path, search_path: str, private: dict[str, str]) -> None:
     run("strip", "--strip-unneeded", "-o", target, source)
+    accept_older_libstdcxx(target)
     run("patchelf", "--set-rpath", search_path, target)
     run("patchelf", "--set-soname", target.name, target)
     run("patchelf", *(word for old, new in private.items() for word in ("--replace-needed", old, new)), target)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # ci/cluster.sh BUILD [--nodes N] [--data DIR] [--base-port P]: runs a cluster on loopback until
-# Ctrl-C. `./dev up` calls it after building.
+# Ctrl-C. `./dev up` calls it as soon as a program that can serve is built, and it builds the others meanwhile.
 set -euo pipefail
 BUILD=$1; shift
 NODES=3 DATA=$PWD/data BASE=2379
@@ -33,11 +33,14 @@ for i in $(seq "$NODES"); do
 done
 mkdir -p "$DATA" || die "cannot create $DATA"
 
-pids=()
+server=$BUILD/bin/lockstep
+[ -x "$server" ] || server=$BUILD/early/lockstep
+
+pids=() builder=
 stop() {
   trap - INT TERM EXIT
   printf '\ncluster: stopping\n' >&2
-  for pid in "${pids[@]}"; do kill -TERM "$pid" 2>/dev/null || true; done
+  for pid in "${pids[@]}" $builder; do kill -TERM "$pid" 2>/dev/null || true; done
   wait
   exit "${1:-0}"
 }
@@ -48,7 +51,7 @@ for i in $(seq "$NODES"); do
   client=http://127.0.0.1:$(client_port "$i")
   peer=http://127.0.0.1:$(peer_port "$i")
   # In a session of its own, so that Ctrl-C reaches this script only, which stops them in order.
-  setsid "$BUILD/bin/lockstep" serve --name "n$i" --data-dir "$DATA/n$i" \
+  setsid "$server" serve --name "n$i" --data-dir "$DATA/n$i" \
     --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
     --initial-cluster "$cluster" --initial-cluster-token "lockstep-dev" \
@@ -66,9 +69,25 @@ failed() {
   return 1
 }
 
+has_leader() {
+  if [ -x "$BUILD/bin/lockstep" ]; then
+    "$BUILD/bin/lockstep" status --endpoints "$endpoints" --quiet
+  else
+    (exec 3<>"/dev/tcp/127.0.0.1/$BASE" && printf 'GET /health HTTP/1.0\r\n\r\n' >&3 && read -r -t 5 _ code _ <&3 && [ "$code" = 200 ])
+  fi
+}
+
+# In the background, because bash runs no trap until a foreground command has ended.
+build_meanwhile() {
+  flock --no-fork "$BUILD" nice ninja -C "$BUILD" -j "${LOCKSTEP_JOBS:-$(nproc)}" "$1" >&2 &
+  builder=$!
+  wait "$builder" || die "the build of $1 failed"
+  builder=
+}
+
 for _ in $(seq 100); do
   is_led=false
-  if "$BUILD/bin/lockstep" status --endpoints "$endpoints" --quiet >/dev/null 2>&1; then is_led=true; fi
+  if has_leader >/dev/null 2>&1; then is_led=true; fi
   # A node with data ignores --initial-cluster, so new nodes beside it would form a second cluster.
   if grep -qs 'serve.flags_ignored.*--initial-cluster' "$DATA/n1.log"; then
     die "$DATA/n1 belongs to a cluster with other --nodes or another --base-port: use those, or choose another --data"
@@ -77,6 +96,11 @@ for _ in $(seq 100); do
   if failed; then stop 1; fi
   sleep 0.1
 done
+if [ ! -x "$BUILD/bin/lockstep" ]; then
+  if $is_led; then printf '\nThe nodes serve etcd clients at %s.\n' "$endpoints"; fi
+  echo "Building the lockstep command."
+  build_meanwhile lockstep
+fi
 "$BUILD/bin/lockstep" status --endpoints "$endpoints" || die "the cluster has no leader after 10 s; see $DATA/n*.log"
 
 cat <<TEXT
@@ -88,8 +112,10 @@ Lockstep runs: $NODES node(s), data in $DATA, logs in $DATA/n*.log
   $BUILD/bin/lockstep status --endpoints $endpoints
   $BUILD/bin/lockstep sim --seeds 200 --short
 
-Ctrl-C stops it.
+Ctrl-C stops it. The last example needs the simulator, which is built now.
 TEXT
+build_meanwhile lockstep-sim
+echo "The simulator is ready."
 # If a node dies (killed by hand, say) the others go on; the cluster ends with the last one.
 while :; do
   alive=0

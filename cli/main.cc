@@ -9,6 +9,7 @@
 #include "cli/application.h"
 #include "cli/command.h"
 #include "cli/printed_text.h"
+#include "cli/serve/serve_alone.h"
 
 #if GOOGLE_PROTOBUF_VERSION < 4022000
 #include <google/protobuf/stubs/logging.h>
@@ -31,9 +32,13 @@ int main(int argc, char** argv) {
   const std::string program = argv[0];
   std::vector<std::string> words(argv + 1, argv + argc);
   if (program == "etcd" || program.ends_with("/etcd")) words.insert(words.begin(), "serve");
+#ifdef LOCKSTEP_SERVE_ALONE
+  const int exit_code = lockstep::cli::ServeAlone(words, environment);
+#else
   const int exit_code =
       lockstep::cli::Application(environment, program, words.empty() ? "" : words.front())
           .Run(words);
+#endif
   // What a full disk has cut short is no success.
   if (exit_code == lockstep::cli::kExitOk) lockstep::cli::FinishOutput();
   return exit_code;

@@ -15,8 +15,6 @@ set(LOCKSTEP_PRECOMPILED_TARGETS_MIN 4)
 set(LOCKSTEP_PRECOMPILED_FOR_NODES <filesystem> <google/protobuf/generated_message_reflection.h> <google/protobuf/message.h>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   list(APPEND LOCKSTEP_PRECOMPILED_FOR_NODES <framework/node/node.h>)
-  # CMake's prologue would turn off the warnings about our headers.
-  set(CMAKE_PCH_PROLOGUE "")
 else()
   # clang remembers where a header was, so ccache must not hand the result to another checkout.
   list(APPEND LOCKSTEP_PRECOMPILED_FOR_NODES ${PROJECT_SOURCE_DIR}/framework/node/node.h)

@@ -24,13 +24,10 @@ constexpr Duration kRoundLimit = Milliseconds(1);
 constexpr int kResumesPerLook = 8;
 constexpr Duration kForever = Duration::max();
 
+// glibc has this function only from 2.35 on.
 int EpollPwait2(int epoll, epoll_event* events, int count, const timespec* timeout) {
-#if __GLIBC_PREREQ(2, 35)
-  return epoll_pwait2(epoll, events, count, timeout, nullptr);
-#else
   constexpr long kEpollPwait2 = 441;  // on x86-64 and arm64; old kernel headers lack the name
   return static_cast<int>(syscall(kEpollPwait2, epoll, events, count, timeout, nullptr, 0L));
-#endif
 }
 
 timespec ToTimespec(Duration d) {

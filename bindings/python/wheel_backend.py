@@ -12,6 +12,7 @@ from pathlib import Path
 
 from mcp_bundle import PROGRAM, bundle_mcp
 from native_bundle import ROOT, build_directory, bundle, native_module, project_version, run
+from symbol_versions import BASELINE, beyond_baseline
 
 HERE = Path(__file__).resolve().parent
 NAME = f"lockstep_docs-{project_version()}"
@@ -38,6 +39,13 @@ def write_wheel(path: Path, distribution: str, files: dict[str, bytes]) -> None:
             wheel.writestr(entry, content, zipfile.ZIP_DEFLATED)
 
 
+def oldest_glibc(package: Path) -> str:
+    """The spare libstdc++ does not count: the package managers of older systems need that library themselves."""
+    if any(beyond_baseline(binary) for binary in (package / PROGRAM, *package.glob("*.so"), *package.glob("lib/*"))):
+        return platform.libc_ver()[1].replace(".", "_")
+    return "_".join(map(str, BASELINE["GLIBC"]))
+
+
 def make_wheel(build: Path, out: Path) -> Path:
     with tempfile.TemporaryDirectory() as stage:
         package = Path(stage, "lockstep_docs")
@@ -45,7 +53,7 @@ def make_wheel(build: Path, out: Path) -> Path:
         bundle(native_module(build, "lockstep_docs_python", "_native.abi3.so"), package, spare=("libstdc++.so.6",))
         bundle_mcp(build, package)
         files = {str(path.relative_to(stage)): path.read_bytes() for path in sorted(package.rglob("*")) if path.is_file()}
-    tag = f"cp310-abi3-manylinux_{platform.libc_ver()[1].replace('.', '_')}_{platform.machine()}"
+        tag = f"cp310-abi3-manylinux_{oldest_glibc(package)}_{platform.machine()}"
     files[f"{NAME}.dist-info/METADATA"] = metadata().encode()
     files[f"{NAME}.dist-info/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: lockstep\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
     files[f"{NAME}.dist-info/entry_points.txt"] = f"[console_scripts]\n{PROGRAM} = lockstep_docs.mcp:main\n".encode()

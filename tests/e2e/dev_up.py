@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+from types import SimpleNamespace
 
 from ports import free_base
 from support import SKIPPED, check, main, run, wait_until
@@ -27,7 +28,7 @@ class Up:
                 [DEV, "up", "--nodes", str(self.nodes), "--data", self.data, "--base-port", str(self.base)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                 env=dict(os.environ, LOCKSTEP_BUILD_DIR=self.tools.build))
-        wait_until("the cluster", lambda: "Ctrl-C stops it" in self.log() or self.process.poll() is not None, 120)
+        wait_until("the cluster", lambda: "The simulator is ready" in self.log() or self.process.poll() is not None, 120)
         check(self.process.poll() is None, "it ended: " + self.log())
         return self
 
@@ -154,6 +155,29 @@ def a_second_cluster_is_refused_where_there_is_one(tools, directory):
         check(reason in refused(tools, *words), "%s" % words)
 
 
+def the_first_nodes_serve_before_the_command_is_built(tools, directory):
+    """In this build tree, the command is finished only when a node has taken a write."""
+    build, base = os.path.join(directory, "build"), free_base(3)
+    os.mkdir(build)
+    with open(os.path.join(build, "build.ninja"), "w") as rules:
+        rules.write(f"""
+rule link
+  command = $before ln -s {tools.build}/$out $out
+build early/lockstep: link
+build bin/lockstep: link
+  before = {tools.lockstep} kv put k early --endpoints 127.0.0.1:{base} &&
+build bin/lockstep-sim: link
+build lockstep_early: phony early/lockstep
+build lockstep: phony bin/lockstep
+build lockstep-sim: phony bin/lockstep-sim
+""")
+    for is_first in (True, False):
+        with Up(SimpleNamespace(build=build), os.path.join(directory, "data"), base) as up:
+            check(("The nodes serve etcd clients" in up.log()) == is_first, up.log())
+            check(tools.get(SimpleNamespace(name="n2", client=up.clients[1]), "k") == "early", "the write is lost")
+            check(up.ctrl_c() == 0, up.log())
+
+
 def with_tools(test):
     def run_test(tools, directory):
         missing = [name for name in ("lockstep", "lockstep-sim") if not os.path.exists(os.path.join(tools.build, "bin", name))]
@@ -166,4 +190,5 @@ def with_tools(test):
 
 
 main([with_tools(test) for test in (every_example_works_through_a_death_until_ctrl_c,
+                                    the_first_nodes_serve_before_the_command_is_built,
                                     a_second_cluster_is_refused_where_there_is_one)])
