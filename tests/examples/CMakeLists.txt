@@ -14,3 +14,8 @@ add_executable(job-queue ${examples}/job-queue/job_queue_main.cc)
 target_compile_definitions(job-queue PRIVATE JOB_QUEUE_VERSION=2)
 target_link_libraries(job-queue PRIVATE lockstep_flags jobs_example_schema lockstep_service lockstep_client lockstep_server lockstep_mutants_off)
 set_target_properties(job-queue PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
+# For e2e_client_limits.
+add_executable(counter ${examples}/counter/counter_main.cc)
+target_link_libraries(counter PRIVATE lockstep_flags counter_example_schema lockstep_service lockstep_server lockstep_mutants_off)
+set_target_properties(counter PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

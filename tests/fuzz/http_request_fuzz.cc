@@ -7,7 +7,10 @@
 #include <string_view>
 #include <vector>
 
+#include "framework/access/credentials.h"
+#include "framework/access/web_policy.h"
 #include "framework/base/check.h"
+#include "framework/edge/host_names.h"
 #include "framework/edge/http/http_message.h"
 #include "framework/edge/http/retry_policy.h"
 
@@ -73,7 +76,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     (void)one.request.path();
     (void)one.request.Parameter("a").status();
     CheckWrittenOut(one.request);
+    const std::string_view token = lockstep::access::BearerToken(one.request);
+    CHECK(one.request.headers.Find("Authorization").value_or("").ends_with(token));
   }
+  CHECK(bytes.find(lockstep::edge::WithoutPort(bytes)) != bytes.npos);
+  CHECK(!lockstep::edge::IsLoopback(std::string(bytes) + ".example"));
+  lockstep::access::ParseOrigins(bytes).IgnoreError();
   lockstep::edge::HttpHeaders headers;
   headers.Add("Retry-After", bytes);
   const lockstep::Duration pause = lockstep::edge::RetryAfter(headers, lockstep::WallTime());
