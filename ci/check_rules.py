@@ -10,6 +10,7 @@ guards, READMEs. Prints one line per finding and exits with 1 if there is any.
 """
 
 import argparse
+import functools
 import os
 import re
 import subprocess
@@ -85,6 +86,7 @@ TEXT_ENDINGS = (".h", ".cc", ".py", ".sh", ".md", ".txt", ".cmake", ".json", ".p
 # Paths of one machine. Written in pieces, so that this file does not contain them.
 MACHINE_PATHS = ["/" + name + "/" for name in ("work", "root", "home")]
 
+UNFINISHED = re.compile(r"\b(TO" + r"DO|FIX" + r"ME|XX" + r"X)\b")
 ALLOW = re.compile(r"//\s*lint:\s*allow\((\w+)\)\s*(.*)")
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)')
 
@@ -119,8 +121,10 @@ class Tree:
 
     def folder(self, path):
         """The folder of the graph that a path belongs to: the longest that fits."""
-        fits = [folder for folder in self.rows if path.startswith(folder + "/")]
-        return max(fits, key=len) if fits else None
+        while path := path.rpartition("/")[0]:
+            if path in self.rows:
+                return path
+        return None
 
 
 def read_layers(path):
@@ -156,12 +160,17 @@ def read_exceptions(path):
 
 
 def blank(match):
-    return re.sub(r"[^\n]", " ", match.group(0))
+    return spaces(match.group(0))
+
+
+def spaces(text):
+    return "\n".join(" " * len(line) for line in text.split("\n"))
 
 
 TOKENS = re.compile(r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])+\'', re.S)
 
 
+@functools.cache
 def code_only(text):
     """The text with comments and the insides of literals blanked; lines stay lines."""
     def replace(match):
@@ -174,7 +183,7 @@ def code_only(text):
         # A digit separator is no literal.
         if token.startswith("'") and match.start() > 0 and text[match.start() - 1].isalnum():
             return token
-        return token[0] + re.sub(r"[^\n]", " ", token[1:-1]) + token[-1]
+        return token[0] + spaces(token[1:-1]) + token[-1]
     return TOKENS.sub(replace, text)
 
 
@@ -183,7 +192,7 @@ def allowances(text):
     allowed, bad = {}, []
     lines = text.split("\n")
     for number, line in enumerate(lines, 1):
-        match = ALLOW.search(line)
+        match = "lint:" in line and ALLOW.search(line)
         if not match:
             continue
         if not match.group(2).strip():
@@ -195,7 +204,7 @@ def allowances(text):
 
 def includes(text):
     for number, line in enumerate(text.split("\n"), 1):
-        match = INCLUDE.match(line)
+        match = "include" in line and INCLUDE.match(line)
         if match:
             yield number, match.group(1) or match.group(2), match.group(1) is not None
 
@@ -281,14 +290,15 @@ def check_bans(tree):
         if not in_folders(path, REAL_WORLD) or in_folders(path, ("cli/console",)):
             rules += REAL_WORLD_BANS
         code = code_only(text)
-        rules = [(rule, pattern) for rule, pattern in rules if re.search(pattern, code, re.M)]  # few are left for each line
+        dense = "\n".join(filter(None, map(str.strip, code.split("\n"))))
+        rules = [(rule, pattern) for rule, pattern in rules if re.search(pattern, dense, re.M)]  # few are left for each line
         for number, line in enumerate(code.split("\n"), 1):
             for rule, pattern in rules:
                 match = re.search(pattern, line)
                 if match and rule not in allowed.get(number, ()) and not tree.excepts(rule, path):
                     findings.append(Finding(path, number, rule, "banned here: " + match.group(0).strip()))
         for number, line in enumerate(text.split("\n"), 1):
-            match = re.search(r"\b(TO" + r"DO|FIX" + r"ME|XX" + r"X)\b", line)
+            match = UNFINISHED.search(line)
             if match:
                 findings.append(Finding(path, number, "todo", "unfinished: " + match.group(0)))
     return findings
