@@ -4,7 +4,7 @@
 set -euo pipefail
 prefix=$(realpath -m "${1:?usage: ci/fetch_kubernetes.sh BUILD}/kubernetes")
 if [ -z "${LOCKSTEP_KUBERNETES:-}" ] && [ ! -x "$prefix/bin/kubeadm" ]; then
-  micromamba create -q -y -p "$prefix" -c conda-forge kubernetes-server kubernetes-client >&2 ||
+  "$(dirname "${BASH_SOURCE[0]}")/fetch_conda.sh" "$prefix" kubernetes-server kubernetes-client ||
     { echo "fetch_kubernetes: install micromamba, or set LOCKSTEP_KUBERNETES" >&2; exit 77; }
 fi
 echo "${LOCKSTEP_KUBERNETES:-$prefix/bin}"

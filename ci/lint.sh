@@ -3,6 +3,7 @@
 # (.clang-tidy), shellcheck, flake8, mypy for Python outside of tests/, ESLint (ci/eslint) and tsc. BUILD holds compile_commands.json.
 # Files from before are exempt, also if they were moved. Skipped (77) where git does not know that commit.
 # With --recent, clang-tidy reads only the sources that differ from the upstream branch, or else from the previous commit.
+# In CI, whose clone equals its upstream, it reads those that changed in the 12 hours up to the last commit.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 2
 build=${1:?usage: ci/lint.sh BUILD [--recent | FILE...]}
@@ -12,6 +13,10 @@ recent=
 if [ "${1:-}" = --recent ]; then
   shift
   recent=$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD~)
+  if [ -n "${CI:-}" ]; then
+    recent=$(git rev-list -1 --first-parent --min-age=$(($(git log -1 --format=%ct) - 12 * 3600)) HEAD)
+    : "${recent:=$since}"
+  fi
 fi
 
 # Follows moves commit by commit: one diff loses a file that was both rewritten and moved.

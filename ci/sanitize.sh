@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# ci/sanitize.sh BUILD [address|thread] [--build-only]: tests under sanitizers, in BUILD-asan (addresses and undefined
-# behaviour: unit tests, short seeds of each workload) and BUILD-tsan (threads: those of the folders that have any, and documents
-# through their C interface, and a node with client threads).
+# ci/sanitize.sh BUILD [address|seeds|thread] [--build-only]: tests under sanitizers. `address` runs unit tests and `seeds` short seeds of
+# each workload, in BUILD-asan (addresses and undefined behaviour). `thread` runs in BUILD-tsan: the tests of the folders that have
+# threads, documents through their C interface, and a node with client threads.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-build=$1 kinds=(address thread) build_only=
+build=$1 kinds=(address seeds thread) build_only=
 for word in "${@:2}"; do
   case $word in
-    address|thread) kinds=("$word") ;;
+    address|seeds|thread) kinds=("$word") ;;
     --build-only) build_only=yes ;;
-    *) echo "sanitize: unknown '$word'; known are address, thread and --build-only" >&2; exit 2 ;;
+    *) echo "sanitize: unknown '$word'; known are address, seeds, thread and --build-only" >&2; exit 2 ;;
   esac
 done
 jobs=${LOCKSTEP_JOBS:-$(nproc)}
@@ -35,12 +35,26 @@ make_tree() {
   ninja -C "$tree" -j "$jobs" "$@"
 }
 
+run_seeds() {
+  local tree=$1 workload
+  "$tree/bin/lockstep-sim" --short --seed 1 --seeds 10
+  "$tree/bin/lockstep-sim" --workload partitions --profile partitions --short --seed 1 --seeds 3
+  "$tree/bin/lockstep-sim" --workload scaling --short --seed 1 --seeds 6
+  for workload in keyspaces kubernetes leases users watches; do
+    "$tree/bin/lockstep-sim" --workload "$workload" --profile storm --short --seed 1 --seeds 6
+  done
+}
+
 for kind in "${kinds[@]}"; do
-  if [ "$kind" = address ]; then
+  if [ "$kind" = seeds ]; then
+    make_tree "$build-asan" address,undefined lockstep-sim
+    [ -n "$build_only" ] || run_seeds "$build-asan"
+    continue
+  elif [ "$kind" = address ]; then
     tree=$build-asan
     # What is built twice must be worth it: the folders whose code runs in nodes, and the oracles.
     mapfile -t tests < <(tests_matching '^(fiber|raft|wire|log|members|replica|replica_group|node|store|edge|net|disk|checkers|cluster|kv|docs_bson|docs_query|docs_store)_test$')
-    make_tree "$tree" address,undefined "${tests[@]}" lockstep-sim
+    make_tree "$tree" address,undefined "${tests[@]}"
   else
     tree=$build-tsan
     mapfile -t tests < <(tests_matching '^(net|disk|fiber)_.*test$|^(net|disk|fiber|docs_c)_test$')
@@ -49,14 +63,7 @@ for kind in "${kinds[@]}"; do
   [ -z "$build_only" ] || continue
   [ ${#tests[@]} -gt 0 ] || { echo "sanitize: no tests to run" >&2; exit 1; }
   ctest --test-dir "$tree" -j "$jobs" --output-on-failure --no-tests=error -R "^($(IFS='|'; echo "${tests[*]}"))\$"
-  if [ "$kind" = address ]; then
-    "$tree/bin/lockstep-sim" --short --seed 1 --seeds 10
-    "$tree/bin/lockstep-sim" --workload partitions --profile partitions --short --seed 1 --seeds 3
-    "$tree/bin/lockstep-sim" --workload scaling --short --seed 1 --seeds 6
-    for workload in keyspaces kubernetes leases users watches; do
-      "$tree/bin/lockstep-sim" --workload "$workload" --profile storm --short --seed 1 --seeds 6
-    done
-  else
+  if [ "$kind" = thread ]; then
     LOCKSTEP_KV_SERVER=$tree/tests/kv-server /usr/bin/python3 tests/e2e/client_threads.py "$build"
   fi
 done

@@ -142,8 +142,10 @@ def node(tools, directory):
 
 def python_langgraph(tools, directory):
     """That interpreter also has newer versions of pydantic, pymongo, NumPy and gunicorn than Debian."""
-    if not (base := os.environ.get("LOCKSTEP_LANGGRAPH_PYTHON")):
-        print(f"skipped: LOCKSTEP_LANGGRAPH_PYTHON is not set; see Tests in {FRAMEWORKS_MANUAL}")
+    chosen = os.environ.get("LOCKSTEP_LANGGRAPH_PYTHON")
+    base = chosen or Path(tools.build, "langgraph/bin/python")
+    if not chosen and not base.exists():
+        print("skipped: LangGraph is not installed; run ./dev test --all, or set LOCKSTEP_LANGGRAPH_PYTHON")
         if sys.argv[2:] == ["python_langgraph"]:
             sys.exit(77)
         return
