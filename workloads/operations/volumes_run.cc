@@ -62,7 +62,8 @@ absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNod
   node.disk_reserve_bytes = 0;
   node.open_store = sim::OpenSimulatedRocks(host);
   node.store_name = "db";
-  system::Configure(node, {});
+  const kv::KvNodeOptions defaults;
+  system::Configure(node, defaults);
 
   const auto identity =
       replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0)));
