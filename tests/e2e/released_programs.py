@@ -22,6 +22,16 @@ size_t Use(sim::Nemesis& nemesis, const raft::Message& message, const store::Roc
 }
 """
 
+# 2e5853f0 offered all of this through one header.
+SIMULATION = """
+#include <lockstep/simulation.h>
+void Configure(lockstep::replica::NodeOptions& node) { node.make_machine = nullptr; }
+auto Run(lockstep::Simulation simulation) {
+  simulation.Tune([](auto& options) { options.nodes = 5; }).Tune([](lockstep::sim::RunOptions& options) { options.clients = 1; });
+  return lockstep::sim::RunSeed(1, simulation);
+}
+"""
+
 
 def must(*command):
     done = run([str(word) for word in command], timeout=400)
@@ -46,8 +56,9 @@ def released_headers_are_installed_and_new_internals_are_not(tools, directory):
     source = Path(directory, "program.cc")
     source.write_text("".join('#include "%s"\n' % header for header in headers))
     must(*compiler, "-MM", source)
-    source.write_text(NAMES)
-    must(*compiler, "-fsyntax-only", source)
+    for program in (NAMES, SIMULATION, "#include <lockstep/documents.h>"):
+        source.write_text(program)
+        must(*compiler, "-fsyntax-only", source)
     internal = "framework/node/backup/online_backup.h"
     check((HERE.parents[1] / internal).exists() and not (include / "lockstep" / internal).exists(), internal + " is installed")
 
