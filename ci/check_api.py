@@ -10,13 +10,17 @@ import re
 import sys
 import zlib
 from collections import defaultdict
+from collections.abc import Collection, Iterator
 from pathlib import Path
+from typing import Any
 
 try:
     from clang.cindex import AccessSpecifier, CursorKind, Diagnostic, Index, TranslationUnit
 except ImportError:
     print("check_api: skipped; apt-get install python3-clang")
     sys.exit(77)
+
+Record = dict[tuple[str, str], str]  # from a scope and an entry to their header
 
 HEADERS = "compat/released_headers.txt"
 RELEASED = "compat/released_declarations.txt"
@@ -28,11 +32,11 @@ ALIASES = (CursorKind.TYPE_ALIAS_DECL, CursorKind.TYPEDEF_DECL)
 NAMES = (CursorKind.VAR_DECL, CursorKind.USING_DECLARATION, CursorKind.TYPE_ALIAS_TEMPLATE_DECL)
 
 
-def rows(path):
+def rows(path: Path) -> list[list[str]]:
     return [line.split() for line in path.read_text().splitlines() if not line.startswith("#")] if path.exists() else []
 
 
-def reached_from(root, headers):
+def reached_from(root: Path, headers: Collection[str]) -> dict[str, str]:
     """Maps the headers, and all of the project that they include, to one header that includes them."""
     reached, pending = {}, [(header, header) for header in headers]
     for header, includer in pending:
@@ -42,20 +46,20 @@ def reached_from(root, headers):
     return reached
 
 
-def entry(name, *details):
+def entry(name: str, *details: object) -> str:
     # Versions of clang differ in how they qualify and space a type.
     name, text = (re.sub(r"\w*::|\s", "", part) for part in (name, ",".join(map(str, details))))
     return "%s#%03x" % (name, zlib.crc32(text.encode()) & 0xFFF) if details else name
 
 
-def kind_of(cursor):
+def kind_of(cursor: Any) -> Any:
     try:
         return cursor.kind
     except ValueError:  # libclang knows more kinds than its Python module
         return None
 
 
-def calls_of(function):
+def calls_of(function: Any) -> list[str]:
     """One entry for each possible number of arguments, so that a further default argument loses nothing."""
     parameters = [child for child in function.get_children() if kind_of(child) == CursorKind.PARM_DECL]
     types = [parameter.type.spelling for parameter in parameters]
@@ -66,7 +70,7 @@ def calls_of(function):
             for count in range(required, len(types) + 1)]
 
 
-def entries_of(cursor, position):
+def entries_of(cursor: Any, position: int) -> list[str]:
     kind = kind_of(cursor)
     if kind in FUNCTIONS:
         return calls_of(cursor)
@@ -80,7 +84,7 @@ def entries_of(cursor, position):
     return [entry(cursor.spelling)] if is_named else []
 
 
-def walk(parent, scope):
+def walk(parent: Any, scope: str) -> Iterator[tuple[str, str]]:
     """Yields (scope, entry) for all that is public or protected in a namespace or type."""
     children = list(parent.get_children())
     is_aggregate = all(kind_of(child) != CursorKind.CONSTRUCTOR for child in children)
@@ -96,8 +100,7 @@ def walk(parent, scope):
             yield from walk(cursor, name if scope == "lockstep" else scope + "::" + name)
 
 
-def declarations(root, headers):
-    """Maps (scope, entry) to its header."""
+def declarations(root: Path, headers: Collection[str]) -> Record:
     # docs-memory/command and docs-memory/sync both have a class Fields, so one of them is renamed.
     lines = ['#include "%s"' % header for header in sorted(headers)]
     source = "\n".join([line for line in lines if "/command/" not in line] + ["#define Fields CommandFields"] + lines)
@@ -106,7 +109,7 @@ def declarations(root, headers):
     errors = [str(one) for one in unit.diagnostics if one.severity >= Diagnostic.Error]
     if errors:
         sys.exit("the installed headers do not compile:\n" + "\n".join(errors))
-    found = {}
+    found: Record = {}
     for cursor in unit.cursor.get_children():
         if kind_of(cursor) == CursorKind.NAMESPACE and cursor.spelling == "lockstep":
             header = str(Path(cursor.location.file.name).relative_to(root))
@@ -117,19 +120,19 @@ def declarations(root, headers):
     return found
 
 
-def read_record(path):
+def read_record(path: Path) -> Record:
     return {(scope, one): header for header, scope, *entries in rows(path) for one in entries}
 
 
-def write_record(path, record):
+def write_record(path: Path, record: Record) -> None:
     lines = defaultdict(list)
     for (scope, one), header in sorted(record.items()):
         lines[header, scope].append(one)
     path.write_text("# Written by ci/check_api.py.\n" + "".join(" ".join([*place, *lines[place]]) + "\n" for place in sorted(lines)))
 
 
-def losses(root, released, current):
-    moved = dict(rows(root / "compat/moved_headers.txt"))
+def losses(root: Path, released: Record, current: Record) -> Iterator[str]:
+    moved = {old: new for old, new in rows(root / "compat/moved_headers.txt")}
     for key, header in released.items():
         if key not in current:
             yield "%s: the released %s::%s is gone or has changed; keep it, and add the new form to lockstep/" % (header, *key)
@@ -137,7 +140,7 @@ def losses(root, released, current):
             yield "%s: the released %s::%s has moved; include %s" % (header, *key, current[key])
 
 
-def main(arguments=None):
+def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--root", type=Path, default=Path(__file__).resolve().parents[1])
     parser.add_argument("--record", action="store_true", help="accept today's additions: rewrite " + ADDED)

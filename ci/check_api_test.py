@@ -25,45 +25,45 @@ class Log {
 
 
 class CheckApi(unittest.TestCase):
-    def setUp(self):
+    def setUp(self) -> None:
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.write(check_api.HEADERS, "a log\n")
         self.write("a/log.h", HEADER)
         self.expect("", "--release")
 
-    def write(self, name, text):
+    def write(self, name: str, text: str) -> None:
         (self.root / name).parent.mkdir(exist_ok=True)
         (self.root / name).write_text(text)
 
-    def expect(self, finding, *flags):
+    def expect(self, finding: str, *flags: str) -> None:
         with contextlib.redirect_stdout(io.StringIO()) as output:
             code = check_api.main(["--root", str(self.root), *flags])
         self.assertEqual(code, bool(finding), output.getvalue())
         self.assertIn(finding, output.getvalue())
 
-    def test_private_members_and_names_of_parameters_may_change(self):
+    def test_private_members_and_names_of_parameters_may_change(self) -> None:
         self.write("a/log.h", HEADER.replace("int size_", "long bytes_").replace("index", "at"))
         self.expect("")
 
-    def test_a_loss_cannot_be_recorded(self):
+    def test_a_loss_cannot_be_recorded(self) -> None:
         for old, new in (("int index", "long index"), (" = true", ""), (" const", ""), ("public", "private"), ("SHOUT", "SAY"),
                          ("int low;", "int first; int low;"), ("kFollower", "kLearner, kFollower")):
             self.write("a/log.h", HEADER.replace(old, new))
             self.expect("is gone or has changed", "--record")
 
-    def test_a_gain_must_be_recorded(self):
+    def test_a_gain_must_be_recorded(self) -> None:
         for old, new in (("int high;", "int high; int step;"), ("true", "true, int limit = 0"), ("private", "protected")):
             self.write("a/log.h", HEADER.replace(old, new))
             self.expect("is new")
             self.expect("", "--record")
             self.expect("")
 
-    def test_declarations_may_move_to_the_api_and_grow_there(self):
+    def test_declarations_may_move_to_the_api_and_grow_there(self) -> None:
         self.write("lockstep/log.h", HEADER.replace("int high;", "int high; int step;"))
         self.write("a/log.h", '#include "lockstep/log.h"\n')
         self.expect("")
 
-    def test_the_list_of_headers_is_fixed(self):
+    def test_the_list_of_headers_is_fixed(self) -> None:
         self.write("a/inner.h", "")
         self.write("lockstep/log.h", '#include "a/inner.h"\n')
         self.expect("lockstep/log.h: includes a/inner.h", "--record")
