@@ -11,7 +11,7 @@ lockstep_library(docs_testing
           transaction_universe.cc vector_universe.cc workload_universe.cc memory_agent.cc memory_universe.cc
           names_universe.cc devices_universe.cc fleet.cc
   DEPS lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
-       lockstep_checkers lockstep_log lockstep_node lockstep_replica lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query lockstep_docs_update lockstep_docs_vector
+       lockstep_log lockstep_node lockstep_replica lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query lockstep_docs_update lockstep_docs_vector
        lockstep_docs_store lockstep_docs_sync lockstep_docs_share lockstep_docs_hub lockstep_docs_memory lockstep_fiber lockstep_docs_simulated_rows
   LIBS absl::status absl::statusor absl::strings)
 
