@@ -128,7 +128,7 @@ class FactsWorkload final : public StoreWorkload {
       for (const auto& [id, fact] : found[client]) RETURN_IF_ERROR(CheckHistory(fiber, store, id));
       const std::string described = models_[client].Describe(found[client]);
       if (!models_[client].Settle(found[client]))
-        return absl::InternalError(absl::StrCat("client ", client, ": ", described));
+        return absl::InternalError("wrong documents: " + described);
     }
     for (int client = 0; client < kClients; ++client)
       RETURN_IF_ERROR(CheckSnapshot(fiber, store, client));
