@@ -181,7 +181,7 @@ TEST(Arguments, SwitchesAndLettersAreGos) {
   EXPECT_EQ(line.exit_code(), std::nullopt) << line.error();
   EXPECT_TRUE(line.command().get_option("--prefix")->as<bool>());
   EXPECT_FALSE(line.command().get_option("--keys-only")->as<bool>());
-  EXPECT_EQ(line.Values("--write-out"), Words{"1"});  // (as CLI11 keeps an enumeration)
+  EXPECT_EQ(line.Values("--write-out"), Words{"json"});
   EXPECT_EQ(WordsTaken(line.command()), Words{"-5"});
 }
 
