@@ -101,6 +101,7 @@ Command AddDocsServe(CLI::App& docs) {
   flags->node.flag("admin-token-file").overrides_file = true;
   flags->node.flag("insecure").overrides_file = true;
   flags->node.flag("data-dir").row.default_text = "NAME.hub";
+  flags->node.flag("disk-reserve-bytes").row.help = "Free disk space below which this node warns";
   flags->node.AddTo(*app);
   return {app, [flags] { return RunServe(*flags); }};
 }
