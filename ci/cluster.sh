@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# ci/cluster.sh BUILD [--nodes N] [--data DIR] [--base-port P]: runs a cluster on loopback until
+# ci/cluster.sh BUILD [--build-simulator] [--nodes N] [--data DIR] [--base-port P]: runs a cluster on loopback until
 # Ctrl-C. `./dev up` calls it as soon as a program that can serve is built, and it builds the others meanwhile.
 set -euo pipefail
 BUILD=$1; shift
+builds_simulator=false
+if [ "${1:-}" = --build-simulator ]; then builds_simulator=true; shift; fi
 NODES=3 DATA=$PWD/data BASE=2379
 die() { printf 'cluster: %s\n' "$*" >&2; exit 1; }
 number() { [[ $2 =~ ^[0-9]+$ ]] || die "$1 needs a number, not '$2'"; }
@@ -79,10 +81,12 @@ has_leader() {
 
 # In the background, because bash runs no trap until a foreground command has ended.
 build_meanwhile() {
+  local status=0
   flock --no-fork "$BUILD" nice ninja -C "$BUILD" -j "${LOCKSTEP_JOBS:-$(nproc)}" "$1" >&2 &
   builder=$!
-  wait "$builder" || die "the build of $1 failed"
+  wait "$builder" || status=$?
   builder=
+  return $status
 }
 
 for _ in $(seq 100); do
@@ -99,7 +103,7 @@ done
 if [ ! -x "$BUILD/bin/lockstep" ]; then
   if $is_led; then printf '\nThe nodes serve etcd clients at %s.\n' "$endpoints"; fi
   echo "Building the lockstep command."
-  build_meanwhile lockstep
+  build_meanwhile lockstep || die "the build of lockstep failed"
 fi
 "$BUILD/bin/lockstep" status --endpoints "$endpoints" || die "the cluster has no leader after 10 s; see $DATA/n*.log"
 
@@ -112,10 +116,12 @@ Lockstep runs: $NODES node(s), data in $DATA, logs in $DATA/n*.log
   $BUILD/bin/lockstep status --endpoints $endpoints
   $BUILD/bin/lockstep sim --seeds 200 --short
 
-Ctrl-C stops it. The last example needs the simulator, which is built now.
+Ctrl-C stops it.
 TEXT
-build_meanwhile lockstep-sim
-echo "The simulator is ready."
+if $builds_simulator; then
+  echo "Building the simulator, which the last example needs."
+  if build_meanwhile lockstep-sim; then echo "The simulator is ready."; else echo "cluster: the build failed; the nodes go on" >&2; fi
+fi
 # If a node dies (killed by hand, say) the others go on; the cluster ends with the last one.
 while :; do
   alive=0

@@ -2,7 +2,7 @@ find_package(CLI11 REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 lockstep_library(serve_command
-  SOURCES command.cc printed_text.cc serve/serve_alone.cc
+  SOURCES command.cc printed_text.cc version_text.cc serve/serve_alone.cc
     serve/etcd_flags.cc serve/etcd_serve_flags.cc serve/serve_command.cc serve/token_keys.cc
   HEADERS command.h printed_text.h serve/serve_alone.h serve/etcd_flags.h serve/etcd_serve_flags.h serve/token_keys.h
   DEPS lockstep_arguments lockstep_disk lockstep_kv lockstep_server lockstep_system
@@ -31,7 +31,7 @@ lockstep_library(cli
        lockstep_recovery lockstep_system lockstep_system_proto lockstep_docs_hub lockstep_docs_blocking lockstep_docs_command lockstep_docs_mcp
   LIBS absl::status absl::statusor absl::strings absl::time CLI11::CLI11 Boost::json)
 
-target_compile_definitions(lockstep_cli PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(lockstep_serve_command PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
 
 # The files that `lockstep new` writes, as string literals.
 file(GLOB counter_files LIST_DIRECTORIES false CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/examples/counter/*)

@@ -2,17 +2,11 @@
 #include <cstdio>
 #include <memory>
 
-#include "absl/strings/str_cat.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
 #include "kv/api/kv_service.h"
 
 namespace lockstep::cli {
-
-std::string VersionText() {
-  return absl::StrCat("lockstep ", LOCKSTEP_VERSION, "\nAPI: etcd v3, as of ",
-                      kv::KvService::Options().version);
-}
 
 Command AddVersion(CLI::App& root) {
   CLI::App* const app = root.add_subcommand("version", "Print version information");
