@@ -67,6 +67,47 @@ bool IsTransient(const absl::Status& status) {
          absl::IsResourceExhausted(status);
 }
 
+// The connection's own probe asks the main group, which may lack a quorum while partitions work.
+// So a member qualifies for a commit by having just drawn a timestamp.
+class ClusterCall final {
+ public:
+  ClusterCall(client::Connection& connection, std::optional<bool>* is_seen)
+      : connection_(connection), is_seen_(is_seen) {}
+
+  edge::GrpcResult operator()(Fiber& fiber, size_t /*endpoint*/, std::string_view method,
+                              const std::string& request, MonoTime deadline) {
+    if (method != kCommitMethod || connection_.size() == 1)
+      return Send(fiber, method, request, deadline);
+    if (qualified_ != connection_.current() || fiber.now() > qualified_until_) {
+      edge::GrpcResult probe = Send(fiber, kBeginMethod, "", deadline);
+      if (!IsVerdict(probe)) probe.outcome = edge::GrpcOutcome::kNeverSent;
+      if (!probe.ok()) return probe;
+    }
+    connection_.endpoint(connection_.current()).set_quorum_seen(fiber.now());
+    return Send(fiber, method, request, deadline);
+  }
+
+ private:
+  edge::GrpcResult Send(Fiber& fiber, std::string_view method, const std::string& request,
+                        MonoTime deadline) {
+    using Retry = client::Connection::Retry;
+    const Retry retry = method == kCommitMethod ? Retry::kIfUnseen : Retry::kUntilAnswer;
+    auto answer = connection_.Call(fiber, method, request, retry, deadline);
+    if (answer.ok() && (method == kBeginMethod || method == kCommitMethod)) {
+      qualified_ = answer.endpoint;
+      qualified_until_ = fiber.now() + connection_.settings().failover_after / 2;
+    }
+    if (!answer.ok() && !IsVerdict(answer.last)) connection_.Leave(answer.endpoint);
+    if (is_seen_ != nullptr) *is_seen_ = is_seen_->value_or(false) || answer.is_seen;
+    return std::move(answer.last);
+  }
+
+  client::Connection& connection_;
+  std::optional<bool>* const is_seen_;
+  size_t qualified_ = SIZE_MAX;
+  MonoTime qualified_until_;
+};
+
 }  // namespace
 
 Endpoints Connect(fiber::Scheduler& scheduler, runtime::Network& network,
@@ -85,15 +126,7 @@ Endpoints Connect(fiber::Scheduler& scheduler, runtime::Network& network,
 }
 
 Endpoints EndpointsOver(client::Connection& connection, std::optional<bool>* is_seen) {
-  return {1, [&connection, is_seen](Fiber& fiber, size_t, std::string_view method,
-                                    const std::string& request, MonoTime deadline) {
-            using Retry = client::Connection::Retry;
-            const Retry retry = method == kCommitMethod ? Retry::kIfUnseen : Retry::kUntilAnswer;
-            auto answer = connection.Call(fiber, method, request, retry, deadline);
-            if (!answer.ok() && !IsVerdict(answer.last)) connection.Leave(answer.endpoint);
-            if (is_seen != nullptr) *is_seen = is_seen->value_or(false) || answer.is_seen;
-            return std::move(answer.last);
-          }};
+  return {1, ClusterCall(connection, is_seen)};
 }
 
 Client::Client(Endpoints endpoints, runtime::Random& random, const ClientOptions& options)
