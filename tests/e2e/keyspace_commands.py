@@ -18,7 +18,7 @@ def check_settings(cluster):
     cluster.ok("admin", "config", "set", "partitions/history-seconds", "900")
     listed = settings(cluster)
     check(listed["partitions/history-seconds"] == (900, 600) and listed["keyspaces/events/port-offset"] == (2, None), listed)
-    check(listed["partitions/split-bytes"] == (256 << 20, 256 << 20) and listed["partitions/replication-factor"][0] == 0, listed)
+    check(listed["partitions/split-bytes"] == (256 << 20, 256 << 20) and listed["partitions/replication-factor"][0] == 3, listed)
     for name, (value, _) in listed.items():
         cluster.ok("admin", "config", "set", name, str(value))
     check("DEFAULT" in cluster.ok("admin", "config", "list"), "no table")
