@@ -49,7 +49,10 @@ def check_package(package, loader):
 
 
 def the_server_needs_no_newer_symbol(tools, directory):
-    check_versions(tools.lockstep)
+    symbols = output("objdump", "-T", tools.lockstep).splitlines()
+    newer = {line.split()[-1] for version in beyond_baseline(tools.lockstep) for line in symbols if version in line}
+    # libresolv's archive uses these two private symbols, which glibc 2.34 has too.
+    check(newer <= {"errno", "__libc_dn_expand"}, f"these need a newer system: {newer}")
 
 
 def a_cluster_serves_and_stops(tools, directory):
