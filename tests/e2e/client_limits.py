@@ -75,7 +75,7 @@ class Kv(Server):
         return Cluster(self.tools.serve, 1, self.directory, extra=["--bcrypt-cost=4"])
 
     def prepare(self):
-        for words in ("user add root:secret", "user add ann:secret", "role add r", "user grant-role ann r",
+        for words in ("put spare 1", "user add root:secret", "user add ann:secret", "role add r", "user grant-role ann r",
                       "role grant-permission r readwrite k --prefix", "role grant-permission r readwrite lockstep:partitions/ --prefix",
                       "auth enable"):
             self.command(*words.split())
@@ -91,6 +91,7 @@ class Kv(Server):
         return self.post("/v3/kv/deleterange", {"key": encoded("k"), "range_end": encoded("l")})
 
     def reclaim(self):
+        self.command("del", "spare", "--user=root:secret")  # a compaction keeps what its own revision has deleted
         self.command("compaction", json.loads(self.must(self.read()))["header"]["revision"], "--physical", "--user=root:secret")
         self.command("alarm", "disarm", "--user=root:secret")
 
@@ -99,7 +100,7 @@ class Partitions(Kv):
     path, full = "/v3/ranges/commit", (429, "quota")
 
     def prepare(self):
-        self.command("admin", "partitions", "create")
+        self.command("admin", "partitions", "create", "--split-at", "m")
         super().prepare()
 
     def write(self, text):
