@@ -26,6 +26,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
     # Inlining only the smallest functions saves a third of the compiler's time, and removes no check.
     "SHELL:-mllvm -inline-threshold=15" "SHELL:-mllvm -inlinehint-threshold=15"
     $<BUILD_INTERFACE:-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/sanitizer_ignorelist.txt>)
+  if(LOCKSTEP_LIBFUZZER)
+    return()  # it links libstdc++ first, and the shared runtime then refuses to start
+  endif()
   # gold warns about hundreds of symbols of the static runtime.
   execute_process(COMMAND ${CMAKE_CXX_COMPILER} --print-runtime-dir OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
   target_link_options(lockstep_flags INTERFACE -shared-libasan LINKER:-rpath,${runtime})
