@@ -62,7 +62,7 @@ class DocsShrinking : public testing::Test {
   sim::RunResult shrunk_;
 };
 
-TEST_F(DocsShrinking, AStaleIndexEntryNeedsNoFault) {
+TEST_F(DocsShrinking, AStoreRunLosesMostOfItsTape) {
   ASSERT_NO_FATAL_FAILURE(Shrink(StoreRun(), mutant::kM80IndexEntryNotRemoved, 150));
   EXPECT_LT(shrunk_.tape.entries.size(), first_.tape.entries.size() / 4);
   EXPECT_LT(Entries(shrunk_, "client.turn"), Entries(first_, "client.turn"));

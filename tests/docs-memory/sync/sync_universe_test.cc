@@ -165,8 +165,9 @@ TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
 TEST(SyncUniverse, FindsAnOldChangeInASecondLife) {
   EXPECT_THAT(FirstFailure(mutant::kM200NewLifeTakesOldChanges, 40), HasSubstr("came back"));
 }
+// (Every third has a listener.)
 TEST(SyncUniverse, FindsEventsThatResumeTooFar) {
-  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 30, 12), HasSubstr("the listener"));
+  EXPECT_THAT(FirstFailure(mutant::kM206EventsResumeTooFar, 90, 9, 3), HasSubstr("the listener"));
 }
 
 TEST(SyncUniverse, FindsRevisionsThatArePushedAheadOfTheHub) {
