@@ -153,8 +153,9 @@ def check_description(api):
     for name in ("retention", "upgrade", "epoch"):
         api.ok(name, api.admin)
     same({(path, method) for path, methods in api.spec["paths"].items() for method in methods} - api.succeeded, set())
+    unlisted = {"/push", "/pull", "/v1/backup"}  # two aliases, and a route of the framework that the gate audits
     sources = "".join(file.read_text() for file in (ROOT / "docs-memory/hub").glob("*.cc"))
-    same(set(re.findall(r'"(/[a-z][a-z0-9./-]+)"', sources)) - {"/push", "/pull"}, {path.split("{")[0] for path in api.spec["paths"]})
+    same(set(re.findall(r'"(/[a-z][a-z0-9./-]+)"', sources)) - unlisted, {path.split("{")[0] for path in api.spec["paths"]})
     for path, methods in api.spec["paths"].items():
         allowed = run(["curl", "-sgiX", "OPTIONS", "--noproxy", "127.0.0.1", api.hub.urls() + path]).stdout
         same(set(re.findall("GET|POST", allowed)), {method.upper() for method in methods})
