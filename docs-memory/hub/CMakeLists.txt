@@ -13,7 +13,7 @@ lockstep_library(docs_hub
           hub_gate.cc hub_usage.cc hub_receipt.cc hub_lineage.cc revision_clock.cc suspended_tokens.cc ${openapi}
   HEADERS hub_audit.h hub_change.h hub_keys.h hub_machine.h hub_node.h page_budget.h hub_push.h hub_read.h hub_request.h hub_retention.h hub_schema.h hub_service.h mutants.h token.h token_filters.h
           api_context.h api_queries.h api_request.h api_scan.h hub_catalog.h hub_commit.h hub_epoch.h hub_gate.h hub_usage.h hub_lineage.h hub_receipt.h openapi.h revision_clock.h suspended_tokens.h write_lanes.h
-  DEPS lockstep_access lockstep_wire lockstep_base lockstep_fiber lockstep_machine lockstep_members lockstep_runtime lockstep_edge lockstep_metrics
+  DEPS lockstep_access lockstep_base lockstep_fiber lockstep_machine lockstep_members lockstep_runtime lockstep_edge lockstep_metrics
        lockstep_docs_bson lockstep_docs_query lockstep_docs_update lockstep_docs_aggregate lockstep_docs_store lockstep_docs_sync
   # lockstep_node implements lockstep/module.h.
   LIBS lockstep_node absl::algorithm_container absl::cleanup absl::status absl::statusor absl::strings)

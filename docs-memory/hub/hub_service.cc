@@ -17,7 +17,6 @@
 #include "framework/edge/tls/digest.h"
 #include "framework/members/history_keeper.h"
 #include "framework/runtime/timeline.h"
-#include "framework/wire/frames.h"
 
 namespace lockstep::docs {
 namespace {
@@ -28,6 +27,7 @@ constexpr size_t kAnonymousBodyBytesMax = size_t{64} * 1024;
 constexpr Duration kNewsPause = Milliseconds(10);
 // A new hub raises its machine version a moment after it starts to serve.
 constexpr Duration kFirstUpgradePatience = Seconds(2);
+constexpr uint32_t kFirstUpgradeProtocol = 7;  // see Group::RaiseFirstVersion
 constexpr Duration kCountTimeout = Seconds(600);
 constexpr std::string_view kHeadersOfPages =
     "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol, traceparent, tracestate";
@@ -253,7 +253,7 @@ HubReply HubService::Screen(Fiber& fiber, HubCall push) {
     HubReply screened = AskFreshly(fiber, push);
     if (screened.status != 403) return screened;
     const auto state = group_.GetState(fiber, fiber.now() + options_.read_timeout);
-    const bool is_due = state.ok() && state->protocol_version >= wire::kStateReportsVersion;
+    const bool is_due = state.ok() && state->protocol_version >= kFirstUpgradeProtocol;
     if (is_due && !std::exchange(is_upgrade_due_, true))
       patient_until_ = fiber.now() + kFirstUpgradePatience;
     if (fiber.now() >= patient_until_) return screened;

@@ -25,6 +25,7 @@ void CheckName(std::string_view name) {
 }
 
 // The gates of a node's ports, by their methods.
+// lint: allow(pointer_order) never iterated
 using Gates = std::map<const edge::GrpcRegistry*, service::ServiceGate*>;
 
 // A path is that of the gRPC method.
