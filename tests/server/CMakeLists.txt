@@ -14,5 +14,6 @@ set_tests_properties(e2e_any_service PROPERTIES LABELS e2e TIMEOUT 300)
 add_executable(guestbook guestbook_main.cc)
 target_link_libraries(guestbook PRIVATE lockstep_flags lockstep_server lockstep_mutants_off)
 set_target_properties(guestbook PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-add_test(NAME e2e_modules COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/e2e/modules.py ${CMAKE_BINARY_DIR})
+# It needs Debian's h2, which another interpreter on the path does not see.
+add_test(NAME e2e_modules COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/e2e/modules.py ${CMAKE_BINARY_DIR})
 set_tests_properties(e2e_modules PROPERTIES LABELS e2e TIMEOUT 300)
