@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "lockstep/module.h"
 #include "sim/cluster/companion.h"
 #include "sim/cluster/run.h"
 #include "sim/cluster/simulated_store.h"
@@ -25,14 +26,18 @@ class MethodCounter final : public sim::Companion {
   explicit MethodCounter(MethodCounts& counts) : counts_(counts) {}
 
   void Configure(replica::NodeOptions& options) override {
-    options.add_services = [this, add = options.add_services](edge::GrpcRegistry& registry,
-                                                              auto& client, auto& environment) {
-      add(registry, client, environment);
-      for (const auto& [name, method] : registry.methods()) counts_.emplace(name, method.counts);
-    };
+    AddModule<Collector>(options, &counts_);
   }
 
  private:
+  struct Collector final : Module {
+    Collector(const ModuleHost&, MethodCounts* into) : counts(into) {}
+    void GuardMethods(edge::GrpcRegistry& registry) override {
+      for (const auto& [name, method] : registry.methods()) counts->emplace(name, method.counts);
+    }
+    MethodCounts* counts;
+  };
+
   MethodCounts& counts_;
 };
 
