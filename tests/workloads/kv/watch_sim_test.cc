@@ -4,6 +4,7 @@
 
 #include "framework/base/mutant_on.h"
 #include "framework/edge/mutants.h"
+#include "framework/replica/mutants.h"
 #include "kv/api/mutants.h"
 #include "kv/state/mutants.h"
 #include "sim/cluster/sim_test.h"
@@ -38,6 +39,16 @@ SIM_TEST_FINDS(LeaseSim, NoticesTimeThatCountsTwice, 20, "lease: not early",
                Universes<mixed::Preset::kLeases>(mutant::kM301LeaderCountsTwice))
 SIM_TEST_FINDS(LeaseSim, NoticesKeysThatGoSeparately, 20, "model: apply",
                Universes<mixed::Preset::kLeases>(mutant::kM303LeaseEndsInPieces))
+
+// With slow disks and no outages, the leader always has uncommitted requests.
+sim::RunOptions Overloaded(sim::RunOptions options) {
+  options.profile =
+      sim::ParseProfile("test", "base calm\noverload 100% 1 1 1\nsync_ns 100% 10ms 10ms 10ms")
+          .value();
+  return options;
+}
+SIM_TEST_FINDS(LeaseSim, NoticesTicksThatAreCrowdedOut, 80, "lease: not late",
+               Overloaded(Universes<mixed::Preset::kLeases>(mutant::kM482UpkeepCrowdedOut)))
 
 }  // namespace
 }  // namespace lockstep::kv
