@@ -63,7 +63,7 @@ absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNod
   node.open_store = sim::OpenSimulatedRocks(host);
   node.store_name = "db";
   const kv::KvNodeOptions defaults;
-  system::Configure(node, defaults);
+  node.backup.service = "kv";
 
   const auto identity =
       replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0)));
@@ -73,6 +73,7 @@ absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNod
     RETURN_IF_ERROR(identity.status());
     replica::AdoptIdentity(*identity, config);
   }
+  system::Configure(node, kv::Prepare(node, kv::KvSettings(), config));
   runtime::Environment member = environment;
   member.node = config.self;
   replica::NodeShared shared(1);
