@@ -129,6 +129,9 @@ class NodeShard final {
     scope.Spawn("node.register", [&](Fiber& telling) { Register(telling); });
     if (environment_.shard == ShardId(0) && options_.is_new_cluster) {
       scope.Spawn("node.agree", [&](Fiber& agreeing) { Agree(agreeing); });
+    } else if (environment_.shard == ShardId(0) && !options_.bootstrap_peers.empty() &&
+               options_.cluster == AutoCreatedCluster(environment_.node)) {
+      scope.Spawn("node.agree", [&](Fiber& agreeing) { FinishCreation(agreeing); });
     }
     if (environment_.shard == ShardId(0) && options_.disk_reserve_bytes > 0) {
       scope.Spawn("node.reserve", [&](Fiber& watching) {
@@ -276,6 +279,15 @@ class NodeShard final {
     for (size_t i = 1; i < groups_.size(); ++i) {
       while (!RaiseMachineVersion(fiber, groups_[i].group).ok()) fiber.SleepFor(kAgreePause);
     }
+  }
+
+  // With `auto`, only the creator knows that the cluster is new, and it may have crashed before the
+  // first agreement.
+  void FinishCreation(Fiber& fiber) {
+    while (!client_.CatchUp(fiber, fiber.now() + kRegisterTimeout).ok())
+      fiber.SleepFor(kAgreePause);
+    const auto status = client_.Status(fiber, fiber.now() + kRegisterTimeout);
+    if (status.ok() && status->agreed_version < wire::kAgreeingVersion) Agree(fiber);
   }
 
   absl::Status RaiseMachineVersion(Fiber& fiber, GroupId group) {
