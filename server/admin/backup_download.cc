@@ -22,7 +22,7 @@ constexpr size_t kRefusalBytesMax = 1000;
 absl::StatusOr<replica::BackupInput> RequestByGrpc(Fiber& fiber, Client& client, size_t endpoint,
                                                    bool& is_reached) {
   std::unique_ptr<edge::GrpcClientStream> opened;
-  const absl::Status status = client::StatusOf(client.endpoint(endpoint).OpenStream(
+  absl::Status status = client::StatusOf(client.endpoint(endpoint).OpenStream(
       fiber, replica::kBackupMethod, fiber.now() + client.command_timeout(), opened));
   if (!status.ok()) {
     is_reached |= !absl::IsUnavailable(status);
