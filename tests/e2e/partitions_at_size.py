@@ -62,6 +62,7 @@ def a_user_works_within_a_prefix(tools: Tools, directory: str) -> None:
 
 def a_new_replica_is_ready_with_its_data_alone(tools: Tools, directory: str) -> None:
     with running(tools, directory) as cluster:
+        cluster.ok("admin", "config", "set", "partitions/replication-factor", "0")  # a replica on every member
         cluster.ok("admin", "partitions", "create", "--split-at", "g,n,t")
         # The log must be cut, or the new node needs no snapshot.
         for i in range(30):
