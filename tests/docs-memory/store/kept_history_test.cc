@@ -53,8 +53,10 @@ TEST_F(KeptHistory, ATrimmedDeletionStillCountsForThePastAndForAPurge) {
 TEST_F(KeptHistory, ATrimmedExpiryOfASyncedDocumentStillCountsForThePast) {
   device_.options.history_ms = 10;
   Live([&] {
+    // A store expires synced documents only by an index. Their own expiry is left to the hub.
+    Index(R"({"at": 1})", {.expire_after_seconds = 1});
     MustEnable(fiber(), *store_);
-    Do(InsertOp("c", Numbered(1), {.expires_at_ms = kStart + 1000}));
+    Do(InsertOp("c", {Document{{"_id", 0}, {"at", Value::Date(kStart)}}}));
     SetNow(kStart + 1000);
     EXPECT_EQ(Do(Op(Kind::kSweep, kStart + 1000)).deleted, 1u);
     SetNow(kStart + 2000);
