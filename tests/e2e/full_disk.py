@@ -258,7 +258,13 @@ def a_split_and_an_incremental_backup_outlive_full_disks(tools, directory):
         target.fill()
         cluster.refused("No space left", "ranges", "backup", target.directory)
         target.empty()
-        data.fill()
+        # A node that runs out of space deletes its unfinished files, which makes room again.
+        full_since = time.monotonic()
+        while time.monotonic() - full_since < 5:
+            if shutil.disk_usage(data.directory).free > 0:
+                data.fill()
+                full_since = time.monotonic()
+            time.sleep(0.01)
         cluster.refused("not finished", "admin", "partitions", "split", "b", "--wait-seconds", "15")
         check(all(node.alive() for node in cluster.nodes), "a node has stopped")
         data.empty()
