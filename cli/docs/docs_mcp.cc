@@ -180,7 +180,7 @@ absl::StatusOr<mcp::HttpAccess> McpAccessOf(const McpFlags& flags, const std::st
   if (!flags.token_file) {
     if (edge::IsLoopback(address)) return mcp::HttpAccess{"", flags.origins};
     return absl::InvalidArgumentError(
-        "--http " + address + ": any host but 127.0.0.1, [::1] and localhost needs --token-file");
+        "--http " + address + ": any host but a loopback address or localhost needs --token-file");
   }
   constexpr size_t kTokenBytesMin = 16;
   ASSIGN_OR_RETURN(std::string token, ReadFirstLine(*flags.token_file));

@@ -134,7 +134,7 @@ test('stdio goes on after bad lines', () => {
 
 test('wrong flags stop the server at once', () => {
   const store = newPath();
-  assert.match(docs(['mcp', store, '--read-only', '--http', '127.0.0.2:0']).stderr, /needs --token-file/);
+  assert.match(docs(['mcp', store, '--read-only', '--http', '0.0.0.0:0']).stderr, /needs --token-file/);
   assert.equal(docs(['mcp', store, '--read-only']).status, 1);
   assert.ok(!existsSync(store));
   assert.equal(docs(['mcp', store, '--user', '']).status, 2);
