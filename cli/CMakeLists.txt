@@ -18,13 +18,13 @@ lockstep_library(cli
     backup/snapshot_restore.cc
     docs/docs_command.cc docs/docs_edit.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_import.cc
     docs/docs_mcp.cc docs/docs_memory.cc docs/docs_queries.cc docs/docs_readers.cc docs/docs_serve.cc docs/docs_sync.cc
-    docs/docs_token.cc docs/docs_writers.cc docs/text_source.cc
+    docs/docs_token.cc docs/docs_writers.cc docs/export_output.cc docs/text_source.cc
     keyspace.cc kv/kv_flags.cc kv/kv_requests.cc kv/txn_text.cc
   HEADERS
     audit_command.h child_process.h client_command.h client_settings.h completion.h discovery.h password.h
     keyspace.h member_check.h progress_bar.h table.h
     backup/backup_command.h backup/snapshot_file.h backup/snapshot_restore.h
-    docs/docs_command.h docs/docs_expiry.h docs/docs_hub.h docs/docs_memory.h docs/docs_queries.h docs/text_source.h
+    docs/docs_command.h docs/docs_expiry.h docs/docs_hub.h docs/docs_memory.h docs/docs_queries.h docs/export_output.h docs/text_source.h
     kv/kv_flags.h kv/kv_requests.h
   DEPS lockstep_serve_command lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node lockstep_server lockstep_kv_migration
        lockstep_checkers lockstep_net lockstep_disk lockstep_kv lockstep_kv_backup lockstep_kv_gateway lockstep_kv_proto lockstep_docs_bson lockstep_docs_store lockstep_docs_sync

@@ -156,7 +156,7 @@ int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber,
 }
 
 int CreateBackup(const BackupCreateFlags& flags) {
-  const auto key = ReadSnapshotKey(flags.key_file);
+  const auto key = ReadKeyForOutput(flags.key_file, flags.file);
   if (!key.ok()) return EndBackupCommand(kBackupCreate, key.status());
   if (!flags.data_dir.empty()) return EndBackupCommand(kBackupCreate, CreateOffline(flags, *key));
   return RunClient(kBackupCreate, flags.client, std::bind_front(CreateOnline, flags.file, *key));

@@ -150,7 +150,7 @@ int Save(SaveFlags& flags) {
                                    absl::StrJoin(flags.client.endpoints, ",")));
     return kExitUsage;
   }
-  const auto key = ReadSnapshotKey(flags.key_file);
+  const auto key = ReadKeyForOutput(flags.key_file, flags.file);
   if (!key.ok()) {
     PrintError(kWhat, std::string(key.status().message()));
     return kExitUsage;

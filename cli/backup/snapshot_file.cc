@@ -2,6 +2,8 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -36,6 +38,14 @@ class BlockingFileSource final : public runtime::ByteSource {
 
 absl::StatusOr<std::optional<docs::SecretKey>> ReadSnapshotKey(const std::string& key_file) {
   return server::ReadBackupKeyBlocking("--encrypt-key-file", key_file);
+}
+
+absl::StatusOr<backups::Key> ReadKeyForOutput(const std::string& key_file,
+                                              const std::string& output) {
+  std::error_code missing;
+  if (!std::filesystem::equivalent(key_file, output, missing)) return ReadSnapshotKey(key_file);
+  return absl::InvalidArgumentError(output +
+                                    " is the --encrypt-key-file: name another file to write");
 }
 
 absl::StatusOr<std::shared_ptr<runtime::ByteSource>> OpenSnapshotFile(

@@ -20,6 +20,10 @@ namespace lockstep::cli {
 // The key in a file; nothing if none is named. INVALID_ARGUMENT names the flag. Blocks.
 absl::StatusOr<std::optional<docs::SecretKey>> ReadSnapshotKey(const std::string& key_file);
 
+// The same for a command that will replace `output`. INVALID_ARGUMENT: that is the key's own file.
+absl::StatusOr<backups::Key> ReadKeyForOutput(const std::string& key_file,
+                                              const std::string& output);
+
 // The plain content. Reading blocks the thread, and `progress` hears how much was read. Errors name
 // the file. FAILED_PRECONDITION: it is encrypted and no key is named, or another one.
 absl::StatusOr<std::shared_ptr<runtime::ByteSource>> OpenSnapshotFile(

@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_command.h"
+#include "cli/docs/export_output.h"
 #include "cli/table.h"
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
@@ -223,17 +224,18 @@ absl::Status Export(const FindFlags& flags) {
   ASSIGN_OR_RETURN(const Document filter, ParseJsonFlag("--filter", flags.filter));
   ASSIGN_OR_RETURN(docs::FindOptions options, OptionsOf(flags));
   options.sort = Document{{"_id", Value(1)}};
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
-      flags.out.empty() ? nullptr : std::fopen(flags.out.c_str(), "wb"),
-      [](std::FILE* f) { return f == nullptr ? 0 : std::fclose(f); });
-  if (!flags.out.empty() && file == nullptr)
-    return absl::InvalidArgumentError(flags.out + ": cannot be written");
-  std::FILE* const out = flags.out.empty() ? stdout : file.get();
+  ExportOutput out;
+  RETURN_IF_ERROR(out.Open(flags.out));
   uint64_t count = 0;
   uint64_t changed_count = 0;
   const absl::Status read = Read(
       flags.docs, AfterTakeover::kFail, [&](Fiber& fiber, const ShownStore& store) -> absl::Status {
-        if (!flags.omits_expiry) WarnOfTtlIndexes(store.state->catalog->Find(flags.collection));
+        const docs::CollectionInfo* const collection = store.state->catalog->Find(flags.collection);
+        if (collection == nullptr && out.replaces_data()) {
+          return absl::NotFoundError(absl::StrCat("the store has no collection '", flags.collection,
+                                                  "'; ", flags.out, " is unchanged"));
+        }
+        if (!flags.omits_expiry) WarnOfTtlIndexes(collection);
         ProgressBar progress("exported");
         ASSIGN_OR_RETURN(auto cursor,
                          docs::share::ResumingCursor::Open(
@@ -252,8 +254,7 @@ absl::Status Export(const FindFlags& flags) {
               found->document, flags.omits_expiry ? 0 : found->meta.expires_ms);
           const std::string line =
               (flags.relaxed ? docs::ToJson(exported) : docs::ToCanonicalJson(exported)) + "\n";
-          if (std::fwrite(line.data(), 1, line.size(), out) != line.size())
-            return absl::UnavailableError(flags.out + ": writing failed");
+          RETURN_IF_ERROR(out.Append(line));
           const std::string changed = docs::FieldThatJsonChanges(found->document);
           if (changed.empty()) continue;
           ++changed_count;
@@ -264,7 +265,7 @@ absl::Status Export(const FindFlags& flags) {
         }
       });
   RETURN_IF_ERROR(read);
-  if (std::fflush(out) != 0) return absl::UnavailableError(flags.out + ": writing failed");
+  RETURN_IF_ERROR(out.Commit());
   if (!flags.out.empty())
     std::fprintf(stderr, "%llu documents\n", static_cast<unsigned long long>(count));
   if (changed_count > 0) {

@@ -6,6 +6,7 @@
 
 import json
 import os
+import pathlib
 import pty
 import subprocess
 import sys
@@ -149,6 +150,20 @@ class DocsCommand(unittest.TestCase):
         self.ok("init", third)
         self.ok("import", third, "c", "-", stdin=with_meta)
         self.assertEqual(self.ok("export", third, "c"), first)
+
+    def test_only_a_complete_export_replaces_the_previous_one(self):
+        self.filled(['{"_id":"a"}'])
+        previous = pathlib.Path(self.path("previous.jsonl", "good\n"))
+        previous.chmod(0o640)
+        link = previous.with_name("latest")
+        link.symlink_to(previous)
+        for mistake in (["c", "--snapshot", "typo"], ["c", "--as-of", "999999"], ["typo"]):
+            self.assertNotEqual(run("export", self.store, *mistake, "-o", link).returncode, 0)
+            self.assertEqual(previous.read_text(), "good\n")
+        self.ok("export", self.store, "c", "-o", link)
+        self.assertEqual(previous.read_text(), self.ok("export", self.store, "c", "-o", "/dev/stdout"))
+        self.assertEqual((previous.stat().st_mode & 0o777, link.is_symlink()), (0o640, True))
+        self.assertEqual(list(previous.parent.glob("*.part")), [])
 
     def test_a_bad_line_is_named_and_the_rest_may_go_on(self):
         self.ok("init", self.store)

@@ -122,6 +122,9 @@ def mistakes_are_refused_and_change_nothing(tools, directory):
 
     key = ("--encrypt-key-file", directory + "/key")
     pathlib.Path(key[1]).write_text(os.urandom(32).hex())
+    backup(tools, "create", key[1], "--data-dir", node.data_dir, *key, code=2, says="is the --encrypt-key-file")
+    saved = run([tools.lockstep, "snapshot", "save", key[1], "--endpoints", node.client, *key])
+    check(saved.returncode == 2 and "is the --encrypt-key-file" in saved.stderr, saved.stderr)
     backup(tools, "create", backups + "/encrypted", "--data-dir", node.data_dir, *key)
     encrypted = pathlib.Path(backups, "encrypted").read_bytes()
     check(b"a secret value" in good and b"a secret value" not in encrypted, "the encrypted file shows a value")
