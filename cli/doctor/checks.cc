@@ -92,7 +92,7 @@ class Checks final {
       CheckTime(*probe.report);
       CheckOutcomes(*probe.report);
       CheckCertificates(*probe.report);
-      CheckTypes(*probe.report);
+      CheckModules(*probe.report);
       CheckSpeed(probe);
       CheckBackups(probe);
     }
@@ -303,14 +303,19 @@ class Checks final {
            "df -h " + ShellWord(report.data_dir)}}});
   }
 
-  void CheckTypes(const Report& report) {
-    if (report.type_mismatch.empty()) return;
-    Add({kCritical,
-         "type_mismatch",
-         report.name,
-         "its program does not match the stored schema: " + report.type_mismatch,
-         {{"Restart it with the previous program, or with a corrected one. Then check again.",
-           Lockstep("doctor")}}});
+  void CheckModules(const Report& report) {
+    for (const auto& [name, problem] : report.findings) {
+      if (name != "type_mismatch") {
+        Add({kWarning, name, report.name, problem});
+        continue;
+      }
+      Add({kCritical,
+           name,
+           report.name,
+           "its program does not match the stored schema: " + problem,
+           {{"Restart it with the previous program, or with a corrected one. Then check again.",
+             Lockstep("doctor")}}});
+    }
   }
 
   void CheckQuota() {

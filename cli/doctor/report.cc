@@ -10,6 +10,8 @@ namespace {
 
 // The methods throw if a field is missing or has another type.
 struct JsonFields final {
+  // Members of older releases lack some fields.
+  bool Has(const char* name) const { return object.as_object().contains(name); }
   std::string Text(const char* name) const { return std::string(object.at(name).as_string()); }
   int64_t Number(const char* name) const { return object.at(name).as_int64(); }
   bool Flag(const char* name) const { return object.at(name).as_bool(); }
@@ -33,10 +35,9 @@ Report ReportOf(JsonFields fields) {
   report.name = fields.Text("name");
   report.leader = fields.Text("leader");
   report.data_dir = fields.Text("data_dir");
-  if (fields.object.as_object().contains("second_cluster"))
-    report.second_cluster = fields.Text("second_cluster");
+  if (fields.Has("second_cluster")) report.second_cluster = fields.Text("second_cluster");
   report.time_ms = fields.Number("time_ms");
-  if (fields.object.as_object().contains("time_lead_ms")) {
+  if (fields.Has("time_lead_ms")) {
     report.time_lead_ms = fields.Number("time_lead_ms");
     report.timestamp_lead_ms = fields.Number("timestamp_lead_ms");
   }
@@ -47,13 +48,13 @@ Report ReportOf(JsonFields fields) {
   report.disk_reserve_bytes = fields.Number("disk_reserve_bytes");
   report.is_disk_full = fields.Flag("disk_full");
   report.has_slow_fsync = fields.Flag("slow_fsync");
-  report.lacks_outcomes =
-      fields.object.as_object().contains("lacks_outcomes") && fields.Flag("lacks_outcomes");
+  report.lacks_outcomes = fields.Has("lacks_outcomes") && fields.Flag("lacks_outcomes");
   report.awaits_state = fields.Flag("awaits_state");
-  report.holds_outbox =
-      fields.object.as_object().contains("outbox_held") && fields.Flag("outbox_held");
-  if (fields.object.as_object().contains("type_mismatch"))
-    report.type_mismatch = fields.Text("type_mismatch");
+  report.holds_outbox = fields.Has("outbox_held") && fields.Flag("outbox_held");
+  if (fields.Has("findings")) {
+    for (const auto& finding : fields.object.at("findings").as_object())
+      report.findings.emplace(finding.key(), finding.value().as_string());
+  }
   report.alarms = fields.Texts("alarms");
   for (const JsonFields one : fields.List("members")) {
     report.members.push_back({one.Text("id"), one.Text("name"), one.Texts("client_urls"),
@@ -68,11 +69,11 @@ Report ReportOf(JsonFields fields) {
                                    one.Text("error")});
   }
   for (const JsonFields one : fields.List("backups")) {
-    report.schedules.push_back(
-        {one.Text("name"), one.Text("source"), one.Number("every_seconds"), one.Number("keep"),
-         one.Number("kept"), one.Text("url"), one.Number("last_success"), one.Flag("encrypted"),
-         one.Flag("running"), one.Flag("stale"), one.Text("error"),
-         one.object.as_object().contains("others") ? one.Number("others") : 0});
+    report.schedules.push_back({one.Text("name"), one.Text("source"), one.Number("every_seconds"),
+                                one.Number("keep"), one.Number("kept"), one.Text("url"),
+                                one.Number("last_success"), one.Flag("encrypted"),
+                                one.Flag("running"), one.Flag("stale"), one.Text("error"),
+                                one.Has("others") ? one.Number("others") : 0});
   }
   report.schedules_json = boost::json::serialize(fields.object.at("backups"));
   return report;

@@ -3,6 +3,7 @@
 #define LOCKSTEP_CLI_DOCTOR_REPORT_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -64,7 +65,7 @@ struct Report final {
   bool has_slow_fsync = false;
   bool lacks_outcomes = false;
   bool awaits_state = false;
-  std::string type_mismatch;
+  std::map<std::string, std::string> findings;  // of its modules, by name
   bool holds_outbox = false;
   std::vector<std::string> alarms;
   std::vector<Member> members;

@@ -40,11 +40,14 @@ class HubModule final : public Module {
         page_bytes_(host.large_response_bytes),
         options_(options) {}
 
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddFinding("quota", [this](Fiber& fiber) { return service_->QuotaFinding(fiber); });
+  }
   std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& /*next*/,
                                                edge::GrpcServer* /*grpc*/) override {
-    return std::make_unique<PageBudget>(
-        std::make_unique<HubService>(group_, environment_, options_), page_bytes_,
-        options_.read_timeout);
+    auto service = std::make_unique<HubService>(group_, environment_, options_);
+    service_ = service.get();
+    return std::make_unique<PageBudget>(std::move(service), page_bytes_, options_.read_timeout);
   }
   std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override {
     return MakeHubGate(group_, environment_, options_, next);
@@ -58,6 +61,8 @@ class HubModule final : public Module {
   runtime::Environment& environment_;
   const size_t page_bytes_;
   const HubServiceOptions options_;
+  HubService* service_ =
+      nullptr;  // belongs to the client port, through which findings are asked for
 };
 
 }  // namespace

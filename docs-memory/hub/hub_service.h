@@ -59,6 +59,8 @@ class HubService final : public edge::HttpHandler {
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override;
+  // As access::Quota::Finding.
+  std::string QuotaFinding(Fiber& fiber) { return quota_.Finding(fiber); }
 
  private:
   static constexpr size_t kConcurrentScansMax = 8;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::access {
@@ -12,6 +13,8 @@ constexpr size_t kCountedPageBytes = size_t{128} * 1024;
 constexpr Duration kCountLasts = Seconds(1);
 // Counting a large store takes longer. A write then goes by the last count.
 constexpr Duration kCountWait = Seconds(1);
+// The doctor calls a member slow after twice this time.
+constexpr Duration kFindingWait = Milliseconds(250);
 constexpr int64_t kCountPauseFactor = 9;
 // Other members admit writes too, and rows are larger than requests.
 constexpr int64_t kAllowanceShare = 8;
@@ -52,6 +55,20 @@ absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t
   }
   account.allowance -= static_cast<int64_t>(bytes);
   return true;
+}
+
+std::string Quota::Finding(Fiber& fiber) {
+  if (!is_on()) return "";
+  Account& account = accounts_[""];
+  const uint64_t awaited = RequestCount("", account);
+  const MonoTime deadline = fiber.now() + kFindingWait;
+  while (account.ended < awaited && counted_.Wait(fiber, deadline)) {
+  }
+  if (account.used <= bytes_max_ - bytes_max_ / 10) return "";
+  return absl::StrCat(account.used >= bytes_max_ ? "the quota blocks writes that add data: "
+                                                 : "the quota is nearly used up: ",
+                      account.used, " of ", bytes_max_,
+                      " bytes. Delete data, or raise --quota-backend-bytes");
 }
 
 absl::StatusOr<int64_t> Quota::CountStore(

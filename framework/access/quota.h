@@ -45,6 +45,9 @@ class Quota final {
   // `examine`, which must first catch up with the leader, and whose error it returns. Suspends.
   absl::StatusOr<bool> Admit(Fiber& fiber, const std::string& owner, size_t bytes,
                              absl::FunctionRef<absl::StatusOr<Growth>()> examine);
+  // For `lockstep doctor`: describes the owner "" if it uses more than 90 %, and is empty
+  // otherwise. Waits briefly for a new count. Suspends.
+  std::string Finding(Fiber& fiber);
   // For a Count of a whole store. Its files hold garbage but are compressed, so the limit is
   // reached when both they and the rows reach it. Until the files do, the rows are not read.
   absl::StatusOr<int64_t> CountStore(const absl::StatusOr<uint64_t>& file_bytes,

@@ -95,7 +95,9 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"alarms", boost::json::array(alarms.begin(), alarms.end())},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
-  for (const auto& [name, finding] : modules.Findings(fiber)) report.emplace(name, AsUtf8(finding));
+  boost::json::object& findings = report["findings"].emplace_object();
+  for (const auto& [name, finding] : modules.Findings(fiber))
+    findings.emplace(AsUtf8(name), AsUtf8(finding));
   return report;
 }
 

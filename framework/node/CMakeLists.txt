@@ -3,7 +3,7 @@ lockstep_library(node
     client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc node.cc node_networks.cc node_options.cc
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
-    admin_service.cc modules/callback_adapter.cc modules/group.cc modules/group_modules.cc modules/module.cc
+    admin_service.cc modules/callback_adapter.cc modules/exception_guard.cc modules/group.cc modules/group_modules.cc modules/module.cc
     config/initial_cluster.cc config/node_config.cc config/node_settings.cc config/setting.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
@@ -11,7 +11,7 @@ lockstep_library(node
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
     group_calls.cc peers/node_calls.cc
-    safety/census.cc safety/copy_report.cc safety/member_safety.cc safety/rival_watch.cc
+    safety/census.cc safety/copy_report.cc safety/member_safety.cc safety/rival_watch.cc safety/running_members.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
@@ -20,7 +20,7 @@ lockstep_library(node
     node_options.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     backup/pins.h backup/history_calls.h backup/placed_backup.h
-    admin_service.h modules/callback_adapter.h modules/group_manager.h modules/group_modules.h
+    admin_service.h modules/callback_adapter.h modules/exception_guard.h modules/group_manager.h modules/group_modules.h
     config/initial_cluster.h config/node_config.h config/node_settings.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
     directory/start_records.h directory/twin_file.h
@@ -29,7 +29,7 @@ lockstep_library(node
     peers/node_calls.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
     group_calls.h
-    safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h
+    safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h safety/running_members.h
     storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
     threads/client_threads.h threads/forwarded_call.h threads/forwarded_http.h threads/forwarded_stream.h
     threads/port_dispatcher.h threads/relay.h threads/thread_port.h threads/view_lender.h threads/view_source.h

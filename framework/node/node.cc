@@ -413,8 +413,8 @@ class NodeShard final {
   absl::Status ListenForMetrics() {
     if (options_.metrics_listen.empty() && options_.metrics_listen_tls.empty())
       return absl::OkStatus();
-    metrics_http_ =
-        std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace, *metrics_);
+    metrics_http_ = std::make_unique<edge::HttpServer>(environment_.scheduler, environment_.trace,
+                                                       modules_.front().guarded_pages());
     for (const runtime::Address& address : options_.metrics_listen) {
       ASSIGN_OR_RETURN(auto listener, networks_.monitors().Listen(address));
       metrics_listeners_.push_back(std::move(listener));

@@ -114,6 +114,10 @@ void ServiceGate::GuardOwn(edge::GrpcRegistry& methods) {
   }
 }
 
+void ServiceGate::AddHealthChecks(HealthChecks& checks) {
+  checks.AddFinding("quota", [this](Fiber& fiber) { return quota_.Finding(fiber); });
+}
+
 void ServiceGate::GuardMethods(edge::GrpcRegistry& methods) {
   if (handlers_.is_plain()) GuardOwn(methods);
   // A guard takes a method off the client threads.

@@ -20,6 +20,7 @@ class ServiceGate final : public Module, public access::Gate {
 
   // Guards Propose, Query and the rpcs. Call it when they have their handlers.
   void GuardOwn(edge::GrpcRegistry& methods);
+  void AddHealthChecks(HealthChecks& checks) override;
   void GuardMethods(edge::GrpcRegistry& methods) override;
   std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override;
   // For gateway::Api::authorize.

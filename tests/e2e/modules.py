@@ -4,9 +4,10 @@
 import contextlib
 import http.client
 import os
+import types
 
 from any_service import admin, admin_command, expect, page, restart, start
-from support import Cluster, check, main, wait_until
+from support import Cluster, check, free_ports, main, run, wait_until
 from transports import Http2
 
 
@@ -14,10 +15,10 @@ def guestbooks(tools, directory, count):
     return Cluster([os.path.join(tools.build, "tests", "guestbook")], count, directory)
 
 
-def sign(node, text, *headers):
+def sign(node, text, *headers, method="Sign"):
     metadata = [("content-type", "application/grpc")] + [(name, "1") for name in headers]
     with Http2(node.client) as connection:
-        said, data = connection.post("/guest.Book/Sign", metadata, len(text).to_bytes(5, "big") + text.encode(), lambda _: False)
+        said, data = connection.post("/guest.Book/" + method, metadata, len(text).to_bytes(5, "big") + text.encode(), lambda _: False)
     return data[5:].decode() if said["grpc-status"] == "0" else "code %(grpc-status)s: %(grpc-message)s" % said
 
 
@@ -55,6 +56,8 @@ def a_module_has_a_say_in_health_and_backups(tools, directory):
         for path, words in (("/readyz", "[-]open failed: the book is closed"), ("/health", "ALARM CLOSED")):
             status, body = get(node, path)
             check(status == 503 and words in body, body)
+        found = run(admin_command(tools, [node], "doctor"))
+        check(found.returncode == 1 and "[book_closed] n1: the book is closed" in found.stdout, found.stdout)
         expect(admin_command(tools, [node], "backup", "create", backup), 1, "the book is closed")
         check(sign(node, "x") == "!x" and get(node, "/readyz/open")[0] == get(node, "/health")[0] == 200, "opening the book")
         admin(tools, [node], "backup", "create", backup)
@@ -63,5 +66,16 @@ def a_module_has_a_say_in_health_and_backups(tools, directory):
         check(page(node, "/book") == "restored", "the restore hook did not run")
 
 
+def an_exception_fails_only_its_request(tools, directory):
+    with guestbooks(tools, directory, 1) as cluster:
+        monitor = types.SimpleNamespace(client="127.0.0.1:%d" % free_ports(1)[0])
+        cluster.nodes[0].command.append("--listen-metrics-urls=http://" + monitor.client)
+        node = start(tools, cluster)
+        check(get(node, "/page")[0] == get(monitor, "/page")[0] == 500, "the page")
+        check(sign(node, "x", method="Page").startswith("code 13") and sign(node, "7", method="Page") == "7", "the method")
+        check("handler.failed" in node.log() and "std::invalid_argument" in node.log(), node.log())
+
+
 if __name__ == "__main__":
-    main([a_module_serves_two_groups_on_every_node, guards_apply_whichever_module_came_first, a_module_has_a_say_in_health_and_backups])
+    main([a_module_serves_two_groups_on_every_node, guards_apply_whichever_module_came_first, a_module_has_a_say_in_health_and_backups,
+          an_exception_fails_only_its_request])

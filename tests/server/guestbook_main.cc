@@ -75,15 +75,25 @@ class Book final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddReadyCheck("open", [this](Fiber& fiber) { return CheckOpen(fiber); });
+    checks.AddFinding("book_closed",
+                      [this](Fiber& fiber) { return std::string(CheckOpen(fiber).message()); });
     checks.AddAlarms([this](Fiber& fiber) {
       return std::vector<std::string>(CheckOpen(fiber).ok() ? 0 : 1, "CLOSED");
     });
   }
   void AddPages(edge::HttpRegistry& pages) override {
     pages.AddGet("/book", std::bind_front(Show, group_));
+    pages.AddGet("/page", [](Fiber&, const edge::HttpRequest& request) {
+      return edge::PlainText(std::stoi(request.body), "");
+    });
     pages.AddGet("/starts", std::bind_front(Show, starts_));
   }
   void AddMethods(edge::GrpcRegistry& methods) override {
+    methods.AddUnary("/guest.Book/Page",
+                     [](Fiber&, const edge::GrpcRequest& call, std::string* response) {
+                       *response = std::to_string(std::stoi(std::string(call.message)));
+                       return edge::GrpcStatus();
+                     });
     methods.AddUnary("/guest.Book/Sign",
                      [this](Fiber& fiber, const edge::GrpcRequest& call, std::string* response) {
                        ++signatures_;

@@ -50,7 +50,9 @@ bool ManagesGroups(const NodeOptions& node) {
 
 GroupModules::GroupModules(runtime::Environment& environment, ShardDirectory& directory,
                            GroupOptions options, const NodeOptions* node)
-    : options_(std::move(options)), client_(environment, directory, options_.group) {
+    : options_(std::move(options)),
+      client_(environment, directory, options_.group),
+      exceptions_(environment) {
   // The ports of GroupHost::Serve come later.
   if (node != nullptr && directory.modules_ == nullptr) directory.modules_ = this;
   const ModuleHost host{Group(client_), environment, directory.modules_ == this,
@@ -90,6 +92,7 @@ void GroupModules::AddMethods(edge::GrpcRegistry& methods) {
   for (size_t i = modules_.size(); i-- > 0;) modules_[i]->GuardMethods(methods);
   CHECK_EQ(methods.methods().size(), count)
       << "a method from GuardMethods would escape other guards; add it in AddMethods";
+  exceptions_.GuardMethods(methods);
 }
 
 std::unique_ptr<edge::HttpHandler> GroupModules::MakeHttp(edge::HttpHandler& pages,
@@ -98,11 +101,13 @@ std::unique_ptr<edge::HttpHandler> GroupModules::MakeHttp(edge::HttpHandler& pag
   for (size_t i = modules_.size(); i-- > 0;)
     chain->Prepend(modules_[i]->ServeHttp(chain->first(), grpc));
   for (size_t i = modules_.size(); i-- > 0;) chain->Prepend(modules_[i]->GuardHttp(chain->first()));
+  chain->Prepend(exceptions_.GuardHttp(chain->first()));
   return chain;
 }
 
 void GroupModules::AddPages(NodeMetrics& pages) {
   pages_ = &pages;
+  guarded_pages_ = exceptions_.GuardHttp(pages);
   pages.health().modules_ = this;
   for (const auto& one : modules_) one->AddHealthChecks(*this);
   for (const auto& one : modules_) one->AddPages(pages);
@@ -121,13 +126,20 @@ void GroupModules::AddReadyCheck(std::string name, std::function<absl::Status(Fi
 
 std::vector<std::string> GroupModules::Alarms(Fiber& fiber) {
   std::vector<std::string> names;
-  for (const auto& raised : alarms_) std::ranges::move(raised(fiber), std::back_inserter(names));
+  for (const auto& raised : alarms_) {
+    const auto add = [&] { std::ranges::move(raised(fiber), std::back_inserter(names)); };
+    if (!exceptions_.Run("alarms", add)) names.emplace_back("HANDLER_FAILED");
+  }
   return names;
 }
 
 std::map<std::string, std::string> GroupModules::Findings(Fiber& fiber) {
   std::map<std::string, std::string> found;
-  for (const auto& [name, find] : findings_) found[name] = find(fiber);
+  for (const auto& check : findings_) {
+    std::string finding = kHandlerThrew;
+    exceptions_.Run(check.first, [&] { finding = check.second(fiber); });
+    if (!finding.empty()) found[check.first] = std::move(finding);
+  }
   return found;
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "framework/node/modules/exception_guard.h"
 #include "framework/node/modules/group_manager.h"
 #include "framework/node/node_options.h"
 #include "framework/node/port_budget.h"
@@ -47,8 +48,11 @@ class GroupModules final : private HealthChecks {
 
   // The following need `node`. Call AddPages first; it adds the health checks too.
   void AddPages(NodeMetrics& pages);
+  // For the metrics port.
+  edge::HttpHandler& guarded_pages() { return *guarded_pages_; }
   void AddMetrics(const ClientPort& port);
   std::vector<std::string> Alarms(Fiber& fiber);
+  // By name, without the empty ones.
   std::map<std::string, std::string> Findings(Fiber& fiber);
   // The last timestamp that a module returns, or 0.
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline);
@@ -65,9 +69,11 @@ class GroupModules final : private HealthChecks {
 
   const GroupOptions options_;
   GroupClient client_;
+  ExceptionGuard exceptions_;
   std::vector<std::unique_ptr<Module>> modules_;
   GroupManager* manager_ = nullptr;
   NodeMetrics* pages_ = nullptr;
+  std::unique_ptr<edge::HttpHandler> guarded_pages_;
   std::vector<std::function<std::vector<std::string>(Fiber&)>> alarms_;
   std::map<std::string, std::function<std::string(Fiber&)>> findings_;
 };

@@ -4,10 +4,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "framework/fiber/parallel.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/config/initial_cluster.h"
-#include "framework/node/peers/join.h"
+#include "framework/node/safety/running_members.h"
 
 namespace lockstep::replica {
 namespace {
@@ -64,20 +63,10 @@ void RivalWatch::RunRound(Fiber& fiber) {
   for (const runtime::Address& address : options_.bootstrap_peers) {
     if (!IsAutoCreated(own) && !ListsAddress(own.list, address)) addresses.insert(address);
   }
-  for (const auto& [address, other] : AskAll(fiber, addresses)) {
+  for (const auto& [address, other] : AskForJoinInfos(fiber, environment_.network, addresses)) {
     if (MustYield(fiber, own, other)) return Yield(fiber, own, address, other.cluster);
   }
   if (fiber.now() - found_at_ > kRivalMemory) finding_.clear();
-}
-
-std::map<runtime::Address, JoinInfo> RivalWatch::AskAll(Fiber& fiber, const Addresses& addresses) {
-  std::map<runtime::Address, JoinInfo> answers;
-  const std::vector<runtime::Address> all(addresses.begin(), addresses.end());
-  fiber::RunInParallel(fiber, "rivals.ask", all.size(), [&](Fiber& own, size_t i) {
-    auto info = AskForJoinInfo(own, environment_.network, all[i], own.now() + kRivalTimeout);
-    if (info.ok()) answers[all[i]] = *std::move(info);
-  });
-  return answers;
 }
 
 bool RivalWatch::MustYield(Fiber& fiber, const JoinInfo& own, const JoinInfo& other) {
@@ -93,20 +82,7 @@ bool RivalWatch::MustYield(Fiber& fiber, const JoinInfo& own, const JoinInfo& ot
   if (IsAutoCreated(own)) return overlaps;
   // An operator has chosen this data, so a leftover that cannot serve is no reason to give way.
   return (overlaps || std::ranges::any_of(options_.bootstrap_peers, is_claimed)) &&
-         HasRunningMajority(fiber, other);
-}
-
-bool RivalWatch::HasRunningMajority(Fiber& fiber, const JoinInfo& other) {
-  Addresses voters;
-  for (const Member& member : other.list.members) {
-    if (!member.is_learner && member.has_started() && !member.peers.empty() &&
-        voters.size() < kHostingMembersMax)
-      voters.insert(member.peers.front());
-  }
-  const auto is_running = [&](const auto& answer) {
-    return answer.second.cluster == other.cluster;
-  };
-  return 2 * std::ranges::count_if(AskAll(fiber, voters), is_running) > std::ssize(voters);
+         HasRunningMajority(fiber, environment_.network, other);
 }
 
 void RivalWatch::Yield(Fiber& fiber, const JoinInfo& own, const runtime::Address& address,

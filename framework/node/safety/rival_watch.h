@@ -6,7 +6,6 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_SAFETY_RIVAL_WATCH_H_
 #define LOCKSTEP_FRAMEWORK_NODE_SAFETY_RIVAL_WATCH_H_
 
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -38,9 +37,7 @@ class RivalWatch final {
   using Addresses = std::set<runtime::Address>;
 
   void RunRound(Fiber& fiber);
-  std::map<runtime::Address, JoinInfo> AskAll(Fiber& fiber, const Addresses& addresses);
   bool MustYield(Fiber& fiber, const JoinInfo& own, const JoinInfo& other);
-  bool HasRunningMajority(Fiber& fiber, const JoinInfo& other);
   void Yield(Fiber& fiber, const JoinInfo& own, const runtime::Address& address, ClusterId other);
 
   GroupClient& first_;
