@@ -182,10 +182,14 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const std::
         is_tenants ? "delete documents (POST /v1/delete), or have --user-space-limit raised"
                    : "delete or erase documents, shorten their history (POST /v1/retention), or "
                      "raise --quota-backend-bytes";
-    return Fail(507, "E_QUOTA",
-                absl::StrCat(is_tenants ? "the tenant" : "the hub", " has reached its quota of ",
-                             quota.bytes_max(), " bytes: ", remedy,
-                             call.what == "push" ? ". The changes stay queued in the store" : ""));
+    return Fail(
+        507, "E_QUOTA",
+        absl::StrCat(
+            is_tenants ? "the tenant" : "the hub", " has reached its quota of ", quota.bytes_max(),
+            " bytes: ", remedy,
+            call.what == "push"
+                ? ". The changes stay queued in the store, and its later deletions wait behind them"
+                : ""));
   }
   return Propose(fiber, call);
 }
@@ -353,7 +357,10 @@ HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request, co
 // tokens.
 HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) {
   if (!options_.IsAdmin(access::BearerToken(request)))
-    return Fail(401, "E_AUTH", "this takes the administrator's token");
+    return Fail(401, "E_AUTH",
+                options_.admin_token_hash.empty()
+                    ? "this takes the administrator's token: start the hub with --admin-token-file"
+                    : "this takes the administrator's token");
   if (absl::StartsWith(std::string(request.path()), "/v1/tokens"))
     return AdministerTokens(fiber, request);
   if (request.path() == "/v1/upgrade") return RequireAgreement(fiber, true).value_or(HubReply());

@@ -47,7 +47,11 @@ absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreVi
       ASSIGN_OR_RETURN(const Heads heads,
                        ReadHubHeads(fiber, view, scope, change.collection, change.id));
       if (!heads.all.empty()) size->second = heads.winner()->document.size();
-      if (heads.all.empty() && head.deleted) added += size->first.size();
+      // Such a deletion adds only a tombstone, and follows an insert that the store has withdrawn.
+      if (heads.all.empty() && head.deleted) {
+        added += size->first.size();
+        freed += size->first.size();
+      }
     }
     if (head.deleted) freed += size->second;
     size->second = head.deleted ? 0 : head.document.size();

@@ -15,6 +15,7 @@
 #include "docs-memory/sync/mutants.h"
 #include "docs-memory/sync/progress_check.h"
 #include "docs-memory/sync/tunables.h"
+#include "docs-memory/sync/withdrawn_changes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -329,7 +330,11 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   request.checkpoint = read->state.sync.checkpoint;
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
-  const auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  if (answer.ok() && !IsPast(life)) {
+    ASSIGN_OR_RETURN(const bool is_less, WithdrawDeleted(fiber, *read, answer->refusal, request));
+    if (is_less) answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  }
   // Planted bug M62: what was sent has arrived.
   if (mutant::Enabled(mutant::kM62MarkedSyncedWhenSent) && !answer.ok()) {
     std::vector<ChangeVerdict> made_up;
@@ -350,6 +355,9 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
     push_bytes_ =
         can_halve ? std::min(push_bytes_, Encode(request).bytes().size()) / 2 : options_.push_bytes;
     if (can_halve) return true;
+    absl::StrAppend(&answer->refusal.message, "; raise that limit, or delete ",
+                    ToText(request.changes[0].id), " in ", request.changes[0].collection,
+                    " from this store, which gives up its unpushed versions");
   }
   if (!answer->refusal.code.empty()) {
     RETURN_IF_ERROR(OnPushRefused(fiber, life, answer->refusal));

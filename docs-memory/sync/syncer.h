@@ -95,6 +95,8 @@ class Syncer final {
 
   // The hub's final refusal of a pull in `scope`; its code is empty if there is none.
   absl::StatusOr<WireError> Probe(Fiber& fiber, const SyncScope& scope, Duration timeout);
+  // Asks the hub whether the token has filters.
+  absl::StatusOr<bool> IsTokenFiltered(Fiber& fiber);
   absl::Status Prepare(Fiber& fiber);
   absl::Status OnceThrough(Fiber& fiber);
   absl::Status ShareCatalog(Fiber& fiber, HubClient& client);
@@ -198,8 +200,9 @@ class Syncer final {
     uint64_t epoch = 0;
     uint64_t since = 0;
     std::set<std::pair<std::string, std::string>> met;
-    std::optional<RefillRules> refill;  // only while the lineage is broken
-    std::set<std::string> undecided;    // names of documents, for the user
+    std::optional<RefillRules> refill;      // only while the lineage is broken
+    std::set<std::string> undecided;        // names of documents, for the user
+    std::optional<bool> is_token_filtered;  // once the hub was asked
   };
   Reconciled reconciled_;
   bool is_push_forbidden_ = false;  // by the last answer in PushAll

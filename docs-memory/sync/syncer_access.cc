@@ -109,10 +109,16 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
   const ReadStateRef newest = store_.state();
   absl::Status outside = CheckNothingOutsideFilter(fiber, *newest, scope);
   if (!absl::IsPermissionDenied(outside)) return outside;
-  SyncScope unfiltered = scope;
+  ASSIGN_OR_RETURN(const bool is_filtered, IsTokenFiltered(fiber));
+  return is_filtered ? outside : absl::OkStatus();
+}
+
+absl::StatusOr<bool> Syncer::IsTokenFiltered(Fiber& fiber) {
+  SyncScope unfiltered = options_.scope;
   unfiltered.filter = Document();
-  ASSIGN_OR_RETURN(const WireError limited, Probe(fiber, unfiltered, options_.timeout));
-  return IsForFilter(limited) ? outside : absl::OkStatus();
+  unfiltered.filter_id = 0;
+  ASSIGN_OR_RETURN(const WireError refusal, Probe(fiber, unfiltered, options_.timeout));
+  return IsForFilter(refusal);
 }
 
 void Syncer::AwaitAccess(Fiber& fiber) {

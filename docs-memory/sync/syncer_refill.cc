@@ -49,8 +49,21 @@ absl::Status Syncer::PrepareRefill(Fiber& fiber) {
 
 absl::StatusOr<bool> Syncer::Refill(Fiber& fiber, const ReadState& state,
                                     const KnownVersions& known, PulledDocument& document) {
-  ASSIGN_OR_RETURN(const RefillVerdict verdict,
+  ASSIGN_OR_RETURN(RefillVerdict verdict,
                    FindLostVersions(fiber, state, *reconciled_.refill, known, document));
+  // The hub refuses a filtered token's upload over a version outside its filters.
+  const bool is_outside = document.kind == PulledDocument::Kind::kRemove && !known.revs.empty();
+  if (is_outside && !document.lost.empty() && !verdict.is_undecided) {
+    RefillRules read_only = *reconciled_.refill;
+    read_only.may_push = false;
+    PulledDocument unsent = document;
+    ASSIGN_OR_RETURN(const RefillVerdict without_upload,
+                     FindLostVersions(fiber, state, read_only, known, unsent));
+    if (without_upload.is_undecided && !reconciled_.is_token_filtered) {
+      ASSIGN_OR_RETURN(reconciled_.is_token_filtered, IsTokenFiltered(fiber));
+    }
+    verdict.is_undecided = without_upload.is_undecided && reconciled_.is_token_filtered == true;
+  }
   std::string name = absl::StrCat(ToText(document.id), " in ", document.collection);
   if (verdict.hub_has_erased_text) {
     environment_.trace.Emit(
@@ -102,16 +115,23 @@ absl::Status Syncer::FinishRefill(Fiber& fiber, const PullAnswer& last_page) {
   if (!reconciled_.undecided.empty()) {
     // The next attempt compares everything again: another store may have uploaded these by then.
     const Reconciled stopped = std::exchange(reconciled_, Reconciled());
-    return Error(
-        ErrorCode::kSynced, "", "",
-        absl::StrCat("the hub was restored or replaced and lacks the local version of ",
-                     stopped.undecided.size(), " document(s), such as ", *stopped.undecided.begin(),
-                     ". They are unchanged here. ",
-                     stopped.refill->may_push ? "The hub may have deleted them: run `lockstep docs "
-                                                "sync` with `--missing upload` to keep them"
-                                              : "This token cannot push: sync a store that can, or "
-                                                "run `lockstep docs sync` with such a token",
-                     ", or with `--missing drop` to take the hub's state"));
+    const char* advice =
+        "The hub may have deleted them: run `lockstep docs sync` with `--missing upload` to keep "
+        "them";
+    if (!stopped.refill->may_push) {
+      advice =
+          "This token cannot push: sync a store that can, or run `lockstep docs sync` with such a "
+          "token";
+    } else if (stopped.is_token_filtered == true) {
+      advice =
+          "The hub has older versions outside this token's filters: first sync a store whose token "
+          "covers them, or run `lockstep docs sync` with such a token";
+    }
+    return Error(ErrorCode::kSynced, "", "",
+                 absl::StrCat("the hub was restored or replaced and lacks the local version of ",
+                              stopped.undecided.size(), " document(s), such as ",
+                              *stopped.undecided.begin(), ". They are unchanged here. ", advice,
+                              ", or with `--missing drop` to take the hub's state"));
   }
   SyncInput input;
   input.progress = SyncProgress{.epoch = last_page.epoch,

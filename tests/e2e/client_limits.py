@@ -205,6 +205,10 @@ def check_quota(server, flag, reclaim):
     server.must(answer, *server.full)
     check(stored >= QUOTA // 4, "%s refuses after %d bytes" % (flag, stored))
     server.must(server.read())
+    if flag == "--quota-backend-bytes" and isinstance(server, (Documents, Counter)):
+        token = ["--token-file", server.cluster.admin] if isinstance(server, Documents) else []
+        doctor = [server.tools.lockstep, "doctor", "--endpoints", server.node.client, *token]
+        wait_until("the doctor to see the quota", lambda: "[quota]" in run(doctor).stdout)
     server.must(server.delete())
     reclaim()
     wait_until("a write after the way back", lambda: server.write(noise(50_000))[0] == 200)
@@ -259,5 +263,25 @@ def a_device_keeps_what_the_hub_refuses(tools, directory):
             check(docs(laptop, "count", "c") == "4" and docs(laptop, "rejected") == "", "a change is lost")
 
 
+def a_device_withdraws_what_it_has_deleted(tools, directory):
+    with running(Documents(tools, directory)) as hub:
+        one, other = (Laptop(tools, hub.cluster, directory, name) for name in ("one", "other"))
+        hub.restart("--max-request-bytes=10000", "--user-space-limit=20000")
+        for laptop in (one, other):
+            laptop.docs("init")
+        for names, size, advice in (["large"], 12_000, 'delete "large" in c'), ("abcdefghijkl", 7000, "E_QUOTA"):
+            for name in names:
+                one.docs("put", "c", json.dumps({"_id": name, "text": noise(size)}))
+            check(advice in one.sync().stderr, "the sync gives no advice")
+            one.docs("delete", "c", json.dumps({"text": {"$exists": True}}), "--many")
+            one.docs("put", "c", json.dumps({"_id": size}))
+            one.must_sync()
+        other.must_sync()
+        for laptop in (one, other):
+            ids = [json.loads(line)["_id"] for line in laptop.docs("find", "c").stdout.splitlines()]
+            check(sorted(ids) == [7000, 12_000], ids)
+
+
 if __name__ == "__main__":
-    main([limits_of(kind) for kind in (Kv, Partitions, Documents, Counter)] + [a_device_keeps_what_the_hub_refuses])
+    main([limits_of(kind) for kind in (Kv, Partitions, Documents, Counter)] + [a_device_keeps_what_the_hub_refuses,
+         a_device_withdraws_what_it_has_deleted])

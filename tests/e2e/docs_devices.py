@@ -109,6 +109,30 @@ def a_filtered_token_syncs_only_its_documents(tools, directory):
               dict.fromkeys(["taken", "forged", "moved", "given"], "E_FORBIDDEN"))
 
 
+def a_filtered_token_keeps_what_it_cannot_give_a_restored_hub(tools, directory):
+    with Site(tools, directory) as site:
+        server, device = site.store("server"), site.store("device")
+
+        def sync_device():
+            token = token_of(site, filters=[site.post("/v1/filters", filter={"v": "bob"})["id"]])
+            return device.ask({"sync": site.hub.urls(), "token": token, "tenant": "acme", "filter": {"v": "bob"}})
+        server.put(ticket="ann")
+        server.sync()
+        backup = site.hub.back_up(site.node)
+        server.put(ticket="bob")
+        server.sync()
+        sync_device()
+        device.must({"update": "c", "updates": [{"q": {"_id": "ticket"}, "u": {"$set": {"work": "done"}}}]})
+        equal(sync_device()["queued"], 0)
+        site.hub.restore(site.node, backup)
+        check("outside this token's filters" in sync_device()["message"], "no advice")
+        device.expect(ticket="bob")
+        server.sync()
+        equal(sync_device()["queued"], 0)
+        server.sync().expect(ticket="bob")
+        equal(lines(server.docs("find", "c", "{}"))[0]["work"], "done")
+
+
 def a_refused_first_sync_can_be_corrected(tools, directory):
     with Site(tools, directory) as site:
         right = {"sync": site.hub.urls(), "token": token_of(site), "tenant": "acme", "ns": "default"}
@@ -217,4 +241,4 @@ if __name__ == "__main__":
     main([bookkeeping_loses_in_either_order, refused_bookkeeping_takes_no_write_with_it, reads_do_not_stop_a_store_that_cannot_push,
           a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry,
           expiry_loses_against_edits_and_refreshes, a_store_changes_its_filter_and_adds_collections,
-          a_filtered_token_is_refused_before_it_harms_a_store])
+          a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub])

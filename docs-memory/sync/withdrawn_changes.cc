@@ -1,0 +1,50 @@
+#include "docs-memory/sync/withdrawn_changes.h"
+
+#include <utility>
+
+#include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/sync_state.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+namespace {
+
+absl::StatusOr<bool> MayWithdraw(Fiber& fiber, const ReadState& state, const PushChange& change,
+                                 bool is_too_large) {
+  ASSIGN_OR_RETURN(const QueuedDocument queued,
+                   ReadQueuedDocument(fiber, state, change.collection, change.id));
+  if (queued.numbers.empty()) return false;
+  ASSIGN_OR_RETURN(auto last, ReadQueuedChange(fiber, state, queued.numbers.back()));
+  if (!last || !EditOf(*std::move(last)).head.deleted) return false;
+  // The hub rejects the deletion too, so the version before this one returns. A quota may pass, so
+  // it is worth that only if there is no such version.
+  const Head* const before = queued.base ? queued.base->winner() : nullptr;
+  return is_too_large ||
+         (queued.numbers.front() == change.number && (before == nullptr || before->deleted));
+}
+
+}  // namespace
+
+absl::StatusOr<bool> WithdrawDeleted(Fiber& fiber, const ReadState& state, const WireError& refusal,
+                                     PushRequest& request) {
+  const bool is_too_large = refusal.code == "E_TOO_LARGE" && request.changes.size() == 1;
+  if (!is_too_large && refusal.code != "E_QUOTA") return false;
+  bool has_changed = false;
+  for (size_t i = 0; i < request.changes.size(); ++i) {
+    PushChange& change = request.changes[i];
+    if (change.edit.head.deleted || change.is_oversized) continue;
+    ASSIGN_OR_RETURN(const bool may_withdraw, MayWithdraw(fiber, state, change, is_too_large));
+    if (!may_withdraw) {
+      // The changes before this one add no data.
+      if (i > 0) request.changes.resize(i);
+      return i > 0;
+    }
+    change.is_oversized = is_too_large;
+    change.is_skipped = change.edit.head.deleted = !is_too_large;
+    change.edit.head.document = Document().bytes();
+    has_changed = true;
+  }
+  return has_changed;
+}
+
+}  // namespace lockstep::docs
