@@ -370,6 +370,7 @@ std::vector<Command> AddKv(CLI::App& root, const Manner& manner) {
       Define(kv, manner, "range", "Alias for get", Forms::kOwn, BelowKv<AddGet>, RunGet),
       Define(kv, manner, "del", "Delete a key, or the keys from KEY up to END", Forms::kOwn,
              BelowKv<AddDelete>, RunDelete),
+      Define(kv, manner, "delete", "Alias for del", Forms::kOwn, BelowKv<AddDelete>, RunDelete),
       Define(kv, manner, "txn", "Run a transaction read from standard input", Forms::kOwn,
              BelowKv<AddTxn>, RunTxn),
   };

@@ -66,13 +66,15 @@ struct HttpDownload final {
         return absl::UnknownError(
             absl::StrCat("HTTP status ", reader.status(), ": ", absl::StripAsciiWhitespace(part)));
       }
-      stream->SetReadDeadline(fiber.now() + kBackupSilenceTimeout);
+      stream->SetReadDeadline(reader.has_header() ? fiber.now() + kBackupSilenceTimeout
+                                                  : header_deadline);
       ASSIGN_OR_RETURN(const size_t count, stream->Read(fiber, absl::MakeSpan(buffer)));
       count == 0 ? reader.FeedEnd() : reader.Feed({buffer.data(), count});
     }
   }
 
   Client::HttpRoute route;
+  MonoTime header_deadline;
   std::unique_ptr<runtime::Stream> stream;
   edge::HttpReader reader{edge::HttpReader::Side::kClient,
                           {.body_bytes_max = std::numeric_limits<size_t>::max()}};
@@ -96,6 +98,7 @@ absl::StatusOr<replica::BackupInput> RequestBackup(Fiber& fiber, Client& client,
   request.target = replica::kBackupPath;
   request.headers.Add("Authorization", "Bearer " + token);
   download->stream->SetWriteDeadline(deadline);
+  download->header_deadline = deadline;
   RETURN_IF_ERROR(download->stream->Write(fiber, edge::EncodeRequest(request, route.address)));
   return [download](Fiber& reading) { return download->Next(reading); };
 }

@@ -189,6 +189,12 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment) {
   if (has_file) RETURN_IF_ERROR(ReadConfigFile());
   if (!is_replaced) RETURN_IF_ERROR(ReadEnvironment(environment));
   for (Flag& flag : flags_) {
+    const std::string variable = VariableOf(flag.row.name);
+    const auto sets_it = [&](const std::string& entry) {
+      return entry.starts_with(variable + "=") && entry.size() > variable.size() + 1;
+    };
+    if (is_replaced && &flag != file && std::ranges::any_of(environment, sets_it))
+      settings_.ignored.push_back(variable + " (there is a --config-file)");
     if (flag.option->count() == 0 || &flag == file) continue;
     if (!flag.typed_list.empty()) flag.typed = absl::StrJoin(flag.typed_list, ",");
     if (is_replaced && !flag.overrides_file) {

@@ -360,6 +360,7 @@ TEST(ServeFlags, AFileReplacesFlagsAndVariables) {
   const auto by_variable = Read(
       {"--data-dir=y"}, {"ETCD_CONFIG_FILE=" + testing::TempDir() + "/node.yml", "ETCD_NAME=n2"});
   ASSERT_TRUE(by_variable.ok()) << by_variable.status();
+  EXPECT_TRUE(absl::StrContains(Ignored(*by_variable), "ETCD_NAME (there is a --config-file)"));
   EXPECT_EQ(by_variable->config.node.name, "n1");
 }
 
