@@ -9,9 +9,9 @@ endif()
 lockstep_messages(server_proto admin/admin)
 lockstep_library(server
   SOURCES
-    embedded_node.cc serve.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
+    embedded_node.cc serve.cc serve_force.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
     admin/admin_guard.cc admin/backup_download.cc admin/client.cc admin/command_loop.cc admin/token_file.cc
-    bootstrap/auto_bootstrap.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
+    bootstrap/auto_bootstrap.cc bootstrap/force_check.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
     config/config_file.cc config/log_outputs.cc config/open_ports.cc config/plain_text.cc config/serve_flags.cc config/serve_plan.cc
     config/serve_settings.cc config/service_plan.cc config/telemetry_settings.cc
     directory/etcd_fence.cc directory/log_place.cc directory/node_directory.cc directory/restore_target.cc directory/self_signed.cc
@@ -20,9 +20,9 @@ lockstep_library(server
     memory/cache_governor.cc memory/memory_plan.cc memory/node_memory.cc
     process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc
   HEADERS
-    serve.h serve_identity.h serve_join.h tls_files.h
+    serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
-    bootstrap/auto_bootstrap.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
+    bootstrap/auto_bootstrap.h bootstrap/force_check.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
     config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
     config/serve_settings.h config/service_plan.h config/telemetry_settings.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h

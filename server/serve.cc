@@ -22,7 +22,6 @@
 #include "framework/node/node.h"
 #include "framework/node/peers/node_members.h"
 #include "framework/node/threads/client_threads.h"
-#include "framework/recovery/force_new_cluster.h"
 #include "net/environment.h"
 #include "net/system_devices.h"
 #include "server/admin/diagnostics.h"
@@ -36,6 +35,7 @@
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
 #include "server/process/process_figures.h"
+#include "server/serve_force.h"
 #include "server/serve_identity.h"
 #include "server/tls_files.h"
 
@@ -201,32 +201,6 @@ absl::Status CheckIsNotEtcds(const std::string& data_dir) {
       " has the data of an etcd member, which this program does not read: name a new "
       "directory, and bring the data there with `lockstep snapshot restore`, from a snapshot "
       "or from this directory's member/snap/db"));
-}
-
-absl::Status ForceNewClusterBlocking(const ServePlan& plan, const replica::NodeOptions& options,
-                                     runtime::Trace& trace) {
-  const auto report = [&](const std::string& sentence) {
-    trace.Emit(runtime::TraceLevel::kWarning, "recovery.report", {{"finding", sentence}});
-  };
-  const bool is_left_on = HasForcedMarkBlocking(plan.data_dir);
-  const auto lone = is_left_on ? replica::LoneMember::kKeep : replica::LoneMember::kRebuild;
-  absl::Status status = RunOnDirectoryBlocking(
-      plan.data_dir, plan.config.self,
-      [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
-        ASSIGN_OR_RETURN(const bool is_forced,
-                         replica::ForceNewCluster(fiber, environment, options, report, lone));
-        trace.Emit(runtime::TraceLevel::kWarning,
-                   is_forced ? "recovery.done" : "recovery.not_needed",
-                   {{"advice",
-                     "remove --force-new-cluster before you add members: every start with it "
-                     "removes all other members, and while it stays on, a snapshot of this volume "
-                     "starts no new history"}});
-        return absl::OkStatus();
-      },
-      {options.fiber_stack_bytes});
-  if (!status.ok() || is_left_on) return status;
-  // A crash before this repeats the recovery, whose result no client has seen.
-  return WriteForcedMarkBlocking(plan.data_dir);
 }
 
 // Settles in `plan` who the node is.

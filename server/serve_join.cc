@@ -198,7 +198,7 @@ absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own) {
   return absl::FailedPreconditionError(absl::StrCat(
       "--join ", absl::StrJoin(cluster.endpoints, ","), " leads to cluster ", absl::Hex(theirs),
       ", but the data directory belongs to cluster ", absl::Hex(own.value()),
-      ": name members of that one. Keep this directory, which may have the last copy of that "
+      ": check --join and --data-dir. Keep this directory, which may have the last copy of its "
       "cluster's data (docs/operations/membership.md, \"Two clusters\")"));
 }
 

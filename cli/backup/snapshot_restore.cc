@@ -13,6 +13,7 @@
 #include "kv/backup/etcd_import.h"
 #include "kv/backup/etcd_snapshot.h"
 #include "kv/cluster/backup.h"
+#include "net/system_devices.h"
 
 namespace lockstep::cli {
 namespace {
@@ -84,6 +85,11 @@ absl::Status Restore(const RestoreSettings& settings) {
                      settings.renumbers ? " renumbered" : ""));
     return absl::OkStatus();
   }));
+  // A sole member has nobody to agree with, so it also differs from earlier restores of this file.
+  if (identity.initial.size() == 1) {
+    const uint64_t nonce = net::SystemRandom().Draw("restore.cluster");
+    identity.cluster = replica::SeededCluster(identity.cluster, absl::StrCat(nonce));
+  }
   absl::StatusOr<kv::Imported> imported;
   const auto fill =
       [&](Fiber& fiber,

@@ -84,10 +84,14 @@ absl::StatusOr<Identity> RestoreBackup(Fiber& fiber, runtime::Environment& envir
   identity.shard_count = static_cast<uint32_t>(self->second.size());
   identity.initial = InitialMembers(options.members, options.names);
   // Members that start with different states must refuse each other.
+  // A sole member has nobody to agree with, so it also differs from earlier restores of this file.
+  const uint64_t nonce =
+      identity.initial.size() == 1 ? environment.random.Draw("restore.cluster") : 0;
   identity.cluster = RestoredCluster(
       options.cluster,
       absl::StrCat(backup.manifest().id, options.make_machine ? "+" : "-",
-                   options.backup.holds_outbox ? "held" : "live", EncodeMembers(identity.initial)));
+                   options.backup.holds_outbox ? "held" : "live", EncodeMembers(identity.initial),
+                   nonce == 0 ? "" : absl::StrCat(nonce)));
   RETURN_IF_ERROR(ReplaceWithBackup(fiber, environment, options, identity, {}, backup, report));
   return ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0)));
 }

@@ -16,8 +16,7 @@ ROOT = ("--user", "root:secret")
 
 class Runbook(Nodes):
     def __init__(self, tools, directory):
-        for name in ("data", "backups"):
-            os.mkdir(os.path.join(directory, name))
+        os.mkdir(os.path.join(directory, "data"))
         super().__init__(tools, os.path.join(directory, "data"))
         self.home = directory
         self.machines = self.nodes + [self.spare]

@@ -10,8 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/recovery/offline_backup.h"
 #include "kv/cluster/system_node.h"
 #include "server/bootstrap/auto_bootstrap.h"
+#include "server/bootstrap/force_check.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/runs.h"
@@ -45,8 +47,20 @@ absl::Status Bootstrap(Fiber& fiber, runtime::Environment& environment,
       fiber, {environment.network, environment.random, environment.trace, never, connect}, config);
 }
 
+// The pod has --force-new-cluster by mistake. After the refusal, the operator removes the flag.
+absl::Status CheckForceIsRefused(Fiber& fiber, runtime::Environment& environment,
+                                 const replica::NodeOptions& node) {
+  ASSIGN_OR_RETURN(const auto stopped, replica::StoppedMember::Open(fiber, environment, node));
+  const replica::BackupManifest& data = stopped->manifest();
+  const absl::StatusOr<bool> may_force = server::MayForceNewCluster(
+      fiber, environment.network, node, {.cluster = {data.cluster, data.members}, .id = data.node});
+  if (!may_force.value_or(false)) return absl::OkStatus();
+  return absl::DataLossError("--force-new-cluster would remove a running majority");
+}
+
 // What `lockstep serve` does with the flags of the Kubernetes manifest.
-absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNode& host) {
+absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNode& host,
+                    bool is_forced) {
   replica::NodeSettings settings;
   settings.name = host.name();
   settings.initial_advertise_peer_urls = absl::StrCat("http://", host.name(), ":2380");
@@ -76,6 +90,8 @@ absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNod
   system::Configure(node, kv::Prepare(node, kv::KvSettings(), config));
   runtime::Environment member = environment;
   member.node = config.self;
+  if (is_forced)
+    RETURN_IF_ERROR(CheckForceIsRefused(fiber, member, replica::ToNodeOptions(config)));
   replica::NodeShared shared(1);
   fiber::Event never;
   return replica::RunNode(fiber, member, replica::ToNodeOptions(config), shared, never);
@@ -109,7 +125,18 @@ class VolumeOperator final {
       stage_.Count({"volumes.replaced"});
       if (Below(3) == 0) RETURN_IF_ERROR(WriteKey(fiber, pod));
     }
+    if (stage_.Happens("nemesis.mistaken_force", Below(2) == 0))
+      RETURN_IF_ERROR(ForceByMistake(fiber, count));
     return CheckKeys(fiber, Below(count));
+  }
+
+  absl::Status ForceByMistake(Fiber& fiber, size_t count) {
+    const size_t pod = Below(count);
+    Stop(fiber, pod);
+    RETURN_IF_ERROR(WriteKey(fiber, (pod + 1) % count));
+    Start(fiber, pod, /*is_forced=*/true);
+    stage_.Count({"volumes.mistaken_force"});
+    return AwaitReady(fiber, pod);
   }
 
   // The survivor runs all the time, or returns at any moment before or after an empty cluster
@@ -141,11 +168,11 @@ class VolumeOperator final {
   }
 
   // A pod may also crash while it joins.
-  void Start(Fiber& fiber, size_t pod) {
+  void Start(Fiber& fiber, size_t pod, bool is_forced = false) {
     sim::SimNode& host = *pods_[pod];
     for (;; Stop(fiber, pod)) {
-      stage_.Boot(host, [&host](Fiber& own, runtime::Environment& environment) {
-        return RunPod(own, environment, host);
+      stage_.Boot(host, [&host, is_forced](Fiber& own, runtime::Environment& environment) {
+        return RunPod(own, environment, host, is_forced);
       });
       Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
       if (!stage_.Happens("nemesis.pod_crashes", Below(5) == 0)) return;

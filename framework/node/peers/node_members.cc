@@ -30,8 +30,9 @@ absl::Status Wiped() {
   return absl::FailedPreconditionError(
       "the cluster knows this member under another data directory, and what it had promised with "
       "that one is lost: start it with its old --data-dir. If that is gone, remove it (lockstep "
-      "member remove), and start it with a new --data-dir and --join. Keep this directory until "
-      "the new member is ready");
+      "member remove), and start it with a new --data-dir and --join. Keep this directory: if "
+      "several members were restored or started empty, they may have acknowledged writes that the "
+      "others lack (docs/operations/recovery.md)");
 }
 
 }  // namespace
