@@ -35,12 +35,13 @@ export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1:halt_on_error=1}
 ninja -C "$tree" -j "$jobs" "${names[@]/#/fuzz_}" >&2
 
 # libFuzzer counts wall-clock time, which says little on a busy machine. So it runs in rounds, and their processor time counts.
+# Leaks are checked only at the end of a round: between inputs, LeakSanitizer does not see what suspended fibers own.
 fuzz() {
   local name=$1 left=$seconds used total kept=$tree/corpus/$1 TIMEFORMAT='%0U + %0S'
   mkdir -p "$kept"
   total=$(cat "$tree/$name.seconds" 2>/dev/null || echo 0)
   while [ "$left" -gt 0 ]; do
-    used=$({ time "$tree/fuzz/fuzz_$name" -max_total_time=$((left < 600 ? left + 1 : 600)) -timeout=20 -rss_limit_mb=2048 \
+    used=$({ time "$tree/fuzz/fuzz_$name" -max_total_time=$((left < 600 ? left + 1 : 600)) -timeout=20 -rss_limit_mb=2048 -detect_leaks=0 \
       -artifact_prefix="$tree/$name-" "$kept" "tests/fuzz/corpus/$name" >"$tree/$name.log" 2>&1; } 2>&1) || return 1
     left=$((left - used)) total=$((total + used))
     echo "$total" >"$tree/$name.seconds"
