@@ -156,6 +156,7 @@ absl::Status Syncer::Once(Fiber& fiber) {
 }
 
 absl::Status Syncer::OnceThrough(Fiber& fiber) {
+  RETURN_IF_ERROR(CheckFirstPush(fiber));
   ProgressCheck progress;
   absl::Status pushed;
   do {

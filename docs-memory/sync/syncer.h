@@ -74,9 +74,10 @@ class Syncer final {
 
   // Changes nothing. Fails if the hub refuses the token or a new scope, or if the token's filters
   // would make dead letters of what the store brings into that scope. A first sync with nothing
-  // outside its filter passes if the hub does not answer.
+  // outside its filter passes if the hub does not answer. If it has such documents only among
+  // matching ones, it passes too, and Once then pulls and fails without pushing.
   absl::Status CheckAccess(Fiber& fiber);
-  // Repeats CheckAccess with growing pauses until it passes.
+  // Repeats CheckAccess with growing pauses until the store may push. Makes it a synced one.
   void AwaitAccess(Fiber& fiber);
   // Makes the store a synced one, if it is not, pushes all that is queued and pulls all there is.
   // A HubFailure: no node of the hub answered, or (DATA_LOSS) none but damaged ones did. E_SYNCED:
@@ -97,6 +98,8 @@ class Syncer final {
   absl::StatusOr<WireError> Probe(Fiber& fiber, const SyncScope& scope, Duration timeout);
   // Asks the hub whether the token has filters.
   absl::StatusOr<bool> IsTokenFiltered(Fiber& fiber);
+  // Pulls and then fails if the first push would make dead letters of documents outside the filter.
+  absl::Status CheckFirstPush(Fiber& fiber);
   absl::Status Prepare(Fiber& fiber);
   absl::Status OnceThrough(Fiber& fiber);
   absl::Status ShareCatalog(Fiber& fiber, HubClient& client);
@@ -205,6 +208,7 @@ class Syncer final {
     std::optional<bool> is_token_filtered;  // once the hub was asked
   };
   Reconciled reconciled_;
+  bool checks_first_push_ = false;  // since CheckAccess has passed
   bool is_push_forbidden_ = false;  // by the last answer in PushAll
   int64_t retry_after_ms_ = 0;
   uint64_t skipped_from_ = 0;  // in the last Skip

@@ -99,6 +99,7 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
   const SyncScope& scope = options_.scope;
   RETURN_IF_ERROR(CheckScopeChange(sync, *read->catalog, scope));
   const bool is_new = sync.scope == nullptr || !IsAcceptedByHub(sync) || *sync.scope != scope;
+  checks_first_push_ = !scope.filter.empty();
   // An unfiltered store may have been given a token with filters, whose pushes the hub rejects.
   if (!is_new && (sync.queued == 0 || !scope.filter.empty())) return absl::OkStatus();
   const auto refusal = Probe(fiber, scope, std::min(options_.timeout, kAccessTimeout));
@@ -110,7 +111,23 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
   absl::Status outside = CheckNothingOutsideFilter(fiber, *newest, scope);
   if (!absl::IsPermissionDenied(outside)) return outside;
   ASSIGN_OR_RETURN(const bool is_filtered, IsTokenFiltered(fiber));
-  return is_filtered ? outside : absl::OkStatus();
+  if (!is_filtered) return absl::OkStatus();
+  const bool is_first = !IsAcceptedByHub(newest->state.sync);
+  ASSIGN_OR_RETURN(const bool is_mixed, AreCollectionsMixed(fiber, *newest, scope));
+  return is_first && is_mixed ? absl::OkStatus() : outside;
+}
+
+absl::Status Syncer::CheckFirstPush(Fiber& fiber) {
+  const ReadStateRef read = store_.state();
+  if (!checks_first_push_ || read->state.sync.queued == 0) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
+  if (first > 1) return absl::OkStatus();
+  absl::Status outside = CheckNoNewDocumentOutside(fiber, *read, options_.scope);
+  if (!absl::IsPermissionDenied(outside)) return outside;
+  ASSIGN_OR_RETURN(const bool is_filtered, IsTokenFiltered(fiber));
+  if (!is_filtered) return absl::OkStatus();
+  RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
+  return outside;
 }
 
 absl::StatusOr<bool> Syncer::IsTokenFiltered(Fiber& fiber) {
@@ -125,7 +142,9 @@ void Syncer::AwaitAccess(Fiber& fiber) {
   int failures = 0;
   for (;;) {
     const uint64_t counted = status_.failures;
-    const absl::Status access = CheckAccess(fiber);
+    absl::Status access = CheckAccess(fiber);
+    if (access.ok()) access = Prepare(fiber);
+    if (access.ok()) access = CheckFirstPush(fiber);
     if (access.ok()) return;
     status_.failures = counted + 1;
     BackOff(fiber, access, &failures);

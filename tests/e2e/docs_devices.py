@@ -217,6 +217,26 @@ def a_filtered_token_is_refused_before_it_harms_a_store(tools, directory):
         new.expect(stray=1)
 
 
+def a_store_with_other_users_documents_pulls_and_keeps_them(tools, directory):
+    with Site(tools, directory) as site:
+        server, device = site.store("server"), site.store("device")
+        token = token_of(site, filters=[site.post("/v1/filters", filter={"v": "bob"})["id"]])
+        sync = {"sync": site.hub.urls(), "token": token, "tenant": "acme", "filter": {"v": "bob"}}
+        server.put(first="bob")
+        server.sync()
+        device.put(own="bob", stray="ann")
+        for _ in range(2):
+            check("pushes nothing" in device.ask(sync)["message"], "no advice")
+            device.expect(first="bob", own="bob", stray="ann")
+        server.put(second="bob")
+        server.sync().expect(first="bob", second="bob")
+        device.must({**sync, "live": True})
+        wait_until("the live pull", lambda: len(lines(device.docs("find", "c", "{}"))) == 4)
+        device.delete("stray")
+        wait_until("the push", lambda: len(lines(server.sync().docs("find", "c", "{}"))) == 3, 90)
+        server.expect(first="bob", second="bob", own="bob")
+
+
 def an_import_restores_the_expiry(tools, directory):
     with Site(tools, directory) as site:
         store, file = site.store("store"), os.path.join(directory, "c.jsonl")
@@ -241,4 +261,5 @@ if __name__ == "__main__":
     main([bookkeeping_loses_in_either_order, refused_bookkeeping_takes_no_write_with_it, reads_do_not_stop_a_store_that_cannot_push,
           a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry,
           expiry_loses_against_edits_and_refreshes, a_store_changes_its_filter_and_adds_collections,
-          a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub])
+          a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub,
+          a_store_with_other_users_documents_pulls_and_keeps_them])
