@@ -64,6 +64,8 @@ class Proxy(threading.Thread):
                     time.sleep(0.02)
                     continue
                 for key, _ in ready.select(0.2):
+                    if self.is_cut:  # since the wait began
+                        break
                     piece = key.fileobj.recv(PIECE)
                     if not piece:
                         return
