@@ -81,11 +81,11 @@ foreach(folder
     framework/access framework/telemetry
     framework/store framework/edge framework/log framework/members framework/replica framework/node framework/recovery net disk checkers
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
-    kv/partitions/proto kv/partitions/state kv/partitions/client kv/partitions kv/cluster/proto kv/cluster/planner kv/cluster
+    kv/partitions/proto kv/partitions/state kv/partitions/client kv/partitions kv/cluster/proto framework/planner kv/cluster
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
-    server kv/migration kv/partitions/backup
+    framework/encryption server kv/migration kv/partitions/backup
     docs-memory/memory docs-memory/mcp
-    framework/backups framework/calls framework/diagnostics framework/gateway framework/service client kv/cache
+    framework/backups framework/calls framework/diagnostics framework/gateway framework/health framework/service client kv/cache
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     cli/console compat
     sim/backups sim/campaign sim/scenario

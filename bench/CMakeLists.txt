@@ -6,6 +6,10 @@ add_executable(log_bench log_bench.cc)
 target_link_libraries(log_bench PRIVATE
   lockstep_flags lockstep_log lockstep_net lockstep_disk lockstep_mutants_off)
 
+# What counting a request for `lockstep top` costs.
+add_executable(top_bench top_bench.cc)
+target_link_libraries(top_bench PRIVATE lockstep_flags lockstep_telemetry lockstep_mutants_off)
+
 find_package(CLI11 REQUIRED)
 
 # The load generator as a library, so that tests can run it over a network in memory.
@@ -93,3 +97,7 @@ endif()
 # The planner on a model of 1,000 nodes.
 add_executable(planner_bench planner_bench.cc planner_model.cc)
 target_link_libraries(planner_bench PRIVATE lockstep_flags lockstep_planner lockstep_mutants_off)
+
+# A typed service in slots, and its load, for slots.py.
+add_executable(slots_bench slots_bench.cc)
+target_link_libraries(slots_bench PRIVATE lockstep_flags lockstep_client lockstep_server lockstep_service lockstep_mutants_off)

@@ -5,7 +5,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from recall_locomo import Lockstep
+from recall import Lockstep
 
 
 def main() -> None:

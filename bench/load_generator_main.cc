@@ -78,6 +78,7 @@ void AddLoadFlags(CLI::App& app, LoadOptions& load) {
   app.add_flag("--partitioned", load.is_partitioned,
                "put, range, mixed or pair on Lockstep's partitioned keyspace");
   app.add_flag("--sequential", load.sequential_keys, "Keys in order instead of at random");
+  app.add_flag("--random-values", load.random_values, "Values that do not compress");
   app.add_flag("--preload", load.preload, "Put every key once before the run");
   app.add_option("--read-percent", load.read_percent, "Percentage of reads in the mixed workload")
       ->check(CLI::Range(0, 100))

@@ -32,7 +32,8 @@ struct LoadOptions final {
   size_t value_bytes = 256;
   uint64_t keys = 100'000;
   bool sequential_keys = false;
-  bool preload = false;  // puts every key once, before the warm-up
+  bool random_values = false;  // incompressible
+  bool preload = false;        // puts every key once, before the warm-up
   size_t connections = 8;
   size_t clients = 128;  // calls under way at a time
   uint64_t rate = 0;     // operations per second; 0: each client as fast as it is answered

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from lockstep_docs import Store
-from recall_locomo import lockstep_stop_words, read_conversation
+from recall import lockstep_stop_words
+from recall_sets import read_locomo_sample
 
 SCOPE = 130
 TURNS_PER_THREAD = 26
@@ -26,7 +27,7 @@ USER = "u0"
 
 class Corpus:
     def __init__(self, data: Path) -> None:
-        conversations = [read_conversation(sample) for sample in json.loads(data.read_bytes())]
+        conversations = [read_locomo_sample(sample) for sample in json.loads(data.read_bytes())]
         self.words = [word for one in conversations for turn in one.turns for word in turn["text"].split()]
         self.random = random.Random(1)
         self.questions = self.random.sample([question for one in conversations for question, _ in one.questions], CALLS)

@@ -7,11 +7,9 @@
 #include <vector>
 
 #include "framework/base/random.h"
-#include "kv/cluster/planner/planner.h"
+#include "framework/planner/planner.h"
 
 namespace lockstep::bench {
-
-namespace planner = system::planner;
 
 class PlannerModel final {
  public:

@@ -70,6 +70,10 @@ void Workload::SetKey(uint64_t key) {
 
 // Letters that differ from one operation to the next, so that nothing can merge them.
 void Workload::SetValue() {
+  for (size_t at = 0; options_.random_values && at < value_.size(); at += sizeof(uint64_t)) {
+    const uint64_t drawn = random_.Next();
+    std::memcpy(&value_[at], &drawn, std::min(sizeof(drawn), value_.size() - at));
+  }
   uint64_t mark = base::Mix64(operations_);
   for (size_t at = 0; at < std::min<size_t>(value_.size(), 12); ++at, mark /= 26) {
     value_[at] = static_cast<char>('a' + mark % 26);

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_CHECKERS_DELIVERY_KEYS_H_
 #define LOCKSTEP_CHECKERS_DELIVERY_KEYS_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -19,6 +20,12 @@ class DeliveryKeys final {
     if (messages_.emplace(key, message).first->second != message) Fail("two messages have one key");
     tokens_[message] = fencing_token;
   }
+  // The old cluster may have had many more elections after its backup.
+  void OnRestore() {
+    constexpr uint64_t kLaterElections = 1000;
+    for (const auto& [message, token] : tokens_)
+      least_token_ = std::max(least_token_, token + kLaterElections);
+  }
   void set_held(bool is_held) { is_held_ = is_held; }
   bool Has(uint64_t message) const { return keys_.contains(message); }
 
@@ -32,6 +39,7 @@ class DeliveryKeys final {
         Fail("the old history could use the key " + own);
       if (tokens_.at(other) > tokens_.at(message)) Fail("a restore has lowered the fencing token");
     }
+    if (tokens_.at(message) < least_token_) Fail("the old history could reach the fencing token");
     return status_;
   }
 
@@ -44,6 +52,7 @@ class DeliveryKeys final {
   std::map<uint64_t, std::string> keys_;
   std::map<std::string, uint64_t> messages_;
   std::map<uint64_t, uint64_t> tokens_;  // of the last attempts
+  uint64_t least_token_ = 0;
   bool is_held_ = false;
   absl::Status status_;
 };

@@ -17,6 +17,7 @@ lockstep_check(install_packages_test static 120 ${Python3_EXECUTABLE} ci/install
 lockstep_check(check_rotation static 120 ci/rotation_test.py)
 lockstep_check(check_workflows static 600 ci/check_workflows.sh ${PROJECT_BINARY_DIR})
 lockstep_check(check_index static 120 ${Python3_EXECUTABLE} ci/check_index.py)
+lockstep_check(check_promises static 120 ci/check_promises.py)
 lockstep_check(check_api static 300 ci/check_api.py)
 lockstep_check(check_api_test static 120 ci/check_api_test.py)
 lockstep_check(check_version e2e 120 ${Python3_EXECUTABLE} ci/check_version.py ${PROJECT_BINARY_DIR})
@@ -32,7 +33,7 @@ lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
 set(sim $<TARGET_FILE:lockstep-sim>)
 lockstep_check(sim_fixed_seeds sim 1200
   ${sim} --short --workload kv --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
-lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 100)
+lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 200 --require-marks)
 lockstep_check(sim_found_seeds sim 600 ci/found_seeds.sh ${sim})
 lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEEDS_FRESH} --workload kv)
 lockstep_check(sim_fresh_default_seeds sim 1200 ci/fresh_seeds.sh ${sim} 50)

@@ -20,9 +20,9 @@ COPIES = [
     ("CHANGELOG.md", r"(?s)\A.*?\n## (\d\S+)"),
     ("Dockerfile", r"image\.version=(\S+)"),
     ("Dockerfile", IMAGE_TAG),
-    ("packaging/kubernetes/*.yaml", IMAGE_TAG),
+    ("packaging/helm/lockstep/Chart.yaml", r"\n(?:version|appVersion): (\S+)"),
     ("docs/install.md", IMAGE_TAG),
-    ("docs/operations/kubernetes.md", IMAGE_TAG),
+    ("docs/operations/kubernetes.md", r"lockstep-chart-(\d+\.\d+\.\d+)"),
     ("docs/operations/upgrade.md", r"\| (\S+), this release"),
 ]
 

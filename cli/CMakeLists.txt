@@ -16,7 +16,7 @@ lockstep_library(cli
     member_check.cc progress_bar.cc table.cc upgrade_command.cc version_command.cc
     backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/snapshot_command.cc backup/snapshot_file.cc
     backup/snapshot_restore.cc
-    docs/docs_command.cc docs/docs_edit.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_import.cc
+    docs/docs_command.cc docs/docs_edit.cc docs/docs_erase_user.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_hub_request.cc docs/docs_import.cc
     docs/docs_mcp.cc docs/docs_memory.cc docs/docs_queries.cc docs/docs_readers.cc docs/docs_serve.cc docs/docs_sync.cc
     docs/docs_token.cc docs/docs_writers.cc docs/export_output.cc docs/text_source.cc
     keyspace.cc kv/kv_flags.cc kv/kv_requests.cc kv/txn_text.cc
@@ -34,11 +34,12 @@ lockstep_library(cli
 target_compile_definitions(lockstep_serve_command PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
 
 # The files that `lockstep new` writes, as string literals.
-file(GLOB counter_files LIST_DIRECTORIES false CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/examples/counter/*)
+file(GLOB counter_files LIST_DIRECTORIES false CONFIGURE_DEPENDS
+  ${PROJECT_SOURCE_DIR}/examples/counter/* ${PROJECT_SOURCE_DIR}/examples/counter/.github/workflows/*)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${counter_files})
 set(literals "")
 foreach(path ${counter_files})
-  cmake_path(GET path FILENAME name)
+  file(RELATIVE_PATH name ${PROJECT_SOURCE_DIR}/examples/counter ${path})
   file(READ ${path} text)
   string(APPEND literals "{\"${name}\", R\"embedded(${text})embedded\"},\n")
 endforeach()
@@ -46,8 +47,10 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/cli/counter_files.inc CONT
 
 # All subcommands together.
 lockstep_library(application
-  SOURCES application.cc backup/outbox_command.cc clock_command.cc log_level_command.cc new_command.cc ui_command.cc HEADERS application.h ui_command.h
-  DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_partition_commands LIBS CLI11::CLI11)
+  SOURCES application.cc clock_command.cc log_level_command.cc new_command.cc service_command.cc ui_command.cc
+    top_command.cc top_text.cc
+  HEADERS application.h service_command.h top_command.h top_text.h ui_command.h
+  DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_partition_commands LIBS absl::str_format CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.
 find_library(JEMALLOC jemalloc REQUIRED)
@@ -71,3 +74,6 @@ if(LOCKSTEP_STATIC AND NOT LOCKSTEP_SANITIZE)
     RULE_LAUNCH_LINK ${PROJECT_SOURCE_DIR}/cmake/link_archives.sh
     LINK_DEPENDS ${PROJECT_SOURCE_DIR}/cmake/link_archives.sh)
 endif()
+
+# These use the class Fields of docs-memory/sync, and their neighbours that of docs-memory/command.
+set_source_files_properties(docs/docs_erase_user.cc docs/docs_token.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -13,6 +13,8 @@
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
+#include "cli/service_command.h"
+#include "cli/top_command.h"
 #include "cli/ui_command.h"
 #include "framework/arguments/arguments.h"
 
@@ -50,8 +52,8 @@ void GroupCommandsInHelp(CLI::App& root) {
         "lease", "lock", "elect", "ranges", "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "endpoint", "defrag",
-        "move-leader", "alarm", "downgrade", "log-level", "clock", "outbox", "admin", "doctor",
-        "ui"}},
+        "move-leader", "alarm", "downgrade", "log-level", "clock", "service", "outbox", "admin",
+        "doctor", "top", "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
       {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
@@ -110,7 +112,8 @@ void Application::AddAll(std::string_view first_word) {
   if (!is_client) Add({AddServe(*app_, manner_->environment)});
   Add({AddStatus(*app_, *manner_), AddInspect(*app_)});
   Add(AddMember(*app_, *manner_));
-  Add({AddLogLevel(*app_), AddClock(*app_), AddOutboxRelease(*app_)});
+  Add({AddTop(*app_), AddLogLevel(*app_), AddClock(*app_)});
+  Add(AddServiceCommands(*app_));
   Add({AddLeader(*app_, *manner_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));

@@ -32,7 +32,6 @@ Command AddNew(CLI::App& root);
 Command AddInspect(CLI::App& root);
 Command AddClock(CLI::App& root);
 Command AddLogLevel(CLI::App& root);
-Command AddOutboxRelease(CLI::App& root);
 Command AddUpgrade(CLI::App& root);
 Command AddVersion(CLI::App& root);
 // The same in etcdctl's words.

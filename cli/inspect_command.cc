@@ -18,9 +18,14 @@
 #include "framework/fiber/scheduler.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/inspect.h"
+#include "framework/node/encryption/node_cipher.h"
+#include "framework/node/encryption/sealed_directory.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "kv/state/kv_machine.h"
+#include "net/system_devices.h"
+#include "server/directory/encryption_keys.h"
 #include "server/directory/log_place.h"
 
 namespace lockstep::cli {
@@ -39,6 +44,8 @@ findings and standard error); 2 usage error.)";
 
 struct InspectFlags final {
   std::string directory;
+  std::string encryption_key_file;
+  std::vector<std::string> previous_key_files;
   std::string format = "text";
 };
 
@@ -75,11 +82,13 @@ absl::StatusOr<std::vector<uint32_t>> ShardsIn(const std::string& directory) {
   return shards;
 }
 
-Shard InspectOne(const std::string& directory, uint32_t number, runtime::Disk& disk) {
+Shard InspectOne(const std::string& directory, uint32_t number, runtime::Disk& disk,
+                 const runtime::Cipher* cipher) {
   Shard shard;
   const std::string name = replica::ShardPath(ShardId(number));
   store::RocksStoreOptions rocks;
   rocks.env = store::RealEnv();
+  rocks.seal.cipher = cipher;
   rocks.path = absl::StrCat(directory, "/", name, "/state");
   const absl::Status verified = store::RocksStore::VerifyFiles(rocks);
   auto store = store::RocksStore::OpenReadOnly(rocks);
@@ -89,8 +98,9 @@ Shard InspectOne(const std::string& directory, uint32_t number, runtime::Disk& d
   shard.has_store = options.store != nullptr;
   fiber::Scheduler scheduler;
   fiber::Scope scope(scheduler);
-  scope.Spawn("inspect",
-              [&](Fiber& fiber) { shard.report = replica::InspectShard(fiber, disk, options); });
+  scope.Spawn("inspect", [&](Fiber& fiber) {
+    shard.report = replica::InspectShard(fiber, disk, options, cipher);
+  });
   scheduler.RunReady();
   if (!verified.ok() && !absl::IsNotFound(verified)) {
     shard.report.findings.push_back(
@@ -106,7 +116,8 @@ boost::json::object AsJson(const Shard& shard) {
     json["cluster"] = absl::StrCat(absl::Hex(report.identity->cluster.value()));
     json["member"] = absl::StrCat(absl::Hex(report.identity->node.value()));
     json["shards"] = report.identity->shard_count;
-    json["format_version"] = report.identity->format_version;
+    json["format_version"] = replica::BaseFormat(report.identity->format_version);
+    json["encrypted"] = replica::IsEncryptedFormat(report.identity->format_version);
   }
   boost::json::array& segments = (json["segments"] = boost::json::array()).as_array();
   for (const replica::SegmentReport& one : report.segments) {
@@ -146,9 +157,11 @@ std::string AsText(const Shard& shard) {
   const replica::ShardReport& report = shard.report;
   std::string out = absl::StrCat(report.directory, ": ");
   if (report.identity) {
-    absl::StrAppend(&out, "member ", absl::Hex(report.identity->node.value()), " of cluster ",
-                    absl::Hex(report.identity->cluster.value()), ", format ",
-                    report.identity->format_version);
+    absl::StrAppend(
+        &out, "member ", absl::Hex(report.identity->node.value()), " of cluster ",
+        absl::Hex(report.identity->cluster.value()), ", format ",
+        replica::BaseFormat(report.identity->format_version),
+        replica::IsEncryptedFormat(report.identity->format_version) ? ", encrypted" : "");
   }
   uint64_t bytes = 0;
   uint64_t batches = 0;
@@ -182,21 +195,28 @@ std::string AsText(const Shard& shard) {
   return out;
 }
 
-absl::StatusOr<std::vector<Shard>> InspectAll(const std::string& directory) {
+absl::StatusOr<std::vector<Shard>> InspectAll(const InspectFlags& flags) {
+  const std::string& directory = flags.directory;
   ASSIGN_OR_RETURN(const std::vector<uint32_t> numbers, ShardsIn(directory));
   // Held so that no node starts meanwhile.
   ASSIGN_OR_RETURN(const auto held, disk::DataDirectory::LockForReadingBlocking(directory));
   RETURN_IF_ERROR(server::CheckLogsBlocking(directory, numbers.back() + 1));
+  ASSIGN_OR_RETURN(const auto cipher,
+                   server::UnlockForReadingBlocking(directory, flags.encryption_key_file,
+                                                    flags.previous_key_files));
   InPlace offload;
   ASSIGN_OR_RETURN(const auto disk, disk::PosixDisk::OpenBlocking(offload, directory, "none"));
+  net::SystemRandom random;
+  replica::SealedDisk sealed(*disk, cipher.get(), random);
   std::vector<Shard> shards;
   shards.reserve(numbers.size());
-  for (const uint32_t number : numbers) shards.push_back(InspectOne(directory, number, *disk));
+  for (const uint32_t number : numbers)
+    shards.push_back(InspectOne(directory, number, sealed, cipher.get()));
   return shards;
 }
 
 int Inspect(const InspectFlags& flags) {
-  const absl::StatusOr<std::vector<Shard>> shards = InspectAll(flags.directory);
+  const absl::StatusOr<std::vector<Shard>> shards = InspectAll(flags);
   if (!shards.ok()) {
     PrintError("inspect", std::string(shards.status().message()));
     return kExitFailed;
@@ -227,6 +247,13 @@ Command AddInspect(CLI::App& root) {
   CLI::App* const app = root.add_subcommand("inspect", "Verify the data of a stopped node");
   auto flags = std::make_shared<InspectFlags>();
   app->add_option("DIR", flags->directory, "The node's --data-dir")->required();
+  app->add_option("--encryption-key-file", flags->encryption_key_file,
+                  "File with the key of an encrypted directory, as for `serve`");
+  app->add_option("--previous-encryption-key-file", flags->previous_key_files,
+                  "Files with earlier keys, for a directory whose key rotation has not begun")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->needs("--encryption-key-file");
   app->add_option("-w,--write-out", flags->format, "Output format: text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();

@@ -21,8 +21,8 @@ namespace lockstep::cli {
 namespace {
 
 constexpr char kNewFooter[] = R"(
-The project is a replicated counter with server, client and simulation test. It needs the installed
-CMake package (liblockstep-dev).
+The project is a replicated counter with server, client, simulation test and CI workflow. It needs
+the installed CMake package (liblockstep-dev).
 
 Examples:
   lockstep new jobs
@@ -91,6 +91,7 @@ absl::Status WriteProject(std::filesystem::path directory) {
   }
   for (const ProjectFile& file : CounterFiles()) {
     const std::string path = directory / WithProjectName(file.name, name);
+    std::filesystem::create_directories(std::filesystem::path(path).parent_path(), error);
     RETURN_IF_ERROR(disk::CreateTextFileBlocking(path, WithProjectName(file.text, name),
                                                  disk::Secrecy::kPublic));
     WriteOutput("created " + path + "\n");

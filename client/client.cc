@@ -41,15 +41,26 @@ Client& Client::operator=(Client&&) noexcept = default;
 Client::~Client() = default;
 
 absl::StatusOr<std::string> Client::Send(Fiber* fiber, bool is_query, std::string_view bytes,
-                                         const CallOptions& options) {
+                                         const CallOptions& options,
+                                         const std::optional<std::string>& key) {
   RETURN_IF_ERROR(state_->options_status);
   CHECK((fiber == nullptr) == state_->thread.has_value())
       << "pass a fiber if, and only if, the client was made with an environment";
-  if (fiber != nullptr) return state_->calls->Send(*fiber, is_query, bytes, options);
+  if (fiber != nullptr) return state_->calls->Send(*fiber, is_query, bytes, options, key);
   absl::StatusOr<std::string> result;
   state_->thread->Run(
-      [&](Fiber& own) { result = state_->calls->Send(own, is_query, bytes, options); });
+      [&](Fiber& own) { result = state_->calls->Send(own, is_query, bytes, options, key); });
   return result;
+}
+
+absl::StatusOr<std::string> Client::Poll(Fiber* fiber, std::string_view bytes,
+                                         const std::optional<std::string>& key) {
+  // A call that waits has used most of its time when its member fails.
+  constexpr int kAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<std::string> result = Send(fiber, /*is_query=*/true, bytes, {}, key);
+    if (!absl::IsDeadlineExceeded(result.status()) || attempt == kAttempts) return result;
+  }
 }
 
 }  // namespace lockstep

@@ -60,7 +60,8 @@ absl::StatusOr<Settings> ResolveSettings(const Client::Options& options) {
   if (!edge::IsPrintableAscii(options.token)) {
     return absl::InvalidArgumentError("the token is not printable ASCII; remove any line break");
   }
-  Settings settings{.failover_after = options.failover_after};
+  Settings settings{.failover_after = options.failover_after,
+                    .discovers_members = options.discovers_members};
   if (!options.token.empty()) settings.metadata.Add("authorization", "Bearer " + options.token);
   // Pings find a silent node, also during a call that waits for an event.
   settings.channel.dial_timeout = options.failover_after;

@@ -18,6 +18,7 @@ struct Target final {
   std::string name;  // in errors
   runtime::Address address;
   bool uses_tls = false;
+  uint64_t member = 0;  // set if the cluster has named this address, and the user has not
 };
 
 struct Settings final {
@@ -30,6 +31,7 @@ struct Settings final {
   edge::Metadata metadata{};  // sent with every call
   Duration failover_after = Seconds(1);
   bool names_endpoints = true;  // in errors
+  bool discovers_members = false;
 };
 
 // Takes HOST:PORT, http[s]://HOST:PORT or unix://PATH. `prefers_tls` decides for the first form.

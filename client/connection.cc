@@ -35,6 +35,23 @@ void Connection::Borrow(const Connection& other) {
   endpoints_.insert(endpoints_.end(), other.endpoints_.begin(), other.endpoints_.end());
 }
 
+void Connection::SetDiscovered(const edge::TlsDevices& devices,
+                               const std::vector<Target>& targets) {
+  const std::vector<std::shared_ptr<Endpoint>> old = endpoints_;
+  endpoints_.resize(settings_.targets.size());
+  for (const Target& target : targets) {
+    const auto known = std::ranges::find_if(old, [&](const auto& one) {
+      return one->target().address == target.address && one->target().member == target.member;
+    });
+    runtime::Network& network = target.uses_tls ? *tls_ : devices.network;
+    endpoints_.push_back(known != old.end() ? *known
+                                            : MakeEndpoint(devices.scheduler, network, target));
+  }
+  current_ =
+      static_cast<size_t>(std::ranges::find(endpoints_, old[current_]) - endpoints_.begin()) %
+      size();
+}
+
 void Connection::Leave(size_t at) {
   endpoint(at).set_quorum_seen(std::nullopt);
   current_ = EndpointAfterFailure(current_, at, size());

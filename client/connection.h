@@ -51,6 +51,10 @@ class Connection {
   // Instead of Prepare: also uses the endpoints of `other`, which outlives this.
   void Borrow(const Connection& other);
 
+  // Replaces the endpoints that follow those of the settings. Only for callers that hold theirs by
+  // Share. REQUIRES: Prepare was called.
+  void SetDiscovered(const edge::TlsDevices& devices, const std::vector<Target>& targets);
+
   // REQUIRES for these three: an endpoint.
   Answer Call(Fiber& fiber, std::string_view method, std::string_view request, Retry retry,
               MonoTime deadline);
@@ -70,6 +74,7 @@ class Connection {
   size_t size() const { return endpoints_.size(); }
   size_t current() const { return current_; }
   Endpoint& endpoint(size_t at) { return *endpoints_.at(at); }
+  std::shared_ptr<Endpoint> Share(size_t at) { return endpoints_.at(at); }
 
  protected:
   virtual std::shared_ptr<Endpoint> MakeEndpoint(fiber::Scheduler& scheduler,

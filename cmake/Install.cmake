@@ -10,8 +10,8 @@ add_custom_target(lockstep_packaged)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 
 set(LOCKSTEP_INSTALLED
-  access arguments backups ciphers diagnostics telemetry
-  base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery net disk
+  access arguments backups ciphers diagnostics health telemetry
+  base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery encryption net disk
   checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags)
 
 foreach(name ${LOCKSTEP_INSTALLED})
@@ -42,7 +42,7 @@ configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
 # Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
-foreach(name calls client kv_cache kv_proto gateway service sim_scenario)
+foreach(name calls client kv_cache kv_proto gateway planner service sim_scenario)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
   add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-service-targets

@@ -17,9 +17,11 @@
 #include "kv/api/request_size.h"
 #include "kv/api/services.h"
 #include "kv/api/threads/thread_services.h"
+#include "kv/api/top_viewer.h"
 #include "kv/auto_compaction.h"
 #include "kv/etcd_metrics.h"
 #include "kv/http_side.h"
+#include "kv/keyspace_conditions.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/kv_machine.h"
 
@@ -35,17 +37,6 @@ void WriteMemoryBudgets(const KvNodeOptions& kv, edge::MetricText& text) {
   }
 }
 
-// What the state has raised, whoever did; of old if this node lags behind.
-std::vector<std::string> NamesOfRaisedAlarms(Fiber& fiber, Caller& caller) {
-  etcdserverpb::AlarmResponse raised;
-  std::vector<std::string> names;
-  if (!GetRaisedAlarms(fiber, caller, {}, Caller::LocalDeadline(fiber), raised).ok()) return names;
-  for (const etcdserverpb::AlarmMember& alarm : raised.alarms()) {
-    names.push_back(etcdserverpb::AlarmType_Name(alarm.alarm()));
-  }
-  return names;
-}
-
 class KvModule final : public Module {
  public:
   KvModule(const ModuleHost& host, KvNodeOptions kv)
@@ -53,6 +44,9 @@ class KvModule final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddAlarms([this](Fiber& fiber) { return NamesOfRaisedAlarms(fiber, caller_); });
+    checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
+      if (services_) ExamineKeyspace(fiber, caller_, services_->space(), "", found);
+    });
   }
   void AddPages(edge::HttpRegistry& pages) override { kv::AddPages(pages, kv_.service.version); }
 
@@ -64,6 +58,7 @@ class KvModule final : public Module {
         std::make_shared<LargeReads>(kv_.streamed_bytes_max, kv_.responses.bytes_max);
     services_.emplace(group_.client(), environment_, kv_.cluster, service).Register(methods);
     ServeOnClientThreads(methods, *services_, {kv_.cluster, service, kv_.responses});
+    ServeTopToUsers(methods, caller_, service.keyspace);
     calls_ = &methods;
   }
   void GuardMethods(edge::GrpcRegistry& methods) override { services_->GuardOthers(methods); }

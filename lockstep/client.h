@@ -46,6 +46,9 @@ class Client final {
     Duration failover_after = Seconds(1);
     std::string token{};  // sent as "authorization: Bearer TOKEN"
     Tls tls{};            // a file here, or an https:// endpoint, turns TLS on
+    // The client asks for the members' advertised URLs every 30 s. It sends a call with a key to
+    // the leader of its slot, and tries the other members after `endpoints`.
+    bool discovers_members = true;
   };
 
   // For ordinary threads, any number at a time. The client starts threads of its own.
@@ -59,7 +62,14 @@ class Client final {
   // These block. REQUIRES: the first constructor.
   template <typename Response>
   absl::StatusOr<Response> Call(const Request<Response>& request, const CallOptions& options = {}) {
-    return Decode<Response>(Send(nullptr, request.is_query, request.bytes, options));
+    return Decode<Response>(Send(nullptr, request.is_query, request.bytes, options, request.key));
+  }
+  // Passes the stream's messages to `bool on_message(const Message&)`, each once and across
+  // failovers. Returns OK when the stream ends or `on_message` returns false. Otherwise it returns
+  // the handler's error, or that of the third call in a row that found no quorum.
+  template <typename Input, typename Message, typename Function>
+  absl::Status Subscribe(ServerStream<Input, Message> stream, Input request, Function on_message) {
+    return Follow(nullptr, stream, std::move(request), on_message);
   }
   // For a plain state machine: the bytes that Apply or Query gets and returns.
   absl::StatusOr<std::string> Propose(std::string_view command, const CallOptions& options = {}) {
@@ -73,7 +83,12 @@ class Client final {
   template <typename Response>
   absl::StatusOr<Response> Call(Fiber& fiber, const Request<Response>& request,
                                 const CallOptions& options = {}) {
-    return Decode<Response>(Send(&fiber, request.is_query, request.bytes, options));
+    return Decode<Response>(Send(&fiber, request.is_query, request.bytes, options, request.key));
+  }
+  template <typename Input, typename Message, typename Function>
+  absl::Status Subscribe(Fiber& fiber, ServerStream<Input, Message> stream, Input request,
+                         Function on_message) {
+    return Follow(&fiber, stream, std::move(request), on_message);
   }
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string_view command,
                                       const CallOptions& options = {}) {
@@ -93,7 +108,27 @@ class Client final {
     return Request<Response>::Decode(*result);
   }
   absl::StatusOr<std::string> Send(Fiber* fiber, bool is_query, std::string_view bytes,
-                                   const CallOptions& options);
+                                   const CallOptions& options,
+                                   const std::optional<std::string>& key = std::nullopt);
+  template <typename Input, typename Message, typename Function>
+  absl::Status Follow(Fiber* fiber, ServerStream<Input, Message> stream, Input input,
+                      Function& on_message) {
+    for (;;) {
+      const auto request = stream(input);
+      const absl::StatusOr<std::string> result = Poll(fiber, request.bytes, request.key);
+      const auto messages = Decode<std::vector<Message>>(result);
+      if (!messages.ok()) return messages.status();
+      if (messages->empty() && !IsWaitingResult(*result)) return absl::OkStatus();
+      for (const Message& message : *messages) {
+        internal::ResumeAfter(message, input);
+        if (!on_message(message)) return absl::OkStatus();
+      }
+      if (!messages->empty() && stream(input).bytes == request.bytes)
+        return absl::InternalError("the stream's handler did not advance the cursor");
+    }
+  }
+  absl::StatusOr<std::string> Poll(Fiber* fiber, std::string_view bytes,
+                                   const std::optional<std::string>& key);
 
   std::unique_ptr<State> state_;
 };

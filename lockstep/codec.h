@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CODEC_H_
 #define LOCKSTEP_LOCKSTEP_CODEC_H_
 
+#include <boost/pfr/core.hpp>
 #include <concepts>
 #include <cstdint>
 #include <optional>
@@ -9,6 +10,8 @@
 #include <string_view>
 #include <tuple>
 #include <type_traits>
+#include <utility>
+#include <vector>
 
 #include "framework/base/bytes.h"
 
@@ -18,15 +21,24 @@ class MessageLite;
 
 namespace lockstep {
 
-// There are codecs for integers, enums, std::string, protobuf messages, Capnp<T> (capnp.h) and
-// tuples of these. Integers, strings and their tuples sort as bytes as they do in C++.
+namespace internal {
+template <typename T>
+struct DefaultCodec;
+}  // namespace internal
+
+// There are codecs for integers, enums, float, double, std::string, protobuf messages and Capnp<T>
+// (capnp.h), and for tuples, plain structs, std::vector and std::optional of these. Numbers,
+// strings and their tuples sort as bytes as they do in C++.
+//
+// A plain struct has public fields, no base class and no constructor. A later version may append
+// fields. In older rows they are zero or empty, whatever their initializers say.
 //
 // Specialize it for a type of your own. Equal values must give equal bytes in every process, and
 // Decode returns nothing for bytes that it cannot read. The type's C++ name is stored with its
 // table. To rename the type, add `static constexpr std::string_view kStoredName = "old::Name"` to
 // its codec.
 template <typename T>
-struct Codec;
+struct Codec : internal::DefaultCodec<T> {};
 
 // A request, response or value without content.
 using Empty = std::tuple<>;
@@ -38,6 +50,12 @@ std::string SerializeDeterministically(const google::protobuf::MessageLite& mess
 // Appends a tuple's element so that its end can be found and its order stays.
 void AppendEscaped(std::string_view element, std::string& out);
 std::optional<std::string> TakeEscaped(std::string_view& bytes);
+// The same for an element of a struct or a list, whose order does not matter.
+void AppendSized(std::string_view element, std::string& out);
+std::optional<std::string_view> TakeSized(std::string_view& bytes);
+// -0 becomes 0, and all NaNs become one that sorts last.
+std::string EncodeDouble(double value);
+std::optional<double> DecodeDouble(std::string_view bytes);
 
 template <typename T>
 concept Protobuf = std::derived_from<T, google::protobuf::MessageLite>;
@@ -131,6 +149,100 @@ struct Codec<std::tuple<T...>> {
   }
 };
 
+// A program's own specialization of Codec replaces these.
+namespace internal {
+
+// Trailing fields that are zero are left out, so appending a field changes no bytes until it is
+// set.
+template <typename T>
+struct DefaultCodec {
+  static_assert(std::is_aggregate_v<T>,
+                "this type has no codec: use a plain struct, or specialize lockstep::Codec");
+  using BuiltIn = T;
+
+  static std::string Encode(const T& value) {
+    std::string out;
+    size_t end = 0;
+    boost::pfr::for_each_field(value, [&]<typename Field>(const Field& field) {
+      const std::string bytes = Codec<Field>::Encode(field);
+      AppendSized(bytes, out);
+      if (bytes != Codec<Field>::Encode(Field{})) end = out.size();
+    });
+    out.resize(end);
+    return out;
+  }
+  static std::optional<T> Decode(std::string_view bytes) {
+    T value{};
+    bool is_valid = true;
+    boost::pfr::for_each_field(value, [&]<typename Field>(Field& field) {
+      std::optional<Field> taken;
+      if (bytes.empty()) {
+        taken.emplace();
+      } else if (const auto own = TakeSized(bytes)) {
+        taken = Codec<Field>::Decode(*own);
+      }
+      is_valid = is_valid && taken.has_value();
+      if (taken) field = *std::move(taken);
+    });
+    return is_valid ? std::optional(std::move(value)) : std::nullopt;
+  }
+};
+
+template <std::floating_point T>
+struct DefaultCodec<T> {
+  using BuiltIn = T;
+  static_assert(sizeof(T) <= sizeof(double));
+
+  static std::string Encode(T value) { return EncodeDouble(value); }
+  static std::optional<T> Decode(std::string_view bytes) {
+    const std::optional<double> value = DecodeDouble(bytes);
+    return value ? std::optional(static_cast<T>(*value)) : std::nullopt;
+  }
+};
+
+template <typename T>
+struct DefaultCodec<std::vector<T>> {
+  using BuiltIn = std::vector<T>;
+  using Element = T;
+
+  static std::string Encode(const std::vector<T>& values) {
+    std::string out;
+    for (const T& value : values) AppendSized(Codec<T>::Encode(value), out);
+    return out;
+  }
+  static std::optional<std::vector<T>> Decode(std::string_view bytes) {
+    std::vector<T> values;
+    while (!bytes.empty()) {
+      const std::optional<std::string_view> own = TakeSized(bytes);
+      std::optional<T> value = own ? Codec<T>::Decode(*own) : std::nullopt;
+      if (!value) return std::nullopt;
+      values.push_back(*std::move(value));
+    }
+    return values;
+  }
+};
+
+// A list of at most one element.
+template <typename T>
+struct DefaultCodec<std::optional<T>> {
+  using BuiltIn = std::optional<T>;
+  using Element = T;
+
+  static std::string Encode(const std::optional<T>& value) {
+    std::string out;
+    if (value) AppendSized(Codec<T>::Encode(*value), out);
+    return out;
+  }
+  static std::optional<std::optional<T>> Decode(std::string_view bytes) {
+    std::optional<std::vector<T>> list = DefaultCodec<std::vector<T>>::Decode(bytes);
+    if (!list || list->size() > 1) return std::nullopt;
+    std::optional<std::optional<T>> value(std::in_place);
+    if (!list->empty()) value->emplace(std::move(list->front()));
+    return value;
+  }
+};
+
+}  // namespace internal
 }  // namespace lockstep
 
 #endif  // LOCKSTEP_LOCKSTEP_CODEC_H_

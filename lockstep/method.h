@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "lockstep/codec.h"
@@ -21,6 +22,23 @@ namespace internal {
 std::string EncodeRequest(std::string_view method, std::string_view message);
 // The response's bytes within `result`, or the handler's error.
 absl::StatusOr<std::string_view> DecodeResult(std::string_view result);
+// A command of the log as its client sent it.
+std::string_view WithoutPrincipal(std::string_view command);
+
+template <typename Input, typename Message>
+concept HasCursor = requires(Input request, const Message message) {
+  request.set_cursor(message.cursor());
+}
+|| requires(Input request, const Message message) { request.cursor = message.cursor; };
+
+template <typename Input, typename Message>
+void ResumeAfter(const Message& message, Input& request) {
+  if constexpr (Protobuf<Input>) {
+    request.set_cursor(message.cursor());
+  } else {
+    request.cursor = message.cursor;
+  }
+}
 
 }  // namespace internal
 
@@ -32,6 +50,7 @@ template <typename Response>
 struct Request final {
   bool is_query = false;
   std::string bytes;
+  std::optional<std::string> key{};  // of Method::key
 
   // Turns the state machine's result into the handler's response or error.
   static absl::StatusOr<Response> Decode(std::string_view result) {
@@ -46,13 +65,18 @@ struct Request final {
 template <typename Input, typename Response, bool kIsQuery>
 struct Method final {
   std::string_view name;  // stored in the log, so it must not change
+  // In a service with slots (slots.h), the call runs in the slot of this key. The function must
+  // never change. Without one, the call runs in the main group.
+  std::string (*key)(const Input&) = nullptr;
 
   Request<Response> operator()(const Input& input = {}) const {
-    return {kIsQuery, internal::EncodeRequest(name, Codec<Input>::Encode(input))};
+    return {kIsQuery, internal::EncodeRequest(name, Codec<Input>::Encode(input)),
+            key != nullptr ? std::optional(key(input)) : std::nullopt};
   }
   // The reverse, for models in tests. Returns nothing if `bytes` are not a call of this method.
   std::optional<Input> Parse(std::string_view bytes) const {
     const std::string head = internal::EncodeRequest(name, "");
+    bytes = internal::WithoutPrincipal(bytes);
     if (!bytes.starts_with(head)) return std::nullopt;
     return Codec<Input>::Decode(bytes.substr(head.size()));
   }
@@ -64,6 +88,12 @@ using Command = Method<Input, Response, false>;
 // A linearizable read on one replica.
 template <typename Input, typename Response>
 using Query = Method<Input, Response, true>;
+// A query that the framework repeats. Both types have a field `cursor`, and each run gets the
+// cursor of the last message before it. The handler returns the messages after its request's
+// cursor. If there are none, it calls View::WaitFor; otherwise the stream ends. A client resumes at
+// any member by sending the last cursor that it has seen.
+template <typename Input, typename Message>
+using ServerStream = Query<Input, std::vector<Message>>;
 
 }  // namespace lockstep
 

@@ -26,6 +26,7 @@
 #include "framework/machine/state_machine.h"    // IWYU pragma: export
 #include "framework/runtime/environment.h"      // IWYU pragma: export
 #include "lockstep/group.h"                     // IWYU pragma: export
+#include "lockstep/health.h"                    // IWYU pragma: export
 #include "lockstep/node_service.h"              // IWYU pragma: export
 
 namespace lockstep {
@@ -46,8 +47,9 @@ class HealthChecks {
   virtual void AddReadyCheck(std::string name, std::function<absl::Status(Fiber&)> check) = 0;
   // `raised` returns names such as "NOSPACE". Each fails /health, and shows in the member's status.
   virtual void AddAlarms(std::function<std::vector<std::string>(Fiber&)> raised) = 0;
-  // A field of the member's report for `lockstep doctor`. It is empty if nothing is wrong.
-  virtual void AddFinding(std::string name, std::function<std::string(Fiber&)> find) = 0;
+  // `examine` appends what is wrong now. It should need no quorum and return within 250 ms. Probes
+  // such as /health do not change.
+  virtual void AddConditions(std::function<void(Fiber&, std::vector<Condition>&)> examine) = 0;
 };
 
 // A node creates its modules when it starts, and again when it reopens its store. A module outlives

@@ -71,6 +71,13 @@ class Node final {
       std::string key_file{};
       bool unencrypted = false;
     };
+    // See docs/operations/encryption.md. Start converts the data directory when these change.
+    struct Encryption final {
+      std::string key_file{};  // default: no encryption at rest
+      std::vector<std::string> previous_key_files{};
+      bool disable = false;  // decrypts the data directory with `key_file`
+      bool audit_log_unencrypted = false;
+    };
     struct Machine final {
       int64_t stack_bytes = 0;  // 0: the service's choice, or 256 KiB
       std::vector<std::string> skip_entries{};
@@ -92,6 +99,7 @@ class Node final {
     uint32_t client_threads = 0;  // none by default, because the cores belong to the program
     // Sizes the caches and budgets of this node, not of the process (docs/operations/memory.md).
     std::string memory_limit = "1.5GiB";
+    Encryption encryption{};
   };
 
   // This member's view, which may be out of date.

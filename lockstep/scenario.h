@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,7 +25,7 @@ struct Operation final {
   Operation() = default;
   template <typename Response>
   Operation(Request<Response> request)  // NOLINT(google-explicit-constructor)
-      : is_query(request.is_query), bytes(std::move(request.bytes)) {}
+      : is_query(request.is_query), bytes(std::move(request.bytes)), key(std::move(request.key)) {}
 
   static Operation Command(std::string bytes) {
     return Request<std::string>{false, std::move(bytes)};
@@ -33,6 +34,7 @@ struct Operation final {
 
   bool is_query = false;
   std::string bytes;
+  std::optional<std::string> key;  // as in Request
 };
 
 // One turn of one client. Shrinking removes whole turns, and the others draw the same numbers.
@@ -58,6 +60,9 @@ class Turn {
     if (!result.ok()) return result.status();
     return Request<Response>::Decode(*result);
   }
+
+  // The later calls of this turn send this token in place of that in Scenario::client_options.
+  virtual void UseToken(std::string /*token*/) {}
 
   // The client's own host, for other protocols.
   virtual Fiber& fiber() = 0;
@@ -113,6 +118,18 @@ class Scenario {
   // By default a run fails if a command or a migration throws, returns no value or misuses a table.
   // Call this if the test provokes that.
   virtual void AllowFailedHandlers() {}
+  // By default a run fails unless every outbox message is delivered after the faults have stopped.
+  // Call this if a receiver is missing or refuses some for ever.
+  virtual void AllowUndeliveredMessages() {}
+
+  // For checks: the answer to a query in the model's current state, for a caller with this
+  // principal. It may be called at any time after Setup, and does not suspend.
+  template <typename Response>
+  absl::StatusOr<Response> Peek(const Request<Response>& query, std::string_view principal = {}) {
+    const absl::StatusOr<std::string> result = PeekBytes(query.bytes, principal);
+    if (!result.ok()) return result.status();
+    return Request<Response>::Decode(*result);
+  }
 
   // Fails the run with the oracle "scenario". Shrinking keeps the message's words up to the first
   // ": ", so put details after that.
@@ -122,6 +139,10 @@ class Scenario {
 
  private:
   virtual void Keep(std::shared_ptr<void> state) = 0;
+  virtual absl::StatusOr<std::string> PeekBytes(std::string_view /*query*/,
+                                                std::string_view /*principal*/) {
+    return absl::FailedPreconditionError("Scenario::Peek needs a service");
+  }
 };
 
 }  // namespace lockstep

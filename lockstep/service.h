@@ -12,14 +12,19 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "framework/base/check.h"
 #include "framework/machine/state_machine.h"
 #include "lockstep/client_limits.h"  // IWYU pragma: export
 #include "lockstep/effects.h"        // IWYU pragma: export
+#include "lockstep/index.h"          // IWYU pragma: export
 #include "lockstep/method.h"         // IWYU pragma: export
+#include "lockstep/metrics.h"        // IWYU pragma: export
+#include "lockstep/migration.h"      // IWYU pragma: export
 #include "lockstep/node_service.h"   // IWYU pragma: export
+#include "lockstep/slots.h"          // IWYU pragma: export
 #include "lockstep/table.h"          // IWYU pragma: export
 
 namespace lockstep {
@@ -27,13 +32,22 @@ namespace service {
 class Handlers;
 }  // namespace service
 
-// Who makes a call. Valid during Service::Authorize.
+// Who makes a call. Valid during Service::Authorize and the handler of kAuthentication.
 struct Caller final {
   std::string_view method;  // its name; "Propose" or "Query" for a plain state machine
   bool is_query = false;
   std::string_view token;             // of "authorization: Bearer TOKEN", or empty
   std::string_view certificate_name;  // the client certificate's common name; empty for JSON calls
 };
+
+// The SHA-256 of a token, in hexadecimal. Store this in place of a token that is long and random.
+std::string HashToken(std::string_view token);
+
+// These select overloads of Service::Handle.
+inline constexpr struct Authentication final {
+} kAuthentication;
+inline constexpr struct FirstStart final {
+} kFirstStart;
 
 // Derive from it and call Handle in the constructor. A handler is a function, a lambda, or a const
 // member function of the derived class. Services are moved, so a lambda must not capture `this`.
@@ -68,41 +82,124 @@ class Service : public NodeService {
       if (!response.ok()) return response.status();
       return Codec<Response>::Encode(*response);
     };
-    Register(Kind::kMethod, method.name, since,
-             {.run = run,
-              .is_query = kIsQuery,
-              .input_type = ProtobufName<Input>(),
-              .response_type = ProtobufName<Response>(),
-              .type = {&internal::kTypeOf<Input>, &internal::kTypeOf<Response>}});
+    Handler added{.run = run,
+                  .is_query = kIsQuery,
+                  .input_type = ProtobufName<Input>(),
+                  .response_type = ProtobufName<Response>(),
+                  .type = {&internal::kTypeOf<Input>, &internal::kTypeOf<Response>}};
+    if (method.key != nullptr) {
+      added.key_of = [key = method.key](std::string_view bytes) {
+        const std::optional<Input> input = Codec<Input>::Decode(bytes);
+        return input ? std::optional(key(*input)) : std::nullopt;
+      };
+    }
+    if constexpr (kIsQuery) AddResume<Input>(static_cast<const Response*>(nullptr), added);
+    Register(Kind::kMethod, method.name, since, std::move(added));
+  }
+
+  // absl::StatusOr<std::string> handler(View&, const Caller&) returns the caller's principal, of up
+  // to 1,024 bytes, or the error that refuses the call. It runs after Authorize, on the node that
+  // received the call, and sees the main group's current tables. It may use the node's
+  // configuration. Only the principal enters the log. Each principal has its own idempotency keys.
+  template <typename Function>
+  void Handle(Authentication /*tag*/, Function handler, Since since = {1}) {
+    const auto authenticate = [handler](const Service& self, View& view, const Caller& caller) {
+      return Bytes(Invoke(handler, self, view, caller));
+    };
+    Register(Kind::kHook, kAuthenticationHook, since, {.authenticate = authenticate});
+  }
+
+  // void handler(Transaction&) runs once in the life of a cluster, before any call of that version
+  // is answered. With slots it runs in the main group and in each slot. While it throws, commands
+  // fail with INTERNAL.
+  template <typename Function>
+  void Handle(FirstStart /*tag*/, Function handler, Since since = {1}) {
+    Register(
+        Kind::kHook, kFirstStartHook, since,
+        {.run = Procedure<Empty>("", [handler](const Service& self, Transaction& transaction,
+                                               Empty) { Invoke(handler, self, transaction); })});
   }
 
   // void handler(Transaction&, const Key&). If it throws, it is tried again after 10 s.
   template <typename Key, typename Function>
   void Handle(Timer<Key> timer, Function handler, Since since = {1}) {
-    const auto run = [handler](const Service& self, Transaction& transaction,
-                               std::string_view bytes) -> Bytes {
-      const std::optional<Key> key = Codec<Key>::Decode(bytes);
-      if (!key) return Malformed("key");
-      static_assert(std::is_void_v<decltype(Invoke(handler, self, transaction, *key))>,
-                    "a timer has no caller, so its handler returns void");
-      Invoke(handler, self, transaction, *key);
-      return std::string();
-    };
     Register(Kind::kTimer, timer.name, since,
-             {.run = run, .type = {&internal::kTypeOf<Key>, &internal::kTypeOf<Empty>}});
+             {.run = Procedure<Key>("key", Bind(handler)),
+              .type = {&internal::kTypeOf<Key>, &internal::kTypeOf<Empty>}});
+  }
+
+  // void handler(Transaction&, const Message&).
+  template <typename Message, typename Function>
+  void Handle(Inbox<Message> inbox, Function handler, Since since = {1}) {
+    Register(Kind::kInbox, inbox.name, since,
+             {.run = Procedure<Message>("message", Bind(handler)),
+              .type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>}});
   }
 
   // absl::Status handler(Delivery&, const Message&). It may use the node's configuration.
   template <typename Message, typename Function>
   void Handle(Outbox<Message> outbox, Function handler) {
-    const auto deliver = [handler](const Service& self, Delivery& delivery,
-                                   std::string_view bytes) -> absl::Status {
-      const std::optional<Message> message = Codec<Message>::Decode(bytes);
-      return message ? Invoke(handler, self, delivery, *message) : Malformed("message");
+    AddOutbox(outbox, nullptr,
+              [handler](const Service& self, Delivery& delivery, const Message& message) -> Bytes {
+                const absl::Status status = Invoke(handler, self, delivery, message);
+                return status.ok() ? Bytes(std::string()) : Bytes(status);
+              });
+  }
+  // For an outside call whose answer belongs in the state. The first handler is as above, but
+  // returns absl::StatusOr<Answer>, of up to 1 MiB. An error means that it is called again.
+  //
+  // void on_answer(Transaction&, const Message&, const absl::StatusOr<Answer>&) then runs exactly
+  // once, like a command. It gets CANCELLED if an operator has dropped the message. If it throws,
+  // the message becomes a dead letter.
+  template <typename Message, typename Function, typename OnAnswer>
+  void Handle(Outbox<Message> outbox, Function handler, OnAnswer on_answer) {
+    using Result =
+        std::invoke_result_t<decltype(Bind(handler)), const Service&, Delivery&, const Message&>;
+    using Answer = typename Result::value_type;
+    const auto settle = [on_answer](const Service& self, Transaction& transaction,
+                                    std::string_view bytes) -> Bytes {
+      const auto message = Codec<Message>::Decode(internal::TakeSized(bytes).value_or(""));
+      if (!message) return Malformed("message");
+      const Result answer = Request<Answer>::Decode(bytes);
+      if (absl::IsInternal(answer.status())) return Malformed("answer");
+      static_assert(
+          std::is_void_v<decltype(Invoke(on_answer, self, transaction, *message, answer))>,
+          "an answer has no caller, so its handler returns void");
+      Invoke(on_answer, self, transaction, *message, answer);
+      return std::string();
     };
-    Register(
-        Kind::kOutbox, outbox.name, {1},
-        {.deliver = deliver, .type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>}});
+    AddOutbox(outbox, settle,
+              [handler](const Service& self, Delivery& delivery, const Message& message) -> Bytes {
+                const Result answer = Invoke(handler, self, delivery, message);
+                return answer.ok() ? Bytes(Codec<Answer>::Encode(*answer)) : Bytes(answer.status());
+              });
+  }
+
+  template <typename Key, typename Value, typename Function>
+  void Handle(Backfill<Key, Value> backfill, Function handler, Since since) {
+    AddBackfill(backfill.table, since, {}, Bind(handler));
+  }
+  template <typename Key, typename From, typename To, typename Function>
+  void Handle(Conversion<Key, From, To> conversion, Function convert, Since since) {
+    Handler added{.table = std::string(conversion.to.name_)};
+    added.derive = [from = conversion.from, convert](View& view, std::string_view key,
+                                                     std::string_view value) {
+      return std::optional(
+          Codec<To>::Encode(convert(from.template Decode<From>(view, key, value))));
+    };
+    AddBackfill(conversion.from, since, std::move(added),
+                [to = conversion.to, convert](const Service&, Transaction& transaction,
+                                              const Key& key, const From& value) {
+                  to.Put(transaction, key, convert(value));
+                });
+  }
+
+  template <typename Function>
+  void Handle(GaugeMetric gauge, Function handler, Since since = {1}) {
+    const auto run = [handler](const Service& self, View& view, std::string_view) -> Bytes {
+      return Codec<int64_t>::Encode(Invoke(handler, self, view));
+    };
+    Register(Kind::kGauge, gauge.name, since, {.run = run, .help = std::string(gauge.help)});
   }
 
   // Lets a member refuse to start if the table was renamed or its types changed. Declare all tables
@@ -111,6 +208,20 @@ class Service : public NodeService {
   void Declare(Table<Key, Value> table, Since since = {1}) {
     Register(Kind::kTable, table.stored().name, since, {.type = table.stored().type});
   }
+  template <typename Key, typename Value, typename KeyOf>
+  void Declare(SecondaryIndex<Key, Value, KeyOf> index, Since since = {1}) {
+    Register(Kind::kIndex, index.name_, since,
+             {.table = std::string(index.table_.name_),
+              .derive = std::bind_front(&decltype(index)::EncodeKey, index),
+              .is_unique = index.uniqueness_ == Uniqueness::kUnique});
+  }
+  // From that version on, the index is not kept up to date, and is deleted in the background. Keep
+  // its Declare too, for the versions before.
+  template <typename Key, typename Value, typename KeyOf>
+  void Drop(SecondaryIndex<Key, Value, KeyOf> index, Since since) {
+    Register(Kind::kIndex, index.name_, since, {});
+  }
+  void Declare(Slots slots);
   // Forgets the stored type of the table, timer or outbox with this name, and stops checking it.
   // For rows that you abandon, or a change that you know to be safe.
   void IgnoreStoredType(std::string name) { ignored_types_.insert(std::move(name)); }
@@ -125,6 +236,7 @@ class Service : public NodeService {
   virtual bool IsExemptFromQuota(std::string_view /*command*/) const { return false; }
   // Converts the tables from `version` - 1 to `version`, also the empty ones of a new cluster.
   // If it throws, the cluster stays at its version. It also runs as a trial that writes nothing.
+  // It is one transaction, so use migration.h for large tables.
   virtual void Migrate(Transaction& /*transaction*/, uint32_t /*version*/) const {}
   // Returns an error for a state that should be impossible. Simulations call it.
   virtual absl::Status CheckInvariants(View& /*view*/) const { return absl::OkStatus(); }
@@ -136,14 +248,31 @@ class Service : public NodeService {
  private:
   friend class service::Handlers;
   using Bytes = absl::StatusOr<std::string>;
-  enum class Kind { kMethod, kTimer, kOutbox, kTable };
+  enum class Kind { kMethod, kTimer, kOutbox, kTable, kInbox, kHook, kGauge, kIndex, kBackfill };
+  static constexpr char kAuthenticationHook[] = "kAuthentication";
+  static constexpr char kFirstStartHook[] = "kFirstStart";
+  using Run = std::function<Bytes(const Service&, Transaction&, std::string_view)>;
   struct Handler {
-    std::function<Bytes(const Service&, Transaction&, std::string_view)> run{};
-    std::function<absl::Status(const Service&, Delivery&, std::string_view)> deliver{};
+    // For an outbox and a backfill, the bytes are a sized message or key, and then the result or
+    // the value.
+    Run run{};
+    std::function<Bytes(const Service&, Delivery&, std::string_view)> deliver{};
     bool is_query = false;
     std::string input_type{};  // of protobuf messages only
     std::string response_type{};
     internal::RowType type{};  // for a method, of its request and its response
+    // Of a method. Returns nothing for a malformed request.
+    std::function<std::optional<std::string>(std::string_view request)> key_of{};
+    // Of a stream: the request that continues after the message.
+    std::function<std::string(std::string_view request, std::string_view message)> resume{};
+    std::function<Bytes(const Service&, View&, const Caller&)> authenticate{};
+    uint64_t attempts_max = 0;
+    std::string help{};
+    // The table of an index, or the new one of a conversion.
+    std::string table{};
+    // From a row to its index key, or to its converted value.
+    std::function<std::optional<std::string>(View&, std::string_view, std::string_view)> derive{};
+    bool is_unique = false;
   };
   // By name and version.
   using HandlerMap = std::map<std::string, std::map<uint32_t, Handler>, std::less<>>;
@@ -162,6 +291,63 @@ class Service : public NodeService {
     CHECK(derived != nullptr) << "the service was copied into its base class; pass it by reference";
     return *derived;
   }
+  template <typename Function>
+  static auto Bind(Function handler) {
+    return [handler](const Service& self, auto&... arguments) {
+      return Invoke(handler, self, arguments...);
+    };
+  }
+  // For a handler that has no caller.
+  template <typename Argument, typename Function>
+  static Run Procedure(const char* what, Function bound) {
+    return [what, bound](const Service& self, Transaction& transaction,
+                         std::string_view bytes) -> Bytes {
+      const std::optional<Argument> argument = Codec<Argument>::Decode(bytes);
+      if (!argument) return Malformed(what);
+      static_assert(std::is_void_v<decltype(bound(self, transaction, *argument))>,
+                    "a timer or an inbox has no caller, so its handler returns void");
+      bound(self, transaction, *argument);
+      return std::string();
+    };
+  }
+  template <typename Input>
+  static void AddResume(const void* /*response*/, Handler& /*handler*/) {}
+  template <typename Input, typename Message>
+  requires internal::HasCursor<Input, Message>
+  static void AddResume(const std::vector<Message>* /*response*/, Handler& handler) {
+    handler.response_type = ProtobufName<Message>();
+    handler.resume = [](std::string_view request, std::string_view message) {
+      Input next = Codec<Input>::Decode(request).value_or(Input());
+      internal::ResumeAfter(Codec<Message>::Decode(message).value_or(Message()), next);
+      return Codec<Input>::Encode(next);
+    };
+  }
+  template <typename Message, typename Function>
+  void AddOutbox(Outbox<Message> outbox, Run on_answer, Function bound) {
+    const auto deliver = [bound](const Service& self, Delivery& delivery,
+                                 std::string_view bytes) -> Bytes {
+      const std::optional<Message> message = Codec<Message>::Decode(bytes);
+      if (!message) return Malformed("message");
+      return bound(self, delivery, *message);
+    };
+    Register(Kind::kOutbox, outbox.name, {1},
+             {.run = std::move(on_answer),
+              .deliver = deliver,
+              .type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>},
+              .attempts_max = outbox.attempts_max});
+  }
+  template <typename Key, typename Value, typename Function>
+  void AddBackfill(Table<Key, Value> table, Since since, Handler added, Function bound) {
+    added.run = [table, bound](const Service& self, Transaction& transaction,
+                               std::string_view bytes) -> Bytes {
+      const std::string_view key = internal::TakeSized(bytes).value_or("");
+      const auto row = table.DecodeRow(transaction, key, bytes);
+      bound(self, transaction, row.key, row.value);
+      return std::string();
+    };
+    added.type = table.stored().type;
+    Register(Kind::kBackfill, table.name_, since, std::move(added));
+  }
   template <typename T>
   static std::string ProtobufName() {
     if constexpr (internal::Protobuf<T>) return std::string(T().GetTypeName());
@@ -176,6 +362,7 @@ class Service : public NodeService {
   std::map<Kind, HandlerMap> handlers_;
   std::set<std::string, std::less<>> ignored_types_;
   mutable ClientLimits limits_;
+  Slots slots_{.count = 0};
 };
 
 }  // namespace lockstep

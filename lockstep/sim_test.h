@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,7 @@ class Simulation final {
   // Without a service: only the hosts that Setup adds.
   Simulation();
   // In each turn a client sends what `generator` returns. Without one, Setup adds actions.
+  // Without those either, clients call the methods of a typed service with generated requests.
   template <std::derived_from<NodeService> S>
   explicit Simulation(S service, Generator generator = {})
       : Simulation(std::make_shared<S>(std::move(service)), std::move(generator)) {}
@@ -51,6 +53,11 @@ class Simulation final {
     return UpgradeFrom(std::make_shared<S>(std::move(old)));
   }
   Simulation& UpgradeFrom(std::shared_ptr<const NodeService> old);
+
+  // Each run begins with the tables, timers and outboxes of this backup, at its version and time. A
+  // run holds the state in memory once for each node. Nothing leaves the simulation. `key_file` is
+  // for an encrypted backup. If the file cannot be used, the test fails and says why.
+  Simulation& StartFrom(std::string backup_file, std::string key_file = "");
 
   // Adds a function that is called at the start of each run.
   Simulation& Setup(std::function<void(Scenario&)> setup);
@@ -67,6 +74,8 @@ class Simulation final {
   std::shared_ptr<const NodeService> old_service_;
   std::vector<std::function<void(Scenario&)>> setups_;
   Options options_;
+  std::string backup_file_;
+  std::string key_file_;
 };
 
 // Gives a test program the commands of `lockstep sim`, and returns the exit code. Returns nothing

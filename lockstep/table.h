@@ -17,21 +17,17 @@
 
 #include "framework/base/time.h"
 #include "framework/machine/ordered_store.h"
+#include "framework/runtime/trace.h"
 #include "lockstep/codec.h"
+#include "lockstep/row_cursor.h"
 #include "lockstep/type_info.h"
 
 namespace lockstep {
-namespace internal {
 
-struct RowRange final {
-  std::string prefix{};
-  std::string from{};
-  std::optional<std::string> to{};
-  size_t limit = SIZE_MAX;
-  bool reverse = false;
-};
-
-}  // namespace internal
+template <typename Key, typename Value, typename KeyOf>
+class SecondaryIndex;
+struct CounterMetric;
+struct TimerOptions;
 
 // The state at one instant. Valid until the handler returns.
 class View {
@@ -44,10 +40,25 @@ class View {
   // has notified `event`, and sometimes without a cause. The caller gets the held answer after
   // `timeout` (one hour at most), or shortly before its own deadline. One event per run.
   virtual void WaitFor(std::string_view event, Duration timeout) = 0;
+  // Who makes the call, by the handler of kAuthentication. Empty without that handler, and in
+  // handlers that no client calls.
+  virtual std::string_view principal() const { return {}; }
+  // The slot whose tables these are, from 1 on. 0: the main group.
+  virtual uint32_t slot() const { return 0; }
+  // Writes a line to the node's log: Log("payout.sent", {{"id", id}}). A query logs where it runs.
+  // A command logs once, on the leader that accepted it, and not at all if that leader is replaced
+  // first. A run that waits logs nothing. A group logs up to 1,000 lines a second.
+  virtual void Log(std::string_view /*event*/,
+                   std::initializer_list<runtime::TraceField> /*fields*/ = {}) {}
 
  private:
   template <typename, typename>
   friend class Table;
+  template <typename, typename, typename>
+  friend class SecondaryIndex;
+  template <typename>
+  friend struct Timer;
+  friend struct CounterMetric;
 
   virtual std::optional<std::string> GetRow(std::string_view table, std::string_view key) = 0;
   virtual std::vector<machine::Row> ScanRows(std::string_view table,
@@ -55,6 +66,18 @@ class View {
   // Does not return.
   virtual void RejectRow(std::string_view table, std::string_view key) = 0;
   virtual void CheckRead(const internal::Stored& /*stored*/) {}
+  // A scan's rows take about this much memory so far.
+  virtual void NoteScanBytes(size_t /*bytes*/) {}
+  // A value is the row's key, with its size, and then the row's value.
+  virtual std::vector<machine::Row> ScanIndex(std::string_view /*index*/,
+                                              const internal::RowRange& /*range*/) {
+    return {};
+  }
+  virtual bool GetTimer(std::string_view /*timer*/, std::string_view /*key*/,
+                        TimerOptions& /*options*/) {
+    return false;
+  }
+  virtual void Count(const CounterMetric& /*metric*/, uint64_t /*amount*/) {}
 };
 
 // The changes of one command. Reads see them at once. They take effect together, and only if the
@@ -76,6 +99,8 @@ class Transaction : public View {
   friend struct Timer;
   template <typename>
   friend struct Outbox;
+  template <typename>
+  friend struct Inbox;
 
   // Without the last argument, these two delete.
   virtual void SetRow(std::string_view table, std::string_view key,
@@ -85,6 +110,14 @@ class Transaction : public View {
   virtual uint64_t AddMessage(std::string_view outbox, std::string_view message) = 0;
   virtual void CheckWrite(const internal::Stored& /*stored*/, std::string_view /*key*/,
                           std::string_view /*value*/) {}
+  virtual void ScheduleTimer(std::string_view /*timer*/, std::string_view /*key*/,
+                             const TimerOptions& /*options*/) {}
+  virtual uint64_t AddOrderedMessage(std::string_view outbox, std::string_view /*order_key*/,
+                                     std::string_view message) {
+    return AddMessage(outbox, message);
+  }
+  virtual void SendToKey(std::string_view /*inbox*/, const internal::TypeInfo& /*type*/,
+                         std::string_view /*key*/, std::string_view /*message*/) {}
 };
 
 // An ordered map in the replicated state. The object is only a name:
@@ -103,7 +136,14 @@ class Table final {
     std::optional<Key> to{};
     size_t limit = SIZE_MAX;
     bool reverse = false;  // highest key first
+    std::string prefix{};  // set by Prefix
   };
+  struct Page {
+    std::vector<Row> rows;
+    std::string next_token;  // URL-safe; empty after the last page
+  };
+  // For one range-based `for` loop, inside the handler.
+  using Cursor = internal::DecodingCursor<Row>;
 
   // The name is stored with each row, so it must not change. It is borrowed.
   explicit constexpr Table(std::string_view name) : name_(name) {}
@@ -126,7 +166,30 @@ class Table final {
     transaction.SetRow(name_, Codec<Key>::Encode(key), std::nullopt);
   }
 
-  // Returns copies in key order. Set a limit if the table can be large.
+  // For tuple keys: the range of the keys that begin with these elements.
+  template <typename... First>
+  static Range Prefix(const First&... first) {
+    return {.prefix = EncodePrefix(std::index_sequence_for<First...>(), first...)};
+  }
+
+  // Goes through the rows in key order, with little memory however many there are. It reads ahead,
+  // so it may miss the loop's own changes to later rows.
+  Cursor Walk(View& view, const Range& range = {}) const {
+    return {{Encode(range), Fetcher(view)}, [table = *this, &view](const machine::Row& row) {
+              return table.DecodeRow(view, row.key, row.value);
+            }};
+  }
+  // Returns up to `size` rows (0: 100; at most 10,000 or about 1 MiB), and ignores Range::limit.
+  // `token` is empty, or from the page before. Tokens do not expire, and hold a key in the clear.
+  // INVALID_ARGUMENT: the token is not from this table and prefix.
+  absl::StatusOr<Page> ReadPage(View& view, const Range& range, size_t size,
+                                std::string_view token) const {
+    return ReadPageWith(
+        name_, Encode(range), size, token, Fetcher(view),
+        [&](const machine::Row& row) { return DecodeRow(view, row.key, row.value); });
+  }
+  // Returns copies in key order. The call fails with RESOURCE_EXHAUSTED if they need more than an
+  // eighth of --memory-limit, so set a limit or use Walk if the table can be large.
   std::vector<Row> Scan(View& view, const Range& range = {}) const { return Read(view, "", range); }
   // For tuple keys: only the rows whose first element is `first`.
   template <typename K = Key>
@@ -142,6 +205,10 @@ class Table final {
 
  private:
   friend class Service;
+  template <typename, typename>
+  friend class Table;
+  template <typename, typename, typename>
+  friend class SecondaryIndex;
 
   internal::Stored stored() const {
     static_cast<void>(&internal::kLinkedTable<Key, Value>);
@@ -153,16 +220,48 @@ class Table final {
     if (!decoded) view.RejectRow(name_, key);
     return std::move(decoded).value();
   }
-  std::vector<Row> Read(View& view, std::string prefix, const Range& range) const {
-    view.CheckRead(stored());
+  Row DecodeRow(View& view, std::string_view key, std::string_view value) const {
+    return {Decode<Key>(view, key, key), Decode<Value>(view, key, value)};
+  }
+  template <size_t... I, typename... First>
+  static std::string EncodePrefix(std::index_sequence<I...> /*places*/, const First&... first) {
+    return Codec<std::tuple<std::tuple_element_t<I, Key>...>>::Encode(
+        {std::tuple_element_t<I, Key>(first)...});
+  }
+  static internal::RowRange Encode(const Range& range) {
     internal::RowRange encoded{
-        .prefix = std::move(prefix), .limit = range.limit, .reverse = range.reverse};
+        .prefix = range.prefix, .limit = range.limit, .reverse = range.reverse};
     if (range.from) encoded.from = Codec<Key>::Encode(*range.from);
     if (range.to) encoded.to = Codec<Key>::Encode(*range.to);
+    return encoded;
+  }
+  internal::RowCursor::Fetch Fetcher(View& view) const {
+    view.CheckRead(stored());
+    return [&view, name = name_](const auto& range) { return view.ScanRows(name, range); };
+  }
+  template <typename DecodeOne>
+  static absl::StatusOr<Page> ReadPageWith(std::string_view name, internal::RowRange range,
+                                           size_t size, std::string_view token,
+                                           const internal::RowCursor::Fetch& fetch,
+                                           const DecodeOne& decode) {
     std::vector<Row> rows;
-    for (const machine::Row& row : view.ScanRows(name_, encoded)) {
-      rows.push_back(
-          {Decode<Key>(view, row.key, row.key), Decode<Value>(view, row.key, row.value)});
+    absl::StatusOr<std::string> next =
+        internal::ReadRowPage(name, std::move(range), size, token, fetch,
+                              [&](const machine::Row& row) { rows.push_back(decode(row)); });
+    if (!next.ok()) return next.status();
+    return Page{std::move(rows), *std::move(next)};
+  }
+  std::vector<Row> Read(View& view, std::string prefix, const Range& range) const {
+    // Not sizeof(Row), because replicas with different programs must count alike.
+    constexpr size_t kRowOverheadBytes = 256;
+    internal::RowRange encoded = Encode(range);
+    if (!prefix.empty()) encoded.prefix = std::move(prefix);
+    internal::RowCursor cursor(std::move(encoded), Fetcher(view));
+    std::vector<Row> rows;
+    for (size_t bytes = 0; const machine::Row* const row = cursor.Next();) {
+      bytes += 2 * (row->key.size() + row->value.size()) + kRowOverheadBytes;
+      view.NoteScanBytes(bytes);
+      rows.push_back(DecodeRow(view, row->key, row->value));
     }
     return rows;
   }

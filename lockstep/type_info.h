@@ -16,16 +16,31 @@ struct TypeGraph;
 namespace lockstep::internal {
 
 struct TypeInfo final {
-  enum class Kind { kSigned, kUnsigned, kEnum, kString, kTuple, kProtobuf, kCapnp, kCustom };
+  enum class Kind {
+    kSigned,
+    kUnsigned,
+    kEnum,
+    kString,
+    kTuple,
+    kProtobuf,
+    kCapnp,
+    kCustom,
+    kFloat,
+    kStruct,
+    kVector,
+    kOptional
+  };
 
   Kind kind = Kind::kCustom;
-  size_t bits = 0;                                                // of an integer
-  std::span<const TypeInfo* const> elements{};                    // of a tuple
+  size_t bits = 0;                                                // of a number
+  std::span<const TypeInfo* const> elements{};                    // of a tuple, a struct or a list
   const google::protobuf::MessageLite& (*prototype)() = nullptr;  // of a protobuf message
   size_t (*add_capnp)(service::TypeGraph&) = nullptr;
   const std::type_info* custom = nullptr;
   std::string_view stored_name{};
   bool (*decodes)(std::string_view) = nullptr;  // null: not to be tried
+  // For each field of a struct, a text whose last identifier is the field's name.
+  std::span<const char* const> field_signatures{};
 };
 
 template <typename T>
@@ -38,6 +53,38 @@ struct ElementsOf;
 template <typename... T>
 struct ElementsOf<std::tuple<T...>> {
   static constexpr std::array<const TypeInfo*, sizeof...(T)> kAll{&kTypeOf<T>...};
+};
+
+// Gives the fields of T addresses that are known at compile time, without constructing a T.
+template <typename T>
+union Unconstructed {
+  constexpr Unconstructed() : none() {}
+  constexpr ~Unconstructed() {}  // NOLINT(modernize-use-equals-default): that would delete it
+
+  char none;
+  T value;
+};
+template <typename T>
+inline constexpr Unconstructed<T> kUnconstructed;
+
+// clang 14 takes the address of a field as a template argument only inside a struct.
+template <typename T>
+struct FieldAddress {
+  const T* address;
+};
+template <auto kField>
+constexpr const char* SignatureWith() {
+  return __PRETTY_FUNCTION__;
+}
+
+template <typename T, typename = std::make_index_sequence<boost::pfr::tuple_size_v<T>>>
+struct FieldsOf;
+template <typename T, size_t... I>
+struct FieldsOf<T, std::index_sequence<I...>> {
+  using Types = ElementsOf<std::tuple<boost::pfr::tuple_element_t<I, T>...>>;
+  static constexpr std::array<const char*, sizeof...(I)> kSignatures{
+      SignatureWith<FieldAddress<boost::pfr::tuple_element_t<I, T>>{
+          &boost::pfr::get<I>(kUnconstructed<T>.value)}>()...};
 };
 
 template <typename T>
@@ -70,6 +117,19 @@ constexpr TypeInfo MakeTypeInfo() {
     return {.kind = Kind::kProtobuf, .prototype = PrototypeOf<T>, .decodes = Decodes<T>};
   } else if constexpr (requires { &Codec<T>::AddTo; }) {
     return {.kind = Kind::kCapnp, .add_capnp = Codec<T>::AddTo, .decodes = Decodes<T>};
+  } else if constexpr (std::floating_point<T>) {
+    return {.kind = Kind::kFloat, .bits = 8 * sizeof(T)};
+  } else if constexpr (requires { typename Codec<T>::Element; }) {
+    using Element = typename Codec<T>::Element;
+    return {.kind = std::same_as<T, std::optional<Element>> ? Kind::kOptional : Kind::kVector,
+            .elements = ElementsOf<std::tuple<Element>>::kAll,
+            .decodes = Decodes<T>};
+  } else if constexpr (std::is_aggregate_v<T>) {
+    return {.kind = Kind::kStruct,
+            .elements = FieldsOf<T>::Types::kAll,
+            .custom = &typeid(T),
+            .decodes = Decodes<T>,
+            .field_signatures = FieldsOf<T>::kSignatures};
   } else {
     return {.kind = Kind::kTuple, .elements = ElementsOf<T>::kAll};
   }

@@ -93,6 +93,7 @@ rm -f "$out"/lockstep_{docs,client}-*.whl "$out"/lockstep-{docs,client}-*.tgz
 "$root/bindings/client/build-packages" "$build" "$out" >&2
 rm -f "$out"/lockstep-*.oci.tar
 "$root/packaging/image.sh" "$build" "$out"
+"$root/packaging/chart.sh" "$out"
 for package in lockstep lockstep-sim liblockstep-docs1 wheel npm; do
   "$root/packaging/sbom.py" "$build" "$package" >"$out/$package.cdx.json"
 done

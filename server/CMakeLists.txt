@@ -9,7 +9,7 @@ endif()
 lockstep_messages(server_proto admin/admin)
 lockstep_library(server
   SOURCES
-    embedded_node.cc serve.cc serve_force.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
+    embedded_node.cc replay.cc serve.cc serve_force.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
     admin/admin_guard.cc admin/backup_download.cc admin/client.cc admin/command_loop.cc admin/token_file.cc
     bootstrap/auto_bootstrap.cc bootstrap/force_check.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
     config/config_file.cc config/log_outputs.cc config/open_ports.cc config/plain_text.cc config/serve_flags.cc config/serve_plan.cc
@@ -18,9 +18,10 @@ lockstep_library(server
     directory/forced_mark.cc directory/service_restore.cc process/build_id.cc process/cgroups.cc process/core_limit.cc
     admin/diagnostics.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
     memory/cache_governor.cc memory/memory_plan.cc memory/node_memory.cc
-    process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc
+    process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
+    backups/s3_access.cc config/dialing_tls.cc
   HEADERS
-    serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
+    replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
     bootstrap/auto_bootstrap.h bootstrap/force_check.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
     config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
@@ -29,9 +30,10 @@ lockstep_library(server
     directory/forced_mark.h directory/service_restore.h process/build_id.h process/cgroups.h process/core_limit.h
     admin/diagnostics.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
-    process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h
-  DEPS lockstep_access lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
-    lockstep_net lockstep_disk lockstep_node lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_telemetry lockstep_server_proto
+    process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
+    backups/s3_access.h config/dialing_tls.h
+  DEPS lockstep_access lockstep_calls lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
+    lockstep_net lockstep_disk lockstep_node lockstep_ciphers lockstep_encryption lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_health lockstep_telemetry lockstep_server_proto
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time Boost::json $<BUILD_INTERFACE:CLI11::CLI11> ${yaml_target})
 target_compile_definitions(lockstep_server PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")
 

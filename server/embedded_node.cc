@@ -17,6 +17,7 @@
 #include "lockstep/module.h"
 #include "lockstep/node.h"
 #include "server/config/service_plan.h"
+#include "server/directory/encryption_keys.h"
 
 namespace lockstep {
 namespace {
@@ -61,6 +62,7 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
                         .sampling_rate = options.tracing.samples_per_million};
   settings.machine = options.machine;
   settings.backups = options.backups;
+  settings.encryption = options.encryption;
   return settings;
 }
 
@@ -214,6 +216,9 @@ class Node::Runner final : private server::NodeOwner {
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const NodeService& service,
                                                   const Options& options) {
+  const ClientLimits* const limits = service.enforced_limits();
+  RETURN_IF_ERROR(
+      server::CheckAuditLogConsent(options.encryption, limits != nullptr && limits->audit_log));
   ASSIGN_OR_RETURN(server::ServePlan plan,
                    server::ServicePlanOf(service.name(), SettingsOf(options),
                                          {options.admin.token, options.admin.common_names}));

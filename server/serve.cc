@@ -26,6 +26,7 @@
 #include "net/system_devices.h"
 #include "server/admin/diagnostics.h"
 #include "server/config/log_outputs.h"
+#include "server/directory/encryption_keys.h"
 #include "server/directory/etcd_fence.h"
 #include "server/directory/forced_mark.h"
 #include "server/directory/log_place.h"
@@ -140,8 +141,10 @@ net::NodeOptions RuntimeOptions(const ServePlan& plan, const net::JsonTrace::Opt
 }
 
 replica::NodeOptions ReplicaOptions(const ServePlan& plan, const NodeService& service,
-                                    const disk::DataDirectory& held, const NodeMemory& memory) {
+                                    const disk::DataDirectory& held, const NodeMemory& memory,
+                                    const encryption::DirectoryCipher& cipher) {
   replica::NodeOptions options = NodeOptionsOf(plan, service);
+  if (cipher != nullptr) options.log.cipher = cipher.get();
   UseRocksStores([&held] { return held.CurrentPath(); }, options, memory.StoreOptions(options));
   memory.AddMetrics(options);
   return options;
@@ -169,6 +172,7 @@ void LogConfiguration(const ServePlan& plan, runtime::Trace& trace) {
        {"cluster", absl::StrCat(absl::Hex(plan.config.node.cluster.value()))},
        {"member", absl::StrCat(absl::Hex(plan.config.self.value()))},
        {"data_dir", plan.data_dir},
+       {"encrypted", int{plan.is_encrypted}},
        {"client_threads", plan.client_threads},
        {"memory_limit_bytes", plan.memory.limit},
        {"peers_at", absl::StrJoin(plan.config.node.peer_listen, ",")},
@@ -209,17 +213,20 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   RETURN_IF_ERROR(CheckIsNotEtcds(plan.data_dir));
   RETURN_IF_ERROR(CheckIsRestored(plan.data_dir));
   ASSIGN_OR_RETURN(const auto directory, disk::DataDirectory::LockBlocking(plan.data_dir));
+  RETURN_IF_ERROR(CheckMasterKeysBlocking(directory->path(), plan.master_keys));
   ASSIGN_OR_RETURN(const PlacedLogs logs,
                    PlaceLogsBlocking(directory->path(), plan.wal_dir, plan.config.shards));
   RETURN_IF_ERROR(
       NameSelfSignedBlocking(directory->path(), net::SystemClock().Wall(), plan.config));
   RETURN_IF_ERROR(ClaimForServiceBlocking(directory->path(), service.name()));
   net::JsonTrace memory_trace(lines, plan.config.self, ShardId(0));
+  ASSIGN_OR_RETURN(const encryption::DirectoryCipher cipher,
+                   UnlockAndConvertBlocking(directory->path(), plan.master_keys, memory_trace));
   const NodeMemory memory(plan.memory, memory_trace);
   if (plan.forces_new_cluster) {
     net::JsonTrace trace(lines, plan.config.self, ShardId(0));
-    RETURN_IF_ERROR(
-        ForceNewClusterBlocking(plan, ReplicaOptions(plan, service, *directory, memory), trace));
+    RETURN_IF_ERROR(ForceNewClusterBlocking(
+        plan, ReplicaOptions(plan, service, *directory, memory, cipher), trace));
   } else {
     RETURN_IF_ERROR(RemoveForcedMarkBlocking(plan.data_dir));
   }
@@ -230,7 +237,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   if (plan.prepare) RETURN_IF_ERROR(plan.prepare());
   // Declared first, because the service's callbacks may own objects that use it.
   std::unique_ptr<net::NodeRuntime> runtime;
-  replica::NodeOptions options = ReplicaOptions(plan, service, *directory, memory);
+  replica::NodeOptions options = ReplicaOptions(plan, service, *directory, memory, cipher);
   if (!options.make_machine) {
     return absl::InvalidArgumentError("the service's Configure did not set make_machine");
   }

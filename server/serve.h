@@ -3,12 +3,14 @@
 #define LOCKSTEP_SERVER_SERVE_H_
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "framework/backups/scheduler.h"
+#include "framework/encryption/directory_keys.h"
 #include "framework/node/config/node_config.h"
 #include "framework/runtime/trace.h"
 #include "framework/telemetry/options.h"
@@ -27,6 +29,9 @@ struct ServePlan {
   replica::NodeConfig config;
   std::string data_dir;
   std::string wal_dir;  // "": where the data directory has its log (log_place.h)
+  encryption::MasterKeys master_keys;
+  std::string encryption_key_file;  // of `master_keys.current`
+  bool is_encrypted = false;  // at rest; a node serves only once all its files are as this says
   runtime::TraceLevel log_level = runtime::TraceLevel::kInfo;
   net::LogFormat log_format = net::LogFormat::kJson;
   telemetry::Options telemetry;
@@ -45,7 +50,8 @@ struct ServePlan {
   bool forces_new_cluster = false;
   bool holds_outbox = false;  // BackupOptions
   bool fences_out_etcd = false;
-  bool only_checks = false;  // --check-config
+  bool only_checks = false;                            // --check-config
+  std::map<std::string, std::string> shared_settings;  // ServeSettings
 };
 
 // What differs between a node that owns its process and an embedded one.

@@ -12,6 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/substitute.h"
 #include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
@@ -21,6 +22,7 @@
 #include "server/config/service_plan.h"
 #include "server/directory/service_restore.h"
 #include "server/process/serve_process.h"
+#include "server/replay.h"
 
 namespace lockstep {
 namespace {
@@ -65,9 +67,10 @@ class ServiceCommand final {
         absl::StrCat(service.name(), " ", options.version, options.version.empty() ? "" : " ",
                      "(lockstep " LOCKSTEP_VERSION ")"),
         "Print version information");
-    app_.add_option("--restore-from", backup_, "Create --data-dir from this backup, and exit");
-    app_.add_option("--encrypt-key-file", backup_key_file_, "File with the key of that backup")
-        ->needs("--restore-from");
+    app_.add_option("--restore-from", backups_,
+                    "Create --data-dir from this backup, and exit. Repeat it for the backups of "
+                    "several stopped members");
+    app_.add_option("--encrypt-key-file", backup_key_file_, "File with the key of that backup");
     AdaptNodeFlags();
   }
 
@@ -77,14 +80,35 @@ class ServiceCommand final {
       return server::kExitBadFlags;
     }
     flags_.AddTo(app_);
+    AddReplayFlags();
     if (const std::optional<int> done = cli::ParseArguments(app_, words)) return *done;
     const absl::StatusOr<server::ServePlan> plan = Plan();
     if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
+    if (plan.ok() && !plan->only_checks && is_replay()) return Replay(*plan);
     return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
   }
 
  private:
   bool is_restore() const { return app_.count("--restore-from") > 0; }
+
+  bool is_replay() const { return !replay_.sources.empty(); }
+
+  void AddReplayFlags() {
+    // A released service may have a flag of its own with such a name, and keeps it.
+    const auto add = [&](const std::string& name, auto& value, const char* help) {
+      const std::string prefix = flags_.Find(name) != nullptr ? "--lockstep-" : "--";
+      return app_.add_option(prefix + name, value, help)->group("Replay");
+    };
+    add("replay", replay_.sources,
+        "Print what each logged command of a stopped data directory changes, and exit. A backup "
+        "before the directory gives an earlier start");
+    replay_options_ = {
+        add("replay-from", replay_.first_printed, "Index of the first entry to print"),
+        add("replay-until", replay_.last, "Index of the last entry to apply"),
+        add("replay-slot", replay_.slot, "Replay only this slot; 0 is the main group"),
+        add("replay-break", replay_.breaks_at, "Under gdb, stop before the entry with this index")};
+    for (CLI::Option* const option : replay_options_) option->type_name("NUMBER");
+  }
 
   void AdaptNodeFlags() {
     flags_.settings().node.initial_cluster_token = service_.name();
@@ -103,12 +127,21 @@ class ServiceCommand final {
     flags_.Find("disk-reserve-bytes")->row.help = "Free disk space below which /health fails";
   }
 
+  // A released service may have a flag of its own with one of these names, and keeps it.
+  bool YieldsToService(const server::ServeFlags::Flag& flag) {
+    return flag.row.name == "zone" || flag.group == "Encryption at rest" ||
+           std::ranges::any_of(server::DialingTlsTable(flags_.settings()),
+                               [&](const Setting& row) { return row.value == flag.row.value; });
+  }
+
   absl::Status AddServiceFlag(const char* declarer, const Setting& row) {
     const auto bad = [&](const char* why) {
       return absl::InvalidArgumentError(
           absl::StrCat(declarer, ": the flag '", row.name, "' ", why));
     };
     if (!IsFlagName(row.name)) return bad("needs a name such as webhook-url");
+    if (auto* const own = flags_.Find(row.name); own != nullptr && YieldsToService(*own))
+      own->row.name = "lockstep-" + row.name;
     if (flags_.Find(row.name) != nullptr || app_.get_option_no_throw("--" + row.name) != nullptr)
       return bad("exists already: choose another name");
     if (std::visit([](auto* value) { return value == nullptr; }, row.value))
@@ -143,6 +176,14 @@ class ServiceCommand final {
       if (token_file_.empty()) return absl::InvalidArgumentError("--admin-token-file is empty");
       ASSIGN_OR_RETURN(admin_.token, server::ReadToken(token_file_));
     }
+    if (is_replay() && is_restore())
+      return absl::InvalidArgumentError("--replay excludes --restore-from");
+    for (const CLI::Option* const option : replay_options_) {
+      if (option->count() > 0 && !is_replay())
+        return absl::InvalidArgumentError(option->get_name() + " requires --replay");
+    }
+    if (!backup_key_file_.empty() && !is_restore() && !is_replay())
+      return absl::InvalidArgumentError("--encrypt-key-file requires --restore-from or --replay");
     if (is_restore() && !flags_.settings().join.empty()) {
       return absl::InvalidArgumentError("--restore-from starts a new cluster: leave out --join");
     }
@@ -157,14 +198,23 @@ class ServiceCommand final {
 
   int Restore(const server::ServePlan& plan) const {
     const absl::Status restored = server::RestoreServiceBlocking(
-        backup_, backup_key_file_, plan, service_,
+        backups_, backup_key_file_, plan, service_,
         [this](const std::string& text) { Report("warning: " + text); });
     if (!restored.ok()) {
-      Report(absl::StrCat("cannot restore ", backup_, ": ", restored.message()));
+      Report(
+          absl::StrCat("cannot restore ", absl::StrJoin(backups_, ", "), ": ", restored.message()));
       return server::kExitNodeFailed;
     }
     std::printf("restored to %s; start the member without --restore-from\n", plan.data_dir.c_str());
     return 0;
+  }
+
+  int Replay(const server::ServePlan& plan) {
+    replay_.backup_key_file = backup_key_file_;
+    const absl::Status replayed = server::ReplayBlocking(
+        replay_, plan, service_, [this](const std::string& text) { Report(text); });
+    if (!replayed.ok()) Report(absl::StrCat("cannot replay: ", replayed.message()));
+    return replayed.ok() ? 0 : server::kExitNodeFailed;
   }
 
   // The text may quote another server, which must not control the terminal.
@@ -179,7 +229,9 @@ class ServiceCommand final {
   CLI::App app_;
   server::AdminAccess admin_;
   std::string token_file_;
-  std::string backup_;
+  server::ReplayPlan replay_;
+  std::vector<CLI::Option*> replay_options_;
+  std::vector<std::string> backups_;
   std::string backup_key_file_;
 };
 

@@ -3,7 +3,7 @@ lockstep_library(sim
     connect.cc disk_damage.cc draws.cc fault_class.cc fault_profile.cc file_image.cc named_profiles.cc node_clock.cc process.cc
     profile_text.cc sector_damage.cc
     sim_disk.cc sim_disk_core.cc sim_network.cc sim_node.cc sim_offload.cc sim_random.cc sim_shard.cc
-    sim_stream.cc sim_trace.cc stream_class.cc tape.cc world.cc
+    sim_stream.cc sim_trace.cc stream_class.cc tape.cc world.cc wrong_event.cc
     small_limits.cc
   HEADERS
     connection.h draws.h event_log.h fault_class.h fault_profile.h file_image.h interpose.h node_clock.h process.h

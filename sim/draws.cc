@@ -163,6 +163,8 @@ VirtualTime Draws::Moment(Stream stream, uint64_t key, VirtualTime now, Duration
 }
 
 uint64_t Draws::Limit(const limits::TunableRange& limit, uint64_t percent) {
+  if (const auto fixed = fixed_limits_.find(limit.name); fixed != fixed_limits_.end())
+    return fixed->second;
   const auto [known, is_new] = limits_.try_emplace(limit.name, limit.usual);
   if (is_new) {
     const std::string name = std::string(kLimitStreams).append(limit.name);

@@ -7,6 +7,7 @@
 #define LOCKSTEP_SIM_DRAWS_H_
 
 #include <cstdint>
+#include <map>
 #include <string_view>
 
 #include "absl/container/flat_hash_map.h"  // lint: allow(hash_container) see ordinals_
@@ -84,6 +85,8 @@ class Draws final {
   // The value of a limit: with a chance of `percent` a small one, otherwise the usual one, which is
   // benign. The first call for a name decides, on the stream kLimitStreams + name.
   uint64_t Limit(const limits::TunableRange& limit, uint64_t percent);
+  // Gives a limit this value, even one below its range. `name` is a literal.
+  void FixLimit(std::string_view name, uint64_t value) { fixed_limits_[name] = value; }
   static constexpr std::string_view kLimitStreams = "limit.";
   // Bits that are no fault and have no benign value (what product code asks for, garbage bytes):
   // never on the tape, the same under replay.
@@ -126,6 +129,7 @@ class Draws final {
   size_t replay_used_ = 0;
   // lint: allow(hash_container) probed only
   absl::flat_hash_map<std::string_view, uint64_t> limits_;
+  std::map<std::string_view, uint64_t> fixed_limits_;
 };
 
 }  // namespace lockstep::sim

@@ -136,6 +136,10 @@ constexpr Line kLines[] = {
     LOCKSTEP_LINE(97, wrong_clock_every_ns, 0, 10 * kS, 60 * kS, 0),
     LOCKSTEP_LINE(98, small_limits_percent, 0, 15, 100, 0),
     LOCKSTEP_LINE(99, client_threads_max, 0, 2, 2, 0),
+    LOCKSTEP_LINE(100, burst_period_ns, 0, 40 * kMs, 250 * kMs, 0),
+    LOCKSTEP_LINE(101, repeat_percent, 0, 5, 25, 0),
+    LOCKSTEP_LINE(102, server_checks, 0, 1, 1, 0),
+    LOCKSTEP_LINE(103, outage_checks, 0, 1, 1, 0),
 };
 // clang-format on
 #undef LOCKSTEP_LINE

@@ -153,6 +153,14 @@ struct FaultTable final {
 
   // --- Small limits (framework/base/tunable.h). Off in the default profile ---
   T small_limits_percent;  // share of the cache, chunk, page, batch and buffer sizes that shrink
+
+  // --- Colliding clients (sim/cluster/client_turns.h). Off in the default profile ---
+  T burst_period_ns;  // clients take their turns together, at multiples of this; 0: each by itself
+  T repeat_percent;   // of the requests that may arrive twice, those that arrive again later
+
+  // --- Further checks. Off in the default profile ---
+  T server_checks;  // 1: as in a server, nodes exchange state hashes and look for their log
+  T outage_checks;  // 1: a healthy majority must serve in bounded time (cluster_outages.cc)
 };
 
 using FaultProfile = FaultTable<Knob>;

@@ -247,6 +247,8 @@ const std::vector<NamedProfile>& NamedProfiles() {
       {"storm", "crashes, restarts and cuts, faster than the cluster recovers", kStorm},
       {"threads", "the default faults, with 0 to 2 client threads at each start of a node",
        "client_threads_max 100% 2 2 0"},
+      {"collisions", "the default faults, with clients that act together and repeat requests late",
+       "burst_period_ns 70% 40ms 250ms 0\nrepeat_percent 70% 5 25 0\noutage_checks 100% 1 1 0"},
       {"disk", "slow, full, failing and rotting disks, power losses", kDisk},
       {"full", "disks without room, and restarts with states that were given up", kFull},
       {"rot", "a minority of disks rots all the time, and mends itself", kRot},

@@ -27,6 +27,8 @@ class SmallLimitsScope final : public limits::Tuner {
   }
   // The limits that were read so far and are small. See SmallLimitsLine.
   const Tape& tape() const { return draws_.tape(); }
+  // For other decisions that belong on that tape.
+  Draws& draws() { return draws_; }
 
  private:
   Draws draws_;

@@ -14,7 +14,8 @@ bool StartsWithOneOf(std::string_view stream, std::initializer_list<std::string_
 }  // namespace
 
 StreamClass ClassOf(std::string_view stream) {
-  if (stream == "client.turn") return StreamClass::kTurn;
+  if (stream == "client.turn" || stream == "client.step" || stream == "client.burst")
+    return StreamClass::kTurn;
   if (stream.starts_with("shape.")) return StreamClass::kShape;
   if (StartsWithOneOf(stream, {"profile.", "limit."})) return StreamClass::kSetting;
   if (StartsWithOneOf(stream, {"nemesis.", "churn.", "ambush.", "atlas.", "core."})) {

@@ -175,6 +175,7 @@ bool World::StepUpTo(VirtualTime end) {
   event.run();
   while (RunUrgent()) {
   }
+  if (after_event_) after_event_();
   return true;
 }
 

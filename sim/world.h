@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -69,6 +70,8 @@ class World final {
   // Null if nobody wants to know.
   Recorder* recorder() const { return recorder_; }
   void set_recorder(Recorder* recorder) { recorder_ = recorder; }
+  // Called after each event. It must not change the world.
+  void set_after_event(absl::AnyInvocable<void()> after) { after_event_ = std::move(after); }
   // What follows is no longer on the replayed tape: drawn from the seed and the salt, at the rates
   // of this universe without a tape.
   void GoFresh(uint64_t salt, const FaultProfile& profile);
@@ -160,6 +163,7 @@ class World final {
   FaultCounters faults_;
   marks::Counts marks_;
   Recorder* recorder_ = nullptr;
+  absl::AnyInvocable<void()> after_event_;
   std::vector<HeapEntry> heap_;
   std::vector<Pending> slots_;
   std::vector<uint32_t> free_slots_;

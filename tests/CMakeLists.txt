@@ -6,12 +6,13 @@ if(LOCKSTEP_SANITIZE)
 endif()
 
 add_subdirectory(sim/scenario)
+add_subdirectory(framework/health)
 add_subdirectory(framework/telemetry)
 
 # The tree below mirrors the source tree: tests/framework/raft tests framework/raft.
 foreach(folder
-    faults framework/backups framework/base framework/fiber framework/raft framework/machine framework/wire framework/store
-    framework/edge framework/log framework/members framework/replica framework/node net disk checkers sim sim/shrink sim/report sim/cluster
+    faults framework/backups framework/base framework/fiber framework/raft framework/planner framework/machine framework/wire framework/store
+    framework/edge framework/log framework/members framework/replica framework/node framework/encryption net disk checkers sim sim/shrink sim/report sim/cluster
     kv workloads/kv kv/partitions kv/cluster docs-memory/bson docs-memory/query docs-memory/crypto docs-memory/store docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command docs-memory/memory docs-memory/c cli workloads/simulator bench examples bugs fuzz e2e)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})

@@ -10,7 +10,7 @@ from native_bundle import ROOT, project_version, run
 from wheel_backend import write_wheel
 
 HERE = Path(__file__).resolve().parent
-MANUAL = ROOT / "docs/partition-clients.md"
+MANUAL = b"\n".join((ROOT / "docs" / page).read_bytes() for page in ("service-clients-python-node.md", "partition-clients.md"))
 MANIFEST = {**json.loads((HERE / "node/package.json").read_text(encoding="utf-8")), "version": project_version()}
 
 
@@ -20,7 +20,7 @@ def make_wheel(out: Path) -> Path:
     files = {f"{package.name}/{path.name}": path.read_bytes() for path in [*sorted(package.glob("*.py")), package / "py.typed"]}
     metadata = (f"Metadata-Version: 2.1\nName: lockstep-client\nVersion: {project_version()}\nSummary: {MANIFEST['description']}\n"
                 "License: Apache-2.0\nClassifier: Typing :: Typed\nRequires-Python: >=3.10\nDescription-Content-Type: text/markdown\n\n")
-    files[f"{name}.dist-info/METADATA"] = metadata.encode() + MANUAL.read_bytes()
+    files[f"{name}.dist-info/METADATA"] = metadata.encode() + MANUAL
     files[f"{name}.dist-info/LICENSE"] = (ROOT / "LICENSE").read_bytes()
     files[f"{name}.dist-info/WHEEL"] = b"Wheel-Version: 1.0\nGenerator: lockstep\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
     wheel = out / f"{name}-py3-none-any.whl"
@@ -33,7 +33,7 @@ def make_tarball(build: Path, out: Path) -> Path:
     modules = Path(run(ROOT / "ci/npm_install.sh", ROOT / "package.json", build / "npm-binding").strip())
     with tempfile.TemporaryDirectory() as stage:
         run(modules / ".bin/tsc", "-p", HERE / "node", "--noCheck", "--typeRoots", modules / "@types", "--outDir", Path(stage, "dist"))
-        shutil.copy(MANUAL, Path(stage, "README.md"))
+        Path(stage, "README.md").write_bytes(MANUAL)
         shutil.copy(ROOT / "LICENSE", stage)
         Path(stage, "package.json").write_text(json.dumps(MANIFEST, indent=2) + "\n", encoding="utf-8")
         return out / run("npm", "pack", stage, "--offline", "--pack-destination", out.resolve()).strip()

@@ -29,7 +29,7 @@ namespace {
 constexpr char kBackupFooter[] = R"(
 A backup has every group of a cluster: all keyspaces, the catalog and the partitions, or a hub, or your
 own service. docs/operations/recovery.md has the procedures. A location is a path or s3://BUCKET/PATH.
-S3 needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.
+S3 needs AWS_REGION or AWS_ENDPOINT_URL, and keys or a role: see docs/operations/backups.md.
 
 Examples:
   lockstep backup create monday.backup --endpoints 10.0.0.1:2379,10.0.0.2:2379

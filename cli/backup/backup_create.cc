@@ -21,6 +21,7 @@
 #include "net/system_devices.h"
 #include "server/admin/backup_download.h"
 #include "server/backups/locations.h"
+#include "server/directory/encryption_keys.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
 
@@ -37,6 +38,8 @@ struct BackupCreateFlags final {
   std::string key_file;
   ClientOptions client;
   std::string data_dir;
+  std::string encryption_key_file;
+  std::vector<std::string> previous_key_files;
   std::string service;
   std::vector<std::string> accepted_replays;
 };
@@ -58,8 +61,8 @@ absl::Status SaveBackup(Fiber& fiber, const server::BackupDevices& devices, cons
 }
 
 absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
-                          const BackupCreateFlags& flags,
-                          const std::optional<docs::SecretKey>& key) {
+                          const BackupCreateFlags& flags, const std::optional<docs::SecretKey>& key,
+                          const runtime::Cipher* cipher) {
   const auto identity =
       replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0)));
   if (absl::IsNotFound(identity.status())) {
@@ -77,6 +80,7 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
     return absl::InvalidArgumentError("its service is '" + recorded + "': leave out --service");
   }
   replica::NodeOptions options;
+  options.log.cipher = cipher;
   options.replay.accepted = flags.accepted_replays;
   if (service != replica::kUnnamedService) options.backup.service = service;
   if (service == system::kServiceName) options.describe_hosted = system::DescribeGroup;
@@ -91,16 +95,24 @@ absl::Status WriteOffline(Fiber& fiber, runtime::Environment& environment,
 absl::Status CreateOffline(const BackupCreateFlags& flags,
                            const std::optional<docs::SecretKey>& key) {
   ASSIGN_OR_RETURN(const auto lock, disk::DataDirectory::LockForReadingBlocking(flags.data_dir));
+  const auto cipher = server::UnlockForReadingBlocking(flags.data_dir, flags.encryption_key_file,
+                                                       flags.previous_key_files);
+  RETURN_IF_ERROR(NamingFile(flags.data_dir, cipher.status()));
   RETURN_IF_ERROR(NamingFile(
       flags.data_dir,
-      server::RunOnDirectoryBlocking(flags.data_dir, NodeId(),
-                                     [&](Fiber& fiber, runtime::Environment& environment) {
-                                       return WriteOffline(fiber, environment, flags, key);
-                                     })));
+      server::RunOnDirectoryBlocking(
+          flags.data_dir, NodeId(), [&](Fiber& fiber, runtime::Environment& environment) {
+            return WriteOffline(fiber, environment, flags, key, cipher->get());
+          })));
   ASSIGN_OR_RETURN(const auto backup, VerifyBackupBlocking(flags.file, key));
   WriteOutput("saved " + flags.file + ": " + backup.description);
   PrintError(kBackupCreate,
              "warning: this member may have lagged; writes after a group's last entry are missing");
+  if (*cipher != nullptr && !key) {
+    PrintError(kBackupCreate,
+               "warning: the data directory is encrypted, but this backup is not; "
+               "--encrypt-key-file encrypts it");
+  }
   if (backup.manifest.service == system::kServiceName &&
       std::ranges::count(backup.manifest.groups, system::kSystemGroup, &replica::BackupGroup::id) >
           0) {
@@ -174,6 +186,14 @@ Command AddBackupCreate(CLI::App& backup) {
   AddKeyFlag(*app, flags->key_file);
   app->add_option("--data-dir", flags->data_dir,
                   "Directory of a stopped member to read instead of --endpoints; needs no quorum");
+  app->add_option("--encryption-key-file", flags->encryption_key_file,
+                  "With --data-dir: file with the key of that directory, as for `serve`")
+      ->needs("--data-dir");
+  app->add_option("--previous-encryption-key-file", flags->previous_key_files,
+                  "Files with earlier keys, for a directory whose key rotation has not begun")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->needs("--encryption-key-file");
   app->add_option("--service", flags->service,
                   "With --data-dir: kv, hub, other, or the name of your service (default: as "
                   "recorded in the directory)");

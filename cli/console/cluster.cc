@@ -153,9 +153,10 @@ void Cluster::ForEachNode(Fiber& fiber, absl::FunctionRef<void(Fiber&, Node&)> w
   done.Wait(fiber);
 }
 
-absl::StatusOr<std::string> Cluster::Node::Ask(Fiber& fiber, std::string_view method) {
+absl::StatusOr<std::string> Cluster::Node::Ask(Fiber& fiber, std::string_view method,
+                                               const std::string& request) {
   return ResponseOf(*this,
-                    client->endpoint(0).Call(fiber, method, "", fiber.now() + kProbeTimeout));
+                    client->endpoint(0).Call(fiber, method, request, fiber.now() + kProbeTimeout));
 }
 
 void Cluster::Probe(Fiber& fiber, Node& node) const {

@@ -28,8 +28,9 @@ class Cluster final {
     absl::StatusOr<std::string> status;  // an adminpb::StatusResponse
 
     const std::string& endpoint() const { return client->endpoints().front(); }
-    // Sends an empty request, with a short timeout.
-    absl::StatusOr<std::string> Ask(Fiber& fiber, std::string_view method);
+    // Has a short timeout.
+    absl::StatusOr<std::string> Ask(Fiber& fiber, std::string_view method,
+                                    const std::string& request = "");
   };
   using NodeRef = std::shared_ptr<Node>;
 

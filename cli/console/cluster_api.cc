@@ -11,7 +11,10 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "cli/console/assets.h"
+#include "cli/console/cluster_health.h"
 #include "cli/console/key_tree.h"
+#include "cli/console/load_survey.h"
+#include "cli/console/service_api.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
 #include "framework/gateway/answers.h"
@@ -94,6 +97,15 @@ absl::StatusOr<std::string> CollectReports(Fiber& fiber, Cluster& cluster) {
   return absl::StrCat("[", absl::StrJoin(reports, ","), "]");
 }
 
+absl::StatusOr<std::string> Top(Fiber& fiber, Cluster& cluster, const edge::HttpRequest& request) {
+  ASSIGN_OR_RETURN(const auto digits, request.Parameter("window"));
+  int seconds = 0;
+  if (!absl::SimpleAtoi(digits.value_or("60"), &seconds))
+    return absl::InvalidArgumentError("window is not a number");
+  ASSIGN_OR_RETURN(const LoadSurvey survey, SurveyLoad(fiber, cluster, seconds));
+  return LoadAsJson(survey);
+}
+
 }  // namespace
 
 std::string JsonString(absl::string_view text) {
@@ -128,8 +140,16 @@ absl::StatusOr<std::string> ClusterApi::CallUnary(Fiber& fiber, Cluster& cluster
                                                   std::string_view name,
                                                   const edge::HttpRequest& request) const {
   if (name == "/overview") return Overview(fiber, cluster);
+  if (name == "/health") return AssessCluster(fiber, cluster);
   if (name == "/reports") return CollectReports(fiber, cluster);
   if (name == "/metrics") return ScrapeMetrics(fiber, cluster);
+  if (name == "/history") return SurveyHistory(fiber, cluster);
+  if (name == "/top") return Top(fiber, cluster, request);
+  if (name == "/inspect") return InspectService(fiber, cluster, request.body);
+  if (name == "/resolve-message") {
+    RETURN_IF_ERROR(options_.CheckWritable());
+    return ResolveMessage(fiber, cluster, request.body);
+  }
   if (name != "/keys" && name != "/usage") return Forward(fiber, cluster, name, request.body);
   ASSIGN_OR_RETURN(const std::string range, Parse("etcdserverpb.RangeRequest", request.body));
   ASSIGN_OR_RETURN(const auto digits, request.Parameter("depth"));

@@ -13,6 +13,7 @@ namespace lockstep::cli {
 std::vector<Command> AddDocsHub(CLI::App& docs) {
   std::vector<Command> commands = AddDocsSync(docs);
   commands.push_back(AddDocsToken(docs));
+  commands.push_back(AddDocsEraseUser(docs));
   commands.push_back(AddDocsServe(docs));
   return commands;
 }

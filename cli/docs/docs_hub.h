@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "cli/command.h"
+#include "docs-memory/bson/value.h"
 #include "framework/edge/tls/tls_network.h"
 #include "framework/runtime/network.h"
 
@@ -22,6 +23,8 @@ Command AddDocsServe(CLI::App& docs);
 std::vector<Command> AddDocsSync(CLI::App& docs);
 // token
 Command AddDocsToken(CLI::App& docs);
+// erase-user
+Command AddDocsEraseUser(CLI::App& docs);
 
 // Where the hub is, as typed: URLs or host:port, and whom to believe.
 struct HubFlags final {
@@ -35,6 +38,11 @@ void AddHubFlags(CLI::App& app, HubFlags& flags);
 absl::StatusOr<std::vector<runtime::Address>> HubAddresses(const HubFlags& flags, bool* is_tls);
 // TLS to the hub, as the flags say.
 edge::TlsOptions HubTls(const HubFlags& flags);
+// Asks the first node that can answer, and returns the body of a
+// successful answer. `wait`: how long the request itself may take. Blocks.
+absl::StatusOr<docs::Document> PostToHub(const HubFlags& flags, const std::string& token,
+                                         const std::string& path, const docs::Document& body,
+                                         Duration wait = {});
 // Prints what went wrong and says with what to exit.
 int FailDocs(const std::string& what, const absl::Status& status);
 

@@ -10,6 +10,7 @@
 #include "cli/printed_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/command/command_runner.h"
+#include "docs-memory/mcp/date_argument.h"
 #include "docs-memory/mcp/json_rpc.h"
 #include "framework/base/status_macros.h"
 
@@ -24,7 +25,7 @@ struct MemoryCall final {
   std::vector<std::string> tiers;
   ExpiryFlags expiry;
   bool touch = false;
-  absl::Status parsed;  // of the flags that take JSON
+  absl::Status parsed;  // of the flags that take JSON or a date
 };
 
 CLI::Option* AddStringField(CLI::App& app, MemoryCall& call, const char* flag, const char* field,
@@ -42,6 +43,16 @@ void AddJsonField(CLI::App& app, MemoryCall& call, const std::string& flag, cons
         absl::InvalidArgumentError(flag + ": " + std::string(value.status().message())));
   };
   app.add_option_function<std::string>(flag, add, about)->type_name("JSON");
+}
+
+void AddDateField(CLI::App& app, MemoryCall& call, const char* flag, const char* field,
+                  const char* about) {
+  const auto add = [&call, flag, field](const std::string& text) {
+    const auto date = docs::mcp::DateArgument(flag, text);
+    if (date.ok()) call.fields.Add(field, *date);
+    call.parsed.Update(date.status());
+  };
+  app.add_option_function<std::string>(flag, add, about)->type_name("DATE");
 }
 
 absl::StatusOr<docs::Document> RunMemoryCall(const char* name, MemoryCall& call,
@@ -103,6 +114,9 @@ Command AddDocsRemember(CLI::App& docs) {
   AddJsonField(app, *call, "--importance", "importance", "From 0 to 1; default 0.5");
   AddJsonField(app, *call, "--trust", "trust", "How reliable it is, from 0 to 1; default 0.5");
   AddStringField(app, *call, "--key", "key", "Supersedes older memories with this key");
+  AddDateField(app, *call, "--at", "at",
+               "When it happened or begins to hold: 2026-03-01 or 2026-03-01T08:00Z; default now");
+  AddDateField(app, *call, "--valid-until", "validUntil", "When the fact stops holding");
   AddStringField(app, *call, "--source", "source", "Where it comes from");
   AddStringField(app, *call, "--thread", "thread", "The conversation that it belongs to");
   AddStringField(app, *call, "--author", "author", "Who said it");
@@ -122,6 +136,8 @@ Command AddDocsRecall(CLI::App& docs) {
   AddMemoryFlags(app, call->memory);
   AddStringField(app, *call, "QUERY", "query",
                  "Question in plain text; if omitted, shows important and recent memories");
+  AddDateField(app, *call, "--as-of", "asOf",
+               "Only memories that hold at this time: 2022-06-01 or 2022-06-01T08:00Z");
   AddJsonField(app, *call, "--limit", "limit", "Maximum number of results; default 10");
   AddJsonField(app, *call, "--max-chars", "maxChars", "Maximum total length of the results' texts");
   AddJsonField(app, *call, "--vector", "vector", "The embedding of the query");

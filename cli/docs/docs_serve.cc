@@ -1,13 +1,17 @@
 // lockstep docs serve: a node of the hub that stores of documents are synced with.
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <memory>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cli/docs/docs_hub.h"
 #include "cli/serve/etcd_serve_flags.h"
+#include "disk/system_trust.h"
+#include "disk/text_file.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/token.h"
+#include "docs-memory/sync/protocol.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/host_names.h"
 #include "server/admin/token_file.h"
@@ -22,7 +26,8 @@ serve`. Stores connect to any node over HTTP/1.1. For TLS, use https:// in --lis
 with --cert-file and --key-file.
 
 All access to data requires a token. The admin token is the first line of --admin-token-file and
-must be the same on every node. Use it to create other tokens with `lockstep docs token`.
+must be the same on every node. Use it to create other tokens with `lockstep docs token`. With
+--jwt-keys-url, the hub also accepts your application's JWTs, each for its user's namespace.
 
 Programs without a store use POST /v1/find, /put, /update, /delete and /aggregate with plain JSON.
 GET /v1/openapi.json describes them.
@@ -51,6 +56,9 @@ struct HubServeFlags final {
   HubNodeService hub;
   std::string admin_token_file;
   bool is_insecure = false;
+  docs::AppTokenOptions jwt;
+  std::string jwt_keys_url;
+  std::string jwt_ca_file;
 };
 
 std::vector<lockstep::Setting> HubTable(HubServeFlags& flags) {
@@ -62,7 +70,64 @@ std::vector<lockstep::Setting> HubTable(HubServeFlags& flags) {
       {"user-space-limit", &flags.hub.options.tenant_bytes_max,
        "Storage quota of each tenant in bytes; 0: none",
        lockstep::Setting::NotNegative("use 0 for no limit")},
+      {"namespace-space-limit", &flags.hub.options.space_bytes_max,
+       "Storage quota of each namespace, such as one user's, in bytes; 0: none",
+       lockstep::Setting::NotNegative("use 0 for no limit")},
   };
+}
+
+std::vector<lockstep::Setting> JwtTable(HubServeFlags& flags) {
+  return {
+      {"jwt-keys-url", &flags.jwt_keys_url,
+       "URL of the JWKS with the keys of the application's JWTs"},
+      {"jwt-issuer", &flags.jwt.issuer.name, "Required value of the claim iss"},
+      {"jwt-audience", &flags.jwt.issuer.audience, "Required value of the claim aud"},
+      {"jwt-tenant", &flags.jwt.tenant, "Tenant of all users with a JWT"},
+      {"jwt-tenant-claim", &flags.jwt.tenant_claim,
+       "Claim that names the tenant, instead of --jwt-tenant"},
+      {"jwt-namespace-claim", &flags.jwt.space_claim,
+       "Claim that names the user, and so the namespace"},
+      {"jwt-keys-refresh", &flags.jwt.issuer.refresh,
+       "How often to fetch the keys again, so that withdrawn ones stop working",
+       lockstep::Setting::NotNegative()},
+      {"jwt-ca-file", &flags.jwt_ca_file,
+       "CA certificates of the key server, instead of the system's"},
+  };
+}
+
+absl::Status SettleJwt(HubServeFlags& flags) {
+  docs::AppTokenOptions& jwt = flags.jwt;
+  if (flags.jwt_keys_url.empty()) {
+    const bool is_unused =
+        (jwt.issuer.name + jwt.issuer.audience + jwt.tenant + jwt.tenant_claim).empty();
+    return is_unused ? absl::OkStatus()
+                     : absl::InvalidArgumentError("the --jwt flags need --jwt-keys-url");
+  }
+  const std::optional<edge::HttpUrl> url = edge::ParseHttpUrl(flags.jwt_keys_url);
+  if (!url) return absl::InvalidArgumentError("--jwt-keys-url is not an http:// or https:// URL");
+  if (!url->is_https && !edge::IsLoopbackHost(url->host) && !flags.is_insecure) {
+    return absl::InvalidArgumentError(
+        "--jwt-keys-url: anybody on the network could replace the keys: use https, or say "
+        "--insecure");
+  }
+  if (jwt.issuer.name.empty() || jwt.issuer.audience.empty()) {
+    return absl::InvalidArgumentError(
+        "--jwt-keys-url needs --jwt-issuer and --jwt-audience, or tokens for other applications "
+        "would pass");
+  }
+  if (jwt.tenant.empty() == jwt.tenant_claim.empty())
+    return absl::InvalidArgumentError("give either --jwt-tenant or --jwt-tenant-claim");
+  if (!jwt.tenant.empty()) RETURN_IF_ERROR(docs::CheckName("--jwt-tenant", jwt.tenant));
+  jwt.issuer.keys = *url;
+  jwt.issuer.proxies = edge::ProxySettingsOf([](const char* name) { return std::getenv(name); });
+  RETURN_IF_ERROR(edge::ChooseProxy(jwt.issuer.proxies, *url).status());
+  if (url->is_https) {
+    const std::string& file = flags.jwt_ca_file;
+    ASSIGN_OR_RETURN(jwt.issuer.trusted_pem,
+                     disk::ReadTextFileBlocking(file.empty() ? disk::SystemTrustFile() : file));
+  }
+  flags.hub.options.app_tokens = jwt;
+  return absl::OkStatus();
 }
 
 absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags) {
@@ -82,6 +147,7 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags) {
     flags.hub.options.admin_token_hash = docs::TokenHash(*token);
     if (plan.join) plan.join->token = *token;
   }
+  RETURN_IF_ERROR(SettleJwt(flags));
   return plan;
 }
 
@@ -97,6 +163,7 @@ Command AddDocsServe(CLI::App& docs) {
   app->footer(kHubFooter);
   auto flags = std::make_shared<HubServeFlags>();
   flags->node.Add("Hub", HubTable(*flags));
+  flags->node.Add("JWTs", JwtTable(*flags));
   flags->node.Add("Client limits", server::LimitTable(flags->hub.options.limits));
   flags->node.flag("admin-token-file").overrides_file = true;
   flags->node.flag("insecure").overrides_file = true;

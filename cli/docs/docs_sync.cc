@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <utility>
@@ -179,15 +180,30 @@ void LogFailuresAsGuest(Fiber& fiber, const docs::BlockingStore& store, runtime:
   }
 }
 
-// Until the process ends, with its figures at these addresses.
+// JWTs expire, so their application replaces the file. One that cannot be read is tried again.
+void FollowTokenFile(Fiber& fiber, docs::BlockingStore& store, docs::SyncTarget target,
+                     const std::string& file) {
+  for (;;) {
+    fiber.SleepFor(Seconds(1));
+    const std::string token = server::ReadToken(file).value_or(target.token);
+    if (token == target.token) continue;
+    target.token = token;
+    // A single sync may have changed the scope meanwhile.
+    const auto scope = store.SyncProgress().value_or(docs::SyncReport()).state.scope;
+    if (scope != nullptr) target.scope = *scope;
+    store.StartSync(target).IgnoreError();
+  }
+}
+
+// Until the process ends, and serves its metrics.
 absl::Status SyncLive(docs::BlockingStore& store, const docs::SyncTarget& target,
-                      const std::vector<runtime::Address>& figures) {
+                      const DocsSyncFlags& flags) {
   server::CommandLoop loop;
   const edge::TlsDevices devices = loop.devices();
   LiveSyncPages pages(store);
   edge::HttpServer server(devices.scheduler, devices.trace, pages);
   std::vector<std::unique_ptr<runtime::Listener>> listeners;
-  for (const runtime::Address& address : figures) {
+  for (const runtime::Address& address : flags.metrics) {
     ASSIGN_OR_RETURN(auto listener, devices.network.Listen(address));
     listeners.push_back(std::move(listener));
   }
@@ -196,6 +212,11 @@ absl::Status SyncLive(docs::BlockingStore& store, const docs::SyncTarget& target
     fiber::Scope serving(devices.scheduler);
     for (auto& listener : listeners) {
       serving.Spawn("sync.metrics", [&](Fiber& asked) { server.Serve(asked, *listener); });
+    }
+    // Standard input and pipes can be read only once.
+    if (std::error_code ignored; std::filesystem::is_regular_file(flags.hub.token_file, ignored)) {
+      serving.Spawn("sync.token",
+                    [&](Fiber& own) { FollowTokenFile(own, store, target, flags.hub.token_file); });
     }
     LogFailuresAsGuest(fiber, store, devices.trace);
     loop.interrupted().Wait(fiber);
@@ -224,7 +245,7 @@ int RunSync(DocsSyncFlags& flags) {
     if (last->state.scope != nullptr) target->scope.filter = last->state.scope->filter;
   }
   if (flags.is_live) {
-    const absl::Status ended = SyncLive(**store, *target, flags.metrics);
+    const absl::Status ended = SyncLive(**store, *target, flags);
     return ended.ok() ? kExitOk : FailStore("sync", flags, ended);
   }
   const auto report = SyncOnce(**store, *target);

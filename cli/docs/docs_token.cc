@@ -1,22 +1,20 @@
-// lockstep docs token: makes and revokes tokens of a hub.
+// lockstep docs token: makes, lists and revokes tokens of a hub.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/time.h"
 #include "cli/docs/docs_hub.h"
+#include "docs-memory/bson/json.h"
 #include "docs-memory/hub/token.h"
-#include "docs-memory/sync/protocol.h"
+#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http/http_client.h"
-#include "server/admin/command_loop.h"
 #include "server/admin/token_file.h"
 
 namespace lockstep::cli {
 namespace {
-
-constexpr Duration kTimeout = Seconds(10);
 
 struct DocsTokenFlags final {
   HubFlags hub;
@@ -24,11 +22,14 @@ struct DocsTokenFlags final {
   std::vector<std::string> permissions = {"push", "pull", "read"};
   std::string revoked_file;
   std::string reinstated_file;
+  std::string revoked_id;
   bool reinstates_all = false;
+  bool lists = false;
 };
 
 docs::Document RequestOf(const DocsTokenFlags& flags, const std::string& named) {
   if (flags.reinstates_all) return docs::Document{{"all", docs::Value(true)}};
+  if (!flags.revoked_id.empty()) return docs::Document{{"id", flags.revoked_id}};
   if (!named.empty()) return docs::Document{{"token", docs::Value(named)}};
   std::string bytes;
   docs::Writer writer(bytes);
@@ -46,78 +47,86 @@ docs::Document RequestOf(const DocsTokenFlags& flags, const std::string& named) 
   return docs::Document::FromBytes(std::move(bytes));
 }
 
-absl::StatusOr<std::string> Ask(Fiber& fiber, runtime::Network& network,
-                                const std::vector<runtime::Address>& hub,
-                                const edge::HttpRequest& request) {
-  absl::Status last;
-  for (const runtime::Address& address : hub) {
-    edge::HttpClient client(network, address);
-    const auto response = client.Send(fiber, request, fiber.now() + kTimeout);
-    last = response.status();
-    if (!response.ok()) continue;
-    ASSIGN_OR_RETURN(const docs::Document body,
-                     docs::ParseEnvelope(response->body, docs::kJsonType));
-    if (response->status != 200) {
-      ASSIGN_OR_RETURN(const docs::WireError error,
-                       docs::DecodeError(body.view(), response->status));
-      last = absl::FailedPreconditionError(absl::StrCat(error.code, ": ", error.message));
-      if (error.retryable) continue;
-      return last;
-    }
-    const auto token = body.Find("token");
-    return token ? std::string(token->string()) : std::string();
+absl::Status PrintTokenLine(docs::ValueRef token) {
+  ASSIGN_OR_RETURN(const docs::Claims claims, docs::DecodeClaims(token.bytes));
+  docs::Fields fields(token.bytes);
+  std::vector<std::string> permissions;
+  fields.ForEach("perms", [&](docs::ValueRef name) {
+    permissions.emplace_back(name.string());
+    return absl::OkStatus();
+  });
+  const std::string expiry =
+      claims.not_after_ms == 0
+          ? "never"
+          : absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(claims.not_after_ms),
+                             absl::UTCTimeZone());
+  std::printf("%s  tenant=%s ns=%s perms=%s expires=%s%s%s\n", fields.String("id").c_str(),
+              claims.tenant.c_str(), absl::StrJoin(claims.spaces, ",").c_str(),
+              absl::StrJoin(permissions, ",").c_str(), expiry.c_str(),
+              claims.filters.empty() ? "" : " filtered",
+              fields.BoolOr("suspended", false) ? " suspended" : "");
+  return absl::OkStatus();
+}
+
+absl::Status PrintTokens(const DocsTokenFlags& flags, const std::string& admin) {
+  if (flags.claims.spaces.size() != 1)
+    return absl::InvalidArgumentError("--list takes at most one namespace in --ns");
+  const std::string space = flags.claims.spaces[0] == "*" ? "" : flags.claims.spaces[0];
+  std::string after;
+  do {
+    const docs::Document request{
+        {"tenant", flags.claims.tenant}, {"ns", space}, {"after", after}, {"limit", 1000}};
+    ASSIGN_OR_RETURN(const docs::Document page,
+                     PostToHub(flags.hub, admin, "/v1/tokens/list", request));
+    docs::Fields fields(page.view());
+    fields.ForEach("tokens", [&](docs::ValueRef token) {
+      if (flags.hub.format != "json") return PrintTokenLine(token);
+      std::printf("%s\n",
+                  docs::ToJson(docs::Document::FromBytes(std::string(token.bytes))).c_str());
+      return absl::OkStatus();
+    });
+    after = fields.StringOr("next", "");
+    RETURN_IF_ERROR(fields.status());
+  } while (!after.empty());
+  return absl::OkStatus();
+}
+
+absl::Status ChangeTokens(const DocsTokenFlags& flags, const std::string& admin) {
+  const bool reinstates = flags.reinstates_all || !flags.reinstated_file.empty();
+  const bool revokes = !flags.revoked_file.empty() || !flags.revoked_id.empty();
+  const std::string& file = reinstates ? flags.reinstated_file : flags.revoked_file;
+  std::string named;
+  if (!file.empty()) {
+    ASSIGN_OR_RETURN(named, server::ReadToken(file));
   }
-  return last;
+  std::string path = "/v1/tokens";
+  if (reinstates || revokes) path += reinstates ? "/reinstate" : "/revoke";
+  ASSIGN_OR_RETURN(const docs::Document answer,
+                   PostToHub(flags.hub, admin, path, RequestOf(flags, named)));
+  const std::string token = docs::Fields(answer.view()).StringOr("token", "");
+  if (!token.empty()) std::printf("%s\n", token.c_str());
+  return absl::OkStatus();
 }
 
 int Run(const DocsTokenFlags& flags) {
-  bool is_tls = false;
-  const auto hub = HubAddresses(flags.hub, &is_tls);
   const auto admin = server::ReadToken(flags.hub.token_file);
-  auto named = absl::StatusOr<std::string>(std::string());
-  if (!flags.revoked_file.empty()) named = server::ReadToken(flags.revoked_file);
-  if (!flags.reinstated_file.empty()) named = server::ReadToken(flags.reinstated_file);
-  for (const absl::Status& status : {hub.status(), admin.status(), named.status()}) {
-    if (!status.ok()) return FailDocs("token", status);
-  }
-  edge::HttpRequest request;
-  request.method = "POST";
-  request.target = named->empty() ? "/v1/tokens" : "/v1/tokens/revoke";
-  if (flags.reinstates_all || !flags.reinstated_file.empty())
-    request.target = "/v1/tokens/reinstate";
-  request.headers.Add(docs::kProtocolHeader, docs::kProtocolVersion);
-  request.headers.Add("Authorization", absl::StrCat("Bearer ", *admin));
-  request.headers.Add("Content-Type", docs::kBsonType);
-  request.body = RequestOf(flags, *named).bytes();
-  server::CommandLoop loop;
-  std::unique_ptr<edge::TlsNetwork> tls;
-  absl::StatusOr<std::string> token;
-  loop.Run("token", [&](Fiber& fiber) {
-    if (is_tls) {
-      auto opened = edge::TlsNetwork::Open(fiber, loop.devices(), HubTls(flags.hub));
-      if (!opened.ok()) {
-        token = opened.status();
-        return;
-      }
-      tls = *std::move(opened);
-    }
-    runtime::Network& plain = loop.devices().network;
-    token = Ask(fiber, tls != nullptr ? *tls : plain, *hub, request);
-  });
-  if (!token.ok()) return FailDocs("token", token.status());
-  if (!token->empty()) std::printf("%s\n", token->c_str());
-  return kExitOk;
+  if (!admin.ok()) return FailDocs("token", admin.status());
+  const absl::Status status =
+      flags.lists ? PrintTokens(flags, *admin) : ChangeTokens(flags, *admin);
+  return status.ok() ? kExitOk : FailDocs("token", status);
 }
 
 }  // namespace
 
 Command AddDocsToken(CLI::App& docs) {
-  CLI::App* const app = docs.add_subcommand("token", "Create or revoke a hub token");
+  CLI::App* const app = docs.add_subcommand("token", "Create, list or revoke hub tokens");
   app->footer(R"(
 Examples:
   lockstep docs token --hub http://127.0.0.1:2379 --token-file admin.token --tenant acme > laptop.token
   lockstep docs token --token-file admin.token --tenant acme --ns notes --perms pull
   lockstep docs token --token-file admin.token --revoke laptop.token
+  lockstep docs token --token-file admin.token --list --tenant acme
+  lockstep docs token --token-file admin.token --revoke-id 3f9a0c5d71e2
 
 The token is shown only once; the hub stores only its hash.)");
   auto flags = std::make_shared<DocsTokenFlags>();
@@ -143,6 +152,10 @@ The token is shown only once; the hub stores only its hash.)");
          "--reinstate-all", flags->reinstates_all,
          "After a restore: accept all tokens again; first repeat the revocations since the backup")
       ->excludes("--revoke", "--reinstate");
+  app->add_option("--revoke-id", flags->revoked_id, "Revoke the token with this id, from --list")
+      ->excludes("--revoke", "--reinstate", "--reinstate-all");
+  app->add_flag("--list", flags->lists, "List tokens: all, or those that reach --tenant and --ns")
+      ->excludes("--revoke", "--reinstate", "--reinstate-all", "--revoke-id");
   return {app, [flags] { return Run(*flags); }};
 }
 

@@ -6,15 +6,21 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "cli/backup/backup_command.h"
+#include "cli/doctor/cluster_survey.h"
 #include "cli/doctor/commands.h"
-#include "cli/doctor/survey.h"
 #include "cli/printed_text.h"
 #include "cli/table.h"
+#include "framework/backups/period_units.h"
 #include "framework/backups/schedule.h"
 #include "kv/cluster/proto/admin.pb.h"
 
 namespace lockstep::cli::doctor {
 namespace {
+
+using health::FormatUnixTime;
+using health::Probe;
+using health::Report;
+using health::Survey;
 
 constexpr char kScheduleCommand[] = "backup schedule";
 constexpr char kScheduleFooter[] = R"(
@@ -72,7 +78,7 @@ std::string ScheduleStatus(const Report::Schedule& schedule) {
 }
 
 int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
-  const Survey survey = TakeSurvey(fiber, client);
+  const Survey survey = SurveyCluster(fiber, client);
   const Probe* const leader = survey.Leader();
   if (leader == nullptr) {
     for (const Probe& probe : survey.failed)
@@ -114,7 +120,7 @@ std::vector<Command> AddBackupSchedule(CLI::App& backup) {
   CLI::App* const list = group->add_subcommand("list", "List the schedules and their results");
   for (CLI::App* const app : {set, remove})
     app->add_option("NAME", flags->name, "Name of the schedule")->required();
-  set->add_option("--every", flags->every, "Interval, such as 15m or 24h")->required();
+  set->add_option("--every", flags->every, "Interval, such as 15m, 12h, 1d or 1w")->required();
   set->add_option("--offset", flags->offset,
                   "Start within the interval: 3h is 03:00 UTC with --every 24h")
       ->capture_default_str();
@@ -127,8 +133,9 @@ std::vector<Command> AddBackupSchedule(CLI::App& backup) {
       ->capture_default_str();
   for (CLI::App* const app : {set, remove, list}) AddClientFlags(*app, flags->client);
   const auto run_set = [flags] {
-    return StoreSchedule(*flags, absl::StrCat("every=", flags->every, ":offset=", flags->offset,
-                                              ":keep=", flags->keep, ":target=", flags->target));
+    return StoreSchedule(*flags, backups::WithPeriodsInHours(absl::StrCat(
+                                     "every=", flags->every, ":offset=", flags->offset,
+                                     ":keep=", flags->keep, ":target=", flags->target)));
   };
   const auto run_list = [flags] {
     return RunClient(kScheduleCommand, flags->client,

@@ -312,6 +312,7 @@ std::vector<Command> AddAdmin(CLI::App& root) {
       RunAdminStatus<StatusPart::kPartitions>);
   CLI::App* const node = group(*admin, "node", "Drain nodes and set their zones");
   std::ranges::move(AddLayoutCommands(*partitions, *node), std::back_inserter(commands));
+  commands.push_back(AddPartitionRepair(*partitions));
   CLI::App* const config = group(*admin, "config", "Manage runtime settings");
   add(config, "list", "List all settings with their values and defaults", AddFormFlag,
       RunConfigList);

@@ -13,6 +13,8 @@ namespace lockstep::cli {
 std::vector<Command> AddAdmin(CLI::App& root);
 // The part of AddAdmin that splits, merges and places partitions, below these two commands.
 std::vector<Command> AddLayoutCommands(CLI::App& partitions, CLI::App& node);
+// Below `admin partitions`.
+Command AddPartitionRepair(CLI::App& partitions);
 // `lockstep ranges ...`
 std::vector<Command> AddRanges(CLI::App& root);
 // `lockstep txn begin ...`, below the command `txn` of etcdctl. `environment`: "NAME=value".

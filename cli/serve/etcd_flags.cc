@@ -1,6 +1,5 @@
 #include "cli/serve/etcd_flags.h"
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -13,7 +12,7 @@ namespace {
 // Those with a value, and those that are switched on and off.
 constexpr absl::string_view kValues =
     "backend-batch-interval backend-batch-limit backend-bbolt-freelist-type "
-    "bootstrap-defrag-threshold-megabytes ca-file client-cert-file client-key-file "
+    "bootstrap-defrag-threshold-megabytes ca-file "
     "compaction-batch-limit compaction-sleep-interval "
     "discovery discovery-cacert discovery-cert discovery-dial-timeout "
     "discovery-endpoints discovery-fallback discovery-keepalive-time "
@@ -30,7 +29,7 @@ constexpr absl::string_view kValues =
     "grpc-keepalive-min-time "
     "log-package-levels log-rotation-config-json "
     "max-learners max-learners-per-cluster max-snapshots max-wals peer-ca-file "
-    "peer-client-cert-file peer-client-key-file proxy proxy-dial-timeout proxy-failure-wait "
+    "proxy proxy-dial-timeout proxy-failure-wait "
     "proxy-read-timeout proxy-refresh-interval proxy-write-timeout raft-read-timeout "
     "raft-write-timeout snapshot-catchup-entries snapshot-count "
     "v2-deprecation";
@@ -49,10 +48,6 @@ constexpr absl::string_view kSwitches =
     "skip-client-san-verification snapshot socket-reuse-address socket-reuse-port "
     "strict-reconfig-check unsafe-no-fsync v vv";
 
-bool HasHttps(const std::string& urls) {
-  return absl::StrContains(absl::AsciiStrToLower(urls), replica::kHttps);
-}
-
 }  // namespace
 
 const std::vector<EtcdFlag>& EtcdOnlyFlags() {
@@ -65,14 +60,8 @@ const std::vector<EtcdFlag>& EtcdOnlyFlags() {
   return flags;
 }
 
-std::string BrokenPromise(const std::string& name, const std::string& value,
-                          const replica::NodeSettings& node) {
+std::string BrokenPromise(const std::string& name, const std::string& value) {
   const bool is_of_peers = absl::StartsWith(name, "peer-");
-  const bool is_https = HasHttps(is_of_peers ? node.listen_peer_urls : node.listen_client_urls);
-  if (name == "peer-client-cert-file" || name == "peer-client-key-file") {
-    return is_https ? "members show --peer-cert-file to each other: make it good for both ends"
-                    : "";
-  }
   if (name == "ca-file" || name == "peer-ca-file") {
     return absl::StrCat("it is now --", is_of_peers ? "peer-" : "", "trusted-ca-file");
   }

@@ -6,8 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "framework/node/config/node_config.h"
-
 namespace lockstep::cli {
 
 struct EtcdFlag final {
@@ -19,9 +17,8 @@ const std::vector<EtcdFlag>& EtcdOnlyFlags();
 
 // Why such a flag cannot be ignored with this value, which is not empty: somebody would rely on
 // what is not there.
-// "": it can. `node` is all that was configured.
-std::string BrokenPromise(const std::string& name, const std::string& value,
-                          const replica::NodeSettings& node);
+// "": it can.
+std::string BrokenPromise(const std::string& name, const std::string& value);
 
 }  // namespace lockstep::cli
 

@@ -58,7 +58,7 @@ absl::Status EtcdServeFlags::Settle() {
   for (const EtcdFlag& unused : EtcdOnlyFlags()) {
     const server::ServeFlags::Flag& given = flag(unused.name);
     if (!given.value || given.value->empty()) continue;
-    const std::string promise = BrokenPromise(unused.name, *given.value, node);
+    const std::string promise = BrokenPromise(unused.name, *given.value);
     if (promise.empty()) continue;
     absl::Status error = server::BadFlag(
         given.source, absl::StrCat("--", unused.name, " is not supported: ", promise));

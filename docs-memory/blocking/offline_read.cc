@@ -23,26 +23,18 @@ struct ToolLocks final {
 using ShownReader = std::function<absl::Status(Fiber&, const ShownStore&)>;
 using Work = std::function<absl::Status(Fiber&, runtime::Environment&, const Keyring*, ToolLocks&)>;
 
-absl::Status CheckThere(const std::string& directory) {
-  // (Which of its files is missing, opening it tells.)
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(directory + "/" + kRowsName, error), end;
-       !error && at != end; at.increment(error)) {
-    if (at->path().filename() == "CURRENT" || at->path().extension() == ".sst")
-      return absl::OkStatus();
-  }
-  return absl::NotFoundError(directory + " holds no store of documents");
-}
-
 // With the keys, and with the rows' lock held, so that nobody opens the store meanwhile.
 absl::Status Hold(const std::string& directory, const BlockingOptions& options, const Work& work) {
-  RETURN_IF_ERROR(CheckThere(directory));
+  RETURN_IF_ERROR(CheckHoldsStore(directory));
   ToolLocks locks;
   ASSIGN_OR_RETURN(locks.directory, LockForTool(directory));
-  auto held = store::HoldFiles(directory + "/" + kRowsName);
-  if (!held.ok())
-    return Error(ErrorCode::kStoreInUse, "", directory, "somebody else has the store open");
-  locks.rows = *std::move(held);
+  // RocksDB's lock needs a file that is open for writing.
+  if (!IsOnReadOnlyFileSystem(directory)) {
+    auto held = store::HoldFiles(directory + "/" + kRowsName);
+    if (!held.ok())
+      return Error(ErrorCode::kStoreInUse, "", directory, "somebody else has the store open");
+    locks.rows = *std::move(held);
+  }
   return RunInDirectory(directory, options, [&](Fiber& fiber, runtime::Environment& environment) {
     auto keys =
         Keyring::ForStore(fiber, environment, kKeysName, options.passphrase, /*exists=*/true);

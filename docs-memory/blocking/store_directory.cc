@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include <cerrno>
 #include <filesystem>
@@ -21,11 +22,29 @@
 
 namespace lockstep::docs {
 
+bool IsOnReadOnlyFileSystem(const std::string& path) {
+  struct statvfs facts = {};
+  return statvfs(path.c_str(), &facts) == 0 && (facts.f_flag & ST_RDONLY) != 0;
+}
+
+absl::Status CheckHoldsStore(const std::string& directory) {
+  // (Which of its files is missing, opening it tells.)
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory + "/" + kRowsName, error), end;
+       !error && at != end; at.increment(error)) {
+    if (at->path().filename() == "CURRENT" || at->path().extension() == ".sst")
+      return absl::OkStatus();
+  }
+  return absl::NotFoundError(directory + " holds no store of documents");
+}
+
 absl::StatusOr<net::UniqueFd> LockForTool(const std::string& directory) {
   const std::string path = directory + "/" + kLockName;
-  net::UniqueFd lock =
-      net::UniqueFd::CloseOnFork([&] { return open(path.c_str(), O_RDWR | O_CLOEXEC); });
-  if (lock.valid() && flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+  const bool is_read_only = IsOnReadOnlyFileSystem(directory);
+  net::UniqueFd lock = net::UniqueFd::CloseOnFork(
+      [&] { return open(path.c_str(), (is_read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC); });
+  if (lock.valid() && flock(lock.get(), (is_read_only ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0 &&
+      errno == EWOULDBLOCK)
     return Error(ErrorCode::kStoreInUse, "", directory, "somebody else has the store open");
   return lock;
 }
@@ -38,10 +57,15 @@ absl::StatusOr<std::unique_ptr<StoreDirectory>> StoreDirectory::Open(
   if (error) return disk::ErrnoStatus(error.value(), "open", path);
   opened->directory_ = disk::OpenDirectory::Open(AT_FDCWD, path);
   if (opened->directory_ == nullptr) return disk::ErrnoStatus(errno, "open", path);
-  if (mkdirat(opened->directory_->fd(), kShareName, S_IRWXU) != 0 && errno != EEXIST)
+  opened->is_read_only_ = IsOnReadOnlyFileSystem(path);
+  if (opened->is_read_only_) {
+    RETURN_IF_ERROR(CheckHoldsStore(path));
+  } else if (mkdirat(opened->directory_->fd(), kShareName, S_IRWXU) != 0 && errno != EEXIST) {
     return disk::ErrnoStatus(errno, "create directory", path + "/" + kShareName);
+  }
   opened->share_ = disk::OpenDirectory::Open(opened->directory_->fd(), kShareName);
-  if (opened->share_ == nullptr) return disk::ErrnoStatus(errno, "open", path + "/" + kShareName);
+  if (opened->share_ == nullptr && !opened->is_read_only_)
+    return disk::ErrnoStatus(errno, "open", path + "/" + kShareName);
   // RocksDB ends its threads in a static destructor. Creating it now makes it outlive a static or
   // an exit handler that closes this store, even if the store takes over later.
   store::RealEnv();
@@ -49,13 +73,24 @@ absl::StatusOr<std::unique_ptr<StoreDirectory>> StoreDirectory::Open(
 }
 
 absl::Status StoreDirectory::CheckInPlace() const {
-  if (directory_->IsAt(path_) && share_->IsAt(path_ + "/" + kShareName)) return absl::OkStatus();
+  if (directory_->IsAt(path_) && (share_ == nullptr || share_->IsAt(path_ + "/" + kShareName)))
+    return absl::OkStatus();
   return absl::NotFoundError(path_ +
                              " was moved or removed while the store was open: open it again");
 }
 
+// A writer may have the store open through another mount.
+absl::StatusOr<bool> StoreDirectory::TryLockToRead() {
+  if (share_ == nullptr) return true;
+  auto lock = LockForTool(path_);
+  if (Is(lock.status(), ErrorCode::kStoreInUse)) return false;
+  ASSIGN_OR_RETURN(lock_, std::move(lock));
+  return true;
+}
+
 absl::StatusOr<bool> StoreDirectory::TryLock() {
   RETURN_IF_ERROR(CheckInPlace());
+  if (is_read_only_) return TryLockToRead();
   const std::string name = path_ + "/" + kLockName;
   net::UniqueFd lock = net::UniqueFd::CloseOnFork([&] {
     return openat(directory_->fd(), kLockName, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -88,6 +123,12 @@ absl::StatusOr<const runtime::Cipher*> StoreDirectory::OpenKeys(Fiber& fiber) {
 
 absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
     Fiber& fiber, const runtime::Cipher* keys) {
+  if (is_read_only_) {
+    auto rows = store::RocksStore::OpenReadOnly(
+        RowsOf(path_ + "/" + kRowsName, options_, environment_, keys));
+    if (options_.on_rows_opened) options_.on_rows_opened();
+    return rows;
+  }
   // The disk creates it for its owner only. RocksDB would let other users read the documents.
   RETURN_IF_ERROR(environment_.disk.CreateDirectory(fiber, kRowsName));
   RETURN_IF_ERROR(CheckInPlace());

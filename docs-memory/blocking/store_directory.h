@@ -18,6 +18,10 @@ inline constexpr char kShareName[] = "share";
 inline constexpr char kLockName[] = "share/lock";
 inline constexpr char kSocketName[] = "share/socket";
 
+bool IsOnReadOnlyFileSystem(const std::string& path);
+// NOT_FOUND: the directory has no rows.
+absl::Status CheckHoldsStore(const std::string& directory);
+
 // Takes the lock for a tool that works on the files, and creates nothing. Closing the descriptor
 // releases it. The descriptor is invalid if there is no lock file to open: then RocksDB's own lock
 // keeps others out. E_STORE_IN_USE.
@@ -36,6 +40,7 @@ class StoreDirectory final : public share::Directory {
   // What OpenKeys returned last.
   const runtime::Cipher* keys() const { return keys_.get(); }
 
+  bool is_read_only() const override { return is_read_only_; }
   absl::StatusOr<bool> TryLock() override;
   void Unlock() override { lock_.Close(); }
   runtime::Address address() const override;
@@ -47,12 +52,14 @@ class StoreDirectory final : public share::Directory {
   StoreDirectory(const BlockingOptions& options, runtime::Environment& environment)
       : options_(options), environment_(environment) {}
   absl::Status CheckInPlace() const;
+  absl::StatusOr<bool> TryLockToRead();
 
   const BlockingOptions& options_;
   runtime::Environment& environment_;
   std::string path_;  // absolute: the process may change its directory before it takes over
   std::shared_ptr<const disk::OpenDirectory> directory_;
-  std::shared_ptr<const disk::OpenDirectory> share_;
+  std::shared_ptr<const disk::OpenDirectory> share_;  // may be null if read-only
+  bool is_read_only_ = false;
   net::UniqueFd lock_;
   std::unique_ptr<const Keyring> keys_;
   std::string keys_file_;  // the bytes that keys_ came from

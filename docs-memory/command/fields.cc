@@ -22,7 +22,7 @@ std::string Wanted(FieldType type) {
     case FieldType::kCount:
       return "a whole number, 0 or more";
     case FieldType::kDate:
-      return "a date";
+      return "a date: a datetime in Python, a Date in JavaScript, or {\"$date\": ...} in JSON";
     case FieldType::kRevision:
       return "a revision: a string of 34 characters, as 'rev' in replies";
     case FieldType::kDocument:

@@ -9,7 +9,7 @@
 #include "docs-memory/memory/browse.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/memory_writer.h"
-#include "docs-memory/memory/recall.h"
+#include "docs-memory/memory/recall_as_of.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory_commands {
@@ -67,15 +67,19 @@ absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& 
   RETURN_IF_ERROR(CheckCollectionName(call.target));
   MemoryView view{context.store.state(), call.target, scope, context.store.now_ms(),
                   context.memory_indexes};
+  absl::Status indexed;
   if (view.state->catalog->Find(call.target) != nullptr &&
       !memory::HasIndexes(*view.state, call.target)) {
-    RETURN_IF_ERROR(OnStoreThread(context, [&](Fiber& fiber, Store& store) {
+    indexed = OnStoreThread(context, [&](Fiber& fiber, Store& store) {
       return memory::EnsureIndexes(fiber, store, call.target);
-    }));
+    });
+    // Most reads can scan the collection instead.
+    if (!Is(indexed, ErrorCode::kReadOnly)) RETURN_IF_ERROR(indexed);
     view.state = context.store.state();
   }
   Reply fields;
   context.store.Read([&](Fiber& fiber) { fields = read(fiber, view); });
+  if (Is(fields.status(), ErrorCode::kNoIndex)) RETURN_IF_ERROR(indexed);
   return AppendReply(fields, reply);
 }
 
@@ -104,8 +108,8 @@ Value IdsInAllForms(const std::vector<std::string>& texts) {
 
 memory::Draft DraftOf(const Fields& fields) {
   DocumentBuilder content;
-  for (const char* name : {"text", "importance", "trust", "at", "key", "source", "tier", "metadata",
-                           "thread", "author", "vector", "vectorModel"}) {
+  for (const char* name : {"text", "importance", "trust", "at", "validUntil", "key", "source",
+                           "tier", "metadata", "thread", "author", "vector", "vectorModel"}) {
     if (const auto value = fields.Get(name)) content.Add(name, *value);
   }
   if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));
@@ -201,7 +205,8 @@ absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& re
   ASSIGN_OR_RETURN(const memory::RecallRequest request, RecallRequestOf(call.fields));
   memory::Recalled recalled;
   const auto read = [&](Fiber& fiber, const MemoryView& view) -> Reply {
-    ASSIGN_OR_RETURN(recalled, memory::Recall(fiber, view, request));
+    ASSIGN_OR_RETURN(recalled,
+                     memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf")));
     return std::move(recalled.reply);
   };
   RETURN_IF_ERROR(WithView(context, call, reply, read));

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/crypto/keyed_stream.h"
 #include "docs-memory/crypto/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -127,23 +128,6 @@ std::string PrintFile(const File& file) {
   return boost::json::serialize(object) + "\n";
 }
 
-class KeyedStream final : public runtime::StreamCipher {
- public:
-  explicit KeyedStream(const SecretKey& key) : cipher_(key) {}
-  void Seal(uint64_t piece, std::string_view associated, std::string_view plain,
-            std::string* out) const override {
-    cipher_.Seal(piece, associated, plain, out);
-  }
-  bool Open(uint64_t piece, std::string_view associated, std::string_view sealed,
-            std::string* out) const override {
-    return cipher_.Open(piece, associated, sealed, out);
-  }
-
- private:
-  const AesGcm cipher_;
-};
-static_assert(kTagBytes == runtime::kSealBytes);
-
 }  // namespace
 
 void Keyring::NewKey(uint32_t id, runtime::Random& random) {
@@ -257,11 +241,7 @@ absl::Status Keyring::DropKeys(Fiber& fiber, runtime::Environment& environment,
 std::unique_ptr<const runtime::StreamCipher> Keyring::Stream(
     const runtime::SealedStreamId& id) const {
   const auto key = keys_.find(id.key);
-  if (key == keys_.end()) return nullptr;
-  const uint64_t name[] = {id.key, id.high, id.low, id.number};
-  std::string message = "lockstep stream";
-  message.append(reinterpret_cast<const char*>(name), sizeof(name));
-  return std::make_unique<KeyedStream>(HmacSha256(key->second, message));
+  return key == keys_.end() ? nullptr : StreamUnder(key->second, id);
 }
 
 std::set<uint32_t> Keyring::keys() const {

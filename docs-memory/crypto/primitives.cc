@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include <atomic>  // lint: allow(atomic) RocksDB's threads share the cipher of a file
 #include <bit>
 #include <cstring>
 #include <utility>
@@ -53,8 +54,27 @@ struct AesGcm::Algorithm final {
   }
   Algorithm(const Algorithm&) = delete;
   Algorithm& operator=(const Algorithm&) = delete;
-  ~Algorithm() { EVP_CIPHER_free(cipher); }
+  ~Algorithm() {
+    EVP_CIPHER_CTX_free(spare.load());
+    EVP_CIPHER_free(cipher);
+  }
+
+  // Setting up a context and its key costs about as much as encrypting a page, so one is reused.
+  Context Begin(const SecretKey& key, uint64_t nonce, bool encrypts) const {
+    Context context(spare.exchange(nullptr));
+    const bool is_new = context == nullptr;
+    if (is_new) context.reset(EVP_CIPHER_CTX_new());
+    const Nonce iv(nonce);
+    CHECK_EQ(EVP_CipherInit_ex2(context.get(), is_new ? cipher : nullptr,
+                                is_new ? Bytes(key.bytes()) : nullptr, iv.bytes, encrypts ? 1 : 0,
+                                nullptr),
+             1);
+    return context;
+  }
+  void Keep(Context context) const { EVP_CIPHER_CTX_free(spare.exchange(context.release())); }
+
   EVP_CIPHER* cipher;
+  mutable std::atomic<EVP_CIPHER_CTX*> spare{nullptr};  // lint: allow(atomic) see above
 };
 
 AesGcm::AesGcm(SecretKey key) : key_(key), algorithm_(std::make_unique<Algorithm>()) {}
@@ -62,11 +82,7 @@ AesGcm::~AesGcm() = default;
 
 void AesGcm::Seal(uint64_t nonce, std::string_view associated, std::string_view plain,
                   std::string* out) const {
-  const Context context(EVP_CIPHER_CTX_new());
-  const Nonce bytes(nonce);
-  CHECK_EQ(EVP_EncryptInit_ex2(context.get(), algorithm_->cipher, Bytes(key_.bytes()), bytes.bytes,
-                               nullptr),
-           1);
+  Context context = algorithm_->Begin(key_, nonce, /*encrypts=*/true);
   int taken = 0;
   CHECK_EQ(EVP_EncryptUpdate(context.get(), nullptr, &taken, Bytes(associated),
                              IntOf(associated.size())),
@@ -82,18 +98,16 @@ void AesGcm::Seal(uint64_t nonce, std::string_view associated, std::string_view 
   CHECK_EQ(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_GET_TAG, IntOf(kTagBytes),
                                sealed + plain.size()),
            1);
+  algorithm_->Keep(std::move(context));
 }
 
 bool AesGcm::Open(uint64_t nonce, std::string_view associated, std::string_view sealed,
                   std::string* out) const {
   if (sealed.size() < kTagBytes) return false;
   const std::string_view body = sealed.substr(0, sealed.size() - kTagBytes);
-  std::string tag(sealed.substr(body.size()));
-  const Context context(EVP_CIPHER_CTX_new());
-  const Nonce bytes(nonce);
-  CHECK_EQ(EVP_DecryptInit_ex2(context.get(), algorithm_->cipher, Bytes(key_.bytes()), bytes.bytes,
-                               nullptr),
-           1);
+  char tag[kTagBytes];
+  sealed.copy(tag, kTagBytes, body.size());
+  Context context = algorithm_->Begin(key_, nonce, /*encrypts=*/false);
   int taken = 0;
   CHECK_EQ(EVP_DecryptUpdate(context.get(), nullptr, &taken, Bytes(associated),
                              IntOf(associated.size())),
@@ -103,11 +117,11 @@ bool AesGcm::Open(uint64_t nonce, std::string_view associated, std::string_view 
   char* const plain = out->data() + start;
   CHECK_EQ(EVP_DecryptUpdate(context.get(), Bytes(plain), &taken, Bytes(body), IntOf(body.size())),
            1);
-  CHECK_EQ(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, IntOf(kTagBytes), tag.data()),
-           1);
+  CHECK_EQ(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, IntOf(kTagBytes), tag), 1);
   const bool genuine = EVP_DecryptFinal_ex(context.get(), Bytes(plain) + taken, &taken) == 1;
   // Nobody may see what was not sealed by us.
   if (!genuine) out->resize(start);
+  algorithm_->Keep(std::move(context));
   return genuine;
 }
 

@@ -185,8 +185,7 @@ absl::StatusOr<ApiRequest> ParseApiRequest(ApiVerb verb, const Document& body,
   ApiRequest request;
   request.verb = verb;
   request.tenant = fields.StringOr("tenant", claims.tenant);
-  const bool has_one_space = claims.spaces.size() == 1 && claims.spaces[0] != "*";
-  request.space = fields.StringOr("ns", has_one_space ? claims.spaces[0] : "default");
+  request.space = fields.StringOr("ns", claims.DefaultSpace());
   request.collection = fields.String("coll");
   request.limit = fields.NumberOr("limit", 0);
   if (fields.Has("limit") && (request.limit < 1 || request.limit > kApiDocumentsMax))

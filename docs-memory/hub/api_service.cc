@@ -40,28 +40,24 @@ std::string LaneOf(const HubCall& call, const Claims& claims) {
 }  // namespace
 
 HubReply HubService::CallApi(Fiber& fiber, const edge::HttpRequest& request,
-                             std::string_view what) {
+                             const HubCaller& caller, std::string_view what) {
   if (request.method != "POST") return Fail(405, "E_METHOD", "use POST with a JSON body");
   if (auto wrong = VersionOf(request) ? CheckVersion(request) : std::nullopt) return *wrong;
   const auto token = TokenOfHeaderOrQuery(request);
   if (!token.ok()) return Malformed(token.status());
   if (token->empty()) return Fail(401, "E_AUTH", "send a token: 'Authorization: Bearer TOKEN'");
-  HubCall call;
-  call.what = "claims";
-  call.token_hash = TokenHash(*token);
-  HubReply admitted = Ask(fiber, call);
+  HubReply admitted = AskClaims(fiber, caller);
   if (admitted.status != 200) return admitted;
   const auto claims = DecodeClaims(admitted.body.view());
   if (!claims.ok()) return Malformed(claims.status());
   auto body = EnvelopeOf(request);
   if (!body.ok()) return Malformed(body.status());
-  call.what = what;
-  call.body = *std::move(body);
+  HubCall call = caller.Call(std::string(what), *std::move(body));
   ++counters_.api_requests[call.what];
   const std::optional<ApiVerb> verb = ApiVerbNamed(what);
   // Every sync reads the catalog. That does not count, so a rate that fits push and pull suffices.
   if (claims->rate > 0 && (verb || call.body.Find("changes"))) {
-    if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
+    if (auto too_fast = Throttle(fiber, caller, admitted)) return *std::move(too_fast);
   }
   if (!verb) return ExchangeCatalog(fiber, call);
   if (*verb != ApiVerb::kPut) {
@@ -74,11 +70,11 @@ HubReply HubService::CallApi(Fiber& fiber, const edge::HttpRequest& request,
 HubReply HubService::Write(Fiber& fiber, HubCall call, const Claims& claims) {
   call.salt = environment_.random.Draw("hub.id");
   const MonoTime deadline = fiber.now() + options_.push_timeout;
-  if (call.what == "put") return PlanAndCommit(fiber, call, claims.tenant, deadline);
+  if (call.what == "put") return PlanAndCommit(fiber, call, claims, deadline);
   const WriteLanes::Turn turn(fiber, lanes_, LaneOf(call, claims), deadline);
   if (!turn.is_granted()) return TooBusy("too many writes wait for the same documents");
   const MonoTime begun = fiber.now();
-  HubReply reply = PlanAndCommit(fiber, call, claims.tenant, deadline);
+  HubReply reply = PlanAndCommit(fiber, call, claims, deadline);
   // The leader learns of each commit first, so a busy lane there would win every race. A gap of a
   // few commits' length lets the other nodes in.
   if (turn.number() % kTurnsPerGap == 0)
@@ -94,7 +90,7 @@ HubReply HubService::Evaluate(Fiber& fiber, const HubCall& call) {
   return Ask(fiber, call, kQueryTimeMax);
 }
 
-HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, const std::string& tenant,
+HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, const Claims& claims,
                                    MonoTime deadline) {
   for (;;) {
     HubReply plan = Evaluate(fiber, call);
@@ -105,9 +101,8 @@ HubReply HubService::PlanAndCommit(Fiber& fiber, const HubCall& call, const std:
       if (error.empty() || CodeIn(*refusal) != "E_UPGRADE") return *std::move(refusal);
       return *ApiReply(absl::InvalidArgumentError(error));
     }
-    HubReply reply = ProposeWrite(
-        fiber, {.what = "commit", .token_hash = call.token_hash, .body = std::move(plan.body)},
-        tenant);
+    const HubCaller caller{call.token_hash, call.vouched};
+    HubReply reply = ProposeWrite(fiber, caller.Call("commit", std::move(plan.body)), claims);
     if (CodeIn(reply) != "E_CONTENDED" || fiber.now() >= deadline) return reply;
     ++counters_.replanned;
   }

@@ -47,6 +47,15 @@ std::string Hex(std::string_view bytes) {
   return text;
 }
 
+std::string RedactedRecord(const Document& record) {
+  const Value time(record.Find("time").value_or(ValueRef()));
+  return Document{{"time", time}, {"action", "redacted"}}.bytes();
+}
+
+bool IsRedacted(std::string_view record) {
+  return record == RedactedRecord(ParseDocument(record).value_or(Document()));
+}
+
 void AppendChange(Writer& writer, const AuditedChange& change) {
   writer.AppendString("coll", change.collection);
   writer.Append("id", change.id);
@@ -123,6 +132,14 @@ absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& vi
   return Document::FromBytes(std::move(bytes));
 }
 
+std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space) {
+  if (row.size() < kHashBytes || row.find(space) == row.npos) return std::nullopt;
+  const Document record = ParseDocument(row.substr(kHashBytes)).value_or(Document());
+  const auto named = record.Find("ns");
+  if (!named || !named->is(Type::kString) || named->string() != space) return std::nullopt;
+  return std::string(row.substr(0, kHashBytes)) + RedactedRecord(record);
+}
+
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
   std::map<std::string, TrailEnd> chains;  // by key without the number
   const auto rows = view.NewIterator(Column::kHistory);
@@ -132,8 +149,9 @@ absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
     const uint64_t number = FromBigEndian(rows->key().substr(rows->key().size() - 8));
     if (number != head.count + 1) return Broken(head.count + 1, "is missing");
     if (rows->value().size() < kHashBytes) return Broken(number, "is damaged");
-    const std::string hash = HashOf(head, rows->value().substr(kHashBytes));
-    if (hash != rows->value().substr(0, kHashBytes)) return Broken(number, "was changed");
+    const std::string hash(rows->value().substr(0, kHashBytes));
+    const std::string_view record = rows->value().substr(kHashBytes);
+    if (hash != HashOf(head, record) && !IsRedacted(record)) return Broken(number, "was changed");
     head = {number, hash};
   }
   RETURN_IF_ERROR(rows->status());

@@ -4,6 +4,7 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_HUB_AUDIT_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,7 +51,10 @@ absl::Status AppendAudit(Fiber& fiber, machine::StoreTransaction& store, std::st
 // {records: [{n, hash, act}, ...], last}: those behind number `after`, at most so many.
 absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view tenant, uint64_t after, uint64_t count_max);
-// Computes the chains anew. DATA_LOSS: a record was changed, removed or added.
+// The row with only its time and hash left, if its record is about that namespace.
+std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space);
+// Computes the chains anew. DATA_LOSS: a record was changed, removed or added. The hash of a
+// redacted record is taken as it is.
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view);
 
 }  // namespace lockstep::docs

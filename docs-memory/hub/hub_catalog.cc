@@ -19,8 +19,6 @@ struct CatalogRequest final {
   Definitions expected;
 };
 
-std::string DefinitionPrefix(std::string_view scope) { return std::string("k").append(scope); }
-
 std::string DefinitionKey(std::string_view scope, const DefinitionName& name) {
   return DefinitionPrefix(scope) + name.collection + '\0' + name.index;
 }
@@ -74,6 +72,8 @@ Document CatalogAnswer(const ApiContext& context, const Definitions& definitions
 }
 
 }  // namespace
+
+std::string DefinitionPrefix(std::string_view scope) { return std::string("k").append(scope); }
 
 absl::StatusOr<Document> ReadHubCatalog(Fiber& fiber, const machine::StoreView& view,
                                         const ApiContext& context, const Document& body) {

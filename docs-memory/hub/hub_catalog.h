@@ -14,6 +14,9 @@
 
 namespace lockstep::docs {
 
+// Of the keys of the scope's definitions.
+std::string DefinitionPrefix(std::string_view scope);
+
 // Validates `changes` without applying them. Returns {epoch, definitions, may_change_indexes,
 // may_change_policies}.
 absl::StatusOr<Document> ReadHubCatalog(Fiber& fiber, const machine::StoreView& view,

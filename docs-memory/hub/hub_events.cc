@@ -122,14 +122,13 @@ edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& req
     pull->epoch = resumed->epoch;
     pull->since = resumed->since;
   }
-  HubCall call;
-  call.what = "pull";
-  call.token_hash = TokenHash(*token);
-  if (const auto too_fast = Throttle(fiber, call.token_hash)) return refuse(*too_fast);
+  const HubCaller caller = Identify(fiber, *token);
+  HubCall call = caller.Call("pull");
+  if (const auto too_fast = Throttle(fiber, caller)) return refuse(*too_fast);
   pull->wait_ms = 0;
   call.body = Encode(*pull);
   const HubReply first = AwaitNews(fiber, call, *pull);
-  if (first.status != 200) return refuse(first);
+  if (first.status != 200) return refuse(caller.Explain(first));
   Count(first);
   edge::HttpResponse response;
   response.headers.Add("Content-Type", "text/event-stream");

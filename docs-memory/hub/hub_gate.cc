@@ -6,9 +6,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/token_list.h"
 #include "framework/access/gate.h"
 #include "framework/access/web_policy.h"
 #include "framework/edge/host_names.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::docs {
 namespace {
@@ -43,10 +45,11 @@ edge::GrpcStatus StatusOfResponse(const edge::HttpResponse& response) {
 class HubGate final : public access::Gate, public edge::HttpHandler {
  public:
   HubGate(Group group, runtime::Environment& environment, const HubServiceOptions& options,
-          edge::HttpHandler& next)
+          HubService& service, edge::HttpHandler& next)
       : Gate(environment, options.limits),
         group_(std::move(group)),
         options_(options),
+        service_(service),
         next_(next) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
@@ -75,11 +78,13 @@ class HubGate final : public access::Gate, public edge::HttpHandler {
     const std::string token(credentials.token);
     if (token.empty()) return "";
     if (options_.IsAdmin(token)) return "administrator";
-    const HubCall call{.what = "claims", .token_hash = TokenHash(token), .body = {}};
+    const HubCall call = service_.Identify(fiber, token).Call("claims");
     const auto claims = DecodeReply(
         group_.QueryLocally(fiber, Encode(call), fiber.now() + options_.read_timeout).value_or(""));
     if (!claims.ok() || claims->status != 200) return "";
-    return absl::StrCat(TenantIn(*claims), "/", access::TokenHint(token));
+    std::string user = absl::StrCat(TenantIn(*claims), "/", TokenIdOf(call.token_hash));
+    runtime::NoteUser(fiber, user);
+    return user;
   }
 
   edge::HttpResponse RefuseForLimit(const edge::HttpRequest& request,
@@ -94,6 +99,7 @@ class HubGate final : public access::Gate, public edge::HttpHandler {
 
   const Group group_;
   const HubServiceOptions& options_;
+  HubService& service_;
   edge::HttpHandler& next_;
   access::UserRates auth_failures_{kPromptAuthFailures};
 };
@@ -102,8 +108,8 @@ class HubGate final : public access::Gate, public edge::HttpHandler {
 
 std::unique_ptr<edge::HttpHandler> MakeHubGate(Group group, runtime::Environment& environment,
                                                const HubServiceOptions& options,
-                                               edge::HttpHandler& next) {
-  return std::make_unique<HubGate>(std::move(group), environment, options, next);
+                                               HubService& service, edge::HttpHandler& next) {
+  return std::make_unique<HubGate>(std::move(group), environment, options, service, next);
 }
 
 }  // namespace lockstep::docs

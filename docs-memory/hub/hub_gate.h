@@ -9,10 +9,10 @@
 namespace lockstep::docs {
 
 // Stands before all routes, also those of backups and admin calls. Borrows the environment, the
-// options and `next`, which has the words for refusals.
+// options, the service and `next`, which has the words for refusals.
 std::unique_ptr<edge::HttpHandler> MakeHubGate(Group group, runtime::Environment& environment,
                                                const HubServiceOptions& options,
-                                               edge::HttpHandler& next);
+                                               HubService& service, edge::HttpHandler& next);
 
 }  // namespace lockstep::docs
 

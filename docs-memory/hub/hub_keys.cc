@@ -6,6 +6,7 @@
 #include "docs-memory/store/record.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/tls/digest.h"
 
 namespace lockstep::docs {
 namespace {
@@ -104,6 +105,14 @@ std::string RefusedKey(std::string_view scope, uint64_t node, const Revision& re
 std::string CopiedKey(std::string_view scope, uint64_t store) {
   return Scoped('o', scope).append(BigEndian64(store));
 }
+std::string ErasedUserKey(std::string_view scope) { return Scoped('z', edge::Sha256(scope)); }
+std::string ErasedDeviceKey(std::string_view scope, uint64_t node) {
+  return ErasedUserKey(scope) + 'n' + BigEndian64(node);
+}
+std::string ErasedTokenKey(std::string_view scope, std::string_view hash) {
+  return (ErasedUserKey(scope) + 't').append(hash);
+}
+std::string DonePurgeKey(uint64_t member) { return "Zd" + BigEndian64(member); }
 std::string ChangePrefix(std::string_view scope) { return Scoped('c', scope); }
 std::string ChangeKey(std::string_view scope, uint64_t sequence) {
   return ChangePrefix(scope).append(BigEndian64(sequence));

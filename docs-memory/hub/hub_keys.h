@@ -46,6 +46,15 @@ std::string VerdictPrefix(std::string_view scope, uint64_t node);
 std::string RefusedKey(std::string_view scope, uint64_t node, const Revision& rev);
 // That changes of the store with that name (StoreOf) were pushed by other nodes than itself.
 std::string CopiedKey(std::string_view scope, uint64_t store);
+// What stays of an erased user, under the SHA-256 of the scope: the fact, the devices, the tokens.
+std::string ErasedUserKey(std::string_view scope);
+std::string ErasedDeviceKey(std::string_view scope, uint64_t node);
+std::string ErasedTokenKey(std::string_view scope, std::string_view hash);
+inline constexpr std::string_view kUserSweepPrefix = "Zs";  // and the scope: UserSweep
+// The numbers of the last purge of files that was asked for, and of the last that a member has
+// done.
+inline constexpr std::string_view kWantedPurgeKey = "Zw";
+std::string DonePurgeKey(uint64_t member);
 // Column::kIndex: the document key behind each sequence; the latest of a document only.
 std::string ChangeKey(std::string_view scope, uint64_t sequence);
 std::string ChangePrefix(std::string_view scope);

@@ -1,6 +1,7 @@
 #include "docs-memory/hub/hub_machine.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -25,9 +26,14 @@
 #include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/revision_clock.h"
 #include "docs-memory/hub/suspended_tokens.h"
+#include "docs-memory/hub/token_list.h"
+#include "docs-memory/hub/unkept_results.h"
+#include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/sync/fields.h"
+#include "docs-memory/sync/lists.h"
+#include "docs-memory/sync/omitted_documents.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/history.h"
 #include "lockstep/group.h"
@@ -71,6 +77,7 @@ absl::StatusOr<HubCall> DecodeCall(std::string_view bytes) {
   const auto provisional = document.Find("provisional");
   if (provisional && provisional->is(Type::kInt64)) call.provisional_ms = provisional->int64();
   call.body = fields.DocumentOr("body", {});
+  call.vouched = fields.DocumentOr("vouched", {});
   RETURN_IF_ERROR(fields.status());
   return call;
 }
@@ -85,9 +92,12 @@ Admission Refused(int status, std::string_view code, std::string_view message) {
   return {Refuse(status, code, message), true, {}};
 }
 
-absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, const HubCall& call,
-                                int64_t now_ms) {
-  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, TokenKey(call.token_hash)));
+absl::StatusOr<Admission> AdmitToken(Fiber& fiber, const machine::StoreView& view,
+                                     const HubCall& call, int64_t now_ms) {
+  std::optional<std::string> row = call.vouched.bytes();
+  if (call.vouched.empty()) {
+    ASSIGN_OR_RETURN(row, view.Get(fiber, Column::kPrimary, TokenKey(call.token_hash)));
+  }
   if (!row) return Refused(401, "E_AUTH", "the token is not known");
   ASSIGN_OR_RETURN(const Document document, ParseDocument(*row));
   if (IsSuspended(document)) {
@@ -99,6 +109,15 @@ absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, co
   if (claims.not_after_ms != 0 && now_ms > claims.not_after_ms)
     return Refused(401, "E_AUTH", "the token has expired");
   return Admission{{}, false, std::move(claims)};
+}
+
+absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, const HubCall& call,
+                                int64_t now_ms) {
+  ASSIGN_OR_RETURN(Admission admission, AdmitToken(fiber, view, call, now_ms));
+  const Claims* const claims = admission.is_refused ? nullptr : &admission.claims;
+  ASSIGN_OR_RETURN(auto erased, RefuseErasedUser(fiber, view, call, claims));
+  if (erased) return Admission{*std::move(erased), true, {}};
+  return admission;
 }
 
 absl::StatusOr<uint64_t> EpochOf(Fiber& fiber, const machine::StoreView& view) {
@@ -278,6 +297,8 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   outcome.answer.server_ms = call.now_ms - call.provisional_ms;
   if (!outcome.refusal.code.empty()) return Refuse(outcome.refusal);
   filters.HideOthers(outcome.answer);
+  // Last, because the filters need the documents.
+  if (request->omits_own) OmitOwnDocuments(request->node, outcome.answer);
   return HubReply{200, Encode(outcome.answer)};
 }
 
@@ -324,6 +345,17 @@ absl::StatusOr<HubReply> ReadLineage(Fiber& fiber, const HubCall& call, const Cl
       409, "E_UPGRADE",
       "the hub was restored or replaced, and this older Lockstep would delete the local documents "
       "that the hub lacks: run `lockstep docs sync` of the hub's version on the store");
+}
+
+absl::StatusOr<HubReply> ReadDevice(Fiber& fiber, const HubCall& call, const Claims& claims,
+                                    const machine::StoreView& view) {
+  const auto push = DecodePushRequest(call.body.view());
+  if (!push.ok()) return Malformed(push.status());
+  if (auto refusal = CheckScope(claims, kMayPush, push->tenant, push->space, push->node))
+    return *std::move(refusal);
+  const std::string key = NodeKey(ScopeOf(push->tenant, push->space), push->node);
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
+  return row ? HubReply() : Refuse(404, "E_NOT_FOUND", "there is no such store");
 }
 
 // Its id is made of what it says: the same filter is registered once, and never changes.
@@ -495,6 +527,7 @@ std::string Encode(const HubCall& call) {
   writer.AppendInt64("now", call.now_ms);
   if (call.provisional_ms != 0) writer.AppendInt64("provisional", call.provisional_ms);
   writer.Append("body", call.body.ref());
+  if (!call.vouched.empty()) writer.Append("vouched", call.vouched.ref());
   writer.Finish();
   return bytes;
 }
@@ -502,6 +535,8 @@ std::string Encode(const HubCall& call) {
 absl::StatusOr<HubReply> DecodeReply(std::string_view bytes) {
   ASSIGN_OR_RETURN(const Document document, ParseDocument(bytes));
   Fields fields(document.view());
+  if (fields.Has(kUnkeptResultField))
+    return Fail(503, "E_NO_LEADER", "this node fell behind, and has missed the outcome", true);
   HubReply reply;
   reply.status = static_cast<int>(fields.Number("status"));
   reply.body = fields.DocumentOr("body", {});
@@ -511,11 +546,39 @@ absl::StatusOr<HubReply> DecodeReply(std::string_view bytes) {
 
 absl::StatusOr<std::string> HubMachine::Apply(Fiber& fiber, std::string_view command,
                                               machine::ApplyContext& context) {
-  const auto call = DecodeCall(command);
+  auto call = DecodeCall(command);
   if (!call.ok()) return Encode(Malformed(call.status()));
+  if (context.machine_version() < kHubUsersVersion) call->vouched = Document();
   RETURN_IF_ERROR(BeginEpoch(fiber, call->salt, context.store()));
   ASSIGN_OR_RETURN(const HubReply reply, Execute(fiber, *call, context));
+  if (CodeIn(reply) == "E_ERASED") RETURN_IF_ERROR(PurgeAgain(fiber, call->body, context.store()));
+  NoteChange(*call, reply, context.index());
   return Encode(reply);
+}
+
+void HubMachine::NoteChange(const HubCall& call, const HubReply& reply, uint64_t index) {
+  const bool is_quiet =
+      call.what == "token" || call.what == "purged" || call.what == "erase-step" ||
+      (call.what == "retention" && Fields(reply.body.view()).NumberOr("expired", 0) == 0);
+  if (is_quiet || reply.status != 200) return recent_.Note(index, "");
+  Fields fields(call.body.view());
+  const std::string tenant = fields.String("tenant");
+  const std::string space = fields.String("ns");
+  if (!fields.status().ok()) return recent_.NoteAll(index);
+  recent_.Note(index, ScopeOf(tenant, space));
+}
+
+absl::StatusOr<HubReply> HubMachine::ExecuteErasure(Fiber& fiber, const HubCall& call,
+                                                    machine::ApplyContext& context) {
+  const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
+  if (call.what == "purged") return NotePurged(call.body, context.store());
+  if (call.what == "erase-user") {
+    // Retention finishes it, even if the caller's node dies.
+    NoteDue(0);
+    return BeginErasure(fiber, call.body, now_ms, context.store());
+  }
+  RETURN_IF_ERROR(ContinueErasures(fiber, now_ms, context.store()).status());
+  return HubReply();
 }
 
 absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
@@ -529,6 +592,9 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
   if (call.what == "revision-clock" && context.machine_version() >= kHubRevisionClockVersion)
     return RaiseRevisionClock(fiber, call, context);
+  if ((call.what == "erase-user" || call.what == "erase-step" || call.what == "purged") &&
+      context.machine_version() >= kHubUsersVersion)
+    return ExecuteErasure(fiber, call, context);
   if (call.what == "suspend" || call.what == "reinstate")
     return SuspendOrReinstate(fiber, call, now_ms, store);
   if (call.what == "epoch") {
@@ -625,7 +691,9 @@ absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
   HubRetention retention(context.store(), policy, settled_ms);
   if (context.machine_version() >= kHubRevisionClockVersion) retention.CorrectTimesAfter(now_ms);
   if (context.machine_version() >= kHubPushRulesVersion) retention.ExpireAsBookkeeping();
-  ASSIGN_OR_RETURN(const RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
+  ASSIGN_OR_RETURN(RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
+  ASSIGN_OR_RETURN(const bool has_erased, ContinueErasures(fiber, now_ms, context.store()));
+  outcome.more = outcome.more || has_erased;
   if (outcome.expired > 0) RETURN_IF_ERROR(NoteOwnRevision(fiber, context, settled_ms));
   due_ms_ = outcome.due_ms;
   const int64_t wait_ms =
@@ -677,23 +745,36 @@ absl::StatusOr<std::string> HubMachine::Read(Fiber& fiber, std::string_view requ
                                              const machine::StoreView& view) {
   const auto call = DecodeCall(request);
   if (!call.ok()) return Encode(Malformed(call.status()));
-  if (call->what == "policy") {
-    ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, view));
-    return Encode(HubReply{200, Describe(policy)});
-  }
-  if (call->what == "usage") {
-    ASSIGN_OR_RETURN(const int64_t bytes,
-                     CountHubBytes(fiber, view, Fields(call->body.view()).String("tenant")));
-    return Encode(HubReply{200, Document{{"bytes", Value(bytes)}}});
-  }
-  if (call->what == "stats") {
-    ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, view));
-    ASSIGN_OR_RETURN(const Document stats,
-                     ReadHubStats(fiber, view, call->now_ms - policy.node_ttl_ms));
-    return Encode(HubReply{200, stats});
-  }
-  ASSIGN_OR_RETURN(const HubReply reply, Answer(fiber, *call, view));
+  ASSIGN_OR_RETURN(const HubReply reply, AnswerService(fiber, *call, view));
   return Encode(reply);
+}
+
+absl::StatusOr<HubReply> HubMachine::AnswerService(Fiber& fiber, const HubCall& call,
+                                                   const machine::StoreView& view) {
+  Fields fields(call.body.view());
+  if (call.what == "tokens") return ListTokens(fiber, view, call.body);
+  if (call.what == "token-hash") return FindTokenHash(fiber, view, call.body);
+  if (call.what == "erasure") return ReadErasure(fiber, view, call.body);
+  if (call.what == "purge-due") return ReadPurgeDue(fiber, view, call.body);
+  if (call.what == "changed") {
+    const auto scopes = recent_.Between(fields.Number("after"), fields.Number("until"));
+    if (!scopes) return HubReply();
+    return HubReply{200, Document{{"scopes", EnvelopeArray(*scopes, std::identity())}}};
+  }
+  if (call.what == "version") {
+    ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+    return HubReply{200, Document{{"version", Value(int64_t{version})}}};
+  }
+  if (call.what == "usage") {
+    ASSIGN_OR_RETURN(const int64_t bytes, CountHubBytes(fiber, view, fields.String("owner")));
+    return HubReply{200, Document{{"bytes", Value(bytes)}}};
+  }
+  if (call.what != "policy" && call.what != "stats") return Answer(fiber, call, view);
+  ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, view));
+  if (call.what == "policy") return HubReply{200, Describe(policy)};
+  ASSIGN_OR_RETURN(const Document stats,
+                   ReadHubStats(fiber, view, call.now_ms - policy.node_ttl_ms));
+  return HubReply{200, stats};
 }
 
 absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
@@ -711,6 +792,7 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
     return HubReply{200, Document{{"growth", Value(static_cast<int64_t>(growth))}}};
   }
   if (call.what == "lineage") return ReadLineage(fiber, call, admission.claims, view);
+  if (call.what == "device") return ReadDevice(fiber, call, admission.claims, view);
   if (call.what == "audit") return ReadTrail(fiber, call, admission.claims, view);
   if (call.what == "catalog" || ApiVerbNamed(call.what))
     return ApiReply(QueryApi(fiber, call, admission.claims, view));
@@ -718,12 +800,13 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
 }
 
 absl::Status HubMachine::Load(Fiber&, const machine::StoreView&) {
+  recent_ = RecentChanges();
   // Whoever leads looks once.
   NoteDue(0);
   return absl::OkStatus();
 }
 
-uint32_t HubMachine::HighestMachineVersion() const { return kHubPushRulesVersion; }
+uint32_t HubMachine::HighestMachineVersion() const { return kHubUsersVersion; }
 
 absl::Status HubMachine::MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                                  machine::ApplyContext& context) {

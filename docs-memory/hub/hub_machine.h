@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "docs-memory/hub/recent_changes.h"
 #include "docs-memory/hub/token.h"
 #include "docs-memory/sync/protocol.h"
 #include "framework/fiber/sync.h"
@@ -27,6 +28,8 @@ struct HubCall final {
   int64_t now_ms = 0;      // a query's: the voters' clocks
   Document body;
   int64_t provisional_ms = 0;  // a query's: how much of `now_ms` may still be undone
+  // The claims of a JWT that the service has verified. They stand for the row of a token.
+  Document vouched = {};
 };
 std::string Encode(const HubCall& call);
 
@@ -54,12 +57,14 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   erase      {tenant, ns, coll, id}; the same. The result: {seq}
 //   schema     {tenant, ns, coll, schema?}; the same. {}: none; nothing: it stays. The result:
 //              {schema}
+//   erase-user, erase-step, purged: see user_erasure.h; by the service
 //   retention  {elapsed_ms}: runs one step. elapsed_ms is the leader's monotonic time since it
 //              proposed the previous step
 // Queries:
 //   pull       PullRequest; a token that may pull there
 //   screen     PushRequest; refused if Apply would accept a change outside the token's filters
 //   lineage    PullRequest; refused if the hub may lack something that this store has pulled
+//   device     PushRequest; 404 if the hub has had no push of this node
 //   find, aggregate, put, update, delete: see api_queries.h
 //   heads      {tenant, ns, coll, id, as_of?}; one that may read there, as the next two
 //   history    {tenant, ns, coll, id}
@@ -67,8 +72,12 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   audit      {tenant, after, limit}; one that may audit
 //   push-growth, commit-growth  the body of that command. The result: {growth} (hub_usage.h)
 //   claims     what the token is good for
-//   policy     the policy; the service vouches, as for the next two
-//   usage      {tenant}. The result: {bytes}
+//   policy     the policy; the service vouches, as for all that follow
+//   tokens, token-hash: see token_list.h
+//   erasure, purge-due: see user_erasure.h
+//   version    The result: {version} of the state machine
+//   changed    {after, until}: indexes of the log. The result: {scopes}, or {} if it may be any
+//   usage      {owner}. The result: {bytes}
 //   stats      HubStats, for metrics
 //
 // A token is checked where its call is carried out: one that was revoked before is good nowhere.
@@ -100,8 +109,14 @@ class HubMachine final : public machine::StateMachine {
                                    const machine::StoreView& view);
   absl::StatusOr<HubReply> Answer(Fiber& fiber, const HubCall& call,
                                   const machine::StoreView& view);
+  absl::StatusOr<HubReply> ExecuteErasure(Fiber& fiber, const HubCall& call,
+                                          machine::ApplyContext& context);
+  absl::StatusOr<HubReply> AnswerService(Fiber& fiber, const HubCall& call,
+                                         const machine::StoreView& view);
+  void NoteChange(const HubCall& call, const HubReply& reply, uint64_t index);
   void NoteDue(int64_t due_ms);
 
+  RecentChanges recent_;
   // Only for LeaderDuty: when the next of all falls due, as far as this replica knows.
   int64_t due_ms_ = 0;
   fiber::Event sooner_;  // than LeaderDuty believes

@@ -6,10 +6,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/hub/file_purger.h"
 #include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_gate.h"
 #include "docs-memory/hub/page_budget.h"
 #include "docs-memory/hub/suspended_tokens.h"
+#include "docs-memory/hub/unkept_results.h"
+#include "docs-memory/hub/user_erasure.h"
 #include "framework/access/credentials.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/history_keeper.h"
@@ -29,6 +32,12 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
                                 "those, and then run `lockstep docs token --reinstate-all`"));
     }
   }
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, state.rows));
+  if (version >= kHubUsersVersion) {
+    state.report(
+        "users who were erased after the backup are back: erase them again with `lockstep docs "
+        "erase-user`");
+  }
   return absl::OkStatus();
 }
 
@@ -38,10 +47,14 @@ class HubModule final : public Module {
       : group_(host.group),
         environment_(host.environment),
         page_bytes_(host.large_response_bytes),
-        options_(options) {}
+        options_(options),
+        purger_(host.group, host.environment) {}
 
   void AddHealthChecks(HealthChecks& checks) override {
-    checks.AddFinding("quota", [this](Fiber& fiber) { return service_->QuotaFinding(fiber); });
+    checks.AddConditions([this](Fiber& fiber, auto& found) {
+      service_->Examine(fiber, found);
+      purger_.Examine(found);
+    });
   }
   std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& /*next*/,
                                                edge::GrpcServer* /*grpc*/) override {
@@ -50,10 +63,11 @@ class HubModule final : public Module {
     return std::make_unique<PageBudget>(std::move(service), page_bytes_, options_.read_timeout);
   }
   std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override {
-    return MakeHubGate(group_, environment_, options_, next);
+    return MakeHubGate(group_, environment_, options_, *service_, next);
   }
   void Spawn(fiber::Scope& work) override {
     work.Spawn("node.upkeep", [this](Fiber& fiber) { group_.RaiseFirstVersion(fiber); });
+    work.Spawn("hub.purge", [this](Fiber& fiber) { purger_.Run(fiber); });
   }
 
  private:
@@ -61,6 +75,7 @@ class HubModule final : public Module {
   runtime::Environment& environment_;
   const size_t page_bytes_;
   const HubServiceOptions options_;
+  FilePurger purger_;
   HubService* service_ =
       nullptr;  // belongs to the client port, through which findings are asked for
 };
@@ -69,12 +84,14 @@ class HubModule final : public Module {
 
 void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service,
                   bool keeps_tokens) {
-  ModuleSpec spec{.start = [service](const ModuleHost& host) { host.Start<HubModule>(service); },
-                  .make_machine = [] { return std::make_unique<HubMachine>(); },
-                  .service = kHubServiceName,
-                  .finish_restore = std::bind_front(FinishHubRestore, keeps_tokens),
-                  .is_http_only = true,
-                  .predates_versions = true};
+  ModuleSpec spec{
+      .start = [service](const ModuleHost& host) { host.Start<HubModule>(service); },
+      .make_machine =
+          [] { return std::make_unique<UnkeptResults>(std::make_unique<HubMachine>()); },
+      .service = kHubServiceName,
+      .finish_restore = std::bind_front(FinishHubRestore, keeps_tokens),
+      .is_http_only = true,
+      .predates_versions = true};
   spec.authorize_admin =
       [service](Fiber&, const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
     if (service.IsAdmin(access::BearerToken(request))) return std::nullopt;

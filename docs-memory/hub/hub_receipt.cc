@@ -12,7 +12,6 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr std::string_view kReceiptDuePrefix = "y";
 // Receipts fall due together, so that dropping them takes few entries of the log.
 constexpr int64_t kReceiptRoundingMs = 60'000;
 constexpr limits::Tunable<int> kReceiptsPerStep{"hub.dropped_receipts_step", 4000, 1, 4};

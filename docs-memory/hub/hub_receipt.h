@@ -25,6 +25,8 @@ struct HubReceipt final {
   Document answer;
 };
 
+// Of Column::kIndex, before the time at which a receipt is dropped and its key.
+inline constexpr std::string_view kReceiptDuePrefix = "y";
 std::string HubReceiptKey(std::string_view scope, std::string_view request_id);
 
 absl::StatusOr<std::optional<HubReceipt>> ReadHubReceipt(Fiber& fiber,

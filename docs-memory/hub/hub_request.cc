@@ -120,7 +120,7 @@ std::string_view MethodsOf(std::string_view path) {
   }
   for (const std::string_view write :
        {"/v1/push", "/push", "/v1/filters", "/v1/schemas", "/v1/erase", "/v1/epoch", "/v1/upgrade",
-        "/v1/revision-clock", "/v1/tokens"}) {
+        "/v1/revision-clock", "/v1/tokens", "/v1/users/erase"}) {
     if (path.substr(0, write.size()) == write) return kWrite;
   }
   return ApiCallOf(path).empty() ? kRead : kWrite;

@@ -8,8 +8,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/openapi.h"
+#include "docs-memory/hub/token_list.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/access/credentials.h"
 #include "framework/access/web_policy.h"
@@ -55,13 +57,22 @@ HubService::HubService(Group group, runtime::Environment& environment, HubServic
     : group_(std::move(group)),
       environment_(environment),
       options_(std::move(options)),
+      waiting_pulls_(environment.scheduler, group_),
       patient_until_(environment.scheduler.now() + kFirstUpgradePatience),
       quota_(environment.scheduler, options_.limits.quota_bytes,
              std::bind_front(&HubService::CountBytes, this)),
       tenant_quota_(environment.scheduler, options_.tenant_bytes_max,
-                    std::bind_front(&HubService::CountBytes, this)) {
+                    std::bind_front(&HubService::CountBytes, this)),
+      space_quota_(environment.scheduler, options_.space_bytes_max,
+                   std::bind_front(&HubService::CountBytes, this)) {
+  if (options_.app_tokens) app_tokens_.emplace(environment, *options_.app_tokens);
   AddCounters();
   metrics_.AddGroup([this](Fiber& fiber, edge::MetricText& text) { WriteState(fiber, text); });
+}
+
+void HubService::Examine(Fiber& fiber, std::vector<Condition>& found) {
+  quota_.Examine(fiber, found);
+  if (app_tokens_) app_tokens_->Examine(found);
 }
 
 edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& request) {
@@ -87,7 +98,11 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
     return response;
   }
   const std::string_view api = ApiCallOf(request.path());
-  const HubReply reply = api.empty() ? Route(fiber, request) : CallApi(fiber, request, api);
+  const HubCaller caller =
+      Identify(fiber, api.empty() ? std::string(access::BearerToken(request))
+                                  : TokenOfHeaderOrQuery(request).value_or(""));
+  const HubReply reply = caller.Explain(api.empty() ? Route(fiber, request, caller)
+                                                    : CallApi(fiber, request, caller, api));
   Count(reply);
   response.status = reply.status;
   const bool is_bson = Prefers(request, kBsonType);
@@ -127,7 +142,8 @@ edge::HttpResponse HubService::Refuse(const edge::HttpRefusal& refusal) {
   return response;
 }
 
-HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
+HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request,
+                           const HubCaller& caller) {
   const std::string path(request.path());
   const bool is_get = request.method == "GET";
   const bool is_post = request.method == "POST";
@@ -136,19 +152,22 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request) {
   if (auto wrong = CheckVersion(request)) return *std::move(wrong);
   const std::string_view token = access::BearerToken(request);
   if (request.body.size() > kAnonymousBodyBytesMax && !options_.IsAdmin(token)) {
-    if (HubReply known = AskClaims(fiber, TokenHash(token)); known.status != 200) return known;
+    if (HubReply known = AskClaims(fiber, caller); known.status != 200) return known;
   }
   const bool is_push = path == "/v1/push" || path == "/push";
   const bool is_pull = path == "/v1/pull" || path == "/pull" || path == "/v1/changes";
-  if (is_push && is_post) return Push(fiber, request);
-  if (is_pull && (is_get || is_post)) return Pull(fiber, request);
-  if (is_get && absl::StartsWith(path, "/v1/docs/")) return Read(fiber, request, "heads");
-  if (is_get && absl::StartsWith(path, "/v1/history/")) return Read(fiber, request, "history");
-  if (is_get && path == "/v1/conflicts") return Read(fiber, request, "conflicts");
-  if (is_get && path == "/v1/audit") return Read(fiber, request, "audit");
-  if (is_post && path == "/v1/filters") return Register(fiber, request, "filter");
-  if (is_post && path == "/v1/schemas") return Register(fiber, request, "schema");
-  if (is_post && path == "/v1/erase") return Register(fiber, request, "erase");
+  if (is_push && is_post) return Push(fiber, request, caller);
+  if (is_pull && (is_get || is_post)) return Pull(fiber, request, caller);
+  if (is_get && absl::StartsWith(path, "/v1/docs/")) return Read(fiber, request, caller, "heads");
+  if (is_get && absl::StartsWith(path, "/v1/history/"))
+    return Read(fiber, request, caller, "history");
+  if (is_get && path == "/v1/conflicts") return Read(fiber, request, caller, "conflicts");
+  if (is_get && path == "/v1/audit") return Read(fiber, request, caller, "audit");
+  if (is_post && path == "/v1/filters") return Register(fiber, request, caller, "filter");
+  if (is_post && path == "/v1/schemas") return Register(fiber, request, caller, "schema");
+  if (is_post && path == "/v1/erase") return Register(fiber, request, caller, "erase");
+  if (is_post && path == "/v1/users/erase") return EraseUser(fiber, request, caller);
+  if (is_get && path == "/v1/whoami") return AskFreshly(fiber, caller.Call("claims"));
   const bool is_admin = absl::StartsWith(path, "/v1/tokens") || path == "/v1/epoch" ||
                         path == "/v1/upgrade" || path == "/v1/revision-clock";
   if ((is_post && is_admin) || path == "/v1/retention") return Administer(fiber, request);
@@ -163,30 +182,42 @@ HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
   return reply.ok() ? *std::move(reply) : Malformed(reply.status());
 }
 
-HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const std::string& tenant) {
+HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claims& claims) {
   std::optional<HubReply> examined;
   const auto examine = [&]() -> absl::StatusOr<access::Growth> {
-    if (!examined)
-      examined = AskFreshly(
-          fiber, {.what = call.what + "-growth", .token_hash = call.token_hash, .body = call.body});
+    if (!examined) {
+      const HubCaller caller{call.token_hash, call.vouched};
+      examined = AskFreshly(fiber, caller.Call(call.what + "-growth", call.body));
+    }
     if (examined->status != 200) return absl::AbortedError("the reply is the answer");
     return static_cast<access::Growth>(examined->body.Find("growth")->int64());
   };
-  for (const bool is_tenants : {true, false}) {
-    access::Quota& quota = is_tenants ? tenant_quota_ : quota_;
-    const auto fits =
-        quota.Admit(fiber, is_tenants ? tenant : "", call.body.bytes().size(), examine);
+  const std::string space = Fields(call.body.view()).StringOr("ns", "");
+  // Apply refuses it, and a made-up name must not get an account.
+  if (space_quota_.is_on() && CheckScope(claims, kMayPush, claims.tenant, space, 0))
+    return Propose(fiber, call);
+  struct Limit final {
+    access::Quota& quota;
+    std::string owner;
+    const char* name;
+    const char* remedy;
+  };
+  for (const Limit& limit :
+       {Limit{space_quota_, ScopeOf(claims.tenant, space), "the namespace",
+              "delete documents (POST /v1/delete), or have --namespace-space-limit raised"},
+        Limit{tenant_quota_, claims.tenant, "the tenant",
+              "delete documents (POST /v1/delete), or have --user-space-limit raised"},
+        Limit{quota_, "", "the hub",
+              "delete or erase documents, shorten their history (POST /v1/retention), or raise "
+              "--quota-backend-bytes"}}) {
+    const auto fits = limit.quota.Admit(fiber, limit.owner, call.body.bytes().size(), examine);
     if (!fits.ok()) return *std::move(examined);
     if (*fits) continue;
-    const char* const remedy =
-        is_tenants ? "delete documents (POST /v1/delete), or have --user-space-limit raised"
-                   : "delete or erase documents, shorten their history (POST /v1/retention), or "
-                     "raise --quota-backend-bytes";
     return Fail(
         507, "E_QUOTA",
         absl::StrCat(
-            is_tenants ? "the tenant" : "the hub", " has reached its quota of ", quota.bytes_max(),
-            " bytes: ", remedy,
+            limit.name, " has reached its quota of ", limit.quota.bytes_max(),
+            " bytes: ", limit.remedy,
             call.what == "push"
                 ? ". The changes stay queued in the store, and its later deletions wait behind them"
                 : ""));
@@ -194,15 +225,13 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const std::
   return Propose(fiber, call);
 }
 
-absl::StatusOr<int64_t> HubService::CountBytes(Fiber& fiber, const std::string& tenant) {
+absl::StatusOr<int64_t> HubService::CountBytes(Fiber& fiber, const std::string& owner) {
   const auto count_rows = [&]() -> absl::StatusOr<int64_t> {
-    const HubReply reply =
-        Ask(fiber, {.what = "usage", .token_hash = "", .body = Document{{"tenant", Value(tenant)}}},
-            kCountTimeout);
+    const HubReply reply = Ask(fiber, HubCaller().Call("usage", {{"owner", owner}}), kCountTimeout);
     if (reply.status != 200) return absl::UnavailableError(CodeIn(reply));
     return reply.body.Find("bytes")->int64();
   };
-  if (!tenant.empty()) return count_rows();
+  if (!owner.empty()) return count_rows();
   return quota_.CountStore(group_.StoreBytes(fiber, fiber.now() + options_.read_timeout),
                            count_rows);
 }
@@ -224,30 +253,29 @@ HubReply HubService::Ask(Fiber& fiber, HubCall call, Duration extra_time) {
   }
 }
 
-HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request) {
+HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request, const HubCaller& caller) {
   ++counters_.pushes;
   const auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
-  HubCall call;
-  call.what = "push";
-  call.token_hash = TokenHash(access::BearerToken(request));
+  HubCall call = caller.Call("push");
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
-  HubReply claims = AskClaims(fiber, call.token_hash);
-  if (claims.status >= 500) return claims;
-  if (auto too_fast = Throttle(fiber, call.token_hash, claims)) return *std::move(too_fast);
+  // What an erased user's device sends must not reach the log.
+  HubReply claims = AskClaims(fiber, caller, *envelope);
+  if (claims.status != 200) return claims;
+  const auto granted = DecodeClaims(claims.body.view());
+  if (!granted.ok()) return Malformed(granted.status());
+  if (auto too_fast = Throttle(fiber, caller, claims)) return *std::move(too_fast);
   // Checked here and not in Apply, where older members would decide differently.
   const PullRequest pulled = PulledBySenderOf(*envelope);
   if (!pulled.lineage.value_or("").empty()) {
-    HubReply checked = AskLineage(fiber, request, pulled);
+    HubReply checked = AskLineage(fiber, caller, pulled);
     if (CodeIn(checked) == "E_EPOCH" || checked.status >= 500) return checked;
   }
   call.body = FirstOf(*envelope);
-  if (const auto filters = claims.body.Find("filters"); filters && CountElements(*filters) > 0) {
+  if (!granted->filters.empty()) {
     if (HubReply screened = Screen(fiber, call); screened.status != 200) return screened;
   }
-  HubReply reply =
-      claims.status == 200 ? ProposeWrite(fiber, call, TenantIn(claims)) : Propose(fiber, call);
-  return ProtectOlderStore(fiber, request, pulled, std::move(reply));
+  return ProtectOlderStore(fiber, request, caller, pulled, ProposeWrite(fiber, call, *granted));
 }
 
 // It refuses only until the hub's first upgrade, so it waits once if that is about to happen.
@@ -264,12 +292,8 @@ HubReply HubService::Screen(Fiber& fiber, HubCall push) {
   }
 }
 
-HubReply HubService::AskLineage(Fiber& fiber, const edge::HttpRequest& request,
-                                const PullRequest& pulled) {
-  HubCall call;
-  call.what = "lineage";
-  call.token_hash = TokenHash(access::BearerToken(request));
-  call.body = Encode(pulled);
+HubReply HubService::AskLineage(Fiber& fiber, const HubCaller& caller, const PullRequest& pulled) {
+  const HubCall call = caller.Call("lineage", Encode(pulled));
   HubReply reply = Ask(fiber, call);
   return reply.status == 200 ? reply : AskFreshly(fiber, call);
 }
@@ -277,27 +301,28 @@ HubReply HubService::AskLineage(Fiber& fiber, const edge::HttpRequest& request,
 // Older stores react to E_EPOCH by deleting what the hub lacks. They are recognized by a request in
 // BSON with a node and without a lineage.
 HubReply HubService::ProtectOlderStore(Fiber& fiber, const edge::HttpRequest& request,
-                                       const PullRequest& pulled, HubReply reply) {
+                                       const HubCaller& caller, const PullRequest& pulled,
+                                       HubReply reply) {
   const bool is_older_store =
       !pulled.lineage && pulled.node != 0 && TypeOf(request, "Content-Type") == kBsonType;
   if (!is_older_store || CodeIn(reply) != "E_EPOCH") return reply;
-  HubReply checked = AskLineage(fiber, request, pulled);
+  HubReply checked = AskLineage(fiber, caller, pulled);
   return checked.status == 200 ? reply : checked;
 }
 
-HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request) {
+HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request, const HubCaller& caller) {
   ++counters_.pulls;
   auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
   const auto pull = DecodePullRequest(envelope->view());
   if (!pull.ok()) return Malformed(pull.status());
-  HubCall call;
-  call.what = "pull";
-  call.token_hash = TokenHash(access::BearerToken(request));
-  call.body = *std::move(envelope);
-  if (auto too_fast = Throttle(fiber, call.token_hash)) return *std::move(too_fast);
+  const HubCall call = caller.Call("pull", *std::move(envelope));
+  if (auto too_fast = Throttle(fiber, caller)) return *std::move(too_fast);
+  if (pull->since == 0 && pull->node != 0 && !caller.vouched.empty()) {
+    if (HubReply known = NoteDevice(fiber, caller, *pull); known.status >= 500) return known;
+  }
   HubReply reply = pull->is_linear ? AskFreshly(fiber, call) : AwaitNews(fiber, call, *pull);
-  return ProtectOlderStore(fiber, request, *pull, std::move(reply));
+  return ProtectOlderStore(fiber, request, caller, *pull, std::move(reply));
 }
 
 HubReply HubService::AskFreshly(Fiber& fiber, const HubCall& call) {
@@ -311,6 +336,8 @@ HubReply HubService::AskFreshly(Fiber& fiber, const HubCall& call) {
 HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequest& pull) {
   const MonoTime until = fiber.now() + Milliseconds(pull.wait_ms);
   for (;;) {
+    std::optional<WaitingPulls::Waiter> waiter;
+    if (fiber.now() < until) waiter.emplace(waiting_pulls_, ScopeOf(pull.tenant, pull.space));
     const auto applied = group_.AwaitApplied(fiber, 0, until);
     HubReply reply = Ask(fiber, call);
     // (A node that has not heard of a restore yet would send everybody back.)
@@ -318,8 +345,10 @@ HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequ
     const bool waits = IsEmptyPage(reply) || CodeIn(reply) == "E_BEHIND";
     if (!waits || !applied.ok()) return reply;
     std::optional<runtime::StageTimer> long_poll(std::in_place, fiber, runtime::Stage::kWait);
-    // (Whatever is applied next may be somebody else's.)
-    if (fiber.now() < until && group_.AwaitApplied(fiber, *applied + 1, until).ok()) {
+    if (CodeIn(reply) != "E_BEHIND") {
+      if (waiter && waiter->Wait(fiber, until)) continue;
+    } else if (fiber.now() < until && group_.AwaitApplied(fiber, *applied + 1, until).ok()) {
+      // The entry that this node lacks may be of any namespace.
       fiber.SleepFor(kNewsPause);
       continue;
     }
@@ -329,28 +358,26 @@ HubReply HubService::AwaitNews(Fiber& fiber, const HubCall& call, const PullRequ
   }
 }
 
-HubReply HubService::Read(Fiber& fiber, const edge::HttpRequest& request, std::string_view what) {
+HubReply HubService::Read(Fiber& fiber, const edge::HttpRequest& request, const HubCaller& caller,
+                          std::string_view what) {
   auto envelope = EnvelopeOfPath(request);
   if (!envelope.ok()) return Malformed(envelope.status());
-  HubCall call;
-  call.what = what;
-  call.token_hash = TokenHash(access::BearerToken(request));
-  call.body = *std::move(envelope);
+  HubCall call = caller.Call(std::string(what), *std::move(envelope));
   const absl::Status caught_up = group_.CatchUp(fiber, fiber.now() + options_.read_timeout);
   if (!caught_up.ok()) return Unavailable(caught_up);
+  // This also names the request's user.
+  if (HubReply claims = AskClaims(fiber, caller, call.body); claims.status != 200) return claims;
   return Ask(fiber, std::move(call));
 }
 
 // Whoever may administer the namespace says what parts of it there are, what is in it, and what is
 // not to have been.
-HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request, const char* what) {
+HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request,
+                              const HubCaller& caller, const char* what) {
   auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
-  HubCall call;
-  call.what = what;
-  call.token_hash = TokenHash(access::BearerToken(request));
-  call.body = *std::move(envelope);
-  return Propose(fiber, call);
+  if (HubReply claims = AskClaims(fiber, caller, *envelope); claims.status != 200) return claims;
+  return Propose(fiber, caller.Call(what, *std::move(envelope)));
 }
 
 // POST /v1/retention {...}, or GET; POST /v1/epoch {} after the hub was restored from a backup; and
@@ -382,13 +409,20 @@ HubReply HubService::Administer(Fiber& fiber, const edge::HttpRequest& request) 
   return caught_up.ok() ? Ask(fiber, std::move(call)) : Unavailable(caught_up);
 }
 
-// POST /v1/tokens {claims} makes a token and tells it, once; POST /v1/tokens/revoke {token}.
+// POST /v1/tokens {claims} makes a token and tells it, once; POST /v1/tokens/revoke {token or id};
+// POST /v1/tokens/list.
 HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& request) {
   const auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
   HubCall call;
+  if (request.path() == "/v1/tokens/list")
+    return AskFreshly(fiber, HubCaller().Call("tokens", *envelope));
   if (request.path() == "/v1/tokens/revoke") {
     const auto token = envelope->Find("token");
+    if (!token && envelope->Find("id")) {
+      HubReply found = AskFreshly(fiber, HubCaller().Call("token-hash", *envelope));
+      return found.status == 200 ? Propose(fiber, HubCaller().Call("revoke", found.body)) : found;
+    }
     if (!token || !token->is(Type::kString))
       return Malformed(ParseError("token", "", "is missing"));
     call.what = "revoke";
@@ -417,26 +451,33 @@ HubReply HubService::AdministerTokens(Fiber& fiber, const edge::HttpRequest& req
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
   call.body = Document{{"hash", Value::Binary(0, TokenHash(token))}, {"claims", Value(*envelope)}};
   HubReply reply = Propose(fiber, call);
-  if (reply.status == 200) reply.body = Document{{"token", Value(token)}};
+  if (reply.status == 200)
+    reply.body = Document{{"token", token}, {"id", TokenIdOf(TokenHash(token))}};
   return reply;
 }
 
-HubReply HubService::AskClaims(Fiber& fiber, const std::string& token_hash) {
-  HubCall call;
-  call.what = "claims";
-  call.token_hash = token_hash;
-  return Ask(fiber, std::move(call));
+HubReply HubService::AskClaims(Fiber& fiber, const HubCaller& caller, const Document& envelope) {
+  const auto field = [&](const char* name) {
+    const auto value = envelope.Find(name);
+    return value && value->is(Type::kString) ? Value(*value) : Value();
+  };
+  const Document about{{"tenant", field("tenant")}, {"ns", field("ns")}, {"node", field("node")}};
+  HubReply claims = Ask(fiber, caller.Call("claims", about));
+  // The name that the audit log uses.
+  if (claims.status == 200)
+    runtime::NoteUser(fiber, absl::StrCat(TenantIn(claims), "/", TokenIdOf(caller.token_hash)));
+  return claims;
 }
 
-std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& token_hash) {
-  return Throttle(fiber, token_hash, AskClaims(fiber, token_hash));
+std::optional<HubReply> HubService::Throttle(Fiber& fiber, const HubCaller& caller) {
+  return Throttle(fiber, caller, AskClaims(fiber, caller));
 }
 
-std::optional<HubReply> HubService::Throttle(Fiber& fiber, const std::string& token_hash,
+std::optional<HubReply> HubService::Throttle(Fiber& fiber, const HubCaller& caller,
                                              const HubReply& claims) {
   const auto rate = claims.body.Find("rate");
   if (claims.status != 200 || !rate || rate->int64() <= 0) return std::nullopt;
-  if (token_rates_.Take(token_hash, fiber.now(), rate->int64())) return std::nullopt;
+  if (token_rates_.Take(caller.token_hash, fiber.now(), rate->int64())) return std::nullopt;
   return Fail(429, "E_RATE", "the token's rate is used up", true);
 }
 

@@ -14,10 +14,12 @@
 namespace lockstep::docs {
 
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
-                                      std::string_view tenant) {
-  const std::string prefix = HubDocumentPrefix(tenant);
-  if (!tenant.empty())
-    return access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix + '\0');
+                                      std::string_view owner) {
+  std::string prefix = HubDocumentPrefix(owner);
+  if (!owner.empty()) {
+    if (owner.back() != '\0') prefix.push_back('\0');
+    return access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix);
+  }
   ASSIGN_OR_RETURN(const int64_t current,
                    access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix));
   ASSIGN_OR_RETURN(

@@ -10,10 +10,10 @@
 
 namespace lockstep::docs {
 
-// The bytes of a tenant's current documents, or for "" those of all documents and their history.
-// The audit trail does not count, because nothing removes it.
+// The bytes of the current documents of a tenant or a scope, or for "" those of all documents and
+// their history. The audit trail does not count, because nothing removes it.
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
-                                      std::string_view tenant);
+                                      std::string_view owner);
 
 // Of the body of a command. A repetition adds nothing, nor does what Apply refuses whole.
 absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,

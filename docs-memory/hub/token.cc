@@ -40,6 +40,10 @@ bool Claims::Reaches(std::string_view space) const {
   });
 }
 
+std::string Claims::DefaultSpace() const {
+  return spaces.size() == 1 && spaces[0] != "*" ? spaces[0] : "default";
+}
+
 absl::StatusOr<Claims> DecodeClaims(std::string_view envelope) {
   Fields fields(envelope);
   Claims claims;

@@ -36,6 +36,8 @@ struct Claims final {
   std::vector<uint64_t> filters;
 
   bool Reaches(std::string_view space) const;
+  // For a call of the JSON API that names none.
+  std::string DefaultSpace() const;
 };
 
 // {tenant, ns: [...], perms: [...], node?, not_after?, rate?, filters?: [...]}. E_PARSE.

@@ -35,7 +35,7 @@ Document BriefItem(const Document& item, size_t text_bytes) {
     brief.Add("text", FirstBytes(*text, text_bytes));
     if (text->size() > text_bytes || item.Find("truncated")) brief.Add("truncated", true);
   }
-  for (const char* name : {"op", "supersededBy"}) brief.Copy(item, name);
+  for (const char* name : {"op", "supersededBy", "validity"}) brief.Copy(item, name);
   return brief.Build();
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <condition_variable>
+#include <cstdlib>
 #include <future>
 #include <limits>
 #include <memory>
@@ -22,8 +23,8 @@
 #include "docs-memory/query/near.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/edge/http/outside_route.h"
 #include "framework/edge/http/retry_policy.h"
-#include "framework/edge/tls/tls_network.h"
 #include "net/environment.h"
 
 namespace lockstep::docs::mcp {
@@ -31,34 +32,19 @@ namespace {
 
 constexpr size_t kRefusalBytesShown = 300;
 
-struct EmbeddingUrl final {
-  bool is_tls = false;
-  std::string address = {};
-  std::string target = {};
-};
-
-absl::StatusOr<EmbeddingUrl> ParseEmbeddingUrl(std::string_view url) {
-  const auto malformed = [] {
+absl::StatusOr<edge::HttpUrl> ParseEmbeddingUrl(std::string_view text) {
+  std::optional<edge::HttpUrl> url = edge::ParseHttpUrl(text);
+  if (!url) {
     return absl::InvalidArgumentError(
         "the embedding URL must be http://HOST[:PORT]/PATH or https://..., without spaces or a "
         "password");
-  };
-  EmbeddingUrl parsed{.is_tls = url.starts_with("https://")};
-  if (!parsed.is_tls && !url.starts_with("http://")) return malformed();
-  url.remove_prefix(url.find("//") + 2);
-  const std::string_view host = url.substr(0, url.find_first_of("/?"));
-  if (host.empty() || host[0] == ':' || host.find('@') != std::string_view::npos ||
-      !std::ranges::all_of(url, absl::ascii_isgraph))
-    return malformed();
-  parsed.address = host;
-  if (host.ends_with(']') || host.find(':') == std::string_view::npos)
-    parsed.address += parsed.is_tls ? ":443" : ":80";
-  const size_t query = std::min(url.find('?'), url.size());
-  parsed.target = url.substr(host.size(), query - host.size());
-  while (parsed.target.ends_with('/')) parsed.target.pop_back();
-  if (!parsed.target.ends_with("/embeddings")) parsed.target += "/embeddings";
-  parsed.target += url.substr(query);
-  return parsed;
+  }
+  const size_t query = std::min(url->target.find('?'), url->target.size());
+  std::string path = url->target.substr(0, query);
+  while (path.ends_with('/')) path.pop_back();
+  if (!path.ends_with("/embeddings")) path += "/embeddings";
+  url->target.replace(0, query, path);
+  return *url;
 }
 
 std::optional<Value> EmbeddingIn(ValueRef item) {
@@ -94,7 +80,7 @@ absl::StatusCode CodeOfEmbeddingRefusal(const edge::HttpResponse& response, Dura
 // Sends requests from a loop on a thread of its own, each over a kept connection.
 class EmbeddingClient final {
  public:
-  EmbeddingClient(EmbeddingOptions options, EmbeddingUrl url)
+  EmbeddingClient(EmbeddingOptions options, edge::HttpUrl url)
       : options_(std::move(options)), url_(std::move(url)) {}
 
   absl::Status Start() {
@@ -108,7 +94,7 @@ class EmbeddingClient final {
     const auto response = Exchange(RequestFor(texts), stop);
     if (absl::IsDeadlineExceeded(response.status()))
       return absl::DeadlineExceededError(
-          absl::StrCat(url_.address, " did not answer within ", options_.timeout_ms, " ms"));
+          absl::StrCat(url_.address(), " did not answer within ", options_.timeout_ms, " ms"));
     if (!response.ok()) return absl::UnavailableError(response.status().message());
     if (response->status == 200) return ParseEmbeddings(response->body, texts.size());
     // The message reaches the model, and some servers repeat the key in it.
@@ -118,7 +104,7 @@ class EmbeddingClient final {
     const Duration pause = edge::RetryAfter(response->headers, net::SystemClock().Wall());
     return edge::WithRetryAfter(
         {CodeOfEmbeddingRefusal(*response, pause),
-         absl::StrCat(url_.address, " answered HTTP ", response->status, ": ", why)},
+         absl::StrCat(url_.address(), " answered HTTP ", response->status, ": ", why)},
         pause);
   }
 
@@ -131,7 +117,7 @@ class EmbeddingClient final {
     net::TcpNetwork tcp{loop, offload};
     net::SystemClock clock;
     net::JsonTrace trace{{.level_min = runtime::TraceLevel::kError}, NodeId(), ShardId(0)};
-    std::unique_ptr<edge::TlsNetwork> tls;
+    std::unique_ptr<edge::OutsideRoute> route;
     std::vector<std::unique_ptr<edge::HttpClient>> idle;
     fiber::Scope fibers{loop.scheduler()};
   };
@@ -150,20 +136,16 @@ class EmbeddingClient final {
     Devices devices;
     devices_ = &devices;
     const std::stop_callback on_stop(stop, [&] { devices.loop.Stop(); });
-    devices.fibers.Spawn("mcp.embedding_tls",
-                         [this](Fiber& fiber) { started_.set_value(OpenTls(fiber)); });
+    devices.fibers.Spawn("mcp.embedding_route",
+                         [this](Fiber& fiber) { started_.set_value(OpenRoute(fiber)); });
     devices.loop.Run();
   }
 
-  absl::Status OpenTls(Fiber& fiber) {
-    if (!url_.is_tls) return absl::OkStatus();
-    edge::TlsOptions tls;
-    tls.load = [this](Fiber&) { return edge::TlsCredentials{"", "", options_.trusted}; };
-    tls.policy.protocols = {"http/1.1"};
-    tls.policy.verifies_server = true;
+  absl::Status OpenRoute(Fiber& fiber) {
     const edge::TlsDevices below{devices_->loop.scheduler(), devices_->tcp, devices_->clock,
                                  devices_->trace};
-    ASSIGN_OR_RETURN(devices_->tls, edge::TlsNetwork::Open(fiber, below, std::move(tls)));
+    ASSIGN_OR_RETURN(devices_->route,
+                     edge::OutsideRoute::Open(fiber, below, url_, proxies_, options_.trusted));
     return absl::OkStatus();
   }
 
@@ -185,24 +167,27 @@ class EmbeddingClient final {
                                  : absl::DeadlineExceededError("");
   }
 
-  Outcome Send(Fiber& fiber, const edge::HttpRequest& request) {
+  Outcome Send(Fiber& fiber, edge::HttpRequest request) {
+    edge::OutsideRoute& route = *devices_->route;
+    route.Prepare(request);
     auto& idle = devices_->idle;
     const Duration timeout = Milliseconds(options_.timeout_ms);
     if (idle.empty()) {
-      runtime::Network& tcp = devices_->tcp;
-      idle.push_back(
-          std::make_unique<edge::HttpClient>(url_.is_tls ? *devices_->tls : tcp, url_.address,
-                                             edge::HttpClientOptions{.dial_timeout = timeout}));
+      idle.push_back(std::make_unique<edge::HttpClient>(
+          route, url_.authority(), edge::HttpClientOptions{.dial_timeout = timeout}));
     }
     std::unique_ptr<edge::HttpClient> client = std::move(idle.back());
     idle.pop_back();
     Outcome response = client->Send(fiber, request, fiber.now() + timeout);
     idle.push_back(std::move(client));
+    if (response.ok()) RETURN_IF_ERROR(route.CheckPassed(*response));
     return response;
   }
 
   const EmbeddingOptions options_;
-  const EmbeddingUrl url_;
+  const edge::HttpUrl url_;
+  const edge::ProxySettings proxies_ =
+      edge::ProxySettingsOf([](const char* name) { return std::getenv(name); });
   std::promise<absl::Status> started_;
   Devices* devices_ = nullptr;  // on the stack of `thread_`
   std::mutex mutex_;            // guards the outcomes of calls
@@ -240,7 +225,7 @@ absl::StatusOr<std::vector<Value>> ParseEmbeddings(std::string_view body, size_t
 
 absl::StatusOr<EmbedTexts> OpenEmbeddingEndpoint(const EmbeddingOptions& options) {
   constexpr size_t kModelBytesMax = 256;
-  ASSIGN_OR_RETURN(EmbeddingUrl url, ParseEmbeddingUrl(options.url));
+  ASSIGN_OR_RETURN(edge::HttpUrl url, ParseEmbeddingUrl(options.url));
   if (options.model.empty() || options.model.size() > kModelBytesMax || !IsUtf8(options.model))
     return absl::InvalidArgumentError("the embedding model's name must be 1 to 256 bytes of UTF-8");
   if (!std::ranges::all_of(options.key, absl::ascii_isgraph))

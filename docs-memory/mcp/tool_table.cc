@@ -8,11 +8,11 @@ namespace {
 
 constexpr Tool kTools[] = {
     {"remember", "remember", Effect::kAdds, "text",
-     "importance trust key tags source thread author tier at expiresInSeconds vector",
+     "importance trust key tags source thread author tier at validUntil expiresInSeconds vector",
      "Store one fact, preference or event for later conversations. The result lists stored "
      "memories that it may repeat or contradict. They are kept: use link or forget if one is "
      "outdated."},
-    {"recall", "recall", Effect::kReads, "", "query limit maxChars tags tiers vector",
+    {"recall", "recall", Effect::kReads, "", "query asOf limit maxChars tags tiers vector",
      "Get the memories that best fit a question, ranked by words, importance, recency and trust, "
      "each with the reason. Matching is by words, so include names and likely synonyms. Without a "
      "query, returns the most important and recent memories."},
@@ -20,8 +20,8 @@ constexpr Tool kTools[] = {
      "List memories by words, tags or ids, page by page, including repeats. The query may have "
      "\"exact phrases\" and -excluded words. Without a query, the newest come first."},
     {"update", "revise", Effect::kChanges, "id",
-     "text importance trust key tags source thread author tier at expiresInSeconds vector "
-     "expectRev",
+     "text importance trust key tags source thread author tier at validUntil expiresInSeconds "
+     "vector expectRev",
      "Change the given fields of a memory. The old version stays in its history."},
     {"forget", "forget", Effect::kChanges, "id", "purge",
      "Delete a memory and its links. n is 0 if there was no such memory."},
@@ -54,7 +54,10 @@ constexpr std::string_view kArgumentSchemas = R"({
   "tiers": {"type": "array", "description": "Only these tiers",
     "items": {"type": "string", "enum": ["working", "long-term", "archive"]}},
   "at": {"type": "string",
-    "description": "When it happened, such as 2026-03-01T08:00:00Z; default now"},
+    "description": "When it happened or begins to hold: 2026-03-01T08:00:00Z; default now"},
+  "validUntil": {"type": "string", "description": "When the fact stops holding, if that is known"},
+  "asOf": {"type": "string",
+    "description": "Only what held at this time, such as 2022-06-01; omit for the present"},
   "expiresInSeconds": {"type": "integer", "minimum": 1,
     "description": "The memory is deleted after this time"},
   "vector": {"type": "array", "items": {"type": "number"},

@@ -10,6 +10,7 @@
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/mcp/answer_budget.h"
+#include "docs-memory/mcp/date_argument.h"
 #include "docs-memory/mcp/json_rpc.h"
 #include "framework/base/status_macros.h"
 
@@ -194,12 +195,9 @@ absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
                      PositiveUpTo(argument, max == 0 ? kExpirySecondsMax : max));
     return ExpiryIn(seconds);
   }
-  if (name == "at") {
-    const auto date = ParseDate(text);
-    if (!date.ok())
-      return absl::InvalidArgumentError(
-          "at must be a time with an offset, such as 2026-03-01T08:00:00Z");
-    return Document{{name, Value::Date(date->ms)}};
+  if (name == "at" || name == "validUntil" || name == "asOf") {
+    ASSIGN_OR_RETURN(const Value date, DateArgument(name, text));
+    return Document{{name, date}};
   }
   if (name == "maxChars") RETURN_IF_ERROR(PositiveUpTo(argument, INT64_MAX).status());
   if (name == "limit") RETURN_IF_ERROR(PositiveUpTo(argument, kLimitMax).status());

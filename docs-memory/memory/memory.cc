@@ -2,13 +2,14 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
+#include "docs-memory/memory/dates.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -18,27 +19,19 @@ constexpr size_t kNameBytesMax = 256;
 constexpr size_t kSourceBytesMax = 2048;
 constexpr size_t kTagsMax = 64;
 
-// A smaller Unix time is in seconds. As milliseconds, it would be before March 1973.
-constexpr int64_t kUnixSecondsMax = 100'000'000'000;
-
-std::optional<int64_t> DateMsOf(ValueRef value) {
-  if (value.is(Type::kDate)) return value.int64();
-  if (IsNumber(value.type)) {
-    const auto time = Truncated(value);
-    if (!time) return std::nullopt;
-    return *time > -kUnixSecondsMax && *time < kUnixSecondsMax ? *time * 1000 : *time;
-  }
-  if (!value.is(Type::kString)) return std::nullopt;
-  // Taking UTC for a missing offset is wrong by hours at most; the time of the import by years.
-  for (const char* missing : {"", "Z", "T00:00Z"}) {
-    const auto date = ParseDate(std::string(value.string()) + missing);
-    if (date.ok()) return date->ms;
-  }
-  return std::nullopt;
+// An import, above all one from CSV, may have the number as text, or a word for it.
+std::optional<Fraction> FractionSpelledBy(std::string_view text) {
+  const std::string word = absl::AsciiStrToLower(absl::StripAsciiWhitespace(std::string(text)));
+  if (word == "low") return Percent(20);
+  if (word == "high") return Percent(80);
+  const auto number = ValueFromJson(word.starts_with('.') ? "0" + word : word);
+  return number.ok() ? ToFraction(*number) : std::nullopt;
 }
 
 Fraction FractionField(const Document& document, std::string_view field) {
-  return ToFraction(document.Find(field).value_or(ValueRef())).value_or(Percent(50));
+  const ValueRef value = document.Find(field).value_or(ValueRef());
+  return (value.is(Type::kString) ? FractionSpelledBy(value.string()) : ToFraction(value))
+      .value_or(Percent(50));
 }
 
 absl::Status CheckSize(std::string_view field, std::string_view bytes, size_t max) {
@@ -92,9 +85,9 @@ Fraction Memory::importance() const { return FractionField(stored.document, "imp
 Fraction Memory::trust() const { return FractionField(stored.document, "trust"); }
 
 int64_t Memory::at_ms() const {
-  const auto at = DateMsOf(stored.document.Find("at").value_or(ValueRef()));
+  const auto at = DateField(*this, "at");
   // The revision is the same in every store that has this version.
-  return at ? ClampDate(*at) : TimeOfChange(stored.meta.rev, stored.meta.updated_ms);
+  return at ? *at : TimeOfChange(stored.meta.rev, stored.meta.updated_ms);
 }
 
 Moment Memory::moment() const {

@@ -1,68 +1,24 @@
 #include "docs-memory/memory/memory_view.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/links.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/memory/mutants.h"
-#include "docs-memory/memory/relations.h"
+#include "docs-memory/memory/timeline.h"
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/status_macros.h"
-#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
-// The planner uses an index for an $in of up to 1000 values.
-constexpr limits::Tunable<size_t> kIdsPerLookup{"memory.lookup_ids", 1000, 1, 4};
-// Of one type, for one memory. Bounds the work for a text that was repeated very often.
-constexpr int64_t kLinksReadMax = 20;
-
 bool IsMemoryIn(const Scope& scope, const Document& document) {
   return !StringField(document, "text").empty() && scope.Contains(document);
-}
-
-absl::Status AddMeta(Fiber& fiber, const MemoryView& view, const Document& meta, Memory& memory) {
-  AddUses(meta, memory);
-  std::optional<Link> link = ReadLink(meta, memory.id());
-  if (!link) return absl::OkStatus();
-  const bool supersedes = link->type == kSupersedes && !link->is_outgoing;
-  if (!supersedes && memory.CountLinks(link->type) >= kLinksReadMax) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const auto other, view.Get(fiber, link->other));
-  if (!other) return absl::OkStatus();
-  // The link may come from a store with other rules, or from before an edit.
-  if (link->type == kContradicts && !link->reason.empty() &&
-      RelationOf(memory, *other).value_or(Relation()).type != kContradicts)
-    return absl::OkStatus();
-  if (supersedes) memory.superseded_by = link->other;
-  memory.links.push_back(*std::move(link));
-  return absl::OkStatus();
-}
-
-absl::Status ReadMetaOf(Fiber& fiber, const MemoryView& view, std::span<Memory> memories) {
-  std::map<std::string, Memory*> by_id;
-  std::vector<ValueRef> ids;
-  for (Memory& memory : memories) {
-    by_id[KeyOf(memory.id())] = &memory;
-    ids.push_back(memory.id());
-  }
-  ASSIGN_OR_RETURN(const auto all,
-                   view.FindMeta(fiber, {{"of", Document{{"$in", BuildArray(ids)}}}}));
-  for (const Document& meta : all) {
-    const auto ends = meta.Find("of");
-    if (!ends || !ends->is(Type::kArray)) continue;
-    ElementReader reader(*ends);
-    for (Element end; reader.Next(&end);) {
-      const auto memory = by_id.find(KeyOf(end.value));
-      if (memory != by_id.end()) RETURN_IF_ERROR(AddMeta(fiber, view, meta, *memory->second));
-    }
-  }
-  return absl::OkStatus();
 }
 
 Document MemoryFilter(const Scope& scope, const Document& filter, const std::string& search) {
@@ -72,33 +28,6 @@ Document MemoryFilter(const Scope& scope, const Document& filter, const std::str
   if (!search.empty()) all.Add("$text", Document{{"$search", search}});
   if (!filter.empty()) all.Add("$and", Value::Array({filter}));
   return all.Build();
-}
-
-Document SameKeyFilter(const Memory& memory) {
-  return {{"key", memory.String("key")},
-          {"user", NameOrNull(memory, "user")},
-          {"agent", NameOrNull(memory, "agent")}};
-}
-
-// The index on `at` orders only BSON dates by time. Imported text, numbers and missing dates sort
-// before them, so this reads the newest dates from one end and all of those from the other.
-absl::StatusOr<std::optional<Memory>> FindNewest(Fiber& fiber, const MemoryView& view,
-                                                 const Document& filter) {
-  std::optional<Memory> newest;
-  for (const int32_t direction : {-1, 1}) {
-    ASSIGN_OR_RETURN(const auto cursor, Cursor::Open(fiber, view.state, view.collection, filter,
-                                                     {.sort = {{"at", direction}}}, view.now_ms));
-    for (;;) {
-      ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
-      if (!found) return newest;
-      if (!IsMemoryIn(view.scope, found->document)) continue;
-      const bool is_date = found->document.Find("at").value_or(ValueRef()).is(Type::kDate);
-      Memory memory{*std::move(found)};
-      if (is_date && newest && (direction == 1 || memory.at_ms() < newest->at_ms())) break;
-      if (!newest || memory.moment() > newest->moment()) newest = std::move(memory);
-    }
-  }
-  return newest;
 }
 
 }  // namespace
@@ -159,9 +88,7 @@ absl::StatusOr<Memory> MemoryView::Require(Fiber& fiber, ValueRef id) const {
 
 absl::StatusOr<std::optional<Memory>> MemoryView::NewestOfKey(Fiber& fiber,
                                                               const Memory& memory) const {
-  if (memory.String("key").empty()) return std::optional<Memory>();
-  const Document other{{"_id", Document{{"$ne", memory.id()}}}};
-  return FindNewest(fiber, *this, {{"$and", Value::Array({SameKeyFilter(memory), other})}});
+  return NewestOtherOfKey(fiber, *this, memory, {kEndOfTimeMs});
 }
 
 absl::StatusOr<Filter> MemoryView::ParseFilter(const Document& filter,
@@ -174,22 +101,9 @@ absl::StatusOr<Filter> MemoryView::ParseFilter(const Document& filter,
 }
 
 absl::Status MemoryView::Annotate(Fiber& fiber, std::span<Memory> memories) const {
-  for (size_t from = 0; from < memories.size(); from += kIdsPerLookup()) {
-    const size_t count = std::min(kIdsPerLookup(), memories.size() - from);
-    RETURN_IF_ERROR(ReadMetaOf(fiber, *this, memories.subspan(from, count)));
-  }
-  std::map<std::string, std::optional<Memory>> newest_by_key;
-  for (Memory& memory : memories) {
-    if (memory.String("key").empty()) continue;
-    const Document same = SameKeyFilter(memory);
-    std::optional<Memory>& newest = newest_by_key[same.bytes()];
-    if (!newest) {
-      ASSIGN_OR_RETURN(newest, FindNewest(fiber, *this, same));
-    }
-    if (newest && newest->moment() > memory.moment() &&
-        RepeatSignature(newest->text()) != RepeatSignature(memory.text()))
-      memory.superseded_by = newest->id();
-  }
+  RETURN_IF_ERROR(ReadLinksAndUses(fiber, *this, memories));
+  Timeline timeline(*this, AskedTime::At(Cutoff::Present(now_ms)));
+  for (Memory& memory : memories) RETURN_IF_ERROR(timeline.Place(fiber, memory).status());
   return absl::OkStatus();
 }
 

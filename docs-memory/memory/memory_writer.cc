@@ -7,8 +7,10 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/mutants.h"
+#include "docs-memory/memory/timeline.h"
 #include "docs-memory/store/collection.h"
 #include "framework/base/status_macros.h"
 
@@ -41,6 +43,38 @@ absl::Status CheckDraft(const Draft& draft, int64_t now_ms) {
   return CheckContent(draft.content);
 }
 
+// The new text must supersede its key even within one millisecond, or with a slow clock. It does
+// not replace what is planned for later.
+absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draft, Memory& memory) {
+  Document& document = memory.stored.document;
+  const bool is_dated = draft.content.Find("at").has_value();
+  const Cutoff cutoff = is_dated ? Cutoff{memory.at_ms()} : Cutoff::Present(view.now_ms);
+  ASSIGN_OR_RETURN(const auto newest, NewestOtherOfKey(fiber, view, memory, cutoff));
+  if (!is_dated) {
+    const Value at = Value::Date(newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms);
+    document =
+        Overlay(document, {{"at", at}, {kClockAt, memory.String("key").empty() ? Value() : at}});
+    if (!draft.content.Find(kValidUntil) && HasEndedBy(memory, view.now_ms))
+      document = Overlay(document, {{kValidUntil, Value()}});
+  } else if (newest && newest->at_ms() == memory.at_ms()) {
+    const int64_t after = std::min(newest->moment().position, INT64_MAX - 1) + 1;
+    document = Overlay(document, {{"position", std::max(after, memory.moment().position)}});
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckPeriod(const Draft& draft, const Memory& memory, int64_t now_ms) {
+  if (!draft.content.Find("at") && !draft.content.Find(kValidUntil)) return absl::OkStatus();
+  // A date from a clock that is ahead must not keep the caller from ending the fact.
+  const int64_t at_ms = memory.at_ms();
+  const int64_t begin_ms = DateField(memory, kClockAt) == at_ms ? std::min(at_ms, now_ms) : at_ms;
+  if (!HasEndedBy(memory, begin_ms - 1)) return absl::OkStatus();
+  return Error(ErrorCode::kCommand, kValidUntil,
+               ToText(Value::Date(*DateField(memory, kValidUntil))),
+               absl::StrCat("is before the fact begins, at ", ToText(Value::Date(at_ms)),
+                            "; give an earlier `at` or a later `validUntil`"));
+}
+
 absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory memory,
                                   const Draft& draft) {
   const bool has_new_text =
@@ -58,17 +92,8 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
   // Revisions change with every edit, so they cannot keep the order of turns with equal dates.
   if (draft.content.Find("thread") && !document.Find("position"))
     document = Overlay(document, {{"position", static_cast<int64_t>(view.state->state.sequence)}});
-  if (has_new_text) {
-    // The new text must supersede its key even within one millisecond, or with a slow clock.
-    ASSIGN_OR_RETURN(const auto newest, view.NewestOfKey(fiber, memory));
-    if (!draft.content.Find("at")) {
-      const int64_t at_ms = newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms;
-      document = Overlay(document, {{"at", Value::Date(at_ms)}});
-    } else if (newest && newest->at_ms() == memory.at_ms()) {
-      const int64_t after = std::min(newest->moment().position, INT64_MAX - 1) + 1;
-      document = Overlay(document, {{"position", std::max(after, memory.moment().position)}});
-    }
-  }
+  if (has_new_text) RETURN_IF_ERROR(DateNewText(fiber, view, draft, memory));
+  RETURN_IF_ERROR(CheckPeriod(draft, memory, view.now_ms));
   if (draft.expires_at_ms) memory.stored.meta.expires_ms = *draft.expires_at_ms;
   return memory;
 }

@@ -134,9 +134,12 @@ class PeriodReader final {
     return true;
   }
 
-  // "yesterday", "last week", "last Friday", "three months ago".
+  // "yesterday", "last week", "last Friday", "three months ago", "next year".
   bool ReadRelative() {
     if (Word(0) == "yesterday") return AddUnitsAgo("day", 1);
+    if (Word(0) == "tomorrow") return AddUnitsAgo("day", -1);
+    // "The next day" follows some event, not today.
+    if (Word(0) == "next" && Word(-1) != "the") return AddUnitsAgo(Word(1), -1);
     if (Word(0) == "ago") {
       const int count = Word(-2) == "a"
                             ? 1

@@ -1,10 +1,13 @@
 #include "docs-memory/memory/question.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 
+#include "docs-memory/memory/inflections.h"
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
+#include "docs-memory/query/tokenizer.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -15,6 +18,23 @@ constexpr std::string_view kRecallWords =
 constexpr std::string_view kOverviewWords =
     "|all|already|anything|can|everything|facts|far|important|info|information|list|most|myself"
     "|please|saved|show|stored|things|user|";
+// Common in questions and rare in conversations, so BM25 would take them for the topic.
+constexpr std::string_view kFramingWords =
+    "|across|all|also|between|can|conversation|conversations|different|discuss|discussed|discussing"
+    "|discussion|during|earlier|ever|know|many|mention|mentioned|much|only|please|previous|recall"
+    "|regarding|remember|remind|said|say|some|summarise|summarize|summary|talk|talked|talking|tell"
+    "|think|thought|through|throughout|up|us|will|";
+// "I" is a word of other languages too, so it counts only beside one of these.
+constexpr std::string_view kEnglishQuestionWords =
+    "|am|can|could|did|do|have|how|should|was|what|when|where|which|who|why|would|";
+constexpr std::string_view kAdviceWords =
+    "|advised|explained|gave|listed|mentioned|provided|recommended|said|suggested|told|wrote|";
+
+// As they are in a stem: "y" has become "i".
+constexpr std::string_view kDerivingEndings[] = {"",    "al", "an",  "er", "i",
+                                                 "ian", "ic", "ist", "or"};
+// Shorter roots relate words by chance: "corn" and "corner".
+constexpr size_t kRootLettersMin = 5;
 
 // Forms with a second common meaning, such as "left" and "bit", are omitted.
 constexpr std::string_view kIrregularWords[] = {"become became",
@@ -93,6 +113,45 @@ bool AsksForOverview(const std::vector<std::string>& words, std::string_view use
   return asks && is_personal;
 }
 
+bool AsksAboutSelf(const std::vector<std::string>& words) {
+  const auto has = [&](std::string_view list) {
+    return std::ranges::any_of(words,
+                               [&](const std::string& word) { return IsListed(list, word); });
+  };
+  const auto asks_for_advice = [](const std::string& a, const std::string& b) {
+    return (a == "did" && b == "you") || (a == "you" && IsListed(kAdviceWords, b));
+  };
+  return (has("|my|myself|") || (has("|i|") && has(kEnglishQuestionWords))) &&
+         std::ranges::adjacent_find(words, asks_for_advice) == words.end();
+}
+
+// Puts "c++" in the place of "c", unless the query also has that letter alone.
+void KeepSymbols(std::string_view query, const std::vector<std::string>& words,
+                 std::vector<std::string>& keywords) {
+  const std::vector<std::string> symbols = SymbolWords(query);
+  for (const std::string& symbol : std::set(symbols.begin(), symbols.end())) {
+    const std::string letter = symbol.substr(0, 1);
+    const auto has_letter = [&](const std::string& other) { return other.starts_with(letter); };
+    if (std::ranges::count(words, letter) == std::ranges::count_if(symbols, has_letter))
+      std::erase(keywords, letter);
+    keywords.push_back(symbol);
+  }
+}
+
+std::set<std::string> MinorWords(std::string_view query, const std::vector<std::string>& words) {
+  std::set<std::string> minor;
+  std::ranges::copy_if(words, std::inserter(minor, minor.end()),
+                       [](const std::string& word) { return IsListed(kFramingWords, word); });
+  for (const char* word : {"kind", "kinds", "type", "types"}) {
+    if (HasWordPair(words, word, "of")) minor.insert(word);
+  }
+  // Pairs of characters keep the order that tells one word from another.
+  ForEachToken(query, {}, [&](const TextToken& token) {
+    if (token.is_unspaced && !token.is_searched) minor.insert(token.word);
+  });
+  return minor;
+}
+
 // Empty for a regular word.
 std::string_view IrregularForms(std::string_view word) {
   static const auto& by_stem = *[] {
@@ -118,14 +177,17 @@ Question ReadQuestion(std::string_view query, std::string_view user, int64_t now
     return IsListed(kRecallWords, word) &&
            (HasWordPair(words, "you", word) || HasWordPair(words, word, "me"));
   });
+  KeepSymbols(query, words, question.keywords);
+  question.asks_about_self = AsksAboutSelf(words);
+  question.minor_keywords = MinorWords(query, words);
   return question;
 }
 
 KeywordMatcher::KeywordMatcher(const std::vector<std::string>& keywords, const WordForm& form)
     : form_(form) {
   for (const std::string& word : keywords) {
-    stems_.emplace_back(word, TermsOfKeyword(word, form));
-    for (const std::string& stem : stems_.back().second) initials_.push_back(stem[0]);
+    keywords_.push_back({word, TermsOfKeyword(word, form)});
+    for (const std::string& stem : keywords_.back().stems) initials_.push_back(stem[0]);
   }
 }
 
@@ -137,20 +199,46 @@ std::vector<std::string> KeywordMatcher::FindIn(std::string_view text) const {
         initials_.find(word[0]) != std::string::npos)
       possible.append(word).push_back(' ');
   });
-  const std::vector<std::string> present = WordsOf(possible, form_);
+  std::vector<std::string> present = WordsOf(possible, form_);
+  std::ranges::move(SymbolWords(text), std::back_inserter(present));
+  const auto has_any = [&](const std::vector<std::string>& terms) {
+    return std::ranges::find_first_of(present, terms) != present.end();
+  };
   std::vector<std::string> found;
-  for (const auto& [keyword, stems] : stems_) {
-    if (std::ranges::find_first_of(present, stems) != present.end()) found.push_back(keyword);
+  for (const Keyword& keyword : keywords_) {
+    if (has_any(keyword.stems)) found.push_back(keyword.word);
+  }
+  if (!found.empty() || present.empty()) return found;
+  const bool is_foreign = !LooksEnglish(text);
+  for (const Keyword& keyword : keywords_) {
+    if (has_any(DerivedTerms(keyword.word, form_)) ||
+        (is_foreign && has_any(InflectedTerms(keyword.word, form_))))
+      found.push_back(keyword.word);
   }
   return found;
 }
 
 std::vector<std::string> TermsOfKeyword(std::string_view keyword, const WordForm& form) {
+  if (std::vector<std::string> symbols = SymbolWords(keyword); !symbols.empty()) return symbols;
   const std::string_view irregular = form == kWordForm ? IrregularForms(keyword) : "";
   if (!irregular.empty()) return WordsOf(irregular, form);
   // The parts of a compound are keywords of their own, and must not count as the whole.
   if (WordsOf(keyword).size() > 1) return {form.Of(keyword)};
   return WordsOf(keyword, form);
+}
+
+std::vector<std::string> DerivedTerms(std::string_view keyword, const WordForm& form) {
+  std::vector<std::string> terms;
+  if (form != kWordForm || keyword.size() < kRootLettersMin) return terms;
+  const std::string stem = form.Of(keyword);
+  for (const std::string_view own : kDerivingEndings) {
+    if (!stem.ends_with(own) || stem.size() < own.size() + kRootLettersMin) continue;
+    for (const std::string_view other : kDerivingEndings) {
+      std::string term = stem.substr(0, stem.size() - own.size()).append(other);
+      if (term != stem && std::ranges::count(terms, term) == 0) terms.push_back(std::move(term));
+    }
+  }
+  return terms;
 }
 
 }  // namespace lockstep::docs::memory

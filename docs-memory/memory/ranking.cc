@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/memory/links.h"
 #include "docs-memory/memory/mutants.h"
+#include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/statement.h"
 #include "docs-memory/memory/wording.h"
 #include "framework/base/status_macros.h"
@@ -13,17 +15,22 @@ namespace lockstep::docs::memory {
 namespace {
 
 constexpr size_t kSuccessionsMax = 1000;
+constexpr Fraction kEndedFactor = Percent(50);  // as for a superseded fact
+constexpr Fraction kFutureFactor = Percent(70);
+
+using Phase = Standing::Phase;
 
 }  // namespace
 
 absl::Status Ranking::Add(Fiber& fiber, std::vector<Memory> memories,
                           const std::vector<Signals>& matches) {
-  RETURN_IF_ERROR(view_.Annotate(fiber, memories));
+  RETURN_IF_ERROR(ReadLinksAndUses(fiber, view_, memories));
   std::vector<Node*> added;
   for (size_t i = 0; i < memories.size(); ++i) {
-    Node& node = Insert(std::move(memories[i]));
-    node.own = ScoreOfMatch(node.ranked.memory, matches[i], rules_.weights, rules_.now_ms);
-    added.push_back(&node);
+    ASSIGN_OR_RETURN(Node* const node, Insert(fiber, std::move(memories[i])));
+    node->match = matches[i];
+    node->own = ScoreOfNode(*node, matches[i]);
+    added.push_back(node);
   }
   for (Node* const node : added) {
     ASSIGN_OR_RETURN(node->successor, FindSuccessor(fiber, *node));
@@ -31,26 +38,60 @@ absl::Status Ranking::Add(Fiber& fiber, std::vector<Memory> memories,
   return absl::OkStatus();
 }
 
-Ranking::Node& Ranking::Insert(Memory memory) {
+absl::StatusOr<Ranking::Node*> Ranking::Insert(Fiber& fiber, Memory memory) {
   const auto [place, is_new] = nodes_.try_emplace(KeyOf(memory.id()));
   Node& node = place->second;
-  if (!is_new) return node;
+  if (!is_new) return &node;
+  Standing& standing = node.ranked.standing;
+  ASSIGN_OR_RETURN(standing, timeline_.Place(fiber, memory));
+  if (!standing.is_valid() && SpellsAskedDate(memory)) {
+    // Only a correction that has the date too replaces it.
+    std::optional<Memory> newer;
+    if (memory.superseded_by) {
+      ASSIGN_OR_RETURN(newer, view_.Get(fiber, *memory.superseded_by));
+    }
+    if (!newer || !SpellsAskedDate(*newer))
+      standing = {Phase::kHolds, {}, std::exchange(memory.superseded_by, std::nullopt)};
+  }
   bytes_ += memory.stored.document.bytes().size();
   node.moment = memory.moment();
   node.repeat_key = {RepeatSignature(memory.text()), std::string(memory.String("user")),
                      std::string(memory.String("key")), std::string(memory.String("author"))};
   node.is_wanted = rules_.filter.Matches(memory.stored.document.view()) &&
-                   (rules_.tiers.empty() || rules_.tiers.contains(TierOf(memory, rules_.now_ms)));
+                   (rules_.tiers.empty() || rules_.tiers.contains(TierOf(memory, rules_.now_ms))) &&
+                   (rules_.asked.source != AskedTime::Source::kAsOf || standing.is_valid());
   node.ranked.memory = std::move(memory);
-  return node;
+  return &node;
+}
+
+// "Ann lived in Oslo in 2022" is about 2022, even if it was said later.
+bool Ranking::SpellsAskedDate(const Memory& memory) const {
+  const std::vector<std::string>& date = rules_.question.dates.words;
+  if (rules_.asked.source != AskedTime::Source::kDate || date.empty() ||
+      memory.at_ms() <= rules_.asked.last.ms)
+    return false;
+  const std::vector<std::string> found = rules_.keywords.FindIn(memory.text());
+  return std::ranges::all_of(date, [&](const std::string& word) {
+    return IsStopWord(word) || std::ranges::count(found, word) > 0;
+  });
+}
+
+Score Ranking::ScoreOfNode(const Node& node, const Signals& match) const {
+  const Phase phase = node.ranked.standing.phase;
+  const bool fits_date = phase == Phase::kHolds && rules_.asked.is_in_question();
+  Score score = ScoreOfMatch(node.ranked.memory, fits_date ? IfHolding(match) : match,
+                             rules_.weights, rules_.now_ms);
+  if (phase != Phase::kEnded && phase != Phase::kFuture) return score;
+  return WeighSignals(score.signals, rules_.weights,
+                      phase == Phase::kEnded ? kEndedFactor : kFutureFactor);
 }
 
 absl::StatusOr<Ranking::Node*> Ranking::Load(Fiber& fiber, ValueRef id) {
   if (const auto known = nodes_.find(KeyOf(id)); known != nodes_.end()) return &known->second;
   ASSIGN_OR_RETURN(auto memory, view_.Get(fiber, id));
   if (!memory) return nullptr;
-  RETURN_IF_ERROR(view_.Annotate(fiber, {&*memory, 1}));
-  return &Insert(*std::move(memory));
+  RETURN_IF_ERROR(ReadLinksAndUses(fiber, view_, {&*memory, 1}));
+  return Insert(fiber, *std::move(memory));
 }
 
 // A contradiction may be a wrong guess, so it must not get in the way of a question for the older
@@ -66,14 +107,19 @@ bool Ranking::IsSingledOut(const Memory& older, const Memory& newer) const {
 
 absl::StatusOr<Ranking::Node*> Ranking::FindNext(Fiber& fiber, const Node& node) {
   const Memory& memory = node.ranked.memory;
-  if (memory.superseded_by) return Load(fiber, *memory.superseded_by);
+  if (const auto& answer = node.ranked.standing.answer) return Load(fiber, *answer);
   Node* next = nullptr;
   for (const Link& link : memory.links) {
     if (link.type != kContradicts) continue;
     ASSIGN_OR_RETURN(Node* const other, Load(fiber, link.other));
     if (other == nullptr || other->moment <= (next == nullptr ? node : *next).moment) continue;
     const Memory& newer = other->ranked.memory;
-    if (!newer.superseded_by && newer.trust() >= memory.trust() && !IsSingledOut(memory, newer))
+    // Both may be true, unless the caller or the newer text says otherwise.
+    const bool is_stated =
+        link.reason.empty() || link.reason == kNegates || StatesChange(newer.text());
+    ASSIGN_OR_RETURN(const bool has_begun, HasBegun(fiber, view_, newer, rules_.asked.last));
+    if (is_stated && has_begun && other->ranked.standing.is_valid() &&
+        newer.trust() >= memory.trust() && !IsSingledOut(memory, newer))
       next = other;
   }
   return next;
@@ -95,8 +141,7 @@ absl::StatusOr<Ranking::Node*> Ranking::FindSuccessor(Fiber& fiber, const Node& 
 
 void Ranking::PassOnMatch(const Node& outdated) const {
   Node& successor = *outdated.successor;
-  Score score =
-      ScoreOfMatch(successor.ranked.memory, outdated.own->signals, rules_.weights, rules_.now_ms);
+  Score score = ScoreOfNode(successor, outdated.match);
   // The successor comes first even if it is less important.
   if (score.total < outdated.own->total) {
     score.parts = outdated.own->parts;
@@ -105,6 +150,7 @@ void Ranking::PassOnMatch(const Node& outdated) const {
   if (successor.is_listed && successor.ranked.score.total >= score.total) return;
   score.inherited_from = outdated.ranked.memory.id();
   successor.ranked.score = std::move(score);
+  successor.ranked.inherits_from_future = outdated.ranked.standing.phase == Phase::kFuture;
   successor.is_listed = true;
 }
 
@@ -149,6 +195,7 @@ std::vector<Ranked*> Ranking::Order() {
     node.is_listed = node.is_wanted && node.own;
     node.ranked.score = node.own.value_or(Score());
     node.ranked.repeats = 0;
+    node.ranked.inherits_from_future = false;
   }
   for (const auto& [id, node] : nodes_) {
     if (node.successor != nullptr) PassOnMatch(node);

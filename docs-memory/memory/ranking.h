@@ -1,5 +1,5 @@
-// The second stage of ranking: orders memories with their links and uses, puts the current fact
-// before an outdated one, and folds repeats.
+// The second stage of ranking: orders memories with their links and uses, puts the fact that
+// holds before the others, and folds repeats.
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_RANKING_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_RANKING_H_
 
@@ -12,6 +12,7 @@
 #include "docs-memory/memory/memory_view.h"
 #include "docs-memory/memory/question.h"
 #include "docs-memory/memory/score.h"
+#include "docs-memory/memory/timeline.h"
 
 namespace lockstep::docs::memory {
 
@@ -19,6 +20,8 @@ struct Ranked final {
   Memory memory;
   Score score = {};
   int64_t repeats = 0;  // how many other memories it stands for
+  Standing standing = {};
+  bool inherits_from_future = false;  // the match that counts for it is a later fact
 };
 
 // Borrows its arguments for one recall.
@@ -31,8 +34,10 @@ class Ranking final {
     const std::set<Tier>& tiers;  // empty: all
     Signals weights;
     int64_t now_ms = 0;
+    AskedTime asked;
   };
-  Ranking(const MemoryView& view, const Rules& rules) : view_(view), rules_(rules) {}
+  Ranking(const MemoryView& view, const Rules& rules)
+      : view_(view), rules_(rules), timeline_(view, rules.asked) {}
 
   // Adds memories that are not annotated yet, each with its match, and their successors.
   absl::Status Add(Fiber& fiber, std::vector<Memory> memories, const std::vector<Signals>& matches);
@@ -45,13 +50,17 @@ class Ranking final {
     Ranked ranked;
     Moment moment;
     std::array<std::string, 4> repeat_key;
-    bool is_wanted = false;         // by the filter and the tiers
+    bool is_wanted = false;         // by the filter, the tiers and `asOf`
     std::optional<Score> own = {};  // nothing: it is here only as a successor
+    Signals match = {};
     Node* successor = nullptr;
     bool is_listed = false;
   };
 
-  Node& Insert(Memory memory);
+  // REQUIRES: its links are read.
+  absl::StatusOr<Node*> Insert(Fiber& fiber, Memory memory);
+  bool SpellsAskedDate(const Memory& memory) const;
+  Score ScoreOfNode(const Node& node, const Signals& match) const;
   // These three return null if there is none.
   absl::StatusOr<Node*> Load(Fiber& fiber, ValueRef id);
   absl::StatusOr<Node*> FindNext(Fiber& fiber, const Node& node);
@@ -63,6 +72,7 @@ class Ranking final {
 
   const MemoryView& view_;
   const Rules rules_;
+  Timeline timeline_;
   std::map<std::string, Node> nodes_;  // by the key of the id
   size_t bytes_ = 0;
 };

@@ -7,9 +7,11 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/explanation.h"
 #include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/ranking.h"
+#include "docs-memory/memory/recall_as_of.h"
 #include "docs-memory/memory/shortlist.h"
 #include "framework/base/status_macros.h"
 
@@ -25,13 +27,23 @@ constexpr size_t kBytesToWidenMax = size_t{8} << 20;
 // A filter that passes less than one candidate in so many goes to the store's planner.
 constexpr size_t kFilterTriesPerCandidate = 8;
 
+AskedTime AskedTimeOf(const RecallRequest& request, std::optional<int64_t> as_of_ms,
+                      int64_t clock_ms) {
+  if (as_of_ms) return AskedTime::At({ClampDate(*as_of_ms)}, AskedTime::Source::kAsOf);
+  // A caller may have read `now` from its clock shortly before the last write.
+  return ReadAskedTime(request.query, request.now_ms
+                                          ? Cutoff{ClampDate(*request.now_ms), kClockErrorMsMax}
+                                          : Cutoff::Present(ClampDate(clock_ms)));
+}
+
 // One run of Recall.
 class Recaller final {
  public:
-  Recaller(const MemoryView& view, const RecallRequest& request)
+  Recaller(const MemoryView& view, const RecallRequest& request, std::optional<int64_t> as_of_ms)
       : view_(view),
         request_(request),
-        now_ms_(request.now_ms.value_or(view.now_ms)),
+        now_ms_(request.now_ms.value_or(as_of_ms.value_or(view.now_ms))),
+        asked_(AskedTimeOf(request, as_of_ms, view.now_ms)),
         limit_(static_cast<size_t>(request.budget.items)),
         question_(ReadQuestion(request.query, view.scope.user, now_ms_)),
         keywords_(question_.keywords, view.word_form()) {}
@@ -47,8 +59,8 @@ class Recaller final {
       if (list.weights == Signals{})
         return Error(ErrorCode::kCommand, "weights", "",
                      "at least one signal in use needs a weight above 0");
-      Ranking ranking(view_,
-                      {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_});
+      Ranking ranking(
+          view_, {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_, asked_});
       ASSIGN_OR_RETURN(const std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
       if (!list.has_more || ranked.size() >= limit_ || ranking.bytes() > kBytesToWidenMax ||
           attempt + 1 == std::size(kWidths))
@@ -59,9 +71,12 @@ class Recaller final {
  private:
   absl::StatusOr<Shortlist> Gather(Fiber& fiber, size_t width) {
     ShortlistRequest wanted{nullptr, request_.weights, now_ms_, width};
+    wanted.asked = asked_;
     const bool has_words = !request_.query.empty() && !question_.asks_for_overview;
     if (question_.asks_for_overview)
       wanted.weights[kImportance] += wanted.weights[kWords] + wanted.weights[kVector];
+    // What happened long ago answers "What did ...?" as well as what happened yesterday.
+    if (asked_.is_past_tense) wanted.weights[kRecency] = (wanted.weights[kRecency] + 4) / 5;
     if (!has_words) wanted.weights[kWords] = 0;
     if (!near_) wanted.weights[kVector] = 0;
     if (has_words || near_) wanted.question = &question_;
@@ -158,10 +173,11 @@ class Recaller final {
     std::vector<Candidate> contenders;
     std::vector<const Candidate*> undecided;
     for (const Candidate& candidate : candidates) {
-      Signals if_just_used = candidate.signals;
+      Signals if_just_used =
+          asked_.is_in_question() ? IfHolding(candidate.signals) : candidate.signals;
       if_just_used[kRecency] = kOne;
       if (WeighSignals(if_just_used, weights, kOne).total <= threshold) continue;
-      if (candidate.has_key ||
+      if (candidate.is_fact ||
           WeighSignals(candidate.signals, weights, candidate.factor).total > threshold) {
         contenders.push_back(candidate);
       } else {
@@ -215,8 +231,7 @@ class Recaller final {
     for (Ranked* const one : ranked) {
       if (results.is_full() || one->score.total < request_.score_min) break;
       if (results.HasRoomFor(one->memory) &&
-          results.Add(one->memory,
-                      ExplainMatch(one->memory, one->score, keywords_, one->repeats, now_ms_))) {
+          results.Add(one->memory, ExplainResult(*one, keywords_, now_ms_))) {
         recalled.memories.push_back(std::move(one->memory));
       } else {
         ++omitted;
@@ -230,6 +245,7 @@ class Recaller final {
   const MemoryView& view_;
   const RecallRequest& request_;
   const int64_t now_ms_;
+  const AskedTime asked_;
   const size_t limit_;
   const Question question_;
   const KeywordMatcher keywords_;
@@ -242,12 +258,17 @@ class Recaller final {
 
 absl::StatusOr<Recalled> Recall(Fiber& fiber, const MemoryView& view,
                                 const RecallRequest& request) {
+  return RecallAsOf(fiber, view, request, std::nullopt);
+}
+
+absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
+                                    const RecallRequest& request, std::optional<int64_t> as_of_ms) {
   RETURN_IF_ERROR(request.budget.Check());
   if (request.query.size() > kTextBytesMax)
     return Error(ErrorCode::kCommand, "query", "", "is longer than 64 KiB; shorten it");
   MemoryView cached = view;
   if (cached.cache == nullptr) cached.cache = NewIndexCache();
-  return Recaller(cached, request).Run(fiber);
+  return Recaller(cached, request, as_of_ms).Run(fiber);
 }
 
 }  // namespace lockstep::docs::memory

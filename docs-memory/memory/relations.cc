@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/lookalikes.h"
 #include "docs-memory/memory/statement.h"
@@ -86,9 +87,11 @@ std::optional<Relation> Relate(const Memory& a, const Statement& statement, cons
   if (RepeatSignature(a.text()) == RepeatSignature(b.text()))
     return Relation{a.String("author") == b.String("author") ? kRepeats : kSimilar,
                     "the same words"};
-  if (HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
+  const bool overlap = !HasEndedBy(a, b.at_ms()) && !HasEndedBy(b, a.at_ms());
+  if (overlap && HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
   const std::optional<Relation> wording = statement.Compare(Statement(b.text()));
-  if (wording && (wording->type != kContradicts || !HaveOtherSubjects(a, b))) return wording;
+  if (wording && (wording->type != kContradicts || (overlap && !HaveOtherSubjects(a, b))))
+    return wording;
   if (HaveNearVectors(a, b)) return Relation{kSimilar, "the vectors are near"};
   return std::nullopt;
 }

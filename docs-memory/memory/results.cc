@@ -4,6 +4,7 @@
 
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
 
@@ -71,6 +72,8 @@ Document DescribeContent(const Memory& memory) {
   for (const char* name :
        {"user", "agent", "key", "tags", "source", "thread", "author", "vectorModel", "metadata"})
     fields.Copy(memory.stored.document, name);
+  if (const auto until_ms = DateField(memory, kValidUntil))
+    fields.Add(kValidUntil, Value::Date(*until_ms));
   if (memory.stored.meta.expires_ms != 0)
     fields.Add("expiresAt", Value::Date(memory.stored.meta.expires_ms));
   return fields.Build();

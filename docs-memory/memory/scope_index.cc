@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
 #include "docs-memory/store/walk.h"
@@ -53,6 +54,10 @@ ScopeIndex::ScopeIndex(std::shared_ptr<const CollectionInfo> collection)
     const uint32_t number = Intern(term);
     terms_[number].is_about_time = true;
   }
+  for (const std::string& term : TermsIn("I me my")) {
+    const uint32_t number = Intern(term);
+    terms_[number].is_first_person = true;
+  }
 }
 
 void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
@@ -70,7 +75,7 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
                       .importance = static_cast<int16_t>(memory.importance()),
                       .trust = static_cast<int16_t>(memory.trust()),
                       .pinned_tier = TierNamed(memory.String("tier")),
-                      .has_key = !memory.String("key").empty(),
+                      .has_key = !memory.String("key").empty() || DateField(memory, kValidUntil),
                       .has_thread = !memory.String("thread").empty(),
                       .has_author = !author.empty(),
                       .is_question = HasQuestionMark(text)});
@@ -138,6 +143,8 @@ void ScopeIndex::AddTerm(uint32_t number) {
   if (term.postings.back().count < UINT16_MAX) ++term.postings.back().count;
   ++entries_[slot].words;
   entries_[slot].mentions_time |= term.is_about_time;
+  if (term.is_first_person && entries_[slot].first_person_words < UINT8_MAX)
+    ++entries_[slot].first_person_words;
   sketches_[slot].Add(term.sketch);
 }
 
@@ -158,7 +165,9 @@ void ScopeIndex::JoinThread(const Memory& memory) {
 }
 
 std::vector<std::string> ScopeIndex::TermsIn(std::string_view text) const {
-  return WordsOf(text, form_);
+  std::vector<std::string> terms = WordsOf(text, form_);
+  std::ranges::move(SymbolWords(text), std::back_inserter(terms));
+  return terms;
 }
 
 const ScopeIndex::Postings* ScopeIndex::Find(std::string_view term) const {

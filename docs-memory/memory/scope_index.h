@@ -52,11 +52,12 @@ class ScopeIndex final {
     int16_t importance = 0;
     int16_t trust = 0;
     std::optional<Tier> pinned_tier = {};
-    bool has_key = false;
+    bool has_key = false;  // or `validUntil`: either makes it a fact with a period
     bool has_thread = false;
     bool has_author = false;
     bool is_question = false;
     bool mentions_time = false;
+    uint8_t first_person_words = 0;  // "I", "me" and "my"; saturates
   };
   struct Posting final {
     Slot slot = 0;
@@ -76,7 +77,7 @@ class ScopeIndex final {
   // Frees what only speeds up a bulk load.
   void FinishLoad();
 
-  // The terms of a text, in the word form of the collection's text index.
+  // The terms of a text, in the word form of the collection's text index, and its SymbolWords.
   std::vector<std::string> TermsIn(std::string_view text) const;
   // Null if no version has the term.
   const Postings* Find(std::string_view term) const;
@@ -105,6 +106,7 @@ class ScopeIndex final {
     Postings postings;
     TermSketch sketch;
     bool is_about_time = false;
+    bool is_first_person = false;
   };
   struct TurnOrder {  // btree_set derives from it
     const std::deque<Identity>* identities;

@@ -14,9 +14,10 @@
 namespace lockstep::docs::memory {
 namespace {
 
-Fraction PenaltyFactor(const Memory& memory, int64_t now_ms) {
+Fraction PenaltyFactor(const Memory& memory) {
   if (memory.superseded_by) return Percent(50);
-  return TierFactor(TierOf(memory, now_ms));
+  const std::optional<Tier> pinned = TierNamed(memory.String("tier"));
+  return pinned ? TierFactor(*pinned) : kOne;
 }
 
 void AppendMatch(const Memory& memory, const Score& score, const KeywordMatcher& keywords,
@@ -70,7 +71,7 @@ Score ScoreOfMatch(const Memory& memory, Signals match, const Signals& weights, 
   match[kImportance] = memory.importance();
   match[kRecency] = RecencyOf(memory, now_ms);
   match[kTrust] = memory.trust();
-  return WeighSignals(match, weights, PenaltyFactor(memory, now_ms));
+  return WeighSignals(match, weights, PenaltyFactor(memory));
 }
 
 Score WeighSignals(const Signals& signals, const Signals& weights, Fraction factor) {

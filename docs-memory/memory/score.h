@@ -3,6 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_SCORE_H_
 
 #include <array>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,8 +28,8 @@ enum Signal : uint8_t {
 inline constexpr std::string_view kSignalNames[] = {"words", "vector", "importance", "recency",
                                                     "trust", "thread", "author",     "time"};
 using Signals = std::array<Fraction, kSignalCount>;
-inline constexpr Signals kDefaultWeights = {kOne,        kOne, Percent(20), Percent(10),
-                                            Percent(20), kOne, Percent(45), Percent(70)};
+inline constexpr Signals kDefaultWeights = {kOne,        kOne,        Percent(20), Percent(10),
+                                            Percent(20), Percent(50), Percent(45), Percent(70)};
 
 struct Score final {
   Signals signals = {};  // each from 0 to 1
@@ -38,6 +39,7 @@ struct Score final {
   std::optional<Value> inherited_from = {};
 };
 
+// For a pinned tier only, because recency already accounts for the age of a memory.
 constexpr Fraction TierFactor(Tier tier) { return tier == Tier::kArchive ? Percent(90) : kOne; }
 // The weighted mean, times `factor`. REQUIRES: some weight is positive.
 Score WeighSignals(const Signals& signals, const Signals& weights, Fraction factor);

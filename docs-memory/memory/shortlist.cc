@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "docs-memory/index/text_terms.h"
+#include "docs-memory/memory/inflections.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -13,16 +14,27 @@ namespace {
 using Postings = ScopeIndex::Postings;
 
 // The percentage of a word's score that the following and the preceding turns of a thread get, by
-// distance. These and the weights were tuned on three conversations (bench/README.md).
-constexpr size_t kThreadReach = 4;
+// distance. bench/README.md says on which data these constants and the weights were tuned.
+constexpr size_t kThreadReach = 6;
 using TurnShares = std::array<int64_t, kThreadReach>;
-constexpr TurnShares kSharesAfterQuestion = {90, 50, 0, 0};
-constexpr TurnShares kSharesAfter = {30, 50, 0, 0};
-constexpr TurnShares kSharesBefore = {35, 30, 0, 0};
+constexpr TurnShares kSharesAfterQuestion = {60, 50};
+constexpr TurnShares kSharesAfter = {30, 50};
+constexpr TurnShares kSharesBefore = {25, 25};
 // A word in more memories than this counts only for them, which bounds the work.
 constexpr size_t kSharedPostingsMax = 4096;
 constexpr Fraction kMentionOfAuthor = Percent(20);
 constexpr Fraction kMentionOfTime = Percent(45);
+constexpr Fraction kHoldsAtDate = Percent(80);
+// How much of its score a term keeps.
+constexpr Fraction kMinorKeyword = Percent(30);
+constexpr Fraction kNameOfAuthor = Percent(30);  // the author signal counts it too
+constexpr Fraction kDerivedTerm = Percent(70);
+// A text gets the whole bonus if at least one word in so many is "I", "me" or "my".
+constexpr int64_t kWordsPerFirstPerson = 64;
+constexpr Fraction kFirstPersonBonus = Percent(80);
+// The lengths of a turn, in words, that get the whole thread signal.
+constexpr int64_t kTurnWordsMin = 10;
+constexpr int64_t kTurnWordsMax = 60;
 
 // The visible postings of several terms, as if they were one term.
 Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Postings*>& lists) {
@@ -139,10 +151,7 @@ struct Evidence final {
 class Shortlister final {
  public:
   Shortlister(const IndexSnapshot& snapshot, const ShortlistRequest& request)
-      : snapshot_(snapshot),
-        index_(snapshot.index),
-        request_(request),
-        mean_length_(MeanLength(index_)) {}
+      : snapshot_(snapshot), index_(snapshot.index), request_(request) {}
 
   Shortlist Run() {
     if (request_.question != nullptr) Match(*request_.question);
@@ -152,7 +161,8 @@ class Shortlister final {
     list.weights = Calibrate(also);
     BestSlots best(index_, request_.count);
     ForEachCandidate([&](Slot slot, const Evidence& evidence) {
-      const Candidate one = Describe(slot, evidence);
+      Candidate one = Describe(slot, evidence);
+      if (MayHold(index_.entry(slot))) one.signals = IfHolding(one.signals);
       best.Offer(slot, one.factor * std::inner_product(one.signals.begin(), one.signals.end(),
                                                        list.weights.begin(), int64_t{0}));
     });
@@ -169,13 +179,18 @@ class Shortlister final {
   void Match(const Question& question) {
     std::set<std::string> seen;
     for (const std::string& keyword : question.keywords) {
-      std::vector<const Postings*> forms;
-      for (const std::string& term : TermsOfKeyword(keyword, index_.form())) {
-        if (seen.insert(term).second) forms.push_back(index_.Find(term));
+      std::vector<std::string> terms = TermsOfKeyword(keyword, index_.form());
+      std::erase_if(terms, [&](const std::string& term) { return !seen.insert(term).second; });
+      if (terms.empty()) continue;
+      Fraction weight = question.minor_keywords.contains(keyword) ? kMinorKeyword : kOne;
+      Postings postings = PostingsOf(terms);
+      // Beside the word itself, its derivations add more wrong matches than right ones.
+      if (postings.empty()) {
+        postings = PostingsOf(DerivedTerms(keyword, index_.form()));
+        if (postings.empty()) postings = ForeignPostingsOf(InflectedTerms(keyword, index_.form()));
+        weight = weight * kDerivedTerm / kOne;
       }
-      if (!forms.empty())
-        MatchTerm(UnitePostings(snapshot_, forms),
-                  std::ranges::count(question.dates.words, keyword) > 0);
+      MatchTerm(postings, weight, std::ranges::count(question.dates.words, keyword) > 0);
     }
     if (question.dates.periods.empty() || request_.weights[kTime] == 0) return;
     for (Slot slot = 0; slot < index_.slots(); ++slot) {
@@ -184,16 +199,38 @@ class Shortlister final {
     }
   }
 
-  void MatchTerm(const Postings& postings, bool is_date) {
+  Postings PostingsOf(const std::vector<std::string>& terms) const {
+    std::vector<const Postings*> lists;
+    lists.reserve(terms.size());
+    for (const std::string& term : terms) lists.push_back(index_.Find(term));
+    return UnitePostings(snapshot_, lists);
+  }
+
+  // In the memories that do not look English.
+  Postings ForeignPostingsOf(const std::vector<std::string>& terms) const {
+    Postings postings = PostingsOf(terms);
+    if (postings.empty()) return postings;
+    for (const std::string& marker : index_.TermsIn(kEnglishMarkers)) {
+      const Postings* const english = index_.Find(marker);
+      if (english == nullptr) continue;
+      std::erase_if(postings, [&](const ScopeIndex::Posting& one) {
+        return std::ranges::binary_search(*english, one.slot, {}, &ScopeIndex::Posting::slot);
+      });
+    }
+    return postings;
+  }
+
+  void MatchTerm(const Postings& postings, Fraction weight, bool is_date) {
     ++term_;
     if (is_date) ++date_terms_;
     const TermScorer scorer(index_, postings.size());
     const bool is_name = std::ranges::any_of(postings, &ScopeIndex::Posting::is_author);
     const bool is_shared =
         !is_name && request_.weights[kThread] > 0 && postings.size() <= kSharedPostingsMax;
+    if (is_name) weight = weight * kNameOfAuthor / kOne;
     places_.reserve(places_.size() + postings.size());
     for (const ScopeIndex::Posting& posting : postings) {
-      const int64_t score = scorer.Of(posting);
+      const int64_t score = std::max<int64_t>(1, scorer.Of(posting) * weight / kOne);
       Evidence& own = Reach(posting.slot);
       own.words.Offer(score);
       own.passage.Offer(score);
@@ -245,7 +282,14 @@ class Shortlister final {
   }
 
   template <typename Visit>
-  void ForEachCandidate(const Visit& visit) const {
+  void ForEachCandidate(const Visit& visit_candidate) const {
+    // A later fact stays, because its match counts for the one that holds.
+    const auto visit = [&](Slot slot, const Evidence& evidence) {
+      const ScopeIndex::Entry& entry = index_.entry(slot);
+      if (request_.asked.source != AskedTime::Source::kAsOf || entry.has_key ||
+          entry.at_ms <= request_.asked.last.ms)
+        visit_candidate(slot, evidence);
+    };
     if (request_.only) {
       for (const Slot slot : only_) {
         if (request_.question == nullptr || places_.contains(slot)) visit(slot, EvidenceOf(slot));
@@ -264,11 +308,13 @@ class Shortlister final {
     bool has_thread = false;
     bool has_time = false;
     const auto note = [&](Slot slot, const Evidence& evidence) {
-      best_words_ = std::max<int64_t>(best_words_, evidence.words.sum);
-      best_passage_ = std::max<int64_t>(best_passage_, evidence.passage.sum);
+      const Fraction voice = VoiceFactor(index_.entry(slot));
+      best_words_ = std::max(best_words_, evidence.words.sum * voice);
+      best_passage_ = std::max(best_passage_, evidence.passage.sum * voice);
       best_author_terms_ = std::max(best_author_terms_, evidence.author_terms);
       has_thread = has_thread || (evidence.passage.sum > 0 && index_.entry(slot).has_thread);
-      has_time = has_time || TimeSignal(index_.entry(slot), evidence) > 0;
+      has_time =
+          has_time || MayHold(index_.entry(slot)) || TimeSignal(index_.entry(slot), evidence) > 0;
     };
     if (request_.question != nullptr) {
       ForEachCandidate(note);
@@ -281,6 +327,11 @@ class Shortlister final {
     return weights;
   }
 
+  bool MayHold(const ScopeIndex::Entry& entry) const {
+    return entry.has_key && request_.asked.is_in_question() &&
+           entry.at_ms <= request_.asked.last.ms;
+  }
+
   // Without its id.
   Candidate Describe(Slot slot, const Evidence& evidence) const {
     const ScopeIndex::Entry& entry = index_.entry(slot);
@@ -288,12 +339,13 @@ class Shortlister final {
     const Tier tier = entry.pinned_tier.value_or(TierByUse(entry.importance, 0, idle_ms));
     Candidate candidate{{},
                         {0, 0, entry.importance, RecencyIn(tier, idle_ms), entry.trust},
-                        TierFactor(tier),
+                        entry.pinned_tier ? TierFactor(*entry.pinned_tier) : kOne,
                         entry.has_key};
     if (request_.question == nullptr) return candidate;
     Signals& signals = candidate.signals;
     // Rounded up, so that every match counts.
-    signals[kWords] = (evidence.words.sum * kOne + best_words_ - 1) / best_words_;
+    signals[kWords] =
+        (evidence.words.sum * VoiceFactor(entry) * kOne + best_words_ - 1) / best_words_;
     // A fact outside any thread must not lose against small talk for that.
     signals[kThread] = entry.has_thread ? ThreadSignal(entry, evidence) : signals[kWords];
     signals[kAuthor] = AuthorSignal(entry, evidence);
@@ -301,10 +353,19 @@ class Shortlister final {
     return candidate;
   }
 
-  // In a passage on the topic, the longer turns tend to hold the facts.
+  // Facts about the person who asks are in what that person said, and replies only echo the words.
+  Fraction VoiceFactor(const ScopeIndex::Entry& entry) const {
+    if (!request_.question->asks_about_self || entry.first_person_words == 0) return kOne;
+    return kOne + std::min(kFirstPersonBonus, kFirstPersonBonus * entry.first_person_words *
+                                                  kWordsPerFirstPerson / entry.words);
+  }
+
+  // A very short turn seldom holds a fact. A long one has enough words to match by itself.
   Fraction ThreadSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
-    const int64_t length = int64_t{entry.words} * 256;
-    return evidence.passage.sum * kOne / best_passage_ * length / (length + mean_length_);
+    const int64_t words = entry.words;
+    const Fraction fit = std::min({kOne, kOne * words / kTurnWordsMin,
+                                   kOne * 3 * kTurnWordsMax / (2 * kTurnWordsMax + words)});
+    return evidence.passage.sum * VoiceFactor(entry) * fit / best_passage_;
   }
 
   Fraction AuthorSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
@@ -325,7 +386,6 @@ class Shortlister final {
   const IndexSnapshot& snapshot_;
   const ScopeIndex& index_;
   const ShortlistRequest& request_;
-  const int64_t mean_length_;
   std::vector<Slot> only_;
   std::vector<std::pair<Slot, Evidence>> reached_;
   ProbeMap<Slot, uint32_t> places_;  // in `reached_`
@@ -351,6 +411,12 @@ void OfferMatches(const IndexSnapshot& snapshot, const TextSearch& search, BestS
 }
 
 }  // namespace
+
+Signals IfHolding(Signals match) {
+  const Fraction fit = std::max(match[kWords], match[kVector]);
+  match[kTime] = std::max(match[kTime], fit * kHoldsAtDate / kOne);
+  return match;
+}
 
 Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request) {
   return Shortlister(snapshot, request).Run();

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "docs-memory/memory/asked_time.h"
 #include "docs-memory/memory/question.h"
 #include "docs-memory/memory/scope_index.h"
 #include "docs-memory/memory/score.h"
@@ -21,6 +22,7 @@ struct ShortlistRequest final {
   size_t count = 0;
   std::optional<std::vector<std::string>> only = {};  // no other ids are candidates
   std::vector<std::string> also = {};                 // listed whatever their score
+  AskedTime asked = {};
 };
 
 struct Candidate final {
@@ -28,7 +30,7 @@ struct Candidate final {
   // As if it had no vector, links or uses.
   Signals signals = {};
   Fraction factor = kOne;
-  bool has_key = false;
+  bool is_fact = false;  // it has a key or an end
 };
 
 struct Shortlist final {
@@ -36,6 +38,10 @@ struct Shortlist final {
   Signals weights = {};               // 0 for thread, author and time if no candidate has them
   bool has_more = false;
 };
+
+// The signals of a fact that holds at a date in the question. Its time signal grows with its match,
+// and stays below that of an event on that date: "What did Ann do in May?" is not about her name.
+Signals IfHolding(Signals match);
 
 Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request);
 

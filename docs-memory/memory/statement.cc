@@ -23,6 +23,9 @@ constexpr std::string_view kStateVerbs =
     "|am|are|begins|closes|costs|earns|ends|equals|expires|is|lasts|listens|opens|runs|starts|takes"
     "|uses|weighs|";
 constexpr std::string_view kQuantityLeaders = "|about|after|at|due|every|on|port|set|to|version|";
+constexpr std::string_view kThingLeaders = "|a|an|it|that|the|these|this|those|";
+constexpr std::string_view kChangeWords =
+    "|anymore|changed|currently|instead|longer|moved|now|quit|relocated|stopped|switched|";
 // A subject has one of each: "Ann's address is ...".
 constexpr std::string_view kSingleNouns =
     "|address|birthday|boss|deadline|email|employer|husband|manager|name|owner|password|status"
@@ -84,6 +87,8 @@ Statement::Statement(std::string_view text) : is_assertion_(!HasQuestionMark(tex
     }
   }
   if (is_assertion_ && !is_negated_) claim_ = FindClaim();
+  // A person works for one employer, but "the fix" works for many browsers.
+  if (claim_ && claim_->property == "employer" && IsListed(kThingLeaders, words[0])) claim_.reset();
 }
 
 std::optional<Statement::Claim> Statement::FindClaim() const {
@@ -145,7 +150,7 @@ std::optional<Relation> Statement::Compare(const Statement& other) const {
   if (stems_.empty() || other.stems_.empty()) return std::nullopt;
   const bool both_assert = is_assertion_ && other.is_assertion_;
   if (both_assert && is_negated_ != other.is_negated_ && stems_ == other.stems_)
-    return Relation{kContradicts, "one negates the other"};
+    return Relation{kContradicts, kNegates};
   const std::optional<size_t> number = FindOtherNumber(other);
   if (number && both_assert && !is_negated_ && !other.is_negated_ && IsQuantityAt(*number) &&
       other.IsQuantityAt(*number))
@@ -180,6 +185,11 @@ std::vector<std::string> Statement::Probes() const {
     probes.emplace_back(subject).append(first_verb).append(" ").append(preposition);
   }
   return probes;
+}
+
+bool StatesChange(std::string_view text) {
+  return std::ranges::any_of(WordsOf(text),
+                             [](const std::string& word) { return IsListed(kChangeWords, word); });
 }
 
 bool IsPropertyWord(std::string_view word) {

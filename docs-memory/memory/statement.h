@@ -12,6 +12,9 @@
 
 namespace lockstep::docs::memory {
 
+// The reason of a contradiction between two texts that cannot both be true.
+inline constexpr std::string_view kNegates = "one negates the other";
+
 class Statement final {
  public:
   explicit Statement(std::string_view text);
@@ -42,6 +45,8 @@ class Statement final {
   std::optional<Claim> claim_;
 };
 
+// Whether the text itself says that something has changed: "now", "moved", "no longer".
+bool StatesChange(std::string_view text);
 // Whether the rules take the word for the name of a property, as "live" in "lives in".
 bool IsPropertyWord(std::string_view word);
 

@@ -1,5 +1,7 @@
 #include "docs-memory/memory/tiers.h"
 
+#include "docs-memory/memory/dates.h"
+
 namespace lockstep::docs::memory {
 namespace {
 
@@ -26,7 +28,7 @@ std::optional<Tier> TierNamed(std::string_view name) {
 
 Tier TierOf(const Memory& memory, int64_t now_ms) {
   if (const auto pinned = TierNamed(memory.String("tier"))) return *pinned;
-  if (memory.superseded_by) return Tier::kArchive;
+  if (memory.superseded_by || HasEndedBy(memory, now_ms)) return Tier::kArchive;
   return TierByUse(memory.importance(), memory.uses + memory.CountLinks(kRepeats),
                    memory.IdleMs(now_ms));
 }

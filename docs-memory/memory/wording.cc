@@ -21,6 +21,13 @@ constexpr std::string_view kStopWords =
 
 bool StartsCodePoint(char byte) { return (static_cast<uint8_t>(byte) & 0xC0) != 0x80; }
 
+// Flags, paths, identifiers, codes and units: "-D" is not "-d", and "mW" is not "MW".
+bool IsCaseSensitive(std::string_view token) {
+  const auto is_hump = [](char a, char b) { return a >= 'a' && a <= 'z' && b >= 'A' && b <= 'Z'; };
+  return token.starts_with('-') || token.find_first_of("0123456789/\\_=$%`") != token.npos ||
+         std::ranges::adjacent_find(token, is_hump) != token.end();
+}
+
 }  // namespace
 
 bool IsListed(std::string_view list, std::string_view word) {
@@ -51,21 +58,36 @@ std::vector<std::string> Keywords(std::string_view text, size_t max) {
   return words;
 }
 
+std::vector<std::string> SymbolWords(std::string_view text) {
+  const auto is_alphanumeric = [&](size_t at) {
+    return at < text.size() && absl::ascii_isalnum(static_cast<uint8_t>(text[at]));
+  };
+  WordList words;
+  for (size_t at = 0; at + 1 < text.size(); ++at) {
+    const bool is_sharp = text[at + 1] == '#' && !is_alphanumeric(at + 2);
+    if ((is_sharp || text.substr(at + 1).starts_with("++")) &&
+        absl::ascii_isalpha(static_cast<uint8_t>(text[at])) &&
+        (at == 0 || !is_alphanumeric(at - 1)))
+      words.push_back(absl::AsciiStrToLower(std::string(text.substr(at, is_sharp ? 2 : 3))));
+  }
+  return words;
+}
+
 std::string RepeatSignature(std::string_view text) {
   const auto is_space = [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; };
   const auto is_closing = [](char c) {
     return c == '.' || c == ',' || c == ';' || c == ':' || c == '!';
   };
-  const std::string lower = absl::AsciiStrToLower(std::string(text));
   std::string signature;
-  signature.reserve(lower.size() + 1);
-  for (auto at = lower.begin();
-       (at = std::find_if_not(at, lower.end(), is_space)) != lower.end();) {
-    std::string_view token(at, std::find_if(at, lower.end(), is_space));
+  signature.reserve(text.size() + 1);
+  for (auto at = text.begin(); (at = std::find_if_not(at, text.end(), is_space)) != text.end();) {
+    std::string_view token(at, std::find_if(at, text.end(), is_space));
     at += std::ssize(token);
     const auto last = std::find_if_not(token.rbegin(), token.rend(), is_closing);
     if (last != token.rend()) token = {token.begin(), last.base()};
-    if (token != "the") signature.append(token).push_back(' ');
+    const std::string word =
+        IsCaseSensitive(token) ? std::string(token) : absl::AsciiStrToLower(std::string(token));
+    if (word != "the") signature.append(word).push_back(' ');
   }
   return signature;
 }

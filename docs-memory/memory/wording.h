@@ -22,6 +22,9 @@ bool HasQuestionMark(std::string_view text);
 // has no others. Of more than `max`, the longest.
 std::vector<std::string> Keywords(std::string_view text, size_t max);
 
+// Names such as "c++" and "f#", in lower case. The tokenizer keeps only their letter.
+std::vector<std::string> SymbolWords(std::string_view text);
+
 // Equal for texts that repeat each other. It keeps symbols and the order of words, because recall
 // hides repeats: "C++" is not "C#".
 std::string RepeatSignature(std::string_view text);

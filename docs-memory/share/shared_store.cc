@@ -12,6 +12,7 @@
 #include "docs-memory/share/mutants.h"
 #include "docs-memory/share/remote_view.h"
 #include "docs-memory/share/session.h"
+#include "docs-memory/store/read_only_store.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::share {
@@ -98,10 +99,23 @@ absl::Status SharedStore::TryJoin(Fiber& fiber, MonoTime deadline) {
   ASSIGN_OR_RETURN(has_lock_, directory_.TryLock());
   if (!has_lock_) return BecomeGuest(fiber, deadline);
   const absl::Cleanup unlock = [this] {
-    has_lock_ = store_ != nullptr;
+    has_lock_ = store_ != nullptr && !directory_.is_read_only();
     if (!has_lock_) directory_.Unlock();
   };
-  return BecomeHost(fiber);
+  return directory_.is_read_only() ? OpenToRead(fiber) : BecomeHost(fiber);
+}
+
+// Afterwards the log is in memory and the files of the rows are open, so a writer that comes
+// through another mount does no harm.
+absl::Status SharedStore::OpenToRead(Fiber& fiber) {
+  StoreOptions options = options_.store;
+  ASSIGN_OR_RETURN(options.cipher, directory_.OpenKeys(fiber));
+  ASSIGN_OR_RETURN(auto rows, directory_.OpenRows(fiber, options.cipher));
+  ASSIGN_OR_RETURN(store_,
+                   OpenReadOnlyStore(fiber, environment_, *rows, options, options_.observer));
+  rows_ = std::move(rows);
+  sync_ = std::make_unique<SyncService>(*store_);
+  return absl::OkStatus();
 }
 
 absl::Status SharedStore::BecomeHost(Fiber& fiber) {
@@ -142,6 +156,9 @@ absl::Status SharedStore::BecomeGuest(Fiber& fiber, MonoTime deadline) {
 }
 
 absl::StatusOr<std::string> SharedStore::Call(Fiber& fiber, const Request& request) {
+  if (directory_.is_read_only() &&
+      (std::holds_alternative<RunSync>(request) || std::holds_alternative<RunDecidedSync>(request)))
+    return ReadOnlyFileSystem();
   RETURN_IF_ERROR(Join(fiber));
   if (store_ != nullptr) return Session(*store_, *sync_, nullptr).Answer(fiber, request);
   const std::shared_ptr<HostLink> link = link_;
@@ -176,6 +193,7 @@ absl::StatusOr<WriteResult> SharedStore::Write(Fiber& fiber, std::vector<Operati
                                                std::optional<BatchMode> batch,
                                                Durability durability) {
   if (is_closed_) return Error(ErrorCode::kReadOnly, "", "", "the store is being closed");
+  if (directory_.is_read_only()) return ReadOnlyFileSystem();
   RETURN_IF_ERROR(Join(fiber));
   if (store_ != nullptr) {
     return batch ? store_->WriteBatch(fiber, std::move(operations), durability, *batch)
@@ -219,6 +237,7 @@ absl::StatusOr<WriteResult> SharedStore::Forward(Fiber& fiber, ForwardedWrite un
 }
 
 absl::Status SharedStore::StartSync(Fiber& fiber, const SyncTarget& target) {
+  if (directory_.is_read_only()) return ReadOnlyFileSystem();
   RETURN_IF_ERROR(CheckSyncTarget(fiber, environment_, target));
   if (is_closed_) return Error(ErrorCode::kClosed, "", "", "the store was closed");
   live_sync_.emplace(environment_.scheduler);

@@ -2,6 +2,7 @@
 //
 // The handle that holds the directory's lock is the host: it has the files open, and serves the
 // others, its guests. When the host has gone, the first guest that needs the store takes over.
+// On a read-only file system a handle writes nothing, not even as a guest, and serves no guests.
 #ifndef LOCKSTEP_DOCS_MEMORY_SHARE_SHARED_STORE_H_
 #define LOCKSTEP_DOCS_MEMORY_SHARE_SHARED_STORE_H_
 
@@ -30,6 +31,9 @@ class SyncService;
 class Directory {
  public:
   virtual ~Directory() = default;
+  // On a read-only file system. Any number of handles can then have the lock, which keeps only
+  // writers out, and OpenRows opens the rows for reading.
+  virtual bool is_read_only() const { return false; }
   // False: another handle has the lock. The death of a process releases it.
   virtual absl::StatusOr<bool> TryLock() = 0;
   virtual void Unlock() = 0;
@@ -112,6 +116,7 @@ class SharedStore final {
   absl::Status KeepJoining(Fiber& fiber);
   absl::Status TryJoin(Fiber& fiber, MonoTime deadline);
   absl::Status BecomeHost(Fiber& fiber);
+  absl::Status OpenToRead(Fiber& fiber);
   absl::Status BecomeGuest(Fiber& fiber, MonoTime deadline);
   absl::StatusOr<std::string> Call(Fiber& fiber, const Request& request);
   absl::StatusOr<std::string> CallAnyHost(Fiber& fiber, const Request& request);

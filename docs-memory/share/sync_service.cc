@@ -54,7 +54,7 @@ absl::StatusOr<SyncReport> SyncService::Once(Fiber& fiber, const SyncTarget& tar
     absl::Status synced = syncer.CheckAccess(fiber);
     if (synced.ok()) synced = syncer.Once(fiber);
     last = report();
-    return synced;
+    return last_single_ = synced;
   }));
   last.is_running = false;
   return last;
@@ -110,7 +110,7 @@ SyncReport SyncService::report() const {
           .pulled = status.pulled,
           .rejected = status.rejected,
           .failures = status.failures,
-          .last_failure = status.last_failure,
+          .last_failure = running_ != nullptr ? status.last_failure : last_single_,
           .state = store_.state()->state.sync,
           .not_synced = status.not_synced};
 }

@@ -37,7 +37,8 @@ class SyncService final {
 
   Store& store_;
   bool is_busy_ = false;
-  int singles_ = 0;  // calls of Once that wait or run
+  int singles_ = 0;           // calls of Once that wait or run
+  absl::Status last_single_;  // the result of the last one
   const Syncer* running_ = nullptr;
   fiber::WaitQueue changed_;
 };

@@ -22,10 +22,20 @@ bool IsAcceptedByHub(const SyncState& sync) {
   return sync.epoch != 0 || sync.lineage != HubLineage() || !sync.seen.none();
 }
 
+bool IsErasedStore(const SyncState& sync) { return sync.lineage.mark == kErasedLineage; }
+
+absl::Status ErasedStoreError() {
+  return absl::PermissionDeniedError(
+      "E_ERASED: the user of this store was erased at the hub, so its synced documents were "
+      "removed here too. It cannot be used again: delete its directory");
+}
+
 absl::Status CheckScopeChange(const SyncState& sync, const Catalog& catalog,
                               const SyncScope& wanted) {
   if (sync.scope == nullptr) return absl::OkStatus();
   const SyncScope& current = *sync.scope;
+  if (IsErasedStore(sync) && (current.tenant != wanted.tenant || current.space != wanted.space))
+    return ErasedStoreError();
   if (IsAcceptedByHub(sync)) {
     if (current.tenant != wanted.tenant) return BoundTo("tenant", current.tenant, wanted.tenant);
     if (current.space != wanted.space) return BoundTo("ns", current.space, wanted.space);

@@ -28,6 +28,8 @@ replica::LogOptions LogOptionsOf(const StoreOptions& options) {
   log_options.directory = LogDirectory(options);
   log_options.segment_bytes = options.log_segment_bytes;
   log_options.zeros_ahead_bytes_max = options.log_segment_bytes / kZerosAheadPerSegment;
+  // A prepared segment would take more space than most stores' documents.
+  log_options.growing_bytes_max = options.log_segment_bytes / 2;
   log_options.cipher = options.cipher;
   return log_options;
 }

@@ -306,6 +306,10 @@ absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& vi
   ASSIGN_OR_RETURN(const auto known, view.Get(fiber, Column::kHistory, key));
   if (known == row) return absl::OkStatus();
   change.writes.push_back({Column::kHistory, std::move(key), std::move(row)});
+  // A write that raced with an earlier erasure has left a document without versions.
+  change.erases = change.erases || std::ranges::any_of(change.writes, [](const auto& write) {
+                    return write.column == Column::kPrimary && !write.value;
+                  });
   RETURN_IF_ERROR(DropBodiesOfDeadLetters(fiber, view, collection, id, change));
   return EraseVersions(fiber, view, collection, id, change);
 }

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/scope_change.h"
 #include "docs-memory/update/update.h"
 
 namespace lockstep::docs {
@@ -38,6 +39,7 @@ absl::Status CheckSchema(const CollectionInfo& info, const Document& document,
 
 absl::Status CheckFitsHub(const SyncState& sync, std::string_view collection,
                           const Document& document, const StoreOptions& options) {
+  if (IsErasedStore(sync) && sync.Covers(collection)) return ErasedStoreError();
   if (SurelyFitsHub(document.bytes().size(), options)) return absl::OkStatus();
   if (!sync.Covers(collection)) return absl::OkStatus();
   const size_t bytes = ToPortable(document.bytes()).size();

@@ -25,7 +25,7 @@ absl::Status CheckMayChange(const CollectionInfo& info, const Document& document
 absl::Status CheckSchema(const CollectionInfo& info, const Document& document, WriteResult& result);
 
 // E_DOC_TOO_LARGE: the collection is synced, and a hub would refuse the document. It is refused
-// here, where somebody hears of it at once.
+// here, where somebody hears of it at once. E_ERASED: it is synced, and the user was erased.
 absl::Status CheckFitsHub(const SyncState& sync, std::string_view collection,
                           const Document& document, const StoreOptions& options);
 // True: a document of so many bytes fits for sure, and need not be converted to know it.

@@ -60,13 +60,25 @@ void AppendDocument(Writer& writer, const Head& head) {
   writer.Append("h", Value::Binary(0, BodyHash(head.document)));
 }
 
-// The times and the document of a version. False: its hash is not the document's.
-bool TakeBody(Fields& fields, Head& head) {
+void TakeMeta(Fields& fields, Head& head) {
   const Document meta = fields.DocumentOr("meta", {});
   Fields inner(meta.view());
   head.time_ms = static_cast<int64_t>(inner.NumberOr("updated_at", 0));
   head.expires_ms = static_cast<int64_t>(inner.NumberOr("expires_at", 0));
   if (!inner.status().ok()) fields.Fail("meta", "has a bad time");
+}
+
+std::string TakeOmittedHash(Fields& fields) {
+  const Value hash = fields.Any("omitted");
+  if (hash.type() == Type::kBinary && hash.ref().bytes.substr(5).size() == kHashBytes)
+    return std::string(hash.ref().bytes.substr(5));
+  fields.Fail("omitted", "is not a hash");
+  return "";
+}
+
+// The times and the document of a version. False: its hash is not the document's.
+bool TakeBody(Fields& fields, Head& head) {
+  TakeMeta(fields, head);
   if (head.deleted) return true;
   if (!fields.Has("doc")) fields.Fail("doc", "is missing");
   head.document = fields.DocumentOr("doc", {}).bytes();
@@ -300,6 +312,7 @@ Document Encode(const PullRequest& request) {
     if (request.lineage) writer.AppendString("lineage", *request.lineage);
     if (request.acknowledged != 0) writer.Append("acknowledged", Int(request.acknowledged));
     if (request.wants_versions) writer.AppendBool("versions", true);
+    if (request.omits_own) writer.AppendBool("omit_own", true);
   });
 }
 
@@ -328,6 +341,7 @@ absl::StatusOr<PullRequest> DecodePullRequest(std::string_view envelope) {
   if (fields.Has("lineage")) request.lineage = fields.StringOr("lineage", "");
   request.acknowledged = fields.NumberOr("acknowledged", 0);
   request.wants_versions = fields.BoolOr("versions", false);
+  request.omits_own = fields.BoolOr("omit_own", false);
   const std::string consistency = fields.StringOr("consistency", "bounded");
   request.is_linear = consistency == "linear";
   if (!request.is_linear && consistency != "bounded")
@@ -356,7 +370,11 @@ void Append(Writer& writer, const PulledChange& change) {
     const size_t one = writer.Begin(std::to_string(i), Type::kDocument);
     AppendRev(writer, "rev", head.rev);
     writer.AppendBool("deleted", head.deleted);
-    AppendDocument(writer, head);
+    if (change.omitted_hash.empty()) {
+      AppendDocument(writer, head);
+    } else {
+      writer.Append("omitted", Value::Binary(0, change.omitted_hash));
+    }
     AppendMeta(writer, head);
     writer.End(one);
   }
@@ -382,8 +400,12 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
     Head& head = change.heads.all.emplace_back();
     head.rev = fields.RevOr("rev", {});
     head.deleted = fields.BoolOr("deleted", false);
-    if (!TakeBody(fields, head))
+    if (fields.Has("omitted")) {
+      TakeMeta(fields, head);
+      change.omitted_hash = TakeOmittedHash(fields);
+    } else if (!TakeBody(fields, head)) {
       fields.Fail("h", "the document is not what the hub hashed (E_WIRE_LOSSY)");
+    }
     const size_t count = change.heads.all.size();
     if (head.rev.none() || (count > 1 && change.heads.all[count - 2].rev <= head.rev))
       fields.Fail("rev", "does not fall");
@@ -391,6 +413,8 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
   });
   change.heads.evicted = one.NumberOr("evicted", 0);
   if (kind == "state" && change.heads.all.empty()) one.Fail("heads", "are missing");
+  if (!change.omitted_hash.empty() && (change.heads.all.size() > 1 || change.heads.all[0].deleted))
+    one.Fail("heads", "may omit only the document of a single head");
   return one.status();
 }
 

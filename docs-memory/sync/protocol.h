@@ -98,6 +98,8 @@ struct PullRequest final {
   std::optional<std::string> lineage = {};
   uint64_t acknowledged = 0;
   bool wants_versions = false;
+  // The hub may leave out a document whose only head `node` wrote. Older hubs ignore this.
+  bool omits_own = false;
 };
 
 // What the hub remembers of a document's versions.
@@ -114,6 +116,8 @@ struct PulledChange final {
   Value id;
   Heads heads;               // its sequence is the change's
   KnownVersions known = {};  // with PullRequest::wants_versions
+  // With PullRequest::omits_own: the BodyHash of the only head's document, which is left out.
+  std::string omitted_hash = {};
 };
 
 struct PullAnswer final {

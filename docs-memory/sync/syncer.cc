@@ -10,9 +10,12 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/erased_store.h"
 #include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/mutants.h"
+#include "docs-memory/sync/omitted_documents.h"
 #include "docs-memory/sync/progress_check.h"
 #include "docs-memory/sync/tunables.h"
 #include "docs-memory/sync/withdrawn_changes.h"
@@ -137,12 +140,14 @@ absl::Status Syncer::Prepare(Fiber& fiber) {
 // Every node is asked twice: an election may be under way.
 absl::Status Syncer::Once(Fiber& fiber) {
   RETURN_IF_ERROR(Prepare(fiber));
+  if (IsErasedStore(state())) return EraseStore(fiber, store_);
   const int tries = 2 * static_cast<int>(options_.hub.addresses.size());
   hub_damage_ = absl::OkStatus();
   const MonoTime patient_until = fiber.now() + options_.timeout;
   for (int failures = 0;;) {
     is_throttled_ = false;
     const absl::Status status = OnceThrough(fiber);
+    if (OrdersErasure(status)) return EraseStore(fiber, store_);
     if (!IsHubFailure(status)) return status;
     // A sync takes more requests than a token with a low rate may make at once.
     if (is_throttled_ && fiber.now() < patient_until) {
@@ -176,8 +181,16 @@ void Syncer::Run(Fiber& fiber) {
   int failures = 0;
   for (absl::Status ready = Prepare(fiber); !ready.ok(); ready = Prepare(fiber))
     BackOff(fiber, ready, &failures);
-  fiber::Scope halves(environment_.scheduler);
-  halves.Spawn("sync.push", [this](Fiber& pushing) {
+  const auto erase = [&] {
+    do {
+      BackOff(fiber, EraseStore(fiber, store_), &failures);
+    } while (status_.last_failure != ErasedStoreError());
+    // The caller ends a live sync, and may still ask for its failure.
+    for (;;) fiber.SleepFor(options_.retry_max);
+  };
+  if (IsErasedStore(state())) erase();
+  std::optional<fiber::Scope> halves(std::in_place, environment_.scheduler);
+  halves->Spawn("sync.push", [this](Fiber& pushing) {
     int failed = 0;
     for (;;) {
       const Sequence sequence = store_.state()->state.sequence;
@@ -195,14 +208,17 @@ void Syncer::Run(Fiber& fiber) {
     }
   });
   if (options_.shares_catalog)
-    halves.Spawn("sync.catalog", [this](Fiber& sharing) { KeepSharingCatalog(sharing); });
+    halves->Spawn("sync.catalog", [this](Fiber& sharing) { KeepSharingCatalog(sharing); });
   int failed = 0;
   for (;;) {
     const uint64_t before = status_.pulled;
     const absl::Status pulled = PullAll(fiber, PullWait::kForNews);
+    if (OrdersErasure(pulled)) break;
     if (pulled.ok() || status_.pulled > before) failed = 0;
     if (!pulled.ok()) BackOff(fiber, pulled, &failed);
   }
+  halves.reset();
+  erase();
 }
 
 // [AWS, Exponential Backoff and Jitter: "full jitter".]
@@ -227,7 +243,21 @@ absl::Status Syncer::Refused(const WireError& refusal, const runtime::Address& b
   ++status_.failures;
   retry_after_ms_ = refusal.retry_after_ms;
   is_throttled_ = refusal.code == "E_RATE";
-  const std::string text = absl::StrCat(refusal.code, ": ", refusal.message, " (so says ", by, ")");
+  std::string text = absl::StrCat(refusal.message, " (so says ", by, ")");
+  if (!text.starts_with(refusal.code + ":")) text.insert(0, refusal.code + ": ");
+  if (refusal.message.ends_with("this namespace"))
+    absl::StrAppend(&text, "; this store asked for \"", options_.scope.space, "\"");
+  if (refusal.code == "E_PARSE" && refusal.message.find("field 'ns'") != std::string::npos)
+    text += "; for the subject of a JWT, use namespace_of or namespaceOf";
+  if (refusal.code == "E_ERASED") {
+    // A first sync with a mistyped namespace must not cost a store its documents.
+    const auto& bound = state().scope;
+    const bool is_users = bound != nullptr && bound->tenant == options_.scope.tenant &&
+                          bound->space == options_.scope.space &&
+                          (refusal.status == 410 || IsAcceptedByHub(state()));
+    const absl::Status denied = absl::PermissionDeniedError(text);
+    return is_users ? WithErasureOrder(denied) : denied;
+  }
   if (refusal.code == "E_DAMAGED")
     return hub_damage_ = HubFailure(absl::StatusCode::kDataLoss, text);
   if (refusal.retryable || (refusal.status >= 500 && refusal.code != "E_QUOTA"))
@@ -607,6 +637,27 @@ absl::Status Syncer::StartReconciling(Fiber& fiber, uint64_t life, HubHistory hi
   return begun;
 }
 
+absl::StatusOr<HubAnswer<PullAnswer>> Syncer::FetchPage(Fiber& fiber, PullRequest request) {
+  const auto pull = [&] {
+    ++status_.requests;
+    const MonoTime deadline = fiber.now() + options_.timeout + Milliseconds(request.wait_ms);
+    return pull_client_.Pull(fiber, request, deadline);
+  };
+  request.omits_own = true;
+  ASSIGN_OR_RETURN(auto answer, pull());
+  const ReadStateRef read = store_.state();
+  ASSIGN_OR_RETURN(const bool is_complete, FillInOmitted(fiber, *read, answer.value));
+  if (is_complete) return answer;
+  // The store is an older copy of itself, or a filter has removed the document from it.
+  request.omits_own = false;
+  ASSIGN_OR_RETURN(answer, pull());
+  for (const PulledChange& change : answer.value.changes) {
+    if (!change.omitted_hash.empty())
+      return HubFailure(absl::StatusCode::kUnavailable, "the hub has omitted a requested document");
+  }
+  return answer;
+}
+
 absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   // What was pushed before anything was pulled may be gone again: only a comparison tells.
   if (state().epoch == 0 && !state().reconciling && state().queued > 0)
@@ -635,9 +686,7 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
     request.wait_ms = options_.live_wait / Milliseconds(1);
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   request.own_from = std::max(FirstWithoutVerdict(first), next_verdict_page_);
-  ++status_.requests;
-  const MonoTime deadline = fiber.now() + options_.timeout + Milliseconds(request.wait_ms);
-  const auto answer = pull_client_.Pull(fiber, request, deadline);
+  const auto answer = FetchPage(fiber, request);
   if (!answer.ok()) {
     ++status_.failures;
     status_.is_caught_up = false;

@@ -134,6 +134,8 @@ class Syncer final {
   uint64_t LastVerdict() const { return verdicts_.empty() ? 0 : verdicts_.rbegin()->first; }
   // Whether there is more.
   absl::StatusOr<bool> PullPage(Fiber& fiber, PullWait wait);
+  // The hub's answer with all its documents, including those that it has omitted.
+  absl::StatusOr<HubAnswer<PullAnswer>> FetchPage(Fiber& fiber, PullRequest request);
   absl::Status StartReconciling(Fiber& fiber, uint64_t life,
                                 HubHistory history = HubHistory::kBroken);
   absl::Status FailPull(const WireError& refusal);

@@ -9,6 +9,7 @@
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/erased_store.h"
 #include "docs-memory/sync/outside_filter.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/check.h"
@@ -77,6 +78,12 @@ absl::StatusOr<WireError> Syncer::Probe(Fiber& fiber, const SyncScope& scope, Du
   request.node = store_.state()->state.node;
   request.own_from = state().next_number;
   request.count_max = 1;
+  // From the beginning, every sync would download the namespace's oldest document again. In a known
+  // scope, callers heed only a refusal for the token's filters, which the hub checks first.
+  if (state().scope != nullptr && IsAcceptedByHub(state()) && *state().scope == scope) {
+    request.epoch = state().epoch;
+    request.since = state().checkpoint;
+  }
   absl::Status failure;
   for (size_t i = 0; i < options_.hub.addresses.size(); ++i) {
     ++status_.requests;
@@ -86,6 +93,7 @@ absl::StatusOr<WireError> Syncer::Probe(Fiber& fiber, const SyncScope& scope, Du
       fiber.SleepFor(std::min(timeout, Milliseconds(answer->refusal.retry_after_ms)));
       answer = pull_client_.Pull(fiber, request, fiber.now() + timeout);
     }
+    if (answer.ok() && answer->refusal.code == "E_BEHIND") return WireError();
     if (answer.ok() && !answer->refusal.retryable && answer->refusal.status < 500)
       return answer->refusal;
     failure = answer.ok() ? FailPull(answer->refusal) : answer.status();
@@ -98,13 +106,16 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
   const SyncState& sync = read->state.sync;
   const SyncScope& scope = options_.scope;
   RETURN_IF_ERROR(CheckScopeChange(sync, *read->catalog, scope));
+  if (IsErasedStore(sync)) return EraseStore(fiber, store_);
   const bool is_new = sync.scope == nullptr || !IsAcceptedByHub(sync) || *sync.scope != scope;
   checks_first_push_ = !scope.filter.empty();
   // An unfiltered store may have been given a token with filters, whose pushes the hub rejects.
   if (!is_new && (sync.queued == 0 || !scope.filter.empty())) return absl::OkStatus();
   const auto refusal = Probe(fiber, scope, std::min(options_.timeout, kAccessTimeout));
-  if (refusal.ok() && !refusal->code.empty() && (is_new || IsForFilter(*refusal)))
-    return FailPull(*refusal);
+  if (refusal.ok() && !refusal->code.empty() && (is_new || IsForFilter(*refusal))) {
+    const absl::Status refused = FailPull(*refusal);
+    return OrdersErasure(refused) ? EraseStore(fiber, store_) : refused;
+  }
   // Only a first sync may begin offline: later, there is a working scope to lose.
   if (is_new && IsAcceptedByHub(sync)) RETURN_IF_ERROR(refusal.status());
   const ReadStateRef newest = store_.state();

@@ -1,8 +1,30 @@
-# Alerts for Prometheus. They work for etcd, too: the names of the metrics are the same.
+# Alerts for Prometheus. The first three fire for whatever `lockstep doctor` finds. The others watch
+# rates and trends, or members that cannot speak for themselves, mostly by etcd's names of metrics.
 # The job is expected to be called "lockstep"; docs/operations/monitoring.md has an example.
 groups:
   - name: lockstep
     rules:
+      - alert: HealthCritical
+        expr: max by (job, check, member) (lockstep_health_condition{severity="critical"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Critical: {{ $labels.check }} {{ $labels.member }}"
+          description: "lockstep doctor explains it, and prints the repair."
+      - alert: HealthWarning
+        expr: max by (job, check, member) (lockstep_health_condition{severity="warning"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Warning: {{ $labels.check }} {{ $labels.member }}"
+          description: "lockstep doctor explains it, and prints the repair."
+      - alert: HealthUnknown
+        expr: lockstep_health_status{status="unknown"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot examine all of its cluster"
+          description: "lockstep doctor names what is missing."
       - alert: MemberDown
         expr: up{job="lockstep"} == 0
         for: 5m

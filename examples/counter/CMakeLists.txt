@@ -1,5 +1,9 @@
 cmake_minimum_required(VERSION 3.25)
 project(counter LANGUAGES C CXX)
+# Without optimization, simulations are several times slower.
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
+endif()
 find_package(lockstep REQUIRED)
 enable_testing()
 

@@ -57,18 +57,22 @@ absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t
   return true;
 }
 
-std::string Quota::Finding(Fiber& fiber) {
-  if (!is_on()) return "";
+void Quota::Examine(Fiber& fiber, std::vector<Condition>& conditions) {
+  if (!is_on()) return;
   Account& account = accounts_[""];
   const uint64_t awaited = RequestCount("", account);
   const MonoTime deadline = fiber.now() + kFindingWait;
   while (account.ended < awaited && counted_.Wait(fiber, deadline)) {
   }
-  if (account.used <= bytes_max_ - bytes_max_ / 10) return "";
-  return absl::StrCat(account.used >= bytes_max_ ? "the quota blocks writes that add data: "
-                                                 : "the quota is nearly used up: ",
-                      account.used, " of ", bytes_max_,
-                      " bytes. Delete data, or raise --quota-backend-bytes");
+  if (account.used <= bytes_max_ - bytes_max_ / 10) return;
+  const bool is_full = account.used >= bytes_max_;
+  conditions.push_back({is_full ? Condition::Severity::kCritical : Condition::Severity::kWarning,
+                        "quota",
+                        absl::StrCat(is_full ? "the quota blocks writes that add data: "
+                                             : "the quota is nearly used up: ",
+                                     account.used, " of ", bytes_max_, " bytes"),
+                        {{"Delete data, or raise --quota-backend-bytes on all members."}},
+                        /*is_of_cluster=*/true});
 }
 
 absl::StatusOr<int64_t> Quota::CountStore(

@@ -13,11 +13,13 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/fiber/sync.h"
 #include "framework/machine/ordered_store.h"
+#include "lockstep/health.h"
 
 namespace lockstep::access {
 
@@ -45,9 +47,8 @@ class Quota final {
   // `examine`, which must first catch up with the leader, and whose error it returns. Suspends.
   absl::StatusOr<bool> Admit(Fiber& fiber, const std::string& owner, size_t bytes,
                              absl::FunctionRef<absl::StatusOr<Growth>()> examine);
-  // For `lockstep doctor`: describes the owner "" if it uses more than 90 %, and is empty
-  // otherwise. Waits briefly for a new count. Suspends.
-  std::string Finding(Fiber& fiber);
+  // Reports the owner "" if it uses more than 90 %. Waits briefly for a new count. Suspends.
+  void Examine(Fiber& fiber, std::vector<Condition>& conditions);
   // For a Count of a whole store. Its files hold garbage but are compressed, so the limit is
   // reached when both they and the rows reach it. Until the files do, the rows are not read.
   absl::StatusOr<int64_t> CountStore(const absl::StatusOr<uint64_t>& file_bytes,

@@ -6,6 +6,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "framework/backups/transfer.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/retry_policy.h"
@@ -20,6 +21,7 @@ namespace {
 constexpr Duration kSchedulePollPause = Milliseconds(500);
 constexpr Duration kBackupRetryPauseMin = Seconds(2);
 constexpr Duration kBackupRetryPauseMax = Seconds(300);
+constexpr uint64_t kRereadBytesMax = uint64_t{16} << 20;
 
 absl::StatusOr<Fingerprints> ReadFingerprints(Fiber& fiber, runtime::Environment& environment,
                                               replica::GroupClient& group) {
@@ -50,6 +52,18 @@ void NoteArchive(Fiber& fiber, Target& target, const Archive& archive, ScheduleS
   if (!state.last) return;
   const auto file = target.Open(fiber, state.last->ToString());
   state.last_bytes = file.ok() ? (*file)->size() : 0;
+}
+
+// Reading a large backup again would cost as much as taking it, so only its size and its start are
+// checked.
+absl::Status CheckOpens(Fiber& fiber, Target& target, const Key& key, const BackupName& name,
+                        std::optional<uint64_t> known_bytes) {
+  ASSIGN_OR_RETURN(const std::shared_ptr<runtime::ByteSource> file,
+                   target.Open(fiber, name.ToString()));
+  if (known_bytes.value_or(file->size()) != file->size())
+    return absl::DataLossError("its size has changed");
+  ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, file, name.ToString(), key));
+  return file->size() <= kRereadBytesMax ? backup.Verify(fiber) : absl::OkStatus();
 }
 
 bool NeedsBackup(const ScheduleState& state, WallTime now) {
@@ -106,7 +120,7 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
     return;
   const auto serve = [&](Fiber& own, const std::set<std::string>& urls) {
     Host host{environment, directory, options, node};
-    for (;; own.SleepFor(kSchedulePollPause)) {
+    for (;; work_.Wait(own, own.now() + kSchedulePollPause)) {
       // A copy, because the schedules can change during an attempt.
       for (const auto& [name, state] : States(Refresh(node))) {
         if (urls.contains(state->url)) Attempt(own, host, name, *state);
@@ -125,15 +139,40 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
   serve(fiber, {first, std::string()});
 }
 
+void Scheduler::Examine(Fiber& fiber, replica::GroupClient& node, Duration max_age) {
+  constexpr Duration kExaminationWait = Seconds(2);
+  const MonoTime asked = fiber.now();
+  const auto status = node.Status(fiber, asked + replica::kLocalTimeout);
+  if (!status.ok() || status->role != raft::Role::kLeader) return;
+  const States states = Refresh(node);
+  for (const auto& [name, state] : states) {
+    // A running backup has read the target itself, and may take long.
+    if (!state->is_running && (!state->examined_at || asked - *state->examined_at >= max_age))
+      state->is_to_examine = true;
+  }
+  work_.WakeAll();
+  for (const auto& [name, state] : states) {
+    while ((state->is_to_examine || !state->last) && state->error.empty() &&
+           examined_.Wait(fiber, asked + kExaminationWait)) {
+    }
+  }
+}
+
 void Scheduler::Attempt(Fiber& fiber, Host& host, const std::string& name, ScheduleState& state) {
   if (fiber.now() < state.retry_at) return;
   const auto status = host.group.Status(fiber, fiber.now() + replica::kLocalTimeout);
   if (!status.ok() || status->role != raft::Role::kLeader) return;
-  if (state.loaded_in == status->term && !NeedsBackup(state, host.environment.clock.Wall())) return;
+  if (state.loaded_in == status->term && !state.is_to_examine &&
+      !NeedsBackup(state, host.environment.clock.Wall()))
+    return;
+  const MonoTime begun = fiber.now();
   const absl::Status result = BackUpIfDue(fiber, host, name, state);
+  examined_.WakeAll();
   state.error = std::string(result.message());
   if (result.ok()) {
     state.loaded_in = status->term;
+    state.examined_at = begun;
+    state.is_to_examine = false;
     state.retry_pause = Duration(0);
     return;
   }
@@ -156,7 +195,22 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   const std::unique_ptr<Receipts> receipts = MakeReplicatedReceipts(host.group);
   Archive archive(*target, *receipts, name, owner, options_.key);
   RETURN_IF_ERROR(archive.Load(fiber));
+  const std::string known = state.last ? state.last->ToString() : "";
+  const uint64_t known_bytes = state.last_bytes;
   NoteArchive(fiber, *target, archive, state);
+  if (state.last && state.is_to_examine) {
+    const bool is_known = known == state.last->ToString() && known_bytes > 0;
+    absl::Status opens = CheckOpens(fiber, *target, options_.key, *state.last,
+                                    is_known ? std::optional(known_bytes) : std::nullopt);
+    if (!opens.ok() && !absl::IsDataLoss(opens) && !absl::IsNotFound(opens)) return opens;
+    if (!opens.ok()) {
+      environment.trace.Emit(
+          runtime::TraceLevel::kWarning, "backup.unreadable",
+          {{"schedule", name}, {"file", state.last->ToString()}, {"reason", opens.message()}});
+      RETURN_IF_ERROR(target->Remove(fiber, state.last->ToString() + kVerifiedSuffix));
+      state.last.reset();
+    }
+  }
   const WallTime now = environment.clock.Wall();
   if (!NeedsBackup(state, now)) return absl::OkStatus();
   // An upload of this period may come from a running copy of the cluster. If each aborted the

@@ -12,6 +12,7 @@
 
 #include "framework/backups/archive.h"
 #include "framework/backups/schedule.h"
+#include "framework/fiber/sync.h"
 #include "framework/node/backup/backup_scheduler.h"
 
 namespace lockstep::backups {
@@ -39,7 +40,9 @@ struct ScheduleState final {
   uint64_t failures = 0;
   std::string error;  // of the last attempt
   bool is_running = false;
-  raft::Term loaded_in;  // the term in which this node last read the target
+  raft::Term loaded_in;                 // the term in which this node last read the target
+  std::optional<MonoTime> examined_at;  // when it last began to read the target, with success
+  bool is_to_examine = false;
   MonoTime retry_at;
   Duration retry_pause{0};
 
@@ -65,6 +68,9 @@ class Scheduler final : public replica::BackupScheduler {
 
   // Reads the stored schedules again. Does not suspend.
   const States& Refresh(const replica::GroupClient& node);
+  // On the leader, has each target read again that was not within `max_age`, and waits briefly for
+  // that. A last backup that is gone or does not open is taken anew. Suspends.
+  void Examine(Fiber& fiber, replica::GroupClient& node, Duration max_age);
   const SchedulerOptions& options() const { return options_; }
 
  private:
@@ -75,6 +81,8 @@ class Scheduler final : public replica::BackupScheduler {
 
   const SchedulerOptions options_;
   States states_;
+  fiber::WaitQueue work_;
+  fiber::WaitQueue examined_;
 };
 
 // As ParseSchedule. FAILED_PRECONDITION: the target is not among the options.

@@ -7,15 +7,32 @@ namespace lockstep {
 namespace {
 
 constexpr size_t kWaitBytes = service::kWaitingPrefix.size() + 2 + 8 + 8;
+// No client can name a method that begins with a zero.
+constexpr std::string_view kPrincipalPrefix{"\0as ", 4};
+
+std::optional<std::string_view> TakePrincipal(std::string_view& request) {
+  if (!request.starts_with(kPrincipalPrefix)) return std::nullopt;
+  std::string_view rest = request.substr(kPrincipalPrefix.size());
+  const std::optional<std::string_view> principal = internal::TakeSized(rest);
+  if (principal) request = rest;
+  return principal;
+}
 
 }  // namespace
 
 namespace service {
 
 CallParts SplitRequest(std::string_view request) {
+  const std::optional<std::string_view> principal = TakePrincipal(request);
   const size_t end = request.find(' ');
   if (end == std::string_view::npos) return {};
-  return {request.substr(0, end), request.substr(end + 1)};
+  return {request.substr(0, end), request.substr(end + 1), principal};
+}
+
+std::string WithPrincipal(std::string_view principal, std::string_view request) {
+  std::string out(kPrincipalPrefix);
+  internal::AppendSized(principal, out);
+  return out.append(request);
 }
 
 std::string EncodeResult(const absl::StatusOr<std::string>& response) {
@@ -43,6 +60,11 @@ std::optional<Wait> WaitOf(std::string_view result) {
 
 bool IsWaitingResult(std::string_view result) {
   return result.size() > kWaitBytes && result.starts_with(service::kWaitingPrefix);
+}
+
+std::string_view internal::WithoutPrincipal(std::string_view command) {
+  TakePrincipal(command);
+  return command;
 }
 
 std::string internal::EncodeRequest(std::string_view method, std::string_view message) {

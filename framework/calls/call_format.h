@@ -16,8 +16,12 @@ namespace lockstep::service {
 struct CallParts final {
   std::string_view method;  // empty if the request is malformed
   std::string_view message;
+  std::optional<std::string_view> principal{};
 };
 CallParts SplitRequest(std::string_view request);
+
+// The request with its caller, as the log stores it.
+std::string WithPrincipal(std::string_view principal, std::string_view request);
 
 std::string EncodeResult(const absl::StatusOr<std::string>& response);
 

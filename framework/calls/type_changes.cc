@@ -19,6 +19,8 @@ using Node = TypeGraph::Node;
 constexpr std::array<std::string_view, 4> kWidenings[] = {
     {"int8_t", "int16_t", "int32_t", "int64_t"},
     {"uint8_t", "uint16_t", "uint32_t", "uint64_t"},
+    {"float32_t", "float64_t"},
+    {TypeGraph::kOptionalKind, TypeGraph::kVectorKind},
     {"bool", "enum", "int32", "int64"},
     {"bool", "uint32", "uint64"},
     {"int32", "enum"},
@@ -66,7 +68,8 @@ bool IsRenumbered(const Field& field, const Node& old, const Node& now) {
   if (field.label == Label::kReserved || moved == nullptr || moved->number == field.number)
     return false;
   const Field* const heir = FieldWith(now, &Field::number, field.number);
-  if (heir == nullptr || Counterpart(*moved, old) != nullptr || old.kind == "enum") return true;
+  if (heir == nullptr || Counterpart(*moved, old) != nullptr) return true;
+  if (old.kind == "enum" || old.kind == TypeGraph::kStructKind) return true;
   return heir->label != Label::kReserved && FieldWith(old, &Field::name, heir->name) != nullptr;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "framework/calls/type_name.h"
 
@@ -58,7 +59,14 @@ size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::strin
   return at;
 }
 
+std::string LastIdentifier(std::string_view text) {
+  const auto is_part = [](char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  const auto last = std::find_if(text.rbegin(), text.rend(), is_part);
+  return {std::find_if_not(last, text.rend(), is_part).base(), last.base()};
+}
+
 size_t AddType(TypeGraph& graph, const TypeInfo& type) {
+  TypeGraph::Node composite{absl::StrCat(TypeGraph::kTupleKind, type.elements.size())};
   switch (type.kind) {
     case TypeInfo::Kind::kSigned:
       return graph.AddScalar(absl::StrCat("int", type.bits, "_t"));
@@ -78,15 +86,29 @@ size_t AddType(TypeGraph& graph, const TypeInfo& type) {
         return AddMessage(graph, *message->GetDescriptor(), "message");
       }
       return graph.Add({"message", std::string(type.prototype().GetTypeName())});
+    case TypeInfo::Kind::kFloat:
+      return graph.AddScalar(absl::StrCat("float", type.bits, "_t"));
+    case TypeInfo::Kind::kStruct:
+      composite = {TypeGraph::kStructKind, TypeName(*type.custom)};
+      break;
+    case TypeInfo::Kind::kVector:
+      composite = {TypeGraph::kVectorKind};
+      break;
+    case TypeInfo::Kind::kOptional:
+      composite = {TypeGraph::kOptionalKind};
+      break;
     case TypeInfo::Kind::kTuple:
       break;
   }
-  TypeGraph::Node tuple{absl::StrCat("tuple of ", type.elements.size())};
   for (const TypeInfo* element : type.elements) {
-    const int64_t number = std::ssize(tuple.fields);
-    tuple.fields.push_back({number, absl::StrCat(number), AddType(graph, *element)});
+    const size_t at = composite.fields.size();
+    composite.fields.push_back({static_cast<int64_t>(at),
+                                type.field_signatures.empty()
+                                    ? absl::StrCat(at)
+                                    : LastIdentifier(type.field_signatures[at]),
+                                AddType(graph, *element)});
   }
-  return graph.Add(std::move(tuple));
+  return graph.Add(std::move(composite));
 }
 
 }  // namespace

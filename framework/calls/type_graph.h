@@ -30,6 +30,11 @@ struct TypeGraph final {
     std::vector<Field> fields{};
   };
 
+  static constexpr char kTupleKind[] = "tuple of ";  // and the number of elements
+  static constexpr char kStructKind[] = "C++ struct";
+  static constexpr char kVectorKind[] = "std::vector";
+  static constexpr char kOptionalKind[] = "std::optional";
+
   static TypeGraph Of(internal::RowType type);
   static std::optional<TypeGraph> Decode(std::string_view bytes);
   std::string Encode() const;

@@ -2,6 +2,9 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 lockstep_library(diagnostics
   SOURCES member_report.cc
+    group_evidence.cc health_module.cc
   HEADERS member_report.h
-  DEPS lockstep_base lockstep_edge lockstep_node
+    group_evidence.h health_module.h
+  DEPS lockstep_base lockstep_fiber lockstep_node lockstep_health lockstep_telemetry
   LIBS absl::statusor absl::strings Boost::json)
+target_compile_definitions(lockstep_diagnostics PRIVATE LOCKSTEP_VERSION="${PROJECT_VERSION}")

@@ -6,21 +6,20 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc/grpc_method.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
+#include "framework/telemetry/request_monitor.h"
 
 namespace lockstep::diagnostics {
 namespace {
 
-constexpr Duration kSlowSyncMemory = Seconds(60);
+using health::AsUtf8;
 
-std::string ShownId(NodeId id) { return id == NodeId() ? "" : absl::StrCat(absl::Hex(id.value())); }
+constexpr Duration kSlowSyncMemory = Seconds(60);
 
 boost::json::array MembersAsJson(const replica::MemberList& list,
                                  const replica::ReplicaStatus& status,
@@ -51,11 +50,39 @@ boost::json::array DivergencesAsJson(const replica::ShardCounts& counts) {
   return all;
 }
 
+bool CanUpgrade(const replica::ReplicaStatus& status, const replica::NodeOptions& options) {
+  return status.agreed_version < options.protocol_version_max ||
+         (status.agreed_version >= wire::kStateReportsVersion &&
+          status.machine_version < status.highest_machine_version);
+}
+
+// This finds the troubles for which there is no check.
+bool KeepsRefusing(telemetry::RequestMonitor* monitor) {
+  return monitor != nullptr && std::ranges::any_of(monitor->load_logs(), [](const auto& port) {
+           return port.second.KeepsRefusing();
+         });
+}
+
+Condition DescribeFlapping(const replica::ShardCounts& counts,
+                           const replica::NodeOptions& options) {
+  const GroupId first = *counts.flapping.begin();
+  const size_t others = counts.flapping.size() - 1;
+  return {Condition::Severity::kWarning,
+          "leader_flapping",
+          absl::StrCat(
+              "leaders keep changing, and each change pauses writes: ",
+              first == options.group ? "the main group" : absl::StrCat("group ", first.value()),
+              others > 0 ? absl::StrCat(" and ", others, " more") : ""),
+          {{"Look for members that restart, lose packets or have a slow disk. On a slow network, "
+            "raise --election-timeout. This ends a minute after the last change."}},
+          /*is_of_cluster=*/true};
+}
+
 }  // namespace
 
-std::string AsUtf8(const std::string& text) {
-  return edge::IsValidUtf8(text) ? text : absl::CHexEscape(text);
-}
+const char* Release() { return LOCKSTEP_VERSION; }
+
+std::string ShownId(NodeId id) { return id == NodeId() ? "" : absl::StrCat(absl::Hex(id.value())); }
 
 absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupClient& group,
                                                  runtime::Environment& environment,
@@ -72,6 +99,11 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   const std::vector<std::string> alarms = modules.Alarms(fiber);
   const replica::RivalWatch* const rivals = group.local().rivals;
   boost::json::object report{
+      {"cluster", absl::StrCat(absl::Hex(options.cluster.value()))},
+      {"release", Release()},
+      {"zone", AsUtf8(options.zone)},
+      {"can_upgrade", CanUpgrade(status, options)},
+      {"conditions", boost::json::array()},
       {"member", ShownId(environment.node)},
       {"name", AsUtf8(options.name)},
       {"leader", ShownId(status.leader)},
@@ -95,9 +127,18 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"alarms", boost::json::array(alarms.begin(), alarms.end())},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
-  boost::json::object& findings = report["findings"].emplace_object();
-  for (const auto& [name, finding] : modules.Findings(fiber))
-    findings.emplace(AsUtf8(name), AsUtf8(finding));
+  for (const Condition& one : modules.Conditions(fiber)) health::AddCondition(one, report);
+  if (!counts.flapping.empty()) health::AddCondition(DescribeFlapping(counts, options), report);
+  if (KeepsRefusing(group.local().monitor)) {
+    health::AddCondition(
+        {Condition::Severity::kWarning,
+         "requests_refused",
+         "it has refused a quarter or more of its clients' requests for 20 s",
+         {{"Find the clients and methods that fail. Their errors name the limit or "
+           "the cause.",
+           "lockstep top"}}},
+        report);
+  }
   return report;
 }
 

@@ -13,14 +13,16 @@ lockstep_library(edge
     http/retry_policy.cc http/web_socket_session.cc
     tls/digest.cc tls/signature.cc tls/tls_context.cc tls/tls_issuer.cc tls/tls_network.cc tls/tls_revocation.cc tls/tls_stream.cc
     tls/md5.cc tls/tls_verify.cc
+    http/http_url.cc http/outside_route.cc http/proxy.cc
   HEADERS
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     memory_lease.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
+    grpc/grpc_health_probe.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
     http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h
-    http/retry_policy.h http/web_socket_session.h
+    http/http_url.h http/outside_route.h http/proxy.h http/retry_policy.h http/web_socket_session.h
     tls/digest.h tls/signature.h tls/tls_context.h tls/tls_handles.h tls/tls_issuer.h tls/tls_network.h tls/tls_revocation.h
     tls/md5.h tls/tls_stream.h tls/tls_verify.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_metrics
@@ -30,6 +32,8 @@ lockstep_library(edge
 # By itself, so that whoever counts need not link the protocols.
 lockstep_library(metrics
   SOURCES metric_registry.cc metric_text.cc
+    tls/tls_expiry.cc
   HEADERS metric_registry.h metric_text.h
+    tls/tls_expiry.h
   DEPS lockstep_base lockstep_fiber
   LIBS absl::span)

@@ -137,18 +137,21 @@ absl::StatusOr<std::string> Gateway::FirstMessageOf(Fiber& fiber, const MethodTy
   return json.empty() ? std::string() : MessageOf(fiber, types, json, values.parts());
 }
 
+std::optional<HttpResponse> Gateway::Refusal(Fiber& fiber, const edge::GrpcMethod& method,
+                                             const std::string& body, const CallFacts& facts) {
+  if (!api_.authorize || (!method.unary && !api_.authorizes_streams)) return std::nullopt;
+  AnswerRoom room(server_);
+  const GrpcStatus allowed =
+      api_.authorize(fiber, {facts.method, body, facts.metadata, facts.deadline, facts.peer, room});
+  if (allowed.ok()) return std::nullopt;
+  CallRecord(method.counts, nullptr).End(allowed.code);
+  return ErrorAnswer(allowed);
+}
+
 HttpResponse Gateway::CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                 const MethodTypes& types, const std::string& body, CallFacts facts,
                                 bool may_chunk) {
-  if (api_.authorize) {
-    AnswerRoom room(server_);
-    const GrpcStatus allowed = api_.authorize(
-        fiber, {facts.method, body, facts.metadata, facts.deadline, facts.peer, room});
-    if (!allowed.ok()) {
-      CallRecord(method.counts, nullptr).End(allowed.code);
-      return ErrorAnswer(allowed);
-    }
-  }
+  if (auto refusal = Refusal(fiber, method, body, facts)) return *std::move(refusal);
   absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, body);
   if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
 
@@ -180,6 +183,7 @@ absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const Met
 HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
                                     const MethodTypes& types, const std::string& body,
                                     CallFacts facts) {
+  if (auto refusal = Refusal(fiber, method, body, facts)) return *std::move(refusal);
   const MonoTime deadline = facts.deadline;
   const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
                                                  std::move(facts));
@@ -272,6 +276,10 @@ void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts
     const std::optional<std::string> body = socket.Read(fiber);
     if (!body) return;
     socket.Write(fiber, CallUnary(fiber, method, types, *body, facts, /*may_chunk=*/false).body);
+    return socket.Close(fiber, edge::WebSocketEnd::kNormal);
+  }
+  if (const auto refusal = Refusal(fiber, method, "", facts)) {
+    socket.Write(fiber, refusal->body);
     return socket.Close(fiber, edge::WebSocketEnd::kNormal);
   }
   std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);

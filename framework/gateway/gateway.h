@@ -22,7 +22,8 @@
 
 namespace lockstep::gateway {
 
-// Decides on a unary call before its body is converted: the message is still JSON. May suspend.
+// Decides on a call with one request before its body is converted: the message is still JSON. May
+// suspend.
 using Authorizer = edge::GrpcRegistry::Guard;
 
 // What a gateway serves.
@@ -30,7 +31,8 @@ struct Api final {
   JsonSchema schema;
   // The gRPC method that a path calls; "": none. Nothing: the path is not the gateway's.
   std::function<std::optional<std::string_view>(std::string_view path)> method_at;
-  Authorizer authorize{};  // may be null
+  Authorizer authorize{};           // may be null
+  bool authorizes_streams = false;  // otherwise only unary calls
 };
 
 // Whether a unary call came through a Gateway, and so has passed Api::authorize.
@@ -56,6 +58,8 @@ class Gateway final : public edge::HttpHandler {
 
  private:
   edge::HttpResponse Call(Fiber& fiber, const std::string& body, CallFacts facts);
+  std::optional<edge::HttpResponse> Refusal(Fiber& fiber, const edge::GrpcMethod& method,
+                                            const std::string& body, const CallFacts& facts);
   edge::HttpResponse CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                const MethodTypes& types, const std::string& body, CallFacts facts,
                                bool may_chunk);

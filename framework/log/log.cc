@@ -308,7 +308,10 @@ absl::Status Log::Core::BeginSegment(Fiber& fiber) {
   if (offset_ > 0) {
     RETURN_IF_ERROR(WaitingForSpace(fiber, [&]() -> absl::Status {
       ASSIGN_OR_RETURN(file_, keeper_.Take(fiber, sequence));
-      return absl::OkStatus();
+      if (!is_anew_ || file_.grows) return absl::OkStatus();
+      // A recycled file still holds old entries, which a purge must not leave behind.
+      file_.grows = true;
+      return file_.file->Truncate(fiber, 0);
     }));
   }
   segments_.Add(sequence, fiber.now());
@@ -436,7 +439,7 @@ void Log::Core::DropSegments() {
   if (environment_.scheduler.now() >= extended_until_) extended_bytes_ = 0;
   const uint64_t bytes_max = std::max(options_.followers_bytes_max, extended_bytes_);
   while (const auto segment = segments_.TakeDroppable(bytes_max, since)) {
-    // A file that rotted is not used again.
+    // A file that is corrupt or purged is not used again.
     if (is_anew_) {
       keeper_.Discard(segment->sequence);
     } else {

@@ -82,7 +82,8 @@ void SegmentKeeper::Drop(uint64_t sequence) {
 
 void SegmentKeeper::Discard(uint64_t sequence) {
   // Older segments have to go first, so they wait no longer.
-  for (Gone& older : drops_) older.kept_until = MonoTime();
+  for (Gone& older : drops_) older = {older.sequence, false, MonoTime()};
+  spare_discarded_ = true;
   Queue({sequence, false, MonoTime()});
 }
 
@@ -130,6 +131,12 @@ absl::Status SegmentKeeper::RemoveSpoiled(Fiber& fiber) {
 }
 
 absl::Status SegmentKeeper::Work(Fiber& fiber) {
+  if (std::exchange(spare_discarded_, false)) {
+    spare_.reset();
+    spare_recycled_ = false;
+    spare_spoiled_ = true;
+    return RemoveSpoiled(fiber);
+  }
   if (NextDrop() <= fiber.now()) return DropOldest(fiber);
   if (!spare_) return FillSpare(fiber);
   return NameSpare(fiber);

@@ -45,7 +45,8 @@ class SegmentKeeper final {
   }
   // Nobody needs segment `sequence` any more. Does not suspend.
   void Drop(uint64_t sequence);
-  // As Drop, and the medium under its file is not trusted any more.
+  // As Drop, but neither its file nor any older one is used again: they may be corrupt, or hold
+  // what must be purged. The spare is removed before them.
   void Discard(uint64_t sequence);
 
   // Does the work that was asked for, and tries again after a pause if the disk fails; Take does
@@ -82,8 +83,9 @@ class SegmentKeeper final {
   const std::string spare_path_;
   std::deque<Gone> drops_;
   std::optional<uint64_t> wanted_;
-  bool spare_recycled_ = false;           // a dropped file has the spare's name, to be filled
-  bool spare_spoiled_ = false;            // nobody knows what the file of that name holds
+  bool spare_recycled_ = false;  // a dropped file has the spare's name, to be filled
+  bool spare_spoiled_ = false;   // nobody knows what the file of that name holds
+  bool spare_discarded_ = false;
   std::unique_ptr<runtime::File> spare_;  // filled and durable, but for its name
   std::optional<Prepared> prepared_;
   fiber::WaitQueue work_;

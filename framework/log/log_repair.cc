@@ -16,6 +16,8 @@
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_replay.h"
 #include "framework/log/log_scan.h"
+#include "framework/log/log_seal.h"
+#include "framework/log/sealed_repair.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -32,8 +34,14 @@ struct Ballot final {
 class LogMender final {
  public:
   LogMender(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
-            const LogIdentity& identity, const std::vector<GroupId>& groups)
-      : fiber_(fiber), disk_(disk), directory_(directory), identity_(identity) {
+            const LogIdentity& identity, const std::vector<GroupId>& groups,
+            const runtime::Cipher* cipher = nullptr, BatchSealer* sealer = nullptr)
+      : fiber_(fiber),
+        disk_(disk),
+        directory_(directory),
+        identity_(identity),
+        opener_(cipher),
+        sealer_(sealer) {
     // (Of which nothing may be left.)
     for (const GroupId group : groups) ballots_[group] = {};
   }
@@ -84,10 +92,12 @@ class LogMender final {
       first_ = parts.header ? parts.header->first_batch : 1;
     }
     for (const ScannedBatch& batch : parts.batches) {
-      if (batch.sealed) return absl::FailedPreconditionError("a sealed log is not mended");
-      auto told = wire::DecodeLogBatch(batch.body);
-      if (told.ok()) batches_[batch.batch] = *std::move(told);
       batch_max_ = std::max(batch_max_, batch.batch);
+      const absl::StatusOr<std::string_view> body = opener_.Open(sequence, batch);
+      if (absl::IsFailedPrecondition(body.status())) return body.status();
+      if (!body.ok()) continue;
+      auto told = wire::DecodeLogBatch(*body);
+      if (told.ok()) batches_[batch.batch] = *std::move(told);
     }
     for (const uint64_t number : parts.damaged) batch_max_ = std::max(batch_max_, number);
     NoteTail(parts, file);
@@ -178,10 +188,15 @@ class LogMender final {
     std::string bytes(reinterpret_cast<const char*>(&header), sizeof(header));
     bytes.resize(sizeof(SegmentHeader) + sizeof(BatchHeader));
     wire::EncodeLogBatch(Records(), /*ballots_from=*/1, &bytes);
+    const bool is_sealed = sealer_ != nullptr && sealer_->seals();
+    if (is_sealed) {
+      sealer_->Seal({sequence, sizeof(SegmentHeader), batch_max_ + 1},
+                    sizeof(SegmentHeader) + sizeof(BatchHeader), &bytes);
+    }
     const uint64_t seed = PlaceSeed(identity_, sequence, sizeof(SegmentHeader));
     const BatchHeader batch = MakeBatchHeader(
         seed, batch_max_ + 1,
-        std::string_view(bytes).substr(sizeof(SegmentHeader) + sizeof(BatchHeader)));
+        std::string_view(bytes).substr(sizeof(SegmentHeader) + sizeof(BatchHeader)), is_sealed);
     std::memcpy(bytes.data() + sizeof(SegmentHeader), &batch, sizeof(batch));
     // (A torn one would look like damage to the next segment that is begun.)
     return WriteWholeSegment(fiber_, disk_, directory_, sequence, bytes);
@@ -207,6 +222,8 @@ class LogMender final {
   runtime::Disk& disk_;
   const std::string& directory_;
   const LogIdentity identity_;
+  BatchOpener opener_;
+  BatchSealer* const sealer_;  // may be null
   std::vector<uint64_t> sequences_;
   std::map<uint64_t, wire::LogBatch> batches_;  // intact, by number
   uint64_t first_ = 0;                          // number of the log's first batch
@@ -224,6 +241,15 @@ absl::StatusOr<LogRepair> RepairLog(Fiber& fiber, runtime::Disk& disk, const std
                                     const LogIdentity& identity,
                                     const std::vector<GroupId>& groups) {
   return LogMender(fiber, disk, directory, identity, groups).Run();
+}
+
+absl::StatusOr<LogRepair> RepairLog(Fiber& fiber, runtime::Environment& environment,
+                                    const LogOptions& options, const std::vector<GroupId>& groups) {
+  BatchSealer sealer(options.cipher, environment.random);
+  return LogMender(fiber, environment.disk, options.directory,
+                   {options.cluster, environment.node, environment.shard}, groups, options.cipher,
+                   &sealer)
+      .Run();
 }
 
 absl::Status SetSegmentsAside(Fiber& fiber, runtime::Disk& disk, const std::string& directory,

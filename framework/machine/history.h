@@ -35,7 +35,7 @@ struct History final {
   bool has_begun() const { return first_index > restored_index; }
 };
 
-// For the groups in NodeOptions. A restore does not mark those that were opened at run time.
+// For the groups in NodeOptions and for slots. A restore marks no other group.
 inline absl::StatusOr<History> ReadHistory(Fiber& fiber, const StoreView& view) {
   const auto row = view.Get(fiber, Column::kSystem, kHistoryRowKey);
   if (!row.ok()) return row.status();

@@ -48,6 +48,11 @@ class Iterator {
   virtual std::string_view key() const = 0;
   virtual std::string_view value() const = 0;
   virtual absl::Status status() const = 0;
+
+  // Says that the caller needs only the keys in [from, to), so that no move has to pass deleted
+  // rows outside. The iterator may still return other keys, or skip them. Call it before the first
+  // move.
+  virtual void SetBounds(std::string_view /*from*/, std::string_view /*to*/) {}
 };
 
 struct Row final {

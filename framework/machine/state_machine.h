@@ -23,6 +23,7 @@
 
 namespace lockstep::runtime {
 struct Environment;
+class Trace;
 }  // namespace lockstep::runtime
 
 namespace lockstep::machine {
@@ -110,6 +111,20 @@ class LeaderContext : public Proposer {
   virtual bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) = 0;
 };
 
+// One command as an offline replay saw it.
+struct AppliedCommand final {
+  struct Change final {
+    Column column = Column::kPrimary;
+    std::string key;
+    std::optional<std::string> before;
+    std::optional<std::string> after;
+  };
+
+  std::string_view command;
+  std::string_view result;
+  std::vector<Change> changes;  // in key order
+};
+
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
@@ -188,6 +203,16 @@ class StateMachine {
   virtual std::optional<std::string> PredictResult(std::string_view /*command*/,
                                                    const Backlog& /*backlog*/) {
     return std::nullopt;
+  }
+
+  // A replica passes its node's log before the first Load. The log outlives the machine's calls.
+  virtual void SetTrace(runtime::Trace& /*trace*/) {}
+
+  // For --replay: the members of a JSON object, without its braces. `view` includes the changes.
+  // With an empty result, the replay prints the bytes.
+  virtual std::string DescribeApplied(Fiber& /*fiber*/, const StoreView& /*view*/,
+                                      const AppliedCommand& /*applied*/) {
+    return {};
   }
 };
 

@@ -16,6 +16,7 @@
 #include "framework/node/config/urls.h"
 #include "framework/node/group_service.h"
 #include "framework/node/modules/group_modules.h"
+#include "framework/node/monitoring/top_service.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/log_level.h"
@@ -51,6 +52,7 @@ class AdminModule final : public Module {
   void AddMethods(edge::GrpcRegistry& registry) override {
     if (options_.diagnose) AddDiagnose(registry);
     AddCheckMember(registry);
+    ServeTop(registry, client_, environment_);
     Add(registry, kStatusMethod, &AdminModule::Status);
     Add(registry, kMemberListMethod, &AdminModule::ListMembers);
     Add(registry, kMoveLeaderMethod, &AdminModule::MoveLeader);
@@ -90,14 +92,19 @@ class AdminModule final : public Module {
   }
 
   void AddDiagnose(edge::GrpcRegistry& registry) const {
-    registry.AddUnary(
-        kDiagnoseMethod, [this](Fiber& fiber, const edge::GrpcRequest& request, std::string* json) {
-          if (!request.message.empty())
-            return edge::GrpcStatus(edge::GrpcCode::kInvalidArgument, "the request must be empty");
-          const auto answer = options_.diagnose(fiber, client_, environment_, options_);
-          *json = answer.value_or("");
-          return edge::GrpcStatus::Of(answer.status());
-        });
+    registry.AddUnary(kDiagnoseMethod, [this](Fiber& fiber, const edge::GrpcRequest& request,
+                                              std::string* json) {
+      const auto& examine = GroupModules::OfNode(client_).examine_cluster;
+      const bool is_of_cluster = examine && request.message == kExamineCluster;
+      if (!request.message.empty() && !is_of_cluster) {
+        return edge::GrpcStatus(edge::GrpcCode::kInvalidArgument,
+                                "the request must be empty or 'cluster'");
+      }
+      const auto answer = is_of_cluster ? examine(fiber)
+                                        : options_.diagnose(fiber, client_, environment_, options_);
+      *json = answer.value_or("");
+      return edge::GrpcStatus::Of(answer.status());
+    });
   }
 
   absl::Status Run(Fiber& fiber, Method method, const edge::GrpcRequest& request,
@@ -242,7 +249,8 @@ void AdminModule::GuardMethods(edge::GrpcRegistry& registry) {
   if (!registry.Find(kChangeMembersMethod)->is_guarded) return;
   for (const char* const method :
        {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod,
-        kAcceptClockMethod, kReleaseOutboxMethod, kCheckMemberMethod}) {
+        kAcceptClockMethod, kReleaseOutboxMethod, kCheckMemberMethod, kTopMethod, kInspectMethod,
+        kResolveMessageMethod}) {
     if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(

@@ -11,7 +11,9 @@
 namespace lockstep::replica {
 
 inline constexpr char kStatusMethod[] = "/lockstep.Group/Status";
-// The request is empty, and the response is the JSON of NodeOptions::diagnose.
+// The response is the JSON of NodeOptions::diagnose. The request is empty, or kExamineCluster for a
+// report that also has the evidence about all groups.
+inline constexpr char kExamineCluster[] = "cluster";
 inline constexpr char kDiagnoseMethod[] = "/lockstep.Group/Diagnose";
 inline constexpr char kMemberListMethod[] = "/lockstep.Group/MemberList";
 inline constexpr char kMoveLeaderMethod[] = "/lockstep.Group/MoveLeader";
@@ -27,11 +29,16 @@ inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
 inline constexpr char kAcceptClockMethod[] = "/lockstep.Group/AcceptClock";
 // The request is empty. Ends machine::History::holds_outbox.
 inline constexpr char kReleaseOutboxMethod[] = "/lockstep.Group/ReleaseOutbox";
+// Only typed services have these two. framework/calls/inspection.h has their messages.
+inline constexpr char kInspectMethod[] = "/lockstep.Group/Inspect";
+inline constexpr char kResolveMessageMethod[] = "/lockstep.Group/ResolveMessage";
+
 // All unary methods for operators. The only other one is kBackupMethod.
 inline constexpr const char* kUnaryAdminMethods[] = {
-    kStatusMethod,           kMemberListMethod, kMoveLeaderMethod, kChangeMembersMethod,
-    "/lockstep.Group/Agree", kLogLevelMethod,   kDiagnoseMethod,   kAcceptClockMethod,
-    kReleaseOutboxMethod,    kCheckMemberMethod};
+    kStatusMethod,           kMemberListMethod,  kMoveLeaderMethod,     kChangeMembersMethod,
+    "/lockstep.Group/Agree", kLogLevelMethod,    kDiagnoseMethod,       kAcceptClockMethod,
+    kReleaseOutboxMethod,    kCheckMemberMethod, "/lockstep.Group/Top", kInspectMethod,
+    kResolveMessageMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

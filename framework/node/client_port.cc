@@ -2,11 +2,10 @@
 
 #include <utility>
 
-#include "absl/strings/string_view.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/grpc/grpc_health.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/modules/group_modules.h"
+#include "framework/node/monitoring/service_health.h"
 #include "framework/node/threads/port_dispatcher.h"
 #include "framework/telemetry/request_monitor.h"
 
@@ -60,9 +59,7 @@ void ClientPort::MakeServers(edge::HttpHandler& pages) {
 void ClientPort::MakeGrpcServer(const GroupOptions& options, edge::HttpHandler& pages) {
   const ShardDirectory::Slot& slot = modules_.client().local();
   AddGroupService(registry_, modules_.client(), environment_.random);
-  edge::AddHealthService(registry_, [](absl::string_view service) {
-    return service.empty() ? edge::GrpcHealth::kServing : edge::GrpcHealth::kServiceUnknown;
-  });
+  AddServiceHealth(registry_, pages, modules_.client());
   modules_.AddMethods(registry_);
   std::optional<PortPlan> plan;
   if (slot.client_threads != nullptr) plan = PlanPort(options, registry_);

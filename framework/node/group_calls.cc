@@ -19,22 +19,28 @@ MonoTime QuorumDeadline(Fiber& fiber, const edge::GrpcRequest& request) {
   return std::min(request.deadline, fiber.now() + std::min(timeout, kLongest));
 }
 
-absl::StatusOr<std::string> ProposeForCall(Fiber& fiber, const edge::GrpcRequest& request,
-                                           GroupClient& client, std::string_view command,
-                                           std::string_view retry_prefix) {
-  const MonoTime deadline = QuorumDeadline(fiber, request);
-  const auto key = request.metadata.Find(edge::kIdempotencyKeyHeader);
-  if (!key) return client.Propose(fiber, std::string(command), deadline);
-  KeyedCommand keyed{{key->data(), key->size()}, std::nullopt, retry_prefix, command};
-  RETURN_IF_ERROR(edge::CheckIdempotencyKey(keyed.key));
+absl::StatusOr<std::optional<CallKey>> KeyOfCall(const edge::GrpcRequest& request) {
+  const auto given = request.metadata.Find(edge::kIdempotencyKeyHeader);
+  if (!given) return std::nullopt;
+  CallKey key{std::string(*given)};
+  RETURN_IF_ERROR(edge::CheckIdempotencyKey(key.key));
   if (const auto text = request.metadata.Find(edge::kSequenceHeader)) {
     int64_t sequence = 0;
     if (!absl::SimpleAtoi(*text, &sequence) || sequence < 0) {
       return absl::InvalidArgumentError("session-sequence is not a number from 0 to 2^63 - 1");
     }
-    keyed.sequence = sequence;
-    if (sequence == 0) keyed.command = {};
+    key.sequence = sequence;
   }
+  return key;
+}
+
+absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
+                                           const std::optional<CallKey>& key,
+                                           std::string_view command, std::string_view retry_prefix,
+                                           MonoTime deadline) {
+  if (!key) return client.Propose(fiber, std::string(command), deadline);
+  KeyedCommand keyed{key->key, key->sequence, retry_prefix, command};
+  if (keyed.opens_session()) keyed.command = {};
   return client.Ask(
       fiber, deadline,
       [bytes = EncodeKeyedCommand(keyed), deadline](Fiber& serving, Replica& replica) mutable {
@@ -42,12 +48,24 @@ absl::StatusOr<std::string> ProposeForCall(Fiber& fiber, const edge::GrpcRequest
       });
 }
 
-absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, GroupClient& client) {
+absl::StatusOr<std::string> ProposeForCall(Fiber& fiber, const edge::GrpcRequest& request,
+                                           GroupClient& client, std::string_view command,
+                                           std::string_view retry_prefix) {
+  ASSIGN_OR_RETURN(const std::optional<CallKey> key, KeyOfCall(request));
+  return ProposeWithKey(fiber, client, key, command, retry_prefix, QuorumDeadline(fiber, request));
+}
+
+absl::StatusOr<std::optional<Duration>> StalenessOfCall(const edge::GrpcRequest& request) {
   ASSIGN_OR_RETURN(const Duration staleness, MaxStaleness(request));
-  if (staleness == Duration(0) && request.metadata.Find("consistency") == "serializable") {
-    return absl::OkStatus();
-  }
-  return client.CatchUp(fiber, QuorumDeadline(fiber, request), staleness);
+  if (staleness == Duration(0) && request.metadata.Find("consistency") == "serializable")
+    return std::nullopt;
+  return staleness;
+}
+
+absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, GroupClient& client) {
+  ASSIGN_OR_RETURN(const std::optional<Duration> staleness, StalenessOfCall(request));
+  if (!staleness) return absl::OkStatus();
+  return client.CatchUp(fiber, QuorumDeadline(fiber, request), *staleness);
 }
 
 edge::GrpcStatus Respond(absl::StatusOr<std::string> result, std::string* response) {

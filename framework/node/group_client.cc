@@ -314,7 +314,11 @@ absl::Status GroupClient::AskOthers(Fiber& fiber, MonoTime deadline,
       if (id == group_) continue;
       while (scope.size() >= kGroupsAtOnce()) ended.Wait(fiber);
       scope.Spawn("group.upgrade", [&, id](Fiber& asking) {
-        const absl::Status status = Of(id).Ask(asking, deadline, question);
+        const absl::Status status =
+            Of(id).Ask(asking, deadline, [question](Fiber& serving, Replica& replica) {
+              // The nodes that now have the group bring it up to date.
+              return replica.is_dormant() ? absl::OkStatus() : question(serving, replica);
+            });
         failure.Update({status.code(), absl::StrCat("group ", id.value(), ": ", status.message())});
         ended.WakeAll();
       });

@@ -51,6 +51,8 @@ struct HostedService final {
   // opens the group where it is placed, and passes each change to Replica::SetPlacement.
   std::function<absl::StatusOr<Placement>(Fiber&, const GroupClient&, MonoTime deadline)>
       newest_placement{};
+  // The state machine version at which the group begins. 0: that of NodeOptions.
+  uint32_t initial_machine_version = 0;
 };
 
 // Belongs to shard 0 of a node, and is used on its thread.

@@ -41,6 +41,8 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   ReplicaOptions replica = CommonReplicaOptions(options_);
   replica.group = group.group;
   replica.is_hosted = true;
+  if (service.initial_machine_version > 0)
+    replica.initial_machine_version = service.initial_machine_version;
   replica.keeps_removed = service.keeps_removed;
   replica.newest_members =
       [first = GroupClient(environment, directory_, options_.group)](

@@ -16,9 +16,12 @@
 #include "framework/node/client_port.h"
 #include "framework/node/config/initial_cluster.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/encryption/node_cipher.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/hosted_groups.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/node_metrics.h"
+#include "framework/node/monitoring/top_service.h"
 #include "framework/node/node_networks.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/safety/rival_watch.h"
@@ -150,6 +153,8 @@ class NodeShard final {
       scope.Spawn("node.backups", [this](Fiber& own) { RunBackupSchedules(own); });
     }
     if (environment_.shard == ShardId(0)) StartSafetyChecks(scope);
+    if (monitor_)
+      scope.Spawn("node.load", [this](Fiber& own) { KeepLoadLogs(own, client_, environment_); });
     scope.Spawn("node.store", [&](Fiber& waiting) {
       store_return_.Await(waiting, *shard_);
       takes_store_back_ = true;
@@ -195,7 +200,8 @@ class NodeShard final {
   absl::StatusOr<Identity> Claim(Fiber& fiber, const std::string& directory) {
     // 0 is "unknown".
     const uint64_t drawn = std::max<uint64_t>(1, environment_.random.Draw("directory.id"));
-    Identity wanted{FormatOf(options_.protocol_version_max),
+    Identity wanted{FormatWithEncryption(FormatOf(options_.protocol_version_max),
+                                         NodeCipherOf(options_.log) != nullptr),
                     options_.cluster,
                     environment_.node,
                     shards_,
@@ -520,9 +526,10 @@ namespace {
 absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptions& options,
                       NodeShared& shared, fiber::Event& stop) {
   StorageWatch watch(given.trace, shared.directory.storage(given.shard));
+  SealedDisk disk(given.disk, NodeCipherOf(options.log), given.random);
   runtime::Environment environment{
       given.node, given.shard,   given.scheduler, given.clock,        given.random, given.network,
-      given.disk, given.offload, given.mailbox,   given.fault_points, watch};
+      disk,       given.offload, given.mailbox,   given.fault_points, watch};
   ASSIGN_OR_RETURN(const auto networks, NodeNetworks::Open(fiber, environment, options));
   StoreCare care(environment, {.directory = ShardPath(environment.shard),
                                .store_name = options.store_name,

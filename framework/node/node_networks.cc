@@ -31,6 +31,27 @@ absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
                       absl::StrCat("TLS of the ", port, " port: ", network.status().message()));
 }
 
+// Listens on one network and dials on another.
+class SplitNetwork final : public runtime::Network {
+ public:
+  SplitNetwork(runtime::Network& listening, runtime::Network& dialing)
+      : listening_(listening), dialing_(dialing) {}
+
+  absl::StatusOr<std::unique_ptr<runtime::Stream>> Dial(Fiber& fiber,
+                                                        const runtime::Address& address,
+                                                        MonoTime deadline) override {
+    return dialing_.Dial(fiber, address, deadline);
+  }
+  absl::StatusOr<std::unique_ptr<runtime::Listener>> Listen(
+      const runtime::Address& address) override {
+    return listening_.Listen(address);
+  }
+
+ private:
+  runtime::Network& listening_;
+  runtime::Network& dialing_;
+};
+
 }  // namespace
 
 NodeNetworks::NodeNetworks(const runtime::Environment& environment, const NodeOptions& options)
@@ -48,6 +69,12 @@ absl::Status NodeNetworks::OpenPeers(Fiber& fiber, runtime::Environment& given,
       tls.ok() ? PeerNetwork::NoCertificates() : tls.status();
   if (tls.ok()) peer_tls_ = *std::move(tls);
   if (peer_tls_) dialer = peer_tls_.get();
+  if (options.peer_tls && options.peer_dial_tls) {
+    ASSIGN_OR_RETURN(peer_client_tls_,
+                     OpenTls(fiber, given, sockets_, options.peer_dial_tls, "outgoing peer"));
+    split_peer_tls_ = std::make_unique<SplitNetwork>(*peer_tls_, *peer_client_tls_);
+    dialer = split_peer_tls_.get();
+  }
   peers_.emplace(options.peer_tls ? **dialer : sockets_, sockets_, dialer);
   environment_.emplace(runtime::Environment{given.node, given.shard, given.scheduler, given.clock,
                                             given.random, *peers_, given.disk, given.offload,
@@ -87,10 +114,12 @@ void NodeNetworks::WriteMetrics(edge::MetricText& text) const {
     if (const auto expiry = tls->context().trusted_until())
       write(absl::StrCat(use, "-ca"), *expiry);
   }
+  if (peer_client_tls_) write("peer-client", peer_client_tls_->context().valid_until());
 }
 
 void NodeNetworks::Spawn(fiber::Scope& scope) {
-  for (edge::TlsNetwork* network : {peer_tls_.get(), client_tls_.get(), metrics_tls_.get()}) {
+  for (edge::TlsNetwork* network :
+       {peer_tls_.get(), peer_client_tls_.get(), client_tls_.get(), metrics_tls_.get()}) {
     if (network == nullptr) continue;
     scope.Spawn("node.tls", [network](Fiber& fiber) { network->Run(fiber); });
   }

@@ -49,6 +49,9 @@ class NodeNetworks final {
   WildcardNetwork sockets_;
   edge::ConnectionLimit plain_;
   std::unique_ptr<edge::TlsNetwork> peer_tls_;
+  // Both are null unless peers are dialed with another certificate than they are served with.
+  std::unique_ptr<edge::TlsNetwork> peer_client_tls_;
+  std::unique_ptr<runtime::Network> split_peer_tls_;
   std::unique_ptr<edge::TlsNetwork> client_tls_;
   std::optional<NodeTls> metrics_options_;  // metrics_tls_ borrows them
   std::unique_ptr<edge::TlsNetwork> metrics_tls_;

@@ -207,6 +207,7 @@ struct NodeOptions final {
   // No outcomes are recorded while `divergence_check_interval` is 0.
   ReplayOptions replay{};
   decltype(GroupOptions::modules) modules{};
+  std::string zone{};  // shared by nodes that may fail together; empty: none
 };
 
 // A group with that id, and otherwise the options of the node's first group.

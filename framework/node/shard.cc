@@ -11,11 +11,13 @@
 #include "framework/base/tunable.h"
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_repair.h"
+#include "framework/log/sealed_repair.h"
 #include "framework/members/agreement.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/clock_report.h"
+#include "framework/node/storage/file_purge.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
@@ -98,11 +100,11 @@ absl::Status Shard::OpenLog(Fiber& fiber) {
     const LogIdentity identity{options_.cluster, environment_.node, environment_.shard};
     // A device that failed while the log was being opened says nothing of what is in it.
     const absl::Status cause =
-        ExamineLog(fiber, environment_.disk, options_.log.directory, identity).status();
+        ExamineLog(fiber, environment_.disk, options_.log.directory, identity, options_.log.cipher)
+            .status();
     if (!absl::IsDataLoss(cause)) return log.status();
-    ASSIGN_OR_RETURN(
-        const LogRepair repair,
-        RepairLog(fiber, environment_.disk, options_.log.directory, identity, options_.groups));
+    ASSIGN_OR_RETURN(const LogRepair repair,
+                     RepairLog(fiber, environment_, options_.log, options_.groups));
     environment_.trace.Emit(
         runtime::TraceLevel::kError, "log.repaired",
         {{"cause", cause.ToString()},
@@ -172,6 +174,9 @@ absl::Status Shard::Run(Fiber& fiber) {
   work_->Spawn("shard.record", [&](Fiber& recording) { admission_.RecordDirectories(recording); });
   work_->Spawn("shard.keep", [&](Fiber& keeping) { KeepRecords(keeping); });
   work_->Spawn("shard.scrub", [&](Fiber& scrubbing) { fail(scrubber_->Run(scrubbing)); });
+  work_->Spawn("shard.purge", [&](Fiber& purging) {
+    ServeFilePurges(purging, {*this, *log_, store_, snapshots_, options_});
+  });
   work_->Spawn("shard.tick", [&](Fiber& ticking) { TickGroups(ticking); });
   work_->Spawn("shard.compact", [&](Fiber& compacting) { fail(CompactLogs(compacting)); });
   work_->Spawn("shard.reread", [&](Fiber& reading) { fail(AwaitUnreadable(reading)); });
@@ -448,6 +453,7 @@ ShardCounts Shard::counts() const {
   counts.peers = transport_.counts();
   for (const auto& [id, replica] : groups_) {
     if (const auto& divergence = replica->divergence()) counts.diverged[id] = *divergence;
+    if (replica->IsFlapping()) counts.flapping.insert(id);
     if (replica->leader() != environment_.node) continue;
     if (replica->office() != nullptr)
       counts.stamp_lead = replica->office()->LeadOverClocks(*replica);

@@ -10,6 +10,9 @@
 #include "framework/fiber/sync.h"
 #include "framework/log/log_names.h"
 #include "framework/node/directory/group_records.h"
+#include "framework/node/encryption/node_cipher.h"
+#include "framework/node/encryption/sealed_directory.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/recovery/trial_restore.h"
 #include "framework/replica/store_space.h"
 
@@ -70,8 +73,10 @@ absl::StatusOr<std::vector<GroupSeed>> BuildStores(Fiber& fiber,
   return seeds;
 }
 
-absl::Status FinishShard(Fiber& fiber, runtime::Environment& environment, Identity identity,
-                         const std::vector<GroupSeed>& all_seeds) {
+absl::Status FinishShard(Fiber& fiber, runtime::Environment& plain, Identity identity,
+                         const std::vector<GroupSeed>& all_seeds, const NodeCipher* cipher) {
+  SealedDisk disk(plain.disk, cipher, plain.random);
+  runtime::Environment environment = disk.In(plain);
   const std::string path = ShardPath(environment.shard);
   std::vector<GroupSeed> seeds;
   std::vector<HostedGroup> hosted;
@@ -83,8 +88,9 @@ absl::Status FinishShard(Fiber& fiber, runtime::Environment& environment, Identi
     if (seed.hosted) hosted.push_back(*seed.hosted);
   }
   if (!hosted.empty()) RETURN_IF_ERROR(GroupRecords(environment.disk, path).Add(fiber, hosted));
-  RETURN_IF_ERROR(SeedLog(fiber, environment, path, identity.cluster, seeds));
+  RETURN_IF_ERROR(SeedLog(fiber, environment, path, identity.cluster, seeds, cipher));
   RETURN_IF_ERROR(environment.disk.SyncDirectory(fiber, path));
+  identity.format_version = FormatWithEncryption(identity.format_version, cipher != nullptr);
   identity.directory = std::max<uint64_t>(1, environment.random.Draw("directory.id"));
   return ReplaceIdentity(fiber, environment.disk, path, identity);
 }
@@ -162,7 +168,7 @@ absl::Status BuildDirectory(Fiber& fiber, runtime::Environment& environment,
   RETURN_IF_ERROR(ClearUnfinishedDirectory(fiber, disk, options, identity.shard_count));
   ASSIGN_OR_RETURN(const std::vector<GroupSeed> seeds, BuildStores(fiber, shards, options, fill));
   for (uint32_t i = identity.shard_count; i-- > 0;) {
-    RETURN_IF_ERROR(FinishShard(fiber, shards[i], identity, seeds));
+    RETURN_IF_ERROR(FinishShard(fiber, shards[i], identity, seeds, NodeCipherOf(options.log)));
   }
   return absl::OkStatus();
 }

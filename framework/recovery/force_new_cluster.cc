@@ -8,6 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/encryption/node_cipher.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/recovery/backup_pipe.h"
 #include "framework/recovery/offline_backup.h"
 #include "framework/recovery/restore.h"
@@ -15,6 +17,8 @@
 
 namespace lockstep::replica {
 namespace {
+
+static_assert(kRescueFileName == kSealedRescueName);
 
 absl::StatusOr<BackupReader> OpenRescueFile(Fiber& fiber, runtime::Disk& disk) {
   ASSIGN_OR_RETURN(const std::shared_ptr<runtime::File> file,
@@ -96,7 +100,8 @@ absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environmen
   RETURN_IF_ERROR(SurvivorIdentity(member->manifest()).status());
   RETURN_IF_ERROR(CheckCanRestore(environment, options, member->manifest()));
   absl::Status written = TryRestore(fiber, environment, options, *member);
-  if (written.ok()) written = WriteRescueFile(fiber, environment.disk, *member);
+  SealedDisk disk(environment.disk, NodeCipherOf(options.log), environment.random);
+  if (written.ok()) written = WriteRescueFile(fiber, disk, *member);
   if (written.ok()) return true;
   RemoveRescueFile(fiber, environment.disk).IgnoreError();
   const char* const advice = absl::IsResourceExhausted(written)
@@ -109,7 +114,8 @@ absl::StatusOr<bool> SaveSurvivor(Fiber& fiber, runtime::Environment& environmen
 
 absl::Status RebuildSurvivor(Fiber& fiber, runtime::Environment& environment,
                              const NodeOptions& options, const RecoveryReport& report) {
-  ASSIGN_OR_RETURN(BackupReader backup, OpenRescueFile(fiber, environment.disk));
+  SealedDisk disk(environment.disk, NodeCipherOf(options.log), environment.random);
+  ASSIGN_OR_RETURN(BackupReader backup, OpenRescueFile(fiber, disk));
   ASSIGN_OR_RETURN(const Identity identity, SurvivorIdentity(backup.manifest()));
   std::vector<RemovedMember> removed;
   const auto remove = [&](const Member& member) {

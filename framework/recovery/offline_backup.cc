@@ -13,6 +13,8 @@
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/backup/placed_backup.h"
 #include "framework/node/directory/group_records.h"
+#include "framework/node/encryption/node_cipher.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/raft/configuration.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/replica/outcome_journal.h"
@@ -38,9 +40,10 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> OpenStoppedStore(
 }
 
 absl::StatusOr<RecoveredLog> ReadStoppedLog(Fiber& fiber, runtime::Disk& disk,
-                                            const LogIdentity& identity) {
+                                            const LogIdentity& identity,
+                                            const runtime::Cipher* cipher) {
   const std::string path = PathIn(ShardPath(identity.shard), "log");
-  absl::StatusOr<RecoveredLog> log = ExamineLog(fiber, disk, path, identity);
+  absl::StatusOr<RecoveredLog> log = ExamineLog(fiber, disk, path, identity, cipher);
   if (!absl::IsDataLoss(log.status())) return log;
   return absl::DataLossError(absl::StrCat(
       log.status().message(),
@@ -69,11 +72,15 @@ absl::Status CheckAcceptsDiverged(const BackupManifest& manifest, GroupId group,
 
 }  // namespace
 
+StoppedMember::StoppedMember(runtime::Environment& environment, const NodeOptions& options)
+    : disk_(environment.disk, NodeCipherOf(options.log), environment.random),
+      environment_(disk_.In(environment)) {}
+
 absl::StatusOr<std::unique_ptr<StoppedMember>> StoppedMember::Open(
     Fiber& fiber, runtime::Environment& environment, const NodeOptions& options) {
   ASSIGN_OR_RETURN(const Identity identity,
                    ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0))));
-  std::unique_ptr<StoppedMember> member(new StoppedMember(environment));
+  std::unique_ptr<StoppedMember> member(new StoppedMember(environment, options));
   BackupManifest& manifest = member->manifest_;
   manifest.id = environment.random.Draw("backup.id");
   manifest.service = options.backup.service;
@@ -95,14 +102,17 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
   runtime::Disk& disk = environment_.disk;
   const std::string path = ShardPath(shard);
   ASSIGN_OR_RETURN(const Identity identity, ReadIdentity(fiber, disk, path));
-  if (identity.format_version > FormatOf(options.protocol_version_max) ||
-      identity.format_version < Identity::kFormatVersionMin) {
+  RETURN_IF_ERROR(
+      CheckKeyFitsFormat(identity.format_version, NodeCipherOf(options.log) != nullptr));
+  const uint32_t format = BaseFormat(identity.format_version);
+  if (format > FormatOf(options.protocol_version_max) || format < Identity::kFormatVersionMin) {
     return absl::FailedPreconditionError(
-        absl::StrCat("the data directory has format version ", identity.format_version,
+        absl::StrCat("the data directory has format version ", format,
                      ", which this program cannot read; use the program that wrote it"));
   }
-  ASSIGN_OR_RETURN(RecoveredLog log,
-                   ReadStoppedLog(fiber, disk, {manifest_.cluster, manifest_.node, shard}));
+  ASSIGN_OR_RETURN(
+      RecoveredLog log,
+      ReadStoppedLog(fiber, disk, {manifest_.cluster, manifest_.node, shard}, options.log.cipher));
   ASSIGN_OR_RETURN(stores_.emplace_back(), OpenStoppedStore(fiber, environment_, options, path));
   GroupRecords records(disk, path);
   RETURN_IF_ERROR(records.Load(fiber));

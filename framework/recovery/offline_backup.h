@@ -13,6 +13,7 @@
 #include "framework/log/log.h"
 #include "framework/node/backup/backup_file.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/node_options.h"
 
 namespace lockstep::replica {
@@ -52,7 +53,7 @@ class StoppedMember final {
     std::string outcomes;              // the value of kTailOutcomesKey; empty: none are known
   };
 
-  explicit StoppedMember(runtime::Environment& environment) : environment_(environment) {}
+  StoppedMember(runtime::Environment& environment, const NodeOptions& options);
 
   absl::Status OpenShard(Fiber& fiber, const NodeOptions& options, ShardId shard);
   absl::Status OpenGroup(Fiber& fiber, GroupId id, machine::OrderedStore* store, RecoveredGroup log,
@@ -61,7 +62,8 @@ class StoppedMember final {
   absl::Status VisitStagedRows(Fiber& fiber, GroupId id, const Group& group,
                                const std::function<absl::Status(const BackupChunk&)>& visit);
 
-  runtime::Environment& environment_;
+  SealedDisk disk_;
+  runtime::Environment environment_;  // with `disk_`
   BackupManifest manifest_;
   bool is_alone_ = true;
   bool has_outcomes_ = false;

@@ -42,7 +42,7 @@ absl::Status CheckCanRestore(runtime::Environment& environment, const NodeOption
       return absl::FailedPreconditionError(
           absl::StrCat("group ", group.id.value(),
                        " was opened at run time by another service; restore the backup with the "
-                       "program of that service"));
+                       "program of that service and its flag --restore-from"));
     }
     RETURN_IF_ERROR(options.describe_hosted(*group.hosted, environment).status());
   }

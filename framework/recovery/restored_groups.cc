@@ -91,7 +91,8 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
     auto transaction = group.rows->Begin();
     transaction->Delete(Column::kSystem, kCopiesKey);
-    if (!group.seed.hosted)
+    // Such a group is part of the first group's service, and may have an outbox.
+    if (!group.seed.hosted || group.seed.hosted->spec.starts_with(kPlacedSpecPrefix))
       RETURN_IF_ERROR(MarkRestored(fiber, group.seed, parts.options.backup, *transaction));
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
     seeds.push_back(std::move(group.seed));

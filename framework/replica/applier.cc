@@ -31,6 +31,9 @@
 namespace lockstep::replica {
 namespace {
 
+// Clients rely on this size, so it shrinks only in a simulation that fixes it and knows the result.
+constexpr limits::Tunable<uint64_t> kKeyedBytes{"idempotency.bytes", kKeyedResultBytes,
+                                                kKeyedResultBytes, kKeyedResultBytes};
 constexpr limits::Tunable<size_t> kApplyBatchBytes{"apply.batch_bytes", limits::kApplyBatchBytesMax,
                                                    1, 2048};
 constexpr limits::Tunable<size_t> kApplyBatchEntries{"apply.batch_entries",
@@ -75,8 +78,10 @@ absl::StatusOr<std::string> RunOncePerKey(Fiber& fiber, machine::StoreTransactio
   CHECK(keyed.has_value()) << "a malformed command with an idempotency key";
   // A retry comes through another session.
   const SessionId owner(base::Checksum64(keyed->key));
-  ASSIGN_OR_RETURN(std::string result,
-                   ApplyKeyed(fiber, store, *keyed, [&] { return run(keyed->command, owner); }));
+  ASSIGN_OR_RETURN(
+      std::string result,
+      ApplyKeyed(
+          fiber, store, *keyed, [&] { return run(keyed->command, owner); }, kKeyedBytes()));
   if (const auto why = WhyNotApplied(result, owner))
     return NotAppliedResult(*why, envelope.session);
   return result;

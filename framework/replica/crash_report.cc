@@ -142,6 +142,10 @@ void WriteToStderr(std::string_view text) {
 
 }  // namespace
 
+void ReportRunningEntry(const char* cause) {
+  if (const CrashReport* const report = RunningReport()) report->Print(cause);
+}
+
 CrashReport::CrashReport(Fiber& fiber, GroupId group, const machine::StateMachine& machine,
                          const raft::Entry* const& entry)
     : fiber_(fiber), group_(group), machine_(machine), entry_(entry) {

@@ -32,6 +32,9 @@ class CrashReport final : public fiber::ListLink {
   const raft::Entry* const& entry_;
 };
 
+// For other signal handlers: prints the report of the entry that this thread is applying, if any.
+void ReportRunningEntry(const char* cause);
+
 }  // namespace lockstep::replica
 
 #endif  // LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_

@@ -4,6 +4,7 @@
 
 #include "framework/base/bytes.h"
 #include "framework/base/checksum.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/varint.h"
 #include "framework/members/member_codec.h"
@@ -109,7 +110,10 @@ class KeyedRows final {
     const std::string key = in.String();
     if (!in.done()) return MalformedKeyedRow();
     ASSIGN_OR_RETURN(const auto record, ReadKeyedRecord(fiber_, store_, key));
-    if (record && record->slot == tail_) store_.Delete(kColumn, key);
+    if (record && record->slot == tail_) {
+      store_.Delete(kColumn, key);
+      marks::Reach({"idempotency.key_evicted"});
+    }
     store_.Delete(kColumn, SlotKey(tail_));
     tail_ += bytes;
     return absl::OkStatus();
@@ -170,6 +174,7 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
     return WithOutcome("", KeyedOutcome::kKnown);
   }
   if (keyed.sequence && (!record || *keyed.sequence < record->sequence)) {
+    marks::Sometimes(!record, {"idempotency.session_expired"});
     return WithOutcome("", KeyedOutcome::kExpired);
   }
   const auto may_retry = [&](std::string_view result) {
@@ -179,6 +184,7 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
   if (record && record->sequence == keyed.sequence.value_or(0)) {
     if (record->command_hash != hash) return WithOutcome("", KeyedOutcome::kReused);
     if (may_retry(record->result)) return WithOutcome("", KeyedOutcome::kFinal);
+    marks::Reach({"idempotency.repeat_answered"});
     return WithOutcome(std::move(record->result), KeyedOutcome::kKnown);
   }
   ASSIGN_OR_RETURN(std::string result, apply());

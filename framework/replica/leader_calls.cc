@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "framework/raft/configuration.h"
 #include "framework/raft/quorum.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
@@ -103,9 +104,13 @@ void LeaderCalls::OnQuestion(NodeId from, const wire::Question& question) {
   if (answering_ == nullptr || answering_->size() >= kOpenQuestionsMax) return;
   const ReplicaId asker = question.replica == ReplicaId(0) ? from : question.replica;
   if (parts_.ids.NodeOf(asker) != from) return;
-  answering_->Spawn("replica.answer", [this, from, question](Fiber& fiber) {
+  answering_->Spawn("replica.answer", [this, from, asker, question](Fiber& fiber) {
     const NodeId witness = question.term == parts_.raft.term() ? from : NodeId(0);
-    const LeaderAnswer answer = AnswerHere(fiber, question.count, witness).value_or(LeaderAnswer());
+    LeaderAnswer answer = AnswerHere(fiber, question.count, witness).value_or(LeaderAnswer());
+    // A node that was dropped gets no stamps, so the replicas that it kept take no more writes.
+    if (question.count > 0 &&
+        std::ranges::count(raft::Members(parts_.raft.configuration()), asker) == 0)
+      answer = {};
     parts_.send(from, wire::Answer{parts_.group, question.id, answer.term, answer.value});
   });
 }

@@ -125,6 +125,7 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);
   proposals_.set_tracker(tracker_.get());
+  machine_->SetTrace(environment_.trace);
   replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
       options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
   alarm_ = std::make_unique<DivergenceAlarm>(*this, *replay_);
@@ -234,7 +235,11 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
           " but the state ends at ", applied.index.value(),
           ", and there is no other voter to fetch it from: restore the data from a backup"));
     }
-    if (applier_->was_emptied()) return absl::OkStatus();
+    // A replica that has moved away has discarded its state. Only row segments record that.
+    const bool has_moved_away =
+        options_.newest_placement && applied.index == raft::Index(0) &&
+        std::ranges::none_of(initial.snapshot.configuration.voters, is_self);
+    if (applier_->was_emptied() || has_moved_away) return absl::OkStatus();
     environment_.trace.Emit(runtime::TraceLevel::kError, "replica.state_lost",
                             {{"group", options_.group.value()},
                              {"log_start", initial.snapshot.index.value()},
@@ -312,6 +317,7 @@ absl::Status Replica::Run(Fiber& fiber) {
   if (calls_ != nullptr) scope.Spawn("replica.ask", [this](Fiber& asking) { calls_->Run(asking); });
   if (stamping_ != nullptr) {
     scope.Spawn("replica.stamp", [this](Fiber& stamping) { stamping_->Run(stamping); });
+    scope.Spawn("replica.await_stamps", [this](Fiber& probing) { AwaitStamps(probing); });
   }
   if (options_.newest_members) {
     scope.Spawn("replica.members", [this](Fiber& confirming) { ConfirmWanted(confirming); });
@@ -575,7 +581,7 @@ void Replica::ReceiveForwardRefused(const wire::ForwardRefused& refused) {
 }
 
 void Replica::Receive(raft::Message message) {
-  if (is_dormant()) return;
+  if (is_dormant() || is_sealed_) return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
   if (backlog_->MustHoldOff(message)) return;
@@ -938,7 +944,7 @@ void Replica::OnEvent(const raft::Event& event) {
     waiters_.leader.WakeAll();
     if (calls_ != nullptr) calls_->OnLeaderChanged();
     if (leader->leader == NodeId(0)) return;
-    ++counts_.leaders_seen;
+    NoteLeaderChange();
     proposals_.ResendAll();
   } else if (const auto* changed = std::get_if<raft::ConfigurationChanged>(&event)) {
     environment_.trace.Emit(

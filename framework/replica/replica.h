@@ -376,12 +376,17 @@ class Replica final : private ApplySink, private EffectListener {
   void PrepareToStop();
   // Suspends until somebody else leads, nobody else can, or the deadline.
   void AwaitHeir(Fiber& fiber, MonoTime deadline);
+  // For a group that has lost its quorum and was given up: takes the whole log as committed, and
+  // ignores all peers from now on. Returns the last index.
+  raft::Index SealLog();
   // Records that the replica has not crashed. REQUIRES: Run has ended.
   void RecordStop();
 
   ReplicaStatus status() const;
   HeldBytes held() const;
   ReplicaCounts counts() const;
+  // Whether leaders keep changing: six times within five minutes, and once in the last one.
+  bool IsFlapping() const;
   const raft::Raft& raft() const { return *raft_; }
   const ReplicaIds& ids() const { return options_.ids; }
   // The node that leads; 0: none is known.
@@ -425,10 +430,14 @@ class Replica final : private ApplySink, private EffectListener {
   std::optional<WallTime> ReadMajorityClock();
   void SetEntryTimes(std::vector<raft::Proposal>& proposals);
   void OpenLeaderCalls();
+  void OnStampsFail();
+  // Keeps this replica from taking the leadership back until it gets stamps again.
+  [[noreturn]] void AwaitStamps(Fiber& fiber);
   // At a leader: the last index of its log, once the stamps that it has asked for are in it.
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
   void UpdatePriority();
+  void NoteLeaderChange();
   // `is_newest`: the wanted list was asked for after the configuration last changed.
   void ApproachWanted(bool is_newest = false);
   [[noreturn]] void ConfirmWanted(Fiber& fiber);
@@ -488,6 +497,7 @@ class Replica final : private ApplySink, private EffectListener {
     fiber::WaitQueue configuration;
     fiber::WaitQueue change_wanted;  // ConfirmWanted
     fiber::WaitQueue reply;          // to an append
+    fiber::WaitQueue stamps_failed;  // AwaitStamps
   };
   Waiters waiters_;
   std::function<void(raft::Index, const std::string&)> subscriber_;
@@ -495,7 +505,11 @@ class Replica final : private ApplySink, private EffectListener {
   bool is_asleep_ = false;      // nobody ticks it
   bool is_preferred_ = false;
   bool is_stopping_ = false;
+  bool lacks_stamps_ = false;
+  bool is_sealed_ = false;
   uint64_t disk_stalls_ = 0;
+  std::vector<MonoTime> leader_changes_;  // the last few, the oldest first
+  raft::Term last_led_term_;
   ReplicaCounts counts_;  // counts() adds what others count
 };
 

@@ -11,6 +11,10 @@ namespace {
 
 // So long after a request to take over the next one goes out, perhaps to somebody else.
 constexpr Duration kHandOverRetryPause = Milliseconds(300);
+// More than a rolling restart of five members causes.
+constexpr size_t kFlappingChanges = 6;
+constexpr Duration kFlappingWindow = Seconds(300);
+constexpr Duration kFlappingEndsAfter = Seconds(60);
 
 }  // namespace
 
@@ -43,10 +47,40 @@ void Replica::SetPreferred(bool is_preferred) {
 }
 
 void Replica::UpdatePriority() {
-  const bool should_lead = !is_stopping_ && alarm_->IsServing();
+  const bool should_lead = !is_stopping_ && !lacks_stamps_ && alarm_->IsServing();
   raft_->SetPriority(should_lead ? options_.raft.priority + (is_preferred_ ? 1 : 0) : 0);
   // The leader learns it from the answers to its heartbeats.
   WakeUp();
+}
+
+void Replica::NoteLeaderChange() {
+  ++counts_.leaders_seen;
+  // The first leader is no change, and neither is one that this replica had only lost sight of.
+  const raft::Term before = std::exchange(last_led_term_, raft_->term());
+  if (before == raft::Term(0) || before == raft_->term()) return;
+  if (leader_changes_.size() == kFlappingChanges) leader_changes_.erase(leader_changes_.begin());
+  leader_changes_.push_back(environment_.scheduler.now());
+}
+
+bool Replica::IsFlapping() const {
+  const MonoTime now = environment_.scheduler.now();
+  return leader_changes_.size() == kFlappingChanges && !is_dormant() &&
+         now - leader_changes_.front() < kFlappingWindow &&
+         now - leader_changes_.back() < kFlappingEndsAfter;
+}
+
+// A follower learns of a commit after the client does, so the rest of its log may have been
+// acknowledged. The message is that of a next leader with the same log.
+raft::Index Replica::SealLog() {
+  const raft::Index last = raft_->last_index();
+  std::vector<ReplicaId> others = raft::Members(raft_->configuration());
+  std::erase(others, id());
+  if (!others.empty()) {
+    Receive({others.front(), id(), raft_->term() + 1,
+             raft::AppendRequest{last, raft_->TermAt(last), last, {}}});
+  }
+  is_sealed_ = true;
+  return last;
 }
 
 void Replica::PrepareToStop() {

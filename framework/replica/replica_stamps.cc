@@ -16,7 +16,7 @@ void Replica::OpenLeaderCalls() {
         [this](NodeId from, wire::Forward forward, std::optional<int64_t> first) {
           TakeForward(from, std::move(forward), first);
         },
-        [this] { Step(Core().Replicate()); }, [this] { GiveUpLeadership(); });
+        [this] { Step(Core().Replicate()); }, [this] { OnStampsFail(); });
   } else if (options_.office == nullptr) {
     return;
   }
@@ -27,6 +27,28 @@ void Replica::OpenLeaderCalls() {
         return stamping_ != nullptr ? EndOfAccepted(fiber, deadline)
                                     : options_.office->Answer(fiber, *this, count, deadline);
       }});
+}
+
+void Replica::OnStampsFail() {
+  lacks_stamps_ = true;
+  UpdatePriority();
+  GiveUpLeadership();
+  waiters_.stamps_failed.WakeOne();
+}
+
+void Replica::AwaitStamps(Fiber& fiber) {
+  constexpr Duration kProbePause = Seconds(1);
+  // A link that comes and goes would otherwise cost a pause each time.
+  constexpr int kProbesInARow = 10;
+  for (;;) {
+    while (!lacks_stamps_) waiters_.stamps_failed.Wait(fiber);
+    for (int passed = 0; passed < kProbesInARow;) {
+      fiber.SleepFor(kProbePause);
+      passed = options_.draw_stamps(fiber, 1, fiber.now() + kProbePause).ok() ? passed + 1 : 0;
+    }
+    lacks_stamps_ = false;
+    UpdatePriority();
+  }
 }
 
 absl::StatusOr<uint64_t> Replica::EndOfAccepted(Fiber& fiber, MonoTime deadline) {

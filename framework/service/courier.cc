@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
@@ -36,6 +37,15 @@ constexpr Duration kReportTimeout = Seconds(5);
 constexpr Duration kReportPause = Milliseconds(100);
 constexpr Duration kCourierPause = Milliseconds(5);
 constexpr Duration kWarningInterval = Seconds(1);
+// An answer and the rest of its report must fit into a log entry.
+constexpr size_t kAnswerBytesMax = size_t{1} << 20;
+constexpr size_t kReportBytes = size_t{256} << 10;
+constexpr size_t kErrorBytesMax = 500;
+
+struct Report final {
+  Outcome outcome;
+  bool needs_new_format = false;
+};
 
 // One call of a handler, and the places that it holds at receivers.
 class DeliveryAttempt final : public PostGate {
@@ -105,11 +115,12 @@ class DeliveryAttempt final : public PostGate {
 // Delivers the messages of one outbox. Each courier reads the common queue at its own pace.
 class Courier final {
  public:
-  Courier(machine::LeaderContext& leader, Handlers handlers, std::string outbox,
-          fiber::Queue<std::string>& outcomes)
+  Courier(machine::LeaderContext& leader, Handlers handlers, std::string outbox, uint32_t slot,
+          fiber::Queue<Report>& outcomes)
       : leader_(leader),
         handlers_(handlers),
         outbox_(std::move(outbox)),
+        slot_(slot),
         outcomes_(outcomes),
         fibers_(leader.environment().scheduler) {
     fibers_.Spawn("outbox.read", [this](Fiber& fiber) { ReadQueue(fiber); });
@@ -211,11 +222,12 @@ class Courier final {
   void Deliver(Fiber& fiber, uint64_t position, const StoredMessage& message,
                std::optional<Receivers::Key> place) {
     DeliveryAttempt attempt(receivers_, message.id, place);
-    absl::Status status = absl::DeadlineExceededError("the handler did not return in time");
+    absl::StatusOr<std::string> answer =
+        absl::DeadlineExceededError("the handler did not return in time");
     fiber::Scope handler(fiber.scheduler());
     handler.Spawn("outbox.handler", [&](Fiber& own) {
-      status = CallHandler(own, message, attempt);
-      if (!status.ok()) attempt.PauseAsAsked(own.now());
+      answer = CallHandler(own, message, attempt);
+      if (!answer.ok()) attempt.PauseAsAsked(own.now());
       attempt.ended().Set();
     });
     bool has_slot = !place;
@@ -229,10 +241,8 @@ class Courier final {
     if (attempt.waits_for()) {
       receivers_.AddWaiting(*attempt.waits_for(), position);
     } else {
-      if (!status.ok()) Warn(fiber.now(), message, status);
-      // Until all members can read a pause, only this leader knows of it.
-      const Duration pause = history_.has_begun() ? attempt.pause() : Duration(0);
-      outcomes_.Push(fiber, EncodeOutcome(position, status.ok(), pause));
+      if (!answer.ok()) Warn(fiber.now(), message, answer.status());
+      outcomes_.Push(fiber, ReportOf(position, message, std::move(answer), attempt.pause()));
     }
     if (has_slot) FreeSlot();
   }
@@ -242,17 +252,47 @@ class Courier final {
     changed_.WakeAll();
   }
 
-  absl::Status CallHandler(Fiber& fiber, const StoredMessage& message, PostGate& gate) {
+  Report ReportOf(uint64_t position, const StoredMessage& message,
+                  absl::StatusOr<std::string> answer, Duration pause) const {
+    const auto* handler = handlers_.Find(Handlers::Kind::kOutbox, message.outbox);
+    const uint64_t attempts_max = handler != nullptr ? handler->attempts_max : 0;
+    // No older program can have such an outbox.
+    const bool is_new =
+        history_.has_begun() || attempts_max > 0 || (handler != nullptr && handler->run);
+    if (answer.ok())
+      return {{position, Outcome::Verdict::kDelivered, 0, *std::move(answer)}, is_new};
+    return {{position, VerdictOfFailure(message, attempts_max), pause.count(),
+             std::string(answer.status().message().substr(0, kErrorBytesMax))},
+            is_new};
+  }
+
+  absl::StatusOr<std::string> CallHandler(Fiber& fiber, const StoredMessage& message,
+                                          PostGate& gate) {
     const auto* handler = handlers_.Find(Handlers::Kind::kOutbox, message.outbox);
     if (handler == nullptr) return absl::UnimplementedError("this program has no handler for it");
     Delivery delivery{message.id, history_.FencingToken(leader_.term()), message.failures, fiber,
                       leader_.environment()};
     delivery.key = history_.KeyOf(message.id);
     delivery.gate = &gate;
-    absl::Status status;
+    delivery.slot = slot_;
+    absl::StatusOr<std::string> answer;
     const auto thrown = replica::ExceptionOf(
-        [&] { status = handler->deliver(handlers_.service(), delivery, message.bytes); });
-    return thrown ? absl::InternalError(*thrown) : status;
+        [&] { answer = handler->deliver(handlers_.service(), delivery, message.bytes); });
+    if (thrown) {
+      // For simulations, in which an exception is a bug also if the next attempt succeeds.
+      leader_.environment().trace.Emit(
+          runtime::TraceLevel::kDebug, "outbox.threw",
+          {{"error", absl::StrCat("the handler of the outbox ", Quoted(message.outbox), " threw ",
+                                  *thrown)}});
+      return absl::InternalError(*thrown);
+    }
+    if (!answer.ok()) return answer;
+    if (answer->size() > kAnswerBytesMax) return absl::OutOfRangeError("the answer exceeds 1 MiB");
+    // As after a leader change, the receiver gets the message twice.
+    const bool may_repeat = message.failures == 0 && handler->attempts_max != 1;
+    if (may_repeat && leader_.environment().fault_points.Fire("outbox.lost_outcome"))
+      return absl::UnavailableError("the outcome was lost");
+    return answer;
   }
 
   void Warn(MonoTime now, const StoredMessage& message, const absl::Status& error) {
@@ -262,13 +302,14 @@ class Courier final {
                                      {{"outbox", message.outbox},
                                       {"id", message.id},
                                       {"failures", message.failures + 1},
-                                      {"error", error.message()}});
+                                      {"error", error.message().substr(0, kErrorBytesMax)}});
   }
 
   machine::LeaderContext& leader_;
   const Handlers handlers_;
   const std::string outbox_;
-  fiber::Queue<std::string>& outcomes_;
+  const uint32_t slot_;
+  fiber::Queue<Report>& outcomes_;
   Receivers receivers_;
   OutboxHistory history_;   // of all messages read so far
   uint64_t last_read_ = 0;  // a position in the queue
@@ -283,17 +324,27 @@ class Courier final {
 
 }  // namespace
 
-void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers) {
+void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers, uint32_t slot) {
   // An older state would have messages that were delivered long ago.
   while (!leader.CatchUp(fiber, fiber.now() + kReportTimeout).ok()) fiber.SleepFor(kReportPause);
-  fiber::Queue<std::string> outcomes(kUnreportedMax());
+  fiber::Queue<Report> reports(kUnreportedMax());
   std::list<Courier> couriers;
   for (const auto& [outbox, versions] : handlers.all(Handlers::Kind::kOutbox)) {
-    couriers.emplace_back(leader, handlers, outbox, outcomes);
+    couriers.emplace_back(leader, handlers, outbox, slot, reports);
   }
   for (;;) {
-    std::string command = internal::EncodeRequest(kDeliveredCommand, *outcomes.Pop(fiber));
-    while (const std::optional<std::string> next = outcomes.TryPop()) command += *next;
+    std::vector<Outcome> outcomes;
+    bool is_new = false;
+    size_t bytes = 0;
+    for (std::optional<Report> next = reports.Pop(fiber); next;
+         next = bytes < kReportBytes ? reports.TryPop() : std::nullopt) {
+      is_new |= next->needs_new_format;
+      bytes += next->outcome.text.size();
+      outcomes.push_back(std::move(next->outcome));
+    }
+    const std::string command =
+        is_new ? internal::EncodeRequest(kOutcomesCommand, Encoded(outcomes))
+               : internal::EncodeRequest(kDeliveredCommand, EncodeDelivered(outcomes));
     while (!leader.Propose(fiber, command, fiber.now() + kReportTimeout).ok()) {
       fiber.SleepFor(kReportPause);
     }

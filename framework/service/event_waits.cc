@@ -31,8 +31,10 @@ absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime 
   ++waiters_;
   ++bucket.waiters;
   const absl::Cleanup leave = [&] {
-    --waiters_;
     --bucket.waiters;
+    if (--waiters_ > 0) return;
+    watcher_.reset();
+    is_watching_ = false;
   };
   const uint64_t failures = failures_;
   if (!is_watching_) StartWatcher();
@@ -52,19 +54,19 @@ absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime 
 
 void EventWaits::StartWatcher() {
   is_watching_ = true;
-  watcher_.Spawn("service.events", [this](Fiber& fiber) {
-    if (!Watch(fiber).ok()) ++failures_;
+  watcher_.emplace(scheduler_).Spawn("service.events", [this](Fiber& fiber) {
+    Watch(fiber).IgnoreError();
+    ++failures_;
     is_watching_ = false;
     for (auto& [number, bucket] : buckets_) bucket.changed.WakeAll();
   });
 }
 
 absl::Status EventWaits::Refresh(Fiber& fiber, const std::vector<uint16_t>& buckets) {
-  std::string query = internal::EncodeRequest(kEventsQuery, "");
+  std::string query;
   for (const uint16_t bucket : buckets) query += Pack(bucket);
-  ASSIGN_OR_RETURN(const std::string indexes,
-                   client_.Query(fiber, query, replica::Consistency::kSerializable,
-                                 fiber.now() + kQuorumCheckTimeout));
+  ASSIGN_OR_RETURN(const std::string indexes, group_.QueryStale(fiber, kEventsQuery, query,
+                                                                fiber.now() + kQuorumCheckTimeout));
   for (size_t i = 0; i < buckets.size(); ++i) {
     uint64_t index = 0;
     Unpack(indexes.substr(i * sizeof(index), sizeof(index)), index);
@@ -76,13 +78,13 @@ absl::Status EventWaits::Refresh(Fiber& fiber, const std::vector<uint16_t>& buck
 }
 
 absl::Status EventWaits::Watch(Fiber& fiber) {
-  raft::Index seen(0);
-  while (waiters_ > 0) {
-    const auto applied = client_.AwaitApplied(fiber, seen + 1, fiber.now() + kQuorumCheckInterval);
+  for (uint64_t seen = 0;;) {
+    const auto applied = group_.AwaitApplied(fiber, seen + 1, fiber.now() + kQuorumCheckInterval);
     if (applied.ok()) {
       seen = *applied;
     } else {
-      RETURN_IF_ERROR(client_.CatchUp(fiber, fiber.now() + kQuorumCheckTimeout));
+      RETURN_IF_ERROR(
+          group_.Query(fiber, kEventsQuery, "", fiber.now() + kQuorumCheckTimeout).status());
     }
     std::vector<uint16_t> awaited;
     for (const auto& [number, bucket] : buckets_) {
@@ -91,7 +93,6 @@ absl::Status EventWaits::Watch(Fiber& fiber) {
     RETURN_IF_ERROR(Refresh(fiber, awaited));
     fiber.SleepFor(kPausePerBucket * std::ssize(awaited));
   }
-  return absl::OkStatus();
 }
 
 }  // namespace lockstep::service

@@ -1,4 +1,4 @@
-// EventWaits: the calls of one node that wait for events.
+// EventWaits: the calls of one node that wait for the events of one group.
 //
 // Notifications are rows, so a snapshot or a reopened store loses none. While there are waiters,
 // one fiber reads the rows of their buckets whenever the state has changed.
@@ -7,12 +7,13 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "framework/calls/call_format.h"
 #include "framework/fiber/sync.h"
-#include "framework/node/group_client.h"
+#include "framework/service/group_link.h"
 
 namespace lockstep::service {
 
@@ -20,8 +21,8 @@ class EventWaits final {
  public:
   static constexpr size_t kWaitersMax = 10'000;
 
-  EventWaits(fiber::Scheduler& scheduler, replica::GroupClient& client)
-      : client_(client), watcher_(scheduler) {}
+  EventWaits(fiber::Scheduler& scheduler, GroupLink& group)
+      : scheduler_(scheduler), group_(group) {}
 
   // Calls `retry` once the event was notified again. Waiters of one event take turns, so those that
   // come too late for it find out without a proposal. Returns false at `until`.
@@ -38,16 +39,18 @@ class EventWaits final {
   };
 
   absl::Status Refresh(Fiber& fiber, const std::vector<uint16_t>& buckets);
-  // Returns OK when nobody waits.
+  // Returns only an error.
   absl::Status Watch(Fiber& fiber);
   void StartWatcher();
 
-  replica::GroupClient& client_;
+  fiber::Scheduler& scheduler_;
+  GroupLink& group_;
   std::map<uint16_t, Bucket> buckets_;  // never erased; kEventBucketCount at most
   size_t waiters_ = 0;
   uint64_t failures_ = 0;
   bool is_watching_ = false;
-  fiber::Scope watcher_;
+  // It ends with the last waiter, because this object outlives the shard that it calls.
+  std::optional<fiber::Scope> watcher_;
 };
 
 }  // namespace lockstep::service

@@ -32,6 +32,15 @@ bool HasLocalCause(const std::exception& error) {
 
 }  // namespace
 
+void FailHandler(std::string message, std::string detail) {
+  // lint: allow(throw) HandlerRun catches it
+  throw HandlerFailure{std::move(message), std::move(detail)};
+}
+
+void RefuseCall(absl::StatusCode code, std::string message) {
+  throw HandlerFailure{std::move(message), "", code};  // lint: allow(throw) HandlerRun catches it
+}
+
 HandlerFailure CurrentFailure() {
   constexpr char kThrew[] = "the handler threw an exception";
   try {

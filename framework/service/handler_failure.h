@@ -13,9 +13,15 @@ struct HandlerFailure final {
   // For the caller. Replicas compare it, so it has nothing that differs between compatible builds.
   std::string message;
   std::string detail{};  // for the log
+  // Any other code says that the call was refused, and that the handler made no mistake.
+  absl::StatusCode code = absl::StatusCode::kInternal;
 
   std::string ToString() const { return detail.empty() ? message : message + ": " + detail; }
 };
+
+// Leaves the running handler.
+[[noreturn]] void FailHandler(std::string message, std::string detail = "");
+[[noreturn]] void RefuseCall(absl::StatusCode code, std::string message);
 
 // Describes the exception that is being handled. Rethrows one that other replicas may not get:
 // fiber::Cancelled, StoreFailed, or a lack of memory, files or space.

@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
 #include "framework/base/limits.h"
+#include "framework/calls/routes.h"
+#include "framework/service/channels.h"
 #include "framework/service/outbox.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/service_format.h"
@@ -19,6 +21,10 @@ constexpr Duration kLongestWait = Seconds(3600);
 // A snapshot must fit each row, and each stored response, into a frame. Replicas must agree on it.
 constexpr size_t kStoredBytesMax = size_t{17} << 20;
 static_assert(kStoredBytesMax < limits::kPeerFrameBytesMax);
+// A batch of letters must fit into a log entry.
+constexpr size_t kLetterBytesMax = size_t{1} << 20;
+// Scans are checked against their limit in such steps.
+constexpr size_t kScanStepBytes = size_t{256} << 10;
 
 // Compatible programs link different types, so only the port refuses an unknown Any.
 std::optional<gateway::JsonFormRules> RulesOfReplicas(bool needs_json, int spare_levels) {
@@ -26,24 +32,11 @@ std::optional<gateway::JsonFormRules> RulesOfReplicas(bool needs_json, int spare
   return {{.spare_levels = spare_levels, .allows_unknown_any = true}};
 }
 
-std::string TableKey(std::string_view table, std::string_view key) {
-  std::string out;
-  out.reserve(table.size() + 2 + key.size());
-  internal::AppendEscaped(table, out);
-  out += key;
-  return out;
-}
-
 uint16_t BucketOf(std::string_view event) {
   return static_cast<uint16_t>(base::Checksum64(event) % kEventBucketCount);
 }
 
 }  // namespace
-
-void HandlerRun::Fail(std::string message, std::string detail) {
-  // lint: allow(throw) leaves the handler; Guard or Try catches it
-  throw HandlerFailure{std::move(message), std::move(detail)};
-}
 
 std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
   try {
@@ -56,37 +49,58 @@ std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
 
 absl::StatusOr<std::string> HandlerRun::RunCommand(const Handlers::Handler& handler,
                                                    const CallParts& call) {
+  principal_ = call.principal.value_or("");
   absl::StatusOr<std::string> response = handler.run(handlers_.service(), *this, call.message);
   if (!position_.is_strict) return response;
-  if (IsMissingValue(response.status())) Fail("the handler returned an OK status without a value");
+  if (IsMissingValue(response.status()))
+    FailHandler("the handler returned an OK status without a value");
   if (!response.ok()) return response;
-  if (response->size() > kStoredBytesMax) Fail("the response exceeds 17 MiB");
+  if (response->size() > kStoredBytesMax) FailHandler("the response exceeds 17 MiB");
   if (const auto flaw =
           ValueFlaw(*handler.type.value, *response, RulesOfReplicas(IsRpc(call.method), 0))) {
-    Fail("the response could not be read: a field " + flaw->reason, flaw->field);
+    FailHandler("the response could not be read: a field " + flaw->reason, flaw->field);
   }
   return response;
 }
 
-void HandlerRun::RunTimer(std::string_view name, std::string_view key) {
-  const auto* handler = handlers_.Find(Handlers::Kind::kTimer, name, position_.version);
-  if (handler == nullptr) Fail("this program has no handler for it");
-  const absl::Status status = handler->run(handlers_.service(), *this, key).status();
-  if (!status.ok()) Fail(std::string(status.message()));
-  if (wait_) Fail("a timer's handler cannot call WaitFor");
+absl::StatusOr<std::string> HandlerRun::RunQuery(const Handlers::Handler& handler,
+                                                 const CallParts& call) {
+  principal_ = call.principal.value_or("");
+  return Guard([&] { return handler.run(handlers_.service(), *this, call.message); });
+}
+
+void HandlerRun::RunProcedure(const Handlers::Handler* handler, std::string_view bytes) {
+  if (handler == nullptr) FailHandler("this program has no handler for it");
+  const absl::Status status = handler->run(handlers_.service(), *this, bytes).status();
+  if (!status.ok()) FailHandler(std::string(status.message()));
+  if (wait_) FailHandler("only a command or a query can call WaitFor");
+}
+
+bool HandlerRun::RunBackfillBatch(const std::string& id, const BackfillState& state) {
+  return tables_.RunBatch(id, state,
+                          [&](const Handlers::Handler& handler, const machine::Row& row) {
+                            std::string bytes;
+                            internal::AppendSized(row.key, bytes);
+                            RunProcedure(&handler, bytes + row.value);
+                          });
 }
 
 void HandlerRun::MigrateTo(uint32_t version) {
   position_.version = version;
   handlers_.service().Migrate(*this, version);
+  ResumeBackfills(own_);
+  tables_.BeginBackfills();
   if (!position_.is_strict) return;
-  if (const auto mismatch = schema_.CheckConverted()) Fail(*mismatch);
+  if (const auto mismatch = schema_.CheckConverted()) FailHandler(*mismatch);
 }
 
 void HandlerRun::CheckType(const internal::Stored& stored, bool writes) {
+  has_read_ = true;
+  if (stored.storage == internal::Storage::kTable) tables_.CheckIsInUse(stored.name);
   const StoredSchema::Mismatch mismatch = schema_.CheckUse(stored, writes);
   if (!mismatch || !position_.is_strict) return;
-  Fail(Named(stored.storage, stored.name) + " does not match the service's schema", *mismatch);
+  FailHandler(Named(stored.storage, stored.name) + " does not match the service's schema",
+              *mismatch);
 }
 
 void HandlerRun::CheckWrite(const internal::Stored& stored, std::string_view key,
@@ -100,14 +114,14 @@ void HandlerRun::CheckWrite(const internal::Stored& stored, std::string_view key
   const auto escapes =
       is_table ? 0 : std::ranges::count(key, '\0') + std::ranges::count(value, '\0');
   if (key.size() + value.size() + static_cast<size_t>(escapes) > kStoredBytesMax) {
-    Fail("a row of " + Named(stored.storage, stored.name) + " exceeds 17 MiB");
+    FailHandler("a row of " + Named(stored.storage, stored.name) + " exceeds 17 MiB");
   }
   auto flaw = ValueFlaw(*stored.type.key, key, rules);
   if (!flaw) flaw = ValueFlaw(*stored.type.value, value, rules);
   if (!flaw) return;
-  Fail(absl::StrCat("a row of ", Named(stored.storage, stored.name),
-                    " could not be read back: a field ", flaw->reason),
-       flaw->field);
+  FailHandler(absl::StrCat("a row of ", Named(stored.storage, stored.name),
+                           " could not be read back: a field ", flaw->reason),
+              flaw->field);
 }
 
 access::Growth HandlerRun::Growth() const {
@@ -128,7 +142,7 @@ void HandlerRun::WriteTo(machine::StoreTransaction& store) {
 }
 
 void HandlerRun::WaitFor(std::string_view event, Duration timeout) {
-  if (wait_) Fail("the handler called WaitFor twice; it can wait for one event");
+  if (wait_) FailHandler("the handler called WaitFor twice; it can wait for one event");
   const uint16_t bucket = BucketOf(event);
   wait_ = Wait{bucket, own_.GetNumber(kEventBuckets + Pack(bucket)),
                std::clamp(timeout, Duration(0), kLongestWait)};
@@ -139,36 +153,50 @@ void HandlerRun::Notify(std::string_view event) {
 }
 
 std::optional<std::string> HandlerRun::GetRow(std::string_view table, std::string_view key) {
-  return tables_.Get(TableKey(table, key));
+  return tables_.Get(table, key);
 }
 
 std::vector<machine::Row> HandlerRun::ScanRows(std::string_view table,
                                                const internal::RowRange& range) {
-  const std::string head = TableKey(table, "");
-  internal::RowRange stored = range;
-  stored.prefix.insert(0, head);
-  stored.from.insert(0, head);
-  if (stored.to) stored.to->insert(0, head);
-  std::vector<machine::Row> rows = tables_.Scan(stored);
-  for (machine::Row& row : rows) row.key.erase(0, head.size());
-  return rows;
+  return tables_.Scan(table, range);
+}
+
+void HandlerRun::NoteScanBytes(size_t bytes) {
+  if (bytes <= scan_bytes_allowed_ + kScanStepBytes) return;
+  size_t bytes_max = context_.scan_bytes_max;
+  if (kind_ == RunKind::kQuery) {
+    context_.scan_bytes_held += bytes - std::exchange(scan_bytes_held_, bytes);
+    if (bytes <= bytes_max && context_.scan_bytes_held > bytes_max)
+      RefuseCall(absl::StatusCode::kResourceExhausted,
+                 "other scans use this member's memory; try again");
+  } else {
+    const uint64_t stored = own_.GetNumber(kScanLimitKey);
+    bytes_max = stored == 0 ? SIZE_MAX : stored;
+  }
+  scan_bytes_allowed_ = bytes;
+  if (bytes <= bytes_max) return;
+  RefuseCall(absl::StatusCode::kResourceExhausted,
+             absl::StrCat("a scan needs more than ", bytes_max >> 20,
+                          " MiB of memory: use Table::Walk, Table::ReadPage or lockstep::Backfill, "
+                          "or raise --memory-limit"));
 }
 
 void HandlerRun::RejectRow(std::string_view table, std::string_view key) {
   schema_.Disown(table);
-  Fail(absl::StrCat("the row ", Quoted(key), " of the table ", Quoted(table),
-                    " does not have the table's types; do two tables have this name?"));
+  FailHandler(absl::StrCat("the row ", Quoted(key), " of the table ", Quoted(table),
+                           " does not have the table's types; do two tables have this name?"));
 }
 
 void HandlerRun::SetRow(std::string_view table, std::string_view key,
                         std::optional<std::string> value) {
-  tables_.Set(TableKey(table, key), std::move(value));
+  tables_.Set(table, key, std::move(value));
 }
 
 void HandlerRun::RequireHandler(Handlers::Kind kind, std::string_view name) const {
   if (handlers_.Find(kind, name, position_.version) != nullptr) return;
-  Fail(absl::StrCat(kind == Handlers::Kind::kTimer ? "the timer " : "the outbox ", Quoted(name),
-                    " has no handler; pass it to Service::Handle"));
+  const char* what = kind == Handlers::Kind::kTimer ? "the timer " : "the outbox ";
+  if (kind == Handlers::Kind::kInbox) what = "the inbox ";
+  FailHandler(absl::StrCat(what, Quoted(name), " has no handler; pass it to Service::Handle"));
 }
 
 void HandlerRun::SetTimer(std::string_view timer, std::string_view key,
@@ -180,6 +208,50 @@ void HandlerRun::SetTimer(std::string_view timer, std::string_view key,
 uint64_t HandlerRun::AddMessage(std::string_view outbox, std::string_view message) {
   RequireHandler(Handlers::Kind::kOutbox, outbox);
   return QueueMessage(own_, outbox, message);
+}
+
+uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view order_key,
+                                       std::string_view message) {
+  constexpr size_t kOrderKeyBytesMax = 4096;
+  RequireHandler(Handlers::Kind::kOutbox, outbox);
+  if (order_key.size() > kOrderKeyBytesMax)
+    RefuseCall(absl::StatusCode::kInvalidArgument, "an order key exceeds 4,096 bytes");
+  return QueueMessage(own_, outbox, message, std::string(order_key));
+}
+
+void HandlerRun::ScheduleTimer(std::string_view timer, std::string_view key,
+                               const TimerOptions& options) {
+  RequireHandler(Handlers::Kind::kTimer, timer);
+  service::ScheduleTimer(own_, {std::string(timer), std::string(key)}, options, index(), time());
+}
+
+bool HandlerRun::GetTimer(std::string_view timer, std::string_view key, TimerOptions& options) {
+  has_read_ = true;
+  const auto found = ReadTimer(own_, {std::string(timer), std::string(key)});
+  if (found) options = *found;
+  return found.has_value();
+}
+
+void HandlerRun::SendToKey(std::string_view inbox, const internal::TypeInfo& type,
+                           std::string_view key, std::string_view message) {
+  RequireHandler(Handlers::Kind::kInbox, inbox);
+  if (message.size() > kLetterBytesMax)
+    FailHandler("a message for the inbox " + Quoted(inbox) + " exceeds 1 MiB");
+  if (const auto flaw = ValueFlaw(type, message, std::nullopt))
+    FailHandler("a message for the inbox " + Quoted(inbox) + " could not be read: a field " +
+                flaw->reason);
+  SendLetter(own_, SlotOf(key, handlers_.slots().count),
+             {std::string(inbox), position_.version, std::string(message)});
+}
+
+void HandlerRun::Count(const CounterMetric& metric, uint64_t amount) {
+  if (!IsMetricName(metric.name) || handlers_.all(Handlers::Kind::kGauge).contains(metric.name))
+    FailHandler("the name of the counter " + Quoted(metric.name) +
+                " is taken or not allowed; see lockstep/metrics.h");
+  if (!position_.keeps_notes) return;
+  const auto known =
+      std::ranges::find(notes_.counts, metric.name, [](const auto& one) { return one.first.name; });
+  (known != notes_.counts.end() ? *known : notes_.counts.emplace_back(metric, 0)).second += amount;
 }
 
 }  // namespace lockstep::service

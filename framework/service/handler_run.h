@@ -10,11 +10,23 @@
 #include "framework/access/quota.h"
 #include "framework/calls/call_format.h"
 #include "framework/service/handler_failure.h"
+#include "framework/service/handler_output.h"
 #include "framework/service/handlers.h"
 #include "framework/service/rows.h"
 #include "framework/service/stored_schema.h"
+#include "framework/service/tables.h"
 
 namespace lockstep::service {
+
+// What the runs of one replica share.
+struct RunContext final {
+  Handlers handlers;
+  uint32_t slot = 0;
+  // For the scans of all queries together. Commands have the limit in the row kScanLimitKey.
+  size_t scan_bytes_max = SIZE_MAX;
+  size_t scan_bytes_held = 0;
+  SchemaCache types{};
+};
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed.
 class HandlerRun final : public Transaction {
@@ -24,17 +36,22 @@ class HandlerRun final : public Transaction {
     uint64_t index = 0;
     WallTime time{};
     bool is_strict = true;  // see kCheckedValuesVersion
+    bool keeps_notes = false;
   };
 
   // A run that writes needs the machine's `rows`.
-  HandlerRun(Fiber& fiber, const machine::StoreView& view, Handlers handlers, RunKind kind,
-             Position position, SchemaCache& types, RowCache* rows = nullptr)
-      : handlers_(handlers),
+  HandlerRun(Fiber& fiber, const machine::StoreView& view, RunContext& context, RunKind kind,
+             Position position, RowCache* rows = nullptr)
+      : context_(context),
+        handlers_(context.handlers),
+        kind_(kind),
         position_(position),
-        tables_(fiber, view, machine::Column::kPrimary, rows),
         own_(fiber, view),
+        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this}),
         notified_(fiber, view),
-        schema_(fiber, view, {handlers, types, kind, position_.version, tables_, own_}) {}
+        schema_(fiber, view,
+                {handlers_, context.types, kind, position_.version, tables_.rows(), own_}) {}
+  ~HandlerRun() override { context_.scan_bytes_held -= scan_bytes_held_; }
   HandlerRun(const HandlerRun&) = delete;
   HandlerRun& operator=(const HandlerRun&) = delete;
 
@@ -45,17 +62,29 @@ class HandlerRun final : public Transaction {
     try {
       return body();
     } catch (const HandlerFailure& failure) {
-      return absl::InternalError(failure.ToString());
+      has_failed_ = failure.code == absl::StatusCode::kInternal;
+      return absl::Status(failure.code, failure.ToString());
     }
   }
   // For code that all replicas run. Only exceptions with a local cause pass.
   std::optional<HandlerFailure> Try(absl::FunctionRef<void()> body);
-  // Call these three within Try.
+  absl::StatusOr<std::string> RunQuery(const Handlers::Handler& handler, const CallParts& call);
+
+  // Call these within Try.
   absl::StatusOr<std::string> RunCommand(const Handlers::Handler& handler, const CallParts& call);
-  void RunTimer(std::string_view name, std::string_view key);
+  // For a handler without a caller, which may be null.
+  void RunProcedure(const Handlers::Handler* handler, std::string_view bytes);
+  // Returns whether the backfill has ended.
+  bool RunBackfillBatch(const std::string& id, const BackfillState& state);
   void MigrateTo(uint32_t version);
 
   StoredSchema& schema() { return schema_; }
+  Tables& tables() { return tables_; }
+  const Rows& own_rows() const { return own_; }
+  bool has_read() const { return has_read_; }
+  // Whether Guard has caught a mistake of the handler.
+  bool has_failed() const { return has_failed_; }
+  const HandlerNotes& notes() const { return notes_; }
   const std::optional<Wait>& wait() const { return wait_; }
   // What WriteTo would do.
   access::Growth Growth() const;
@@ -66,9 +95,13 @@ class HandlerRun final : public Transaction {
   uint64_t index() const override { return position_.index; }
   WallTime time() const override { return position_.time; }
   void Notify(std::string_view event) override;
+  std::string_view principal() const override { return principal_; }
+  uint32_t slot() const override { return context_.slot; }
+  void Log(std::string_view event, std::initializer_list<runtime::TraceField> fields) override {
+    if (position_.keeps_notes) notes_.Log(event, fields);
+  }
 
  private:
-  [[noreturn]] static void Fail(std::string message, std::string detail = "");
   void CheckType(const internal::Stored& stored, bool writes);
   void RequireHandler(Handlers::Kind kind, std::string_view name) const;
 
@@ -84,14 +117,35 @@ class HandlerRun final : public Transaction {
   void SetTimer(std::string_view timer, std::string_view key,
                 std::optional<Duration> delay) override;
   uint64_t AddMessage(std::string_view outbox, std::string_view message) override;
+  void NoteScanBytes(size_t bytes) override;
+  std::vector<machine::Row> ScanIndex(std::string_view index,
+                                      const internal::RowRange& range) override {
+    return tables_.ScanIndex(index, range);
+  }
+  bool GetTimer(std::string_view timer, std::string_view key, TimerOptions& options) override;
+  void Count(const CounterMetric& metric, uint64_t amount) override;
+  void ScheduleTimer(std::string_view timer, std::string_view key,
+                     const TimerOptions& options) override;
+  uint64_t AddOrderedMessage(std::string_view outbox, std::string_view order_key,
+                             std::string_view message) override;
+  void SendToKey(std::string_view inbox, const internal::TypeInfo& type, std::string_view key,
+                 std::string_view message) override;
 
+  RunContext& context_;
   const Handlers handlers_;
+  const RunKind kind_;
   Position position_;
-  Rows tables_;
-  Rows own_;       // timers and outboxes
+  Rows own_;  // the framework's rows, such as timers and outboxes
+  Tables tables_;
   Rows notified_;  // apart, because WaitFor must not see them
   StoredSchema schema_;
   std::optional<Wait> wait_;
+  std::string_view principal_;
+  HandlerNotes notes_;
+  bool has_read_ = false;
+  bool has_failed_ = false;
+  size_t scan_bytes_allowed_ = 0;  // without another check
+  size_t scan_bytes_held_ = 0;     // of RunContext's
 };
 
 }  // namespace lockstep::service

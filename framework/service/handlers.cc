@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <iterator>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/calls/routes.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/proto_schema.h"
 
 namespace lockstep::service {
@@ -28,6 +31,24 @@ absl::StatusOr<const Handlers::Handler*> Handlers::FindMethod(std::string_view n
   }
   return absl::UnimplementedError(absl::StrCat("the service ", service_->name(), " has no ",
                                                is_query ? "query " : "command ", Quoted(name)));
+}
+
+absl::StatusOr<uint32_t> Handlers::SlotOfCall(std::string_view method,
+                                              std::string_view message) const {
+  const Handler* const handler = slots().count > 0 ? Find(Kind::kMethod, method) : nullptr;
+  if (handler == nullptr || !handler->key_of) return 0;
+  std::optional<std::string> key;
+  if (replica::ExceptionOf([&] { key = handler->key_of(message); }))
+    return absl::InvalidArgumentError(
+        "the method's key function threw an exception for this request");
+  if (!key) return Service::Malformed("request");
+  return SlotOf(*key, slots().count);
+}
+
+absl::Status Handlers::CheckRunsIn(const Handler& handler, uint32_t slot) const {
+  if (slots().count == 0 || slot > 0 || !handler.key_of) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "this method runs in a slot, which Node::Call and Group do not reach; use lockstep::Client");
 }
 
 uint32_t Handlers::FirstVersion(std::string_view name) const {
@@ -56,6 +77,17 @@ Handlers::Kind Handlers::KindOf(internal::Storage storage) {
 std::string Named(internal::Storage storage, std::string_view name) {
   if (storage == internal::Storage::kTable) return "the table " + Quoted(name);
   return (storage == internal::Storage::kTimer ? "the timer " : "the outbox ") + Quoted(name);
+}
+
+std::string GroupName(uint32_t slot) {
+  return slot == 0 ? "the main group" : absl::StrCat("slot ", slot);
+}
+
+bool IsMetricName(std::string_view name) {
+  constexpr std::string_view kTaken[] = {"lockstep_", "etcd_", "grpc_", "process_"};
+  return !name.empty() && absl::ascii_islower(name.front()) &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") == name.npos &&
+         std::ranges::none_of(kTaken, [&](std::string_view one) { return name.starts_with(one); });
 }
 
 std::string Quoted(std::string_view bytes) {

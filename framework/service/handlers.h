@@ -22,10 +22,22 @@ class Handlers final {
   uint32_t version() const { return service_->version_; }
   bool is_plain() const { return service_->make_machine_ != nullptr; }
   const ClientLimits& limits() const { return service_->limits_; }
+  const Slots& slots() const { return service_->slots_; }
   const Service::HandlerMap& all(Kind kind) const { return service_->handlers_.at(kind); }
   // The handler that applies at `version`, or null.
   const Handler* Find(Kind kind, std::string_view name, uint32_t version = UINT32_MAX) const;
-  // The same for a method. UNIMPLEMENTED, or FAILED_PRECONDITION if a later version has it.
+  const Handler* Authenticator(uint32_t version = UINT32_MAX) const {
+    return Find(Kind::kHook, Service::kAuthenticationHook, version);
+  }
+  const Handler* FirstStart(uint32_t version = UINT32_MAX) const {
+    return Find(Kind::kHook, Service::kFirstStartHook, version);
+  }
+  bool HasBackfills() const { return !all(Kind::kIndex).empty() || !all(Kind::kBackfill).empty(); }
+  // Where a call runs. INVALID_ARGUMENT: the message is malformed, or Method::key threw.
+  absl::StatusOr<uint32_t> SlotOfCall(std::string_view method, std::string_view message) const;
+  // FAILED_PRECONDITION: the call has bypassed the client port, which knows its slot.
+  absl::Status CheckRunsIn(const Handler& handler, uint32_t slot) const;
+  // As Find, for a method. UNIMPLEMENTED, or FAILED_PRECONDITION if a later version has it.
   absl::StatusOr<const Handler*> FindMethod(std::string_view name, bool is_query,
                                             uint32_t version = UINT32_MAX) const;
   // Of a method, or machine::kUnknownMachineVersion.
@@ -48,6 +60,10 @@ class Handlers final {
 
 // For messages: the start of `bytes`, escaped and in quotes.
 std::string Quoted(std::string_view bytes);
+// For messages: "the main group" or "slot 3".
+std::string GroupName(uint32_t slot);
+// Whether a service may give a metric this name.
+bool IsMetricName(std::string_view name);
 // For messages: "the table 'accounts'".
 std::string Named(internal::Storage storage, std::string_view name);
 

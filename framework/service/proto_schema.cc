@@ -37,9 +37,17 @@ absl::Status CheckRpc(const std::string& rpc, const Handlers::Handler& handler) 
     return absl::NotFoundError(absl::StrCat("no .proto file of this program declares the rpc ", rpc,
                                             "; write package.Service/Method"));
   }
-  if (method->client_streaming() || method->server_streaming()) {
+  if (method->client_streaming()) {
     return absl::UnimplementedError(
-        absl::StrCat("the rpc ", rpc, " streams; use a unary one and View::WaitFor"));
+        absl::StrCat("the rpc ", rpc, " streams its requests; only responses can stream"));
+  }
+  if (method->server_streaming() != (handler.resume != nullptr)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the rpc ", rpc,
+                     method->server_streaming()
+                         ? " streams; declare it as a lockstep::ServerStream, and give both "
+                           "messages a field `cursor` of one type"
+                         : " is declared as a lockstep::ServerStream, so it must return a stream"));
   }
   const std::string input(method->input_type()->full_name());
   const std::string response(method->output_type()->full_name());

@@ -15,38 +15,48 @@ void ThrowIfFailed(const absl::Status& status) {
   if (!status.ok()) throw StoreFailed{status};  // lint: allow(throw) see StoreFailed
 }
 
-// The lowest key after all keys with the prefix. REQUIRES: it has a byte below 0xff.
+// The lowest key after all keys with the prefix. REQUIRES: it is empty or has a byte below 0xff.
 std::string PrefixEnd(std::string prefix) {
+  // Only the name of a table can begin with such bytes, and it is not UTF-8 then.
+  if (prefix.empty()) return "\xff\xff\xff\xff";
   prefix.resize(prefix.find_last_not_of('\xff') + 1);
   ++prefix.back();
   return prefix;
 }
 
-// Merges stored rows and changes, which both run in the direction of the range.
+}  // namespace
+
+void Rows::PauseIfDue() const {
+  if (++steps_ % kRowsPerPause() == 0) fiber_.SleepFor(Duration(1));
+}
+
 template <typename Change>
-std::vector<machine::Row> MergeRows(Fiber& fiber, machine::Iterator& stored, Change change,
-                                    Change changes_end, const internal::RowRange& range) {
+std::vector<machine::Row> Rows::Merge(machine::Iterator& stored, Change change, Change changes_end,
+                                      const internal::RowRange& range) const {
   std::vector<machine::Row> rows;
-  for (size_t steps = 1;; ++steps) {
+  size_t bytes = 0;
+  const auto add = [&](std::string_view key, std::string_view value) {
+    rows.push_back({std::string(key), std::string(value)});
+    bytes += key.size() + value.size();
+  };
+  for (;;) {
     ThrowIfFailed(stored.status());
     const bool has_stored = stored.Valid() && stored.key() >= range.from && stored.key() < range.to;
     if (!has_stored && change == changes_end) return rows;
     bool passes_stored = true;
     if (has_stored && (change == changes_end || (range.reverse ? stored.key() > change->first
                                                                : stored.key() < change->first))) {
-      rows.push_back({std::string(stored.key()), std::string(stored.value())});
+      add(stored.key(), stored.value());
     } else {
       passes_stored = has_stored && stored.key() == change->first;
-      if (change->second) rows.push_back({change->first, *change->second});
+      if (change->second) add(change->first, *change->second);
       ++change;
     }
-    if (rows.size() == range.limit) return rows;
-    if (steps % kRowsPerPause() == 0) fiber.SleepFor(Duration(1));
-    if (passes_stored) range.reverse ? stored.Previous(fiber) : stored.Next(fiber);
+    if (rows.size() == range.limit || bytes >= range.bytes_max) return rows;
+    PauseIfDue();
+    if (passes_stored) range.reverse ? stored.Previous(fiber_) : stored.Next(fiber_);
   }
 }
-
-}  // namespace
 
 std::optional<std::string> Rows::Get(std::string_view key) const {
   if (const auto changed = changes_.find(key); changed != changes_.end()) return changed->second;
@@ -71,24 +81,25 @@ std::vector<machine::Row> Rows::Scan(const internal::RowRange& range) const {
   const auto first = changes_.lower_bound(bounds.from);
   const auto last = changes_.lower_bound(*bounds.to);
   const std::unique_ptr<machine::Iterator> stored = view_.NewIterator(column_);
+  stored->SetBounds(bounds.from, *bounds.to);
   if (!range.reverse) {
     stored->Seek(fiber_, bounds.from);
-    return MergeRows(fiber_, *stored, first, last, bounds);
+    return Merge(*stored, first, last, bounds);
   }
   stored->SeekBefore(fiber_, *bounds.to);
-  return MergeRows(fiber_, *stored, std::make_reverse_iterator(last),
-                   std::make_reverse_iterator(first), bounds);
+  return Merge(*stored, std::make_reverse_iterator(last), std::make_reverse_iterator(first),
+               bounds);
 }
 
 bool Rows::Any(const std::string& prefix, absl::FunctionRef<bool(const machine::Row&)> test) const {
-  constexpr size_t kRowsPerPage = 64;
-  for (internal::RowRange page{.prefix = prefix, .limit = 1};; page.limit = kRowsPerPage) {
-    const std::vector<machine::Row> rows = Scan(page);
-    if (std::ranges::any_of(rows, test)) return true;
-    if (rows.size() < page.limit) return false;
-    page.from = rows.back().key + '\0';
-    if (page.limit == kRowsPerPage) fiber_.SleepFor(Duration(1));
+  // The first row often decides.
+  const std::vector<machine::Row> first = Scan({.prefix = prefix, .limit = 1});
+  if (first.empty() || test(first.front())) return !first.empty();
+  internal::RowCursor rest = Walk({.prefix = prefix, .from = first.front().key + '\0'});
+  while (const machine::Row* const row = rest.Next()) {
+    if (test(*row)) return true;
   }
+  return false;
 }
 
 void Rows::Set(std::string key, std::optional<std::string> value) {
@@ -117,6 +128,7 @@ void Rows::WriteTo(machine::StoreTransaction& store) {
   for (const auto& [key, value] : changes_) {
     value ? store.Put(column_, key, *value) : store.Delete(column_, key);
     if (cache_ != nullptr) cache_->Set(key, value);
+    if (changes_.size() > kRowsPerPause.usual()) PauseIfDue();
   }
   changes_.clear();
 }

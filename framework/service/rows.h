@@ -45,6 +45,18 @@ void Unpack(std::string_view bytes, Fields&... fields) {
   std::tie(fields...) = *std::move(decoded);
 }
 
+// The same for a struct or a list.
+template <typename T>
+std::string Encoded(const T& value) {
+  return Codec<T>::Encode(value);
+}
+template <typename T>
+T Decoded(std::string_view bytes) {
+  std::optional<T> value = Codec<T>::Decode(bytes);
+  CHECK(value.has_value()) << "a malformed row or command of a typed service";
+  return *std::move(value);
+}
+
 // Of one column. Reads may suspend.
 class Rows final {
  public:
@@ -53,9 +65,17 @@ class Rows final {
       : fiber_(fiber), view_(view), column_(column), cache_(cache) {}
 
   std::optional<std::string> Get(std::string_view key) const;
+  // A default T if the row is absent.
+  template <typename T>
+  T GetAs(std::string_view key) const {
+    return Decoded<T>(Get(key).value_or(""));
+  }
   // 0 if the row is absent.
   uint64_t GetNumber(std::string_view key) const;
   std::vector<machine::Row> Scan(const internal::RowRange& range) const;
+  internal::RowCursor::Fetch Fetcher() const { return std::bind_front(&Rows::Scan, this); }
+  // Must not outlive this object.
+  internal::RowCursor Walk(internal::RowRange range) const { return {std::move(range), Fetcher()}; }
   // Whether `test` holds for a row with the prefix. Holds only a few rows in memory.
   bool Any(const std::string& prefix, absl::FunctionRef<bool(const machine::Row&)> test) const;
   bool has_changes() const { return !changes_.empty(); }
@@ -74,11 +94,19 @@ class Rows final {
   machine::History History() const;
 
  private:
+  // Merges stored rows and changes, which both run in the direction of the range.
+  template <typename Change>
+  std::vector<machine::Row> Merge(machine::Iterator& stored, Change change, Change changes_end,
+                                  const internal::RowRange& range) const;
+  // Call it for each row, so that long work lets the loop serve its sockets.
+  void PauseIfDue() const;
+
   Fiber& fiber_;
   const machine::StoreView& view_;
   const machine::Column column_;
   RowCache* const cache_;  // may be null
   std::map<std::string, std::optional<std::string>, std::less<>> changes_;
+  mutable size_t steps_ = 0;
 };
 
 }  // namespace lockstep::service

@@ -2,16 +2,20 @@
 
 #include <algorithm>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/access/web_policy.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/edge/tls/digest.h"
+#include "framework/gateway/answers.h"
 #include "framework/gateway/gateway.h"
 #include "framework/members/history_keeper.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
-#include "framework/node/timeouts.h"
+#include "framework/service/admin_methods.h"
 #include "framework/service/proto_schema.h"
-#include "framework/service/service_format.h"
+#include "framework/service/service_monitor.h"
+#include "framework/service/slots/slot_manager.h"
 #include "framework/service/typed_machine.h"
 #include "framework/service/typed_port.h"
 #include "lockstep/module.h"
@@ -36,7 +40,10 @@ gateway::Api JsonApiOf(service::Handlers handlers, service::ServiceGate* gate) {
     return std::nullopt;
   };
   const auto authorize = std::bind_front(&service::ServiceGate::PreviewJson, gate);
-  return {{.descriptors = "", .uses_linked_types = true}, method_at, authorize};
+  return {{.descriptors = "", .uses_linked_types = true},
+          method_at,
+          authorize,
+          /*authorizes_streams=*/true};
 }
 
 // A service may have no authentication, so it refuses pages that --cors does not name.
@@ -47,14 +54,14 @@ class GatewayForPrograms final : public edge::HttpHandler {
       : origins_(handlers.limits().origins), gateway_(JsonApiOf(handlers, gate), server, pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    if (!access::IsFromPage(request)) return gateway_.Handle(fiber, request);
+    if (!access::IsFromPage(request)) return Route(fiber, request);
     if (access::AllowedOrigin(origins_, request).empty()) {
       return edge::PlainText(403,
                              "web pages cannot call this service directly: use a proxy that checks "
                              "and removes the Origin header, or name the origin in --cors\n");
     }
     edge::HttpResponse response;
-    if (request.method != "OPTIONS") response = gateway_.Handle(fiber, request);
+    if (request.method != "OPTIONS") response = Route(fiber, request);
     constexpr access::Preflight kPreflight{
         "GET, POST", "Authorization, Content-Type, Idempotency-Key, traceparent, tracestate"};
     access::AddCorsHeaders(origins_, kPreflight, request, response);
@@ -65,55 +72,87 @@ class GatewayForPrograms final : public edge::HttpHandler {
   }
 
  private:
+  edge::HttpResponse Route(Fiber& fiber, const edge::HttpRequest& request) {
+    edge::HttpResponse response = gateway_.Handle(fiber, request);
+    // The pages refuse every POST, whatever its path.
+    const bool names_rpc =
+        request.method == "POST" && request.target.find('.') < request.target.find('/', 1);
+    if (response.status != 405 || !names_rpc) return response;
+    return gateway::ErrorAnswer(
+        {edge::GrpcCode::kUnimplemented, "this member's program has no handler for that method"});
+  }
+
   const access::Names& origins_;
   gateway::Gateway gateway_;
 };
 
 class TypedServiceModule final : public Module {
  public:
-  TypedServiceModule(const ModuleHost& host, service::Handlers handlers,
-                     std::shared_ptr<Gates> gates, bool is_new_cluster, bool begins_history)
-      : group_(host.group),
-        environment_(host.environment),
-        handlers_(handlers),
-        gate_(host.Start<service::ServiceGate>(handlers)),
-        gates_(std::move(gates)),
-        is_new_cluster_(is_new_cluster),
-        begins_history_(begins_history) {}
+  struct Setup final {
+    service::Handlers handlers;
+    std::shared_ptr<Gates> gates;
+    bool is_new_cluster = false;
+    bool begins_history = false;
+    service::SlotBalancer::Facts node;
+  };
+
+  TypedServiceModule(const ModuleHost& host, Setup setup)
+      : setup_(std::move(setup)),
+        gate_(host.Start<service::ServiceGate>(setup_.handlers)),
+        groups_(host, setup_.handlers, gate_.quota(), setup_.is_new_cluster) {
+    if (groups_.slots() > 0) slots_.emplace(groups_, relay_, setup_.node);
+  }
 
   void AddHealthChecks(HealthChecks& checks) override {
-    checks.AddFinding("type_mismatch", [this](Fiber& fiber) {
-      const std::string query = internal::EncodeRequest(service::kMismatchQuery, "");
-      return group_.QueryLocally(fiber, query, fiber.now() + replica::kLocalTimeout).value_or("");
+    checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
+      monitor_.Examine(fiber, found);
+      relay_.Examine(fiber.now(), found);
+      if (slots_) slots_->Examine(fiber.now(), found);
     });
   }
+
   void AddMethods(edge::GrpcRegistry& methods) override {
-    (*gates_)[&methods] = &gate_;
-    service::AddTypedMethods(handlers_, gate_, is_new_cluster_, methods, group_.client(),
-                             environment_);
-  }
-  void Spawn(fiber::Scope& work) override {
-    if (!begins_history_ || is_new_cluster_) return;
-    work.Spawn("service.history",
-               [this](Fiber& own) { replica::BeginRestoredHistory(own, group_.client()); });
+    (*setup_.gates)[&methods] = &gate_;
+    service::AddTypedMethods(gate_, groups_, methods);
+    service::AddAdminMethods(groups_, methods);
   }
 
+  void Spawn(fiber::Scope& work) override {
+    relay_.Spawn(work);
+    if (!setup_.begins_history || setup_.is_new_cluster) return;
+    work.Spawn("service.history",
+               [this](Fiber& own) { replica::BeginRestoredHistory(own, groups_.main().client()); });
+  }
+
+  void WriteMetrics(Fiber& fiber, edge::MetricText& text) override {
+    monitor_.WriteMetrics(fiber, text);
+  }
+
+  absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline) override {
+    return slots_ ? slots_->PrepareBackup(fiber, deadline) : 0;
+  }
+
+  replica::GroupManager* group_manager() override { return slots_ ? &*slots_ : nullptr; }
+
  private:
-  const Group group_;
-  runtime::Environment& environment_;
-  const service::Handlers handlers_;
+  const Setup setup_;
   service::ServiceGate& gate_;
-  const std::shared_ptr<Gates> gates_;
-  const bool is_new_cluster_;
-  const bool begins_history_;
+  service::ServiceGroups groups_;
+  service::Relay relay_{groups_};
+  service::ServiceMonitor monitor_{groups_};
+  std::optional<service::SlotManager> slots_;
 };
 
 }  // namespace
 
-Service::Service(std::string name, uint32_t version)
-    : name_(std::move(name)),
-      version_(version),
-      handlers_{{Kind::kMethod, {}}, {Kind::kTimer, {}}, {Kind::kOutbox, {}}, {Kind::kTable, {}}} {
+std::string HashToken(std::string_view token) {
+  return absl::BytesToHexString(edge::Sha256(token));
+}
+
+Service::Service(std::string name, uint32_t version) : name_(std::move(name)), version_(version) {
+  for (const Kind kind : {Kind::kMethod, Kind::kTimer, Kind::kOutbox, Kind::kTable, Kind::kInbox,
+                          Kind::kHook, Kind::kGauge, Kind::kIndex, Kind::kBackfill})
+    handlers_.emplace(kind, HandlerMap());
   CheckName(name_);
   CHECK(version >= 1 && version != machine::kUnknownMachineVersion) << "versions count from 1";
 }
@@ -129,7 +168,16 @@ absl::Status Service::Malformed(const char* what) {
 }
 
 void Service::Register(Kind kind, std::string_view name, Since since, Handler handler) {
-  if (kind != Kind::kTable) CheckName(name);
+  if (kind != Kind::kTable && kind != Kind::kBackfill) CheckName(name);
+  CHECK(kind != Kind::kGauge || service::IsMetricName(name))
+      << "the gauge " << service::Quoted(name) << " needs another name; see lockstep/metrics.h";
+  CHECK(kind != Kind::kIndex ||
+        handlers_.at(kind).contains(name) != static_cast<bool>(handler.derive))
+      << "the index " << name
+      << (handler.derive ? " is declared twice; a changed index needs a new name"
+                         : " must be declared before it is dropped");
+  CHECK(kind != Kind::kBackfill || !handler.derive || handler.table != name)
+      << "the conversion of " << name << " needs a new table with another name";
   CHECK(make_machine_ == nullptr) << "a service with a plain state machine takes no handlers";
   CHECK(since.version >= 1 && since.version <= version_)
       << name << " is declared since version " << since.version << ", but the service has version "
@@ -143,6 +191,13 @@ void Service::Register(Kind kind, std::string_view name, Since since, Handler ha
   CHECK(versions.emplace(since.version, std::move(handler)).second)
       << name << (kind == Kind::kTable ? " is declared twice" : " has two handlers")
       << " for version " << since.version;
+}
+
+void Service::Declare(Slots slots) {
+  CHECK(make_machine_ == nullptr) << "a service with a plain state machine has no slots";
+  CHECK(slots.count >= 1 && slots.count <= service::kSlotsMax) << "a service has 1 to 256 slots";
+  CHECK(slots.replicas >= 1) << "a slot needs a replica";
+  slots_ = slots;
 }
 
 void Service::Configure(replica::NodeOptions& options) const {
@@ -161,10 +216,18 @@ void Service::Configure(replica::NodeOptions& options) const {
   if (begins_history && options.is_new_cluster)
     options.assumed_protocol_version = replica::kHistoriesVersion;
   const auto gates = std::make_shared<Gates>();
-  const auto start = [=, is_new = options.is_new_cluster](const ModuleHost& host) {
-    host.Start<TypedServiceModule>(handlers, gates, is_new, begins_history);
-  };
-  AddModule(options, {start, std::bind_front(service::MakeTypedMachine, handlers)});
+  const TypedServiceModule::Setup setup{handlers,
+                                        gates,
+                                        options.is_new_cluster,
+                                        begins_history,
+                                        {options.zone, options.disk_reserve_bytes}};
+  // An eighth of --memory-limit.
+  const size_t scan_bytes_max = options.client_port.budget.large_bytes_max();
+  AddModule(options,
+            {.start = [setup](const ModuleHost& host) { host.Start<TypedServiceModule>(setup); },
+             .make_machine = [=] { return service::MakeTypedMachine(handlers, 0, scan_bytes_max); },
+             .manages_groups = slots_.count > 0});
+  if (slots_.count > 0) service::SlotManager::Configure(options, handlers, scan_bytes_max);
   // A callback, because released programs wrap or clear it to guard the JSON calls.
   options.make_http_beside = [handlers, gates](edge::GrpcServer& server, edge::HttpHandler& pages) {
     return std::make_unique<GatewayForPrograms>(handlers, gates->at(&server.registry()), server,

@@ -7,8 +7,7 @@
 
 namespace lockstep::service {
 
-// Keys in Column::kIndex. A single row follows each range that is scanned, so that a scan does not
-// run on through the tombstones of the next range.
+// Keys in Column::kIndex.
 inline constexpr char kDueTimers[] = "d";
 inline constexpr char kClockKey[] = "e";
 inline constexpr char kMessageHistoriesKey[] = "h";
@@ -19,6 +18,21 @@ inline constexpr char kLastTimerKey[] = "q";
 inline constexpr char kPausedMessages[] = "r";
 inline constexpr char kTimers[] = "t";
 inline constexpr char kEventBuckets[] = "v";
+inline constexpr char kDatedTimers[] = "w";
+inline constexpr char kDatedClockKey[] = "W";
+inline constexpr char kFailingTimers[] = "f";
+inline constexpr char kOrderKeys[] = "l";
+inline constexpr char kOrderedMessages[] = "o";
+inline constexpr char kDeadLetters[] = "x";
+inline constexpr char kLetters[] = "s";
+inline constexpr char kSentCounts[] = "c";
+inline constexpr char kSentTotalKey[] = "C";
+inline constexpr char kReceivedCounts[] = "a";
+inline constexpr char kBackfills[] = "j";
+inline constexpr char kStartedKey[] = "I";
+inline constexpr char kScanLimitKey[] = "L";
+inline constexpr char kSlotMapKey[] = "M";
+inline constexpr char kSlotCountKey[] = "N";
 
 inline constexpr uint16_t kEventBucketCount = 1024;
 
@@ -29,8 +43,27 @@ inline constexpr uint32_t kCheckedValuesVersion = 8;
 // Method names that no handler can have, so no client can call them.
 inline constexpr std::string_view kTickCommand{"\0tick", 5};
 inline constexpr std::string_view kDeliveredCommand{"\0delivered", 10};
+inline constexpr std::string_view kOutcomesCommand{"\0outcomes", 9};
+inline constexpr std::string_view kResolveCommand{"\0resolve", 8};
+inline constexpr std::string_view kReceiveCommand{"\0receive", 8};
+inline constexpr std::string_view kAcknowledgeCommand{"\0acknowledge", 12};
+inline constexpr std::string_view kBackfillCommand{"\0backfill", 9};
+inline constexpr std::string_view kResumeCommand{"\0resume", 7};
+inline constexpr std::string_view kStartCommand{"\0start", 6};
+inline constexpr std::string_view kScanLimitCommand{"\0scan-limit", 11};
+inline constexpr std::string_view kSlotMapCommand{"\0set-slots", 10};
+inline constexpr std::string_view kSlotMapQuery{"\0slots", 6};
+inline constexpr std::string_view kStartedQuery{"\0is-started", 11};
+inline constexpr std::string_view kAuthenticateQuery{"\0authenticate", 13};
+inline constexpr std::string_view kChannelsQuery{"\0channels", 9};
+inline constexpr std::string_view kLettersQuery{"\0letters", 8};
+inline constexpr std::string_view kBacklogQuery{"\0backlog", 8};
+inline constexpr std::string_view kMetricsQuery{"\0metrics", 8};
+inline constexpr std::string_view kInspectQuery{"\0inspect", 8};
 inline constexpr std::string_view kEventsQuery{"\0events", 7};
 inline constexpr std::string_view kMismatchQuery{"\0mismatch", 9};
+// The latest mistake of a handler in a command, with its details.
+inline constexpr std::string_view kFailureQuery{"\0failure", 8};
 inline constexpr std::string_view kDryRunQuery{"\0dry-run", 8};
 // Like a dry run, but answers with one byte, an access::Growth.
 inline constexpr std::string_view kGrowthQuery{"\0growth", 7};

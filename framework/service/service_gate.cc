@@ -9,16 +9,15 @@
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
+#include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/host_names.h"
 #include "framework/gateway/gateway.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/group_calls.h"
-#include "framework/node/timeouts.h"
 #include "framework/replica/apply_failure.h"
-#include "framework/replica/keyed_results.h"
-#include "framework/service/rows.h"
-#include "framework/service/service_format.h"
+#include "framework/runtime/timeline.h"
+#include "framework/telemetry/request_monitor.h"
 
 namespace lockstep::service {
 namespace {
@@ -37,29 +36,12 @@ std::optional<uint64_t> SequenceOf(const edge::GrpcRequest& request) {
   return has_one ? std::optional(sequence) : std::nullopt;
 }
 
-// `read` runs on the group's shard, and owns what it uses.
-absl::StatusOr<int64_t> ReadNumber(
-    Fiber& fiber, const Group& group,
-    std::function<absl::StatusOr<int64_t>(Fiber&, const machine::StoreView&)> read) {
-  const auto reader = [read](Fiber& own, const machine::StoreView& view,
-                             const replica::GivePiece& give) {
-    const absl::StatusOr<int64_t> found = read(own, view);
-    return found.ok() ? give(own, Pack(*found)) : found.status();
-  };
-  int64_t number = 0;
-  RETURN_IF_ERROR(group.client().ReadState(
-      fiber, reader, [&](Fiber&, const std::string& piece) { Unpack(piece, number); }));
-  return number;
-}
-
-absl::StatusOr<int64_t> CountServiceRows(Fiber& fiber, const machine::StoreView& view) {
-  using enum machine::Column;
-  int64_t sum = 0;
-  for (const machine::Column column : {kPrimary, kHistory, kIndex}) {
-    ASSIGN_OR_RETURN(const int64_t bytes, access::CountRowBytes(fiber, view, column, ""));
-    sum += bytes;
+void NoteClient(Fiber& fiber, const access::Credentials& credentials) {
+  if (!credentials.client_name.empty()) {
+    runtime::NoteUser(fiber, {credentials.client_name.data(), credentials.client_name.size()});
+  } else if (!credentials.token.empty()) {
+    runtime::NoteUser(fiber, "token/" + access::TokenHint(credentials.token));
   }
-  return sum;
 }
 
 class HostGuard final : public edge::HttpHandler {
@@ -87,10 +69,8 @@ ServiceGate::ServiceGate(const ModuleHost& host, Handlers handlers)
                ? access::kAuditLogFile
                : absl::StrCat("audit-", host.group.client().group().value(), ".log")),
       group_(host.group),
-      clock_(host.environment.clock),
       handlers_(handlers),
-      quota_(host.environment.scheduler, handlers.limits().quota_bytes,
-             [this](Fiber& fiber, const std::string&) { return CountBytes(fiber); }) {}
+      quota_(host.group, host.environment, handlers) {}
 
 MethodPolicy ServiceGate::PolicyOf(std::string_view method) const {
   using enum MethodPolicy::Need;
@@ -98,6 +78,7 @@ MethodPolicy ServiceGate::PolicyOf(std::string_view method) const {
   if (IsProposal(method)) return {kPermission, kSized | kAudited | kRawBytes};
   if (method == edge::kGroupQuery) return {kPermission, kSized | kRawBytes};
   const auto* rpc = handlers_.Find(Handlers::Kind::kMethod, method.substr(1));
+  if (method == kRoutesMethod) return {kPermission, kSized};
   if (rpc != nullptr) return {kPermission, rpc->is_query ? unsigned{kSized} : kSized | kAudited};
   // No limit locks out monitors or the operator.
   if (method.starts_with("/grpc.health.") || method == replica::kStatusMethod ||
@@ -115,11 +96,18 @@ void ServiceGate::GuardOwn(edge::GrpcRegistry& methods) {
 }
 
 void ServiceGate::AddHealthChecks(HealthChecks& checks) {
-  checks.AddFinding("quota", [this](Fiber& fiber) { return quota_.Finding(fiber); });
+  checks.AddConditions([this](Fiber& fiber, auto& found) { quota_.Examine(fiber, found); });
 }
 
 void ServiceGate::GuardMethods(edge::GrpcRegistry& methods) {
-  if (handlers_.is_plain()) GuardOwn(methods);
+  if (handlers_.is_plain()) {
+    GuardOwn(methods);
+  } else if (telemetry::RequestMonitor* const monitor = group_.client().local().monitor) {
+    monitor->NameMethods(group_.client().group(), [handlers = handlers_](std::string_view message) {
+      const std::string_view name = SplitRequest(message).method;
+      return handlers.Find(Handlers::Kind::kMethod, name) != nullptr ? name : std::string_view();
+    });
+  }
   // A guard takes a method off the client threads.
   if (!has_audit_log() && !has_rate_limit() && handlers_.limits().request_bytes <= 0) return;
   for (const auto& [name, method] : methods.methods()) {
@@ -133,7 +121,14 @@ std::unique_ptr<edge::HttpHandler> ServiceGate::GuardHttp(edge::HttpHandler& nex
 }
 
 edge::GrpcStatus ServiceGate::PreviewJson(Fiber& fiber, const edge::GrpcRequest& request) {
-  return Preview(fiber, request, PolicyOf({request.method.data(), request.method.size()}));
+  const MethodPolicy policy = PolicyOf({request.method.data(), request.method.size()});
+  return Preview(fiber, request, policy);
+}
+
+Caller ServiceGate::CallerOf(const edge::GrpcRequest& request, std::string_view method,
+                             bool is_query) const {
+  const auto [token, name] = CredentialsOf(request);
+  return {method, is_query, {token.data(), token.size()}, {name.data(), name.size()}};
 }
 
 std::string ServiceGate::UserOf(Fiber&, const access::Credentials& credentials,
@@ -147,15 +142,14 @@ edge::GrpcStatus ServiceGate::Authorize(const access::Call& call, MethodPolicy p
   if (policy.need == MethodPolicy::Need::kNobody) return {};
   const bool was_previewed = call.response != nullptr && !policy.Has(MethodPolicy::kRawBytes) &&
                              gateway::IsJsonCall(call.request);
-  return was_previewed ? edge::GrpcStatus() : edge::GrpcStatus::Of(AskService(call, policy));
+  if (!was_previewed) return edge::GrpcStatus::Of(AskService(call, policy));
+  NoteClient(call.fiber, CredentialsOf(call.request));
+  return {};
 }
 
 absl::Status ServiceGate::AskService(const access::Call& call, MethodPolicy policy) {
-  const auto [token, name] = CredentialsOf(call.request);
-  Caller caller{call.method().substr(1),
-                /*is_query=*/!policy.Has(MethodPolicy::kAudited),
-                {token.data(), token.size()},
-                {name.data(), name.size()}};
+  Caller caller = CallerOf(call.request, call.method().substr(1),
+                           /*is_query=*/!policy.Has(MethodPolicy::kAudited));
   if (handlers_.is_plain()) {
     caller.method = caller.is_query ? "Query" : "Propose";
   } else if (policy.Has(MethodPolicy::kRawBytes)) {
@@ -166,9 +160,15 @@ absl::Status ServiceGate::AskService(const access::Call& call, MethodPolicy poli
   absl::Status decision;
   if (replica::ExceptionOf([&] { decision = handlers_.service().Authorize(caller); }))
     return absl::InternalError("the service's Authorize threw an exception");
+  // The port authenticates every call. Before a body is parsed, a cheaper check is enough.
+  const bool is_preview = call.response == nullptr && gateway::IsJsonCall(call.request);
+  if (decision.ok() && is_preview && screen_) decision = screen_(call.fiber, call.request, caller);
+  if (decision.ok()) NoteClient(call.fiber, CredentialsOf(call.request));
   // A typed command may wait, so the port checks the quota each time that it proposes it.
   if (!decision.ok() || caller.is_query || !handlers_.is_plain()) return decision;
-  return CheckQuota(call.fiber, call.request, call.message());
+  ASSIGN_OR_RETURN(const auto key, replica::KeyOfCall(call.request));
+  return quota_.Check(call.fiber, call.message(), key,
+                      replica::QuorumDeadline(call.fiber, call.request));
 }
 
 std::string ServiceGate::Summarize(std::string_view method, std::string_view message) {
@@ -185,46 +185,6 @@ edge::GrpcStatus ServiceGate::RefusalIn(const access::Call& call) const {
   if (SequenceOf(call.request) == 0u) return {edge::GrpcCode::kAborted, "it only opened a session"};
   if (handlers_.is_plain()) return {};
   return edge::GrpcStatus::Of(internal::DecodeResult(*call.response).status());
-}
-
-absl::Status ServiceGate::CheckQuota(Fiber& fiber, const edge::GrpcRequest& request,
-                                     std::string_view command) {
-  if (!quota_.is_on()) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const bool fits, quota_.Admit(fiber, "", command.size(),
-                                                 [&] { return Examine(fiber, request, command); }));
-  if (fits) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
-      "the service has reached its quota of ", quota_.bytes_max(),
-      " bytes, and this command adds data: delete some, or raise --quota-backend-bytes"));
-}
-
-absl::StatusOr<access::Growth> ServiceGate::Examine(Fiber& fiber, const edge::GrpcRequest& request,
-                                                    std::string_view command) {
-  bool is_exempt = false;
-  if (replica::ExceptionOf([&] { is_exempt = handlers_.service().IsExemptFromQuota(command); }))
-    return absl::InternalError("the service's IsExemptFromQuota threw an exception");
-  if (is_exempt) return access::Growth::kNone;
-  const MonoTime deadline = replica::QuorumDeadline(fiber, request);
-  RETURN_IF_ERROR(group_.CatchUp(fiber, deadline));
-  // A retry must get the result of the attempt that filled the quota.
-  if (const auto given = request.metadata.Find(edge::kIdempotencyKeyHeader)) {
-    const auto find = [key = std::string(*given), sequence = SequenceOf(request)](
-                          Fiber& own, const machine::StoreView& view) -> absl::StatusOr<int64_t> {
-      return replica::IsKeyedKnown(own, view, {key, sequence});
-    };
-    ASSIGN_OR_RETURN(const int64_t is_known, ReadNumber(fiber, group_, find));
-    if (is_known != 0) return access::Growth::kNone;
-  }
-  if (handlers_.is_plain()) return access::Growth::kData;
-  const std::string query = internal::EncodeRequest(kGrowthQuery, Pack(clock_.Wall().ns));
-  ASSIGN_OR_RETURN(const std::string growth,
-                   group_.QueryLocally(fiber, query + std::string(command), deadline));
-  return static_cast<access::Growth>(growth.at(0));
-}
-
-absl::StatusOr<int64_t> ServiceGate::CountBytes(Fiber& fiber) {
-  return quota_.CountStore(group_.StoreBytes(fiber, fiber.now() + replica::kLocalTimeout),
-                           [&] { return ReadNumber(fiber, group_, CountServiceRows); });
 }
 
 }  // namespace lockstep::service

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "framework/access/gate.h"
-#include "framework/access/quota.h"
+#include "framework/service/group_quota.h"
 #include "framework/service/handlers.h"
 #include "lockstep/module.h"
 
@@ -25,8 +25,13 @@ class ServiceGate final : public Module, public access::Gate {
   std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override;
   // For gateway::Api::authorize.
   edge::GrpcStatus PreviewJson(Fiber& fiber, const edge::GrpcRequest& request);
-  // Whether the call may propose the command. RESOURCE_EXHAUSTED. Suspends.
-  absl::Status CheckQuota(Fiber& fiber, const edge::GrpcRequest& request, std::string_view command);
+  // `screen` may refuse a JSON call before its body is parsed. It may suspend.
+  using JsonScreen = std::function<absl::Status(Fiber&, const edge::GrpcRequest&, const Caller&)>;
+  void set_json_screen(JsonScreen screen) { screen_ = std::move(screen); }
+
+  // Borrows its arguments.
+  Caller CallerOf(const edge::GrpcRequest& request, std::string_view method, bool is_query) const;
+  GroupQuota& quota() { return quota_; }
 
  private:
   std::string UserOf(Fiber&, const access::Credentials& credentials,
@@ -37,14 +42,11 @@ class ServiceGate final : public Module, public access::Gate {
 
   access::MethodPolicy PolicyOf(std::string_view method) const;
   absl::Status AskService(const access::Call& call, access::MethodPolicy policy);
-  absl::StatusOr<access::Growth> Examine(Fiber& fiber, const edge::GrpcRequest& request,
-                                         std::string_view command);
-  absl::StatusOr<int64_t> CountBytes(Fiber& fiber);
 
   const Group group_;
-  runtime::Clock& clock_;
   const Handlers handlers_;
-  access::Quota quota_;
+  GroupQuota quota_;
+  JsonScreen screen_;
 };
 
 }  // namespace lockstep::service

@@ -42,6 +42,17 @@ std::string Incompatible(Storage storage, std::string_view name, const std::stri
 
 }  // namespace
 
+std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
+                                      std::string_view name) {
+  const std::string record = system_rows.Get(RecordKey(storage, name)).value_or("");
+  std::string bytes;
+  for (std::string_view rest = record; !rest.empty();) {
+    bool is_ahead = false;
+    Unpack(internal::TakeEscaped(rest).value_or(""), is_ahead, bytes);
+  }
+  return TypeGraph::Decode(bytes);
+}
+
 void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version) {
   if (adopted.empty()) return;
   Rows records(fiber, store, machine::Column::kSystem);
@@ -193,10 +204,13 @@ bool StoredSchema::HasRows(Storage storage, std::string_view name, bool only_unc
   const Rows& rows = storage == Storage::kTable ? parts_.tables : parts_.own;
   const auto counts = [&](const machine::Row& row) {
     if (only_unchanged && rows.IsChanged(row.key)) return false;
-    return storage != Storage::kOutbox || StoredMessage::Decode(row.value).outbox == name;
+    if (storage != Storage::kOutbox) return true;
+    const StoredMessage message = StoredMessage::Decode(row.value);
+    return message.outbox == name && !message.notes.is_of_inbox;
   };
   if (storage == Storage::kOutbox)
-    return rows.Any(kQueuedMessages, counts) || rows.Any(kPausedMessages, counts);
+    return rows.Any(kQueuedMessages, counts) || rows.Any(kPausedMessages, counts) ||
+           rows.Any(kDeadLetters, counts);
   return rows.Any((storage == Storage::kTimer ? kTimers : "") + Pack(std::string(name)), counts);
 }
 

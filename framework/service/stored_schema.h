@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "framework/calls/type_graph.h"
 #include "framework/service/handlers.h"
 #include "framework/service/rows.h"
 
@@ -42,6 +43,10 @@ struct SchemaCache final {
   std::map<std::string, Adopted> adopted;
   std::string mismatch;  // the latest, for `lockstep doctor`
 };
+
+// The type that has last begun to write these rows.
+std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, internal::Storage storage,
+                                      std::string_view name);
 
 enum class RunKind { kQuery, kCommand, kMigration };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/runtime/environment.h"
@@ -13,9 +14,10 @@ namespace {
 
 // Replicas must agree on these.
 constexpr Duration kLongestDelay = Seconds(int64_t{100} * 365 * 24 * 3600);
+constexpr Duration kShortestPeriod = Milliseconds(10);
+constexpr Duration kFailedTimerDelay = Seconds(10);
 constexpr limits::Tunable<size_t> kScheduledPerTick{"timers.scheduled_per_tick", 1024, 1, 4};
 constexpr limits::Tunable<size_t> kFiredPerTick{"timers.fired_per_tick", 256, 1, 4};
-constexpr char kTickIgnored[] = "ignored";
 constexpr char kTickDone[] = "done";
 constexpr char kTickLeftWork[] = "more";
 
@@ -43,6 +45,20 @@ struct TimerClock {
   int64_t due_from = kNeverDue;
 };
 
+// Its row exists only while there may be timers with a date.
+struct DatedClock {
+  explicit DatedClock(const Rows& rows) {
+    if (const auto row = rows.Get(kDatedClockKey)) Unpack(*row, due_from, now_ns);
+  }
+  void Save(Rows& rows) const {
+    rows.Set(kDatedClockKey,
+             due_from == kNeverDue ? std::nullopt : std::optional(Pack(due_from, now_ns)));
+  }
+
+  int64_t due_from = kNeverDue;
+  int64_t now_ns = 0;  // at the last tick
+};
+
 template <typename Number>
 Number PlaceOf(const machine::Row& row) {
   Number number = 0;
@@ -56,17 +72,101 @@ void SchedulePending(Rows& rows, TimerClock& clock, uint64_t seen_index) {
                                   kPendingTimers + Pack(seen_index + 1), kScheduledPerTick()});
   for (const machine::Row& row : pending) {
     int64_t delay_ns = 0;
-    Unpack(row.value, delay_ns);
+    Unpack(row.value.substr(0, sizeof(delay_ns)), delay_ns);
     const std::string id = row.key.substr(kPlaceBytes);
     const std::string place = kDueTimers + Pack(clock.now_ns + delay_ns);
     rows.Set(row.key, std::nullopt);
     rows.Set(place + id, "");
-    rows.Set(kTimers + id, place);
+    rows.Set(kTimers + id, place + row.value.substr(sizeof(delay_ns)));
     clock.due_from = std::min(clock.due_from, clock.now_ns + delay_ns);
   }
   clock.pending_from =
       pending.size() == kScheduledPerTick() ? PlaceOf<uint64_t>(pending.back()) : seen_index + 1;
 }
+
+void PlaceTimer(Rows& rows, const TimerId& id, const char* range, int64_t due_ns,
+                const TimerState& state) {
+  const std::string packed = Pack(id.name, id.key);
+  const std::string place = range + Pack(due_ns);
+  rows.Set(place + packed, "");
+  rows.Set(kTimers + packed, place + Encoded(state));
+}
+
+void PlaceDatedTimer(Rows& rows, const TimerId& id, int64_t due_ns, int64_t every_ns,
+                     WallTime now) {
+  PlaceTimer(rows, id, kDatedTimers, due_ns, {every_ns, /*is_dated=*/true});
+  DatedClock dated(rows);
+  if (dated.due_from == kNeverDue) dated.now_ns = now.ns;
+  dated.due_from = std::min(dated.due_from, due_ns);
+  dated.Save(rows);
+}
+
+// Fires the timers that are due at one tick.
+class DueTimers final {
+ public:
+  DueTimers(Rows& rows, machine::ApplyContext& context, TimerClock& clock,
+            absl::FunctionRef<void(const TimerId&, const TimerState&)> fire)
+      : rows_(rows), context_(context), clock_(clock), fire_(fire) {}
+
+  // Returns whether some are left. One at a time, because a handler may cancel the next timer.
+  bool FireAll() {
+    std::string from = kDueTimers + Pack(clock_.due_from);
+    for (size_t fired = 0; fired < kFiredPerTick() && clock_.due_from <= clock_.now_ns; ++fired) {
+      const auto next = rows_.Scan({.prefix = kDueTimers, .from = from, .limit = 1});
+      clock_.due_from = next.empty() ? kNeverDue : PlaceOf<int64_t>(next.front());
+      if (clock_.due_from > clock_.now_ns) break;
+      from = next.front().key;
+      Fire(next.front());
+    }
+    const bool has_dated_left = FireDated();
+    return has_dated_left || clock_.due_from <= clock_.now_ns;
+  }
+
+ private:
+  bool FireDated() {
+    for (size_t fired = 0; fired < kFiredPerTick(); ++fired) {
+      DatedClock dated(rows_);
+      if (dated.due_from == kNeverDue) return false;
+      const auto next = rows_.Scan(
+          {.prefix = kDatedTimers, .from = kDatedTimers + Pack(dated.due_from), .limit = 1});
+      dated.due_from = next.empty() ? kNeverDue : PlaceOf<int64_t>(next.front());
+      dated.now_ns = context_.time().ns;
+      dated.Save(rows_);
+      if (dated.due_from > dated.now_ns) return false;
+      Fire(next.front());
+    }
+    return true;
+  }
+
+  void Fire(const machine::Row& due) {
+    TimerId id;
+    Unpack(due.key.substr(kPlaceBytes), id.name, id.key);
+    auto state = Decoded<TimerState>(
+        rows_.Get(kTimers + due.key.substr(kPlaceBytes)).value().substr(kPlaceBytes));
+    StoreTimer(rows_, id, std::nullopt, 0);
+    if (state.every_ns > 0) {
+      state.due_ns = state.due_ns.value_or(PlaceOf<int64_t>(due));
+      Repeat(id, state, *state.due_ns);
+    }
+    rows_.WriteTo(context_.store());
+    fire_(id, state);
+  }
+
+  // Before the handler, which may cancel or replace the timer.
+  void Repeat(const TimerId& id, const TimerState& state, int64_t due_ns) {
+    const int64_t now_ns = std::max(due_ns, state.is_dated ? context_.time().ns : clock_.now_ns);
+    const int64_t next_ns = now_ns + state.every_ns - (now_ns - due_ns) % state.every_ns;
+    marks::Sometimes(next_ns > due_ns + state.every_ns, {"timers.missed_period"});
+    if (state.is_dated) return PlaceDatedTimer(rows_, id, next_ns, state.every_ns, context_.time());
+    PlaceTimer(rows_, id, kDueTimers, next_ns, {state.every_ns});
+    clock_.due_from = std::min(clock_.due_from, next_ns);
+  }
+
+  Rows& rows_;
+  machine::ApplyContext& context_;
+  TimerClock& clock_;
+  const absl::FunctionRef<void(const TimerId&, const TimerState&)> fire_;
+};
 
 class Ticker final {
  public:
@@ -77,12 +177,18 @@ class Ticker final {
     const uint64_t seen_index = leader_.applied_index();
     ASSIGN_OR_RETURN(auto view, leader_.View());
     const TimerClock clock(Rows(fiber, *view));
+    const DatedClock dated(Rows(fiber, *view));
     const bool has_pending = Rows(fiber, *view).GetNumber(kLastTimerKey) >= clock.pending_from;
     view.reset();
     const MonoTime now = leader_.environment().clock.Monotonic();
-    if (std::exchange(ticks_, clock.ticks) != clock.ticks) ticked_at_ = now;
-    if (!has_pending && now < NextTick(clock)) {
-      leader_.AwaitApplied(fiber, seen_index + 1, NextTick(clock));
+    if (std::exchange(ticks_, clock.ticks) != clock.ticks) {
+      ticked_at_ = now;
+      has_ticked_ = false;
+    }
+    const MonoTime next = NextTick(clock, dated);
+    marks::Sometimes(!has_ticked_ && clock.due_from != kNeverDue, {"timers.inherited"});
+    if (!has_pending && now < next) {
+      leader_.AwaitApplied(fiber, seen_index + 1, next);
       return false;
     }
     const std::string tick = Pack(clock.ticks, (now - ticked_at_).count(), seen_index);
@@ -92,66 +198,129 @@ class Ticker final {
     if (result == kTickIgnored) return false;
     ticks_ = clock.ticks + 1;
     ticked_at_ = now;
+    has_ticked_ = true;
     return result == kTickLeftWork;
   }
 
  private:
-  MonoTime NextTick(const TimerClock& clock) const {
-    if (clock.due_from == kNeverDue) return kNoDeadline;
-    const Duration left(clock.due_from - clock.now_ns);
+  MonoTime NextTick(const TimerClock& clock, const DatedClock& dated) const {
+    // Only its own tick tells a leader the time of the entries, which its wall clock may not show.
+    if (dated.due_from != kNeverDue && !has_ticked_) return ticked_at_;
+    return std::min(TickFor(clock.due_from, clock.now_ns), TickFor(dated.due_from, dated.now_ns));
+  }
+  MonoTime TickFor(int64_t due_ns, int64_t now_ns) const {
+    if (due_ns == kNeverDue) return kNoDeadline;
+    const Duration left(due_ns - now_ns);
     return ticked_at_ +
            std::min(left, std::clamp(left / kCheckpointsPerDelay, kCheckpointMin, kCheckpointMax));
   }
 
   machine::LeaderContext& leader_;
-  std::optional<uint64_t> ticks_;
+  uint64_t ticks_ = UINT64_MAX;  // none was seen
   // When this node made the last tick, or else when it first saw it.
   MonoTime ticked_at_;
+  bool has_ticked_ = false;  // the last tick was this leader's
 };
 
 }  // namespace
 
-void StoreTimer(Rows& rows, const TimerId& id, std::optional<Duration> delay, uint64_t index) {
+void StoreTimer(Rows& rows, const TimerId& id, std::optional<Duration> delay, uint64_t index,
+                const TimerState& state) {
   const std::string packed = Pack(id.name, id.key);
-  if (const std::optional<std::string> place = rows.Get(kTimers + packed)) {
-    rows.Set(*place + packed, std::nullopt);
+  if (const std::optional<std::string> old = rows.Get(kTimers + packed)) {
+    rows.Set(old->substr(0, kPlaceBytes) + packed, std::nullopt);
     rows.Set(kTimers + packed, std::nullopt);
+    if (Decoded<TimerState>(old->substr(kPlaceBytes)).failures > 0)
+      rows.Set(kFailingTimers + packed, std::nullopt);
   }
   if (!delay) return;
   const std::string place = kPendingTimers + Pack(index);
-  rows.Set(place + packed, Pack(std::clamp(*delay, Duration(0), kLongestDelay).count()));
-  rows.Set(kTimers + packed, place);
+  const std::string rest = Encoded(state);
+  rows.Set(place + packed, Pack(std::clamp(*delay, Duration(0), kLongestDelay).count()) + rest);
+  rows.Set(kTimers + packed, place + rest);
   rows.Set(kLastTimerKey, Pack(index));
 }
 
-std::string ApplyTick(Fiber& fiber, machine::StoreTransaction& store, std::string_view message,
-                      absl::FunctionRef<void(const TimerId&)> fire) {
+void ScheduleTimer(Rows& rows, const TimerId& id, const TimerOptions& options, uint64_t index,
+                   WallTime now) {
+  const int64_t every_ns = options.every > Duration(0)
+                               ? std::clamp(options.every, kShortestPeriod, kLongestDelay).count()
+                               : 0;
+  if (!options.at && !options.counts_downtime)
+    return StoreTimer(rows, id, options.after, index, {every_ns});
+  const WallTime due =
+      options.at.value_or(now + std::clamp(options.after, Duration(0), kLongestDelay));
+  StoreTimer(rows, id, std::nullopt, index);
+  PlaceDatedTimer(rows, id, std::clamp<int64_t>(due.ns, 0, (now + kLongestDelay).ns), every_ns,
+                  now);
+  rows.Set(kLastTimerKey, Pack(index));
+}
+
+std::optional<TimerOptions> ReadTimer(const Rows& rows, const TimerId& id) {
+  const std::string packed = Pack(id.name, id.key);
+  const std::optional<std::string> row = rows.Get(kTimers + packed);
+  if (!row) return std::nullopt;
+  const machine::Row place{row->substr(0, kPlaceBytes), ""};
+  const auto state = Decoded<TimerState>(row->substr(kPlaceBytes));
+  TimerOptions options{.every = Duration(state.every_ns), .counts_downtime = state.is_dated};
+  if (place.key.starts_with(kDatedTimers)) {
+    options.at = WallTime{PlaceOf<int64_t>(place)};
+  } else if (place.key.starts_with(kDueTimers)) {
+    options.after =
+        Duration(std::max<int64_t>(0, PlaceOf<int64_t>(place) - TimerClock(rows).now_ns));
+  } else {
+    options.after =
+        Duration(Decoded<int64_t>(rows.Get(place.key + packed).value().substr(0, sizeof(int64_t))));
+  }
+  return options;
+}
+
+TimerId TimerIdOf(std::string_view row_key) {
+  TimerId id;
+  Unpack(row_key.substr(1), id.name, id.key);
+  return id;
+}
+
+void RetryTimer(Rows& rows, const TimerId& id, TimerState state, uint64_t index,
+                std::optional<std::string> error) {
+  if (error) ++state.failures;
+  StoreTimer(rows, id, kFailedTimerDelay, index, state);
+  if (error) rows.Set(kFailingTimers + Pack(id.name, id.key), std::move(error));
+}
+
+std::string MakeTick(const Rows& rows, Duration elapsed, uint64_t seen_index) {
+  return internal::EncodeRequest(kTickCommand,
+                                 Pack(TimerClock(rows).ticks, elapsed.count(), seen_index));
+}
+
+std::optional<Duration> TimeToNextTimer(const Rows& rows, WallTime now) {
+  std::optional<Duration> next;
+  for (const auto& [range, now_ns] :
+       {std::pair(+kDueTimers, TimerClock(rows).now_ns), std::pair(+kDatedTimers, now.ns)}) {
+    for (const machine::Row& first : rows.Scan({.prefix = range, .limit = 1}))
+      next = std::min(next.value_or(Duration::max()),
+                      Duration(std::max<int64_t>(0, PlaceOf<int64_t>(first) - now_ns)));
+  }
+  return next;
+}
+
+std::string ApplyTick(Fiber& fiber, machine::ApplyContext& context, std::string_view message,
+                      absl::FunctionRef<void(const TimerId&, const TimerState&)> fire) {
   uint64_t ticks = 0;
   int64_t elapsed_ns = 0;
   uint64_t seen_index = 0;
   Unpack(message, ticks, elapsed_ns, seen_index);
-  Rows rows(fiber, store);
+  Rows rows(fiber, context.store());
   TimerClock clock(rows);
   if (ticks != clock.ticks) return kTickIgnored;
   ++clock.ticks;
   clock.now_ns += elapsed_ns;
   SchedulePending(rows, clock, seen_index);
-  // One at a time, because a handler may cancel the next timer.
-  std::string from = kDueTimers + Pack(clock.due_from);
-  for (size_t fired = 0; fired < kFiredPerTick() && clock.due_from <= clock.now_ns; ++fired) {
-    const auto next = rows.Scan({.prefix = kDueTimers, .from = from, .limit = 1});
-    clock.due_from = next.empty() ? kNeverDue : PlaceOf<int64_t>(next.front());
-    if (clock.due_from > clock.now_ns) break;
-    from = next.front().key;
-    TimerId id;
-    Unpack(from.substr(kPlaceBytes), id.name, id.key);
-    StoreTimer(rows, id, std::nullopt, 0);
-    rows.WriteTo(store);
-    fire(id);
-  }
+  const bool has_due_left = DueTimers(rows, context, clock, fire).FireAll();
   clock.Save(rows);
-  rows.WriteTo(store);
-  const bool is_behind = clock.due_from <= clock.now_ns || clock.pending_from <= seen_index;
+  rows.WriteTo(context.store());
+  const bool is_behind = has_due_left || clock.pending_from <= seen_index;
+  marks::Sometimes(is_behind, {"timers.backlog"});
   return is_behind ? kTickLeftWork : kTickDone;
 }
 

@@ -1,93 +1,74 @@
 #include "framework/service/typed_machine.h"
 
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
 #include <utility>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/calls/call_format.h"
-#include "framework/fiber/sync.h"
 #include "framework/machine/migration.h"
 #include "framework/replica/apply_failure.h"
-#include "framework/service/handler_run.h"
-#include "framework/service/outbox.h"
+#include "framework/service/backlog.h"
+#include "framework/service/channels.h"
+#include "framework/service/inspector.h"
+#include "framework/service/leader_duties.h"
 #include "framework/service/service_format.h"
-#include "framework/service/timers.h"
+#include "framework/service/slots/slot_map.h"
 
 namespace lockstep::service {
 namespace {
 
-// Replicas must agree on it.
-constexpr Duration kFailedTimerDelay = Seconds(10);
 // Higher than that of any command, so a key made of it is unused.
 constexpr uint64_t kDryRunIndex = uint64_t{1} << 62;
-// Any client may be able to make a handler fail.
-constexpr Duration kFailureLogPause = Milliseconds(100);
+constexpr size_t kPrincipalBytesMax = 1024;
+
+std::string ReadEvents(const Rows& rows, std::string_view buckets) {
+  std::string indexes;
+  for (size_t at = 0; at < buckets.size(); at += sizeof(uint64_t)) {
+    const std::string bucket(buckets.substr(at, sizeof(uint64_t)));
+    indexes += Pack(rows.GetNumber(kEventBuckets + bucket));
+  }
+  return indexes;
+}
 
 class TypedMachine final : public machine::StateMachine {
  public:
-  explicit TypedMachine(Handlers handlers) : handlers_(handlers) {}
+  TypedMachine(Handlers handlers, uint32_t slot, size_t scan_bytes_max)
+      : handlers_(handlers), context_{handlers, slot, scan_bytes_max} {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
-                                    machine::ApplyContext& context) override {
+                                    machine::ApplyContext& entry) override {
     return CatchStoreFailure([&]() -> absl::StatusOr<std::string> {
-      types_.WriteAdopted(fiber, context.store(), context.machine_version());
-      const CallParts call = SplitRequest(command);
-      if (call.method == kTickCommand) {
-        return ApplyTick(fiber, context.store(), call.message,
-                         [&](const TimerId& id) { Fire(fiber, id, context); });
-      }
-      if (call.method == kDeliveredCommand) {
-        Rows rows(fiber, context.store());
-        ApplyDelivered(rows, call.message, context.index());
-        rows.WriteTo(context.store());
-        return std::string();
-      }
-      HandlerRun run = RunAt(fiber, context, RunKind::kCommand);
-      absl::StatusOr<std::string> response;
-      if (const auto failure = run.Try([&] { response = CallCommand(run, call); })) {
-        ReportFailure("the command " + Quoted(call.method), context, *failure);
-        response = absl::InternalError(failure->detail.empty()
-                                           ? failure->message
-                                           : failure->message +
-                                                 "; see handler.failed in the leader's log");
-      }
-      if (response.ok() && !run.wait()) run.WriteTo(context.store());
-      return ResultOf(run, response);
+      return commands_.Apply(fiber, SplitRequest(command), entry);
     });
   }
 
   absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
                                     const machine::StoreView& view) override {
     return CatchStoreFailure([&]() -> absl::StatusOr<std::string> {
-      CallParts call = SplitRequest(request);
-      if (call.method == kEventsQuery) return ReadEvents(Rows(fiber, view), call.message);
-      if (call.method == kMismatchQuery) return types_.mismatch;
-      HandlerRun::Position position{.version = 0, .index = kDryRunIndex};
-      ASSIGN_OR_RETURN(position.version, machine::ReadMachineVersion(fiber, view));
-      const bool wants_growth = call.method == kGrowthQuery;
-      const bool is_dry_run = wants_growth || call.method == kDryRunQuery;
-      if (is_dry_run) {
-        Unpack(call.message.substr(0, sizeof(int64_t)), position.time.ns);
-        call = SplitRequest(call.message.substr(sizeof(int64_t)));
-      }
-      HandlerRun run(fiber, view, handlers_, RunKind::kQuery, position, types_);
-      if (!is_dry_run) return ResultOf(run, CallQuery(run, call));
-      // The caller only wants to know whether the command would wait, or add data.
-      absl::StatusOr<std::string> response;
-      if (const auto failure = run.Try([&] { response = CallCommand(run, call); }))
-        response = absl::InternalError(failure->message);
-      if (!wants_growth) return ResultOf(run, response);
-      const bool writes = response.ok() && !run.wait();
-      return std::string(1, static_cast<char>(writes ? run.Growth() : access::Growth::kNone));
+      const CallParts call = SplitRequest(request);
+      const bool is_own = call.method.starts_with('\0');
+      if (auto answer = is_own ? ReadOwnRows(Rows(fiber, view), call) : std::nullopt)
+        return *std::move(answer);
+      ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+      return is_own ? AnswerOwn(fiber, view, version, call) : Answer(fiber, view, version, call);
     });
   }
 
   absl::Status Load(Fiber& fiber, const machine::StoreView& view) override {
-    cache_ = RowCache();
-    types_ = SchemaCache();
+    commands_.Forget();
+    context_.types = SchemaCache();
     ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
-    HandlerRun run(fiber, view, handlers_, RunKind::kQuery, {version}, types_);
-    return CatchStoreFailure([&] {
+    HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
+    return CatchStoreFailure([&]() -> absl::Status {
+      RETURN_IF_ERROR(CheckSlotCount(run));
       if (const auto mismatch = run.schema().CheckProgram()) {
         return absl::FailedPreconditionError(
             absl::StrCat("this program does not match the stored schema: ", *mismatch,
@@ -95,62 +76,58 @@ class TypedMachine final : public machine::StateMachine {
                          "raise the version and convert the rows in Migrate; to abandon rows, call "
                          "Service::IgnoreStoredType"));
       }
+      RETURN_IF_ERROR(CheckBackfills(run));
       run.schema().AdoptDeclared();
       return absl::OkStatus();
     });
   }
 
   void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
-    const bool has_outbox = !handlers_.all(Handlers::Kind::kOutbox).empty();
-    if (!has_outbox && handlers_.all(Handlers::Kind::kTimer).empty())
-      return LogFailures(fiber, leader);
-    fiber::Scope duties(fiber.scheduler());
-    duties.Spawn("service.failures", [&](Fiber& own) { LogFailures(own, leader); });
-    duties.Spawn("service.timers", [&](Fiber& own) { RunTicker(own, leader); });
-    if (has_outbox) {
-      duties.Spawn("service.outbox", [&](Fiber& own) { RunCourier(own, leader, handlers_); });
-    }
-    while (timer_failed_.Wait(fiber)) {
-      leader.environment().trace.Emit(runtime::TraceLevel::kError, "timer.failed",
-                                      {{"error", timer_failure_.message()}});
-    }
+    RunLeaderDuties(fiber, leader, context_, commands_);
   }
 
   std::string DescribeCommand(std::string_view command) const override {
     const CallParts call = SplitRequest(command);
     if (call.method == kTickCommand) return "a tick of the timers";
-    if (call.method == kDeliveredCommand) return "outcomes of the outbox";
+    if (call.method == kDeliveredCommand || call.method == kOutcomesCommand)
+      return "outcomes of the outbox";
+    if (CommandRunner::IsOwnCommand(call.method))
+      return "the framework's command " + Quoted(call.method.substr(1));
     return absl::StrCat(Quoted(call.method), " of ", call.message.size(), " bytes");
   }
 
+  std::string DescribeApplied(Fiber& fiber, const machine::StoreView& view,
+                              const machine::AppliedCommand& applied) override {
+    const auto described = CatchStoreFailure([&]() -> absl::StatusOr<std::string> {
+      ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+      return Inspector(fiber, view, context_, version).Describe(applied);
+    });
+    return described.value_or("");
+  }
+
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override {
-    RETURN_IF_ERROR(timer_failure_);
+    RETURN_IF_ERROR(commands_.timer_status());
     ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
-    HandlerRun run(fiber, view, handlers_, RunKind::kQuery, {version}, types_);
-    return CatchStoreFailure(
-        [&] { return run.Guard([&] { return handlers_.service().CheckInvariants(run); }); });
+    HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
+    return CatchStoreFailure([&] {
+      if (!HasStarted(run.own_rows(), context_, version)) return absl::OkStatus();
+      return run.Guard([&] { return handlers_.service().CheckInvariants(run); });
+    });
   }
 
   uint32_t HighestMachineVersion() const override { return handlers_.version(); }
 
   uint32_t MachineVersionNeeded(std::string_view command) const override {
     const std::string_view method = SplitRequest(command).method;
-    const bool is_own = method == kTickCommand || method == kDeliveredCommand;
-    return is_own ? machine::kFirstMachineVersion : handlers_.FirstVersion(method);
+    return CommandRunner::IsOwnCommand(method) ? machine::kFirstMachineVersion
+                                               : handlers_.FirstVersion(method);
   }
 
   absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
-                                       machine::ApplyContext& context) override {
+                                       machine::ApplyContext& entry) override {
     return CatchStoreFailure([&] {
-      types_.WriteAdopted(fiber, context.store(), version - 1);
-      HandlerRun run = RunAt(fiber, context, RunKind::kMigration);
-      if (const auto failure = run.Try([&] { run.MigrateTo(version); })) {
-        ReportFailure(absl::StrCat("the migration to version ", version), context, *failure);
-        return machine::RefuseMigration();
-      }
-      run.WriteTo(context.store());
-      types_ = SchemaCache();
-      return absl::OkStatus();
+      return commands_.Migrate(fiber, version, entry) ? absl::OkStatus()
+                                                      : machine::RefuseMigration();
     });
   }
 
@@ -175,110 +152,179 @@ class TypedMachine final : public machine::StateMachine {
     return outcome;
   }
 
+  void SetTrace(runtime::Trace& trace) override { output_.set_trace(trace); }
+
  private:
-  HandlerRun RunAt(Fiber& fiber, machine::ApplyContext& context, RunKind kind) {
-    const HandlerRun::Position position{context.machine_version(), context.index(), context.time(),
-                                        context.protocol_version() >= kCheckedValuesVersion};
-    return {fiber, context.store(), handlers_, kind, position, types_, &cache_};
+  // Keys would be looked for in other groups than those that have them.
+  absl::Status CheckSlotCount(HandlerRun& run) const {
+    const uint64_t stored = run.own_rows().GetNumber(kSlotCountKey);
+    if (stored == handlers_.slots().count) return absl::OkStatus();
+    const auto has_rows = [&] { return !run.tables().rows().Scan({.limit = 1}).empty(); };
+    if (stored == 0 && !has_rows() && !run.own_rows().Get(kClockKey)) return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat(
+        "this program declares ", handlers_.slots().count,
+        " slots, and the cluster was created with ", stored,
+        ". The data is unchanged: declare that number, or create a new cluster and copy the data "
+        "through the service's methods"));
+  }
+
+  // Replicas with different indexes or migrations would diverge.
+  static absl::Status CheckBackfills(HandlerRun& run) {
+    std::optional<std::string> mismatch;
+    if (const auto failure = run.Try([&] { mismatch = run.tables().CheckProgram(); }))
+      mismatch = "the function of an index fails for a stored row: " + failure->ToString();
+    if (!mismatch) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("this program does not match the stored schema: ", *mismatch,
+                     ". The data is unchanged, and the previous program still starts"));
   }
 
   absl::Status RunTrial(Fiber& fiber, const machine::StoreView& view, WallTime now) {
     ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
-    SchemaCache types;
-    HandlerRun run(fiber, view, handlers_, RunKind::kMigration, {from, kDryRunIndex, now}, types);
+    RunContext apart{handlers_, context_.slot};
+    HandlerRun run(fiber, view, apart, RunKind::kMigration, {from, kDryRunIndex, now});
+    if (const auto running = MigrationBefore(run.own_rows(), handlers_, from + 1)) {
+      return absl::FailedPreconditionError(
+          *running + " has not ended; see `lockstep service migrations`, and try again then");
+    }
+    // An index that has stopped must not keep out the version that drops or repairs it.
+    std::set<std::string> stopped;
+    for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
+      if (IndexOfBackfill(id) && !state.error.empty()) stopped.insert(id);
+    }
     const auto failure = run.Try([&] {
-      while (run.version() < handlers_.version()) run.MigrateTo(run.version() + 1);
+      while (run.version() < handlers_.version() &&
+             !MigrationBefore(run.own_rows(), handlers_, run.version() + 1))
+        run.MigrateTo(run.version() + 1);
+      for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
+        if (!stopped.contains(id)) run.RunBackfillBatch(id, state);
+      }
     });
     if (!failure) return absl::OkStatus();
     const std::string message =
         absl::StrCat("the migration to version ", run.version(), " failed: ", failure->ToString(),
                      ". The cluster stays at version ", from,
                      "; correct the program or the rows, and try again");
-    Log(message);
+    commands_.handler_failure().Set(message);
     return absl::FailedPreconditionError(message);
   }
 
-  absl::StatusOr<std::string> CallCommand(HandlerRun& run, const CallParts& call) const {
-    ASSIGN_OR_RETURN(const auto* handler,
-                     handlers_.FindMethod(call.method, /*is_query=*/false, run.version()));
-    return run.RunCommand(*handler, call);
+  std::string Answer(Fiber& fiber, const machine::StoreView& view, uint32_t version,
+                     const CallParts& call) {
+    const auto handler = handlers_.FindMethod(call.method, /*is_query=*/true, version);
+    const absl::Status runs =
+        handler.ok() ? handlers_.CheckRunsIn(**handler, context_.slot) : handler.status();
+    if (!runs.ok()) return EncodeResult(runs);
+    HandlerRun run(fiber, view, context_, RunKind::kQuery,
+                   {.version = version, .keeps_notes = true});
+    const absl::StatusOr<std::string> response = run.RunQuery(**handler, call);
+    if (!run.wait()) output_.Publish(run.notes(), response.ok(), fiber.now());
+    if (run.has_failed()) output_.NoteFailedQuery(call.method, response.status());
+    return ResultOf(run, response);
   }
 
-  absl::StatusOr<std::string> CallQuery(HandlerRun& run, const CallParts& call) const {
-    ASSIGN_OR_RETURN(const auto* handler,
-                     handlers_.FindMethod(call.method, /*is_query=*/true, run.version()));
-    return run.Guard([&] { return handler->run(handlers_.service(), run, call.message); });
-  }
-
-  void ReportFailure(const std::string& what, const machine::ApplyContext& context,
-                     const HandlerFailure& failure) {
-    Log(absl::StrCat(what, " failed at index ", context.index(), ": ", failure.ToString()));
-  }
-
-  void Log(std::string failure) {
-    unlogged_failure_ = std::move(failure);
-    handler_failed_.WakeAll();
-  }
-
-  void LogFailures(Fiber& fiber, machine::LeaderContext& leader) {
-    for (;; fiber.SleepFor(kFailureLogPause)) {
-      while (unlogged_failure_.empty()) handler_failed_.Wait(fiber);
-      const std::string failure = std::exchange(unlogged_failure_, {});
-      leader.environment().trace.Emit(runtime::TraceLevel::kError, "handler.failed",
-                                      {{"error", failure}});
+  // The queries that run no handler.
+  std::optional<std::string> ReadOwnRows(const Rows& rows, const CallParts& call) const {
+    if (call.method == kEventsQuery) return ReadEvents(rows, call.message);
+    if (call.method == kMismatchQuery) return context_.types.mismatch;
+    if (call.method == kFailureQuery) return commands_.last_failure();
+    if (call.method == kBacklogQuery) return Encoded(Backlog::Read(rows));
+    if (call.method == kSlotMapQuery) return rows.Get(kSlotMapKey).value_or("");
+    if (call.method == kChannelsQuery) {
+      const bool is_known = call.message == Pack(rows.GetNumber(kSentTotalKey));
+      return is_known ? "" : Encoded(ChannelCounts::Read(rows, handlers_.slots().count));
     }
+    if (call.method != kLettersQuery) return std::nullopt;
+    const auto [destination, after] = Decoded<std::tuple<uint32_t, uint64_t>>(call.message);
+    return Encoded(ReadLetters(rows, context_.slot, destination, after));
   }
 
-  static std::string ResultOf(const HandlerRun& run, const absl::StatusOr<std::string>& response) {
-    const bool waits = run.wait() && run.wait()->timeout > Duration(0);
-    return waits ? EncodeWait(*run.wait()) + EncodeResult(response) : EncodeResult(response);
-  }
-
-  static std::string ReadEvents(const Rows& rows, std::string_view buckets) {
-    std::string indexes;
-    for (size_t at = 0; at < buckets.size(); at += sizeof(uint64_t)) {
-      const std::string bucket(buckets.substr(at, sizeof(uint64_t)));
-      indexes += Pack(rows.GetNumber(kEventBuckets + bucket));
+  std::string AnswerOwn(Fiber& fiber, const machine::StoreView& view, uint32_t version,
+                        const CallParts& call) {
+    if (call.method == kDryRunQuery || call.method == kGrowthQuery)
+      return DryRun(fiber, view, version, call);
+    if (call.method == kInspectQuery) {
+      const auto page =
+          Inspector(fiber, view, context_, version).Inspect(Decoded<Inspection>(call.message));
+      return page.ok() ? EncodeResult(Encoded(*page)) : EncodeResult(page.status());
     }
-    return indexes;
+    HandlerRun run(fiber, view, context_, RunKind::kQuery,
+                   {.version = version, .keeps_notes = true});
+    if (call.method == kAuthenticateQuery) return Encoded(Authenticate(fiber, run, call.message));
+    if (call.method == kMetricsQuery)
+      return Encoded(Metrics(run, /*has_gauges=*/!call.message.empty()));
+    if (call.method != kStartedQuery) return Answer(fiber, view, version, call);
+    // A restored slot begins its own history with its next command.
+    const bool has_history = context_.slot == 0 || run.own_rows().History().has_begun();
+    return has_history && HasStarted(run.own_rows(), context_, version) ? "1" : "";
   }
 
-  void Fire(Fiber& fiber, const TimerId& id, machine::ApplyContext& context) {
-    Rows rows(fiber, context.store());
-    if (id.name == kRedeliveryTimer) {
-      RequeueMessage(rows, id.key);
-    } else if (const auto failure = CallTimer(fiber, id, context)) {
-      StoreTimer(rows, id, kFailedTimerDelay, context.index());
-      timer_failure_ = absl::InternalError(
-          absl::StrCat("the timer ", Quoted(id.name), " failed for the key ", Quoted(id.key),
-                       " at index ", context.index(), ": ", failure->ToString()));
-      timer_failed_.WakeAll();
+  // The caller only wants to know whether the command would wait, or add data.
+  std::string DryRun(Fiber& fiber, const machine::StoreView& view, uint32_t version,
+                     const CallParts& call) {
+    const WallTime time{Decoded<int64_t>(call.message.substr(0, sizeof(int64_t)))};
+    HandlerRun run(fiber, view, context_, RunKind::kQuery, {version, kDryRunIndex, time});
+    std::optional<HandlerFailure> failure;
+    const auto response =
+        commands_.TryCommand(run, SplitRequest(call.message.substr(sizeof(int64_t))), failure);
+    if (call.method == kDryRunQuery) return ResultOf(run, response);
+    const bool writes = response.ok() && !run.wait();
+    return {static_cast<char>(writes ? run.Growth() : access::Growth::kNone)};
+  }
+
+  Identification Authenticate(Fiber& fiber, HandlerRun& run, std::string_view message) {
+    const Handlers::Handler* const handler = handlers_.Authenticator(run.version());
+    if (handler == nullptr) return {std::nullopt, /*depends_on_state=*/true};
+    const auto fields = Decoded<std::tuple<std::string, bool, std::string, std::string>>(message);
+    const Caller caller{std::get<0>(fields), std::get<1>(fields), std::get<2>(fields),
+                        std::get<3>(fields)};
+    absl::StatusOr<std::string> principal;
+    // The caller is not known, so it does not get an exception's text.
+    if (const auto failure =
+            run.Try([&] { principal = handler->authenticate(handlers_.service(), run, caller); })) {
+      output_.NoteFailedQuery("kAuthentication", absl::InternalError(failure->message));
+      principal =
+          absl::InternalError("the service's authentication failed by a mistake in its handler");
     }
-    rows.WriteTo(context.store());
+    if (principal.ok() && principal->size() > kPrincipalBytesMax)
+      principal = absl::InternalError(
+          "the service's authentication returned a principal of more than 1,024 bytes");
+    output_.Publish(run.notes(), principal.ok(), fiber.now());
+    return {EncodeResult(principal), run.has_read() || handler != handlers_.Authenticator()};
   }
 
-  std::optional<HandlerFailure> CallTimer(Fiber& fiber, const TimerId& id,
-                                          machine::ApplyContext& context) {
-    HandlerRun run = RunAt(fiber, context, RunKind::kCommand);
-    std::optional<HandlerFailure> failure = run.Try([&] { run.RunTimer(id.name, id.key); });
-    if (!failure) run.WriteTo(context.store());
-    return failure;
+  std::vector<MetricSample> Metrics(HandlerRun& run, bool has_gauges) const {
+    std::vector<MetricSample> samples = output_.counters();
+    for (const auto& one : handlers_.all(Handlers::Kind::kGauge)) {
+      const auto* gauge =
+          has_gauges ? handlers_.Find(Handlers::Kind::kGauge, one.first, run.version()) : nullptr;
+      if (gauge == nullptr) continue;
+      // A gauge that throws is left out.
+      run.Try([&] {
+        const auto value = Decoded<int64_t>(gauge->run(handlers_.service(), run, "").value());
+        samples.push_back({one.first, gauge->help, /*is_gauge=*/true, value});
+      });
+    }
+    return samples;
   }
 
   const Handlers handlers_;
-  RowCache cache_;
-  SchemaCache types_;
+  RunContext context_;
+  HandlerOutput output_;
+  CommandRunner commands_{context_, output_};
   bool is_trial_slow_ = false;
-  std::string unlogged_failure_;  // the latest of a command or migration
-  fiber::WaitQueue handler_failed_;
-  absl::Status timer_failure_;  // the latest; for the log and for simulations
-  fiber::WaitQueue timer_failed_;
 };
 
 }  // namespace
 
-std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers) {
-  return std::make_unique<TypedMachine>(handlers);
+std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers, uint32_t slot,
+                                                        size_t scan_bytes_max) {
+  return std::make_unique<TypedMachine>(handlers, slot, scan_bytes_max);
+}
+
+std::string EncodeCaller(const Caller& caller) {
+  return Pack(std::string(caller.method), caller.is_query, std::string(caller.token),
+              std::string(caller.certificate_name));
 }
 
 }  // namespace lockstep::service

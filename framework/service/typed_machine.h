@@ -9,7 +9,15 @@
 
 namespace lockstep::service {
 
-std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers);
+std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers, uint32_t slot = 0,
+                                                        size_t scan_bytes_max = SIZE_MAX);
+
+// The answer to a kAuthenticateQuery, whose message is an EncodeCaller.
+struct Identification final {
+  std::optional<std::string> result{};  // an EncodeResult; nothing before the handler's version
+  bool depends_on_state = false;
+};
+std::string EncodeCaller(const Caller& caller);
 
 }  // namespace lockstep::service
 

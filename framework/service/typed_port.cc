@@ -1,18 +1,28 @@
 #include "framework/service/typed_port.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <deque>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/gateway/gateway.h"
-#include "framework/node/group_calls.h"
+#include "framework/runtime/timeline.h"
+#include "framework/service/authenticator.h"
 #include "framework/service/event_waits.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/reflection.h"
-#include "framework/service/rows.h"
 #include "framework/service/service_format.h"
 #include "framework/service/value_check.h"
 
@@ -25,13 +35,12 @@ using Result = absl::StatusOr<std::string>;
 constexpr Duration kAnswerMargin = Milliseconds(500);
 constexpr limits::Tunable<size_t> kSmallAnswerBytes{"service.small_answer_bytes", size_t{64} << 10,
                                                     0, 64};
+// An idle stream authenticates its caller again after this long.
+constexpr Duration kStreamRound = Seconds(10);
+constexpr Duration kStalledSubscriberTimeout = Seconds(30);
 
 std::string_view MessageOf(const edge::GrpcRequest& request) {
   return {request.message.data(), request.message.size()};
-}
-
-bool HasKey(const edge::GrpcRequest& request) {
-  return request.metadata.Find(edge::kIdempotencyKeyHeader).has_value();
 }
 
 absl::Status CheckRequest(const Handlers::Handler& handler, std::string_view message) {
@@ -41,24 +50,43 @@ absl::Status CheckRequest(const Handlers::Handler& handler, std::string_view mes
               : absl::OkStatus();
 }
 
+absl::Status WriteMessages(Fiber& fiber, edge::GrpcServerStream& stream,
+                           const std::vector<std::string>& messages) {
+  size_t written = 0;
+  fiber::Event done;
+  fiber::Scope writer(fiber.scheduler());
+  writer.Spawn("service.stream", [&](Fiber& own) {
+    for (; written < messages.size(); ++written) stream.Write(own, messages[written]);
+    done.Set();
+  });
+  for (size_t before = written; !done.Wait(fiber, fiber.now() + kStalledSubscriberTimeout);
+       before = written) {
+    if (written > before) continue;
+    return absl::ResourceExhaustedError(
+        "the subscriber has not read for 30 s; resume with the last cursor");
+  }
+  return absl::OkStatus();
+}
+
 class TypedPort final {
  public:
-  TypedPort(Handlers handlers, ServiceGate& gate, bool is_new_cluster, replica::GroupClient& client,
-            runtime::Environment& environment)
-      : handlers_(handlers),
-        gate_(gate),
-        client_(client),
-        clock_(environment.clock),
-        may_agree_(is_new_cluster),
-        waits_(environment.scheduler, client) {}
+  TypedPort(ServiceGate& gate, ServiceGroups& groups)
+      : handlers_(groups.handlers()), gate_(gate), groups_(groups), authenticator_(groups) {
+    for (uint32_t slot = 0; slot <= groups.slots(); ++slot)
+      waits_.emplace_back(groups.environment().scheduler, groups.link(slot));
+  }
+
+  Authenticator& authenticator() { return authenticator_; }
 
   // A call of lockstep.Group. Returns the state machine's result.
   Result ServeBytes(Fiber& fiber, const edge::GrpcRequest& request, bool is_query) {
-    const std::string_view bytes = MessageOf(request);
-    const auto [method, message] = SplitRequest(bytes);
-    ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(method, is_query));
-    if (!is_query && IsRpc(method)) RETURN_IF_ERROR(CheckRequest(*handler, message));
-    return is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes);
+    RETURN_IF_ERROR(CheckMember(request));
+    const CallParts call = SplitRequest(MessageOf(request));
+    if (call.principal) return absl::InvalidArgumentError("the request is malformed");
+    ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(call.method, is_query));
+    ASSIGN_OR_RETURN(Admitted admitted, Admit(fiber, request, call, is_query));
+    if (!is_query && IsRpc(call.method)) RETURN_IF_ERROR(CheckRequest(*handler, call.message));
+    return is_query ? Read(fiber, request, admitted) : Write(fiber, request, std::move(admitted));
   }
 
   // Returns the handler's response or error.
@@ -67,36 +95,141 @@ class TypedPort final {
     const bool is_json = gateway::IsJsonCall(request);
     if (is_json || !handler.is_query) RETURN_IF_ERROR(CheckRequest(handler, MessageOf(request)));
     // A retry may have its fields or map entries in another order, and is still the same request.
-    const std::string bytes = internal::EncodeRequest(
-        method,
-        HasKey(request) ? Normalized(handler.input_type, MessageOf(request)) : MessageOf(request));
-    ASSIGN_OR_RETURN(const std::string result,
-                     handler.is_query ? Read(fiber, request, bytes) : Write(fiber, request, bytes));
+    const bool has_key = request.metadata.Find(edge::kIdempotencyKeyHeader).has_value();
+    const std::string normalized =
+        has_key ? Normalized(handler.input_type, MessageOf(request)) : "";
+    ASSIGN_OR_RETURN(Admitted admitted,
+                     Admit(fiber, request, {method, has_key ? normalized : MessageOf(request)},
+                           handler.is_query));
+    ASSIGN_OR_RETURN(const std::string result, handler.is_query
+                                                   ? Read(fiber, request, admitted)
+                                                   : Write(fiber, request, std::move(admitted)));
     ASSIGN_OR_RETURN(const std::string_view response, internal::DecodeResult(result));
     return std::string(response);
   }
 
- private:
-  Result ReadHere(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
-    return client_.Query(fiber, std::string(bytes), replica::Consistency::kSerializable,
-                         replica::QuorumDeadline(fiber, request));
+  // Each round authenticates again, so a revoked token gets no later message.
+  absl::Status ServeStream(Fiber& fiber, const edge::GrpcRequest& request,
+                           edge::GrpcServerStream& stream, const std::string& method) {
+    const Handlers::Handler& handler = *handlers_.Find(Handlers::Kind::kMethod, method);
+    std::string message;
+    if (!stream.Read(fiber, &message)) return absl::InvalidArgumentError("the call has no request");
+    RETURN_IF_ERROR(CheckRequest(handler, message));
+    for (;;) {
+      ASSIGN_OR_RETURN(const Admitted admitted,
+                       Admit(fiber, request, {method, message}, /*is_query=*/true));
+      ASSIGN_OR_RETURN(const std::string result, Run(fiber, request, admitted.slot, admitted.call));
+      ASSIGN_OR_RETURN(const std::string_view list, internal::DecodeResult(result));
+      const auto messages = Decoded<std::vector<std::string>>(list);
+      if (!messages.empty()) {
+        RETURN_IF_ERROR(WriteMessages(fiber, stream, messages));
+        std::string next = handler.resume(message, messages.back());
+        if (next == message)
+          return absl::InternalError("the stream's handler did not advance the cursor");
+        message = std::move(next);
+        // A long backlog must not hold the loop.
+        fiber.SleepFor(Duration(1));
+      } else if (const std::optional<Wait> wait = WaitOf(result)) {
+        const MonoTime until = fiber.now() + std::min(wait->timeout, kStreamRound);
+        RETURN_IF_ERROR(waits_[admitted.slot].Await(fiber, *wait, until, [] {}).status());
+      } else {
+        return absl::OkStatus();
+      }
+    }
   }
 
-  // A new group gets its version, and so its migrations, with its first proposal.
-  absl::Status SetFirstVersion(Fiber& fiber, const edge::GrpcRequest& request) {
+  Result ServeRoutes(Fiber& fiber, const edge::GrpcRequest& request) {
+    RETURN_IF_ERROR(CheckMember(request));
     const MonoTime deadline = replica::QuorumDeadline(fiber, request);
-    ASSIGN_OR_RETURN(const replica::ReplicaStatus status, client_.Status(fiber, deadline));
-    if (handlers_.version() == 1 || status.machine_version > 1) return absl::OkStatus();
-    return client_.ChangeMembers(fiber, {}, deadline).status();
+    const Caller caller =
+        gate_.CallerOf(request, std::string_view(kRoutesMethod).substr(1), /*is_query=*/true);
+    RETURN_IF_ERROR(authenticator_.Screen(fiber, caller, deadline));
+    ASSIGN_OR_RETURN(const auto list, groups_.main().client().Members(fiber, deadline));
+    if (groups_.map().slots.size() != groups_.slots())
+      return absl::UnavailableError("the slots are being created");
+    Routes routes;
+    for (const replica::Member& member : list->members)
+      routes.members.push_back({member.id.value(), member.client_urls});
+    for (const SlotPlace& place : groups_.map().slots)
+      routes.leaders.push_back(place.Routes().front().value());
+    return Encoded(routes);
   }
 
-  Result Read(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
-    RETURN_IF_ERROR(replica::CatchUpForCall(fiber, request, client_));
-    if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, request).ok();
-    const auto read = [&] { return ReadHere(fiber, request, bytes); };
+ private:
+  // A call whose caller and slot are known.
+  struct Admitted final {
+    uint32_t slot = 0;
+    GroupCall call;
+  };
+
+  absl::Status CheckMember(const edge::GrpcRequest& request) const {
+    const auto expected = request.metadata.Find(kMemberHeader);
+    if (!expected || *expected == absl::StrCat(groups_.environment().node.value()))
+      return absl::OkStatus();
+    return absl::UnavailableError(
+        "another member advertises this address; check --advertise-client-urls");
+  }
+
+  absl::StatusOr<Admitted> Admit(Fiber& fiber, const edge::GrpcRequest& request,
+                                 const CallParts& parts, bool is_query) {
+    GroupCall call{is_query ? GroupCall::Verb::kQuery : GroupCall::Verb::kPropose,
+                   internal::EncodeRequest(parts.method, parts.message)};
+    call.is_of_client = true;
+    if (is_query) {
+      ASSIGN_OR_RETURN(const std::optional<Duration> staleness, replica::StalenessOfCall(request));
+      if (staleness) call.staleness_ns = staleness->count();
+    } else {
+      ASSIGN_OR_RETURN(call.key, replica::KeyOfCall(request));
+    }
+    const MonoTime deadline = replica::QuorumDeadline(fiber, request);
+    // A stale credential must not open a slot that is fresh.
+    const bool is_as_stale = is_query && groups_.slots() == 0;
+    ASSIGN_OR_RETURN(const Authenticator::Answer who,
+                     authenticator_.Identify(fiber, gate_.CallerOf(request, parts.method, is_query),
+                                             is_as_stale ? call.staleness_ns : 0, deadline));
+    ASSIGN_OR_RETURN(const uint32_t slot, handlers_.SlotOfCall(parts.method, parts.message));
+    if (slot == 0 && who.has_caught_up) call.staleness_ns.reset();
+    if (who.principal) {
+      runtime::NoteUser(fiber, *who.principal);
+      RETURN_IF_ERROR(AddPrincipal(fiber, *who.principal, slot, call, deadline));
+    }
+    return Admitted{slot, std::move(call)};
+  }
+
+  absl::Status AddPrincipal(Fiber& fiber, const std::string& principal, uint32_t slot,
+                            GroupCall& call, MonoTime deadline) {
+    // The first attempt may be from before the version that added authentication.
+    if (call.key && !call.key->sequence &&
+        handlers_.Authenticator(machine::kFirstMachineVersion) == nullptr) {
+      ASSIGN_OR_RETURN(const std::string is_known,
+                       groups_.link(slot).Run(
+                           fiber, {.verb = GroupCall::Verb::kFindKey, .key = call.key}, deadline));
+      if (!is_known.empty()) return absl::OkStatus();
+    }
+    call.bytes = WithPrincipal(principal, call.bytes);
+    // No client's own key has the zero that ends the principal.
+    if (call.key) call.key->key.insert(0, Pack(principal));
+    return absl::OkStatus();
+  }
+
+  Result Run(Fiber& fiber, const edge::GrpcRequest& request, uint32_t slot, GroupCall call) {
+    return groups_.link(slot).Run(fiber, std::move(call), replica::QuorumDeadline(fiber, request));
+  }
+
+  // For a second look. The replica here does not go back, but that of a slot may be another one.
+  Result ReadAgain(Fiber& fiber, const edge::GrpcRequest& request, uint32_t slot,
+                   std::string bytes) {
+    return Run(fiber, request, slot,
+               {.bytes = std::move(bytes),
+                .staleness_ns = slot == 0 ? std::nullopt : std::optional<int64_t>(0)});
+  }
+
+  Result Read(Fiber& fiber, const edge::GrpcRequest& request, const Admitted& admitted) {
+    const auto read = [&] { return ReadAgain(fiber, request, admitted.slot, admitted.call.bytes); };
     size_t size = 0;
     {
-      Result result = WaitOut(fiber, request, read(), read);
+      Result result = WaitOut(fiber, request, admitted.slot,
+                              Run(fiber, request, admitted.slot, admitted.call), read);
       if (!result.ok() || result->size() <= kSmallAnswerBytes()) return result;
       size = result->size();
     }
@@ -105,37 +238,34 @@ class TypedPort final {
     return absl::ResourceExhaustedError(request.room.Busy().message);
   }
 
-  Result Write(Fiber& fiber, const edge::GrpcRequest& request, std::string_view bytes) {
-    // A new cluster agrees by itself, but its first commands could come earlier and go unchecked.
-    if (may_agree_ &&
-        client_.EnsureAgreed(fiber, kCheckedValuesVersion, replica::QuorumDeadline(fiber, request))
-            .ok())
-      may_agree_ = false;
-    const auto propose = [&]() -> Result {
-      RETURN_IF_ERROR(gate_.CheckQuota(fiber, request, bytes));
-      return replica::ProposeForCall(fiber, request, client_, bytes, kWaitingPrefix);
-    };
-    Result result = WaitOut(fiber, request, propose(), [&] {
-      const std::string dry_run = internal::EncodeRequest(kDryRunQuery, Pack(clock_.Wall().ns));
-      Result tried = ReadHere(fiber, request, dry_run + std::string(bytes));
-      return !tried.ok() || IsWaitingResult(*tried) ? tried : propose();
+  Result Write(Fiber& fiber, const edge::GrpcRequest& request, Admitted admitted) {
+    const uint32_t slot = admitted.slot;
+    GroupCall& call = admitted.call;
+    call.may_wait = true;
+    Result result = WaitOut(fiber, request, slot, Run(fiber, request, slot, call), [&] {
+      const std::string dry_run =
+          internal::EncodeRequest(kDryRunQuery, Pack(groups_.environment().clock.Wall().ns));
+      Result tried = ReadAgain(fiber, request, slot, dry_run + call.bytes);
+      return !tried.ok() || IsWaitingResult(*tried) ? tried : Run(fiber, request, slot, call);
     });
     const bool has_timed_out =
         result.ok() ? IsWaitingResult(*result) : absl::IsAlreadyExists(result.status());
+    if (!has_timed_out) return result;
     // The last run's result is stored, so a copy of the call on another node cannot succeed later.
-    return has_timed_out ? replica::ProposeForCall(fiber, request, client_, bytes) : result;
+    call.may_wait = false;
+    return Run(fiber, request, slot, std::move(call));
   }
 
   // Retries after each event until the handler no longer waits or its time is up.
-  Result WaitOut(Fiber& fiber, const edge::GrpcRequest& request, Result result,
+  Result WaitOut(Fiber& fiber, const edge::GrpcRequest& request, uint32_t slot, Result result,
                  absl::FunctionRef<Result()> retry) {
     const MonoTime start = fiber.now();
     const MonoTime last =
         request.deadline - std::min(kAnswerMargin, (request.deadline - start) / 4);
     while (const std::optional<Wait> wait = result.ok() ? WaitOf(*result) : std::nullopt) {
       ASSIGN_OR_RETURN(const bool has_retried,
-                       waits_.Await(fiber, *wait, std::min(last, start + wait->timeout),
-                                    [&] { result = retry(); }));
+                       waits_[slot].Await(fiber, *wait, std::min(last, start + wait->timeout),
+                                          [&] { result = retry(); }));
       if (!has_retried) break;
     }
     return result;
@@ -143,20 +273,15 @@ class TypedPort final {
 
   const Handlers handlers_;
   ServiceGate& gate_;
-  replica::GroupClient& client_;
-  runtime::Clock& clock_;
-  bool may_agree_;
-  bool is_version_set_ = false;
-  EventWaits waits_;
+  ServiceGroups& groups_;
+  Authenticator authenticator_;
+  std::deque<EventWaits> waits_;  // by slot
 };
 
 }  // namespace
 
-void AddTypedMethods(Handlers handlers, ServiceGate& gate, bool is_new_cluster,
-                     edge::GrpcRegistry& registry, replica::GroupClient& client,
-                     runtime::Environment& environment) {
-  const auto port =
-      std::make_shared<TypedPort>(handlers, gate, is_new_cluster, client, environment);
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, edge::GrpcRegistry& registry) {
+  const auto port = std::make_shared<TypedPort>(gate, groups);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
                               const edge::UnaryHandler&) {
@@ -165,13 +290,30 @@ void AddTypedMethods(Handlers handlers, ServiceGate& gate, bool is_new_cluster,
     };
     registry.Intercept(method, serve, nullptr);
   }
-  const std::vector<std::string> rpcs = RpcsOf(handlers);
+  registry.AddUnary(kRoutesMethod,
+                    [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
+                      return replica::Respond(port->ServeRoutes(fiber, request), response);
+                    });
+  const std::vector<std::string> rpcs = RpcsOf(groups.handlers());
   for (const std::string& rpc : rpcs) {
-    registry.AddUnary("/" + rpc, [port, rpc](Fiber& fiber, const edge::GrpcRequest& request,
-                                             std::string* response) {
+    const auto unary = [port, rpc](Fiber& fiber, const edge::GrpcRequest& request,
+                                   std::string* response) {
       return replica::Respond(port->ServeRpc(fiber, request, rpc), response);
-    });
+    };
+    const auto streaming = [port, rpc](Fiber& fiber, const edge::GrpcRequest& request,
+                                       edge::GrpcServerStream& stream) {
+      return edge::GrpcStatus::Of(port->ServeStream(fiber, request, stream, rpc));
+    };
+    if (groups.handlers().Find(Handlers::Kind::kMethod, rpc)->resume) {
+      registry.AddStreaming("/" + rpc, streaming, /*takes_one_message=*/true);
+    } else {
+      registry.AddUnary("/" + rpc, unary);
+    }
   }
+  gate.set_json_screen([&authenticator = port->authenticator()](
+                           Fiber& fiber, const edge::GrpcRequest& request, const Caller& caller) {
+    return authenticator.Screen(fiber, caller, replica::QuorumDeadline(fiber, request));
+  });
   gate.GuardOwn(registry);
   if (!rpcs.empty()) AddReflection(registry, rpcs);
 }

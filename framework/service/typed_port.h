@@ -1,19 +1,16 @@
-// The client port of a typed service: its gRPC methods, and calls that wait.
+// The client port of a typed service: its gRPC methods, authentication, and calls that wait.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
 
 #include "framework/edge/grpc/grpc_service.h"
-#include "framework/node/group_client.h"
-#include "framework/service/handlers.h"
 #include "framework/service/service_gate.h"
+#include "framework/service/service_groups.h"
 
 namespace lockstep::service {
 
 // Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
-// own methods. REQUIRES: the registry has lockstep.Group.
-void AddTypedMethods(Handlers handlers, ServiceGate& gate, bool is_new_cluster,
-                     edge::GrpcRegistry& registry, replica::GroupClient& client,
-                     runtime::Environment& environment);
+// own methods. Borrows the gate and the groups. REQUIRES: the registry has lockstep.Group.
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, edge::GrpcRegistry& registry);
 
 }  // namespace lockstep::service
 

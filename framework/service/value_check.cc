@@ -16,6 +16,7 @@ std::optional<gateway::Flaw> ValueFlaw(const internal::TypeInfo& type, std::stri
     return gateway::Flaw{
         "does not decode; look for invalid UTF-8, deep nesting or a missing required field"};
   }
+  if (type.kind != Kind::kTuple) return std::nullopt;
   for (const internal::TypeInfo* element : type.elements) {
     if (element->kind == Kind::kSigned || element->kind == Kind::kUnsigned) {
       bytes.remove_prefix(sizeof(uint64_t));

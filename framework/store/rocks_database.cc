@@ -62,10 +62,13 @@ rocksdb::Env& Pinned(const RocksStoreOptions& options, Database& database) {
   return *database.pinned;
 }
 
-// Files on `base` of which every byte is checked when it is read. (What is sealed is.)
+// Files on `base` of which every byte is checked when it is read. A node's table may have been
+// corrupt before it was encrypted, so there the seal alone proves nothing.
 rocksdb::Env* Checked(const RocksStoreOptions& options, rocksdb::Env* base, Database& database) {
   database.checked =
       options.seal.cipher == nullptr ? WithCheckedTables(*base) : SealedEnv(*base, options.seal);
+  if (options.seal.cipher != nullptr && !options.embedded)
+    database.checked = WithFiles(*base, WithCheckedTables(*database.checked)->GetFileSystem());
   return database.checked.get();
 }
 
@@ -132,7 +135,7 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
     rocks.env = database.env.get();
   }
   rocks.env = Checked(options, rocks.env, database);
-  if (!options.embedded && options.seal.cipher == nullptr) {
+  if (!options.embedded) {
     database.spills = std::make_unique<SpillFiles>(*rocks.env, options.path);
     rocks.env = &database.spills->env();
   }

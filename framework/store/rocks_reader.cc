@@ -242,9 +242,10 @@ absl::StatusOr<std::vector<machine::Row>> RocksReader::ReadRows(
 
 // RocksDB's iterators keep the addresses of the slices.
 struct RocksCursor::Bounds final {
-  explicit Bounds(std::string_view prefix)
-      : end(PrefixEnd(std::string(prefix))), lower(ToSlice(prefix)), upper(end) {}
+  Bounds(std::string from, std::string to)
+      : begin(std::move(from)), end(std::move(to)), lower(begin), upper(end) {}
 
+  const std::string begin;
   const std::string end;
   const rocksdb::Slice lower;
   const rocksdb::Slice upper;
@@ -255,11 +256,16 @@ RocksCursor::RocksCursor(const RocksReader& reader, Column column, std::string_v
     : reader_(reader),
       column_(column),
       prefix_(prefix),
-      bounds_(std::make_unique<const Bounds>(prefix_)),
+      bounds_(std::make_unique<const Bounds>(prefix_, PrefixEnd(prefix_))),
       snapshot_(snapshot),
       skips_max_(may_suspend && reader.offload() != nullptr ? kInlineSkips() : 0) {}
 
 RocksCursor::~RocksCursor() = default;
+
+void RocksCursor::SetBounds(std::string_view from, std::string_view to) {
+  CHECK(at_ == nullptr) << "set the bounds before the first move";
+  bounds_ = std::make_unique<const Bounds>(prefix_ + std::string(from), prefix_ + std::string(to));
+}
 
 std::unique_ptr<rocksdb::Iterator> RocksCursor::NewIterator(uint64_t skips_max) const {
   rocksdb::ReadOptions options = Options();

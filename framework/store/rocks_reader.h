@@ -149,6 +149,8 @@ class RocksCursor final {
   RocksCursor& operator=(const RocksCursor&) = delete;
   ~RocksCursor();
 
+  // See machine::Iterator.
+  void SetBounds(std::string_view from, std::string_view to);
   // First key >= `key`; last key < `key`. `key` must not point into this cursor.
   void Seek(Fiber& fiber, std::string_view key) { Go(fiber, Move::kSeek, key); }
   void SeekBefore(Fiber& fiber, std::string_view key) { Go(fiber, Move::kSeekBefore, key); }
@@ -178,7 +180,7 @@ class RocksCursor final {
   const RocksReader& reader_;
   const machine::Column column_;
   const std::string prefix_;
-  const std::unique_ptr<const Bounds> bounds_;  // of the group; at_ refers to them
+  std::unique_ptr<const Bounds> bounds_;  // at_ refers to them
   const rocksdb::Snapshot* const snapshot_;
   const uint64_t skips_max_;  // 0: no limit
   size_t walked_bytes_ = 0;

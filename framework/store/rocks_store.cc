@@ -19,11 +19,13 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/machine/purgeable_store.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_database.h"
 #include "framework/store/rocks_errors.h"
 #include "framework/store/rocks_files.h"
 #include "framework/store/rocks_options.h"
+#include "framework/store/rocks_purge.h"
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_transaction.h"
 #include "framework/store/rocks_view.h"
@@ -61,22 +63,6 @@ rocksdb::WriteOptions UnloggedWrite() {
   return options;
 }
 
-// Blocks, but waits for no other thread: simulated worlds have none.
-rocksdb::Status RewriteColumn(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* column) {
-  rocksdb::ColumnFamilyMetaData files;
-  db.GetColumnFamilyMetaData(column, &files);
-  std::vector<std::string> names;
-  for (const rocksdb::LevelMetaData& level : files.levels) {
-    for (const rocksdb::SstFileMetaData& file : level.files) names.push_back(file.name);
-  }
-  if (names.empty()) return rocksdb::Status::OK();
-  const rocksdb::Options options = db.GetOptions(column);
-  rocksdb::CompactionOptions compaction;
-  compaction.compression = rocksdb::kDisableCompressionOption;  // what the column says
-  compaction.output_file_size_limit = options.target_file_size_base;
-  return db.CompactFiles(compaction, column, names, options.num_levels - 1);
-}
-
 struct GroupAccount final {
   bool has_transaction = false;
   // What the group committed since the last flush began, and what that flush took along. Our
@@ -93,7 +79,7 @@ struct GroupAccount final {
 //      errors_ says that the flush found no space.
 //   3. At most one flush is under way (rocks_options.h).
 //   4. No group has deferred rows when a flush is asked for, so files hold whole commits.
-class OpenStore final : public machine::OrderedStore {
+class OpenStore final : public machine::OrderedStore, public machine::PurgeableStore {
  public:
   enum class Access { kReadWrite, kReadOnly };
 
@@ -113,6 +99,7 @@ class OpenStore final : public machine::OrderedStore {
   absl::Status StartFlush() override;
   absl::Status Flush(Fiber& fiber) override;
   absl::Status StartCompaction() override;
+  absl::Status PurgeFiles(Fiber& fiber, MonoTime deadline) override;
   absl::StatusOr<uint64_t> VerifyNextFile(Fiber& fiber, std::string* after) override {
     return files_.VerifyNext(fiber, after);
   }
@@ -544,6 +531,16 @@ absl::Status OpenStore::StartCompaction() {
     if (!status.ok()) return FromRocks(status);
   }
   return absl::OkStatus();
+}
+
+absl::Status OpenStore::PurgeFiles(Fiber& fiber, MonoTime deadline) {
+  const auto flush = [this](Fiber& own) { return Flush(own); };
+  const auto delete_row = [this](Fiber& own, const std::string& key) {
+    return Write(own, [&](rocksdb::WriteBatch& batch) {
+      return FromRocks(batch.Delete(reader_.handle(Column::kSystem), key));
+    });
+  };
+  return PurgeRocksFiles(fiber, {reader_, flush, delete_row}, deadline);
 }
 
 void OpenStore::CompactForScans(Column column) {

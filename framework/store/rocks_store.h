@@ -56,7 +56,7 @@ struct RocksStoreOptions final {
   // such thread but the caller's.
   std::function<void(uint64_t)> file_written = {};
   // A transaction moves its changes to temporary files whenever they take this much memory.
-  // Embedded and encrypted stores keep them in memory.
+  // Embedded stores keep them in memory.
   size_t spill_bytes = size_t{24} << 20;
   // The rest is for kProduction. This cache replaces the store's own, and `cache_bytes`.
   std::shared_ptr<BlockCache> shared_cache = {};

@@ -122,6 +122,7 @@ class MergedIterator final : public machine::Iterator {
   absl::Status status() const override {
     return spill_status_.ok() ? base_.status() : spill_status_;
   }
+  void SetBounds(std::string_view from, std::string_view to) override { base_.SetBounds(from, to); }
 
  private:
   enum class Direction { kForward, kBackward };

@@ -31,6 +31,9 @@ class SnapshotIterator final : public machine::Iterator {
   std::string_view key() const override { return cursor_.key(); }
   std::string_view value() const override { return cursor_.value(); }
   absl::Status status() const override { return cursor_.status(); }
+  void SetBounds(std::string_view from, std::string_view to) override {
+    cursor_.SetBounds(from, to);
+  }
 
  private:
   RocksCursor cursor_;

@@ -15,6 +15,7 @@
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_env.h"
 #include "framework/store/sealed_format.h"
+#include "framework/store/sealed_pages.h"
 
 namespace lockstep::store {
 namespace {
@@ -27,9 +28,6 @@ using rocksdb::Slice;
 using StreamRef = std::unique_ptr<const runtime::StreamCipher>;
 
 std::string_view View(const Slice& slice) { return {slice.data(), slice.size()}; }
-std::string_view Bytes(const PageLength& length) {
-  return {reinterpret_cast<const char*>(&length), sizeof(length)};
-}
 
 // Numbers streams. RocksDB's threads ask for them, in any order; that they differ is all that
 // counts. (In a simulation there is one thread.)
@@ -40,33 +38,6 @@ class StreamNumbers final {
  private:
   std::atomic<uint64_t> next_{1};  // lint: allow(atomic) see above
 };
-
-// Appends the sealed pages of `plain`.
-void SealPages(const runtime::StreamCipher& stream, uint64_t* piece, std::string_view plain,
-               std::string* out) {
-  while (!plain.empty()) {
-    const std::string_view page = plain.substr(0, kPageBytes);
-    plain.remove_prefix(page.size());
-    const auto length = static_cast<PageLength>(page.size());
-    out->append(Bytes(length));
-    stream.Seal((*piece)++, Bytes(length), page, out);
-  }
-}
-
-// The page at the start of `bytes`, appended to `out`; how many bytes it took, 0 if it is not all
-// there, nothing if it is not what was sealed.
-std::optional<size_t> OpenPage(const runtime::StreamCipher& stream, uint64_t piece,
-                               std::string_view bytes, std::string* out) {
-  PageLength length = 0;
-  if (bytes.size() < sizeof(length)) return 0;
-  std::memcpy(&length, bytes.data(), sizeof(length));
-  if (length == 0 || length > kPageBytes) return std::nullopt;
-  const size_t size = length + kPageOverhead;
-  if (bytes.size() < size) return 0;
-  const std::string_view sealed = bytes.substr(sizeof(length), length + runtime::kSealBytes);
-  if (!stream.Open(piece, Bytes(length), sealed, out)) return std::nullopt;
-  return size;
-}
 
 IOStatus Changed(const std::string& name, uint64_t page) {
   return IOStatus::Corruption(
@@ -104,11 +75,14 @@ class SealedWritableFile final : public rocksdb::FSWritableFile {
   using FSWritableFile::Append;
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     size_ += data.size();
-    pending_.append(data.data(), data.size());
-    const size_t whole = pending_.size() / kPageBytes * kPageBytes;
-    if (whole == 0) return IOStatus::OK();
-    const IOStatus written = Write(std::string_view(pending_).substr(0, whole), options, debug);
-    pending_.erase(0, whole);
+    std::string_view rest = View(data);
+    const size_t missing = std::min(rest.size(), kPageBytes - pending_.size());
+    pending_.append(rest.substr(0, missing));
+    rest.remove_prefix(missing);
+    if (pending_.size() < kPageBytes) return IOStatus::OK();
+    const size_t whole = rest.size() / kPageBytes * kPageBytes;
+    const IOStatus written = Write(rest.substr(0, whole), options, debug);
+    pending_ = rest.substr(whole);
     return written;
   }
   // What is not a whole page waits for more of it, until somebody needs it to be there.
@@ -139,12 +113,14 @@ class SealedWritableFile final : public rocksdb::FSWritableFile {
  private:
   IOStatus WritePending(const IOOptions& options, IODebugContext* debug) {
     if (pending_.empty()) return IOStatus::OK();
-    const std::string last = std::exchange(pending_, {});
-    return Write(last, options, debug);
+    return Write({}, options, debug);
   }
-  IOStatus Write(std::string_view plain, const IOOptions& options, IODebugContext* debug) {
+  // What is pending, and then `more`.
+  IOStatus Write(std::string_view more, const IOOptions& options, IODebugContext* debug) {
     sealed_.clear();
-    SealPages(*stream_, &pieces_, plain, &sealed_);
+    SealPages(*stream_, &pieces_, pending_, &sealed_);
+    pending_.clear();
+    SealPages(*stream_, &pieces_, more, &sealed_);
     return file_->Append(sealed_, options, debug);
   }
 
@@ -258,24 +234,24 @@ class SealedRandomAccessFile final : public rocksdb::FSRandomAccessFile {
     if (n == 0) return IOStatus::OK();
     const uint64_t first = offset / kPageBytes;
     const uint64_t last = (offset + n - 1) / kPageBytes;
-    std::string sealed(static_cast<size_t>((last - first + 1) * kSealedPageBytes), '\0');
+    const auto size = static_cast<size_t>((last - first + 1) * kSealedPageBytes);
+    const auto sealed = std::make_unique_for_overwrite<char[]>(size);
     Slice read;
-    const IOStatus status = file_->Read(sizeof(SealedHeader) + first * kSealedPageBytes,
-                                        sealed.size(), options, &read, sealed.data(), debug);
+    const IOStatus status = file_->Read(sizeof(SealedHeader) + first * kSealedPageBytes, size,
+                                        options, &read, sealed.get(), debug);
     if (!status.ok()) return status;
     std::string plain;
-    plain.reserve(static_cast<size_t>((last - first + 1) * kPageBytes));
+    size_t skip = offset % kPageBytes;
+    size_t copied = 0;
     std::string_view rest = View(read);
-    for (uint64_t page = first; !rest.empty(); ++page) {
+    for (uint64_t page = first; !rest.empty(); ++page, skip = 0) {
+      plain.clear();
       const size_t taken = OpenPage(*stream_, page, rest, &plain).value_or(0);
       if (taken == 0) return Changed(name_, page);
       rest.remove_prefix(taken);
       if (taken != kSealedPageBytes && !rest.empty()) return Changed(name_, page);
+      if (skip < plain.size()) copied += plain.copy(scratch + copied, n - copied, skip);
     }
-    const uint64_t skip = offset - first * kPageBytes;
-    if (plain.size() <= skip) return IOStatus::OK();
-    const size_t copied = std::min(n, plain.size() - static_cast<size_t>(skip));
-    std::memcpy(scratch, plain.data() + skip, copied);
     *result = Slice(scratch, copied);
     return IOStatus::OK();
   }

@@ -1,5 +1,6 @@
 #include "framework/telemetry/request_monitor.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -7,6 +8,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "framework/edge/group_protocol.h"
+#include "framework/edge/host_names.h"
 #include "framework/telemetry/request_report.h"
 #include "framework/telemetry/span_exporter.h"
 
@@ -17,6 +20,7 @@ constexpr int kSlowLinesPerWindow = 10;
 constexpr Duration kSlowLineWindow = Seconds(10);
 // nginx's status for a request whose client left before the response.
 constexpr int kClientClosedRequest = 499;
+constexpr auto kWaitStage = static_cast<size_t>(runtime::Stage::kWait);
 
 template <typename Headers>
 std::string_view HeaderOf(const Headers& headers, const char* name) {
@@ -40,13 +44,84 @@ RequestReport ReportOf(GroupId group, const edge::HttpRequest& request) {
           .path = request.path()};
 }
 
+bool IsRefusal(edge::GrpcCode code) {
+  using enum edge::GrpcCode;
+  return code == kUnavailable || code == kResourceExhausted || code == kDeadlineExceeded ||
+         code == kInternal || code == kDataLoss;
+}
+
 // What a request has only while tracing is on.
 struct Sampling final {
   TraceContext context;
   std::string trace_state{};
 };
 
+// Monitors call these all the time, which would hide the clients' latency in the charts.
+bool IsPoll(std::string_view method) {
+  constexpr std::string_view kEndings[] = {"/Status",  "/MemberList", "/Top",   "/Diagnose",
+                                           "/metrics", "/health",     "/ready", "Health/Check"};
+  const bool is_built_in = !method.starts_with('/') || method.starts_with("/etcdserverpb.") ||
+                           method.starts_with("/lockstep.") || method.starts_with("/grpc.");
+  return is_built_in &&
+         std::ranges::any_of(kEndings, [&](std::string_view end) { return method.ends_with(end); });
+}
+
+// "GET /v1/docs". Later segments of a path name documents.
+std::string RouteOf(const edge::HttpRequest& request) {
+  std::string_view path = request.path();
+  if (const size_t second = path.find('/', 1); second != std::string_view::npos)
+    path = path.substr(0, path.find('/', second + 1));
+  return (request.method + " ").append(path.substr(0, kMethodBytesMax));
+}
+
+// Counts the bytes that pass while the handler runs.
+class CountedStream final : public edge::GrpcServerStream {
+ public:
+  CountedStream(edge::GrpcServerStream& stream, size_t& bytes) : stream_(stream), bytes_(bytes) {}
+
+  bool Read(Fiber& fiber, std::string* message) override {
+    if (!stream_.Read(fiber, message)) return false;
+    bytes_ += message->size();
+    return true;
+  }
+  void Write(Fiber& fiber, absl::string_view message) override {
+    stream_.Write(fiber, message);
+    bytes_ += message.size();
+  }
+  size_t queued_bytes() const override { return stream_.queued_bytes(); }
+  void KeepOpen(std::unique_ptr<edge::GrpcStreamKeeper> keeper) override {
+    stream_.KeepOpen(std::move(keeper));
+  }
+
+ private:
+  edge::GrpcServerStream& stream_;
+  size_t& bytes_;
+};
+
 }  // namespace
+
+struct RequestMonitor::Port final {
+  GroupId group;
+  LoadMeter meter{};
+  MethodNamer namer{};
+};
+
+// What all calls of one method have in common.
+struct RequestMonitor::Route final {
+  Route(Port& its_port, std::string_view method)
+      : port(its_port),
+        name(method.substr(method.starts_with('/') ? 1 : 0)),
+        key_kind(method.starts_with("/lockstep.ranges.") ? kPartitionKeyName : kKeyName),
+        is_poll(IsPoll(method)),
+        is_generic(method == edge::kGroupPropose || method == edge::kGroupProposeOnce ||
+                   method == edge::kGroupQuery) {}
+
+  Port& port;
+  std::string name;
+  NameKind key_kind;
+  bool is_poll;
+  bool is_generic;
+};
 
 class RequestMonitor::Reporter final {
  public:
@@ -76,7 +151,7 @@ class RequestMonitor::Reporter final {
 
   // Adds a finished request to the metrics, and returns whether it was slow.
   bool Count(Duration took, const runtime::Timeline& timeline) {
-    const Duration waited = timeline.totals()[static_cast<size_t>(runtime::Stage::kWait)];
+    const Duration waited = timeline.totals()[kWaitStage];
     ++requests_;
     for (size_t i = 0; i < runtime::kStageCount; ++i)
       stage_ns_[i] += static_cast<uint64_t>(timeline.totals()[i].count());
@@ -153,21 +228,25 @@ class RequestMonitor::Reporter final {
 // the timeline's buffers with a pattern, which costs more than the timing does.
 class RequestMonitor::Call final {
  public:
-  Call(Reporter& reporter, Fiber& fiber, GroupId group, const edge::GrpcRequest& request,
+  Call(Reporter& reporter, Fiber& fiber, const Route& route, const edge::GrpcRequest& request,
        bool is_stream)
-      : Call(reporter, fiber, group, &request, request.metadata, is_stream) {}
-  Call(Reporter& reporter, Fiber& fiber, GroupId group, const edge::HttpRequest& request)
-      : Call(reporter, fiber, group, &request, request.headers, /*is_stream=*/false) {}
+      : Call(reporter, fiber, route, &request, request.metadata, is_stream) {}
+  Call(Reporter& reporter, Fiber& fiber, const Route& route, const edge::HttpRequest& request)
+      : Call(reporter, fiber, route, &request, request.headers, /*is_stream=*/false) {}
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
 
   ~Call() {
     fiber_.set_timeline(outer_);
     if (code_ == static_cast<int>(edge::kForwardToShard)) return;  // shard 0 reports it
-    if (is_stream_ && !timeline_.subject().has_keys) return;
+    if (is_stream_ && !timeline_.subject().has_keys) {
+      route_.port.meter.Add(LoadOf(std::nullopt));
+      return;
+    }
     // The scheduler's time stands still while a handler computes.
     const MonoTime end = reporter_.clock().Monotonic();
     const bool is_slow = reporter_.Count(end - begin_, timeline_);
+    route_.port.meter.Add(LoadOf(end - begin_ - timeline_.totals()[kWaitStage]));
     if (is_slow || timeline_.is_sampled()) Report(end, is_slow);
   }
 
@@ -175,17 +254,18 @@ class RequestMonitor::Call final {
     code_ = code;
     response_bytes_ = bytes;
   }
+  size_t& stream_bytes() { return stream_bytes_; }
 
  private:
   using Request = std::variant<const edge::GrpcRequest*, const edge::HttpRequest*>;
 
   template <typename Headers>
-  Call(Reporter& reporter, Fiber& fiber, GroupId group, Request request, const Headers& headers,
-       bool is_stream)
+  Call(Reporter& reporter, Fiber& fiber, const Route& route, Request request,
+       const Headers& headers, bool is_stream)
       : reporter_(reporter),
         fiber_(fiber),
         outer_(fiber.timeline()),
-        group_(group),
+        route_(route),
         request_(request),
         begin_(fiber.scheduler().now()),
         sampling_(reporter.is_tracing() ? reporter.Sample(headers) : nullptr),
@@ -201,9 +281,65 @@ class RequestMonitor::Call final {
                                                      : edge::GrpcCode::kCancelled);
   }
 
+  LoadMeter::Request LoadOf(std::optional<Duration> took) const {
+    const runtime::Timeline::Subject& subject = timeline_.subject();
+    LoadMeter::Request load{.method = route_.name,
+                            .client = subject.user.text(),
+                            .client_kind = subject.user.is_truncated() ? kCutUserName : kUserName,
+                            .key_kind = route_.key_kind,
+                            .bytes = response_bytes_ + stream_bytes_,
+                            .took = took,
+                            .is_poll = route_.is_poll};
+    if (subject.has_keys) load.key = subject.key.text();
+    std::string_view peer;
+    if (const auto* const grpc = std::get_if<const edge::GrpcRequest*>(&request_)) {
+      const std::string_view message((*grpc)->message.data(), (*grpc)->message.size());
+      peer = (*grpc)->peer;
+      load.bytes += message.size();
+      // A client ends most streams by cancelling them.
+      load.has_failed = code_ != 0 || (took && fiber_.cancelled());
+      load.is_refused = took && IsRefusal(static_cast<edge::GrpcCode>(code_));
+      if (route_.is_generic && route_.port.namer) {
+        if (const std::string_view name = route_.port.namer(message); !name.empty())
+          load.method = name;
+      }
+    } else if (const auto* const http = std::get_if<const edge::HttpRequest*>(&request_)) {
+      peer = (*http)->peer;
+      load.bytes += (*http)->body.size();
+      load.has_failed = code_ >= 400 || fiber_.cancelled();
+      load.is_refused = code_ == 429 || code_ >= 500;
+    }
+    if (load.client.empty()) {
+      load.client = peer.starts_with("unix:") ? "unix" : edge::WithoutPort(peer);
+      load.client_kind = kAddressName;
+    }
+    return load;
+  }
+
+  void KeepSlow(const RequestReport& report) const {
+    std::array<Duration, runtime::kStageCount> stages = timeline_.totals();
+    const Duration took = report.end - report.begin - std::exchange(stages[kWaitStage], {});
+    Duration other = took;
+    for (const Duration stage : stages) other -= stage;
+    const auto longest = static_cast<size_t>(std::ranges::max_element(stages) - stages.begin());
+    const LoadMeter::Request load = LoadOf(took);
+    SlowRequest slow{.end = report.end,
+                     .micros = static_cast<uint64_t>(took / Microseconds(1)),
+                     .bytes = load.bytes,
+                     .method = std::string(load.method.substr(0, kMethodBytesMax)),
+                     .address = std::string(report.client.substr(0, kClientBytesMax)),
+                     .code = CodeName(report),
+                     .stage = stages[longest] > other
+                                  ? StageName(static_cast<runtime::Stage>(longest))
+                                  : "other"};
+    if (load.client_kind != kAddressName) slow.user.assign(1, load.client_kind).append(load.client);
+    if (load.key) slow.key.assign(1, load.key_kind).append(*load.key);
+    route_.port.meter.AddSlow(slow);
+  }
+
   [[gnu::noinline]] void Report(MonoTime end, bool is_slow) const {
-    RequestReport report =
-        std::visit([this](const auto* request) { return ReportOf(group_, *request); }, request_);
+    RequestReport report = std::visit(
+        [this](const auto* request) { return ReportOf(route_.port.group, *request); }, request_);
     report.is_stream = is_stream_;
     if (sampling_ != nullptr) {
       report.context = sampling_->context;
@@ -214,28 +350,31 @@ class RequestMonitor::Call final {
     report.begin = begin_;
     report.end = end;
     reporter_.Report(report, timeline_, is_slow);
+    if (is_slow) KeepSlow(report);
   }
 
   Reporter& reporter_;
   Fiber& fiber_;
   runtime::Timeline* const outer_;
-  const GroupId group_;
+  const Route& route_;
   const Request request_;
   const MonoTime begin_;
   const std::unique_ptr<Sampling> sampling_;
   const bool is_stream_;
   int code_ = 0;
   size_t response_bytes_ = 0;
+  size_t stream_bytes_ = 0;
   runtime::Timeline timeline_;
 };
 
 class RequestMonitor::HttpService final : public edge::HttpHandler {
  public:
-  HttpService(Reporter& reporter, GroupId group, std::unique_ptr<edge::HttpHandler> service)
-      : reporter_(reporter), group_(group), service_(std::move(service)) {}
+  HttpService(Reporter& reporter, Port& port, std::unique_ptr<edge::HttpHandler> service)
+      : reporter_(reporter), port_(port), service_(std::move(service)) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    __attribute__((uninitialized)) Call call(reporter_, fiber, group_, request);
+    const Route route(port_, RouteOf(request));
+    __attribute__((uninitialized)) Call call(reporter_, fiber, route, request);
     edge::HttpResponse response = service_->Handle(fiber, request);
     call.SetResponse(response.status, response.body.size());
     return response;
@@ -246,7 +385,7 @@ class RequestMonitor::HttpService final : public edge::HttpHandler {
 
  private:
   Reporter& reporter_;
-  const GroupId group_;
+  Port& port_;
   const std::unique_ptr<edge::HttpHandler> service_;
 };
 
@@ -257,28 +396,57 @@ RequestMonitor::RequestMonitor(runtime::Environment& environment, runtime::Netwo
 RequestMonitor::~RequestMonitor() = default;
 
 void RequestMonitor::Observe(GroupId group, edge::GrpcRegistry& registry) {
-  const auto unary = [this, group](Fiber& fiber, const edge::GrpcRequest& request,
-                                   std::string* response, const edge::UnaryHandler& next) {
-    __attribute__((uninitialized))
-    Call call(*reporter_, fiber, group, request, /*is_stream=*/false);
-    edge::GrpcStatus status = next(fiber, request, response);
-    call.SetResponse(static_cast<int>(status.code), response->size() + request.room.sent_bytes());
-    return status;
-  };
-  const auto streaming = [this, group](Fiber& fiber, const edge::GrpcRequest& request,
-                                       edge::GrpcServerStream& stream,
-                                       const edge::StreamHandler& next) {
-    __attribute__((uninitialized)) Call call(*reporter_, fiber, group, request, /*is_stream=*/true);
-    edge::GrpcStatus status = next(fiber, request, stream);
-    call.SetResponse(static_cast<int>(status.code), 0);
-    return status;
-  };
-  for (const auto& [name, method] : registry.methods()) registry.Intercept(name, unary, streaming);
+  for (const auto& [name, method] : registry.methods()) {
+    const Route route(PortOf(group), name);
+    const auto unary = [this, route](Fiber& fiber, const edge::GrpcRequest& request,
+                                     std::string* response, const edge::UnaryHandler& next) {
+      __attribute__((uninitialized))
+      Call call(*reporter_, fiber, route, request, /*is_stream=*/false);
+      edge::GrpcStatus status = next(fiber, request, response);
+      call.SetResponse(static_cast<int>(status.code), response->size() + request.room.sent_bytes());
+      return status;
+    };
+    const auto streaming = [this, route](Fiber& fiber, const edge::GrpcRequest& request,
+                                         edge::GrpcServerStream& stream,
+                                         const edge::StreamHandler& next) {
+      __attribute__((uninitialized))
+      Call call(*reporter_, fiber, route, request, /*is_stream=*/true);
+      CountedStream counted(stream, call.stream_bytes());
+      edge::GrpcStatus status = next(fiber, request, counted);
+      call.SetResponse(static_cast<int>(status.code), 0);
+      return status;
+    };
+    registry.Intercept(name, unary, streaming);
+  }
 }
 
 std::unique_ptr<edge::HttpHandler> RequestMonitor::Observe(
     GroupId group, std::unique_ptr<edge::HttpHandler> service) {
-  return std::make_unique<HttpService>(*reporter_, group, std::move(service));
+  return std::make_unique<HttpService>(*reporter_, PortOf(group), std::move(service));
+}
+
+RequestMonitor::Port& RequestMonitor::PortOf(GroupId group) {
+  std::unique_ptr<Port>& port = ports_[group];
+  if (port == nullptr) port = std::make_unique<Port>(Port{group});
+  return *port;
+}
+
+void RequestMonitor::NameMethods(GroupId group, MethodNamer namer) {
+  PortOf(group).namer = std::move(namer);
+}
+
+std::map<GroupId, Tally> RequestMonitor::TakeTallies() {
+  std::map<GroupId, Tally> tallies;
+  for (const auto& [group, port] : ports_) tallies.emplace(group, port->meter.Take());
+  return tallies;
+}
+
+void RequestMonitor::Log(std::map<GroupId, Tally> tallies) {
+  for (auto& [group, tally] : tallies) LoadLogOf(group).Add(std::move(tally));
+}
+
+LoadLog& RequestMonitor::LoadLogOf(GroupId group) {
+  return load_logs_.try_emplace(group, reporter_->clock().Monotonic()).first->second;
 }
 
 void RequestMonitor::Flush(Fiber& fiber, MonoTime deadline) { reporter_->Flush(fiber, deadline); }

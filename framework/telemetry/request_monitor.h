@@ -1,16 +1,21 @@
-// RequestMonitor: gives each client request a timeline, logs slow ones and traces sampled ones.
+// RequestMonitor: gives each client request a timeline, counts its load, logs slow ones and traces
+// sampled ones.
 #ifndef LOCKSTEP_FRAMEWORK_TELEMETRY_REQUEST_MONITOR_H_
 #define LOCKSTEP_FRAMEWORK_TELEMETRY_REQUEST_MONITOR_H_
 
 #include <array>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
+#include <string_view>
 
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/metric_text.h"
 #include "framework/runtime/environment.h"
 #include "framework/runtime/timeline.h"
+#include "framework/telemetry/load_log.h"
 #include "framework/telemetry/options.h"
 
 namespace lockstep::telemetry {
@@ -41,6 +46,17 @@ class RequestMonitor final {
   std::unique_ptr<edge::HttpHandler> Observe(GroupId group,
                                              std::unique_ptr<edge::HttpHandler> service);
 
+  // Names the service's method in a message of Propose, ProposeOnce or Query, for the load. An
+  // empty name stands for the gRPC method.
+  using MethodNamer = std::function<std::string_view(std::string_view message)>;
+  void NameMethods(GroupId group, MethodNamer namer);
+  // Returns the load of each port since the last call.
+  std::map<GroupId, Tally> TakeTallies();
+  // The logs are for shard 0, which adds the tallies of all threads. No log is ever removed.
+  void Log(std::map<GroupId, Tally> tallies);
+  LoadLog& LoadLogOf(GroupId group);
+  std::map<GroupId, LoadLog>& load_logs() { return load_logs_; }
+
   // See SpanExporter. Suspends.
   void Flush(Fiber& fiber, MonoTime deadline);
   RequestTotals totals() const;
@@ -48,11 +64,17 @@ class RequestMonitor final {
   void WriteMetrics(edge::MetricText& text, RequestTotals others = {}) const;
 
  private:
+  struct Port;
+  struct Route;
   class Reporter;
   class Call;
   class HttpService;
 
+  Port& PortOf(GroupId group);
+
   const std::unique_ptr<Reporter> reporter_;
+  std::map<GroupId, std::unique_ptr<Port>> ports_;
+  std::map<GroupId, LoadLog> load_logs_;
 };
 
 }  // namespace lockstep::telemetry

@@ -96,6 +96,11 @@ void AddDurations(Duration total, const runtime::Timeline& timeline, FieldList& 
 
 const char* StageName(runtime::Stage stage) { return kStageNames[static_cast<size_t>(stage)]; }
 
+std::string CodeName(const RequestReport& report) {
+  if (report.is_http) return absl::StrCat(report.code);
+  return std::string(edge::GrpcCodeName(static_cast<edge::GrpcCode>(report.code)));
+}
+
 void LogSlowRequest(const RequestReport& report, const runtime::Timeline& timeline,
                     uint64_t suppressed, runtime::Trace& trace) {
   FieldList list;
@@ -106,11 +111,7 @@ void LogSlowRequest(const RequestReport& report, const runtime::Timeline& timeli
   list.Add({"client", report.client});
   list.AddEscaped("user", timeline.subject().user);
   list.Add({"group", report.group.value()});
-  if (report.is_http) {
-    list.Add({"code", list.Own(absl::StrCat(report.code))});
-  } else {
-    list.Add({"code", edge::GrpcCodeName(static_cast<edge::GrpcCode>(report.code))});
-  }
+  list.Add({"code", list.Own(CodeName(report))});
   AddDurations(report.end - report.begin, timeline, list);
   if (!report.is_stream) {
     list.Add({"request_bytes", uint64_t{report.request_bytes}});

@@ -32,6 +32,8 @@ struct RequestReport final {
 };
 
 const char* StageName(runtime::Stage stage);
+// "Unavailable", or "503".
+std::string CodeName(const RequestReport& report);
 
 // `suppressed`: the slow requests that were not logged since the previous line.
 void LogSlowRequest(const RequestReport& report, const runtime::Timeline& timeline,

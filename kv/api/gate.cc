@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/runtime/timeline.h"
 #include "kv/api/members.h"
 #include "kv/api/quota/space.h"
 #include "kv/api/request_size.h"
@@ -139,6 +140,7 @@ std::string Gate::UserOf(Fiber& fiber, const Credentials& credentials, const std
   if (!credentials.token.empty() && !identities.facts().is_on) identities.Refresh(fiber);
   Identity identity;
   identities.Recognize(fiber, credentials, Caller::LocalDeadline(fiber), &identity);
+  runtime::NoteUser(fiber, identity.user);
   return identity.user;
 }
 

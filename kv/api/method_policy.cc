@@ -86,6 +86,8 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/CheckMember", {kRoot, kRawBytes}},
     {"/lockstep.Group/Status", {kUser, kRawBytes}},
     {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
+    // Its handler shows each user only their own requests.
+    {"/lockstep.Group/Top", {kUser, kRawBytes | kInReadOnly}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
     {"/lockstep.Group/ReleaseOutbox", {kRootNow, kWrites}},
     {"/lockstep.Group/LogLevel", {kRoot, kWrites | kRawBytes}},
@@ -104,6 +106,11 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.admin.v1.Admin/Move", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/SetNode", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/Explain", {kRootNow, kReads}},
+    {"/lockstep.admin.v1.Admin/PlanRepair", {kRootNow, kReads}},
+    {"/lockstep.admin.v1.Admin/BeginRepair", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/ExportForRepair", {kRootNow, kAudited}},
+    {"/lockstep.admin.v1.Admin/ImportForRepair", {kRootNow, kWrites}},
+    {"/lockstep.admin.v1.Admin/FinishRepair", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/List", {kRootNow, kReads}},
     {"/lockstep.admin.v1.Admin/Status", {kRoot, kReads}},
 

@@ -28,6 +28,7 @@ constexpr char kPartitionsPrefix[] = "_/partitions/";
 constexpr char kSystemSpec = 's';
 constexpr char kKeyspaceSpec = 'k';
 constexpr char kPartitionSpec = 'p';
+constexpr char kRetiredKind[] = "retired";
 
 json::object GroupRow(const char* kind, const std::vector<NodeId>& voters) {
   return {{"kind", kind}, {"first_voters", InHex(voters)}};
@@ -53,6 +54,10 @@ std::map<NodeId, replica::ReplicaId> ReplicasIn(RowFields& fields,
 
 // Tells each partition its nodes, and finds the spares.
 void ApplyLayout(Catalog& catalog) {
+  for (auto& [group, placement] : catalog.retired) {
+    placement = catalog.layout.Of(group).placement;
+    catalog.layout.placements.erase(group);
+  }
   std::set<GroupId> with_keys;
   for (ranges::Partition& one : catalog.partitions) {
     one.nodes = catalog.layout.Of(one.group).Routes();
@@ -69,6 +74,7 @@ bool ParseGroup(GroupId id, const std::string& text, Catalog& catalog) {
   RowFields fields(text);
   replica::HostedGroup group{id, fields.Nodes("first_voters"), {}};
   const std::string kind = fields.Text("kind");
+  if (kind == kRetiredKind) return catalog.retired.try_emplace(id).second;
   if (kind == "keyspace") {
     group.spec = kKeyspaceSpec;
     catalog.keyspaces[fields.Text("name")] = id;
@@ -131,7 +137,23 @@ const ranges::Partition* Catalog::FindPartition(GroupId group) const {
 }
 
 GroupId Catalog::NextGroup() const {
-  return (groups.empty() ? kSystemGroup : groups.back().group) + 1;
+  const GroupId last = groups.empty() ? kSystemGroup : groups.back().group;
+  return std::max(last, retired.empty() ? last : retired.rbegin()->first) + 1;
+}
+
+bool Catalog::IsAutomaticBound(const std::string& key) const {
+  return std::ranges::none_of(partitions, [&](const ranges::Partition& one) {
+    return one.range.begin == key && !automatic.contains(one.group);
+  });
+}
+
+bool Catalog::IsLost(NodeId node) const {
+  const auto is_retired_there = [&](const auto& one) { return one.second.Includes(node); };
+  const auto is_repaired_without = [&](const auto& one) {
+    return one.second.repair && std::ranges::count(one.second.repair->lost, node) > 0;
+  };
+  return std::ranges::any_of(retired, is_retired_there) ||
+         std::ranges::any_of(layout.transfers, is_repaired_without);
 }
 
 absl::StatusOr<Catalog> ParseCatalog(const std::vector<SystemRow>& rows) {
@@ -171,6 +193,12 @@ void AddPartition(GroupId group, const std::vector<NodeId>& voters,
   row["first_end"] = end;
   row["lifetime_ns"] = descriptor.lifetime.count();
   change.puts.emplace_back(GroupKey(kGroupsPrefix, group), json::serialize(row));
+}
+
+void RetirePartition(GroupId group, const std::vector<NodeId>& lost, SystemChange& change) {
+  change.puts.emplace_back(GroupKey(kGroupsPrefix, group),
+                           json::serialize(GroupRow(kRetiredKind, lost)));
+  PutPlacement(group, {{0, lost}, lost, NodeId(), "it has lost its quorum"}, change);
 }
 
 void SetRange(const ranges::Partition& partition, bool is_automatic, SystemChange& change) {

@@ -46,16 +46,25 @@ struct Catalog final {
   std::set<GroupId> automatic;  // partitions whose first key does not come from `partitions create`
   Layout layout;
   std::map<ranges::Stamp, ranges::Stamp> lost_stamps;  // lost_stamps.h
+  // Partitions that a repair has replaced. They are in no other field, and only on lost nodes.
+  std::map<GroupId, replica::Placement> retired;
 
   int64_t Setting(const std::string& name, int64_t otherwise = 0) const;
   GroupId NextGroup() const;
   std::vector<ranges::Partition> PartitionsAndSpares() const;
+  // Whether a repair has given up the node's replicas, so that no group needs it any more.
+  bool IsLost(NodeId node) const;
+  // False if `partitions create` chose the key. That outlasts the partition that begins there.
+  bool IsAutomaticBound(const std::string& key) const;
   // Null for a spare too.
   const ranges::Partition* FindPartition(GroupId group) const;
 };
 
 // From all rows of the system group. DATA_LOSS names a row that is malformed.
 absl::StatusOr<Catalog> ParseCatalog(const std::vector<SystemRow>& rows);
+
+// Replaces the rows of a partition without keys. `lost`: its removed nodes; not empty.
+void RetirePartition(GroupId group, const std::vector<NodeId>& lost, SystemChange& change);
 
 // These add the rows of a new group to the change. A partition's replicas get their ids here.
 void AddKeyspace(GroupId group, const std::vector<NodeId>& voters, const std::string& name,

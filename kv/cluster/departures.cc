@@ -74,7 +74,12 @@ absl::Status ReleaseOnce(Fiber& fiber, CatalogFollower& follower, ranges::Partit
                          replica::GroupClient& group) {
   ASSIGN_OR_RETURN(std::vector<NodeId> nodes, Departing(fiber, group));
   if (group.group() != kSystemGroup) RETURN_IF_ERROR(KeepAbsent(fiber, follower.system(), nodes));
-  RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, partitions, nodes));
+  const auto is_lost = [&](NodeId node) { return follower.catalog().IsLost(node); };
+  if (std::ranges::any_of(nodes, is_lost)) {
+    std::erase_if(nodes, std::not_fn(is_lost));
+  } else {
+    RETURN_IF_ERROR(KeepAbsentFromCatalog(fiber, follower, partitions, nodes));
+  }
   for (const NodeId node : nodes) {
     const auto release = [node](Fiber&, replica::Replica& replica) {
       replica.Release(node);

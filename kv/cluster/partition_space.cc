@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/tunable.h"
+#include "framework/health/report.h"
 #include "framework/node/timeouts.h"
 #include "kv/cluster/config.h"
 #include "kv/partitions/proto/partition.pb.h"
@@ -53,7 +55,40 @@ bool PartitionSpace::Admit(Fiber& fiber, size_t bytes) {
     const uint64_t used = BytesOf(fiber, PartitionGroups());
     quota_.Refresh(fiber.now(), static_cast<int64_t>(used));
   }
-  return quota_.Admit(bytes);
+  if (quota_.Admit(bytes)) return true;
+  refused_at_ = fiber.now();
+  return false;
+}
+
+void PartitionSpace::Examine(Fiber& fiber, std::vector<Condition>& conditions) {
+  constexpr Duration kRefusalMemory = Seconds(15);
+  const uint64_t quota = QuotaBytes();
+  if (quota == 0) return;
+  const uint64_t used = BytesOf(fiber, PartitionGroups());
+  // A large value is refused well below the quota.
+  const bool has_refused = refused_at_ && fiber.now() - *refused_at_ < kRefusalMemory &&
+                           std::cmp_equal(quota_.bytes_max(), quota);
+  if (!has_refused && used <= quota - quota / 10) return;
+  const bool is_full = has_refused || used >= quota;
+  // A small value from one member's mistaken flag must not become the cluster's setting.
+  constexpr uint64_t kAdvisedQuotaMin = uint64_t{2} << 30;
+  const bool is_from_flag = follower_.catalog().Setting(kPartitionsQuotaSetting) == 0;
+  conditions.push_back(
+      {is_full ? Condition::Severity::kCritical : Condition::Severity::kWarning,
+       "quota",
+       absl::StrCat(is_full ? "the quota of the partitions blocks writes: "
+                            : "the quota of the partitions is nearly used up: ",
+                    health::ShownBytes(static_cast<int64_t>(used)), " of ",
+                    health::ShownBytes(static_cast<int64_t>(quota))),
+       {{absl::StrCat(
+             is_from_flag
+                 ? "The quota comes from --quota-backend-bytes; correct that if it is a mistake. "
+                 : "",
+             "Delete keys, which frees their space after partitions/history-seconds. Or raise the "
+             "quota, if the disks have room."),
+         absl::StrCat("lockstep admin config set partitions/quota-bytes ",
+                      std::max({2 * used, 2 * quota, is_from_flag ? kAdvisedQuotaMin : 0}))}},
+       /*is_of_cluster=*/true});
 }
 
 bool PartitionSpace::IsNearlyFull(Fiber& fiber, uint64_t sixteenths) {

@@ -4,11 +4,13 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "kv/api/quota/quota.h"
 #include "kv/cluster/catalog_follower.h"
 #include "kv/partitions/partitions.h"
+#include "lockstep/health.h"
 
 namespace lockstep::system {
 
@@ -23,6 +25,7 @@ class PartitionSpace final {
   bool Admit(Fiber& fiber, size_t bytes);
   // Whether at most so much of the quota is free.
   bool IsNearlyFull(Fiber& fiber, uint64_t sixteenths = 1);
+  void Examine(Fiber& fiber, std::vector<Condition>& conditions);
   // Starts compactions after sweeps. A store compacts by itself only when it is written to, which a
   // full or idle keyspace is not.
   [[noreturn]] void Reclaim(Fiber& fiber, ranges::Partitions& partitions,
@@ -39,8 +42,9 @@ class PartitionSpace final {
   CatalogFollower& follower_;
   const int64_t default_quota_;
   kv::Quota quota_{-1};
-  std::map<GroupId, uint64_t> swept_;  // the replicas' counters
-  std::map<GroupId, uint64_t> held_;   // their sizes on disk
+  std::optional<MonoTime> refused_at_;  // the last write that did not fit
+  std::map<GroupId, uint64_t> swept_;   // the replicas' counters
+  std::map<GroupId, uint64_t> held_;    // their sizes on disk
 };
 
 }  // namespace lockstep::system

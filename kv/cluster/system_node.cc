@@ -28,7 +28,9 @@
 #include "kv/cluster/placement/layout_service.h"
 #include "kv/cluster/placement/local_replicas.h"
 #include "kv/cluster/placement/mover.h"
+#include "kv/cluster/repair/partition_repair.h"
 #include "kv/cluster/stamp_clock.h"
+#include "kv/cluster/system_health.h"
 #include "kv/partitions/gateway.h"
 #include "kv/state/kv_machine.h"
 
@@ -89,6 +91,7 @@ class SystemModule final : public Module, private replica::GroupManager {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddReadyCheck("partitions", [this](Fiber& fiber) { return readiness_.Check(fiber); });
+    checks.AddConditions([this](Fiber& fiber, auto& found) { health_.ExamineNode(fiber, found); });
   }
 
   void AddMethods(edge::GrpcRegistry& registry) override {
@@ -96,6 +99,8 @@ class SystemModule final : public Module, private replica::GroupManager {
     RegisterNamedHolds(registry, {follower_, gateway_.partitions(), grants_, setup_->kv.cluster,
                                   setup_->kv.service.request_timeout});
     admin_.Register(registry);
+    RegisterPartitionRepair(registry,
+                            {follower_, gateway_.partitions(), environment_, setup_->kv.cluster});
     RegisterLayoutService(registry, {follower_, gateway_.partitions(), balancer_,
                                      setup_->kv.service.request_timeout});
   }
@@ -111,6 +116,9 @@ class SystemModule final : public Module, private replica::GroupManager {
     });
     work.Spawn("system.ports", [&](Fiber& own) { ports_.Run(own, host); });
     work.Spawn("system.rows", [this](Fiber& own) { rows_.Run(own); });
+    work.Spawn("system.zone", [this](Fiber& own) {
+      PublishZone(own, follower_, environment_.node, setup_->node.zone);
+    });
     work.Spawn("system.departures", [this](Fiber& own) {
       ReleaseRemovedMembers(own, follower_, gateway_.partitions());
     });
@@ -161,6 +169,10 @@ class SystemModule final : public Module, private replica::GroupManager {
   absl::Status ListGroups(Fiber& fiber, MonoTime deadline,
                           std::vector<replica::GroupPlan>& plans) override {
     return AppendGroupPlans(fiber, follower_, deadline, plans);
+  }
+  void ExamineCluster(Fiber& fiber, MonoTime deadline, std::vector<Condition>& conditions,
+                      std::map<NodeId, std::string>& zones) override {
+    health_.ExamineCluster(fiber, deadline, conditions, zones);
   }
   const replica::PlacedBackup* placed_backup() const override { return &placed_; }
   std::optional<Schedules> StoredSchedules() const override { return catalog().backup_schedules; }
@@ -245,6 +257,8 @@ class SystemModule final : public Module, private replica::GroupManager {
   Balancer balancer_{environment_, follower_, gateway_.partitions(),
                      setup_->node.disk_reserve_bytes};
   Mover mover_{follower_, gateway_.partitions(), gateway_.settler(), environment_.trace};
+  SystemHealth health_{{follower_, environment_, setup_->kv, ports_, partition_space_, balancer_,
+                        gateway_.partitions()}};
   AdminService admin_;
   const replica::PlacedBackup placed_{
       .locate = [this] { return LocatePartitions(catalog()); },

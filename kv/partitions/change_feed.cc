@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/runtime/timeline.h"
 #include "kv/partitions/proto/limit_checks.h"
@@ -84,6 +85,7 @@ class ChangeFeed::Page final {
     if (!absl::IsUnavailable(status) || at_.rest == whole) RETURN_IF_ERROR(status);
     const bool has_rest = is_full_ || !status.ok();
     response_.set_complete_up_to(has_rest ? at_.after : at_.until);
+    marks::Sometimes(has_rest, {"feed.window_in_pages"});
     if (has_rest) response_.set_resume(EncodeResume(at_));
     feed_.holds_.NotePage(at_.after, whole, has_rest ? std::optional(at_.rest) : std::nullopt,
                           feed_.partitions_.Estimate());
@@ -126,6 +128,7 @@ class ChangeFeed::Page final {
     for (;; fiber.SleepFor(kFeedLockPause)) {
       ASSIGN_OR_RETURN(internal::Answer answer,
                        feed_.partitions_.Read(fiber, *piece.first, query, at_.until, deadline_));
+      marks::Sometimes(answer.result().code() == internal::Result::LOCKED, {"feed.met_lock"});
       if (answer.result().code() != internal::Result::LOCKED ||
           !feed_.settler_.AwaitUnlocked(fiber, *piece.first, answer.result().other(), "",
                                         deadline_)) {

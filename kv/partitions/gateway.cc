@@ -112,9 +112,8 @@ absl::Status Gateway::CheckSpace(Fiber& fiber, size_t bytes) const {
   }
   if (!is_disk_short_(fiber)) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      "this node's disk has too little space left: delete keys and release holds, or enlarge the "
-      "disk" +
-      std::string(kNothingHappened));
+      absl::StrCat(kDiskIsShort, ": delete keys and release holds, or enlarge the disk",
+                   std::string(kNothingHappened)));
 }
 
 absl::Status Gateway::Outcome(Fiber& fiber, const v1::OutcomeRequest& request, MonoTime deadline,

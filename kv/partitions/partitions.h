@@ -82,6 +82,8 @@ class Partitions final {
   Stamp known() const { return known_; }
   // Roughly the present stamp, once this node has seen any.
   Stamp Estimate() const { return known_ + (now() - known_at_).count(); }
+  // Led by this node, and with locks that have outlasted their gateways (upkeep.h).
+  std::set<GroupId>& with_old_locks() { return with_old_locks_; }
   MonoTime now() const { return environment_.scheduler.now(); }
 
  private:
@@ -93,6 +95,7 @@ class Partitions final {
   StampHistory* history_ = nullptr;
   Router router_{environment_, clock_};
   std::set<GroupId> upgraded_;
+  std::set<GroupId> with_old_locks_;
   Stamp known_ = 0;
   MonoTime known_at_;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/node/timeouts.h"
@@ -40,6 +41,8 @@ absl::StatusOr<std::string> DescribeReplica(Fiber& /*fiber*/, replica::Replica& 
   for (const NodeId node : status.configuration.voters) out.add_voters(node.value());
   for (const NodeId node : raft::Members(status.configuration)) out.add_members(node.value());
   out.set_disk_bytes(replica.store_bytes());
+  out.set_last_index(status.last_index.value());
+  out.set_last_term(replica.raft().TermAt(status.last_index).value());
   return out.SerializeAsString();
 }
 
@@ -83,6 +86,12 @@ absl::StatusOr<std::string> Router::Execute(Fiber& fiber, internal::ReplicaReque
     }
     if (!status.ok()) return absl::UnavailableError("no leader");
   }
+  if (request.applies_whole_log()) {
+    RETURN_IF_ERROR(group.Ask(fiber, deadline, [deadline](Fiber& own, replica::Replica& replica) {
+      if (replica.AwaitApplied(own, replica.SealLog(), deadline)) return absl::OkStatus();
+      return absl::UnavailableError("the replica is still applying its log");
+    }));
+  }
   if (!request.has_query() && !request.describe()) return "";
   const MonoTime soon = fiber.now() + replica::kLocalTimeout;
   auto reply = request.describe() ? group.Ask(fiber, soon, DescribeReplica)
@@ -109,8 +118,16 @@ absl::StatusOr<std::string> Router::Call(Fiber& fiber, internal::ReplicaRequest 
                                          MonoTime deadline) {
   const GroupId group(request.group());
   const MonoTime begun = fiber.now();
+  std::set<NodeId> full;
   while (!IsLocal(group)) {
-    const NodeId node = Choose(*map_->NodesOf(group), request.has_command());
+    std::vector<NodeId> others;
+    const std::vector<NodeId>& nodes = *map_->NodesOf(group);
+    const size_t replicas = nodes.size();
+    if (!full.empty()) {
+      std::ranges::copy_if(nodes, std::back_inserter(others),
+                           [&](NodeId one) { return !full.contains(one); });
+    }
+    const NodeId node = Choose(others.empty() ? nodes : others, request.has_command());
     ++open_calls_;
     const absl::Cleanup close = [this] { --open_calls_; };
     const MonoTime now = fiber.now();
@@ -120,6 +137,11 @@ absl::StatusOr<std::string> Router::Call(Fiber& fiber, internal::ReplicaRequest 
     ++remote_calls_;
     auto reply =
         any_.node_calls().Call(fiber, node, kReplicaMethod, request.SerializeAsString(), until);
+    // The partition takes writes for as long as a majority of its nodes has space.
+    if (absl::IsResourceExhausted(reply.status()) &&
+        absl::StartsWith(reply.status().message(), kDiskIsShort) && full.insert(node).second &&
+        2 * full.size() < replicas)
+      continue;
     if (reply.ok() || (request.has_command() && absl::IsResourceExhausted(reply.status())))
       return reply;
     suspects_[node] = fiber.now();

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/proto/limit_checks.h"
 #include "kv/partitions/proto/partition.pb.h"
@@ -22,6 +23,9 @@ constexpr Duration kTransferPause = Milliseconds(1);
 // Each freeze that ends before the release doubles the next one.
 constexpr Duration kFirstFreeze = Milliseconds(80);
 constexpr int kFreezes = 7;
+// For votes that need a partition without a quorum. The copy is kept current meanwhile.
+constexpr Duration kStuckVotesTimeout = Seconds(60);
+constexpr Duration kStuckVotesPause = Milliseconds(200);
 // Writers that outrun the copy are held up for a moment after each further page.
 constexpr int kUnthrottledPages = 3;
 constexpr Duration kThrottle = Milliseconds(50);
@@ -31,29 +35,6 @@ constexpr size_t kDrainersMax = 64;
 // Then a transaction that still lacks a vote is aborted.
 constexpr Duration kDrainPatience = Milliseconds(10);
 
-TransferStep StepOf(const Transfer& transfer, TransferStep::Kind kind) {
-  TransferStep step;
-  step.set_id(transfer.id);
-  step.set_kind(kind);
-  transfer.span.CopyTo(*step.mutable_span());
-  return step;
-}
-
-absl::StatusOr<internal::Result> ProposeStep(Fiber& fiber, Partitions& partitions, GroupId group,
-                                             TransferStep step) {
-  internal::Command command;
-  *command.mutable_transfer() = std::move(step);
-  const Partition partition{group, Span::None()};
-  absl::StatusOr<internal::Result> result;
-  for (int attempt = 0; attempt < kTransferStepAttempts && !result.ok(); ++attempt) {
-    if (attempt > 0) fiber.SleepFor(kTransferPause * (attempt * attempt * 20));
-    result = partitions.Propose(fiber, partition, command, fiber.now() + kTransferStepTimeout,
-                                machine::Purpose::kUpkeep);
-  }
-  if (!result.ok() || result->transfer().id() == command.transfer().id()) return result;
-  return absl::AbortedError(partition.Name() + " is at another transfer");
-}
-
 class TransferRun final {
  public:
   TransferRun(Fiber& fiber, Partitions& partitions, Settler& settler, const Transfer& transfer)
@@ -62,7 +43,9 @@ class TransferRun final {
   absl::StatusOr<Handover> Run() {
     RETURN_IF_ERROR(TellSource(StepOf(transfer_, TransferStep::BEGIN_EXPORT)));
     absl::Status failure = absl::CancelledError("an earlier attempt was given up");
+    marks::Sometimes(!is_exporting(), {"transfer.resumed"});
     if (is_exporting()) failure = CopyAndRelease();
+    marks::Sometimes(is_exporting(), {"transfer.interrupted"});
     if (is_exporting()) {
       // The next leader begins again.
       if (!partitions_.LeadsHere(fiber_, source_)) return absl::AbortedError("another node leads");
@@ -73,6 +56,7 @@ class TransferRun final {
     TransferStep activate = StepOf(transfer_, TransferStep::ACTIVATE);
     activate.set_horizon(told_.transfer().horizon());
     activate.set_refused(told_.transfer().refused());
+    activate.set_repaired_at(told_.transfer().repaired_at());
     ASSIGN_OR_RETURN(const internal::Result target, TellTarget(activate, TransferState::ACTIVATED));
     handover_.source = {transfer_.source, Span::Of(told_.range()), told_.epoch()};
     handover_.target = {transfer_.target, Span::Of(target.range()), target.epoch()};
@@ -108,7 +92,7 @@ class TransferRun final {
     for (int attempt = 0; attempt < kFreezes && is_exporting(); ++attempt) {
       const Duration length = kFirstFreeze * (1 << attempt);
       // The requests that the last freeze held up go first.
-      if (attempt > 0) RETURN_IF_ERROR(KeepUpFor(2 * length));
+      if (attempt > 0) RETURN_IF_ERROR(OutlastOpenVotes(2 * length));
       RETURN_IF_ERROR(TryToRelease(length));
     }
     return absl::DeadlineExceededError("transactions or large deletions kept the source busy");
@@ -144,8 +128,10 @@ class TransferRun final {
 
   absl::Status CopyWritten() {
     for (int page = 0; page < kCatchUpPagesMax; ++page) {
+      const Stamp copied_until = written_.written().after();
       ASSIGN_OR_RETURN(const internal::Answer answer, CopyRows(written_));
       *written_.mutable_written() = answer.written();
+      marks::Sometimes(answer.written().after() > copied_until, {"transfer.overtaken_by_writes"});
       if (answer.result().code() == internal::Result::DONE) break;
       if (page >= kUnthrottledPages) RETURN_IF_ERROR(Freeze(kThrottle));
     }
@@ -164,6 +150,23 @@ class TransferRun final {
       RETURN_IF_ERROR(CopyWritten());
     }
     return absl::OkStatus();
+  }
+
+  // Takes at least `length`. A freeze cannot end a vote that is stuck, so it would only stop the
+  // writes to other keys.
+  absl::Status OutlastOpenVotes(Duration length) {
+    ASSIGN_OR_RETURN(internal::Facts facts,
+                     FactsOf(fiber_, partitions_, source_, kDrainedVotesMax));
+    const std::set<std::string> old(facts.votes().begin(), facts.votes().end());
+    RETURN_IF_ERROR(KeepUpFor(length));
+    for (const MonoTime end = fiber_.now() + kStuckVotesTimeout; fiber_.now() < end;) {
+      if (!partitions_.LeadsHere(fiber_, source_)) return absl::AbortedError("another node leads");
+      ASSIGN_OR_RETURN(facts, FactsOf(fiber_, partitions_, source_, kDrainedVotesMax));
+      if (std::ranges::none_of(facts.votes(), [&](const auto& id) { return old.contains(id); }))
+        return absl::OkStatus();
+      RETURN_IF_ERROR(KeepUpFor(kStuckVotesPause));
+    }
+    return absl::DeadlineExceededError("a transaction waits for a partition without a quorum");
   }
 
   absl::Status TryToRelease(Duration length) {
@@ -193,6 +196,7 @@ class TransferRun final {
     std::vector<std::string> open;
     std::ranges::copy_if(facts.votes(), std::back_inserter(open),
                          [&](const std::string& id) { return !ending.contains(id); });
+    marks::Sometimes(!open.empty(), {"transfer.met_open_votes"});
     InParallel(fiber_, std::min(open.size(), kDrainersMax), [&](Fiber& own, size_t first) {
       for (size_t i = first; i < open.size() && own.now() < deadline; i += kDrainersMax) {
         if (settler_.FinishIfCommitted(own, source_, open[i]) ||
@@ -213,6 +217,29 @@ class TransferRun final {
 };
 
 }  // namespace
+
+TransferStep StepOf(const Transfer& transfer, TransferStep::Kind kind) {
+  TransferStep step;
+  step.set_id(transfer.id);
+  step.set_kind(kind);
+  transfer.span.CopyTo(*step.mutable_span());
+  return step;
+}
+
+absl::StatusOr<internal::Result> ProposeStep(Fiber& fiber, Partitions& partitions, GroupId group,
+                                             TransferStep step) {
+  internal::Command command;
+  *command.mutable_transfer() = std::move(step);
+  const Partition partition{group, Span::None()};
+  absl::StatusOr<internal::Result> result;
+  for (int attempt = 0; attempt < kTransferStepAttempts && !result.ok(); ++attempt) {
+    if (attempt > 0) fiber.SleepFor(kTransferPause * (attempt * attempt * 20));
+    result = partitions.Propose(fiber, partition, command, fiber.now() + kTransferStepTimeout,
+                                machine::Purpose::kUpkeep);
+  }
+  if (!result.ok() || result->transfer().id() == command.transfer().id()) return result;
+  return absl::AbortedError(partition.Name() + " is at another transfer");
+}
 
 absl::StatusOr<Handover> HandOver(Fiber& fiber, Partitions& partitions, Settler& settler,
                                   const Transfer& transfer) {

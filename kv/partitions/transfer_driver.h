@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "kv/partitions/partitions.h"
+#include "kv/partitions/proto/partition.pb.h"
 #include "kv/partitions/settler.h"
 
 namespace lockstep::ranges {
@@ -27,6 +28,13 @@ struct Handover final {
   uint64_t copied_bytes = 0;
   std::optional<MonoTime> frozen_at{};  // unless an earlier driver released the span
 };
+
+internal::TransferStep StepOf(const Transfer& transfer, internal::TransferStep::Kind kind);
+
+// Repeats the step a few times if it gets no answer. ABORTED: the partition is at another transfer.
+// Suspends.
+absl::StatusOr<internal::Result> ProposeStep(Fiber& fiber, Partitions& partitions, GroupId group,
+                                             internal::TransferStep step);
 
 // Copies the rows and hands the span over. CANCELLED: the transfer has been given up. After any
 // other error it has to be repeated. Suspends.

@@ -76,6 +76,7 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
   for (;;) {
     fiber.SleepFor(kVoteLookPause);
     const std::shared_ptr<const PartitionMap> map = partitions.router().map();
+    std::set<GroupId> with_old_locks;
     for (const Partition& partition : map->partitions()) {
       const std::set<std::string> before = std::exchange(seen[partition.group], {});
       if (!partitions.LeadsHere(fiber, partition)) continue;
@@ -87,6 +88,10 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
       std::vector<std::string> forgotten;
       std::ranges::copy_if(facts->votes(), std::back_inserter(forgotten),
                            [&](const std::string& id) { return before.contains(id); });
+      const bool has_backlog = std::cmp_greater(facts->unfinished_votes(), facts->votes_size()) &&
+                               partitions.with_old_locks().contains(partition.group);
+      if (facts->locks() > 0 && (!forgotten.empty() || has_backlog))
+        with_old_locks.insert(partition.group);
       InParallel(fiber, std::min(forgotten.size(), kSettledAtOnce()),
                  [&](Fiber& own, size_t first) {
                    for (size_t i = first; i < forgotten.size() && own.now() < deadline;
@@ -95,6 +100,7 @@ void SettleForgottenVotes(Fiber& fiber, Partitions& partitions, Settler& settler
                    }
                  });
     }
+    partitions.with_old_locks() = std::move(with_old_locks);
   }
 }
 

@@ -360,8 +360,7 @@ absl::StatusOr<std::string> KvMachine::ApplyLease(Fiber& fiber, CommandKind kind
 
 std::optional<std::string> KvMachine::PredictResult(std::string_view command,
                                                     const machine::Backlog& backlog) {
-  if (!predicts_ || alarms_.Refusal(CommandKind::kLeaseRenew, false) != nullptr)
-    return std::nullopt;
+  if (alarms_.Refusal(CommandKind::kLeaseRenew, false) != nullptr) return std::nullopt;
   return PredictRenewal(lessor_.leases(), auth_.is_on(), command, backlog);
 }
 

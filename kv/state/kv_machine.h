@@ -56,8 +56,6 @@ class KvMachine final : public machine::StateMachine {
   // Predicts lease renewals (lease/renewal_prediction.h).
   std::optional<std::string> PredictResult(std::string_view command,
                                            const machine::Backlog& backlog) override;
-  // From now on a renewal is answered only when it is applied.
-  void DisablePredictions() { predicts_ = false; }
 
   const KvCounts& counts() const { return counts_; }
   const Head& head() const { return head_; }
@@ -105,7 +103,6 @@ class KvMachine final : public machine::StateMachine {
   KvCounts counts_;
   RecentChanges changes_;
   Lessor lessor_{head_, recent_, counts_};
-  bool predicts_ = true;
   bool unswept_ = false;   // a sweep has something to do
   fiber::WaitQueue work_;  // for the leader's duty: there is some
 };

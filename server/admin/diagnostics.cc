@@ -6,15 +6,19 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
+#include "docs-memory/crypto/primitives.h"
 #include "framework/base/status_macros.h"
-#include "framework/diagnostics/member_report.h"
+#include "framework/diagnostics/health_module.h"
+#include "framework/edge/tls/tls_expiry.h"
 #include "server/backups/offloaded.h"
 #include "server/tls_files.h"
 
 namespace lockstep::server {
 namespace {
 
-using diagnostics::AsUtf8;
+using health::AsUtf8;
 
 std::string ShownPath(const std::string& path) {
   std::error_code ignored;
@@ -35,6 +39,7 @@ boost::json::array SchedulesAsJson(backups::Scheduler& scheduler, const replica:
         {"url", AsUtf8(state->url)},
         {"encrypted", scheduler.options().key.has_value()},
         {"running", state->is_running},
+        {"unexamined", state->is_to_examine},
         {"stale", state->IsStale(now)},
         {"last_success", state->last_success()},
         {"last_backup", state->last ? AsUtf8(state->url + state->last->ToString()) : ""},
@@ -47,53 +52,87 @@ boost::json::array SchedulesAsJson(backups::Scheduler& scheduler, const replica:
   return all;
 }
 
-absl::StatusOr<WallTime> ReadExpiryBlocking(const replica::TlsPort& port) {
+// Whichever member leads writes the backups, so another key or target shows only at a restore.
+void AddBackupSettings(const backups::SchedulerOptions& options,
+                       std::map<std::string, std::string>& settings) {
+  if (options.targets.empty()) return;
+  settings["backup-target"] = AsUtf8(absl::StrJoin(options.targets, ",", absl::PairFormatter("=")));
+  std::string& key = settings["backup-key-file"];
+  if (!options.key) return;
+  const docs::SecretKey digest = docs::HmacSha256(*options.key, "lockstep backup key fingerprint");
+  key = "a key with the fingerprint " +
+        absl::BytesToHexString(std::string(digest.bytes().substr(0, 4)));
+}
+
+struct Expiry final {
+  WallTime own;
+  std::optional<WallTime> authority;
+};
+
+absl::StatusOr<Expiry> ReadExpiryBlocking(const replica::TlsPort& port) {
   ASSIGN_OR_RETURN(const edge::TlsCredentials credentials, ReadCredentialsBlocking(port));
   ASSIGN_OR_RETURN(const auto context, edge::TlsContext::Make(credentials, port.policy));
-  return context->valid_until();
+  return Expiry{context->valid_until(), edge::AuthorityValidUntil(credentials)};
 }
 
 boost::json::array CertificatesAsJson(Fiber& fiber, runtime::Offload& offload,
                                       const std::map<std::string, replica::TlsPort>& ports) {
   boost::json::array all;
-  for (const auto& [use, port] : ports) {
+  for (const auto& entry : ports) {
+    const std::string& use = entry.first;
+    const replica::TlsPort& port = entry.second;
     const auto expiry = Offloaded(fiber, offload, std::bind_front(ReadExpiryBlocking, port));
-    all.push_back(
-        boost::json::object{{"use", use},
-                            {"file", ShownPath(port.certificate_file)},
-                            {"key_file", ShownPath(port.key_file)},
-                            {"self_signed", port.self_signed.has_value()},
-                            {"expires", (expiry.value_or(WallTime()) - WallTime()) / Seconds(1)},
-                            {"error", AsUtf8(std::string(expiry.status().message()))}});
+    const auto add = [&](const std::string& name, const std::string& file, WallTime until) {
+      all.push_back(boost::json::object{{"use", name},
+                                        {"file", ShownPath(file)},
+                                        {"key_file", ShownPath(port.key_file)},
+                                        {"self_signed", port.self_signed.has_value()},
+                                        {"expires", (until - WallTime()) / Seconds(1)},
+                                        {"error", AsUtf8(std::string(expiry.status().message()))}});
+    };
+    add(use, port.certificate_file, expiry.ok() ? expiry->own : WallTime());
+    if (!expiry.ok() || !expiry->authority) continue;
+    add(use + " CA", port.trusted_file.empty() ? port.certificate_file : port.trusted_file,
+        *expiry->authority);
   }
   return all;
 }
 
-struct Diagnostics final {
-  absl::StatusOr<std::string> operator()(Fiber& fiber, replica::GroupClient& group,
-                                         runtime::Environment& environment,
-                                         const replica::NodeOptions& options) const {
-    ASSIGN_OR_RETURN(boost::json::object report,
-                     diagnostics::ReportMember(fiber, group, environment, options));
-    report["data_dir"] = data_dir;
-    report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
-    report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
-    return boost::json::serialize(report);
-  }
-
-  std::string data_dir;
-  std::shared_ptr<backups::Scheduler> scheduler;
-  std::map<std::string, replica::TlsPort> ports{};  // by use
-};
+Condition ForceIsLeftOn() {
+  return {Condition::Severity::kWarning,
+          "force_left_on",
+          "it runs with --force-new-cluster, so it cannot start before the other members, and a "
+          "snapshot of its volume would start no new history",
+          {{"Remove the flag from its configuration, and restart it.", "", true},
+           {"Until you add members with --join, it has the only copy of the data."}}};
+}
 
 }  // namespace
 
 void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Scheduler>& scheduler,
                     replica::NodeOptions& options) {
-  Diagnostics diagnostics{ShownPath(plan.data_dir), scheduler};
-  if (plan.config.client_tls) diagnostics.ports["client"] = *plan.config.client_tls;
-  if (plan.config.peer_tls) diagnostics.ports["peer"] = *plan.config.peer_tls;
-  options.diagnose = std::move(diagnostics);
+  std::map<std::string, replica::TlsPort> ports;  // by use
+  if (plan.config.client_tls) ports["client"] = *plan.config.client_tls;
+  if (plan.config.peer_tls) ports["peer"] = *plan.config.peer_tls;
+  if (plan.config.metrics_tls) ports["metrics"] = *plan.config.metrics_tls;
+  if (const auto& own = plan.config.peer_dial_tls;
+      own && !own->certificate_file.empty() &&
+      (!plan.config.peer_tls || own->certificate_file != plan.config.peer_tls->certificate_file))
+    ports["peer-client"] = *own;
+  diagnostics::HealthOptions health{.settings = plan.shared_settings};
+  health.settings["encryption-key-file"] = plan.is_encrypted ? "set" : "";
+  AddBackupSettings(scheduler->options(), health.settings);
+  health.add_facts = [scheduler, ports, data_dir = ShownPath(plan.data_dir),
+                      is_forced = plan.forces_new_cluster](
+                         Fiber& fiber, replica::GroupClient& group,
+                         runtime::Environment& environment, boost::json::object& report) {
+    report["data_dir"] = data_dir;
+    report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
+    report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
+    if (is_forced) health::AddCondition(ForceIsLeftOn(), report);
+  };
+  health.examine_backups = std::bind_front(&backups::Scheduler::Examine, scheduler);
+  diagnostics::AddHealthModel(options, std::move(health));
 }
 
 }  // namespace lockstep::server

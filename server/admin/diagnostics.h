@@ -9,7 +9,7 @@
 
 namespace lockstep::server {
 
-// Sets NodeOptions::diagnose. The answer needs no quorum, and has no secrets.
+// Gives the node the health model, with the facts that only a server has.
 void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Scheduler>& scheduler,
                     replica::NodeOptions& options);
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "framework/backups/period_units.h"
 #include "framework/base/status_macros.h"
 #include "server/backups/locations.h"
 
@@ -24,8 +25,8 @@ absl::Status AddBackupTarget(const std::string& flag, backups::SchedulerOptions&
 }
 
 absl::Status AddFlagSchedule(const std::string& flag, backups::SchedulerOptions& options) {
-  const std::pair<std::string, std::string> schedule =
-      absl::StrSplit(flag, absl::MaxSplits(':', 1));
+  std::pair<std::string, std::string> schedule = absl::StrSplit(flag, absl::MaxSplits(':', 1));
+  schedule.second = backups::WithPeriodsInHours(schedule.second);
   RETURN_IF_ERROR(backups::ResolveSchedule(options, schedule.first, schedule.second).status());
   if (options.schedules.insert(schedule).second) return absl::OkStatus();
   return absl::InvalidArgumentError("two schedules are called '" + schedule.first + "'");

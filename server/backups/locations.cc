@@ -7,13 +7,10 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "disk/text_file.h"
-#include "framework/backups/s3/s3_target.h"
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/base/status_macros.h"
-#include "server/backups/offloaded.h"
-#include "server/backups/s3_settings.h"
+#include "server/backups/s3_access.h"
 #include "server/config/plain_text.h"
-#include "server/tls_files.h"
 
 namespace lockstep::server {
 namespace {
@@ -33,19 +30,6 @@ absl::Status CheckLocationForm(const std::string& location) {
       "names the server");
 }
 
-absl::StatusOr<std::shared_ptr<runtime::Network>> NetworkForS3(Fiber& fiber,
-                                                               const BackupDevices& devices,
-                                                               const std::string& trusted_file) {
-  if (trusted_file.empty())
-    return std::shared_ptr<runtime::Network>(&devices.network.network, [](runtime::Network*) {});
-  edge::TlsOptions tls;
-  tls.load = [&offload = devices.offload, trusted_file](Fiber& loading) {
-    return Offloaded(loading, offload,
-                     [&] { return ReadCredentialsBlocking("", "", trusted_file); });
-  };
-  return edge::TlsNetwork::Open(fiber, devices.network, std::move(tls));
-}
-
 absl::StatusOr<docs::SecretKey> ReadKeyFile(const std::string& file) {
   ASSIGN_OR_RETURN(const std::string content, disk::ReadTextFileBlocking(file));
   absl::StatusOr<docs::SecretKey> key = backups::ParseSnapshotKey(content);
@@ -61,7 +45,7 @@ bool IsS3Url(const std::string& location) { return location.starts_with(kS3Schem
 
 absl::Status CheckLocationBlocking(const std::string& location) {
   RETURN_IF_ERROR(CheckLocationForm(location));
-  return IsS3Url(location) ? ReadS3SettingsBlocking(BucketAndKey(location).first).status()
+  return IsS3Url(location) ? CheckS3SettingsBlocking(BucketAndKey(location).first)
                            : absl::OkStatus();
 }
 
@@ -71,11 +55,8 @@ absl::StatusOr<std::unique_ptr<backups::Target>> OpenTarget(Fiber& fiber,
                                                             const DiskReserve& reserve) {
   RETURN_IF_ERROR(CheckLocationForm(prefix));
   if (!IsS3Url(prefix)) return MakeDirectoryTarget(devices.offload, prefix, reserve);
-  const auto read = [&] { return ReadS3SettingsBlocking(BucketAndKey(prefix).first); };
-  ASSIGN_OR_RETURN(const S3Settings settings, Offloaded(fiber, devices.offload, read));
-  ASSIGN_OR_RETURN(auto network, NetworkForS3(fiber, devices, settings.trusted_file));
-  return backups::MakeS3Target(std::move(network), devices.network.clock, settings.config,
-                               BucketAndKey(prefix).second);
+  const auto [bucket, key] = BucketAndKey(prefix);
+  return OpenS3Target(fiber, devices, bucket, key);
 }
 
 absl::StatusOr<BackupLocation> Locate(Fiber& fiber, const BackupDevices& devices,

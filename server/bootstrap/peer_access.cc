@@ -13,7 +13,7 @@ namespace {
 
 absl::Status OpenTls(Fiber& fiber, const edge::TlsDevices& devices,
                      const replica::NodeConfig& config, std::unique_ptr<edge::TlsNetwork>& tls) {
-  const auto& port = config.peer_tls ? config.peer_tls : config.peer_dial_tls;
+  const auto& port = config.peer_dial_tls ? config.peer_dial_tls : config.peer_tls;
   if (!port) return replica::PeerNetwork::NoCertificates();
   edge::TlsOptions options;
   options.policy = port->policy;

@@ -17,12 +17,37 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/config/node_settings.h"
 #include "server/config/config_file.h"
+#include "server/directory/encryption_keys.h"
 
 namespace lockstep::server {
 namespace {
 
 // In the order of Setting::Variable.
 constexpr std::array kSettingTypeNames = {"TEXT", "NUMBER", "", "TIME", "TEXT"};
+
+// If members differ in these, a client's result depends on whom it asks, or on who leads.
+constexpr const char* kSharedFlags[] = {"audit-log",
+                                        "auth-token-ttl",
+                                        "auto-compaction-mode",
+                                        "auto-compaction-retention",
+                                        "client-cert-auth",
+                                        "election-timeout",
+                                        "heartbeat-interval",
+                                        "max-protocol-version",
+                                        "max-request-bytes",
+                                        "max-txn-ops",
+                                        "peer-client-cert-auth",
+                                        "quota-backend-bytes",
+                                        "read-lease",
+                                        "skip-entry",
+                                        "user-rate-limit",
+                                        "user-space-limit",
+                                        "jwt-audience",
+                                        "jwt-issuer",
+                                        "jwt-namespace-claim",
+                                        "jwt-tenant",
+                                        "jwt-tenant-claim",
+                                        "namespace-space-limit"};
 
 std::string HelpWithDefault(const Setting& row) {
   const std::string usual = row.default_text.empty() ? row.text() : row.default_text;
@@ -43,6 +68,8 @@ ServeFlags::ServeFlags(std::string variable_prefix, FileRule file_rule)
   Add("Tuning", replica::TuningTable(settings_.node));
   Add("Tuning", ResourceTable(settings_));
   Add("TLS", replica::TlsTable(settings_.node));
+  Add("TLS", DialingTlsTable(settings_));
+  Add("Encryption at rest", EncryptionTable(settings_));
   Add("Logs and traces", LogTable(settings_));
   Add("Logs and traces", TelemetryTable(settings_.telemetry));
   Add("Backups and recovery", RecoveryTable(settings_));
@@ -209,12 +236,21 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment) {
     if (!flag.has_effect && !flag.value.value_or("").empty())
       settings_.ignored.push_back("--" + flag.row.name);
   }
+  if (const Flag* const key = Find("encryption-key-file");
+      key != nullptr && key->option->count() > 0 && key->typed.empty())
+    return BadFlag("", absl::StrCat("--encryption-key-file: ", kEmptyKeyFileError));
   Settle();
-  return absl::OkStatus();
+  const Flag* const audit = Find("audit-log");
+  return CheckAuditLogConsent(settings_.encryption,
+                              audit != nullptr && audit->row.text() == "true");
 }
 
 // What only shows when everything was read.
 void ServeFlags::Settle() {
+  for (const char* const name : kSharedFlags) {
+    const Flag* const flag = Find(name);
+    if (flag != nullptr && flag->has_effect) settings_.shared[name] = flag->row.text();
+  }
   if (!Find("divergence-check-interval")->value)
     settings_.machine.divergence_check_interval.reset();
   if (settings_.is_debug) settings_.log_level = "debug";

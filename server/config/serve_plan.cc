@@ -9,7 +9,9 @@
 #include "server/backups/backup_flags.h"
 #include "server/bootstrap/auto_bootstrap.h"
 #include "server/bootstrap/srv_discovery.h"
+#include "server/config/dialing_tls.h"
 #include "server/config/log_outputs.h"
+#include "server/directory/encryption_keys.h"
 #include "server/process/core_limit.h"
 #include "server/process/memory_limit.h"
 #include "server/serve_identity.h"
@@ -141,16 +143,23 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   const MemorySupply supply{ReadMachineMemory(), ReadMemoryLimit()};
   ASSIGN_OR_RETURN(plan.memory, PlanMemory(settings.memory_limit, plan.config.shards, supply));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
+  RETURN_IF_ERROR(PlanDialingTls(settings, plan));
   ASSIGN_OR_RETURN(plan.client_threads, ParseClientThreads(settings.client_threads, ReadCoreLimit(),
                                                            plan.config.shards));
   ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
   plan.is_state_auto = IsStateAuto(settings);
   if (plan.is_state_auto) plan.config.node.bootstrap_peers = BootstrapPeers(settings, plan.config);
   plan.wal_dir = settings.wal_dir;
+  ASSIGN_OR_RETURN(plan.master_keys,
+                   ReadMasterKeysBlocking(settings.encryption, plan.data_dir, plan.wal_dir));
+  plan.is_encrypted = plan.master_keys.current.has_value();
+  if (plan.is_encrypted) plan.encryption_key_file = settings.encryption.key_file;
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);
   NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);
   plan.only_checks = settings.check_config;
+  plan.config.node.zone = settings.zone;
+  plan.shared_settings = settings.shared;
   plan.forces_new_cluster = settings.force_new_cluster;
   plan.holds_outbox = settings.hold_outbox;
   plan.open_ports = FindOpenPorts(settings.node, plan.config);

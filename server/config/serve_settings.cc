@@ -3,6 +3,7 @@
 #include "absl/strings/ascii.h"
 #include "framework/access/web_policy.h"
 #include "framework/base/status_macros.h"
+#include "framework/health/zones.h"
 
 namespace lockstep::server {
 namespace {
@@ -34,6 +35,11 @@ std::vector<Setting> StartTable(ServeSettings& settings) {
        "Suffix of those records, for several clusters in one domain"},
       {"join", &settings.join,
        "Client URLs of a running cluster to join; the node adds itself as a member"},
+      {"zone", &settings.zone, "Name that this member shares with those that may fail with it",
+       [](const Setting& row) {
+         const absl::Status valid = health::CheckZone(row.text());
+         return valid.ok() ? valid : row.Invalid("is invalid: " + std::string(valid.message()));
+       }},
       {"data-dir", &settings.data_dir, "Data directory", nullptr, "NAME.lockstep"},
       {"wal-dir", &settings.wal_dir, "Directory for the write-ahead log", nullptr,
        "inside --data-dir"},
@@ -56,6 +62,19 @@ std::vector<Setting> ResourceTable(ServeSettings& settings) {
        "262144"},
       {"divergence-check-interval", &*interval, "How often replicas compare their hashes; 0: never",
        Setting::NotNegative("use a time such as 250ms, or 0 for never")},
+  };
+}
+
+std::vector<Setting> DialingTlsTable(ServeSettings& settings) {
+  return {
+      {"peer-client-cert-file", &settings.peer_dialing.cert_file,
+       "TLS certificate (PEM) for dialing peers", nullptr, "--peer-cert-file"},
+      {"peer-client-key-file", &settings.peer_dialing.key_file,
+       "Private key (PEM) for that certificate"},
+      {"client-cert-file", &settings.client_dialing.cert_file,
+       "TLS certificate (PEM) for dialing the URLs of --join", nullptr, "--cert-file"},
+      {"client-key-file", &settings.client_dialing.key_file,
+       "Private key (PEM) for that certificate"},
   };
 }
 
@@ -86,6 +105,20 @@ std::vector<Setting> RecoveryTable(ServeSettings& settings) {
        "GROUP:INDEX:CHECKSUM of a log entry that crashes Apply; set it on all members"},
       {"accept-replay", &settings.machine.accepted_replays,
        "Token from a 'replay refused' message; lets that replay go ahead"},
+  };
+}
+
+std::vector<Setting> EncryptionTable(ServeSettings& settings) {
+  Node::Options::Encryption& encryption = settings.encryption;
+  return {
+      {"encryption-key-file", &encryption.key_file,
+       "File with the 256-bit key that encrypts the data directory"},
+      {"previous-encryption-key-file", &encryption.previous_key_files,
+       "Files with earlier keys; data under them is re-encrypted at the start"},
+      {"disable-encryption", &encryption.disable,
+       "Decrypt the data directory at the start; needs --encryption-key-file"},
+      {"audit-log-unencrypted", &encryption.audit_log_unencrypted,
+       "Allow --audit-log on an encrypted node, although that file is plaintext"},
   };
 }
 

@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/plain_file.h"
+#include "disk/text_file.h"
 #include "framework/base/ids.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
@@ -19,6 +21,9 @@ namespace lockstep::server {
 namespace {
 
 namespace files = std::filesystem;
+
+// In a log directory outside of the data directory: the path of that data directory.
+constexpr char kLogOwnerName[] = "OWNER";
 
 // Follows links. What cannot be looked at counts as not there; whoever opens it says why.
 bool IsDirectory(const files::path& path) {
@@ -41,6 +46,11 @@ files::path Resolve(const std::string& path) {
   const files::path whole = files::absolute(path, error);
   files::path resolved = files::weakly_canonical(whole, error);
   return error ? whole : resolved;
+}
+
+// Empty if none is recorded.
+files::path OwnerOf(const files::path& log) {
+  return disk::ReadTextFileBlocking((log / kLogOwnerName).string()).value_or("");
 }
 
 // One shard's log: where it is, and where it is to be.
@@ -67,6 +77,13 @@ class LogPlace final {
 
   absl::Status Check() const {
     std::error_code error;
+    const bool is_new = !files::exists(shard_ / replica::kIdentityName, error);
+    if (!is_new && BelongsToAnother(wanted_)) {
+      return Refusal(absl::StrCat(
+          "is in ", wanted_.string(), ", which belongs to the node in ", OwnerOf(wanted_).string(),
+          ": give a copy of a data directory a copy of the log, and name that in --wal-dir; if "
+          "the copy replaces the original, rename or remove the original"));
+    }
     if (wanted_ == found_) {
       // (A node that has been up has made the directory before it wrote that file.)
       const bool has_begun = is_linked_ || files::exists(shard_ / replica::kStartsName, error);
@@ -77,9 +94,8 @@ class LogPlace final {
                        "moved to in --wal-dir; if it is lost, replace this member, or restore a "
                        "backup"));
     }
-    const bool is_new = !files::exists(shard_ / replica::kIdentityName, error);
     const bool was_moved = HasLog(wanted_);
-    if (HasLog(found_)) {
+    if (HasLog(found_) && !BelongsToAnother(found_)) {
       return Refusal(absl::StrCat("is in ", found_.string(), ", and there is one in ",
                                   wanted_.string(),
                                   ", too: remove what is not this node's, or old"));
@@ -108,7 +124,23 @@ class LogPlace final {
     return failure == 0 ? absl::OkStatus() : disk::ErrnoStatus(failure, "link", log_.string());
   }
 
+  // A full disk must not keep a node from starting. The next start writes the file.
+  void RecordOwner() const {
+    if (!is_elsewhere() || OwnerOf(wanted_) == data_dir_) return;
+    const auto file = disk::OutputFile::CreateBlocking((wanted_ / kLogOwnerName).string());
+    if (file.ok() && (*file)->AppendBlocking(data_dir_.string()).ok())
+      (*file)->CommitBlocking().IgnoreError();
+  }
+
  private:
+  // A copy of a data directory still links to the original's log, and would write to it.
+  bool BelongsToAnother(const files::path& log) const {
+    const files::path owner = OwnerOf(log);
+    std::error_code error;
+    return !owner.empty() && !files::equivalent(owner, data_dir_, error) &&
+           files::equivalent(owner / shard_.filename() / "log", log, error);
+  }
+
   absl::Status Refusal(absl::string_view where) const {
     return absl::FailedPreconditionError(
         absl::StrCat("the log of the node in ", data_dir_.string(), " ", where));
@@ -156,6 +188,7 @@ absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
   // Once more: another node may have begun its log there before it was locked.
   for (const LogPlace& place : places) RETURN_IF_ERROR(place.Check());
   for (const LogPlace& place : places) RETURN_IF_ERROR(place.Link());
+  for (const LogPlace& place : places) place.RecordOwner();
   return logs;
 }
 

@@ -8,6 +8,7 @@
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/directory/twin_file.h"
+#include "framework/node/encryption/node_cipher.h"
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "net/environment.h"
@@ -18,10 +19,13 @@ namespace {
 using OpenedStore = absl::StatusOr<std::unique_ptr<machine::OrderedStore>>;
 
 absl::StatusOr<store::RocksStoreOptions> RocksAt(const FindDirectory& find, const std::string& path,
+                                                 const runtime::Cipher* cipher,
+                                                 runtime::Random& random,
                                                  store::RocksStoreOptions rocks = {}) {
   ASSIGN_OR_RETURN(const std::string data_dir, find());
   rocks.env = store::RealEnv();
   rocks.path = absl::StrCat(data_dir, "/", path);
+  if (cipher != nullptr) rocks.seal = {cipher, random.Draw("rows.seal"), random.Draw("rows.seal")};
   return rocks;
 }
 
@@ -29,24 +33,26 @@ absl::StatusOr<store::RocksStoreOptions> RocksAt(const FindDirectory& find, cons
 
 void UseRocksStores(const FindDirectory& find, replica::NodeOptions& options,
                     const store::RocksStoreOptions& tuning) {
-  options.open_store = [find, tuning](Fiber& fiber, runtime::Environment& environment,
-                                      const std::string& directory) -> OpenedStore {
-    ASSIGN_OR_RETURN(auto rocks, RocksAt(find, directory + "/state", tuning));
+  const runtime::Cipher* const cipher = replica::NodeCipherOf(options.log);
+  options.open_store = [find, cipher, tuning](Fiber& fiber, runtime::Environment& environment,
+                                              const std::string& directory) -> OpenedStore {
+    ASSIGN_OR_RETURN(auto rocks,
+                     RocksAt(find, directory + "/state", cipher, environment.random, tuning));
     rocks.offload = &environment.offload;
     rocks.trace = &environment.trace;
     return store::RocksStore::Open(fiber, rocks);
   };
-  options.store_reader.examine = [find](Fiber& fiber, runtime::Environment& environment,
-                                        const std::string& path) -> absl::Status {
-    ASSIGN_OR_RETURN(const auto rocks, RocksAt(find, path));
+  options.store_reader.examine = [find, cipher](Fiber& fiber, runtime::Environment& environment,
+                                                const std::string& path) -> absl::Status {
+    ASSIGN_OR_RETURN(const auto rocks, RocksAt(find, path, cipher, environment.random));
     absl::Status found;
     environment.offload.Run(fiber, runtime::Lane::kGeneral,
                             [&] { found = store::RocksStore::Examine(rocks); });
     return found;
   };
-  options.store_reader.open = [find](Fiber& fiber, runtime::Environment& environment,
-                                     const std::string& path) -> OpenedStore {
-    ASSIGN_OR_RETURN(const auto rocks, RocksAt(find, path));
+  options.store_reader.open = [find, cipher](Fiber& fiber, runtime::Environment& environment,
+                                             const std::string& path) -> OpenedStore {
+    ASSIGN_OR_RETURN(const auto rocks, RocksAt(find, path, cipher, environment.random));
     OpenedStore opened;
     environment.offload.Run(fiber, runtime::Lane::kGeneral,
                             [&] { opened = store::RocksStore::OpenReadOnly(rocks); });

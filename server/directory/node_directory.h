@@ -16,7 +16,8 @@ inline constexpr char kServiceFileName[] = "SERVICE";
 
 // Returns where the data directory is now: it may be moved while a node runs.
 using FindDirectory = std::function<absl::StatusOr<std::string>()>;
-// Sets `open_store` and `store_reader`. Stores for writing get the sizes in `tuning`.
+// Sets `open_store` and `store_reader`. Stores for writing get the sizes in `tuning`. They are
+// encrypted if `options.log.cipher` is a NodeCipher by now.
 void UseRocksStores(const FindDirectory& find, replica::NodeOptions& options,
                     const store::RocksStoreOptions& tuning = {});
 

@@ -10,6 +10,7 @@
 #include "disk/data_directory.h"
 #include "framework/base/status_macros.h"
 #include "framework/recovery/directory_builder.h"
+#include "server/directory/encryption_keys.h"
 #include "server/directory/etcd_fence.h"
 #include "server/directory/log_place.h"
 
@@ -20,7 +21,8 @@ namespace {
 constexpr char kOldStagingName[] = "restore.part";
 
 absl::Status CheckIsEmpty(Fiber& fiber, runtime::Disk& disk, const std::string& data_dir) {
-  const std::string own[] = {"LOCK", "lost+found", kOldStagingName, kServiceFileName};
+  const std::string own[] = {"LOCK", "lost+found", kOldStagingName, kServiceFileName,
+                             encryption::kKeysDirectory};
   ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(fiber, ""));
   for (const std::string& name : names) {
     if (name.starts_with("shard-") || std::ranges::count(own, name) > 0) continue;
@@ -32,14 +34,21 @@ absl::Status CheckIsEmpty(Fiber& fiber, runtime::Disk& disk, const std::string& 
 }
 
 absl::Status RestoreLocked(Fiber& fiber, runtime::Environment& environment,
-                           const RestoreTarget& target, const replica::NodeConfig& config,
-                           const DirectoryWork& restore) {
+                           const RestoreTarget& target, replica::NodeConfig& config,
+                           const encryption::MasterKeys& masters, const DirectoryWork& restore) {
   runtime::Disk& disk = environment.disk;
   RETURN_IF_ERROR(FenceOutEtcdBlocking(target.data_dir));
   RETURN_IF_ERROR(disk.RemoveDirectory(fiber, kOldStagingName));
   disk.Remove(fiber, kServiceFileName).IgnoreError();
   ASSIGN_OR_RETURN(const PlacedLogs logs,
                    PlaceLogsBlocking(target.data_dir, target.wal_dir, config.shards));
+  // An interrupted restore may have had another key.
+  RETURN_IF_ERROR(disk.RemoveDirectory(fiber, encryption::kKeysDirectory));
+  ASSIGN_OR_RETURN(const encryption::DirectoryCipher cipher,
+                   encryption::UnlockAndConvert(fiber, environment, masters, config.node.store_name,
+                                                environment.trace));
+  if (cipher != nullptr) config.node.log.cipher = cipher.get();
+  UseRocksStores([path = target.data_dir] { return path; }, config.node);
   absl::Status status = restore(fiber, environment);
   if (status.ok()) return ClaimForServiceBlocking(target.data_dir, config.node.backup.service);
   const auto identity = replica::ReadIdentity(fiber, disk, replica::ShardPath(ShardId(0)));
@@ -66,11 +75,17 @@ void AddRestoreTargetFlags(CLI::App& app, RestoreTarget& target) {
       ->capture_default_str();
   app.add_option("--wal-dir", target.wal_dir,
                  "Directory for the write-ahead log, as for `serve` (default: inside --data-dir)");
+  app.add_option("--encryption-key-file", target.encryption_key_file,
+                 "File with the key that encrypts the new data directory, as for `serve`")
+      ->check([](const std::string& file) { return file.empty() ? kEmptyKeyFileError : ""; });
 }
 
 absl::Status RestoreIntoBlocking(const RestoreTarget& target, replica::NodeConfig& config,
                                  const DirectoryWork& restore) {
   const std::string& path = target.data_dir;
+  ASSIGN_OR_RETURN(
+      const encryption::MasterKeys masters,
+      ReadMasterKeysBlocking({.key_file = target.encryption_key_file}, path, target.wal_dir));
   const auto check_is_empty = [&] {
     return RunOnDirectoryBlocking(path, config.self,
                                   [&](Fiber& fiber, runtime::Environment& environment) {
@@ -83,13 +98,12 @@ absl::Status RestoreIntoBlocking(const RestoreTarget& target, replica::NodeConfi
   if (existed) RETURN_IF_ERROR(check_is_empty());
   ASSIGN_OR_RETURN(const auto lock, disk::DataDirectory::LockBlocking(path));
   RETURN_IF_ERROR(check_is_empty());
-  UseRocksStores([path] { return path; }, config.node);
-  absl::Status status =
-      RunOnDirectoryBlocking(path, config.self,
-                             [&](Fiber& fiber, runtime::Environment& environment) {
-                               return RestoreLocked(fiber, environment, target, config, restore);
-                             },
-                             {config.node.fiber_stack_bytes});
+  absl::Status status = RunOnDirectoryBlocking(
+      path, config.self,
+      [&](Fiber& fiber, runtime::Environment& environment) {
+        return RestoreLocked(fiber, environment, target, config, masters, restore);
+      },
+      {config.node.fiber_stack_bytes});
   if (!status.ok() && !existed) std::filesystem::remove_all(path, error);
   return status;
 }

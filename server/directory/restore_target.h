@@ -18,13 +18,15 @@ struct RestoreTarget final {
   std::string data_dir;
   std::string wal_dir;  // "": in data_dir (log_place.h)
   replica::NodeSettings node;
+  std::string encryption_key_file{};  // "": the directory is plaintext
 };
 
 void AddRestoreTargetFlags(CLI::App& app, RestoreTarget& target);
 
 // Creates and locks the directory, places the logs, sets the stores in `config`, and runs
-// `restore`. After an error the partial data is removed, and so is a directory that this call
-// created. FAILED_PRECONDITION: the directory is in use or not empty; it is unchanged. Blocks.
+// `restore`, which alone may use those stores. After an error the partial data is removed, and so
+// is a directory that this call created. FAILED_PRECONDITION: the directory is in use or not empty;
+// it is unchanged. Blocks.
 absl::Status RestoreIntoBlocking(const RestoreTarget& target, replica::NodeConfig& config,
                                  const DirectoryWork& restore);
 

@@ -3,6 +3,7 @@
 #define LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "framework/recovery/restore.h"
@@ -12,8 +13,9 @@ namespace lockstep::server {
 
 // Creates the plan's data directory from a file or an S3 URL. Errors: see RestoreIntoBlocking and
 // RestoreBackup. Blocks.
-absl::Status RestoreServiceBlocking(const std::string& path, const std::string& key_file,
-                                    const ServePlan& plan, const NodeService& service,
+absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
+                                    const std::string& key_file, const ServePlan& plan,
+                                    const NodeService& service,
                                     const replica::RecoveryReport& report);
 
 }  // namespace lockstep::server

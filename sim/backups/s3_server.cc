@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "framework/backups/s3/key_sources.h"
+#include "framework/backups/s3/s3_target.h"
 #include "framework/backups/s3/xml.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
@@ -34,7 +37,37 @@ std::string ParameterOf(const edge::HttpRequest& request, const char* name) {
   return request.Parameter(name).value().value_or("");
 }
 
+// The session token is the time at which it expires.
+edge::HttpResponse IssueKeys(MonoTime now) {
+  edge::HttpResponse response =
+      S3Result(Element("AccessKeyId", "id") + Element("SecretAccessKey", "secret") +
+               Element("SessionToken", absl::StrCat((now + Seconds(2)).ns)) +
+               Element("Expiration", "1994-11-06T08:49:02Z"));
+  response.headers.Add("Date", "Sun, 06 Nov 1994 08:49:00 GMT");
+  return response;
+}
+
 }  // namespace
+
+std::unique_ptr<backups::Target> ConnectToS3(Fiber& fiber, runtime::Environment& environment,
+                                             const runtime::Address& address, bool renews_keys) {
+  const edge::HttpUrl url = edge::ParseHttpUrl("http://" + address).value();
+  const auto open_route = [&] {
+    const edge::TlsDevices devices{environment.scheduler, environment.network, environment.clock,
+                                   environment.trace};
+    return edge::OutsideRoute::Open(fiber, devices, url).value();
+  };
+  backups::S3Credentials credentials;
+  if (renews_keys) {
+    credentials = backups::S3Credentials(
+        backups::WebIdentityKeys({open_route(), environment.clock}, "role", "session",
+                                 [](Fiber&) { return std::string("token"); }));
+  }
+  return backups::MakeS3Target(
+      open_route(), environment.clock,
+      {.host = url.authority(), .bucket = "bucket", .is_path_style = false}, std::move(credentials),
+      "");
+}
 
 edge::HttpResponse AfterWhiteSpace(edge::HttpResponse response, int seconds) {
   response.more = [body = std::exchange(response.body, {}),
@@ -56,7 +89,15 @@ std::optional<edge::HttpResponse> S3Server::DrawRefusal(MonoTime now) {
   return response;
 }
 
+bool S3Server::HasExpiredKeys(MonoTime now, const edge::HttpRequest& request) {
+  const std::string token(request.headers.Find("x-amz-security-token").value_or(""));
+  int64_t expiry_ns = 0;
+  return absl::SimpleAtoi(token, &expiry_ns) && (now.ns >= expiry_ns || DrawFault(100));
+}
+
 edge::HttpResponse S3Server::Handle(Fiber& fiber, const edge::HttpRequest& request) {
+  if (request.method == "POST" && request.target == "/") return IssueKeys(fiber.now());
+  if (HasExpiredKeys(fiber.now(), request)) return S3Error(400, "ExpiredToken");
   if (auto refusal = DrawRefusal(fiber.now())) return *std::move(refusal);
   if (request.method == "PUT" && !request.headers.Find("Content-MD5"))
     return S3Error(400, "InvalidRequest");

@@ -12,6 +12,7 @@
 
 #include "framework/backups/target.h"
 #include "framework/edge/http/http_types.h"
+#include "framework/runtime/environment.h"
 #include "sim/backups/backup_bucket.h"
 
 namespace lockstep::sim {
@@ -19,8 +20,14 @@ namespace lockstep::sim {
 // Sends a space each second before the body, as a slow CompleteMultipartUpload does.
 edge::HttpResponse AfterWhiteSpace(edge::HttpResponse response, int seconds);
 
+// A client of the S3Server at `address`, with fixed keys or else with a web identity. Suspends.
+std::unique_ptr<backups::Target> ConnectToS3(Fiber& fiber, runtime::Environment& environment,
+                                             const runtime::Address& address, bool renews_keys);
+
 // Serves one bucket, named by the Host header. It checks no signature: e2e_backup_s3 does that with
 // a real server. The bucket has Object Lock. While it has faults, the server also throttles.
+//
+// It is STS too, with a wrong clock. Its keys last for two seconds, and a fault ends them earlier.
 class S3Server final : public edge::HttpHandler {
  public:
   // Borrows the bucket. A listing has at most `page_keys` keys.
@@ -39,6 +46,7 @@ class S3Server final : public edge::HttpHandler {
 
   bool DrawFault(uint64_t rarity) { return bucket_.random.Below(rarity) < bucket_.fault_percent; }
   std::optional<edge::HttpResponse> DrawRefusal(MonoTime now);
+  bool HasExpiredKeys(MonoTime now, const edge::HttpRequest& request);
   Response Route(Fiber& fiber, const edge::HttpRequest& request);
   Response PutObject(Fiber& fiber, const std::string& key, const std::string& bytes);
   Response GetObject(Fiber& fiber, const std::string& key, const edge::HttpRequest& request);

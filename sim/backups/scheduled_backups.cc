@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "framework/backups/s3/s3_target.h"
 #include "framework/backups/scheduler.h"
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/edge/http/http_server.h"
@@ -21,13 +20,6 @@ namespace {
 constexpr uint64_t kOwnCluster = 1;
 constexpr uint64_t kOtherCluster = 2;
 constexpr char kS3Address[] = "c1:9000";  // the first client's host
-
-std::unique_ptr<backups::Target> ConnectToS3(runtime::Environment& environment) {
-  const std::shared_ptr<runtime::Network> borrowed(&environment.network, [](runtime::Network*) {});
-  const backups::S3Config config{
-      .address = kS3Address, .host = kS3Address, .bucket = "bucket", .is_path_style = false};
-  return backups::MakeS3Target(borrowed, environment.clock, config, "");
-}
 
 void ServeS3(Fiber& fiber, runtime::Environment& environment, BackupBucket& bucket) {
   S3Server handler(bucket, kOwnCluster, 2 + bucket.random.Below(8));
@@ -61,7 +53,8 @@ bool AddBackupsOfRelatives(BackupBucket& bucket) {
 
 class ScheduledBackups final : public Companion {
  public:
-  explicit ScheduledBackups(uint64_t seed) : bucket_{base::SequentialRandom(seed)} {
+  explicit ScheduledBackups(uint64_t seed)
+      : bucket_{base::SequentialRandom(seed)}, renews_keys_(seed % 2 == 1) {
     bucket_.keep = 1 + bucket_.random.Below(3);
     bucket_.fault_percent = bucket_.random.Below(4);
     const std::string foreign = backups::BackupName{"often", WallTime(), 1, 7, 7}.ToString();
@@ -76,8 +69,9 @@ class ScheduledBackups final : public Companion {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);
       if (!has_relatives_) has_relatives_ = AddBackupsOfRelatives(bucket_);
-      return uses_s3_ ? CheckPatience(ConnectToS3(environment), bucket_)
-                      : bucket_.Connect(kOwnCluster);
+      return uses_s3_
+                 ? CheckPatience(ConnectToS3(fiber, environment, kS3Address, renews_keys_), bucket_)
+                 : bucket_.Connect(kOwnCluster);
     };
   }
 
@@ -108,6 +102,7 @@ class ScheduledBackups final : public Companion {
 
  private:
   BackupBucket bucket_;
+  const bool renews_keys_;
   backups::SchedulerOptions schedule_;
   bool uses_s3_ = false;
   bool has_relatives_ = false;

@@ -34,6 +34,7 @@ struct Command final {
   MutantTableOptions table;
   unsigned cpu_each = 120;
   std::string tape;
+  Debugging debugging;
 };
 
 // "90", "90s", "10m", "8h"; zero if it is no such thing.
@@ -105,7 +106,7 @@ int RunCommand(Command& command) {
   if (!command.tape.empty()) {
     InvestigationOptions how = InvestigationOf(command.flags);
     if (!command.shrinks) how.shrink_cpu = Duration(0);
-    return RunTapeFile(command.tape, how);
+    return RunTapeFile(command.tape, how, command.debugging);
   }
   const Flags& flags = command.flags;
   if (command.mutants || command.guidance) return RunTable(command);
@@ -171,7 +172,15 @@ void AddCommand(CLI::App& app, const Simulator& simulator, Command& command, CLI
                "Fail if a coverage probe (mark) was never reached, unless it is declared rare");
   app.add_flag("--json", command.seeds.json, "One line of JSON per seed");
   app.add_option("--junit", command.seeds.junit, "Write the results to this file as JUnit XML");
-  app.add_option("--tape", command.tape, "Replay this tape; with --shrink-for, shrink it again");
+  CLI::Option* const tape = app.add_option("--tape", command.tape,
+                                           "Replay this tape; with --shrink-for, shrink it again");
+  app.add_flag("--gdb", command.debugging.starts_gdb,
+               "Replay the tape in gdb, and stop at the first wrong event")
+      ->needs(tape);
+  app.add_option_function<uint64_t>(
+         kStopEventFlag, [&command](uint64_t event) { command.debugging.stop_event = event; })
+      ->needs(tape)
+      ->group("");
   app.add_option("--failures", command.flags.failures, "Directory for shrunk failures")
       ->capture_default_str();
 }
@@ -224,6 +233,14 @@ int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
   if (!simulator.plain_workload.empty() && !NamesCluster(app) && !command.mutants &&
       !command.guidance) {
     command.flags.universe.workload = simulator.plain_workload;
+  }
+  if (app.count("--tape") > 0 && command.tape.empty()) {
+    std::fprintf(stderr, "--tape: the name of the file is empty\n");
+    return kWrongUsage;
+  }
+  for (const char* flag : {"--seed", "--seeds", "--nodes", "--clients", "--profile"}) {
+    if (!command.tape.empty() && app.count(flag) > 0)
+      std::fprintf(stderr, "warning: %s has no effect, because the tape decides that\n", flag);
   }
   command.has_seed = seed->count() > 0;
   command.shrinks = app.count("--shrink-for") > 0;

@@ -12,16 +12,21 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "framework/base/mutant_on.h"
+#include "framework/health/assessment.h"
 #include "sim/campaign/causality.h"
 #include "sim/campaign/event_form.h"
 #include "sim/campaign/tape_facts.h"
 #include "sim/campaign/trial.h"
 #include "sim/cluster/universe_process.h"
+#include "sim/cluster/worker_death.h"
 #include "sim/report/ascii.h"
 #include "sim/report/page.h"
+#include "sim/report/promises.h"
+#include "sim/report/story.h"
 #include "sim/report/timeline.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/shrink/signature.h"
+#include "sim/shrink/tape_size.h"
 #include "sim/small_limits.h"
 
 namespace lockstep::campaign {
@@ -31,6 +36,8 @@ namespace {
 constexpr Duration kTrialCpuMin = Seconds(2);
 constexpr Duration kTrialCpuMax = Seconds(60);
 
+// Besides those of the shrinker: the first one, that of the shrunk tape, and the recorded one.
+constexpr int kOtherReplays = 3;
 // Between the two parts of what a recorded replay reports: the page's data, and text.
 constexpr char kSeparator = '\x1e';
 
@@ -44,7 +51,10 @@ class Investigator final {
       : options_(options), run_(run), mutant_(simulator_.MutantId(options.mutant)) {}
 
   std::optional<Finding> Run(uint64_t seed, const sim::Tape* tape) {
-    TrialResult first = RunTrials({{seed, mutant_, tape, {}, {}}}, 1, run_, kTrialCpuMax)[0];
+    const Duration cpu_max = options_.is_endless
+                                 ? std::clamp(options_.shrink_cpu / 2, kTrialCpuMin, kTrialCpuMax)
+                                 : kTrialCpuMax;
+    TrialResult first = RunTrials({{seed, mutant_, tape, {}, {}}}, 1, run_, cpu_max)[0];
     if (!first.run.violation) return std::nullopt;
     found_.signature = sim::SignatureOf(*first.run.violation);
     found_.entries_first = first.run.tape.entries.size();
@@ -52,9 +62,11 @@ class Investigator final {
     found_.shrunk = found_.first;
     first_cpu_ = first.cpu;
     cpu_each_ = std::clamp(5 * first.cpu, kTrialCpuMin, kTrialCpuMax);
-    Shrink();
+    // Each replay of such a run would take all the time that it gets.
+    const bool is_endless = found_.first.violation->verdict.starts_with(sim::kEndlessVerdict);
+    if (!is_endless) Shrink();
     Keep();
-    if (options_.report) Show();
+    if (options_.report && !is_endless) Show();
     Describe();
     return std::move(found_);
   }
@@ -62,9 +74,9 @@ class Investigator final {
  private:
   void Shrink() {
     if (options_.shrink_cpu == Duration(0)) return;
-    sim::ReplayTrials trials(
-        run_, {found_.signature, std::max<size_t>(1, options_.jobs), cpu_each_, options_.shrink_cpu,
-               [bug = mutant_](sim::RunOptions&) { mutant::Plant(bug); }});
+    sim::ReplayTrials trials(run_, {found_.signature, std::max<size_t>(1, options_.jobs), cpu_each_,
+                                    options_.shrink_cpu - kOtherReplays * first_cpu_,
+                                    [bug = mutant_](sim::RunOptions&) { mutant::Plant(bug); }});
     sim::Shrinker shrinker(trials, [&](const sim::ShrinkProgress& progress) {
       if (!options_.progress) return;
       std::fprintf(stderr, "\rshrinking: %zu of %zu entries, %llu replays, %.0f s CPU, %s\033[K",
@@ -86,28 +98,30 @@ class Investigator final {
   }
 
   std::string ReplayCommand() const {
-    return absl::StrCat(simulator_.command, " --tape ", found_.tape_file);
+    return absl::StrCat(simulator_.command, " --tape ", health::ShellWord(found_.tape_file));
   }
   std::string KeepCommand() const {
-    return absl::StrCat("cp ", found_.tape_file, " ", simulator_.kept_tapes);
+    return absl::StrCat("cp ", health::ShellWord(found_.tape_file), " ", simulator_.kept_tapes);
   }
 
   // What a person reads first.
   void Describe() {
     const sim::RunResult& run = found_.shrunk;
-    std::string text = absl::StrFormat(
-        "FAIL %s  seed=%d  hash=%s  events=%d  vtime=%.3fs\n %s (%s)\n", run.violation->oracle,
-        found_.first.seed, Hex(run.hash), run.events, InSeconds(run.virtual_time),
-        sim::ShowVerdict(run.violation->verdict), run.violation->where);
+    std::string text =
+        absl::StrFormat("FAIL %s  seed=%d  hash=%s  events=%d  vtime=%.3fs\n%s%s (%s)\n",
+                        run.violation->oracle, found_.first.seed, Hex(run.hash), run.events,
+                        InSeconds(run.virtual_time), sim::PromiseLine(run.violation->oracle),
+                        sim::VerdictLines(run.violation->verdict, " "), run.violation->where);
     if (!found_.tape_file.empty()) {
-      absl::StrAppendFormat(&text, "shrunk: %s   (%d of %d entries, %d replays, %.1f s CPU)\n",
-                            ReplayCommand(), run.tape.entries.size(), found_.entries_first,
-                            found_.replays, InSeconds(found_.cpu));
+      absl::StrAppendFormat(&text, "shrunk: %s   (%s; %d of %d entries, %d replays, %.1f s CPU)\n",
+                            ReplayCommand(), sim::ShowTapeSize(run.tape), run.tape.entries.size(),
+                            found_.entries_first, found_.replays, InSeconds(found_.cpu));
       if (!simulator_.kept_tapes.empty()) {
         absl::StrAppend(&text, "keep  : ", KeepCommand(),
                         "   (every tape there is replayed by ctest)\n");
       }
-      absl::StrAppend(&text, "page  : ", found_.page_file, "\n");
+      if (has_page_) absl::StrAppend(&text, "page  : ", found_.page_file, "\n");
+      absl::StrAppend(&text, "debug : ", ReplayCommand(), " --gdb\n");
     }
     found_.text = text + sim::SmallLimitsLine(run.tape) + found_.text;
   }
@@ -129,30 +143,39 @@ class Investigator final {
     found_.tape_file = stem + ".tape";
     found_.page_file = stem + ".html";
     const checkers::Violation& violation = *found_.shrunk.violation;
-    std::ofstream(found_.tape_file) << tape.ToText(
+    std::ofstream file(found_.tape_file);
+    file << tape.ToText(
         {absl::StrCat(violation.oracle, " (", violation.where, ")"),
          absl::StrCat("found by seed ", found_.first.seed, ", ", tape.entries.size(), " of ",
                       found_.entries_first, " entries, ", found_.replays, " replays")});
+    if (file.flush()) return;
+    absl::StrAppend(&found_.text, "no tape and no page: ", options_.directory,
+                    " cannot be written; choose another directory with --failures\n");
+    found_.tape_file.clear();
+    found_.page_file.clear();
   }
 
-  // The two passes of the curve together take about as long as shrinking may. Expensive runs get
-  // fewer repeats, because a budget that ends early would leave out the late moments.
+  // The two passes of the curve get what shrinking has left of the budget. Expensive runs get fewer
+  // repeats, because a budget that ends early would leave out the late moments.
   CausalityOptions CurveOptions() const {
     CausalityOptions how;
     how.workers = std::max<size_t>(1, options_.jobs);
     how.cpu_each_max = cpu_each_;
-    const Duration budget = options_.shrink_cpu > Duration(0) ? options_.shrink_cpu : how.cpu_max;
+    if (options_.shrink_cpu > Duration(0))
+      how.cpu_max =
+          (options_.shrink_cpu - found_.cpu - kOtherReplays * first_cpu_) / 2 - first_cpu_;
     const Duration per_repeat = static_cast<int64_t>(how.moments) * (first_cpu_ + Milliseconds(1));
-    how.runs_each = std::clamp<size_t>(static_cast<size_t>(budget / per_repeat), 2, how.runs_each);
+    how.runs_each = static_cast<size_t>(
+        std::clamp<int64_t>(how.cpu_max / per_repeat, 0, static_cast<int64_t>(how.runs_each)));
     return how;
   }
 
   // Once more, with somebody who takes notes.
   void Show() {
     const sim::RunResult& run = found_.shrunk;
-    if (options_.curve) {
+    if (const CausalityOptions how = CurveOptions(); options_.curve && how.runs_each >= 2) {
       if (options_.progress) std::fprintf(stderr, "\rmeasuring when it was decided\033[K");
-      found_.curve = MeasureCurve(run, mutant_, found_.signature, run_, CurveOptions());
+      found_.curve = MeasureCurve(run, mutant_, found_.signature, run_, how);
       if (options_.progress) std::fprintf(stderr, "\r\033[K");
     }
     sim::Timeline timeline;
@@ -174,13 +197,16 @@ class Investigator final {
     }
     found_.text += report.substr(end + 1);
     if (!found_.page_file.empty()) {
-      std::ofstream(found_.page_file) << sim::Page(Head(), report.substr(0, end));
+      std::ofstream page(found_.page_file);
+      has_page_ = (page << sim::Page(Head(), report.substr(0, end))).flush().good();
     }
   }
 
   std::string TimelineText(const sim::Timeline& timeline) const {
-    std::string text = absl::StrCat("disasters:\n", sim::DisasterList(timeline),
-                                    sim::AsciiTimeline(timeline), sim::ShowCurve(found_.curve));
+    const checkers::Violation& violation = *found_.shrunk.violation;
+    std::string text = absl::StrCat(
+        sim::KeyStory(timeline, violation.where + " " + violation.verdict), "disasters:\n",
+        sim::DisasterList(timeline), sim::AsciiTimeline(timeline), sim::ShowCurve(found_.curve));
     const std::string guilty =
         sim::HappenedIn(timeline, found_.curve.guilty_from_ns, found_.curve.guilty_to_ns);
     if (!guilty.empty()) absl::StrAppend(&text, "in it              :  ", guilty, "\n");
@@ -203,7 +229,7 @@ class Investigator final {
           "planted bug",
           absl::StrCat(options_.mutant, ", ", simulator_.FindMutant(options_.mutant)->breaks));
     }
-    head.commands = {{"replay", ReplayCommand()}};
+    head.commands = {{"replay", ReplayCommand()}, {"debug", ReplayCommand() + " --gdb"}};
     if (!simulator_.kept_tapes.empty()) head.commands.emplace_back("keep", KeepCommand());
     head.curve = found_.curve;
     return head;
@@ -215,6 +241,7 @@ class Investigator final {
   mutant::Id mutant_;
   Duration first_cpu_{0};  // of the run before shrinking
   Duration cpu_each_{0};
+  bool has_page_ = false;
   Finding found_;
 };
 

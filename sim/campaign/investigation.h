@@ -20,6 +20,7 @@ struct InvestigationOptions final {
   std::string mutant;  // "" for none
   size_t jobs = 1;
   Duration shrink_cpu = Seconds(60);  // processor time of all replays; zero: do not shrink
+  bool is_endless = false;            // the run is known to exceed its limit of processor time
   bool report = true;                 // also the timeline and the page
   bool curve = true;                  // and when it was decided
   std::string directory = "failures";

@@ -14,6 +14,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_format.h"
 #include "framework/base/check.h"
 #include "framework/base/mutant_on.h"
 #include "sim/cluster/result_json.h"
@@ -62,8 +63,8 @@ void Compare(sim::RunResult& result, std::unique_ptr<sim::Twin>& twin,
   if (!answer || answer->Matches(result) || result.violation) return;
   result.violation =
       checkers::Violation{"determinism",
-                          "another process has hash " + std::to_string(answer->hash) + " after " +
-                              std::to_string(answer->events) + " events",
+                          "another process has hash " + absl::StrFormat("%016x", answer->hash) +
+                              " after " + std::to_string(answer->events) + " events",
                           "universe"};
 }
 

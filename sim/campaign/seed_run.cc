@@ -17,6 +17,9 @@
 #include "sim/campaign/corpus.h"
 #include "sim/campaign/seed_pool.h"
 #include "sim/cluster/result_json.h"
+#include "sim/cluster/worker_death.h"
+#include "sim/report/promises.h"
+#include "sim/report/story.h"
 #include "sim/report/timeline.h"
 #include "sim/shrink/signature.h"
 #include "sim/small_limits.h"
@@ -38,6 +41,10 @@ struct RunSummary final {
   sim::FaultCounters faults;
   std::map<std::string, uint64_t> marks;
   sim::EventPairs pairs;
+  Duration cpu{0};
+  std::map<std::string, Duration> cpu_by_workload;
+  // The seeds and the processor time that each mark took to be reached.
+  std::map<std::string, std::pair<uint64_t, Duration>> first_reached;
 
   void Add(const sim::RunResult& result) {
     ++seeds;
@@ -49,7 +56,12 @@ struct RunSummary final {
     two_shards += result.shards == 2 ? 1 : 0;
     virtual_seconds += std::chrono::duration<double>(result.virtual_time).count();
     hash += base::Mix64(result.hash ^ result.seed);
-    for (const auto& [mark, count] : result.marks) marks[mark] += count;
+    cpu += result.cpu;
+    for (const auto& [mark, count] : result.marks) {
+      marks[mark] += count;
+      if (count > 0) first_reached.try_emplace(mark, seeds, cpu);
+      if (count > 0 && mark.starts_with("workload.")) cpu_by_workload[mark] += result.cpu;
+    }
     pairs.Add(result.pairs);
     for (size_t i = 0; i < static_cast<size_t>(sim::FaultClass::kCount); ++i) {
       const auto fault = static_cast<sim::FaultClass>(i);
@@ -76,12 +88,16 @@ bool WriteJunit(const std::string& path, const Flags& flags, Corpus& corpus) {
 
 void PrintFailure(const Flags& flags, const sim::RunResult& result) {
   std::printf("\nFAIL %s  seed=%" PRIu64 "  hash=%016" PRIx64 "  events=%" PRIu64
-              "  vtime=%.3fs\n  %s (%s)\n",
+              "  vtime=%.3fs\n%s (%s)\n",
               result.violation->oracle.c_str(), result.seed, result.hash, result.events,
               std::chrono::duration<double>(result.virtual_time).count(),
-              sim::ShowVerdict(result.violation->verdict).c_str(), result.violation->where.c_str());
+              sim::VerdictLines(result.violation->verdict, "  ").c_str(),
+              result.violation->where.c_str());
+  if (const std::string promise = sim::PromiseLine(result.violation->oracle); !promise.empty())
+    std::printf("  %s", promise.c_str());
   std::fputs(sim::SmallLimitsLine(result.tape, "  ").c_str(), stdout);
-  std::printf("  repro: %s\n", ReplayCommand(flags, result.seed).c_str());
+  std::printf("  repro: %s%s\n", ReplayCommand(flags, result.seed).c_str(),
+              result.violation->oracle == "determinism" ? " --double 100" : "");
   std::fflush(stdout);
 }
 
@@ -114,6 +130,34 @@ size_t PrintMarks(const RunSummary& summary, const Simulator& simulator) {
   return silent;
 }
 
+void PrintUntestedPromises(const RunSummary& summary) {
+  for (sim::Promise& promise : sim::Promises()) {
+    std::erase_if(promise.marks, [&](const std::string& mark) {
+      const auto found = summary.marks.find(mark);
+      return found == summary.marks.end() || found->second > 0;
+    });
+    if (promise.marks.empty()) continue;
+    std::printf("not fully tested: %s (%s)\n", promise.text.c_str(),
+                absl::StrJoin(promise.marks, ", ").c_str());
+  }
+}
+
+// REQUIRES: all of `required` that are not rare were reached.
+void PrintTimeToMarks(const RunSummary& summary, const std::vector<std::string>& required,
+                      const Simulator& simulator) {
+  std::pair<uint64_t, Duration> latest;
+  std::string last;
+  for (const std::string& mark : required) {
+    if (simulator.is_rare_mark(mark) || summary.first_reached.at(mark) <= latest) continue;
+    latest = summary.first_reached.at(mark);
+    last = mark;
+  }
+  if (last.empty()) return;
+  std::printf("all required marks were reached after %" PRIu64
+              " seeds and %.1f s of CPU time, last %s\n",
+              latest.first, std::chrono::duration<double>(latest.second).count(), last.c_str());
+}
+
 void PrintTotals(const RunSummary& summary, double wall, size_t jobs) {
   std::printf("%" PRIu64 " seeds (%" PRIu64 " with two shards per node, %" PRIu64
               " run twice), %" PRIu64 " failed; %" PRIu64 " of %" PRIu64 " operations answered\n",
@@ -122,6 +166,12 @@ void PrintTotals(const RunSummary& summary, double wall, size_t jobs) {
   std::printf("%.1f s: %.1f seeds/s, %.0f events/s, %.0fx real time (%zu processes)\n", wall,
               static_cast<double>(summary.seeds) / wall, static_cast<double>(summary.events) / wall,
               summary.virtual_seconds / wall, jobs);
+  if (summary.cpu_by_workload.size() < 2) return;
+  std::printf("CPU seconds:");
+  for (const auto& [mark, cpu] : summary.cpu_by_workload)
+    std::printf(" %s %.1f", mark.substr(mark.find('.') + 1).c_str(),
+                std::chrono::duration<double>(cpu).count());
+  std::printf("\n");
 }
 
 // The first failure of each kind is shrunk, shown and kept.
@@ -132,6 +182,7 @@ class Follower final {
   void Saw(const sim::RunResult& result) {
     if (!signatures_.insert(sim::SignatureOf(*result.violation)).second) return;
     (result.violation->oracle == "determinism" ? astray_ : failed_).push_back(result.seed);
+    if (result.violation->verdict.starts_with(sim::kEndlessVerdict)) endless_.insert(result.seed);
   }
   void Follow(const sim::RunOptions& run) const {
     for (const uint64_t seed : astray_) {
@@ -140,7 +191,9 @@ class Follower final {
     }
     if (flags_.shrink_seconds == 0) return;
     for (const uint64_t seed : failed_) {
-      const auto finding = Investigate(seed, nullptr, InvestigationOf(flags_), run);
+      InvestigationOptions how = InvestigationOf(flags_);
+      how.is_endless = endless_.contains(seed);
+      const auto finding = Investigate(seed, nullptr, how, run);
       if (finding) std::printf("\n%s", finding->text.c_str());
     }
   }
@@ -150,6 +203,7 @@ class Follower final {
   std::set<std::string> signatures_;
   std::vector<uint64_t> failed_;
   std::vector<uint64_t> astray_;
+  std::set<uint64_t> endless_;
 };
 
 }  // namespace
@@ -162,6 +216,7 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
     ranges.push_back({options.first + i, jobs, options.first + options.count, bug});
   }
   RunSummary summary;
+  for (const std::string& mark : run.marks) summary.marks[mark] = 0;
   Corpus corpus;
   corpus.first_seed = options.first;
   Follower follower(flags);
@@ -203,8 +258,12 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
                 summary.pairs.Table().c_str());
   }
   const size_t unreached = PrintMarks(summary, *flags.simulator);
+  if (unreached == 0) PrintTimeToMarks(summary, run.marks, *flags.simulator);
   if (options.require_marks && unreached > 0) {
-    std::printf("%zu mark(s) were never reached\n", unreached);
+    PrintUntestedPromises(summary);
+    std::printf("%zu mark(s) were never reached in %" PRIu64
+                " seeds; more --seeds may reach them\n",
+                unreached, summary.seeds);
     return 1;
   }
   return summary.failed > 0 ? 1 : 0;

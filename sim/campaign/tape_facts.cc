@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 
@@ -81,6 +82,8 @@ absl::StatusOr<TapeFacts> FactsOf(const Simulator& simulator, const sim::Tape& t
 }
 
 absl::StatusOr<sim::Tape> ReadTapeFile(const std::string& path) {
+  if (std::error_code ignored; std::filesystem::is_directory(path, ignored))
+    return absl::InvalidArgumentError(path + " is a directory; name one of its .tape files");
   std::ifstream file(path, std::ios::binary);
   if (!file) return absl::NotFoundError(absl::StrCat(path, ": ", std::strerror(errno)));
   const std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());

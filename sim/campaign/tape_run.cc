@@ -35,7 +35,8 @@ std::string Compare(const TapeFacts& facts, const sim::RunResult& run) {
 
 }  // namespace
 
-int RunTapeFile(const std::string& path, const InvestigationOptions& how) {
+int RunTapeFile(const std::string& path, const InvestigationOptions& how,
+                const Debugging& debugging) {
   const auto tape = ReadTapeFile(path);
   if (!tape.ok()) return Refuse(tape.status());
   if (tape->version != sim::Tape::kVersion) {
@@ -57,6 +58,7 @@ int RunTapeFile(const std::string& path, const InvestigationOptions& how) {
   }
   if (!options.ok()) return Refuse(options.status());
   const mutant::Id bug = simulator.MutantId(facts->mutant);
+  if (debugging.stop_event) return ReplayWithStops(*tape, bug, *options, *debugging.stop_event);
   const sim::RunResult run =
       RunTrials({{tape->seed, bug, &*tape, {}, {}}}, 1, *options, Seconds(60))[0].run;
   std::printf("tape %s  seed %" PRIu64 "  hash %016" PRIx64 "  events %" PRIu64 "  vtime %.3fs\n%s",
@@ -71,6 +73,7 @@ int RunTapeFile(const std::string& path, const InvestigationOptions& how) {
     std::printf("not the failure that the tape was kept for, which was %s\n",
                 facts->signature.c_str());
   }
+  if (debugging.starts_gdb) return StartGdb(path, *tape, bug, *options, *run.violation);
   InvestigationOptions mine = how;
   mine.universe = facts->universe;
   mine.mutant = facts->mutant;

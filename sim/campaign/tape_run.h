@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "sim/campaign/debugger.h"
 #include "sim/campaign/investigation.h"
 
 namespace lockstep::campaign {
@@ -12,7 +13,8 @@ namespace lockstep::campaign {
 // kept for. If `how` has time to shrink, the tape is shrunk (again) and kept where it says;
 // universe and bug are the tape's. Returns the exit code: 0 the universe passes, 1 it fails, 2 no
 // such tape.
-int RunTapeFile(const std::string& path, const InvestigationOptions& how);
+int RunTapeFile(const std::string& path, const InvestigationOptions& how,
+                const Debugging& debugging);
 
 }  // namespace lockstep::campaign
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include "framework/base/random.h"
 #include "framework/base/time.h"
@@ -44,16 +45,30 @@ class ClientTurns final {
   uint64_t number() const { return next_ - 1; }
   // Randomness of this turn: what to ask, whom, and how long to think afterwards.
   base::SequentialRandom Random() const;
+  // Other clients take a turn at this instant and get the same seed, so that they can choose the
+  // same object. 0: the turn is in no such burst.
+  uint64_t burst_seed() const { return burst_seed_; }
+
+  // Whether the client takes a step: one of a turn's several operations, or one outside of turns. A
+  // replay may leave it out. No other step of the client has this `key`. The shrinker first tries
+  // to drop all steps of one `kind`.
+  bool TakesStep(uint64_t key, uint64_t kind);
+  // The pause after which a request arrives once more, as from a proxy that repeats it. Usually
+  // nothing. No other request of the client has this `key`.
+  std::optional<Duration> DrawRepeat(uint64_t key);
 
  private:
   // Whether there was one.
   bool WaitOutSilence(Fiber& fiber);
+  // Moves the end of the pause to the nearest burst, and returns its number. 0: there is none.
+  uint64_t JoinBurst(Duration& think) const;
 
   World& world_;
   uint32_t client_;
   std::function<bool()> go_on_;
   Silence* silence_ = nullptr;
   uint64_t next_ = 0;
+  uint64_t burst_seed_ = 0;
   bool started_ = false;
   MonoTime start_;
 };

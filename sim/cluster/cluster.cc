@@ -227,8 +227,11 @@ void Cluster::Start() {
 std::optional<checkers::Violation> Cluster::CheckRecovery() {
   if (!HasDrills() ||
       !world_.draws().Chance("drill.recovery", 0,
-                             workloads_.front()->PlacesGroups() ? kMillion : kMillion / 4))
+                             workloads_.front()->ChecksRecovery() ? kMillion : kMillion / 4))
     return std::nullopt;
+  // After a long outage at its start, a cluster converges before it has created its groups.
+  if (workloads_.front()->PlacesGroups())
+    RunUntilTrue(Seconds(10), [&] { return !Hosted().empty(); });
   if (!RunUntilTrue(Seconds(60), [&] { return Converged(); })) {
     return checkers::Violation{"liveness", "not converged after a drill: " + DescribeProgress(),
                                "cluster"};
@@ -383,9 +386,9 @@ replica::NodeOptions Cluster::OptionsFor(SimNode& node) {
   options.log_bytes_max = shape_.log_bytes_max;
   options.proposals = shape_.proposals;
   options.scrub = shape_.scrub;
-  // Nodes send no hashes, and the oracle compares their digests instead. A workload may set an
+  // With -1 nodes send no hashes, and only the oracle compares their digests. A workload may set an
   // interval, or 0 if it damages a replica on purpose.
-  options.divergence_check_interval = Duration(-1);
+  if (rates.server_checks == 0) options.divergence_check_interval = Duration(-1);
   options.snapshots = shape_.snapshots;
   options.replay.is_guarded = shape_.guards_replays;
   const uint64_t boot = KeyOf(node.id().value(), node.incarnation());
@@ -495,7 +498,7 @@ void Cluster::Boot(SimNode& node) {
   node.Boot([this, borrowed, self](Fiber& fiber, runtime::Environment& environment) {
     absl::Status status = AwaitAdmission(fiber, environment);
     // A server always checks. Here its reads would change the events of all recorded tapes.
-    if (status.ok() && world_.rates().moved_directory_every_ns > 0) {
+    if (status.ok() && world_.rates().moved_directory_every_ns + world_.rates().server_checks > 0) {
       status = replica::CheckLogIsPresent(fiber, environment.disk,
                                           replica::ShardPath(environment.shard));
     }
@@ -547,6 +550,11 @@ void Cluster::BootClient(Client& client) {
   plan.clocks = shape_.clocks;
   plan.nothing_fails = shape_.upgrades;
   plan.disks_fill = world_.rates().disk_full_every_ns > 0;
+  const ClusterShape roomy;
+  plan.has_room = world_.rates().overload == 0 && shape_.log_bytes_max == roomy.log_bytes_max &&
+                  shape_.uncommitted_bytes_max == roomy.uncommitted_bytes_max &&
+                  shape_.unapplied_max == roomy.unapplied_max &&
+                  shape_.log_bytes_retained >= roomy.log_bytes_retained / 4;
   plan.go_on = [this] { return clients_go_on_; };
   plan.turns = client.turns.get();
   if (client.group == shape_.shown) plan.recorder = world_.recorder();

@@ -147,6 +147,12 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
 
   // What nodes hold is within their bounds.
   void CheckBounds();
+  // With outage checks: after healing, no group with a healthy majority goes without service for
+  // long. Call it often.
+  void CheckOutages();
+  // With outage checks: nodes hold no request once their clients have gone.
+  // REQUIRES and runs as CompareStates.
+  std::optional<checkers::Violation> CheckReleased();
 
   UpgradedCluster& for_upgrade() { return *this; }
   Oracle& oracle() { return oracle_; }
@@ -160,7 +166,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   static constexpr GroupId kGroup{1};  // the first one
   struct Member;
   struct Client;
-  enum class Drill { kHandOver, kKill, kCutOff };
+  enum class Drill { kHandOver, kKill, kCutOff, kCutLink };
   struct Leadership final {
     size_t target = 0;
     raft::Term term;
@@ -169,6 +175,10 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   // One attempt of a drill each. They return what went wrong, or nothing.
   std::string HandOver(const Leadership& before, uint64_t attempt);
   std::string FailOver(const Leadership& before, Drill drill);
+  std::string OutlastCutLink(const Leadership& before, uint64_t attempt);
+  bool HasHealthyMajority(GroupId group, const std::vector<size_t>& core);
+  // Whether a quorum follows a leader that has committed all its entries, or more than `commit`.
+  bool IsServed(GroupId group, raft::Index& commit);
   // Whether the run has drills, and no disk that may be corrupt.
   bool HasDrills();
   // Of the first group.
@@ -268,6 +278,8 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::unique_ptr<RecoveryDrill> recovery_;  // kept because pending events refer to its node
   bool keeps_whole_logs_ = false;            // for stores that forget with their process
   bool compares_digests_ = true;
+  // By group: when it was last served or excused, and its commit index then.
+  std::map<GroupId, std::pair<VirtualTime, raft::Index>> last_served_;
   bool clients_go_on_ = true;
   uint32_t clients_running_ = 0;
   uint64_t process_failures_ = 0;  // nodes that stopped themselves

@@ -32,7 +32,10 @@ std::optional<checkers::Violation> Cluster::CheckLeadership() {
   if (!HasDrills() || Core().size() != nodes_.size() || shape_.spares > 0 || shape_.nodes < 3) {
     return std::nullopt;
   }
-  const auto drill = static_cast<Drill>(world_.draws().Range("drill.kind", 0, 0, 2, 0));
+  const bool cuts_link =
+      world_.rates().outage_checks != 0 && world_.draws().Chance("drill.cut_link", 0, kMillion / 2);
+  const auto drill = cuts_link ? Drill::kCutLink
+                               : static_cast<Drill>(world_.draws().Range("drill.kind", 0, 0, 2, 0));
   std::string failure;
   for (uint64_t attempt = 0; attempt < kDrillAttempts; ++attempt) {
     std::optional<Leadership> before;
@@ -44,10 +47,14 @@ std::optional<checkers::Violation> Cluster::CheckLeadership() {
       return checkers::Violation{"liveness", "not whole again after a drill: " + DescribeProgress(),
                                  "cluster"};
     }
-    failure = drill == Drill::kHandOver ? HandOver(*before, attempt) : FailOver(*before, drill);
+    failure = cuts_link                   ? OutlastCutLink(*before, attempt)
+              : drill == Drill::kHandOver ? HandOver(*before, attempt)
+                                          : FailOver(*before, drill);
     if (failure.empty()) return std::nullopt;
   }
-  return checkers::Violation{drill == Drill::kHandOver ? "hand-over" : "failover",
+  return checkers::Violation{cuts_link                   ? "outage"
+                             : drill == Drill::kHandOver ? "hand-over"
+                                                         : "failover",
                              absl::StrCat(failure, ", in each of ", kDrillAttempts, " attempts"),
                              "cluster"};
 }

@@ -42,6 +42,7 @@ class AccompaniedWorkload final : public Workload {
   }
   bool HostsGroups() const override { return workload_->HostsGroups(); }
   bool PlacesGroups() const override { return workload_->PlacesGroups(); }
+  bool ChecksRecovery() const override { return workload_->ChecksRecovery(); }
   bool RaisesProtocol() const override { return workload_->RaisesProtocol(); }
   uint64_t invoked() const override { return workload_->invoked(); }
   uint64_t completed() const override { return workload_->completed(); }

@@ -14,9 +14,12 @@
 #include "sim/cluster/universe_process.h"
 #include "sim/report/ascii.h"
 #include "sim/report/page.h"
+#include "sim/report/promises.h"
+#include "sim/report/story.h"
 #include "sim/report/timeline.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/shrink/signature.h"
+#include "sim/shrink/tape_size.h"
 #include "sim/small_limits.h"
 
 namespace lockstep::sim {
@@ -64,7 +67,7 @@ class Reporter final {
     }
     shown_ = std::move(again.run);
     if (how_.shrink_cpu > Duration(0)) Shrink(signature, again.cpu);
-    text_ += SmallLimitsLine(shown_.tape);
+    text_ += PromiseLine(shown_.violation->oracle) + SmallLimitsLine(shown_.tape);
     Show();
     Keep(signature);
     return Head() + text_;
@@ -85,7 +88,7 @@ class Reporter final {
     ReplayTrials trials(options_, {signature,
                                    kWorkers,
                                    std::clamp(5 * cpu_of_one, kReplayCpuMin, kReplayCpuMax),
-                                   how_.shrink_cpu,
+                                   how_.shrink_cpu - 3 * cpu_of_one,  // for the other replays
                                    {}});
     Shrinker shrinker(trials, nullptr);
     const std::optional<Tape> shrunk = shrinker.Shrink(shown_.tape);
@@ -95,7 +98,8 @@ class Reporter final {
     shown_ = std::move(outcome.run);
     absl::StrAppend(&text_, "shrunk to ", shown_.tape.entries.size(), " of ",
                     first_.tape.entries.size(), " decisions, in ", shrinker.progress().replays,
-                    " replays: ", InWords(*shown_.violation), "\n");
+                    " replays, with ", ShowTapeSize(shown_.tape), ":\n",
+                    VerdictLines(InWords(*shown_.violation), "  "), "\n");
   }
 
   // Once more, with somebody who takes notes.
@@ -108,8 +112,10 @@ class Reporter final {
     };
     const auto report = [&] {
       timeline.MarkOffenders(violation.verdict);
-      return absl::StrCat(TimelineJson(timeline), std::string(1, kSeparator), "disasters:\n",
-                          DisasterList(timeline), AsciiTimeline(timeline), LastEvents(timeline));
+      return absl::StrCat(TimelineJson(timeline), std::string(1, kSeparator),
+                          KeyStory(timeline, violation.where + " " + violation.verdict),
+                          "disasters:\n", DisasterList(timeline), AsciiTimeline(timeline),
+                          LastEvents(timeline));
     };
     const std::string told = Replay(shown_.tape, prepare, report).report;
     const size_t end = told.find(kSeparator);
@@ -142,6 +148,9 @@ class Reporter final {
       page_file.close();
       if (tape_file && page_file) {
         absl::StrAppend(&text_, "page  : ", stem, ".html\nreplay: ", replay, "\n");
+        if (!how_.test.empty())
+          absl::StrAppend(&text_, "debug : ", program_invocation_name, " --tape ", stem,
+                          ".tape --gdb\n");
       } else {
         absl::StrAppend(&text_, "no tape and no page: ", how_.directory, " cannot be written\n");
       }

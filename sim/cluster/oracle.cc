@@ -14,6 +14,7 @@
 #include "framework/replica/keyed_results.h"
 #include "sim/cluster/command_journal.h"
 #include "sim/cluster/premises/replica_premises.h"
+#include "sim/wrong_event.h"
 
 namespace lockstep::sim {
 
@@ -327,6 +328,7 @@ void Oracle::Report(std::optional<checkers::Violation> violation) {
   absl::StrReplaceAll(names_, &violation->verdict);
   absl::StrReplaceAll(names_, &violation->where);
   violation_ = std::move(violation);
+  NoteWrongEvent();
 }
 
 void Oracle::TellSent(GroupId group, const raft::Message& message) {

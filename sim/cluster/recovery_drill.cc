@@ -227,11 +227,31 @@ absl::Status RecoveryDrill::Recover(Workload& workload) {
     recovered = AttemptWithCrashes();
   }
   RETURN_IF_ERROR(recovered);
+  ++world_.marks()[backups_.empty() ? "recovery.forced" : "recovery.restored"];
   node_.PowerLoss();
   RETURN_IF_ERROR(CheckServes(workload));
-  return RunUntilCrash(node_, 0, false,
-                       std::bind_front(InspectStopped, std::cref(options_), node_.shard_count()))
-      .value();
+  RETURN_IF_ERROR(
+      RunUntilCrash(node_, 0, false,
+                    std::bind_front(InspectStopped, std::cref(options_), node_.shard_count()))
+          .value());
+  return world_.draws().Chance("drill.force_alone", 0, kMillion / 2) ? ForceLoneMember()
+                                                                     : absl::OkStatus();
+}
+
+// Its directory may be an old copy, so it needs a new history although it has no peers.
+absl::Status RecoveryDrill::ForceLoneMember() {
+  states_.clear();
+  has_rebuilt_ = false;
+  node_.PowerLoss();
+  const auto force = [&](Fiber& fiber, runtime::Environment& environment) {
+    return replica::ForceNewCluster(
+               fiber, environment, options_, [](const std::string&) {},
+               replica::LoneMember::kRebuild)
+        .status();
+  };
+  RETURN_IF_ERROR(RunUntilCrash(node_, 0, false, force).value());
+  ++world_.marks()["recovery.forced_alone"];
+  return has_rebuilt_ ? absl::OkStatus() : absl::InternalError("a lone member keeps its history");
 }
 
 absl::Status RecoveryDrill::CheckServes(Workload& workload) {

@@ -57,6 +57,7 @@ class RecoveryDrill final {
   absl::Status Attempt(Fiber& fiber, runtime::Environment& environment);
   absl::Status AttemptWithCrashes();
   absl::Status BackUpSurvivors();
+  absl::Status ForceLoneMember();
   absl::Status CompareStates(Fiber& fiber, replica::RestoredGroups& groups);
   absl::Status CheckServes(Workload& workload);
 

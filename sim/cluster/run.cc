@@ -247,6 +247,7 @@ class Run final : public RunControl {
         if (auto violation = cluster_.CheckScrubbed()) return violation;
         if (auto violation = cluster_.CheckLogs()) return violation;
         if (auto violation = FirstViolation()) return violation;
+        if (auto violation = cluster_.CheckReleased()) return violation;
         if (auto violation = cluster_.CheckLeadership()) return violation;
         if (auto violation = cluster_.CheckRecovery()) return violation;
         if (auto violation = cluster_.oracle().violation()) return violation;
@@ -306,6 +307,7 @@ class Run final : public RunControl {
       if (options_.on_look) options_.on_look(*this);
       // The bounds assume the small requests of Lockstep's own workloads.
       hooks_ != nullptr ? hooks_->Look() : cluster_.CheckBounds();
+      cluster_.CheckOutages();
       const VirtualTime stop = std::min(limit(), world_.now() + options_.look_interval);
       world_.RunUntil(stop);
     }

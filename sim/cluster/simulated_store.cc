@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/purgeable_store.h"
 #include "framework/store/rocks_store.h"
+#include "sim/cluster/sealed_store.h"
 #include "sim/rocks_env.h"
 
 namespace lockstep::sim {
@@ -15,7 +17,7 @@ namespace {
 constexpr size_t kSmallSpillBytes = 3000;
 
 // A store and the simulated world under it; the store goes first.
-class SimulatedStore final : public machine::OrderedStore {
+class SimulatedStore final : public machine::OrderedStore, public machine::PurgeableStore {
  public:
   SimulatedStore(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<machine::OrderedStore> store)
       : env_(std::move(env)), store_(std::move(store)) {}
@@ -28,6 +30,9 @@ class SimulatedStore final : public machine::OrderedStore {
   absl::Status StartCompaction() override { return store_->StartCompaction(); }
   absl::StatusOr<uint64_t> VerifyNextFile(Fiber& fiber, std::string* after) override {
     return store_->VerifyNextFile(fiber, after);
+  }
+  absl::Status PurgeFiles(Fiber& fiber, MonoTime deadline) override {
+    return machine::PurgeStoreFiles(fiber, *store_, deadline);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return store_->ReadAgain(fiber); }
   uint64_t DiskBytes() const override { return store_->DiskBytes(); }
@@ -50,6 +55,44 @@ store::RocksStoreOptions OptionsOn(rocksdb::Env& env, runtime::Environment& envi
                     environment.random.Draw("rows.seal")};
   }
   return options;
+}
+
+replica::StoreReader RocksReaderOn(SimNode& node, const runtime::Cipher* cipher) {
+  // "shard-0/db.damaged"
+  const auto options_for = [cipher](const std::string& path, rocksdb::Env& env,
+                                    runtime::Environment& environment) {
+    store::RocksStoreOptions options = OptionsOn(env, environment, cipher);
+    options.path = path.substr(path.rfind('/'));
+    return options;
+  };
+  const auto env_for = [&node](const std::string& path, runtime::Environment& environment) {
+    return MakeRocksEnv(node, environment.shard, path.substr(0, path.rfind('/')));
+  };
+  replica::StoreReader reader;
+  reader.examine = [=](Fiber&, runtime::Environment& environment, const std::string& path) {
+    const std::unique_ptr<rocksdb::Env> env = env_for(path, environment);
+    return store::RocksStore::Examine(options_for(path, *env, environment));
+  };
+  reader.open =
+      [=](Fiber&, runtime::Environment& environment,
+          const std::string& path) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
+    std::unique_ptr<rocksdb::Env> env = env_for(path, environment);
+    ASSIGN_OR_RETURN(auto store,
+                     store::RocksStore::OpenReadOnly(options_for(path, *env, environment)));
+    return std::make_unique<SimulatedStore>(std::move(env), std::move(store));
+  };
+  return reader;
+}
+
+replica::StoreOpener RocksOpenerOn(SimNode& node, const runtime::Cipher* cipher) {
+  return [&node, cipher](Fiber& fiber, runtime::Environment& environment,
+                         const std::string& directory) {
+    // Both ways of reading, in one universe: on the spot, and through the pool.
+    const bool offloads =
+        node.disk().world().draws().Chance("shape.store_offload", node.id().value(), kMillion / 2);
+    return OpenRocksOn(fiber, node, environment, directory,
+                       offloads ? &environment.offload : nullptr, cipher);
+  };
 }
 
 }  // namespace
@@ -81,41 +124,14 @@ absl::Status RewriteRocksOn(SimNode& node, runtime::Environment& environment,
   return store::RocksStore::RewriteFiles(OptionsOn(*env, environment, cipher));
 }
 
-replica::StoreReader ReadSimulatedRocks(SimNode& node) {
-  // "shard-0/db.damaged"
-  const auto options_for = [](const std::string& path, rocksdb::Env& env,
-                              runtime::Environment& environment) {
-    store::RocksStoreOptions options = OptionsOn(env, environment, nullptr);
-    options.path = path.substr(path.rfind('/'));
-    return options;
-  };
-  const auto env_for = [&node](const std::string& path, runtime::Environment& environment) {
-    return MakeRocksEnv(node, environment.shard, path.substr(0, path.rfind('/')));
-  };
-  replica::StoreReader reader;
-  reader.examine = [=](Fiber&, runtime::Environment& environment, const std::string& path) {
-    const std::unique_ptr<rocksdb::Env> env = env_for(path, environment);
-    return store::RocksStore::Examine(options_for(path, *env, environment));
-  };
-  reader.open =
-      [=](Fiber&, runtime::Environment& environment,
-          const std::string& path) -> absl::StatusOr<std::unique_ptr<machine::OrderedStore>> {
-    std::unique_ptr<rocksdb::Env> env = env_for(path, environment);
-    ASSIGN_OR_RETURN(auto store,
-                     store::RocksStore::OpenReadOnly(options_for(path, *env, environment)));
-    return std::make_unique<SimulatedStore>(std::move(env), std::move(store));
-  };
-  return reader;
-}
+replica::StoreReader ReadSimulatedRocks(SimNode& node) { return RocksReaderOn(node, nullptr); }
 
-replica::StoreOpener OpenSimulatedRocks(SimNode& node) {
-  return [&node](Fiber& fiber, runtime::Environment& environment, const std::string& directory) {
-    // Both ways of reading, in one universe: on the spot, and through the pool.
-    const bool offloads =
-        node.disk().world().draws().Chance("shape.store_offload", node.id().value(), kMillion / 2);
-    return OpenRocksOn(fiber, node, environment, directory,
-                       offloads ? &environment.offload : nullptr);
-  };
+replica::StoreOpener OpenSimulatedRocks(SimNode& node) { return RocksOpenerOn(node, nullptr); }
+
+void UseSealedRocks(SimNode& node, replica::NodeOptions& options) {
+  options.open_store = RocksOpenerOn(node, options.log.cipher);
+  options.store_reader = RocksReaderOn(node, options.log.cipher);
+  options.store_name = "db";
 }
 
 }  // namespace lockstep::sim

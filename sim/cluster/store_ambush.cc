@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/purgeable_store.h"
 #include "framework/members/keys.h"
 #include "sim/cluster/premises/flush_watch.h"
 
@@ -24,7 +25,9 @@ constexpr uint64_t kTurnsPerSuggestion = 400;
 constexpr Duration kFlushTime = Milliseconds(200);
 constexpr Duration kRestartTime = Milliseconds(200);
 
-class WatchedStore final : public machine::OrderedStore, public FlushWatch {
+class WatchedStore final : public machine::OrderedStore,
+                           public machine::PurgeableStore,
+                           public FlushWatch {
  public:
   WatchedStore(StoreAmbush& ambush, const World& world, size_t target,
                std::unique_ptr<machine::OrderedStore> store)
@@ -39,6 +42,9 @@ class WatchedStore final : public machine::OrderedStore, public FlushWatch {
   absl::Status StartCompaction() override { return store_->StartCompaction(); }
   absl::StatusOr<uint64_t> VerifyNextFile(Fiber& fiber, std::string* after) override {
     return store_->VerifyNextFile(fiber, after);
+  }
+  absl::Status PurgeFiles(Fiber& fiber, MonoTime deadline) override {
+    return machine::PurgeStoreFiles(fiber, *store_, deadline);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return store_->ReadAgain(fiber); }
   uint64_t DiskBytes() const override { return store_->DiskBytes(); }

@@ -23,6 +23,9 @@
 namespace lockstep::sim {
 namespace {
 
+constexpr Duration kLateFailure = Seconds(1);
+constexpr Duration kReplayCpuLeast = Milliseconds(20);
+
 // --- In the child. Also called from signal handlers: only write(2), no memory is asked for. ---
 
 // (Not in an object: a signal handler can reach nothing else.)
@@ -222,15 +225,33 @@ std::vector<UniverseOutcome> RunUniverses(const std::vector<UniverseJob>& jobs, 
 }
 
 std::vector<std::optional<Tape>> ReplayTrials::Run(const std::vector<Tape>& tapes) {
+  // A replay that is well past the failure's time would spend the budget on healing and drills.
+  const auto prepare = [this](RunOptions& options) {
+    if (options_.prepare) options_.prepare(options);
+    if (!fails_at_) return;
+    options.on_world = [next = options.on_world,
+                        end = *fails_at_ * 5 / 4 + kLateFailure](World& world) {
+      world.set_after_event([&world, end] {
+        if (world.now() - VirtualTime{} > end) _exit(0);
+      });
+      if (next) next(world);
+    };
+  };
   std::vector<UniverseJob> jobs;
   jobs.reserve(tapes.size());
-  for (const Tape& tape : tapes) jobs.push_back({tape.seed, &tape, options_.prepare, {}});
+  for (const Tape& tape : tapes) jobs.push_back({tape.seed, &tape, prepare, {}});
+  const Duration share = (options_.cpu_max - cpu_) / std::max<int64_t>(1, std::ssize(tapes));
+  // The first replay confirms the failure, whatever the budget.
+  const Duration cpu_each =
+      fails_at_ ? std::min(std::max<Duration>(share, kReplayCpuLeast), options_.cpu_each)
+                : options_.cpu_each;
   std::vector<std::optional<Tape>> same;
-  for (UniverseOutcome& outcome : RunUniverses(jobs, width(), run_, options_.cpu_each)) {
+  for (UniverseOutcome& outcome : RunUniverses(jobs, width(), run_, cpu_each)) {
     cpu_ += outcome.cpu;
     same.emplace_back();
     const auto& violation = outcome.run.violation;
     if (!violation || SignatureOf(*violation) != options_.signature) continue;
+    fails_at_ = outcome.run.virtual_time;
     same.back() = std::move(outcome.run.tape);
   }
   return same;

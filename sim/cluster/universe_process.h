@@ -61,6 +61,7 @@ class ReplayTrials final : public Trials {
   const RunOptions& run_;
   const Options options_;
   Duration cpu_{0};
+  std::optional<Duration> fails_at_;  // in the last replay that failed
 };
 
 }  // namespace lockstep::sim

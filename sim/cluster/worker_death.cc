@@ -13,6 +13,8 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/crash_report.h"
 #include "sim/cluster/self_command.h"
 
 namespace lockstep::sim {
@@ -31,6 +33,9 @@ std::string LastLine(int errors) {
   const ssize_t n = pread(errors, text.data(), text.size(), 0);
   text.resize(n > 0 ? static_cast<size_t>(n) : 0);
   std::string entry = LineWith(text, "Apply crashed");
+  // The advice is for a real cluster.
+  if (const size_t advice = entry.find(replica::kSkipAdvice); advice != std::string::npos)
+    entry.erase(advice - 2, entry.find(" (", advice) - (advice - 2));
   // The second is a sanitizer's, whose last line names only the process.
   for (const char* cause : {"CHECK failed", "SUMMARY: ", "TRIPWIRE: "}) {
     std::string line = LineWith(text, cause);
@@ -50,6 +55,14 @@ const SelfCommand* last_command = nullptr;
 
 void RestoreHandlers() {
   for (size_t i = 0; i < kDeaths.size(); ++i) sigaction(kDeaths[i], &handlers_before[i], nullptr);
+}
+
+struct sigaction time_handler_before {};
+
+void OnProcessorTimeOver(int signal) {
+  replica::ReportRunningEntry("out of CPU time");
+  sigaction(signal, &time_handler_before, nullptr);
+  raise(signal);
 }
 
 void SayLastWords(int signal) {
@@ -73,12 +86,22 @@ RunResult CrashOf(uint64_t seed, int errors, int status) {
   result.seed = seed;
   std::string words = LastLine(errors);
   if (words.empty()) words = "the process ended with status " + std::to_string(status);
-  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) words = "the universe does not end";
+  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF) {
+    const size_t entry = words.find(" at index ");
+    words = kEndlessVerdict +
+            (words.starts_with("Apply crashed") ? "; it was" + words.substr(entry) : "");
+  }
   result.violation = checkers::Violation{"crash", std::move(words), "process"};
   return result;
 }
 
 void LimitProcessorTime(Duration cpu_max) {
+  struct sigaction action {};
+  action.sa_handler = OnProcessorTimeOver;
+  action.sa_flags = SA_ONSTACK;
+  struct sigaction before {};
+  CHECK_EQ(sigaction(SIGPROF, &action, &before), 0);
+  if (before.sa_handler != OnProcessorTimeOver) time_handler_before = before;
   constexpr Duration kMicrosecond = Microseconds(1);
   itimerval timer{};
   timer.it_value.tv_sec = cpu_max / Seconds(1);

@@ -10,6 +10,9 @@
 
 namespace lockstep::sim {
 
+// How the verdict of a run begins that LimitProcessorTime has ended.
+inline constexpr char kEndlessVerdict[] = "the universe does not end";
+
 // A file in memory for a worker's stderr.
 int MakeErrorFile();
 

@@ -50,6 +50,8 @@ struct ClientPlan final {
   ClientTurns* turns = nullptr;
   // Null unless somebody records: then tell it each operation.
   Recorder* recorder = nullptr;
+  // The nodes' limits are far above this load: only a fault can make them refuse a request.
+  bool has_room = false;
 };
 
 class RunHooks;
@@ -90,6 +92,8 @@ class Workload {
   // Called once, after the last client has returned and the cluster is whole again, or when
   // HasFailed says so: the verdict on everything that was recorded.
   virtual std::optional<checkers::Violation> Check() = 0;
+  // Whether CheckRecovered has checks of its own. Then every run that can ends with a recovery.
+  virtual bool ChecksRecovery() const { return PlacesGroups(); }
   // Some runs end with a recovery from one node's disk or backup (recovery_drill.h). This is then
   // called with the client port of the new cluster's only node; an error fails the run. OnApplied
   // does not see that cluster. May suspend.

@@ -19,6 +19,7 @@ bool IsClientHost(std::string_view host) {
 }
 
 constexpr size_t kOperationsShownMax = 12;
+constexpr size_t kDisasterLinesMax = 30;
 constexpr size_t kColumn = 20;
 constexpr size_t kWordsMax = 110;
 
@@ -88,8 +89,9 @@ void AddOperations(const Timeline& timeline, std::vector<Note>& notes) {
     if (!all && !one.offends) continue;
     const std::string mark = one.offends ? "X " : "";
     const std::string who = absl::StrCat(mark, "c", one.client + 1, " ");
-    notes.push_back(
-        {one.called, absl::StrCat(who, one.words, " -> ", one.endpoint), true, SIZE_MAX, "", ""});
+    notes.push_back({one.called,
+                     absl::StrCat(who, one.words, one.endpoint.empty() ? "" : " -> ", one.endpoint),
+                     true, SIZE_MAX, "", ""});
     if (one.returned == kNotYet) continue;
     notes.push_back(
         {one.returned, absl::StrCat(who, "is told: ", one.answer), true, SIZE_MAX, "", ""});
@@ -141,9 +143,21 @@ std::string DisasterList(const Timeline& timeline) {
   }
   AddDiskFaults(timeline, notes);
   SortByTime(notes);
-  std::string text;
-  for (const Note& note : notes)
-    absl::StrAppend(&text, " ", ShowTime(note.at), "  ", note.text, "\n");
+  // A partition is many cuts at one instant.
+  std::vector<std::string> lines;
+  for (size_t i = 0; i < notes.size(); ++i) {
+    const std::string verb = notes[i].text.substr(0, notes[i].text.find(' ') + 1);
+    if (i > 0 && notes[i - 1].at == notes[i].at && (verb == "cut " || verb == "restored ") &&
+        notes[i - 1].text.starts_with(verb)) {
+      absl::StrAppend(&lines.back(), ", ", notes[i].text.substr(verb.size()));
+    } else {
+      lines.push_back(absl::StrCat(" ", ShowTime(notes[i].at), "  ", notes[i].text));
+    }
+  }
+  const size_t skipped = lines.size() - std::min(lines.size(), kDisasterLinesMax);
+  std::string text = skipped > 0 ? absl::StrCat(" (", skipped, " before)\n") : "";
+  for (size_t i = skipped; i < lines.size(); ++i)
+    absl::StrAppend(&text, Cut(lines[i], kWordsMax), "\n");
   return text.empty() ? " none: the usual load is enough\n" : text;
 }
 

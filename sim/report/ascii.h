@@ -10,7 +10,7 @@
 
 namespace lockstep::sim {
 
-// The disasters in words, one per line.
+// The disasters in words, one per line. Of many, the last.
 std::string DisasterList(const Timeline& timeline);
 
 // Rows where something changed: roles, terms, disasters, operations that the verdict speaks of

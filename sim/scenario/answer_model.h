@@ -1,4 +1,4 @@
-// AnswerModel: the default model. It replays the log and checks what clients are told.
+// AnswerModel: the default model of one group. It replays the log and checks what clients are told.
 //
 // An operation takes effect at the instant at which the first replica applies it. The log gives the
 // order, so no search is needed: an answer must come from an instant between call and return.
@@ -14,29 +14,48 @@
 #include <string_view>
 #include <vector>
 
+#include "sim/scenario/call_text.h"
+#include "sim/scenario/notify_check.h"
 #include "sim/scenario/replayed_machine.h"
 #include "sim/scenario/script.h"
+#include "sim/scenario/settings_check.h"
 
 namespace lockstep::sim {
 
 // Reports to the script. Nothing here suspends.
 class AnswerModel final {
  public:
+  struct Options final {
+    bool is_typed = false;
+    uint32_t slot = 0;
+    uint64_t commands_per_invariant_check = 1;
+    std::function<void()> on_new_state{};
+    CallText text{};
+  };
+
   // `script` is borrowed.
   explicit AnswerModel(Script& script) : script_(script) {}
+  AnswerModel(Script& script, Options options) : script_(script), options_(std::move(options)) {}
 
   // Call it for the service, and then for its old version if there is one.
   void AddMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes);
 
+  // Call it after the first AddMachine.
+  void AddSettingsCheck(std::unique_ptr<SettingsCheck> check);
+
   // A client sends the operation. `id` is new. `caller` names client and time for reports.
-  void OnCall(uint64_t id, const Operation& operation, std::string caller);
+  void OnCall(uint64_t id, const Operation& operation, std::string caller,
+              bool authenticates = false);
+  // With `authenticates`: the service may see the call as these bytes, which name a principal.
+  void AllowRequest(uint64_t id, const std::string& request);
   void OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer);
   // A leader's duty proposes the command, which clients may send, too.
   void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
   // A typed service retries such a timer for ever, and only logs the error.
   void OnTimerFailed(std::string_view error) { Report("exception", std::string(error)); }
   void OnHandlerFailed(std::string_view error) {
-    if (!script_.parts().allows_failed_handlers) Report("exception", std::string(error));
+    if (!script_.parts().allows_failed_handlers && !is_closed_)
+      Report("exception", std::string(error));
   }
   // Each replica calls these two, also when it replays its log.
   void OnApplied(std::string_view command, std::string_view result,
@@ -48,46 +67,61 @@ class AnswerModel final {
   // Ignores all later entries: a recovery drill starts another log.
   void Close() { is_closed_ = true; }
   std::string Describe(std::string_view command) const;
+  const CallText& text() const { return options_.text; }
+  bool is_running() const { return !is_closed_ && !script_.violation(); }
+  // Of the newest version.
+  ReplayedMachine& machine() { return machines_.front(); }
+  // Of the last command.
+  WallTime time() const { return time_; }
 
  private:
-  // Of all commands with the same bytes.
+  // Describing a command is slow, and only a failure needs it.
+  using Cause = absl::FunctionRef<std::string()>;
+  struct Execution final {
+    std::string request;
+    ReplayedMachine::Outcome outcome;
+  };
+  // Of all commands with the same bytes, whatever their principals.
   struct Tally final {
     uint64_t sent = 0;
     uint64_t executed = 0;
-    std::map<uint64_t, ReplayedMachine::Outcome> unanswered;  // by index
+    std::map<uint64_t, Execution> unanswered;  // by index
   };
   struct OpenCall final {
     Operation operation;
     std::string caller;
-    uint64_t after_index = 0;         // the last command that was applied before the call
-    bool may_be_refused = false;      // its version was not agreed then
-    std::set<std::string> answers{};  // of a query, in the states since the call
-    std::string exception{};          // of a query, in one of those states
+    uint64_t after_index = 0;          // the last command that was applied before the call
+    bool may_be_refused = false;       // its version was not agreed then
+    std::set<std::string> requests{};  // as the machine may get it
+    std::set<std::string> answers{};   // of a query, in the states since the call
+    std::string exception{};           // of a query, in one of those states
   };
 
-  bool is_running() const { return !is_closed_ && !script_.violation(); }
   bool IsTooNew(std::string_view command) const;
   void Count(std::string_view command, ReplayedMachine::Outcome outcome);
-  void OnNewState(const std::string& cause);
+  void OnNewState(Cause cause);
   void Evaluate(OpenCall& query);
+  void EvaluateRequest(OpenCall& query, const std::string& request);
   void CheckCommandAnswer(const OpenCall& call, const std::string& answer);
   void CheckQueryAnswer(const OpenCall& call, const std::string& answer);
   void Report(const char* oracle, std::string verdict);
   // Reports an error, with the command or query that led to it.
-  void Expect(const absl::Status& status, const char* oracle, const std::string& cause);
+  void Expect(const absl::Status& status, const char* oracle, Cause cause);
 
   Script& script_;
+  const Options options_;
+  std::unique_ptr<SettingsCheck> settings_;  // may be null
+  NotifyCheck notifications_;
   std::deque<ReplayedMachine> machines_;  // the newest first
   std::map<std::string, Tally, std::less<>> commands_;
   std::map<uint64_t, OpenCall> calls_;
   uint64_t index_ = 0;
+  uint64_t states_ = 0;
+  WallTime time_;
   uint32_t version_ = machine::kFirstMachineVersion;
   bool allows_stale_reads_ = false;
   bool is_closed_ = false;
 };
-
-// Quoted, escaped and shortened.
-std::string ShowBytes(std::string_view bytes);
 
 }  // namespace lockstep::sim
 

@@ -1,109 +1,260 @@
 #include "sim/scenario/observed_machine.h"
 
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/calls/call_format.h"
+#include "framework/machine/forwarding.h"
+#include "framework/service/outbox.h"
+#include "framework/service/service_format.h"
+#include "framework/service/timers.h"
+#include "sim/report/story.h"
+#include "sim/sim_trace.h"
+#include "sim/world.h"
 
 namespace lockstep::sim {
 namespace {
 
-class ObservedLeader final : public machine::LeaderContext, private runtime::Trace {
+constexpr Duration kHelperPause = Milliseconds(200);
+constexpr Duration kHelperTimeout = Seconds(2);
+
+// Tells the model of the mistakes that a typed service only logs.
+class ObservedTrace final : public runtime::Trace {
  public:
-  ObservedLeader(machine::LeaderContext& leader, AnswerModel& model)
-      : leader_(leader), model_(model) {}
+  ObservedTrace(runtime::Trace& own, AnswerModel& model) : own_(own), model_(model) {}
+
+  bool enabled(runtime::TraceLevel /*level*/) const override { return true; }
+  void Emit(runtime::TraceLevel level, std::string_view name,
+            absl::Span<const runtime::TraceField> fields) override {
+    if (own_.enabled(level)) own_.Emit(level, name, fields);
+    const auto* error = fields.empty() ? nullptr : std::get_if<std::string_view>(&fields[0].value);
+    if (error == nullptr) return;
+    if (name == "timer.failed") model_.OnTimerFailed(*error);
+    if (name == "handler.failed" || name == "outbox.threw" || name == "query.failed")
+      model_.OnHandlerFailed(*error);
+  }
+
+ private:
+  runtime::Trace& own_;
+  AnswerModel& model_;
+};
+
+class ObservedLeader final : public machine::LeaderContext {
+ public:
+  ObservedLeader(machine::LeaderContext& leader, AnswerModel& model, uint64_t index_shift)
+      : leader_(leader), model_(model), index_shift_(index_shift) {}
 
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                       MonoTime deadline) override {
     model_.OnOwnProposal(command);
     return leader_.Propose(fiber, std::move(command), deadline);
   }
-
   runtime::Environment& environment() override { return environment_; }
   uint64_t term() const override { return leader_.term(); }
   absl::Status CatchUp(Fiber& fiber, MonoTime deadline) override {
     return leader_.CatchUp(fiber, deadline);
   }
   absl::StatusOr<std::unique_ptr<machine::StoreView>> View() override { return leader_.View(); }
-  uint64_t applied_index() const override { return leader_.applied_index(); }
+  uint64_t applied_index() const override { return leader_.applied_index() + index_shift_; }
   bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
-    return leader_.AwaitApplied(fiber, index, deadline);
+    return leader_.AwaitApplied(fiber, index - std::min(index, index_shift_), deadline);
   }
 
  private:
-  bool enabled(runtime::TraceLevel level) const override { return own_.trace.enabled(level); }
-  void Emit(runtime::TraceLevel level, std::string_view name,
-            absl::Span<const runtime::TraceField> fields) override {
-    own_.trace.Emit(level, name, fields);
-    if (fields.empty()) return;
-    if (const auto* error = std::get_if<std::string_view>(&fields[0].value)) {
-      if (name == "timer.failed") model_.OnTimerFailed(*error);
-      if (name == "handler.failed") model_.OnHandlerFailed(*error);
-    }
-  }
-
   machine::LeaderContext& leader_;
   AnswerModel& model_;
+  const uint64_t index_shift_;
   runtime::Environment& own_ = leader_.environment();
+  ObservedTrace trace_{own_.trace, model_};
   runtime::Environment environment_{own_.node,    own_.shard,        own_.scheduler, own_.clock,
                                     own_.random,  own_.network,      own_.disk,      own_.offload,
-                                    own_.mailbox, own_.fault_points, *this};
+                                    own_.mailbox, own_.fault_points, trace_};
 };
 
-class ObservedMachine final : public machine::StateMachine {
+class ShiftedEntry final : public machine::ForwardingContext {
  public:
-  ObservedMachine(std::unique_ptr<machine::StateMachine> machine, AnswerModel& model)
-      : machine_(std::move(machine)), model_(model) {}
+  ShiftedEntry(machine::ApplyContext& entry, ServiceModel::Shift& shift)
+      : ForwardingContext(entry), index_(shift.index), time_(shift.TimeAt(entry.index())) {}
+
+  uint64_t index() const override { return ForwardingContext::index() + index_; }
+  WallTime time() const override { return ForwardingContext::time() + time_; }
+  WallTime settled_time() const override { return ForwardingContext::settled_time() + time_; }
+
+ private:
+  const uint64_t index_;
+  const Duration time_;
+};
+
+// Notes the writes to tables. It reads nothing, so a recorded run has the same events as any other.
+class WitnessedEntry final : public machine::ForwardingContext, private machine::StoreTransaction {
+ public:
+  using Writes = std::map<std::string, std::optional<std::string>>;
+
+  explicit WitnessedEntry(machine::ApplyContext& entry)
+      : ForwardingContext(entry), below_(entry.store()) {}
+
+  machine::StoreTransaction& store() override { return *this; }
+  const Writes& writes() const { return writes_; }
+
+ private:
+  using Column = machine::Column;
+
+  absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, Column column,
+                                                 std::string_view key) const override {
+    return below_.Get(fiber, column, key);
+  }
+  absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
+      Fiber& fiber, Column column, const std::vector<std::string>& keys) const override {
+    return below_.GetMany(fiber, column, keys);
+  }
+  absl::StatusOr<std::vector<machine::Row>> ReadRows(Fiber& fiber, Column column,
+                                                     std::string_view from,
+                                                     size_t bytes_max) const override {
+    return below_.ReadRows(fiber, column, from, bytes_max);
+  }
+  std::unique_ptr<machine::Iterator> NewIterator(Column column) const override {
+    return below_.NewIterator(column);
+  }
+  void Put(Column column, std::string_view key, std::string_view value) override {
+    if (column == Column::kPrimary) writes_[std::string(key)] = value;
+    below_.Put(column, key, value);
+  }
+  void Delete(Column column, std::string_view key) override {
+    if (column == Column::kPrimary) writes_[std::string(key)].reset();
+    below_.Delete(column, key);
+  }
+  void DeleteRange(Column column, std::string_view begin, std::string_view end) override {
+    below_.DeleteRange(column, begin, end);
+  }
+
+  machine::StoreTransaction& below_;
+  Writes writes_;
+};
+
+class ObservedMachine final : public machine::ForwardingMachine {
+ public:
+  ObservedMachine(std::unique_ptr<machine::StateMachine> machine, ServiceModel& service,
+                  uint32_t slot, WriteWitness witness)
+      : ForwardingMachine(std::move(machine)),
+        service_(service),
+        model_(service.group(slot)),
+        shift_(service.shift(slot)),
+        witness_(std::move(witness)) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override {
-    absl::StatusOr<std::string> result = machine_->Apply(fiber, command, context);
-    if (result.ok()) model_.OnApplied(command, *result, context);
+    ShiftedEntry entry(context, shift_);
+    WitnessedEntry witnessed(entry);
+    const bool is_recorded = witness_.world->recorder() != nullptr && service_.handlers();
+    ASSIGN_OR_RETURN(std::string result, is_recorded
+                                             ? ForwardingMachine::Apply(fiber, command, witnessed)
+                                             : ForwardingMachine::Apply(fiber, command, entry));
+    model_.OnApplied(command, result, entry);
+    Record(command, entry.index(), witnessed.writes());
+    const auto skipping = shift_.skipping_ticks.find(command);
+    if (skipping != shift_.skipping_ticks.end() && result != service::kTickIgnored) {
+      shift_.owed -= skipping->second;
+      shift_.skipping_ticks.clear();
+    }
     return result;
   }
   absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                        machine::ApplyContext& context) override {
-    absl::Status status = machine_->MigrateToMachineVersion(fiber, version, context);
-    if (status.ok()) model_.OnMigrated(version, context);
-    return status;
+    ShiftedEntry entry(context, shift_);
+    RETURN_IF_ERROR(ForwardingMachine::MigrateToMachineVersion(fiber, version, entry));
+    model_.OnMigrated(version, entry);
+    return absl::OkStatus();
   }
-  absl::Status TryMigration(Fiber& fiber, const machine::StoreView& view, WallTime now,
-                            MonoTime deadline) override {
-    return machine_->TryMigration(fiber, view, now, deadline);
-  }
-  void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
-    ObservedLeader observed(leader, model_);
-    machine_->RunLeaderDuty(fiber, observed);
+  void SetTrace(runtime::Trace& trace) override {
+    ForwardingMachine::SetTrace(trace_.emplace(trace, model_));
   }
 
-  std::string DescribeCommand(std::string_view command) const override {
-    return machine_->DescribeCommand(command);
-  }
-  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
-                                    const machine::StoreView& view) override {
-    return machine_->Query(fiber, request, view);
-  }
-  absl::Status Load(Fiber& fiber, const machine::StoreView& view) override {
-    return machine_->Load(fiber, view);
-  }
-  void NoteTime(std::string_view request, std::string_view result, Duration took) override {
-    machine_->NoteTime(request, result, took);
-  }
-  absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override {
-    return machine_->CheckInvariants(fiber, view);
-  }
-  uint32_t HighestMachineVersion() const override { return machine_->HighestMachineVersion(); }
-  uint32_t MachineVersionNeeded(std::string_view command) const override {
-    return machine_->MachineVersionNeeded(command);
+  void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
+    ObservedLeader observed(leader, model_, shift_.index);
+    fiber::Scope helper(fiber.scheduler());
+    if (service_.handlers())
+      helper.Spawn("simulation.helper", [&](Fiber& own) { Help(own, leader, observed); });
+    ForwardingMachine::RunLeaderDuty(fiber, observed);
   }
 
  private:
-  const std::unique_ptr<machine::StateMachine> machine_;
+  void Record(std::string_view command, uint64_t index, const WitnessedEntry::Writes& writes) {
+    constexpr size_t kRecordedWritesMax = 16;
+    size_t recorded = 0;
+    for (const auto& [key, value] : writes) {
+      if (++recorded > kRecordedWritesMax) return;
+      const std::string by = model_.text().Decodes(command)
+                                 ? std::string(service::SplitRequest(command).method)
+                                 : DescribeCommand(command);
+      const std::string text =
+          absl::StrCat(index, " (", by, "): ", model_.text().Write(key, value, model_.machine()));
+      const runtime::TraceField fields[] = {{"entry", std::string_view(text)}};
+      const NodeId node(std::strtoull(witness_.address.c_str() + 1, nullptr, 10));
+      witness_.world->recorder()->OnTrace(
+          witness_.world->now(),
+          {node, ShardId(0), runtime::TraceLevel::kDebug, kWriteEvent, fields});
+    }
+  }
+
+  // Proposes what the simulation needs of a typed service.
+  void Help(Fiber& fiber, machine::LeaderContext& leader, const ObservedLeader& observed) {
+    const std::string start = internal::EncodeRequest(service::kStartCommand, "");
+    while (service_.start() != nullptr &&
+           !leader.Propose(fiber, start, fiber.now() + kHelperTimeout).ok())
+      fiber.SleepFor(kHelperPause);
+    for (; model_.is_running(); fiber.SleepFor(kHelperPause)) {
+      const auto commands = service::CatchStoreFailure(
+          [&] { return NextCommands(fiber, leader, observed.applied_index()); });
+      for (const std::string& command : commands.value_or(std::vector<std::string>()))
+        leader.Propose(fiber, command, fiber.now() + kHelperTimeout).IgnoreError();
+    }
+  }
+
+  absl::StatusOr<std::vector<std::string>> NextCommands(Fiber& fiber,
+                                                        machine::LeaderContext& leader,
+                                                        uint64_t seen_index) {
+    const Script& script = service_.script();
+    const bool retries = script.is_healed() && !script.parts().allows_undelivered;
+    std::vector<std::string> commands;
+    if (shift_.owed == Duration(0) && !retries) return commands;
+    ASSIGN_OR_RETURN(const auto view, leader.View());
+    const service::Rows rows(fiber, *view);
+    if (const Duration owed = shift_.owed; owed > Duration(0)) {
+      commands.push_back(service::MakeTick(rows, owed, seen_index));
+      shift_.skipping_ticks[commands.back()] = owed;
+    }
+    if (!retries) return commands;
+    // As an operator would, once the faults have ended.
+    for (const machine::Row& row : rows.Scan({.prefix = service::kDeadLetters, .limit = 16})) {
+      const auto message = service::StoredMessage::Decode(row.value);
+      if (!message.notes.is_of_inbox)
+        commands.push_back(
+            internal::EncodeRequest(service::kResolveCommand, service::Pack(message.id, false)));
+    }
+    return commands;
+  }
+
+  ServiceModel& service_;
   AnswerModel& model_;
+  ServiceModel::Shift& shift_;
+  const WriteWitness witness_;
+  std::optional<ObservedTrace> trace_;
 };
 
 }  // namespace
 
 std::unique_ptr<machine::StateMachine> ObserveMachine(
-    std::unique_ptr<machine::StateMachine> machine, AnswerModel& model) {
-  return std::make_unique<ObservedMachine>(std::move(machine), model);
+    std::unique_ptr<machine::StateMachine> machine, ServiceModel& model, uint32_t slot,
+    const WriteWitness& witness) {
+  return std::make_unique<ObservedMachine>(model.WithStart(slot, std::move(machine)), model, slot,
+                                           witness);
 }
 
 }  // namespace lockstep::sim

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/recovery/recording_context.h"
 
 namespace lockstep::sim {
 namespace {
@@ -50,7 +51,10 @@ absl::StatusOr<ReplayedMachine::Outcome> ReplayedMachine::Apply(
   const auto apply = [&](Fiber& fiber) -> absl::Status {
     auto transaction = rows_->Begin();
     ReplayContext context(entry, *transaction);
-    ASSIGN_OR_RETURN(outcome.result, machine_->Apply(fiber, command, context));
+    replica::RecordingContext recording(fiber, context);
+    ASSIGN_OR_RETURN(outcome.result, records_changes_ ? machine_->Apply(fiber, command, recording)
+                                                      : machine_->Apply(fiber, command, context));
+    outcome.changes = recording.Changes();
     outcome.answer = context.TakeAnswer();
     return rows_->Commit(fiber, std::move(transaction));
   };
@@ -80,6 +84,14 @@ absl::StatusOr<std::string> ReplayedMachine::Query(std::string_view request) {
 absl::Status ReplayedMachine::CheckInvariants() {
   return RunToEnd(
       [&](Fiber& fiber) { return machine_->CheckInvariants(fiber, *rows_->Snapshot()); });
+}
+
+absl::Status ReplayedMachine::Read(
+    absl::FunctionRef<void(Fiber&, const machine::StoreView&)> read) {
+  return RunToEnd([&](Fiber& fiber) {
+    read(fiber, *rows_->Snapshot());
+    return absl::OkStatus();
+  });
 }
 
 absl::Status ReplayedMachine::RunToEnd(absl::FunctionRef<absl::Status(Fiber&)> work) {

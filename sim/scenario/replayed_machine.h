@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "framework/machine/state_machine.h"
@@ -19,7 +20,8 @@ class ReplayedMachine final {
  public:
   struct Outcome final {
     std::string result;
-    std::optional<std::string> answer;  // of ApplyContext::Answer
+    std::optional<std::string> answer;                       // of ApplyContext::Answer
+    std::vector<machine::AppliedCommand::Change> changes{};  // only after RecordChanges
   };
 
   ReplayedMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes);
@@ -31,6 +33,10 @@ class ReplayedMachine final {
   absl::Status Migrate(uint32_t version, const machine::ApplyContext& entry);
   absl::StatusOr<std::string> Query(std::string_view request);
   absl::Status CheckInvariants();
+  absl::Status Read(absl::FunctionRef<void(Fiber&, const machine::StoreView&)> read);
+  // Keeps the state. Call Load next.
+  void Replace(std::unique_ptr<machine::StateMachine> machine) { machine_ = std::move(machine); }
+  void RecordChanges() { records_changes_ = true; }
 
   const machine::StateMachine& machine() const { return *machine_; }
 
@@ -41,6 +47,7 @@ class ReplayedMachine final {
   store::MemoryStore store_;
   std::unique_ptr<machine::GroupStore> rows_ = store_.Group(GroupId(1));
   std::unique_ptr<machine::StateMachine> machine_;
+  bool records_changes_ = false;
 };
 
 }  // namespace lockstep::sim

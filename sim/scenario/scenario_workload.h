@@ -14,6 +14,7 @@
 namespace lockstep::sim {
 
 class Stage;
+struct StartingState;
 
 struct ScenarioPlan final {
   std::shared_ptr<const NodeService> service;      // null: the run has no cluster
@@ -25,6 +26,12 @@ struct ScenarioPlan final {
   // See Directed in stage.h; may be null.
   std::function<void(Stage&)> direct{};
   std::string oracle{};
+  std::shared_ptr<const StartingState> start{};  // null: the service begins empty
+  // Whether a command with this token may arrive again with its idempotency key. Keys belong to a
+  // principal, so by default that needs a service without authentication.
+  std::function<bool(const std::string& token)> may_repeat{};
+  // The framework may refuse a call only for its caller, its version, overload or a fault.
+  bool judges_refusals = false;
 };
 
 std::unique_ptr<Workload> MakeScenarioWorkload(World& world, const ScenarioPlan& plan);

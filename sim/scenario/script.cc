@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "sim/scenario/http_mock.h"
+#include "sim/wrong_event.h"
 
 namespace lockstep::sim {
 
@@ -87,7 +88,9 @@ std::optional<checkers::Violation> Script::Pending() const {
 }
 
 void Script::Report(checkers::Violation violation) {
-  if (!violation_) violation_ = std::move(violation);
+  if (violation_) return;
+  violation_ = std::move(violation);
+  NoteWrongEvent();
 }
 
 }  // namespace lockstep::sim

@@ -31,7 +31,10 @@ class Script final : public Scenario {
     std::vector<Check> always;
     std::vector<Check> eventually;
     bool allows_failed_handlers = false;
+    bool allows_undelivered = false;
   };
+  using Peeker = std::function<absl::StatusOr<std::string>(std::string_view query,
+                                                           std::string_view principal)>;
 
   Script(const std::vector<std::function<void(Scenario&)>>& setups, bool has_service);
   Script(const Script&) = delete;
@@ -50,10 +53,12 @@ class Script final : public Scenario {
   void Always(Check check) override { Edit().always.push_back(std::move(check)); }
   void Eventually(Check check) override { Edit().eventually.push_back(std::move(check)); }
   void AllowFailedHandlers() override { Edit().allows_failed_handlers = true; }
+  void AllowUndeliveredMessages() override { Edit().allows_undelivered = true; }
   void Fail(std::string message) override { Report({"scenario", std::move(message), "test"}); }
   bool is_healed() const override { return is_healed_; }
 
   const Parts& parts() const { return parts_; }
+  void set_peeker(Peeker peeker) { peeker_ = std::move(peeker); }
   void Heal() { is_healed_ = true; }
   // Reports a setup that cannot work without a service.
   void CheckWithoutService();
@@ -67,6 +72,12 @@ class Script final : public Scenario {
 
  private:
   void Keep(std::shared_ptr<void> state) override { states_.push_back(std::move(state)); }
+  absl::StatusOr<std::string> PeekBytes(std::string_view query,
+                                        std::string_view principal) override {
+    if (peeker_) return peeker_(query, principal);
+    return absl::FailedPreconditionError(
+        "Scenario::Peek needs a service, and a run that has begun");
+  }
   Parts& Edit();
   void Refuse(std::string message) { Report({"setup", std::move(message), "test"}); }
   bool IsTaken(const std::string& host) const;
@@ -74,6 +85,7 @@ class Script final : public Scenario {
   const bool has_service_;
   std::vector<std::shared_ptr<void>> states_;
   Parts parts_;
+  Peeker peeker_;
   Client::Options client_options_{.timeout = Seconds(3)};
   std::optional<checkers::Violation> violation_;
   bool is_set_up_ = false;

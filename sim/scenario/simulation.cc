@@ -5,6 +5,7 @@
 #include "framework/base/check.h"
 #include "sim/scenario/scenario_workload.h"
 #include "sim/scenario/service_upgrade.h"
+#include "sim/scenario/starting_state.h"
 
 namespace lockstep {
 
@@ -25,6 +26,13 @@ Simulation& Simulation::UpgradeFrom(std::shared_ptr<const NodeService> old) {
   CHECK_EQ(old->name(), service_->name()) << "an upgrade must keep the name of the service";
   old_service_ = std::move(old);
   return Expect(sim::kMarkUpgradeFinished);
+}
+
+Simulation& Simulation::StartFrom(std::string backup_file, std::string key_file) {
+  CHECK(service_ != nullptr && !backup_file.empty()) << "StartFrom needs a service and a file";
+  backup_file_ = std::move(backup_file);
+  key_file_ = std::move(key_file);
+  return *this;
 }
 
 Simulation& Simulation::Setup(std::function<void(Scenario&)> setup) {
@@ -51,8 +59,16 @@ Simulation::operator sim::RunOptions() const {
     options.fiber_stack_bytes =
         std::max(options.fiber_stack_bytes, sim::OptionsOf(*service).fiber_stack_bytes);
   }
-  options.make_workload = [plan = sim::ScenarioPlan{service_, old_service_, setups_}](
-                              sim::World& world) { return sim::MakeScenarioWorkload(world, plan); };
+  sim::ScenarioPlan plan{service_, old_service_, setups_};
+  if (!backup_file_.empty()) {
+    plan.start =
+        sim::StartingState::Read(backup_file_, key_file_, old_service_ ? *old_service_ : *service_);
+    // Without the old program, the new one runs at the backup's version until the upgrade.
+    if (old_service_ == nullptr) plan.old_service = service_;
+  }
+  options.make_workload = [plan](sim::World& world) {
+    return sim::MakeScenarioWorkload(world, plan);
+  };
   return options;
 }
 

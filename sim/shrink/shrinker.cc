@@ -9,12 +9,14 @@
 #include "framework/base/check.h"
 #include "framework/base/random.h"
 #include "sim/draws.h"
+#include "sim/shrink/tape_size.h"
 #include "sim/stream_class.h"
 
 namespace lockstep::sim {
 namespace {
 
 constexpr std::string_view kTurns = "client.turn";
+constexpr std::string_view kSteps = "client.step";
 constexpr std::string_view kHorizon = "shape.horizon";
 constexpr std::string_view kRecovery = "shape.recovery";
 constexpr std::string_view kNodes = "shape.nodes";
@@ -32,10 +34,15 @@ constexpr uint64_t kRoundedMin = 10'000;
 constexpr uint64_t kTradesInVain = 24;
 // So many operations, and so much noise, are left to the delta debugger.
 constexpr size_t kFewLeft = 8;
-constexpr size_t kTurnGroups = 16;
+constexpr size_t kTurnGroups = 8;
+// Each step of the search for the earliest failing prefix costs a whole replay.
+constexpr int kTailSteps = 4;
 
 bool IsShape(std::string_view stream) { return ClassOf(stream) == StreamClass::kShape; }
-bool IsTurn(std::string_view stream) { return ClassOf(stream) == StreamClass::kTurn; }
+bool IsTurn(std::string_view stream) { return stream == kTurns; }
+bool IsStep(std::string_view stream) { return stream == kSteps; }
+// Turns, and what belongs to them.
+bool IsOfClients(std::string_view stream) { return ClassOf(stream) == StreamClass::kTurn; }
 bool IsDisaster(std::string_view stream) { return ClassOf(stream) == StreamClass::kDisaster; }
 bool IsNoise(std::string_view stream) { return ClassOf(stream) == StreamClass::kNoise; }
 // What is drawn anew where disasters are fresh.
@@ -45,14 +52,8 @@ bool IsChance(std::string_view stream) {
 
 // Streams whose value is an instant of the run: the chains of the nemesis, and clients' turns.
 bool IsInstant(std::string_view stream) {
-  static constexpr std::string_view kNot[] = {"_lasts",   "_wait",   "power", "storm", "side",
-                                              "one_way",  "room",    "from",  "_to",   "step",
-                                              "provoked", "trigger", "down"};
-  if (IsTurn(stream)) return true;
-  if (!stream.starts_with("nemesis.")) return false;
-  return std::none_of(std::begin(kNot), std::end(kNot), [&](std::string_view part) {
-    return stream.find(part) != std::string_view::npos;
-  });
+  return IsTurn(stream) || (stream.starts_with("nemesis.") && stream != "nemesis.trigger" &&
+                            !IsDetailOfFault(stream));
 }
 
 // Two significant digits.
@@ -141,26 +142,63 @@ void Shrinker::ShortenRecovery() {
   TryOne(With(kRecovery, kRecoveryNs));
 }
 
-// What is looked at more often is found earlier; what is small is full sooner.
+// What is looked at more often is found earlier; what is small is full sooner. Both slow down every
+// later replay, so they stay only if they help.
 void Shrinker::HastenFailure() {
   SetPhase("making it fail sooner");
-  TryOne(With(kImagePeriod, 1));
-  TryOne(With(kSegment, kSegmentPagesMin));
+  for (const auto& [stream, value] :
+       {std::pair(kImagePeriod, uint64_t{1}), {kSegment, kSegmentPagesMin}}) {
+    const Tape before = best_;
+    if (TryOne(With(stream, value)) && best_.entries.size() > before.entries.size() * 9 / 10)
+      best_ = before;
+  }
 }
 
-// Decisions are on the tape in the order in which they were taken.
+// Decisions are on the tape in the order in which they were taken, so a prefix replays exactly.
+// This helps if the oracle judges only at the end.
 void Shrinker::CutTail() {
   SetPhase("cutting the tail");
-  size_t keep_min = 0;  // known not to be enough
-  while (keep_min + 1 < best_.entries.size() && !trials_.spent()) {
-    const size_t size = best_.entries.size();
-    const size_t keep = keep_min + (size - keep_min) / 2;
-    if (!TryOne({best_.entries.begin(), best_.entries.begin() + static_cast<ptrdiff_t>(keep)})) {
-      keep_min = keep;
-    }
-    // Close enough; the rest is for the delta debugger.
-    if (best_.entries.size() - keep_min < 32) break;
+  const auto try_prefix = [this](size_t keep) {
+    return TryOne({best_.entries.begin(), best_.entries.begin() + static_cast<ptrdiff_t>(keep)});
+  };
+  if (!try_prefix(best_.entries.size() * 4 / 5)) return;
+  size_t too_few = 0;
+  for (int step = 0; step < kTailSteps && too_few < best_.entries.size(); ++step) {
+    const size_t keep = (too_few + best_.entries.size()) / 2;
+    if (!try_prefix(keep)) too_few = keep;
   }
+}
+
+// A run ends at its failure, so its last operations are the likely cause.
+void Shrinker::DropEarlyOperations() {
+  SetPhase("dropping early operations");
+  for (const auto is_operation : {IsTurn, IsStep}) {
+    for (const size_t kept_one_in : {16, 4, 2}) {
+      while (Count(is_operation) > kFewLeft && !trials_.spent()) {
+        Entries early = Only(is_operation);
+        early.resize(early.size() - std::max<size_t>(1, early.size() / kept_one_in));
+        if (!TryOne(Without(early))) break;
+      }
+    }
+    if (Count(IsTurn) > 0) return;  // steps go with their turns
+  }
+}
+
+void Shrinker::DropKindsOfSteps() {
+  SetPhase("dropping features");
+  std::map<uint64_t, std::vector<TapeEntry>> kinds;
+  for (const TapeEntry& entry : Only(IsStep)) kinds[entry.value].push_back(entry);
+  std::vector<std::vector<TapeEntry>> groups;
+  for (auto& [kind, steps] : kinds) groups.push_back(std::move(steps));
+  MinimizeGroups(std::move(groups));
+}
+
+Shrinker::Entries Shrinker::Without(const Entries& dropped) const {
+  EntrySet gone;
+  for (const TapeEntry& entry : dropped) gone.insert(NameOf(entry));
+  Entries entries = best_.entries;
+  std::erase_if(entries, [&](const TapeEntry& entry) { return gone.contains(NameOf(entry)); });
+  return entries;
 }
 
 void Shrinker::ShortenHorizon() {
@@ -184,13 +222,10 @@ void Shrinker::MinimizeGroups(std::vector<std::vector<TapeEntry>> groups) {
   // Delta debugging on complements: blocks of ever smaller size are taken away.
   const auto without = [this](const std::vector<std::vector<TapeEntry>>& some, size_t begin,
                               size_t end) {
-    EntrySet gone;
-    for (size_t i = begin; i < end; ++i) {
-      for (const TapeEntry& entry : some[i]) gone.insert(NameOf(entry));
-    }
-    Entries entries = best_.entries;
-    std::erase_if(entries, [&](const TapeEntry& entry) { return gone.contains(NameOf(entry)); });
-    return entries;
+    Entries dropped;
+    for (size_t i = begin; i < end; ++i)
+      dropped.insert(dropped.end(), some[i].begin(), some[i].end());
+    return Without(dropped);
   };
   size_t block = groups.size();
   while (block > 0 && !groups.empty() && !trials_.spent()) {
@@ -236,14 +271,19 @@ Shrinker::Entries Shrinker::Only(const Wanted& wanted) const {
 bool Shrinker::DropNoise() {
   SetPhase("dropping noise");
   const auto is_planned = [](std::string_view stream) {
-    return IsTurn(stream) || IsShape(stream) || IsDisaster(stream);
+    return IsOfClients(stream) || IsShape(stream) || IsDisaster(stream);
   };
   const auto is_set = [&](std::string_view stream) {
     return is_planned(stream) || ClassOf(stream) == StreamClass::kSetting;
   };
-  return Try({Only([](std::string_view s) { return IsTurn(s) || IsShape(s); }), Only(is_planned),
-              Only(is_set), Only([](std::string_view stream) { return !IsNoise(stream); })})
-      .has_value();
+  std::vector<Entries> candidates = {
+      Only([](std::string_view stream) { return IsOfClients(stream) || IsShape(stream); }),
+      Only(is_planned), Only(is_set),
+      Only([](std::string_view stream) { return !IsNoise(stream); }),
+      Only([](std::string_view stream) { return ClassOf(stream) != StreamClass::kFault; })};
+  std::erase(candidates, best_.entries);
+  candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
+  return Try(candidates).has_value();
 }
 
 // A race that thousands of delays have set up is met again without them, when disasters strike at
@@ -294,7 +334,7 @@ Shrinker::Entries Shrinker::Traded(uint64_t kept, uint64_t of) {
 void Shrinker::DropStreams() {
   SetPhase("dropping classes of decisions");
   const auto is_essential = [&](const TapeEntry& entry) {
-    return IsTurn(StreamOf(entry)) || IsShape(StreamOf(entry));
+    return IsOfClients(StreamOf(entry)) || IsShape(StreamOf(entry));
   };
   std::map<uint64_t, std::vector<TapeEntry>> streams;
   for (const TapeEntry& entry : best_.entries) {
@@ -406,19 +446,38 @@ void Shrinker::RoundValues() {
   }
 }
 
+// Once the fast replays have shown which classes matter.
+void Shrinker::DropClassesOfFaults() {
+  SetPhase("dropping classes of faults");
+  std::map<uint64_t, std::vector<TapeEntry>> streams;
+  for (const TapeEntry& entry : Only(IsChance)) {
+    if (!IsDetailOfFault(StreamOf(entry))) streams[entry.stream].push_back(entry);
+  }
+  std::vector<std::vector<TapeEntry>> groups;
+  for (auto& [id, entries] : streams) groups.push_back(std::move(entries));
+  MinimizeGroups(std::move(groups));
+}
+
+void Shrinker::DropOperationsAndFaults() {
+  DropClassesOfFaults();
+  DropEntries("dropping operations", IsTurn);
+  DropEntries("dropping operations", IsStep);
+  DropEntries("dropping faults",
+              [](std::string_view stream) { return IsChance(stream) && !IsDetailOfFault(stream); });
+}
+
 void Shrinker::DropAll() {
   const auto is_other = [](std::string_view stream) {
-    return !IsDisaster(stream) && !IsTurn(stream) && !IsShape(stream);
+    return !IsTurn(stream) && !IsStep(stream) && !IsShape(stream);
   };
   size_t before = 0;
   do {
     before = best_.entries.size();
+    DropOperationsAndFaults();
+    DropNoise();
     DropStreams();
     DropSettings();
     DropNodes();
-    DropClients();
-    DropEntries("dropping disasters", IsDisaster);
-    DropEntries("dropping operations", IsTurn);
     DropEntries("dropping decisions", is_other);
     ShortenHorizon();
   } while (best_.entries.size() < before && !trials_.spent());
@@ -427,10 +486,15 @@ void Shrinker::DropAll() {
 std::optional<Tape> Shrinker::Shrink(const Tape& tape) {
   if (!Confirm(tape)) return std::nullopt;
   if (trials_.waits_for_recovery()) ShortenRecovery();
-  HastenFailure();
   CutTail();
   DropNoise();
+  DropEarlyOperations();
+  DropKindsOfSteps();
+  DropClients();
   DropManyTurns();
+  HastenFailure();
+  DropNoise();
+  DropOperationsAndFaults();
   // (As long as the settings are there: fresh disasters are drawn at their rates.)
   Trade();
   ShortenHorizon();

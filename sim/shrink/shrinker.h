@@ -34,11 +34,12 @@ struct ShrinkProgress final {
   uint64_t replays = 0;
 };
 
-// Takes away and keeps what still fails: the tail, then noise (delays, orders, pieces), whole
-// streams of decisions, nodes, clients, then (by delta debugging) disasters, client operations and
-// single decisions; then shortens waits and rounds values. Starts over until nothing can be taken
-// away or the trials are spent. Where it takes many delays or operations to set a failure
-// up, it looks for other disasters with which less of them will do.
+// Takes away and keeps what still fails, large parts first: the tail, noise (delays, orders,
+// pieces), early operations, features and clients. Delta debugging then drops single operations and
+// faults, and only then settings, nodes and single decisions. It starts over until nothing can be
+// taken away or the trials are spent, then shortens waits and rounds values. Where it takes many
+// delays or operations to set a failure up, it looks for other disasters with which less of them
+// will do.
 //
 // Invariant: the best tape has always been run and failed in the same way.
 // Nothing here suspends.
@@ -62,6 +63,10 @@ class Shrinker final {
   void HastenFailure();
   void CutTail();
   bool DropNoise();
+  void DropEarlyOperations();
+  void DropKindsOfSteps();
+  void DropClassesOfFaults();
+  void DropOperationsAndFaults();
   void Trade();
   bool TradeFor(uint64_t kept, uint64_t of);
   Entries Traded(uint64_t kept, uint64_t of);
@@ -90,6 +95,7 @@ class Shrinker final {
   Entries Only(const Wanted& wanted) const;
   template <typename Wanted>
   size_t Count(const Wanted& wanted) const;
+  Entries Without(const Entries& dropped) const;
   // The best entries with this one given that value, or with it added.
   Entries With(std::string_view stream, uint64_t value) const;
   std::string_view StreamOf(const TapeEntry& entry) const;

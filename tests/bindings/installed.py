@@ -54,10 +54,10 @@ def run_manual(interpreter, manual, language, program):
 
 
 @contextlib.contextmanager
-def hub_settings(tools, directory):
-    with Hub(tools, 1, directory) as hub:
+def hub_settings(tools, directory, prefix="LOCKSTEP", flags=()):
+    with Hub(tools, 1, directory, flags=flags) as hub:
         hub.start()
-        yield {"LOCKSTEP_HUB": hub.urls(), "LOCKSTEP_TOKEN": Path(hub.token("token")).read_text().splitlines()[0]}
+        yield {prefix + "_HUB": hub.urls(), prefix + "_TOKEN": Path(hub.token("token")).read_text().splitlines()[0]}
 
 
 def run_mcp(directory, command):
@@ -75,7 +75,10 @@ def run_langgraph(tools, directory, interpreter, example, tests):
     with hub_settings(tools, directory) as settings:
         printed = output(directory, interpreter, example, **settings)
         check(printed.endswith("to Bern?\nThe phone has booked the night train to Bern, window seat\n"), printed)
-        output(directory, interpreter, tests, **settings)
+        small = Path(directory, "small-hub")
+        small.mkdir()
+        with hub_settings(tools, str(small), "SMALL", ["--namespace-space-limit", "200000"]) as limited:
+            output(directory, interpreter, tests, **settings, **limited)
 
 
 def run_node_frameworks(tools, project):

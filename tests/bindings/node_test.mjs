@@ -195,6 +195,14 @@ storeTest("transactions", async (items, store) => {
   assert.deepEqual([await items.get(1), await store.collection("log").countDocuments()], [{ _id: 1, n: 10, other: 2 }, 10]);
 });
 
+storeTest("memory as of a date", async (_, store) => {
+  const [memory, validUntil] = [store.memory(), new Date("2003-01-01")];
+  await memory.remember("Ann lives in Oslo", { at: new Date("2001-01-01"), validUntil });
+  assert.deepEqual((await memory.recall("Ann", { asOf: new Date("2002-01-01") }))[0].validUntil, validUntil);
+  assert.deepEqual(await memory.recall("Ann", { asOf: validUntil }), []);
+  assert.equal((await memory.recall("Ann"))[0].validity, "ended");
+});
+
 storeTest("memory", async (_, store) => {
   const memory = store.memory({ user: "ann" });
   const tea = (await memory.remember("likes tea", { vector: Float32Array.of(1, 0) })).id;
@@ -205,6 +213,10 @@ storeTest("memory", async (_, store) => {
   await fails("E_QUERY", memory.recall("tea", { vector: [1, 0, 0] }));
   assert.deepEqual(await store.memory({ user: "bob" }).recall("tea"), []);
   await fails("E_COMMAND", store.memory({ user: undefined }).recall("tea"));
+  const strict = await open(store.directory, { requireScope: true });
+  assert.throws(() => strict.memory(), /requires a scope/);
+  assert.deepEqual(await strict.memory({ user: "bob" }).recall("tea"), []);
+  await strict.close();
   await assert.rejects(memory.recall("tea", { user: "bob" }), TypeError);
   await memory.revise(chess, { text: "plays golf" });
   assert.deepEqual([(await memory.search("golf"))[0].id, (await memory.history(chess)).length, (await memory.tidy()).examined], [chess, 2, 2]);

@@ -1,17 +1,32 @@
 """Compares the adapters of the Python package with LangGraph's in-memory classes, on real graphs."""
 
 import asyncio
+import importlib
 import operator
 import os
+import random
+import select
+import shutil
+import socket
+import socketserver
+import subprocess
+import sys
+import threading
 import unittest
-from datetime import datetime, timezone
+import warnings
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
 from typing import Annotated, TypedDict
+from urllib.parse import urlsplit
 
+from langchain_core.messages import RemoveMessage
+from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
-from langgraph.graph import START, StateGraph
+from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, Send, interrupt
 
+import lockstep_docs
 from lockstep_docs import LockstepWarning, Store
 from lockstep_docs.langgraph import LockstepSaver, LockstepStore
 from python_agents_test import topics, wider
@@ -39,7 +54,110 @@ def finish(graph, config):
     return graph.invoke(Command(resume="b"), config)
 
 
+def chat_on(saver):
+    return StateGraph(MessagesState).add_node("reply", lambda _: {"messages": [("ai", "ok")]}).add_edge(START, "reply").compile(saver)
+
+
+def say(saver, *texts):
+    for text in texts:
+        chat_on(saver).invoke({"messages": [text]}, thread("t"))
+
+
+def said(saver, config=thread("t")):
+    return [message.content for message in chat_on(saver).get_state(config).values.get("messages", []) if message.type == "human"]
+
+
+def released(test, name):
+    """A module of the adapters of release 0.4.0, running on this package's Store."""
+    folder = Path(test.directory + "-released")
+    folder.mkdir(exist_ok=True)
+    for path in "_records", "langgraph/saver", "langgraph/store":
+        shown = subprocess.run(["git", "-C", Path(__file__).parent, "show", f"2e5853f0:bindings/python/lockstep_docs/{path}.py"],
+                               capture_output=True, text=True)
+        if shown.returncode:
+            test.skipTest("release 0.4.0 is not in this clone")
+        source = shown.stdout.replace("from .._records", "from .released__records").replace("from ..", "from .")
+        (folder / f"released_{Path(path).name}.py").write_text(source)
+    lockstep_docs.__path__.append(str(folder))
+    test.addCleanup(lockstep_docs.__path__.remove, str(folder))
+    return sys.modules.get(f"lockstep_docs.released_{name}") or importlib.import_module(f"lockstep_docs.released_{name}")
+
+
+def stored_bytes(store):
+    return sum(len(piece["payload"].get("data", b"")) for piece in store.checkpoints.find({"kind": "piece"}))
+
+
 class Saver(StoreCase):
+    def test_a_turn_stores_only_what_it_adds(self):
+        texts = [os.urandom(1000).hex() for _ in range(20)]
+        say(LockstepSaver(self.store), *texts)
+        before = stored_bytes(self.store)
+        say(LockstepSaver(self.store), "hi")
+        self.assertLess(stored_bytes(self.store) - before, 1000)
+        self.assertEqual(self.store.checkpoints.count_documents({"kind": "piece", "base": None}), len(texts) + 1)  # inputs, and the list
+        self.assertEqual(said(LockstepSaver(self.store)), [*texts, "hi"])
+
+    def test_any_edit_of_a_value_reads_back(self):
+        draw, saver, value, written = random.Random(1), LockstepSaver(self.store), b"", []
+        config = thread("t")
+        for step in range(400):
+            if step % 20 == 19:
+                config, value = draw.choice(written)
+            at = draw.choice([0, len(value), draw.randint(0, len(value))])
+            added = draw.choice([draw.randbytes(draw.choice([0, 1, 300, 3000])), b"ab" * 200])
+            value = value[:at] + (draw.randbytes(300_000) if step == 390 else added) + value[at + draw.choice([0, 0, 1, 500]):]
+            checkpoint = {**empty_checkpoint(), "channel_values": {"v": value}, "channel_versions": {"v": step}}
+            config = saver.put(config, checkpoint, {}, {"v": step})
+            written.append((config, value))
+        for config, value in written:
+            self.assertTrue(LockstepSaver(self.store).get_tuple(config).checkpoint["channel_values"] == {"v": value})
+        self.assertGreater(self.store.checkpoints.count_documents({"kind": "piece", "position": {"$gt": 3}}), 50)
+
+    def test_pruning_frees_what_left_a_window_of_messages(self):
+        saver, texts = LockstepSaver(self.store), [os.urandom(500).hex() for _ in range(40)]
+        for text in texts:
+            old = chat_on(saver).get_state(thread("t")).values.get("messages", [])[:-8]
+            chat_on(saver).invoke({"messages": [*(RemoveMessage(message.id) for message in old), text]}, thread("t"))
+        saver.prune(["t"])
+        self.assertEqual(said(LockstepSaver(self.store)), texts[-5:])
+        self.assertLess(stored_bytes(self.store), 15_000)
+
+    def test_a_thread_of_release_0_4_goes_on(self):
+        older, saver = released(self, "saver").LockstepSaver(self.store), LockstepSaver(self.store)
+        say(older, "a" * 300_000, "b")
+        say(LockstepSaver(self.store, layout=1), "c")
+        self.assertEqual(said(older)[1:], ["b", "c"])
+        say(saver, "d", "e")
+        self.assertEqual([len(state.values["messages"]) for state in chat_on(saver).get_state_history(thread("t"))][::3], [10, 8, 6, 4, 2])
+        self.assertRaisesRegex(NotImplementedError, "upgrade lockstep-docs", said, older)
+        older.prune(["t"])
+        self.assertEqual(said(LockstepSaver(self.store)), ["a" * 300_000, *"bcde"])
+        say(LockstepSaver(self.store, layout=1), "f")
+        self.assertEqual(said(older)[1:], [*"bcdef"])
+
+    def test_an_expiry_policy_takes_no_message_of_a_live_thread(self):
+        say(LockstepSaver(self.store), "a" * 1000)
+        old = self.store.checkpoints.distinct("_id")
+        self.store.checkpoints.set_policy(expire_after_ms=3_600_000)
+        say(LockstepSaver(self.store), "b")
+        for id in old:  # as when they have expired and left the history
+            self.store.command("purge", "checkpoints", id=id)
+        self.assertEqual(said(LockstepSaver(self.store)), ["a" * 1000, "b"])
+
+    def test_a_run_deletes_released_values(self):
+        say(LockstepSaver(self.store), "a" * 1000)
+        keys = self.store.checkpoints.distinct("key", {"kind": "piece"})
+        self.store.checkpoints.delete_many({"kind": "checkpoint"})
+        due = {"thread": None, "kind": "release", "ns": "", "position": 0, "of": "t", "stage": 2, "pieces": keys}
+        self.store.checkpoints.insert_one(due)
+        say(LockstepSaver(self.store), "b")
+        self.assertEqual(self.store.checkpoints.count_documents({"$or": [{"key": {"$in": keys}}, {"kind": "release"}]}), 0)
+
+    def test_bad_options(self):
+        for options in {"layout": 3}, {"offline_grace": 30}, {"offline_grace": timedelta(-1)}:
+            self.assertRaisesRegex(ValueError, next(iter(options)), LockstepSaver, self.store, **options)
+        self.assertRaisesRegex(ValueError, "no checkpoint", LockstepSaver(self.store).dismiss_fork, thread("t"))
+
     def test_history_with_interrupts_subgraphs_and_branches(self):
         def story(saver):
             graph, config = graph_on(saver), thread(7)
@@ -73,7 +191,7 @@ class Saver(StoreCase):
             graph = graph_on(LockstepSaver(other))
             other.sync(*hub, tenant="acme")
             self.assertTrue(finish(graph, thread("large")) == {"note": note, "log": ["a", "b", 1, 2]})
-            other.checkpoints.delete_many({"kind": "value", "channel": "log"})
+            other.checkpoints.delete_many({"kind": "piece"})
             self.fails("E_INCOMPLETE", graph.get_state, thread("large"))
 
     def test_copy_prune_and_delete(self):
@@ -89,6 +207,44 @@ class Saver(StoreCase):
         saver.delete_for_runs(["run"])
         self.assertEqual(self.store.checkpoints.count_documents({}), 0)
 
+    def test_a_thread_that_is_deleted_during_a_run_stays_deleted(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "secret")
+        inner = StateGraph(MessagesState).add_node("reply", lambda _: {"messages": ["x" * 300_000]}).add_edge(START, "reply").compile()
+        graph = StateGraph(MessagesState).add_sequence([("delete", lambda _: saver.delete_thread("t")), ("inner", inner)])
+        with self.assertWarnsRegex(LockstepWarning, "deleted during this run"):
+            graph.add_edge(START, "delete").compile(saver).invoke({"messages": ["two"]}, thread("t"), durability="sync")
+        self.assertEqual(self.store.checkpoints.count_documents({}), 0)
+        say(saver, "anew")
+        self.assertEqual(said(saver), ["anew"])
+
+    def test_the_adapters_read_on_a_read_only_file_system(self):
+        if subprocess.run(["unshare", "-rm", "true"]).returncode:
+            self.skipTest("there are no user namespaces")
+        say(LockstepSaver(self.store), "kept")
+        LockstepStore(self.store, ttl={"default_ttl": 600}).put(("ann",), "drink", {"text": "green tea"})
+        self.store.close()
+        read = ("import sys, python_langgraph_test as t; store = t.Store(sys.argv[1]);"
+                "print(t.said(t.LockstepSaver(store)), t.LockstepStore(store).search(('ann',), query='tea')[0].key)")
+        done = subprocess.run(["unshare", "-rm", "sh", "-c", 'mount --bind -o ro "$0" "$0" && exec "$@" "$0"', self.directory,
+                               sys.executable, "-c", read], capture_output=True, text=True,
+                              env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+        self.assertEqual(done.stdout, "['kept'] drink\n", done.stderr)
+
+    def test_a_deletion_at_the_quota_frees_the_values_of_deleted_threads(self):
+        def sync():
+            self.store.sync(os.environ["SMALL_HUB"], os.environ["SMALL_TOKEN"], tenant="acme", ns="full")
+        saver = LockstepSaver(self.store)
+        with self.assertRaisesRegex(lockstep_docs.LockstepError, "E_QUOTA"):
+            for _ in range(100):
+                saver.delete_thread("t")
+                sync()
+                say(saver, "x" * 16_000)
+                sync()
+        saver.delete_thread("t")
+        sync()
+        self.assertEqual(self.store.checkpoints.count_documents({}), 0)
+
 
 class Devices(StoreCase):
     def setUp(self):
@@ -96,6 +252,8 @@ class Devices(StoreCase):
         self.laptop, self.phone, self.tablet = self.store, Store(self.directory + "2"), Store(self.directory + "3")
         self.addCleanup(self.phone.close)
         self.addCleanup(self.tablet.close)
+        self.enterContext(warnings.catch_warnings())
+        warnings.filterwarnings("ignore", ".*has forked")
 
     def sync(self, *stores):
         for store in stores:
@@ -117,9 +275,9 @@ class Devices(StoreCase):
             for items in here, there:
                 self.assertEqual({item.key: item.value["v"] for item in items.search(("ann",))}, {"changed": "new", "kept": "old"})
 
-    def states_after_pruning_beside(self, offline):
+    def states_after_pruning_beside(self, offline, layout=2):
         builder = StateGraph(State).add_node("step", lambda _: {}).add_edge(START, "step")
-        savers = LockstepSaver(self.laptop), offline, LockstepSaver(self.tablet)
+        savers = LockstepSaver(self.laptop, layout=layout), offline, LockstepSaver(self.tablet)
         here, there, _ = graphs = [builder.compile(checkpointer=saver) for saver in savers]
         threads = thread("pruned"), thread("deleted")
         for config in threads:
@@ -138,9 +296,150 @@ class Devices(StoreCase):
         self.assertEqual(self.states_after_pruning_beside(LockstepSaver(self.phone)), [{"log": [1, 3], "note": "a"}] * 6)
 
     def test_the_branch_of_an_older_package_is_readable_or_gone(self):
-        older = LockstepSaver(self.phone)
+        older = LockstepSaver(self.phone, layout=1)
         older._begin_run = lambda *_: None
-        self.assertEqual(self.states_after_pruning_beside(older), [{"log": [1, 3], "note": "a"}] * 4 + [{"log": [1, 2], "note": "b"}, {}])
+        states = self.states_after_pruning_beside(older, 1)
+        self.assertEqual(states, [{"log": [1, 3], "note": "a"}] * 4 + [{"log": [1, 2], "note": "b"}, {}])
+
+    def test_pruning_spares_an_offline_branch_in_layout_1(self):
+        self.assertEqual(self.states_after_pruning_beside(LockstepSaver(self.phone, layout=1), 1), [{"log": [1, 3], "note": "a"}] * 6)
+
+    def test_a_short_turn_syncs_little_after_a_long_one(self):
+        say(LockstepSaver(self.laptop), os.urandom(100_000).hex())
+        hub = urlsplit(os.environ["LOCKSTEP_HUB"])
+        received = []
+
+        class Relay(socketserver.BaseRequestHandler):
+            def handle(self):
+                with socket.create_connection((hub.hostname, hub.port)) as upstream:
+                    while data := (source := select.select([self.request, upstream], [], [])[0][0]).recv(1 << 16):
+                        received.append(len(data))
+                        (upstream if source is self.request else self.request).sendall(data)
+
+        with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
+            relay.daemon_threads = True
+            threading.Thread(target=relay.serve_forever, daemon=True).start()
+            self.addCleanup(relay.shutdown)
+
+            def moved(store):
+                received.clear()
+                store.sync(f"http://127.0.0.1:{relay.server_address[1]}", os.environ["LOCKSTEP_TOKEN"], tenant="acme", ns="traffic")
+                return sum(received)
+
+            # The oldest document of the namespace is a large one.
+            self.tablet.large.insert_one({"text": "x" * 100_000})
+            moved(self.tablet)
+            self.assertLess(moved(self.laptop), 1.1 * moved(self.phone))
+            say(LockstepSaver(self.phone), "hi")
+            self.assertLess(moved(self.phone), 20_000)
+
+    def test_a_fork_is_reported_and_outlives_pruning(self):
+        here, there = LockstepSaver(self.laptop), LockstepSaver(self.phone)
+        say(here, "first")
+        self.sync(self.laptop, self.phone)
+        say(here, "laptop")
+        say(there, "phone")
+        self.sync(self.laptop, self.phone, self.laptop)
+        for saver in here, there:
+            with self.assertWarnsRegex(LockstepWarning, "'t' has forked"):
+                self.assertEqual(said(saver), ["first", "phone"])
+        say(here, "more")
+        here.copy_thread("t", "copy")
+        here.prune(["t", "copy"])
+        self.sync(self.laptop, self.tablet)
+        later = LockstepSaver(self.tablet)
+        for config in thread("copy"), thread("t"):
+            fork, = later.forks(config)
+            self.assertEqual([said(later, config), said(later, fork)], [["first", "phone", "more"], ["first", "laptop"]])
+        later.dismiss_fork(fork)
+        later.prune(["t"])
+        self.assertEqual([later.forks(thread("t")), len(list(later.list(thread("t"))))], [[], 1])
+
+    def test_taking_turns_and_time_travel_are_not_forks(self):
+        here, there = LockstepSaver(self.laptop), LockstepSaver(self.phone)
+        warnings.simplefilter("error", LockstepWarning)
+        say(here, "a")
+        earlier = chat_on(here).get_state(thread("t")).config
+        say(here, "undone")
+        self.laptop.close()
+        self.open()
+        self.laptop, here = self.store, LockstepSaver(self.store)
+        chat_on(here).invoke({"messages": ["b"]}, earlier)
+        self.sync(self.laptop, self.phone)
+        say(there, "c")
+        self.sync(self.phone, self.laptop)
+        self.assertEqual([said(here), here.forks(thread("t"))], [["a", "b", "c"], []])
+
+    def test_a_turn_in_a_restored_backup_is_a_fork(self):
+        say(LockstepSaver(self.laptop), "first")
+        self.sync(self.laptop)
+        self.laptop.close()
+        shutil.copytree(self.directory, self.directory + "4")
+        with Store(self.directory) as original, Store(self.directory + "4") as restored:
+            for store, text in (original, "original"), (restored, "restored"):
+                say(LockstepSaver(store), text)
+                self.sync(store)
+            saver = LockstepSaver(restored)
+            saver.prune(["t"])
+            self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["first", "original"]])
+
+    def test_a_turn_from_a_slow_clock_is_a_fork(self):
+        config = LockstepSaver(self.laptop).put(thread("t"), {**empty_checkpoint(), "id": "2"}, {}, {})
+        self.sync(self.laptop, self.phone)
+        late = LockstepSaver(self.phone).put(config, {**empty_checkpoint(), "id": "1"}, {}, {})
+        self.assertEqual(LockstepSaver(self.phone).forks(thread("t")), [late])
+
+    def collect(self, saver, syncs=True):
+        """Enough calls for a release to pass all its stages."""
+        for _ in range(4):
+            saver.prune([])
+            self.sync(*[self.laptop] * syncs)
+
+    def test_deleted_values_go_once_the_hub_has_confirmed_the_grace(self):
+        patient, hasty = LockstepSaver(self.laptop, "patient"), LockstepSaver(self.laptop, offline_grace=timedelta(microseconds=1))
+        for saver in patient, hasty:
+            say(saver, "a" * 300_000, "b")
+            self.sync(self.laptop)
+            saver.delete_thread("t")
+            self.assertEqual(said(saver), [])
+        self.collect(hasty, syncs=False)
+        self.assertGreater(self.laptop.checkpoints.count_documents({"kind": "chunk"}), 0)
+        self.collect(hasty)
+        self.collect(patient)
+        self.sync(self.phone)
+        self.assertEqual(self.phone.checkpoints.count_documents({}), 0)
+        self.assertGreater(self.phone.patient.count_documents({"kind": "chunk"}), 0)
+
+    def deleted_beside_a_turn(self, deleter):
+        say(LockstepSaver(self.laptop), "a" * 300_000, "b")
+        self.sync(self.laptop, self.phone)
+        deleter.delete_thread("t")
+        there = LockstepSaver(self.phone)
+        say(there, "c")
+        return there
+
+    def test_a_turn_within_the_grace_keeps_a_deleted_thread(self):
+        here = LockstepSaver(self.laptop, offline_grace=timedelta(microseconds=1))
+        self.deleted_beside_a_turn(here)
+        self.sync(self.phone)
+        self.collect(here)
+        self.sync(self.tablet)
+        self.assertEqual(said(LockstepSaver(self.tablet)), ["a" * 300_000, "b", "c"])
+        self.assertEqual(self.tablet.checkpoints.count_documents({"kind": "release"}), 0)
+
+    def check_that_the_phone_restores(self, deleter):
+        there = self.deleted_beside_a_turn(deleter)
+        self.sync(self.laptop, self.phone)
+        self.assertEqual(self.phone.checkpoints.count_documents({"kind": "chunk"}), 0)
+        said(there)
+        self.sync(self.phone, self.tablet)
+        self.assertEqual(said(LockstepSaver(self.tablet)), ["a" * 300_000, "b", "c"])
+
+    def test_a_turn_after_the_grace_restores_a_deleted_thread(self):
+        self.check_that_the_phone_restores(LockstepSaver(self.laptop, offline_grace=timedelta(0)))
+
+    def test_a_turn_restores_what_release_0_4_deleted(self):
+        self.check_that_the_phone_restores(released(self, "saver").LockstepSaver(self.laptop))
 
 
 class Items(StoreCase):
@@ -166,6 +465,33 @@ class Items(StoreCase):
             LockstepStore(self.store, index={"dims": 3, "embed": wider}).put(("u",), "k", {"text": "tea"})
         for index in ({"dims": 3, "embed": topics}, {"dims": 4, "embed": wider}):
             self.assertAlmostEqual(LockstepStore(self.store, index=index).search(("u",), query="beverage")[0].score, 1, 3)
+
+    def test_without_a_model_a_query_is_ranked_by_words(self):
+        items = LockstepStore(self.store)
+        items.put(("u", "ann"), "drink", {"facts": [{"text": "Ann bought green tea"}], "n": 1})
+        items.put(("u", "ann"), "hidden", {"text": "tea"}, index=False)
+        items.put(("u", "ann"), "titled", {"title": "Oslo", "body": "tea"}, index=["title"])
+        items.put(("u", "bob"), "drink", {"text": "Bob has some tea now and then", "n": 2})
+        items.put(("u", "ann"), "note", {"text": "a note"})
+
+        def found(prefix, query, **options):
+            return [(item.namespace[1], item.key) for item in items.search(prefix, query=query, **options) if item.score]
+
+        self.assertEqual(found(("u", "ann"), "Which teas?"), [("ann", "drink")])
+        self.assertEqual(found(("u",), "green tea"), [("ann", "drink"), ("bob", "drink")])
+        self.assertEqual(found(("u",), "green tea", offset=1, limit=1), [("bob", "drink")])
+        self.assertEqual(found(("u",), "green tea", filter={"n": {"$gt": 1}}), [("bob", "drink")])
+        self.assertEqual([found(("u",), "Oslo"), found(("v",), "tea")], [[("ann", "titled")], []])
+        self.assertEqual(len(items.search(("u", "ann"), query="tea", limit=2000)), 4)
+
+    def test_items_of_release_0_4_are_ranked(self):
+        older, items = released(self, "store").LockstepStore(self.store), LockstepStore(self.store)
+        older.put(("u",), "old", {"text": "green tea"})
+        items.put(("u",), "changed", {"text": "black tea"})
+        older.put(("u",), "changed", {"text": "coffee"})
+        for query, key in ("tea", "old"), ("coffee", "changed"):
+            self.assertEqual([item.key for item in items.search(("u",), query=query) if item.score], [key])
+        self.assertEqual(older.get(("u",), "old").value, {"text": "green tea"})
 
     def test_ttl(self):
         store = LockstepStore(self.store, "items", ttl={"default_ttl": 60})

@@ -207,6 +207,16 @@ class Collections(StoreCase):
         self.assertEqual(self.store.with_transaction(lambda transaction: transaction.get("items", 1))["n"], 20)
         self.assertEqual(self.store.log.count_documents(), 20)
 
+    def test_a_missing_scope_warns_or_is_refused(self):
+        self.store.memory(user="ann").remember("Ann drinks tea")
+        with self.assertWarnsRegex(docs.LockstepWarning, "every user") as caught:
+            self.assertEqual(len(self.store.memory(user=None).recall("tea")), 1)
+        self.assertEqual(caught.filename, __file__)
+        with docs.Store(self.directory, require_scope=True) as strict:
+            for scope in {}, {"user": None}, {"user": None, "agent": "a"}:
+                self.assertRaisesRegex(ValueError, "requires a scope", strict.memory, **scope)
+            self.assertEqual(len(strict.memory(user="ann").recall("tea")), 1)
+
     def test_memory(self):
         memory = self.store.memory(user="ann")
         tea, chess = memory.remember("likes tea", vector=docs.Vector([1, 0]))["id"], memory.remember("plays chess")["id"]
@@ -218,6 +228,14 @@ class Collections(StoreCase):
         self.assertWarns(docs.LockstepWarning, memory.revise, tea, text="likes coffee")
         self.assertEqual((memory.search("coffee")[0]["id"], len(memory.history(tea)), memory.tidy()["examined"]), (tea, 2, 2))
         self.assertEqual((memory.forget(tea), memory.forget(tea), memory.summary()["count"]), (True, False, 1))
+
+    def test_memory_as_of_a_date(self):
+        memory, until = self.store.memory(), datetime(2003, 1, 1, tzinfo=timezone.utc)
+        memory.remember("Ann lives in Bern", key="city")
+        memory.remember("Ann lives in Oslo", key="city", at=datetime(2001, 1, 1), valid_until=until)
+        self.assertEqual([(one["text"], one["validUntil"]) for one in memory.recall("Ann", as_of=datetime(2002, 1, 1))],
+                         [("Ann lives in Oslo", until)])
+        self.assertEqual(memory.recall("Ann", as_of=until), [])
 
     def test_closed_and_encrypted_stores(self):
         self.store.close()

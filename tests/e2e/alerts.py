@@ -17,7 +17,7 @@ SOURCES = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file
 RULES = os.path.join(SOURCES, "docs", "operations", "alerts.yml")
 DASHBOARD = os.path.join(SOURCES, "docs", "operations", "dashboard.json")
 # In Prometheus's language, but no metrics.
-WORDS = {"by", "on", "and", "or", "le", "sum", "count", "rate", "increase", "histogram_quantile", "predict_linear",
+WORDS = {"by", "on", "and", "or", "le", "sum", "max", "count", "rate", "increase", "histogram_quantile", "predict_linear",
          "instance", "job", "grpc_service", "grpc_method"}
 
 
@@ -98,14 +98,17 @@ def every_alert_finds_its_series(tools, directory):
                 wanted = selectors(rule["query"])
                 check(wanted, "no series in " + rule["query"])
                 for one in wanted:
-                    if one.startswith("etcd_debugging_server_alarms"):
-                        continue  # there is none yet
+                    if one.startswith(("etcd_debugging_server_alarms", 'lockstep_health_condition{severity="critical"')):
+                        continue  # not all nodes have one
                     wait_until("%s: all nodes have %s" % (rule["name"], one),
                                lambda one=one: len(prometheus.query(one)) >= 3, 30)
             stale = next(rule["query"] for rule in rules if rule["name"] == "BackupStale")
             wait_until("a missing backup shows", lambda: prometheus.query(stale), 30)
+            critical = 'ALERTS{alertname="HealthCritical",check="backup_stale"}'
+            wait_until("the health model's alert", lambda: prometheus.query(critical), 60)
             os.mkdir(directory + "/unmounted")
             wait_until("a backup ends the alert", lambda: not prometheus.query(stale), 120)
+            wait_until("it ends the health model's too", lambda: not prometheus.query(critical), 60)
             wait_until("the certificate's alert", lambda: prometheus.query('ALERTS{alertname="CertificateExpiresSoon"}'), 60)
             every_panel_has_data(tools, cluster, prometheus)
             a_full_quota_shows(tools, cluster, prometheus)

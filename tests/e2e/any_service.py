@@ -92,7 +92,7 @@ def administer(tools, directory, command, service):
         members = json.loads(admin(tools, nodes, "member", "list", "-w", "json"))
         check({m["id"]: m["peer_urls"] for m in members} == {first_id: ["http://" + first.peer], second_id: ["http://" + nodes[1].peer]},
               members)
-        version = 3 if service == "hub" else 1
+        version = 4 if service == "hub" else 1
         check(f"state machine is at version {version}" in admin(tools, nodes, "upgrade", "finish"), "upgrade finish")
         check(service in admin(tools, nodes, "backup", "create", directory + "/backup"), "the backup does not name the service")
         admin(tools, nodes, "member", "remove", second_id)
@@ -207,9 +207,10 @@ def help_has_no_flags_of_the_key_value_store(tools, directory):
 def new_writes_the_counter_under_another_name(tools, directory):
     project = pathlib.Path(directory, "job-queue")
     expect([tools.lockstep, "new", "%s/" % project])
-    written = {file.name: file.read_text() for file in project.iterdir()}
+    written = {file.name: file.read_text() for file in project.rglob("*") if file.is_file()}
+    check("--seeds" in written["test.yml"] or "hunt" in written["test.yml"], "the workflow runs no fresh seeds")
     check(not re.search("counter", str(written), re.I), "the old name is left")
-    for file in pathlib.Path(__file__).resolve().parents[2].glob("examples/counter/*.*"):
+    for file in pathlib.Path(__file__).resolve().parents[2].glob("examples/counter/[!.]*.*"):
         text = written[file.name.replace("counter", "job_queue")]
         check(text.replace("job_queue", "counter").replace("JobQueue", "Counter") == file.read_text(), file.name)
     expect([tools.lockstep, "new", str(project)], 1, "not empty")

@@ -205,7 +205,7 @@ def bad_flags_are_refused(tools, directory):
                          (["--backup-target", "ftp://127.0.0.1/a"], "s3://BUCKET/PATH"),
                          (["--backup-target", "s3://key:secret@bucket/a"], "without credentials"),
                          (["--backup-target", directory, "--backup-key-file", directory + "/none"], "--backup-key-file"),
-                         (every_second(directory) + ["--backup-schedule", "b:every=1d"], "such as")):
+                         (every_second(directory) + ["--backup-schedule", "b:every=daily"], "such as")):
         expect(node.command + flags + ["--check-config"], 2, error)
 
 

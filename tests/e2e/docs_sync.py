@@ -20,13 +20,13 @@ TENANT = ["--tenant", "acme"]
 class Hub(Cluster):
     """Nodes of a hub, and the tokens that open it."""
 
-    def __init__(self, tools, count, directory, certs=None, is_proxied=False):
+    def __init__(self, tools, count, directory, certs=None, is_proxied=False, flags=()):
         self.certs = certs
         self.admin = os.path.join(directory, "admin.token")
         with open(self.admin, "w") as file:
             file.write("an administrator's token\n")
         super().__init__([tools.lockstep, "docs", "serve"], count, directory,
-                         extra=lambda name: ["--admin-token-file", self.admin] + self.tls_flags(tools, name),
+                         extra=lambda name: ["--admin-token-file", self.admin, *flags] + self.tls_flags(tools, name),
                          scheme="https" if certs else "http", is_proxied=is_proxied)
         self.tools = tools
 

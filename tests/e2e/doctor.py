@@ -59,28 +59,33 @@ def lost_members_and_a_lost_quorum(tools, directory):
         third.kill()
         tools.await_leader([first, second])
         repair(tools, directory, await_finding(tools, first, "member_down", "n3")["repair"])
-        await_health(tools, first)
+        await_finding(tools, first, "two_voters")
         second.kill()
         steps = await_finding(tools, first, "quorum_lost")["repair"]
         first.kill()
         await_finding(tools, first, "member_unreachable", first.client, 3)
         repair(tools, directory, steps)
         restart(tools, first, "--force-new-cluster")
+        await_finding(tools, first, "force_left_on", "n1")
+        first.command = [word for word in first.command if word != "--force-new-cluster"]
+        restart(tools, first)
         await_health(tools, first)
         check(tools.get(first, "k") == "v", "the repair lost a key")
 
 
 def a_lost_quorum_shows_with_authentication(tools, directory):
-    with Cluster(tools.serve, 2, directory) as cluster:
+    with Cluster(tools.serve, 3, directory) as cluster:
         node = start_healthy(tools, cluster)
         for words in ("user add root:a-password", "user grant-role root root", "auth enable"):
             admin(tools, [node], *words.split())
         await_finding(tools, node, "not_examined", node.client, 4)
         tools.client_flags = ["--user", "root:a-password"]
         await_health(tools, node)
-        cluster.nodes[1].kill()
+        for other in cluster.nodes[1:]:
+            other.kill()
         wait_until("the finding", lambda: "[quorum_lost]" in doctor(tools, node).stdout, 40)
-        cluster.nodes[1].start()
+        for other in cluster.nodes[1:]:
+            other.start()
         await_health(tools, node)
 
 

@@ -142,7 +142,8 @@ def check_stores(api, directory):
 
 def check_description(api):
     """Every described operation has worked, and the hub has no other route, method or field."""
-    for path in ("/v1/pull", "/v1/changes", "/v1/docs/w/3", "/v1/history/s/a", "/v1/openapi.json", "/health", "/ready", "/metrics"):
+    for path in ("/v1/pull", "/v1/changes", "/v1/docs/w/3", "/v1/history/s/a", "/v1/whoami",
+                 "/v1/openapi.json", "/health", "/ready", "/metrics"):
         api.call(path + "?tenant=acme&ns=default")
     for name in ("pull", "changes", "catalog"):
         api.ok(name, **SCOPE)
@@ -150,8 +151,9 @@ def check_description(api):
            mutations=[{"nseq": 1, "coll": "p", "id": 1, "rev": "000000000001-0000-" + "1" * 16, "op": "put", "doc": {"_id": 1}}])
     api.call("/v1/retention", token=api.admin)
     check(api.ok("revision-clock", api.admin, at_least_ms=1)["revision_ms"] > 1, "the revision clock went back")
-    for name in ("retention", "upgrade", "epoch"):
+    for name in ("retention", "upgrade", "epoch", "tokens/list"):
         api.ok(name, api.admin)
+    api.ok("users/erase", api.admin, tenant="acme", ns="next", force=True)
     same({(path, method) for path, methods in api.spec["paths"].items() for method in methods} - api.succeeded, set())
     unlisted = {"/push", "/pull", "/v1/backup"}  # two aliases, and a route of the framework that the gate audits
     sources = "".join(file.read_text() for file in (ROOT / "docs-memory/hub").glob("*.cc"))

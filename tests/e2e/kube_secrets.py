@@ -1,23 +1,17 @@
 #!/usr/bin/python3
-"""A real kube-apiserver on packaging/kubernetes keeps 144 MB of Secrets while all volumes are replaced as the guide says."""
+"""A real kube-apiserver on the pods of the Helm chart keeps 144 MB of Secrets while all volumes are replaced as the guide says."""
 
 import base64
-import contextlib
-import http.client
 import json
 import random
-import ssl
 import sys
-import time
-from pathlib import Path
 
-from containers import Process, fetch, output, require_root
+from apiserver import HOST, api, apiserver
+from containers import fetch, output, require_root
 from dns_server import DnsServer
 from pods import Pods
 from support import check, main, wait_until
 
-# Kubernetes does not advertise 127.0.0.1, so the namespace's loopback device gets a second address.
-HOST = "192.0.2.1"
 SECRETS = "/api/v1/namespaces/default/secrets"
 SECRET_COUNT, SECRET_BYTES = 480, 300_000
 KEYS = ["key-%02d" % number for number in range(24)]
@@ -27,45 +21,18 @@ def content(number):
     return base64.b64encode(random.Random(number).randbytes(SECRET_BYTES)).decode()
 
 
-def api(directory, method, path, body=None):
-    context = ssl.create_default_context(cafile=directory + "/certs/apiserver.crt")
-    with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", 6443, timeout=120, context=context)) as connection:
-        connection.request(method, path, body and json.dumps(body), {"Authorization": "Bearer test", "Content-Type": "application/json"})
-        response = connection.getresponse()
-        return response.status, response.read()
-
-
-def is_ready(directory):
-    with contextlib.suppress(OSError):
-        if all(api(directory, "GET", path)[0] == 200 for path in ("/readyz", "/api/v1/namespaces/default")):
-            return True
-    time.sleep(1)
-    return False
-
-
-@contextlib.contextmanager
-def apiserver(name, directory, pods):
-    key = directory + "/accounts.key"
-    output("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", key)
-    Path(directory, "tokens.csv").write_text("test,admin,1,system:masters\n")
-    flags = ["--etcd-servers=" + ",".join(f"http://{ip}:2379" for ip in pods.ips.values()), f"--cert-dir={directory}/certs",
-             "--bind-address=127.0.0.1", "--secure-port=6443", "--advertise-address=" + HOST, f"--token-auth-file={directory}/tokens.csv",
-             "--service-account-issuer=test", "--service-account-key-file=" + key, "--service-account-signing-key-file=" + key,
-             "--service-cluster-ip-range=192.0.2.128/25"]
-    with Process(name, directory, [KUBE / "kube-apiserver", *flags]) as process:
-        wait_until("kube-apiserver", lambda: is_ready(directory), 240)
-        yield process
+def urls(pods):
+    return [f"http://{ip}:2379" for ip in pods.ips.values()]
 
 
 def secrets_and_partitions_survive_new_volumes(tools, directory):
-    with Pods(tools, directory, DNS) as pods:
-        pods.spec["containers"][0]["command"].append("--memory-limit=2GiB")
+    with Pods(tools, directory, DNS, {"extraArgs": ["--memory-limit=2GiB"]}) as pods:
         pods.start(0, 1, 2)
         pods.await_ready()
         pods.execute("admin", "partitions", "create", *(f"--split-at={key}" for key in KEYS[1:]))
         for key in KEYS:
             pods.execute("ranges", "put", key, key.upper())
-        with apiserver("before", directory, pods):
+        with apiserver(KUBE, "before", directory, urls(pods)):
             for number in range(SECRET_COUNT):
                 status, body = api(directory, "POST", SECRETS, {"metadata": {"name": f"s{number}"}, "data": {"v": content(number)}})
                 check(status == 201, body[:500])
@@ -76,7 +43,7 @@ def secrets_and_partitions_survive_new_volumes(tools, directory):
             pods.start(ordinal)
             wait_until(f"lockstep-{ordinal} is ready", lambda: pods.probe(ordinal, "readiness"), 240)
             pods.execute("member", "check", "--wait")
-        with apiserver("after", directory, pods) as server:
+        with apiserver(KUBE, "after", directory, urls(pods)) as server:
             # Only the API server's cache answers this list.
             status, body = api(directory, "GET", SECRETS + "?resourceVersion=0")
             check(status == 200, body[:500])

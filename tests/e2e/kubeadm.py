@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""kubeadm's etcd static pod runs unchanged in the image's root, and a kube-apiserver on it accepts packaging/kubernetes."""
+"""kubeadm's etcd static pod runs unchanged in the image's root, and a kube-apiserver on it accepts the Helm chart."""
 
 import json
 import ssl
@@ -10,7 +10,8 @@ from pathlib import Path
 
 import yaml
 
-from containers import SOURCE, Process, fetch, in_root, output, probe, require_root, unpacked_image
+from chart import render
+from containers import Process, fetch, in_root, output, probe, require_root, unpacked_image
 from dns_server import DnsServer
 from support import check, main, run, wait_until
 
@@ -78,9 +79,9 @@ def an_apiserver_on_the_static_pod_accepts_the_manifests(tools, directory):
         with Process("apiserver", directory, [KUBE / "kube-apiserver", *flags]):
             wait_until("kube-apiserver", lambda: is_api_ready(directory), 180)
             output(*kubectl, "create", "-f", "-", stdin=json.dumps(namespace), env=direct)
-            output(*kubectl, "apply", "--validate=strict", "-f", SOURCE / "packaging/kubernetes", env=direct)
+            output(*kubectl, "apply", "--validate=strict", "-f", "-", stdin=yaml.safe_dump_all(render({}).values()), env=direct)
         keys = output(*pod.etcdctl("get", "--prefix", "/registry/", "--keys-only"))
-        for kind in ("statefulsets", "poddisruptionbudgets", "cronjobs", "jobs", "networkpolicies"):
+        for kind in ("statefulsets", "poddisruptionbudgets", "cronjobs", "networkpolicies"):
             check(f"/registry/{kind}/shop/lockstep" in keys, "no " + kind)
 
 

@@ -46,7 +46,7 @@ def auto_does_not_give_up_the_last_copy(tools: Tools, directory: str) -> None:
         cluster.refused("--force", "member", "remove", member)
         cluster.ok("member", "remove", member, "--force")
         cluster.await_ready(n)
-        check("copies_missing" in cluster.call("doctor", "-w", "json").stdout, "the doctor misses the lost partition")
+        check("partition_quorum_lost" in cluster.call("doctor", "-w", "json").stdout, "the doctor misses the lost partition")
 
 
 def a_survivor_outside_join_prevents_a_new_cluster(tools: Tools, directory: str) -> None:

@@ -38,7 +38,8 @@ def empty_root(tools, directory):
 
 def the_tarball_needs_nothing(tools, directory):
     printed = empty_root(tools, directory).shell("""
-        (cd /packages && sha256sum --quiet -c SHA256SUMS)
+        (cd /packages && sha256sum --quiet -c SHA256SUMS && grep -q lockstep-chart- SHA256SUMS)
+        tar xOf /packages/lockstep-chart-*.tgz lockstep/files/alerts.yml | grep -c alert:
         tar xf /packages/lockstep-*-linux-*.tar.gz --strip-components=1
         bin/lockstep serve --data-dir data &
         timeout 60 sh -c 'until bin/lockstep status --quiet; do :; done'
@@ -99,7 +100,8 @@ def node_remembers(tools, directory):
     root = empty_root(tools, directory)
     root.install("nodejs")
     # This machine's npm unpacks it, because Debian's is 400 packages.
-    done = run(["npm", "install", "--offline", "--no-audit", "--prefix", root.path + "/tmp", *glob.glob(root.path + "/packages/*.tgz")])
+    done = run(["npm", "install", "--offline", "--no-audit", "--prefix", root.path + "/tmp",
+                *(one for one in glob.glob(root.path + "/packages/*.tgz") if "lockstep-chart-" not in os.path.basename(one))])
     check(done.returncode == 0, done.stderr)
     printed = root.shell("""
         for line in 'await facts.remember("Ann drinks green tea")' 'console.log(JSON.stringify(await facts.recall("tea")))'; do

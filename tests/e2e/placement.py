@@ -98,7 +98,7 @@ def impossible_requests_lose_nothing(tools: Tools, directory: str) -> None:
             cluster.ok(*NODE, "drain", name, *flags)
         cluster.refused("last copy", *NODE, "drain", "n3")
         cluster.nodes[2].kill()
-        wait_until("the doctor's finding", lambda: f"partition {first} on n3 " in findings(cluster, "partition_quorum_lost"))
+        wait_until("the doctor's finding", lambda: findings(cluster, "partition_quorum_lost").endswith(f": partition {first} on n3"))
         cluster.refused("no live quorum", *PARTITIONS, "explain", "--wait", "--wait-seconds", "2")
         cluster.nodes[2].start()
         wait_until("the rows", lambda: cluster.call("ranges", "scan").stdout == ROWS)

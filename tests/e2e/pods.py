@@ -1,4 +1,4 @@
-"""Does the work of the kubelet and of cluster DNS for the manifests in packaging/kubernetes.
+"""Does the work of the kubelet and of cluster DNS for the pods of the Helm chart.
 
 Pods share one loopback device, so a pod's 0.0.0.0 is replaced with its own address. Every start gets a new address.
 """
@@ -9,27 +9,21 @@ import re
 import shutil
 from pathlib import Path
 
-import yaml
-
-from containers import SOURCE, Process, in_root, output, probe, unpacked_image
+from chart import NAMESPACE, render
+from containers import Process, in_root, output, probe, unpacked_image
 from support import check, wait_until
-
-NAMESPACE = "shop"
-
-
-def manifest(name, kind, edit=str):
-    text = edit((SOURCE / "packaging/kubernetes" / name).read_text())
-    return next(item for item in yaml.safe_load_all(text) if item["kind"] == kind)
 
 
 class Pods(contextlib.ExitStack):
-    def __init__(self, tools, directory, dns, edit=str):
+    def __init__(self, tools, directory, dns, values=None):
         super().__init__()
         self.directory, self.dns = directory, dns
         self.root = unpacked_image(tools.build) / "bundle/rootfs"
-        self.set = manifest("lockstep.yaml", "StatefulSet")["spec"]
+        self.values = values or {}
+        self.objects = render(self.values)
+        self.set = self.objects["StatefulSet", "lockstep"]["spec"]
         self.spec = self.set["template"]["spec"]
-        self.variables = {"lockstep": manifest("lockstep.yaml", "ConfigMap", edit)["data"]}  # by ConfigMap or Secret
+        self.variables = {"lockstep": self.objects["ConfigMap", "lockstep"]["data"]}  # by ConfigMap or Secret
         self.running, self.ips, self.starts = {}, {}, 0
 
     def volume(self, name):
@@ -47,7 +41,7 @@ class Pods(contextlib.ExitStack):
         def expand(text):
             return re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], text).replace("0.0.0.0", ip)
 
-        env, fields = {}, {"metadata.name": name, "metadata.namespace": NAMESPACE}
+        env, fields = {}, {"metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": ""}
         for source in container.get("envFrom", []):
             reference, = source.values()
             if reference["name"] in self.variables or not reference.get("optional"):
@@ -55,7 +49,7 @@ class Pods(contextlib.ExitStack):
         for one in container.get("env", []):
             env[one["name"]] = expand(one["value"]) if "value" in one else fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
         volumes = {one["metadata"]["name"]: f"{one['metadata']['name']}-{name}" for one in self.set["volumeClaimTemplates"]}
-        for one in spec["volumes"]:
+        for one in spec.get("volumes", []):
             volumes[one["name"]] = one["secret"]["secretName"] if "secret" in one else one["persistentVolumeClaim"]["claimName"]
         mounts = {one["mountPath"]: self.volume(volumes[one["name"]]) for one in container["volumeMounts"]}
         words = [expand(word) for word in container["command"]]
@@ -67,6 +61,12 @@ class Pods(contextlib.ExitStack):
         spec = job["spec"]["template"]["spec"]
         for container in spec.get("initContainers", []) + spec["containers"]:
             output(*self.command(name, spec, container))
+
+    def recover(self, **recovery):
+        """Runs the Jobs that these values of `recovery` make."""
+        for (kind, name), job in render({**self.values, "paused": True, "recovery": recovery}).items():
+            if kind == "Job":
+                self.run_job(name, job)
 
     def execute(self, *words):
         """Runs `lockstep` with the environment of a pod, as `kubectl exec` does."""

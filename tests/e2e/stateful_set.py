@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The pods of packaging/kubernetes run as processes in the image's root, through the procedures of docs/operations/kubernetes.md."""
+"""The pods of the Helm chart run as processes in the image's root, through the procedures of docs/operations/kubernetes.md."""
 
 import base64
 import contextlib
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from containers import output, require_root
 from dns_server import DnsServer
-from pods import NAMESPACE, Pods, manifest
+from pods import NAMESPACE, Pods
 from support import check, main, wait_until
 
 
@@ -123,7 +123,7 @@ def scaling_loses_no_write(tools, directory):
 
 def restore(pods, backup):
     pods.delete_volumes(0, 1, 2)
-    pods.run_job("restore", manifest("restore.yaml", "Job", lambda text: text.replace("rescue", backup)))
+    pods.recover(restore=[backup])
     pods.start(0, 1, 2)
     await_members(pods)
     check_one_cluster(pods)
@@ -142,14 +142,13 @@ def a_lost_quorum_waits_for_the_operator(tools, directory):
         pods.await_log(0, "the cluster exists")
         check(pods.probe(2, "liveness") and not any(pods.probe(ordinal, "readiness") for ordinal in range(3)), "wrong probe results")
         pods.stop(0, 1, 2)
-        pods.run_job("rescue", manifest("rescue.yaml", "Job", lambda text: text.replace("data-lockstep-0", "data-lockstep-2")))
-        restore(pods, "rescue")
+        pods.recover(rescue=[2])
+        restore(pods, "rescue-2-r1")
         check("hello" in pods.execute("get", "greeting"), "the survivor's data is lost")
 
 
 def a_full_cluster_replaces_a_member(tools, directory):
-    with Pods(tools, directory, DNS) as pods:
-        pods.variables["lockstep"]["ETCD_QUOTA_BACKEND_BYTES"] = "1000"
+    with Pods(tools, directory, DNS, {"env": {"ETCD_QUOTA_BACKEND_BYTES": "1000"}}) as pods:
         pods.start(0, 1, 2)
         await_members(pods)
         Writer(pods)
@@ -167,7 +166,8 @@ def issue_certificate(tools, secret):
 
 
 def tls_users_partitions_and_backups_work_together(tools, directory):
-    with Pods(tools, directory, DNS, lambda text: text.replace("SCHEME: http", "SCHEME: https").replace("# ETCD", "ETCD")) as pods:
+    with Pods(tools, directory, DNS, {"tls": {"secret": "lockstep-tls"}, "backups": {"keySecret": "backup-key"}}) as pods:
+        (pods.volume("backup-key") / "key").write_text(os.urandom(32).hex())
         issue_certificate(tools, pods.volume("lockstep-tls"))
         pods.start(0, 1, 2)
         await_members(pods)
@@ -184,7 +184,7 @@ def tls_users_partitions_and_backups_work_together(tools, directory):
         for name in ("lockstep-backup-1", "kept"):
             (backups / name).touch()
             os.utime(backups / name, (0, 0))
-        pods.run_job("lockstep-backup-2", manifest("backup.yaml", "CronJob")["spec"]["jobTemplate"])
+        pods.run_job("lockstep-backup-2", pods.objects["CronJob", "lockstep-backup"]["spec"]["jobTemplate"])
         check(set(os.listdir(backups)) == {"lockstep-backup-2", "kept", "lost+found"}, os.listdir(backups))
         pods.stop(0, 1, 2)
         restore(pods, "lockstep-backup-2")

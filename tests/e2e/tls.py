@@ -10,7 +10,8 @@ import socket
 import ssl
 import time
 
-from support import Cluster, check, main, run, wait_until
+from ports import free_ports
+from support import Cluster, Node, check, main, run, wait_until
 
 
 def authority(tools, directory, name="certs"):
@@ -150,6 +151,47 @@ def certificates_are_replaced_without_a_restart(tools, directory):
         check(tools.put(node, "k", "w").returncode == 0, "bad files ended what worked")
 
 
+def issue_for_one_use(certs, name, usage, days=30):
+    """`lockstep cert` issues certificates for both uses."""
+    pair = os.path.join(certs, name)
+    made(run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=" + name, "-days", str(days),
+              "-CA", certs + "/ca.pem", "-CAkey", certs + "/ca-key.pem", "-out", pair + ".pem", "-keyout", pair + "-key.pem",
+              "-addext", "extendedKeyUsage=" + usage, "-addext", "subjectAltName=IP:127.0.0.1",
+              "-addext", "basicConstraints=CA:FALSE"]))
+    return pair
+
+
+def members_dial_with_a_certificate_of_their_own(tools, directory):
+    certs = authority(tools, directory)
+    use_certificate(tools, certs)
+    serving, dialing = issue_for_one_use(certs, "serving", "serverAuth"), issue_for_one_use(certs, "dialing", "clientAuth")
+    flags = []
+    for port in ("--", "--peer-"):
+        flags += [f"{port}trusted-ca-file={certs}/ca.pem", f"{port}cert-file={serving}.pem", f"{port}key-file={serving}-key.pem",
+                  f"{port}client-cert-file={dialing}.pem", f"{port}client-key-file={dialing}-key.pem"]
+    with Cluster(tools.serve, 1, directory, scheme="https", extra=flags) as cluster:
+        first = cluster.nodes[0]
+        for last, code, error in (("--peer-client-key-file=", 2, "--peer-client-key-file is missing"),
+                                  (f"--peer-client-key-file={serving}-key.pem", 1, "outgoing peer")):
+            done = run(first.command + [last])
+            check(done.returncode == code and error in done.stderr, done.stderr)
+        first.start()
+        tools.await_leader([first])
+        second = Node(tools.serve, "n2", directory, *free_ports(2), "", "e2e", flags + ["--join=https://" + first.client], "https")
+        at = second.command.index("--initial-cluster")
+        del second.command[at:at + 2]
+        cluster.nodes.append(second)
+        second.start()
+        wait_until("a write at the member that has joined", lambda: tools.put(second, "k", "v", "1s").returncode == 0, 60)
+        issue_for_one_use(certs, "dialing", "clientAuth", 3)
+
+        def expiry():
+            page = run(["curl", "-sS", "--noproxy", "*", *tools.client_flags, f"https://{first.client}/metrics"]).stdout
+            return int(re.search(r'use="peer-client"\} (\d+)', page)[1])
+        wait_until("the new certificate", lambda: expiry() < time.time() + 4 * 86400, 30)
+        check("tls.refused" not in second.log(), second.log())
+
+
 def certificates_without_https_protect_nobody_and_say_so(tools, directory):
     certs = authority(tools, directory)
     tools.client_flags = []
@@ -225,4 +267,4 @@ if __name__ == "__main__":
           an_authority_wants_to_see_certificates, a_client_without_a_ca_file_reads_ssl_cert_file,
           members_have_to_be_on_the_list, certificates_are_replaced_without_a_restart,
           certificates_without_https_protect_nobody_and_say_so, bad_files_are_named_at_the_start,
-          nodes_make_certificates_for_themselves])
+          nodes_make_certificates_for_themselves, members_dial_with_a_certificate_of_their_own])

@@ -9,8 +9,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   constexpr lockstep::Command<Input, std::string> kPut{"put"};
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   if (const auto input = kPut.Parse(bytes)) {
-    CHECK(kPut(*input).bytes == bytes);
-    CHECK(lockstep::service::SplitRequest(bytes).method == kPut.name);
+    const lockstep::service::CallParts parts = lockstep::service::SplitRequest(bytes);
+    CHECK(parts.method == kPut.name);
+    const std::string sent = kPut(*input).bytes;
+    CHECK(sent == lockstep::internal::WithoutPrincipal(bytes));
+    if (parts.principal) {
+      const std::string logged = lockstep::service::WithPrincipal(*parts.principal, sent);
+      CHECK(lockstep::service::SplitRequest(logged).principal == parts.principal);
+    }
   }
   const auto response = lockstep::Request<std::string>::Decode(bytes);
   if (absl::IsInternal(response.status())) return 0;

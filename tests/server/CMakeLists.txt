@@ -3,6 +3,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 lockstep_test(server_test
   SOURCES admin_guard_test.cc config_file_test.cc embedded_node_test.cc log_outputs_test.cc log_place_test.cc memory_limit_test.cc
     core_limit_test.cc memory_plan_test.cc plain_text_test.cc self_signed_test.cc service_main_test.cc srv_records_test.cc
+    s3_settings_test.cc
   DEPS lockstep_server lockstep_service LABELS cli)
 
 add_executable(journal journal_main.cc)

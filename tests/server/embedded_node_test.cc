@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <latch>
 #include <thread>
 
@@ -58,6 +59,21 @@ class EmbeddedNodeTest : public testing::Test {
   std::string directory_ = "/tmp/lockstep-node-XXXXXX";
   Journal journal_;
 };
+
+TEST_F(EmbeddedNodeTest, AnEncryptedNodeNeedsItsKey) {
+  Node::Options options = OptionsOf("a");
+  ASSERT_TRUE(Node::Start(journal_, options).value()->Propose("secret", kPatience).ok());
+  options.encryption.key_file = directory_ + "/key";
+  std::ofstream(options.encryption.key_file) << std::string(64, 'a');
+  EXPECT_EQ(Node::Start(journal_, options).value()->Query("", kPatience).value(), "secret");
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(options.data_dir)) {
+    if (!entry.is_regular_file()) continue;
+    std::ifstream file(entry.path());
+    const std::string bytes(std::istreambuf_iterator<char>(file), {});
+    EXPECT_FALSE(absl::StrContains(bytes, "secret")) << entry.path();
+  }
+  EXPECT_TRUE(absl::IsFailedPrecondition(Node::Start(journal_, OptionsOf("a")).status()));
+}
 
 TEST_F(EmbeddedNodeTest, ThreadsCallThreeNodesOfOneProcess) {
   std::vector<std::unique_ptr<Node>> nodes;
@@ -180,6 +196,10 @@ TEST_F(EmbeddedNodeTest, AnHttpServiceNeedsTheTokenToo) {
   };
   const auto node = StartWithToken();
   for (const char* const method : replica::kUnaryAdminMethods) {
+    // Only typed services have these, and they use gRPC.
+    if (const std::string_view name = method;
+        name == replica::kInspectMethod || name == replica::kResolveMessageMethod)
+      continue;
     EXPECT_EQ(Call(method, "", "?").code, edge::GrpcCode::kUnauthenticated) << method;
     EXPECT_EQ(Call(method, kToken, "?").code, edge::GrpcCode::kInvalidArgument) << method;
   }

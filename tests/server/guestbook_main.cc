@@ -75,8 +75,13 @@ class Book final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddReadyCheck("open", [this](Fiber& fiber) { return CheckOpen(fiber); });
-    checks.AddFinding("book_closed",
-                      [this](Fiber& fiber) { return std::string(CheckOpen(fiber).message()); });
+    checks.AddConditions([this](Fiber& fiber, std::vector<lockstep::Condition>& found) {
+      const absl::Status open = CheckOpen(fiber);
+      if (open.ok()) return;
+      found.push_back({.check = "book_closed",
+                       .problem = std::string(open.message()),
+                       .repair = {{"Open it again."}}});
+    });
     checks.AddAlarms([this](Fiber& fiber) {
       return std::vector<std::string>(CheckOpen(fiber).ok() ? 0 : 1, "CLOSED");
     });

@@ -111,5 +111,28 @@ TEST_F(LogPlaceTest, AnotherNodesLogIsLeftAlone) {
   EXPECT_TRUE(Says(Place(At("copy")), "too: remove what is not this node's, or old"));
 }
 
+TEST_F(LogPlaceTest, ACopyOfTheDataDirectoryDoesNotUseTheOriginalsLog) {
+  ASSERT_TRUE(Place(At("wal")).ok());
+  Run();
+  const auto copy = [&](const std::string& from, const char* to) {
+    files::copy(from, At(to), files::copy_options::recursive | files::copy_options::copy_symlinks);
+  };
+  const auto place = [&](const char* directory, const std::string& wal_dir) {
+    return PlaceLogsBlocking(At(directory), wal_dir, 1).status();
+  };
+  copy(data(), "copy");
+  for (const std::string& flag : {std::string(), At("wal"), At("empty")}) {
+    EXPECT_TRUE(Says(place("copy", flag), "belongs to the node in " + data().string())) << flag;
+  }
+  copy(At("wal"), "own");
+  EXPECT_TRUE(place("copy", At("own")).ok());
+  EXPECT_EQ(files::read_symlink(At("copy/shard-0/log")), At("own/shard-0"));
+  EXPECT_TRUE(Place("").ok());
+  files::rename(data(), At("moved"));
+  EXPECT_TRUE(place("moved", "").ok());
+  copy(At("moved"), "data");
+  EXPECT_TRUE(Says(Place(""), "belongs to the node in " + At("moved")));
+}
+
 }  // namespace
 }  // namespace lockstep::server

@@ -86,6 +86,14 @@ TEST(Serve, ARowGivesAFlagAVariableACheckAndHelp) {
   EXPECT_EQ(service.batch_size, 1000);
 }
 
+TEST(Serve, AServiceKeepsItsOwnEncryptionFlag) {
+  std::string own;
+  const std::string result = TunableService().Run({"--encryption-key-file=own"},
+                                                  {.flags = {{"encryption-key-file", &own, ""}}});
+  EXPECT_TRUE(result.starts_with("0 ")) << result;
+  EXPECT_EQ(own, "own");
+}
+
 TEST(Serve, SetsTheLimitsUnlessTheServiceHasAFlagOfThatName) {
   const TunableService service;
   std::string own;
@@ -108,6 +116,12 @@ TEST(Serve, NamesTheOperatorsMistakes) {
   ExpectCheck({"--divergence-check-interval=0"}, {}, 0, "");
   ExpectCheck({"--listen-peer-urls=http://0.0.0.0:1"}, {}, 2,
               "--initial-advertise-peer-urls is missing");
+}
+
+TEST(Serve, AServiceKeepsItsOwnFlagForAClientCertificate) {
+  std::string file;
+  ExpectCheck({"--client-cert-file=c.pem"}, {.flags = {{"client-cert-file", &file, ""}}}, 0, "");
+  EXPECT_EQ(file, "c.pem");
 }
 
 TEST(Serve, NamesTheProgrammersMistakes) {

@@ -3,12 +3,12 @@ lockstep_library(system_sim
   HEADERS admin_calls.h keyspaces_sim_workload.h memory_restore.h ranges_history.h ranges_sim_client.h ranges_sim_workload.h resumed_watches.h resumed_feed.h vote_monitor.h
   DEPS lockstep_base lockstep_edge lockstep_node lockstep_checkers lockstep_ranges lockstep_sim_cluster lockstep_kv_sim lockstep_kv_proto lockstep_runtime
     lockstep_ranges_client lockstep_ranges_proto lockstep_system lockstep_system_proto lockstep_recovery lockstep_store
-    lockstep_ranges_backup lockstep_sim_backups
+    lockstep_ranges_backup lockstep_sim_backups lockstep_sim_report
   LIBS absl::strings)
 
 target_sources(lockstep_system_sim PRIVATE backup_auditor.cc layout_operator.cc lock_monitor.cc PUBLIC FILE_SET HEADERS FILES backup_auditor.h layout_operator.h lock_monitor.h)
 
-target_sources(lockstep_system_sim PRIVATE feed_consumer.cc feed_oracle.cc PUBLIC FILE_SET HEADERS FILES feed_consumer.h feed_oracle.h)
+target_sources(lockstep_system_sim PRIVATE chain_restorer.cc ranges_sim_probes.cc feed_consumer.cc feed_oracle.cc PUBLIC FILE_SET HEADERS FILES feed_consumer.h feed_oracle.h)
 
 lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
@@ -19,7 +19,7 @@ lockstep_library(partition_sim
 
 lockstep_library(serial_sim
   SOURCES serial/administrator.cc serial/bad_requests.cc serial/client_steps.cc serial/cluster_drills.cc serial/commit_drills.cc serial/rig.cc
-    serial/access_drill.cc serial/port_drills.cc serial/size_drills.cc serial/serial_workload.cc serial/transactions.cc
+    serial/access_drill.cc serial/layout_drill.cc serial/port_drills.cc serial/size_drills.cc serial/serial_workload.cc serial/transactions.cc
   HEADERS serial/administrator.h serial/drills.h serial/rig.h serial/serial_workload.h serial/transactions.h
   DEPS lockstep_partition_sim lockstep_system_sim
   LIBS absl::strings absl::str_format)
@@ -33,6 +33,7 @@ lockstep_library(mixed_sim
     mixed/mixed_workload.h mixed/operations.h mixed/turn.h
   DEPS lockstep_system_sim lockstep_kv_testing lockstep_kv_backup lockstep_kv_gateway lockstep_gateway lockstep_recovery lockstep_store
     lockstep_kv_api lockstep_kv_state lockstep_members lockstep_replica lockstep_sim lockstep_telemetry lockstep_diagnostics
+    lockstep_top_proto
   LIBS absl::strings)
-target_sources(lockstep_mixed_sim PRIVATE mixed/tracing.cc mixed/cache_operations.cc mixed/ranges_json.cc)
-target_link_libraries(lockstep_mixed_sim PRIVATE lockstep_kv_cache)
+target_sources(lockstep_mixed_sim PRIVATE mixed/tracing.cc mixed/message_text.cc mixed/collisions.cc mixed/cache_operations.cc mixed/ranges_json.cc)
+target_link_libraries(lockstep_mixed_sim PRIVATE lockstep_kv_cache protobuf::libprotobuf)

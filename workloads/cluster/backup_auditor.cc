@@ -12,6 +12,7 @@
 #include "kv/partitions/state/partition_machine.h"
 #include "sim/cluster/recovery_drill.h"
 #include "workloads/cluster/memory_restore.h"
+#include "workloads/cluster/ranges_sim_client.h"
 
 namespace lockstep::system {
 namespace {
@@ -110,6 +111,9 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
                   RangesHistory& history) {
   using Kind = checkers::StampedOperation::Kind;
   base::SequentialRandom random(base::KeyedDraw(plan.seed, "ranges.backups", 0, 0));
+  if (!plan.turns->TakesStep(kBackupSteps, kBackupSteps)) return;
+  ranges::Client client(ranges::Connect(environment.scheduler, environment.network, plan.endpoints),
+                        environment.random, {Milliseconds(600), Duration()});
   std::string previous;
   ranges::Stamp previous_stamp = 0;
   while (plan.go_on()) {
@@ -148,6 +152,7 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
         // These pins may leave a gap.
         if (absl::IsFailedPrecondition(status)) status = absl::OkStatus();
       }
+      history.JudgeRefusal(fiber, client, status, previous_stamp, history.length);
       if (absl::IsOutOfRange(status)) status = absl::OkStatus();
     }
     if (!status.ok())

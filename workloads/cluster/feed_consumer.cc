@@ -8,6 +8,7 @@
 #include "framework/base/status_macros.h"
 #include "kv/partitions/backup/chain_writer.h"
 #include "sim/backups/backup_bucket.h"
+#include "workloads/cluster/ranges_sim_client.h"
 
 namespace lockstep::system {
 namespace {
@@ -25,20 +26,23 @@ void ApplyToCopy(const ranges::Change& change, FedCopy& copy) {
 class FeedConsumer final {
  public:
   FeedConsumer(runtime::Environment& environment, const sim::ClientPlan& plan,
-               ranges::Endpoints endpoints, RangesHistory& history, bool has_space)
+               ranges::Endpoints endpoints, RangesHistory& history, bool has_space,
+               sim::BackupBucket& bucket)
       : environment_(environment),
         plan_(plan),
         history_(history),
         has_space_(has_space),
+        bucket_(bucket),
         client_(std::move(endpoints), environment.random, {Milliseconds(600), Duration()}) {}
 
   void Run(Fiber& fiber) {
     // Most runs have no hold, so that sweeps stay frequent.
-    const uint64_t mode = random_.Below(4);
-    if (mode == 3) return;  // polls would keep the groups from quiescing in every run
+    const uint64_t mode = random_.Below(5);
+    // Polls would keep the groups from quiescing in every run.
+    if (mode == 4 || !plan_.turns->TakesStep(kFeedSteps, kFeedSteps)) return;
     holds_ = mode == 0;
     fiber::Scope backing_up(fiber.scheduler());
-    if (mode == 1) backing_up.Spawn("feed.backup", [this](Fiber& own) { BackUp(own); });
+    if (mode % 2 == 1) backing_up.Spawn("feed.backup", [this](Fiber& own) { BackUp(own); });
     while (plan_.go_on()) {
       client_.Prefer(random_.Below(plan_.endpoints.size()));
       const absl::Status status = cursor_.after == 0 ? Start(fiber) : Poll(fiber);
@@ -93,7 +97,8 @@ class FeedConsumer final {
         .page_bytes = random_.Below(2) == 0 ? 0 : 1 + random_.Below(200)};
     const auto changes = client_.ReadChanges(fiber, cursor_, options);
     if (absl::IsOutOfRange(changes.status())) {
-      cursor_ = {};
+      history_.JudgeRefusal(fiber, client_, changes.status(), std::exchange(cursor_, {}).after,
+                            history_.length);
       ASSIGN_OR_RETURN(const ranges::Transaction now, client_.Begin(fiber));
       if (has_space_ && now.read_stamp() < held_until_) Fail(changes.status());
     }
@@ -111,14 +116,23 @@ class FeedConsumer final {
   }
 
   void BackUp(Fiber& fiber) {
-    sim::BackupBucket bucket;
-    const auto target = bucket.Connect(0);
+    const auto target = bucket_.Connect(0);
+    ranges::Stamp held_from = 0;  // the end of the chain
     const ranges::ChainStore store{*target, std::nullopt};
+    // The first run must also meet keys that have been deleted.
+    if (random_.Below(4) != 0) Pause(fiber, 2000);
     for (; plan_.go_on(); Pause(fiber, 3000)) {
       const auto added =
           ranges::ChainWriter(client_, store, environment_.random, kFeedHoldTtl).Extend(fiber);
-      if (absl::IsOutOfRange(added.status()) || absl::IsFailedPrecondition(added.status()))
-        bucket.files.clear();
+      if (added.ok()) held_from = added->link.until;
+      if (absl::IsFailedPrecondition(added.status()) && held_from != 0) Fail(added.status());
+      if (absl::IsOutOfRange(added.status())) {
+        if (held_from != 0)
+          history_.JudgeRefusal(fiber, client_, added.status(), held_from,
+                                has_space_ ? kFeedHoldTtl : history_.length);
+        held_from = 0;
+        bucket_.files.clear();
+      }
       const absl::Status status = added.ok() ? Replay(fiber, store, added->link) : added.status();
       if (added.ok() ? !status.ok() : absl::IsDataLoss(status)) Fail(status);
     }
@@ -142,6 +156,7 @@ class FeedConsumer final {
   const sim::ClientPlan& plan_;
   RangesHistory& history_;
   const bool has_space_;
+  sim::BackupBucket& bucket_;
   ranges::Client client_;
   base::SequentialRandom random_{base::KeyedDraw(plan_.seed, "ranges.feed", 0, 0)};
   bool holds_ = false;
@@ -154,8 +169,9 @@ class FeedConsumer final {
 }  // namespace
 
 void ConsumeFeed(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
-                 ranges::Endpoints endpoints, RangesHistory& history, bool has_space) {
-  FeedConsumer(environment, plan, std::move(endpoints), history, has_space).Run(fiber);
+                 ranges::Endpoints endpoints, RangesHistory& history, bool has_space,
+                 sim::BackupBucket& backup) {
+  FeedConsumer(environment, plan, std::move(endpoints), history, has_space, backup).Run(fiber);
 }
 
 }  // namespace lockstep::system

@@ -6,6 +6,7 @@
 #define LOCKSTEP_WORKLOADS_CLUSTER_FEED_CONSUMER_H_
 
 #include "kv/partitions/client/client.h"
+#include "sim/backups/backup_bucket.h"
 #include "sim/cluster/workload.h"
 #include "workloads/cluster/ranges_history.h"
 
@@ -13,7 +14,8 @@ namespace lockstep::system {
 
 // `has_space`: no quota or full disk can override a hold. Suspends until the plan ends.
 void ConsumeFeed(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
-                 ranges::Endpoints endpoints, RangesHistory& history, bool has_space);
+                 ranges::Endpoints endpoints, RangesHistory& history, bool has_space,
+                 sim::BackupBucket& backup);
 
 }  // namespace lockstep::system
 

@@ -111,7 +111,7 @@ void LayoutOperator::Act(Fiber& fiber, const LayoutView& view) {
     for (int i = 0; i < 8 && std::ranges::count(partition.replicas(), to) > 0; ++i)
       to = any(view.nodes()).id();
     request.set_to(NameOf(to));
-    Call(fiber, "Move", request.SerializeAsString());
+    if (Call(fiber, "Move", request.SerializeAsString()).ok()) ++moves_;
   } else if (dice < 19) {
     const auto draining = std::ranges::find(view.nodes(), true, &LayoutView::Node::is_draining);
     const LayoutView::Node node =
@@ -137,9 +137,15 @@ void LayoutOperator::Run(Fiber& fiber) {
     for (int i = 0; i < 20 && plan_.go_on() && !Set(fiber, name, value); ++i)
       fiber.SleepFor(kOperatorPause);
   }
-  for (const int64_t longest_ms = int64_t{200} << Between(0, 3); plan_.go_on();) {
-    if (const std::optional<LayoutView> view = Explain(fiber)) Act(fiber, *view);
-    fiber.SleepFor(Milliseconds(Between(1, longest_ms)));
+  const int64_t longest_ms = int64_t{200} << Between(0, 3);
+  for (uint64_t act = 0; plan_.go_on(); ++act) {
+    const uint64_t step = sim::KeyOf(kLayoutSteps, plan_.seed, act);
+    random_ = base::SequentialRandom(step);
+    const Duration pause = Milliseconds(Between(1, longest_ms));
+    if (plan_.turns->TakesStep(step, kLayoutSteps)) {
+      if (const std::optional<LayoutView> view = Explain(fiber)) Act(fiber, *view);
+    }
+    fiber.SleepFor(pause);
   }
 }
 

@@ -17,10 +17,13 @@ namespace lockstep::system {
 class LayoutOperator final {
  public:
   // `least_factor`: the fewest replicas that survive the run's faults; 0: replicas never move.
-  LayoutOperator(const sim::ClientPlan& plan, ranges::Endpoints nodes, int64_t least_factor)
+  // `moves` counts those that the planner accepts.
+  LayoutOperator(const sim::ClientPlan& plan, ranges::Endpoints nodes, int64_t least_factor,
+                 uint64_t& moves)
       : plan_(plan),
         nodes_(std::move(nodes)),
         least_factor_(least_factor),
+        moves_(moves),
         random_(base::Mix64(plan.seed)) {}
 
   // Until the clients stop.
@@ -40,6 +43,7 @@ class LayoutOperator final {
   const sim::ClientPlan& plan_;
   const ranges::Endpoints nodes_;
   const int64_t least_factor_;
+  uint64_t& moves_;
   base::SequentialRandom random_;
   size_t node_ = 0;
 };

@@ -10,6 +10,7 @@
 #include "framework/base/marks.h"
 #include "kv/partitions/proto/partition.pb.h"
 #include "kv/proto/rpc.pb.h"
+#include "sim/wrong_event.h"
 
 namespace lockstep::system {
 namespace {
@@ -146,6 +147,7 @@ void LockMonitor::OnTransfer(Partition& partition, const ranges::internal::Resul
     });
   } else if (auto keys = released_.extract(transfer)) {
     partition.newest.merge(keys.mapped());
+    ++transfers_;
   } else {
     Report("ownership", "",
            "could write a key in two partitions: a range is activated without its release");
@@ -159,6 +161,7 @@ void LockMonitor::Partition::Commit(const Footprint& footprint, ranges::Stamp st
 void LockMonitor::Report(const char* oracle, const std::string& id, const std::string& verdict) {
   if (violation_) return;
   violation_ = {oracle, "a transaction " + verdict, "transaction " + absl::BytesToHexString(id)};
+  sim::NoteWrongEvent();
 }
 
 }  // namespace lockstep::system

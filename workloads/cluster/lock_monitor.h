@@ -26,6 +26,8 @@ class LockMonitor final {
   void OnSystemCommand(std::string_view command);
   void OnPartitionCommand(GroupId group, std::string_view command, std::string_view result);
 
+  // Splits and merges that have ended.
+  uint64_t transfers() const { return transfers_; }
   const std::optional<checkers::Violation>& violation() const { return violation_; }
 
  private:
@@ -59,6 +61,7 @@ class LockMonitor final {
   // The keys between a release and its activation, by the transfer's id and first key.
   std::map<std::pair<ranges::Stamp, std::string>, std::map<std::string, Version>> released_;
   ranges::Stamp bound_ = 0;
+  uint64_t transfers_ = 0;
   std::optional<checkers::Violation> violation_;
 };
 

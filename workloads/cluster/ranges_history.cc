@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "checkers/transactions/transactions.h"
+#include "framework/base/marks.h"
+#include "sim/wrong_event.h"
 
 namespace lockstep::system {
 
@@ -29,7 +31,23 @@ void RangesHistory::AddListTransaction(uint64_t client, int64_t call, int64_t re
 }
 
 void RangesHistory::Report(checkers::Violation violation) {
-  if (!violation_) violation_ = std::move(violation);
+  if (violation_) return;
+  violation_ = std::move(violation);
+  sim::NoteWrongEvent();
+}
+
+void RangesHistory::JudgeRefusal(Fiber& fiber, ranges::Client& client, const absl::Status& status,
+                                 ranges::Stamp stamp, Duration age_min) {
+  if (!absl::IsOutOfRange(status)) return;
+  const absl::StatusOr<ranges::Transaction> now = client.Begin(fiber);
+  if (!now.ok()) return;
+  marks::Reach({"ranges.too_old_judged"});
+  const Duration age(now->read_stamp() - stamp);
+  if (age >= age_min) return;
+  Report({"valid request",
+          absl::StrCat("a timestamp is refused as too old: after ", age / Milliseconds(1), " of ",
+                       age_min / Milliseconds(1), " ms; ", status.message()),
+          "client"});
 }
 
 std::optional<checkers::Violation> RangesHistory::Resolve(

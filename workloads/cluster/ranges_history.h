@@ -3,8 +3,10 @@
 #define LOCKSTEP_WORKLOADS_CLUSTER_RANGES_HISTORY_H_
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "checkers/stamp_certificate.h"
@@ -36,6 +38,10 @@ class RangesHistory final {
   // For the checker that knows no stamps.
   void AddListTransaction(uint64_t client, int64_t call, int64_t returned,
                           checkers::Outcome outcome, const std::vector<ListStep>& steps);
+  // OUT_OF_RANGE for `stamp` is allowed only once that is older than `age_min`. Asks the cluster
+  // for its time, and so may suspend.
+  void JudgeRefusal(Fiber& fiber, ranges::Client& client, const absl::Status& status,
+                    ranges::Stamp stamp, Duration age_min);
   // What a client has found wrong by itself. The first one counts.
   void Report(checkers::Violation violation);
 
@@ -48,6 +54,11 @@ class RangesHistory final {
 
   uint64_t invoked = 0;
   uint64_t completed = 0;
+  Duration length{0};  // for how long the cluster keeps old versions
+  // Moves that the planner has accepted.
+  uint64_t moves = 0;
+  // The newest acknowledged commits that have an id, with their timestamps.
+  std::deque<std::pair<ranges::Transaction, ranges::Stamp>> acknowledged;
 
  private:
   // Adds the commit to the operations if it happened, and compares that with what its client heard.

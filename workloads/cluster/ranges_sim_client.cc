@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "framework/base/marks.h"
 #include "kv/partitions/partitions.h"
 #include "kv/partitions/proto/ranges.pb.h"
 
@@ -18,6 +19,7 @@ using checkers::Outcome;
 using OperationKind = checkers::StampedOperation::Kind;
 
 constexpr uint64_t kStrands = 4;
+constexpr size_t kAcknowledgedKept = 24;
 constexpr uint64_t kOperationsPerStrand = 3;
 // Lists begin anew now and then, so that they stay short.
 constexpr int64_t kListLifeNs = 4'000'000'000;
@@ -63,31 +65,9 @@ bool IsRefusal(const edge::GrpcResult& result) {
 
 }  // namespace
 
-struct RangesSimClient::Strand final {
-  Fiber& fiber;
-  base::SequentialRandom random;
-  ranges::Client client;
-  uint64_t number;  // no other strand of the universe has it
-  uint64_t focus;   // the first of the burst's digits
-  uint64_t values = 0;
-
-  uint64_t Below(uint64_t bound) { return random.Below(bound); }
-  std::string Key(const std::string& kind) {
-    return absl::StrCat((focus + 3 * Below(3)) % kKeyDigits, kind);
-  }
-  std::string Member() { return absl::StrCat("8", Below(10)); }
-  int64_t Unique() { return static_cast<int64_t>(number * 100 + values++); }
-  std::string Value() { return absl::StrCat("v", Unique()); }
-};
-
 RangesSimClient::RangesSimClient(runtime::Environment& environment, const sim::ClientPlan& plan,
-                                 RangesHistory& history, Duration history_length,
-                                 ranges::Endpoints endpoints)
-    : environment_(environment),
-      plan_(plan),
-      history_(history),
-      history_length_(history_length),
-      endpoints_(std::move(endpoints)) {
+                                 RangesHistory& history, ranges::Endpoints endpoints)
+    : environment_(environment), plan_(plan), history_(history), endpoints_(std::move(endpoints)) {
   if (!plan.clocks.leases_hold) return;
   endpoints_.call = [&history, call = endpoints_.call](Fiber& fiber, const auto&... arguments) {
     edge::GrpcResult result = call(fiber, arguments...);
@@ -99,7 +79,9 @@ RangesSimClient::RangesSimClient(runtime::Environment& environment, const sim::C
 
 void RangesSimClient::RunBurst(Fiber& fiber) {
   base::SequentialRandom random = plan_.turns->Random();
-  const uint64_t focus = random.Below(kKeyDigits);
+  // Clients that begin together also choose the same keys.
+  const uint64_t burst = plan_.turns->burst_seed();
+  const uint64_t focus = burst != 0 ? burst / 2 % kKeyDigits : random.Below(kKeyDigits);
   const uint64_t seed = random.Next();
   // Some bursts are of one kind of operation, which then meets itself.
   const uint64_t kind_seed = random.Below(3) == 0 ? random.Next() : 0;
@@ -111,8 +93,12 @@ void RangesSimClient::RunBurst(Fiber& fiber) {
                   (plan_.turns->number() * 64 + plan_.index) * kStrands + i, focus};
     const MonoTime until = own.now() + Milliseconds(300);
     for (uint64_t n = 0; n < kOperationsPerStrand && own.now() < until; ++n) {
+      const uint64_t step = sim::KeyOf(seed, i, n);
+      strand.random = base::SequentialRandom(step);
       strand.client.Prefer(strand.Below(endpoints_.count));
-      RunOne(strand, kind_seed != 0 && strand.Below(3) != 0 ? kind_seed % 100 : strand.Below(100));
+      const uint64_t dice =
+          kind_seed != 0 && strand.Below(3) != 0 ? kind_seed % 100 : strand.Below(100);
+      if (plan_.turns->TakesStep(step, kRangesStepKinds + dice / 12)) RunOne(strand, dice);
     }
   });
 }
@@ -145,6 +131,7 @@ void RangesSimClient::Return(checkers::StampedOperation read, ranges::Stamp stam
   read.returned = plan_.universe_ns();
   read.stamp = stamp;
   if (read.kind == OperationKind::kFreshRead) stamps_.push_back(stamp);
+  Record(read, absl::StrCat("timestamp ", stamp));
   history_.AddRead(std::move(read));
 }
 
@@ -161,6 +148,8 @@ std::optional<std::string> RangesSimClient::Get(Strand& strand, Open& open,
   checkers::StampedOperation read = Call(strand, OperationKind::kPastRead, "get");
   const bool is_own = std::ranges::count(open.transaction.writes(), key, &ranges::Write::key) != 0;
   const auto row = strand.client.Get(strand.fiber, open.transaction, key);
+  history_.JudgeRefusal(strand.fiber, strand.client, row.status(), open.transaction.read_stamp(),
+                        history_.length);
   if (!row.ok()) return std::nullopt;
   if (!is_own) {
     read.reads.push_back({key, key + '\0', *row ? StampedRows({**row}) : StampedRows({})});
@@ -175,6 +164,8 @@ std::optional<ranges::Rows> RangesSimClient::Read(Strand& strand, std::vector<st
   checkers::StampedOperation read =
       Call(strand, stamp == 0 ? OperationKind::kNewestRead : OperationKind::kPastRead, "read");
   absl::StatusOr<ranges::Rows> found = strand.client.Read(strand.fiber, keys, stamp);
+  if (stamp != 0)
+    history_.JudgeRefusal(strand.fiber, strand.client, found.status(), stamp, history_.length);
   if (!found.ok()) return std::nullopt;
   for (const std::string& key : keys) {
     std::vector<ranges::Row> rows = found->rows;
@@ -284,8 +275,70 @@ Outcome RangesSimClient::Commit(Strand& strand, const Open& open) {
   }
   record.operation.returned = plan_.universe_ns();
   const Outcome outcome = record.outcome;
+  Record(record.operation, committed.ok() ? absl::StrCat("committed at ", committed->stamp)
+                           : outcome == Outcome::kFailed ? committed.status().ToString()
+                                                         : "");
   history_.AddCommit(std::move(record));
+  if (transaction.id().empty()) return outcome;
+  if (committed.ok()) history_.acknowledged.emplace_back(transaction, committed->stamp);
+  if (history_.acknowledged.size() > kAcknowledgedKept) history_.acknowledged.pop_front();
+  if (way < 2) RepeatLater(strand, transaction, committed.ok() ? committed->stamp : 0);
+  const ranges::Stamp begun = ranges::StampOfId(transaction.id());
+  history_.JudgeRefusal(
+      strand.fiber, strand.client, committed.status(),
+      transaction.read_stamp() == 0 ? begun : std::min(begun, transaction.read_stamp()),
+      history_.length / 2);
   return outcome;
+}
+
+void RangesSimClient::RepeatLater(Strand& strand, const ranges::Transaction& transaction,
+                                  ranges::Stamp stamp) {
+  const std::optional<Duration> pause = plan_.turns->DrawRepeat(strand.Below(UINT64_MAX));
+  if (!pause) return;
+  repeats_.Spawn("ranges.repeat", [=, this, node = strand.Below(endpoints_.count)](Fiber& fiber) {
+    fiber.SleepFor(*pause);
+    const edge::GrpcResult result =
+        endpoints_.call(fiber, node, ranges::kCommitMethod, transaction.Serialize(),
+                        fiber.now() + Milliseconds(400));
+    marks::Sometimes(result.ok(), {"client.commit_repeated"});
+    // The votes judge a copy that takes effect.
+    if (stamp == 0 ||
+        !(result.ok() ? CommittedBy(result.response)->stamp != stamp
+                      : IsRefusal(result) && result.code != edge::GrpcCode::kOutOfRange)) {
+      return;
+    }
+    history_.Report({"all or nothing",
+                     "a late copy of an acknowledged commit has another answer: " + result.message,
+                     "client"});
+  });
+}
+
+void RangesSimClient::AwaitRepeats(Fiber& fiber) {
+  while (repeats_.size() > 0) fiber.SleepFor(Milliseconds(100));
+}
+
+void RangesSimClient::Record(const checkers::StampedOperation& operation,
+                             const std::string& answer) const {
+  if (plan_.recorder == nullptr) return;
+  sim::OperationFacts facts{
+      sim::StreamId(operation.name), plan_.index, "", operation.name, {}, operation.name};
+  std::string rows;
+  for (const checkers::StampedRead& read : operation.reads) {
+    facts.keys.push_back(read.begin);
+    for (const checkers::StampedRow& row : read.rows) {
+      facts.keys.push_back(row.key);
+      absl::StrAppend(&rows, ", read ", row.key, " = ", row.value);
+    }
+  }
+  for (const checkers::StampedWrite& write : operation.writes) {
+    constexpr const char* kVerbs[] = {"put",    "delete",        "add to",
+                                      "max of", "put if absent", "delete from"};
+    facts.keys.push_back(write.key);
+    absl::StrAppend(&facts.words, ", ", kVerbs[static_cast<size_t>(write.kind)], " ", write.key,
+                    " ", write.value);
+  }
+  plan_.recorder->OnInvoked({operation.call}, facts);
+  plan_.recorder->OnReturned({operation.returned}, facts.id, answer.empty() ? "" : answer + rows);
 }
 
 // ---- Operations
@@ -432,7 +485,7 @@ void RangesSimClient::ReadThePast(Strand& strand) {
 void RangesSimClient::CommitStaleRead(Strand& strand) {
   std::optional<Open> open = Begin(strand);
   if (!open) return;
-  if (stale_ && strand.fiber.now() - stale_since_ > 2 * history_length_) {
+  if (stale_ && strand.fiber.now() - stale_since_ > 2 * history_.length) {
     Open late{ranges::Transaction(open->transaction.id(), stale_->transaction.read_stamp()),
               stale_->reads};
     late.transaction.NoteRead(late.reads.front().begin);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
 #include "kv/partitions/client/client.h"
 #include "sim/cluster/workload.h"
@@ -18,16 +19,28 @@
 namespace lockstep::system {
 
 inline constexpr uint64_t kKeyDigits = 8;
+// For ClientTurns::TakesStep. Those of the clients' operations follow.
+enum RangesStepKind : uint8_t {
+  kFeedSteps = 200,
+  kBackupSteps,
+  kLayoutSteps,
+  kProbeSteps,
+  kRangesStepKinds
+};
 
 // Borrows all that it is given. Its methods suspend.
 class RangesSimClient final {
  public:
-  // `history_length`: for how long the cluster keeps old versions.
   RangesSimClient(runtime::Environment& environment, const sim::ClientPlan& plan,
-                  RangesHistory& history, Duration history_length, ranges::Endpoints endpoints);
+                  RangesHistory& history, ranges::Endpoints endpoints);
 
   // One turn: several operations at the same time on few keys, so that they meet.
   void RunBurst(Fiber& fiber);
+  // After each split, merge and move, asks for what must have survived it: the oldest versions and
+  // changes, outcomes and conflicts (ranges_sim_probes.cc). Until the clients stop.
+  void ProbeOwnershipChanges(Fiber& fiber);
+  // Until no request is left to arrive again.
+  void AwaitRepeats(Fiber& fiber);
   // Reads all keys. False: it failed.
   bool ReadAll(Fiber& fiber);
 
@@ -54,6 +67,13 @@ class RangesSimClient final {
   // Keeps a read of a key that is then deleted, and commits with it when the history has passed.
   void CommitStaleRead(Strand& strand);
 
+  void ProbeHistory(Strand& strand, ranges::Stamp at, ranges::Stamp now);
+  void ProbeOutcomes(Strand& strand);
+  // `stamp` 0: its client was not told that it had committed.
+  void RepeatLater(Strand& strand, const ranges::Transaction& transaction, ranges::Stamp stamp);
+  // For the report of a failure.
+  void Record(const checkers::StampedOperation& operation, const std::string& answer) const;
+
   std::optional<Open> Begin(Strand& strand);
   // Nothing: it failed. Otherwise the value, which is empty if the key does not exist.
   std::optional<std::string> Get(Strand& strand, Open& open, const std::string& key);
@@ -75,11 +95,28 @@ class RangesSimClient final {
   runtime::Environment& environment_;
   const sim::ClientPlan& plan_;
   RangesHistory& history_;
-  const Duration history_length_;
   ranges::Endpoints endpoints_;
   std::vector<ranges::Stamp> stamps_;  // that it was told
   std::optional<Open> stale_;
   MonoTime stale_since_;
+  fiber::Scope repeats_{environment_.scheduler};
+};
+
+struct RangesSimClient::Strand final {
+  Fiber& fiber;
+  base::SequentialRandom random;
+  ranges::Client client;
+  uint64_t number;  // no other strand of the universe has it
+  uint64_t focus;   // the first of the burst's digits
+  uint64_t values = 0;
+
+  uint64_t Below(uint64_t bound) { return random.Below(bound); }
+  std::string Key(const std::string& kind) {
+    return absl::StrCat((focus + 3 * Below(3)) % kKeyDigits, kind);
+  }
+  std::string Member() { return absl::StrCat("8", Below(10)); }
+  int64_t Unique() { return static_cast<int64_t>(number * 100 + values++); }
+  std::string Value() { return absl::StrCat("v", Unique()); }
 };
 
 }  // namespace lockstep::system

@@ -11,6 +11,7 @@
 #include "kv/cluster/system_rows.h"
 #include "workloads/cluster/admin_calls.h"
 #include "workloads/cluster/backup_auditor.h"
+#include "workloads/cluster/chain_restorer.h"
 #include "workloads/cluster/feed_consumer.h"
 #include "workloads/cluster/layout_operator.h"
 #include "workloads/cluster/ranges_sim_client.h"
@@ -29,7 +30,8 @@ RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
   base::SequentialRandom random(base::KeyedDraw(seed, "ranges.shape", 0, 0));
   constexpr int64_t kLifetimesMs[] = {1000, 1000, 4000, 60'000};
   options_.transaction_lifetime = Milliseconds(kLifetimesMs[random.Below(std::size(kLifetimesMs))]);
-  options_.history = 2 * options_.transaction_lifetime;
+  history_.length = options_.history = 2 * options_.transaction_lifetime;
+  incremental_backup_.random = base::SequentialRandom(seed);
   std::set<std::string> cuts = {absl::StrCat("8", 3 + random.Below(4))};
   for (const uint64_t count = 2 + random.Below(4); cuts.size() < count;) {
     cuts.insert(absl::StrCat(1 + random.Below(kKeyDigits - 1), random.Below(2) == 0 ? "" : "l"));
@@ -86,20 +88,21 @@ bool RangesSimWorkload::CreatePartitions(Fiber& fiber, runtime::Environment& env
 void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environment,
                                   const sim::ClientPlan& plan) {
   if (!CreatePartitions(fiber, environment, plan)) return;
-  RangesSimClient client(environment, plan, history_, options_.history,
-                         EndpointsOf(environment, plan.endpoints));
+  RangesSimClient client(environment, plan, history_, EndpointsOf(environment, plan.endpoints));
   base::SequentialRandom random(plan.seed);
   const auto longest = static_cast<uint64_t>(2 * kThinkTimesPerBurst * plan.think_time.count());
-  LayoutOperator layout(plan, EndpointsOf(environment, plan.endpoints), least_factor_.value_or(0));
+  LayoutOperator layout(plan, EndpointsOf(environment, plan.endpoints), least_factor_.value_or(0),
+                        history_.moves);
   fiber::Scope operating(fiber.scheduler());
   if (clients_at_work_ == 0) {
     operating.Spawn("ranges.feed", [&](Fiber& own) {
       ConsumeFeed(own, environment, plan, EndpointsOf(environment, plan.endpoints), history_,
-                  /*has_space=*/!connect_ && !plan.disks_fill);
+                  /*has_space=*/!connect_ && !plan.disks_fill, incremental_backup_);
     });
   }
   if (clients_at_work_++ == 0 && least_factor_) {
     operating.Spawn("ranges.operator", [&](Fiber& own) { layout.Run(own); });
+    operating.Spawn("ranges.probes", [&](Fiber& own) { client.ProbeOwnershipChanges(own); });
     operating.Spawn("ranges.backups",
                     [&](Fiber& own) { AuditBackups(own, environment, plan, history_); });
   }
@@ -108,6 +111,7 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
     random = plan.turns->Random();
   }
   while (operating.size() > 0) fiber.SleepFor(kRestLookPause);
+  client.AwaitRepeats(fiber);
   if (--clients_at_work_ > 0) return;
   // If these never end, the run fails for its liveness.
   while (plan.go_on()) fiber.SleepFor(kRestLookPause);
@@ -116,6 +120,20 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
   AwaitRest(fiber, environment, plan);
   while (!client.ReadAll(fiber)) fiber.SleepFor(kRestLookPause);
   last_contents_ = history_.last_read().reads.back().rows;
+  // Other workloads that contain this one may have set a quota.
+  if (!connect_ && !incremental_backup_.files.empty())
+    RestoreIncrementalBackup(fiber, EndpointsOf(environment, plan.endpoints), environment.random);
+}
+
+void RangesSimWorkload::RestoreIncrementalBackup(Fiber& fiber, const ranges::Endpoints& nodes,
+                                                 runtime::Random& random) {
+  last_contents_.reset();
+  history_.votes().IgnoreLaterValues();
+  const auto restored = RestoreAndCompare(fiber, nodes, random, incremental_backup_);
+  if (!restored.ok())
+    return history_.Report({"backup", restored.status().ToString(), "the incremental backup"});
+  last_contents_.emplace();
+  for (const auto& [key, value] : *restored) last_contents_->push_back({key, value, 0});
 }
 
 void RangesSimWorkload::AwaitRest(Fiber& fiber, runtime::Environment& environment,

@@ -14,6 +14,7 @@
 
 #include "kv/cluster/system_node.h"
 #include "kv/partitions/client/client.h"
+#include "sim/backups/backup_bucket.h"
 #include "sim/cluster/workload.h"
 #include "workloads/cluster/ranges_history.h"
 
@@ -52,6 +53,8 @@ class RangesSimWorkload final : public sim::Workload {
   // Returns when some node has neither locks nor unfinished votes.
   void AwaitRest(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan);
 
+  void RestoreIncrementalBackup(Fiber& fiber, const ranges::Endpoints& nodes,
+                                runtime::Random& random);
   // False: the run has ended first.
   bool CreatePartitions(Fiber& fiber, runtime::Environment& environment,
                         const sim::ClientPlan& plan);
@@ -63,6 +66,7 @@ class RangesSimWorkload final : public sim::Workload {
   std::optional<int64_t> least_factor_;
   std::vector<std::string> bounds_;
   RangesHistory history_;
+  sim::BackupBucket incremental_backup_;
   std::optional<Contents> last_contents_;
   uint32_t clients_at_work_ = 0;
   ranges::Stamp lost_stamp_ = 0;  // just after the backup of the recovery drill

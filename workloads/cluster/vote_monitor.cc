@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "kv/cluster/system_rows.h"
 #include "kv/partitions/proto/partition.pb.h"
+#include "sim/wrong_event.h"
 
 namespace lockstep::system {
 
@@ -27,8 +28,9 @@ void VoteMonitor::OnApplied(std::string_view command_bytes, std::string_view res
     if (vote->second != result.stamp() || (is_new && was_committed)) {
       Report(part.id(), "has a part that took effect twice");
     }
-    for (const ranges::v1::Write& write : part.writes())
-      ids_by_value_[write.value()].insert(part.id());
+    for (const ranges::v1::Write& write : part.writes()) {
+      if (notes_values_) ids_by_value_[write.value()].insert(part.id());
+    }
     Judge(part.id());
   } else if (command.has_settle()) {
     Fate& fate = fates_[command.settle().id()];
@@ -77,7 +79,9 @@ void VoteMonitor::Judge(const std::string& id) {
 
 void VoteMonitor::Report(const std::string& id, const std::string& verdict) {
   const std::string name = "transaction " + absl::BytesToHexString(id);
-  if (!violation_) violation_ = checkers::Violation{"all or nothing", name + " " + verdict, name};
+  if (violation_) return;
+  violation_ = checkers::Violation{"all or nothing", name + " " + verdict, name};
+  sim::NoteWrongEvent();
 }
 
 }  // namespace lockstep::system

@@ -30,6 +30,9 @@ class VoteMonitor final {
   // The ids under which a value was sent to be put.
   const std::set<std::string>& IdsOf(const std::string& value) { return ids_by_value_[value]; }
 
+  // For a restore, which puts the same values again.
+  void IgnoreLaterValues() { notes_values_ = false; }
+  uint64_t transfers() const { return locks_.transfers(); }
   const std::optional<checkers::Violation>& violation() const { return violation_; }
 
  private:
@@ -47,6 +50,7 @@ class VoteMonitor final {
   std::map<std::string, std::set<std::string>> ids_by_value_;
   std::optional<checkers::Violation> violation_;
   LockMonitor locks_;
+  bool notes_values_ = true;
 };
 
 }  // namespace lockstep::system

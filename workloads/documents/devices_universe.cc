@@ -1,6 +1,7 @@
 // DevicesRun of runs.h.
 #include <deque>
 #include <map>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -41,6 +42,8 @@ class DevicesUniverse final {
 
  private:
   static constexpr char kItems[] = "items";
+  static constexpr char kOffers[] = "offers";
+  static constexpr int64_t kForeverMs = 1'000'000'000;
   static constexpr char kFiltered[] = "bob";
   static constexpr char kColleague[] = "eve";
   static constexpr char kReader[] = "reader";
@@ -79,7 +82,7 @@ class DevicesUniverse final {
     for (Device& device : devices_) {
       if (device.user == kFiltered && options_.filters_token) {
         device.token = filtered_token(/*is_wide=*/false);
-        if (stage_.seed() % 2 == 0) device.other_token = filtered_token(/*is_wide=*/true);
+        if (stage_.seed() % 8 != 1) device.other_token = filtered_token(/*is_wide=*/true);
       } else {
         device.token =
             token(device.user == kReader ? R"("perms": ["pull"])" : R"("perms": ["pull", "push"])");
@@ -115,6 +118,7 @@ class DevicesUniverse final {
       return Sync(on, store, device);
     };
     RETURN_IF_ERROR(fleet_.Work(fiber, store, /*turns_per_power_loss=*/20, turn, sync));
+    if (device.user != kFiltered) RETURN_IF_ERROR(CheckOffers(fiber, store));
     const ReadStateRef state = store.state();
     RETURN_IF_ERROR(CheckDocuments(fiber, *state, device));
     return CheckNoLeftovers(fiber, *state);
@@ -137,6 +141,8 @@ class DevicesUniverse final {
   }
 
   absl::Status Step(Fiber& fiber, Store& store, Device& device) {
+    if ((device.user == "ann" || device.user == kColleague) && random_.Below(4) == 0)
+      RETURN_IF_ERROR(MakeOrExtendOffers(fiber, store, device));
     if (device.user == kReader || random_.Below(2) == 0) {
       WriteOptions options;
       options.durability = Durability::kAsync;
@@ -156,6 +162,32 @@ class DevicesUniverse final {
     values_[device.writing] = static_cast<int64_t>(++writes_);
     if (device.writing != kLastingId && random_.Below(3) == 0) values_.erase(device.writing);
     return Write(fiber, store, device);
+  }
+
+  // Ann's offers expire soon, unless her colleague extends them first.
+  absl::Status MakeOrExtendOffers(Fiber& fiber, Store& store, const Device& device) {
+    const bool makes = device.user == "ann";
+    WriteOptions options;
+    options.upsert = makes;
+    options.expires_at_ms = store.environment().clock.Wall().ns / 1'000'000 +
+                            (makes ? 500 + static_cast<int64_t>(random_.Below(2000)) : kForeverMs);
+    for (int64_t id = makes ? ++offers_ : 1; id <= offers_; ++id) {
+      if (extended_.contains(id)) continue;
+      ASSIGN_OR_RETURN(
+          const WriteResult result,
+          store.Write(fiber, ReplaceOp(kOffers, {{"_id", id}}, {{"user", device.user}}, options)));
+      if (!makes && result.modified > 0) extended_.insert(id);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckOffers(Fiber& fiber, Store& store) {
+    for (const int64_t id : extended_) {
+      ASSIGN_OR_RETURN(const auto found, Collection(store, kOffers).Get(fiber, Value(id)));
+      if (!found) return absl::InternalError("an expiry has undone an edit that was in time");
+      marks::Reach({"edge.expiry_extended"});
+    }
+    return absl::OkStatus();
   }
 
   absl::Status Write(Fiber& fiber, Store& store, Device& device) {
@@ -216,6 +248,8 @@ class DevicesUniverse final {
   Fleet fleet_{stage_, random_, {.turn_ms = 200, .power_loss_ms = 20, .clock_step_ms = 200'000}};
   std::deque<Device> devices_;
   std::map<std::string, int64_t> values_;  // by id: the author's last write, unless it deleted
+  int64_t offers_ = 0;
+  std::set<int64_t> extended_;
   bool hub_has_lasting_ = false;
   uint64_t writes_ = 0;
 };

@@ -21,17 +21,24 @@ fiber_shuffle 50% 1 1
 void Fleet::Boot(const std::string& name, std::function<absl::Status(Fiber&, Store&)> live) {
   sim::SimNode& host = stage_.AddHost({NodeId(101 + hosts_.size()), name});
   hosts_[host.id()] = &host;
-  stage_.Boot(
-      host,
-      [this, &host, run = std::move(live)](Fiber& fiber,
-                                           runtime::Environment& environment) -> absl::Status {
-        ASSIGN_OR_RETURN(const auto rows, OpenSimulatedRows(fiber, environment, host, "rows"));
-        ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows,
-                                                       {.rules = {}, .log_segment_bytes = 65'536}));
-        RETURN_IF_ERROR(run(fiber, *store));
-        ++checked_;
-        return absl::OkStatus();
-      });
+  // The power may also fail inside an operation of the disk.
+  host.set_on_exit([this, &host] {
+    if (!checked_.contains(host.id())) stage_.BootLater(host, Milliseconds(100));
+  });
+  stage_.Boot(host,
+              [this, &host, run = std::move(live)](
+                  Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+                ASSIGN_OR_RETURN(const auto rows,
+                                 pace_.rewrites_files
+                                     ? OpenRewritableRows(fiber, environment, host, "rows", nullptr)
+                                     : OpenSimulatedRows(fiber, environment, host, "rows"));
+                ASSIGN_OR_RETURN(const auto store,
+                                 Store::Open(fiber, environment, *rows,
+                                             {.rules = {}, .log_segment_bytes = 65'536}));
+                RETURN_IF_ERROR(run(fiber, *store));
+                checked_.insert(host.id());
+                return absl::OkStatus();
+              });
 }
 
 absl::Status Fleet::Work(Fiber& fiber, Store& store, uint64_t turns_per_power_loss, Action turn,
@@ -57,7 +64,7 @@ void Fleet::Run(Duration faulty, Duration limit) {
   stage_.RunFor(faulty);
   stage_.Heal();
   stage_.Await(limit, "the devices do not finish syncing",
-               [this] { return checked_ == hosts_.size(); });
+               [this] { return checked_.size() == hosts_.size(); });
 }
 
 Duration Fleet::UpToMs(uint64_t ms) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 
 #include "docs-memory/store/store.h"
@@ -16,8 +17,9 @@ class Fleet final {
   // Times are drawn below these bounds.
   struct Pace final {
     uint64_t turn_ms;
-    uint64_t power_loss_ms;  // after the turn that plans it
-    uint64_t clock_step_ms;  // in either direction
+    uint64_t power_loss_ms;       // after the turn that plans it
+    uint64_t clock_step_ms;       // in either direction
+    bool rewrites_files = false;  // after a purge, as in production
   };
   using Action = absl::FunctionRef<absl::Status(Fiber&)>;
 
@@ -34,6 +36,7 @@ class Fleet final {
                     Action sync);
   // Heals after `faulty`. Then all devices must finish within `limit`.
   void Run(Duration faulty, Duration limit);
+  sim::SimNode* host(NodeId id) const { return hosts_.at(id); }
 
  private:
   Duration UpToMs(uint64_t ms);
@@ -44,7 +47,7 @@ class Fleet final {
   const Pace pace_;
   std::map<NodeId, sim::SimNode*> hosts_;
   size_t pushed_ = 0;
-  size_t checked_ = 0;
+  std::set<NodeId> checked_;
 };
 
 }  // namespace lockstep::docs

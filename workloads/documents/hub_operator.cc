@@ -8,6 +8,7 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/hub_client.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
 
@@ -183,6 +184,23 @@ bool HubOperator::ReadHeads(Fiber& fiber, runtime::Environment& environment,
     more = page->value.more;
   }
   return true;
+}
+
+void HubOperator::ProbePurgedTombstones(Fiber& fiber, runtime::Environment& environment,
+                                        const std::string& tenant) {
+  HubClient client(environment.network, {hub_, tokens_[tenant], true});
+  PullRequest request;
+  request.tenant = tenant;
+  request.space = kSpace;
+  auto page = client.Pull(fiber, request, fiber.now() + Seconds(10));
+  if (!page.ok() || !page->refusal.code.empty() || page->value.floor == 0) return;
+  request.epoch = page->value.epoch;
+  request.since = page->value.floor - 1;
+  page = client.Pull(fiber, request, fiber.now() + Seconds(10));
+  if (!page.ok()) return;
+  marks::Sometimes(page->refusal.code == "E_CHECKPOINT_TOO_OLD", {"probe.pull_below_purge"});
+  if (page->refusal.code.empty() && page->value.floor > request.since)
+    stage_.Fail("the hub continues a pull that misses a purged tombstone");
 }
 
 bool HubOperator::ReadVersions(Fiber& fiber, runtime::Environment& environment,

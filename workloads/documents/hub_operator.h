@@ -52,6 +52,9 @@ class HubOperator final {
   bool HasEnding(Fiber& fiber, runtime::Environment& environment);
   // What the hub has of the tenant, with all versions that it tells.
   HubTruth ReadTruth(Fiber& fiber, runtime::Environment& environment, const std::string& tenant);
+  // Pulls from the newest checkpoint that has missed a purged tombstone. The hub must refuse it.
+  void ProbePurgedTombstones(Fiber& fiber, runtime::Environment& environment,
+                             const std::string& tenant);
 
   // One request to a random node: status and body.
   using Answer = std::pair<int, Document>;

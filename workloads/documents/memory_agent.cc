@@ -1,9 +1,16 @@
 #include "workloads/documents/memory_agent.h"
 
+#include <algorithm>
+#include <optional>
+#include <vector>
+
 #include "absl/strings/str_cat.h"
+#include "absl/time/civil_time.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/indexes.h"
-#include "docs-memory/memory/recall.h"
+#include "docs-memory/memory/recall_as_of.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 
@@ -13,6 +20,11 @@ namespace {
 constexpr char kMemories[] = "memories";
 constexpr char kSharedUser[] = "shared";
 constexpr char kAnchor[] = "anchor";
+// All agents add to the key `kHome` of this user in any order, and each has a key of its own there.
+constexpr char kFactUser[] = "facts";
+constexpr char kHome[] = "home";
+constexpr int kFirstYear = 1950;
+constexpr int kYears = 12;
 constexpr const char* kSharedTexts[] = {"Ann likes tea",     "Ann does not like tea",
                                         "Bob likes tea",     "Ann lives in Bern",
                                         "Ann lives in Oslo", "Eve likes tea"};
@@ -69,9 +81,90 @@ absl::Status CheckCachedIndex(Fiber& fiber, memory::MemoryView view) {
                          : absl::InternalError("a cached index is stale: " + cached + fresh);
 }
 
+int64_t StartOfYear(int year) {
+  return (absl::CivilDay(year) - absl::CivilDay(1970)) * memory::kDayMs;
+}
+
+// What the agent meant, from `metadata`, which recall does not read.
+struct Fact final {
+  std::string id;
+  int64_t order = 0;  // the start of a dated fact, or the number of an undated one
+  int64_t end_ms = INT64_MAX;
+};
+
+// In their order.
+absl::StatusOr<std::vector<Fact>> FactsOfKey(Fiber& fiber, const memory::MemoryView& view,
+                                             const std::string& key) {
+  const Document filter{{"key", key}, {"metadata.order", Document{{"$exists", true}}}};
+  ASSIGN_OR_RETURN(const auto found, view.Find(fiber, filter, "", {}));
+  std::vector<Fact> facts;
+  for (const memory::Memory& one : found) {
+    const ValueRef meant = *one.stored.document.Find("metadata");
+    facts.push_back({memory::IdText(one.id()), FindField(meant, "order")->int64(),
+                     FindField(meant, "end")->int64()});
+  }
+  std::ranges::sort(facts, {}, &Fact::order);
+  return facts;
+}
+
+// Empty if no fact holds.
+std::string FactAt(const std::vector<Fact>& facts, int64_t ms) {
+  std::string id;
+  for (const Fact& fact : facts) {
+    if (fact.order <= ms) id = ms < fact.end_ms ? fact.id : "";
+  }
+  return id;
+}
+
+// With `as_of_ms`, `expected` must be the only result; otherwise the first, unless it is empty.
+absl::Status CheckAnswer(Fiber& fiber, const memory::MemoryView& view, const std::string& key,
+                         const std::string& query, std::optional<int64_t> as_of_ms,
+                         const std::string& expected) {
+  if (!as_of_ms && expected.empty()) return absl::OkStatus();
+  const memory::RecallRequest request{
+      .query = query, .filter = {{"key", key}}, .budget = {as_of_ms ? 100 : 1}};
+  ASSIGN_OR_RETURN(const auto recalled, memory::RecallAsOf(fiber, view, request, as_of_ms));
+  std::string ids;
+  for (const memory::Memory& one : recalled.memories) ids += memory::IdText(one.id());
+  if (ids == expected) return absl::OkStatus();
+  return absl::InternalError(absl::StrCat("the wrong fact holds: '", query, "' as of ",
+                                          as_of_ms ? absl::StrCat(*as_of_ms) : "now", " gives '",
+                                          ids, "' instead of '", expected, "'"));
+}
+
+// Holds for whichever facts have reached the store, so it need not wait for sync.
+absl::Status CheckHomes(Fiber& fiber, const memory::MemoryView& view, int year) {
+  ASSIGN_OR_RETURN(const std::vector<Fact> facts, FactsOfKey(fiber, view, kHome));
+  std::vector<int64_t> instants{StartOfYear(year)};
+  for (const Fact& fact : facts) {
+    for (const int64_t edge : {fact.order, fact.end_ms}) {
+      if (edge >= StartOfYear(year) && edge < StartOfYear(year + 1))
+        instants.insert(instants.end(), {edge - 1, edge});
+    }
+  }
+  for (const int64_t ms : instants)
+    RETURN_IF_ERROR(CheckAnswer(fiber, view, kHome, "Where does Ann live?", ms, FactAt(facts, ms)));
+  const std::string at_end = FactAt(facts, StartOfYear(year + 1) - 1);
+  marks::Sometimes(!at_end.empty() && at_end != facts.back().id, {"memory.past_fact_asked"});
+  RETURN_IF_ERROR(CheckAnswer(fiber, view, kHome, absl::StrCat("Where did Ann live in ", year, "?"),
+                              {}, at_end));
+  return CheckAnswer(fiber, view, kHome, absl::StrCat("Where did Ann live before ", year + 1, "?"),
+                     {}, at_end);
+}
+
+// The last undated fact of an agent is current in every store, whatever the clocks and the plans.
+absl::Status CheckCurrent(Fiber& fiber, memory::MemoryView view, const std::string& agent) {
+  ASSIGN_OR_RETURN(const std::vector<Fact> facts, FactsOfKey(fiber, view, agent));
+  if (facts.empty()) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckAnswer(fiber, view, agent, "Where does Ann live?", {}, facts.back().id));
+  view.now_ms -= 30 * memory::kDayMs;  // a reader whose clock is far behind
+  return CheckAnswer(fiber, view, agent, "Where does Ann live?", {}, facts.back().id);
+}
+
 }  // namespace
 
 absl::Status MemoryAgent::Step(Fiber& fiber, Store& store) {
+  if (random_.Below(3) == 0) RETURN_IF_ERROR(RememberFact(fiber, store));
   const uint64_t choice = random_.Below(5);
   if (choice <= 1)
     RETURN_IF_ERROR(CheckCachedIndex(fiber, WriterFor(store, kSharedUser, cache_).View()));
@@ -149,6 +242,34 @@ absl::Status MemoryAgent::ChangeShared(Fiber& fiber, Store& store) {
   }
 }
 
+absl::Status MemoryAgent::RememberFact(Fiber& fiber, Store& store) {
+  memory::MemoryWriter writer = WriterFor(store, kFactUser, cache_);
+  const std::string id = absl::StrCat(name_, "fact", ++facts_);
+  const auto below = [this](int64_t bound) {
+    return static_cast<int64_t>(random_.Below(static_cast<uint64_t>(bound)));
+  };
+  const int year = kFirstYear + static_cast<int>(below(kYears));
+  DocumentBuilder content;
+  content.AddAll({{"text", "Ann lives in " + id}, {"importance", static_cast<int32_t>(below(2))}});
+  const int64_t kind = below(5);
+  if (kind == 0) {
+    content.AddAll({{"key", name_}, {"at", Value::Date(store.now_ms() + 400 * memory::kDayMs)}});
+  } else if (kind == 1) {
+    content.AddAll(
+        {{"key", name_}, {"metadata", Document{{"order", int64_t{facts_}}, {"end", INT64_MAX}}}});
+  } else {
+    const int64_t at_ms = StartOfYear(year) + below(365 * memory::kDayMs);
+    const int64_t end_ms = kind == 2 ? at_ms + 1 + below(700 * memory::kDayMs) : INT64_MAX;
+    content.AddAll({{"key", kHome},
+                    {"at", Value::Date(at_ms)},
+                    {"metadata", Document{{"order", at_ms}, {"end", end_ms}}}});
+    if (kind == 2) content.Add("validUntil", Value::Date(end_ms));
+  }
+  RETURN_IF_ERROR(writer.Remember(fiber, {content.Build()}, id).status());
+  RETURN_IF_ERROR(CheckCurrent(fiber, writer.View(), name_));
+  return CheckHomes(fiber, writer.View(), year);
+}
+
 absl::Status MemoryAgent::UseAnchor(Fiber& fiber, Store& store) {
   memory::MemoryWriter writer = WriterFor(store, kSharedUser, cache_);
   ASSIGN_OR_RETURN(const auto anchor, writer.View().Get(fiber, Value(kAnchor)));
@@ -170,6 +291,7 @@ absl::Status MemoryAgent::CheckOwn(Fiber& fiber, Store& store) const {
     RETURN_IF_ERROR(CheckLinked(fiber, view, yes, no));
     RETURN_IF_ERROR(CheckLinked(fiber, view, no, yes));
   }
+  RETURN_IF_ERROR(CheckCurrent(fiber, WriterFor(store, kFactUser).View(), name_));
   return CheckNoLinkDangles(fiber, view);
 }
 
@@ -187,6 +309,8 @@ absl::StatusOr<std::string> MemoryAgent::Answers(Fiber& fiber, Store& store) con
   }
   if (uses < uses_.acknowledged || uses > uses_.attempted)
     return absl::InternalError(absl::StrCat(uses, " uses are counted of ", uses_.acknowledged));
+  for (int year = kFirstYear - 1; year <= kFirstYear + kYears; ++year)
+    RETURN_IF_ERROR(CheckHomes(fiber, WriterFor(store, kFactUser, cache_).View(), year));
   const Value vector = Value::Array({1, 2, 0});
   const memory::RecallRequest requests[] = {{},
                                             {.query = "Who likes tea?"},

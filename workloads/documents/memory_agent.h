@@ -39,6 +39,7 @@ class MemoryAgent final {
  private:
   absl::Status RememberContradiction(Fiber& fiber, Store& store);
   absl::Status ChangeShared(Fiber& fiber, Store& store);
+  absl::Status RememberFact(Fiber& fiber, Store& store);
   absl::Status UseAnchor(Fiber& fiber, Store& store);
   memory::Draft DrawDraft(const std::string& text);
 
@@ -46,6 +47,7 @@ class MemoryAgent final {
   base::SequentialRandom random_;
   UseTally& uses_;
   int topics_ = 0;
+  int32_t facts_ = 0;
   std::map<std::string, bool> exists_;  // by id; missing while the outcome is unknown
   std::map<std::string, std::string> contradictions_;  // linked whenever both exist
   std::shared_ptr<memory::IndexCache> cache_;

@@ -39,6 +39,10 @@ sim::RunOptions ShareRun();
 // is lost, no result is out of scope, and all stores have the same ranking inputs and results.
 sim::RunOptions MemoryRun();
 
+// A store's clock jumps beyond its document's expiry and history, with or without a restart, and is
+// then corrected. The document and all its versions must still be there.
+sim::RunOptions ClockJumpRun();
+
 // Turning either off must make the oracle fail.
 struct DevicesOptions final {
   bool marks_bookkeeping = true;
@@ -47,10 +51,18 @@ struct DevicesOptions final {
 
 // Two devices with full access, one with a filtered token and one that cannot push. Each document
 // has one author, and every device does bookkeeping on all that it sees. First syncs are mistyped.
-// With an even seed, the filtered device alternates between a narrow and a wide token and filter.
+// With most seeds, the filtered device alternates between a narrow and a wide token and filter.
 // No sync with the right scope is refused. In the end every device has the authors' last writes and
-// no conflict, and only writes outside a token's filter are dead letters.
+// no conflict, and only writes outside a token's filter are dead letters. An edit in time
+// keeps a document that expires on another device.
 sim::RunOptions DevicesRun(const DevicesOptions& options = {});
+
+// A hub with faults accepts JWTs, whose key server is often away. One user is erased while both of
+// his devices write, one has her token revoked by its id, and one fills his quota. No sync of the
+// first two succeeds after the hub's acknowledgement, and no other user is refused or loses a
+// write. In the end no file of the hub, or of a device that ever synced, has the erased user's
+// text. A restore of an earlier backup does not bring the revoked token back.
+sim::RunOptions UsersRun();
 
 struct SyncRunOptions final {
   // Clients of the JSON API write beside the stores (hub_writer.h), and indexes are synced.

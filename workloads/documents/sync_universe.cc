@@ -459,6 +459,7 @@ class Universe final {
     while (!AllQuiet()) fiber.SleepFor(Milliseconds(300));
     for (const char* tenant : {"ours", "other"})
       truths_[tenant] = admin_.ReadTruth(fiber, environment, tenant);
+    if (retains_) admin_.ProbePurgedTombstones(fiber, environment, "ours");
     is_audited_ = true;
   }
 

@@ -46,6 +46,8 @@ class KvWorkload final {
 
   KvWorkload(uint64_t seed, Options options) : random_(seed), options_(std::move(options)) {}
 
+  void Reseed(uint64_t seed) { random_ = base::SequentialRandom(seed); }
+
   // `newest` is a guess at the store's revision; old, current and future ones are drawn around it.
   WorkloadRequest Next(int64_t newest);
 

@@ -1,6 +1,5 @@
 #include "workloads/operations/runs.h"
 
-#include "framework/base/random.h"
 #include "sim/profile_text.h"
 
 namespace lockstep::operations {
@@ -15,10 +14,6 @@ sim::FaultProfile OperatorProfile() {
   }
   profile.link_delay_ns = {.on_ppm = 1'000'000, .low = 50'000, .high = 10'000'000};
   return profile;
-}
-
-sim::RunOptions ChooseRun(uint64_t seed) {
-  return base::KeyedDraw(seed, "operations.kind", 0, 0) % 3 == 0 ? DeploysRun() : VolumesRun();
 }
 
 }  // namespace lockstep::operations

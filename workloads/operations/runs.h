@@ -15,8 +15,15 @@ sim::RunOptions VolumesRun();
 // or rewrite history does not serve, and the previous one still finds every acknowledged write.
 sim::RunOptions DeploysRun();
 
-// One of them.
-sim::RunOptions ChooseRun(uint64_t seed);
+// One or three members turn encryption at rest on, rotate keys and turn it off, while they crash,
+// their disks fill up or fail, and a bit rots. No write is lost, no file of an encrypted member has
+// a stored key or value, and a start with a wrong key changes no byte.
+sim::RunOptions EncryptionRun();
+
+// Nodes stop, freeze, fill up or are lost, and links are cut. The doctor must not be green
+// meanwhile. An operator who does only what it says ends with a healthy cluster, and loses only the
+// writes that a repair has named.
+sim::RunOptions OnCallRun(uint64_t seed);
 
 // Timing varies and a power loss takes unsynced data, but only the operator stops a node.
 sim::FaultProfile OperatorProfile();

@@ -10,92 +10,18 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
-#include "framework/recovery/offline_backup.h"
-#include "kv/cluster/system_node.h"
-#include "server/bootstrap/auto_bootstrap.h"
-#include "server/bootstrap/force_check.h"
-#include "sim/cluster/simulated_store.h"
 #include "sim/scenario/stage.h"
+#include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
 
 namespace lockstep::operations {
 namespace {
 
-constexpr size_t kInitialPods = 3;
 constexpr size_t kSurvivor = kInitialPods;  // the pod that is not in --initial-cluster
 constexpr Duration kOperatorPatience = Seconds(120);
 constexpr Duration kProbePause = Milliseconds(200);
 // A returning member dials its peers, and they ask it for its member list.
 constexpr Duration kDiscoveryTime = Seconds(4);
-
-std::string PodName(size_t pod) { return absl::StrCat("n", pod + 1); }
-std::string ClientAddress(size_t pod) { return PodName(pod) + ":2379"; }
-
-absl::Status Bootstrap(Fiber& fiber, runtime::Environment& environment,
-                       replica::NodeConfig& config) {
-  const auto connect = [&](Fiber& own) -> absl::StatusOr<std::unique_ptr<client::Connection>> {
-    client::Settings settings;
-    for (size_t pod = 0; pod < kInitialPods; ++pod)
-      settings.targets.push_back({PodName(pod), ClientAddress(pod)});
-    auto connection = std::make_unique<client::Connection>(std::move(settings));
-    RETURN_IF_ERROR(connection->Prepare(
-        own, {environment.scheduler, environment.network, environment.clock, environment.trace}));
-    return connection;
-  };
-  fiber::Event never;
-  return server::Bootstrap(
-      fiber, {environment.network, environment.random, environment.trace, never, connect}, config);
-}
-
-// The pod has --force-new-cluster by mistake. After the refusal, the operator removes the flag.
-absl::Status CheckForceIsRefused(Fiber& fiber, runtime::Environment& environment,
-                                 const replica::NodeOptions& node) {
-  ASSIGN_OR_RETURN(const auto stopped, replica::StoppedMember::Open(fiber, environment, node));
-  const replica::BackupManifest& data = stopped->manifest();
-  const absl::StatusOr<bool> may_force = server::MayForceNewCluster(
-      fiber, environment.network, node, {.cluster = {data.cluster, data.members}, .id = data.node});
-  if (!may_force.value_or(false)) return absl::OkStatus();
-  return absl::DataLossError("--force-new-cluster would remove a running majority");
-}
-
-// What `lockstep serve` does with the flags of the Kubernetes manifest.
-absl::Status RunPod(Fiber& fiber, runtime::Environment& environment, sim::SimNode& host,
-                    bool is_forced) {
-  replica::NodeSettings settings;
-  settings.name = host.name();
-  settings.initial_advertise_peer_urls = absl::StrCat("http://", host.name(), ":2380");
-  settings.advertise_client_urls = absl::StrCat("http://", host.name(), ":2379");
-  settings.initial_cluster = "n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380";
-  settings.initial_cluster_state = "existing";
-  ASSIGN_OR_RETURN(replica::NodeConfig config, server::ParseAutoConfig(settings));
-  replica::NodeOptions& node = config.node;
-  node.peer_listen = node.peer_advertise;
-  node.client_listen = {host.name() + ":2379"};
-  for (const auto& [id, peers] : node.members) node.bootstrap_peers.push_back(peers.front());
-  node.log.segment_bytes = 256 << 10;
-  node.disk_reserve_bytes = 0;
-  node.open_store = sim::OpenSimulatedRocks(host);
-  node.store_name = "db";
-  const kv::KvNodeOptions defaults;
-  node.backup.service = "kv";
-
-  const auto identity =
-      replica::ReadIdentity(fiber, environment.disk, replica::ShardPath(ShardId(0)));
-  if (absl::IsNotFound(identity.status())) {
-    RETURN_IF_ERROR(Bootstrap(fiber, environment, config));
-  } else {
-    RETURN_IF_ERROR(identity.status());
-    replica::AdoptIdentity(*identity, config);
-  }
-  system::Configure(node, kv::Prepare(node, kv::KvSettings(), config));
-  runtime::Environment member = environment;
-  member.node = config.self;
-  if (is_forced)
-    RETURN_IF_ERROR(CheckForceIsRefused(fiber, member, replica::ToNodeOptions(config)));
-  replica::NodeShared shared(1);
-  fiber::Event never;
-  return replica::RunNode(fiber, member, replica::ToNodeOptions(config), shared, never);
-}
 
 class VolumeOperator final {
  public:
@@ -172,7 +98,7 @@ class VolumeOperator final {
     sim::SimNode& host = *pods_[pod];
     for (;; Stop(fiber, pod)) {
       stage_.Boot(host, [&host, is_forced](Fiber& own, runtime::Environment& environment) {
-        return RunPod(own, environment, host, is_forced);
+        return RunPod(own, environment, host, {.is_forced = is_forced});
       });
       Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
       if (!stage_.Happens("nemesis.pod_crashes", Below(5) == 0)) return;

@@ -6,5 +6,5 @@ target_link_libraries(lockstep-sim PRIVATE
 
 include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/examples/job-queue)
-lockstep_library(service_sim SOURCES service_workload.cc troubled_receivers.cc DEPS lockstep_checkers lockstep_service lockstep_sim_scenario simulated_jobs_schema)
+lockstep_library(service_sim SOURCES service_workload.cc slots_workload.cc slotted_bank.cc troubled_receivers.cc DEPS lockstep_checkers lockstep_service lockstep_sim_scenario simulated_jobs_schema)
 target_link_libraries(lockstep-sim PRIVATE lockstep_operations_sim lockstep_serial_sim lockstep_service_sim)

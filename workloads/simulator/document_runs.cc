@@ -7,23 +7,23 @@
 namespace lockstep::cli {
 
 sim::RunOptions ChooseDocumentsRun(uint64_t seed) {
-  if (base::KeyedDraw(seed, "documents.reference", 0, 0) % 2 == 0)
-    return docs::reference::StoreModelRun();
   const bool mistakes = HasOperatorMistakes(seed);
-  const sim::RunOptions runs[] = {docs::StoreRun(), docs::TransactionRun(mistakes),
+  const sim::RunOptions runs[] = {docs::StoreRun(),          docs::TransactionRun(mistakes),
                                   docs::VectorRun(mistakes), docs::NamesRun(mistakes),
-                                  docs::MemoryRun()};
-  return runs[base::KeyedDraw(seed, "documents.kind", 0, 0) % std::size(runs)];
+                                  docs::MemoryRun(),         docs::ClockJumpRun()};
+  const uint64_t choice = ChooseEvenly(seed, std::size(runs) + 3);
+  return choice < std::size(runs) ? runs[choice] : docs::reference::StoreModelRun();
 }
 
 sim::RunOptions ChooseSharingRun(uint64_t seed) {
-  if (base::KeyedDraw(seed, "sharing.reference", 0, 0) % 3 == 0)
-    return docs::reference::HubModelRun();
+  if (ChooseEvenly(seed, 3) == 0) return docs::reference::HubModelRun();
   return docs::ShareRun();
 }
 
 sim::RunOptions ChooseSyncRun(uint64_t seed) {
-  if (base::KeyedDraw(seed, "sync.devices", 0, 0) % 4 == 0) return docs::DevicesRun();
+  const uint64_t choice = ChooseEvenly(seed, 8);
+  if (choice < 3) return docs::DevicesRun();
+  if (choice < 5) return docs::UsersRun();
   // Only a hub without writers of its own is rolled back.
   return docs::SyncRun({.hub_writers = base::KeyedDraw(seed, "sync.hub_writers", 0, 0) % 2 == 0,
                         .operator_mistakes = HasOperatorMistakes(seed)});

@@ -14,12 +14,13 @@ struct Share final {
   uint64_t weight;
 };
 
-// The presets of `mixed` turn on further oracles, such as those for limits.
+// Percent of the seeds. Cheap workloads have more of them, so that a minute reaches every mark of
+// docs/promises.md. The presets of `mixed` turn on further oracles, such as those for limits.
 constexpr Share kWorkloadShares[] = {
-    {"mixed", 37},  {"serial", 6},     {"operations", 2}, {"kv-api", 6},     {"kv-machine", 7},
-    {"kv", 12},     {"partitions", 3}, {"scaling", 10},   {"service", 2},    {"leases", 2},
-    {"users", 2},   {"watches", 2},    {"keyspaces", 2},  {"kubernetes", 1}, {"documents", 3},
-    {"sharing", 1}, {"sync", 2}};
+    {"mixed", 17},     {"serial", 3},  {"operations", 10}, {"on-call", 3},   {"kv-api", 2},
+    {"kv-machine", 4}, {"kv", 7},      {"partitions", 1},  {"scaling", 10},  {"service", 6},
+    {"leases", 2},     {"users", 2},   {"watches", 2},     {"keyspaces", 1}, {"kubernetes", 1},
+    {"documents", 9},  {"sharing", 3}, {"sync", 10},       {"slots", 7}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},
@@ -48,6 +49,30 @@ bool HasOperatorMistakes(uint64_t seed) {
   return base::KeyedDraw(seed, "all.mistakes", 0, 0) % 3 == 0;
 }
 
+uint64_t ChooseEvenly(uint64_t seed, uint64_t bound) {
+  constexpr uint64_t kRootOfTwo = 0x6A09E667F3BCC909;  // its fraction
+  return (seed * kRootOfTwo >> 32) * bound >> 32;
+}
+
+void CondenseSomeRuns(uint64_t seed, const std::string& workload, sim::RunOptions& run) {
+  if (base::KeyedDraw(seed, "all.dense", 0, 0) % 4 == 0) return;
+  const bool has_partitions = workload == "partitions" || workload == "scaling";
+  const bool is_typed = workload == "service" || workload == "slots";
+  // Further groups, sweeps and upgrades take seconds to come about.
+  run.horizon = run.horizon * (has_partitions || is_typed ? 3 : 2) / 5;
+  // A turn of the other workloads has several operations.
+  if (is_typed || workload == "kv") run.operations_per_second *= 3;
+  // A brief run has as many disasters as a long one, so the cluster must get over each one sooner.
+  run.profile.election_ticks = {sim::kMillion, 6, 20, run.profile.election_ticks.benign};
+  for (const std::string_view name : sim::KnobNames()) {
+    sim::Knob& knob = *sim::KnobNamed(run.profile, name);
+    if (name.ends_with("_every_ns"))
+      knob = {knob.on_ppm, knob.low * 3 / 2, knob.high * 3 / 2, knob.benign};
+    if (name.ends_with("_lasts_ns") || name == "down_ns" || name == "pause_ns")
+      knob = {knob.on_ppm, knob.low / 3, knob.high / 3, knob.benign};
+  }
+}
+
 SeedChoice ChooseForSeed(uint64_t seed) {
   // Multiples of the golden ratio spread evenly, so a few consecutive seeds already have each
   // workload in its share. Independent draws can miss a workload for a hundred seeds.
@@ -61,6 +86,11 @@ SeedChoice ChooseFaults(uint64_t seed, const std::string& workload) {
                                                : ShareAt(position, kServiceProfileShares);
   sim::FaultProfile faults = sim::WithSmallLimits(sim::ProfileNamed(profile).value());
   faults.client_threads_max = {sim::kMillion, 2, 2, 0};
+  faults.burst_period_ns.on_ppm = faults.repeat_percent.on_ppm = sim::kMillion / 2;
+  faults.server_checks.on_ppm = sim::kMillion / 2;
+  faults.outage_checks.on_ppm = sim::kMillion;
+  // Its outbox is judged across a restore.
+  if (workload == "service") faults.drills.on_ppm = sim::kMillion;
   // With `jitter`, the oracles rely on there being no faults.
   if (profile != "jitter" && HasOperatorMistakes(seed)) faults = sim::WithOperatorMistakes(faults);
   return {workload, profile, faults};

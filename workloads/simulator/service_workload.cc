@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "checkers/delivery_keys.h"
 #include "examples/job-queue/job_queue.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
@@ -31,6 +32,14 @@ constexpr Command<MarkRequest, std::string> kToggleMark{"toggle"};
 // Reports its argument to the webhook when a timer has fired.
 constexpr Command<uint64_t, Empty> kRemind{"remind"};
 
+// Changes nothing. Its argument is also its idempotency key.
+constexpr Command<uint64_t, Empty> kKeyedCall{"keyed"};
+
+// In some runs a node stores only so many bytes of idempotency keys and sessions. The clients'
+// sessions take at most half of them, and a kKeyedCall takes less than 100.
+constexpr uint64_t kFewKeyedBytes = 4000;
+constexpr uint64_t kRememberedCallsMin = 20;
+
 // What the reminders' handlers have seen, on all nodes and in the recovery drill.
 struct ReminderWatch final {
   checkers::DeliveryKeys keys;
@@ -50,6 +59,7 @@ class SimulatedQueue final : public jobs::JobQueue {
     Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
       return receivers->Deliver(delivery, notice);
     });
+    Handle(kKeyedCall, [](Transaction&, uint64_t) { return Empty(); });
     Handle(kRemind, [](Transaction& tx, uint64_t id) {
       kReminder.Set(tx, id, Milliseconds(static_cast<int64_t>(id % 997)));
       return Empty();
@@ -66,6 +76,7 @@ class SimulatedQueue final : public jobs::JobQueue {
     options.backup.holds_outbox = watch_->holds_outbox;
     options.backup.finish_restore = [watch = watch_](Fiber&, replica::RestoredGroups&) {
       watch->is_restored = true;
+      watch->keys.OnRestore();
       watch->keys.set_held(watch->holds_outbox);
       return absl::OkStatus();
     };
@@ -107,9 +118,11 @@ absl::Status Demand(bool holds, const char* problem) {
 // Shares no code with the service's tables, timers or outbox.
 class QueueModel final {
  public:
-  explicit QueueModel(const sim::World& world) : world_(world) {}
+  QueueModel(const sim::World& world, bool forgets_keys)
+      : world_(world), forgets_keys_(forgets_keys) {}
 
   absl::Status OnCommand(std::string_view command, std::string_view result) {
+    if (const auto key = kKeyedCall.Parse(command)) return OnKeyedCall(*key);
     if (const auto mark = kToggleMark.Parse(command)) return OnToggle(*mark, result);
     if (const auto id = kRemind.Parse(command)) due_.insert(absl::StrCat(*id));
     const auto job = [&] { return Request<jobs::Job>::Decode(result); };
@@ -148,6 +161,12 @@ class QueueModel final {
     sim::VirtualTime hidden_until;
   };
 
+  absl::Status OnKeyedCall(uint64_t key) {
+    const uint64_t before = std::exchange(keyed_calls_[key], ++executions_);
+    return Demand(before == 0 || (forgets_keys_ && executions_ - before > kRememberedCallsMin),
+                  "an idempotency key is forgotten too early");
+  }
+
   // Clocks may run a tenth too fast.
   void Hide(OpenJob& job) const {
     job.hidden_until = world_.now() + Milliseconds(kVisibilityMs) * 8 / 10;
@@ -169,6 +188,7 @@ class QueueModel final {
   absl::Status OnToggle(const MarkRequest& request, std::string_view result) {
     const auto& [name, number, limit, reverse] = request;
     const auto found = Request<std::string>::Decode(result);
+    marks::Sometimes(limit == 0 && reverse, {"service.handler_failed"});
     if (limit == 0 && reverse)
       return Demand(absl::IsInternal(found.status()), "a handler's mistake did not fail it");
     if (limit == 0)
@@ -182,6 +202,9 @@ class QueueModel final {
   }
 
   const sim::World& world_;
+  const bool forgets_keys_;
+  uint64_t executions_ = 0;                   // of kKeyedCall
+  std::map<uint64_t, uint64_t> keyed_calls_;  // by key: the number of its last execution
   std::set<std::string> payloads_;
   std::map<uint64_t, OpenJob> open_;
   std::map<std::string, std::set<int64_t>> marks_;
@@ -241,6 +264,19 @@ void EnqueueAsJson(Scenario& run, Turn& turn) {
     run.Fail("a JSON call took effect twice or should have been refused");
 }
 
+// A key comes again after any number of others, before or after its eviction.
+void CallWithOldKeys(Turn& turn, int calls) {
+  Client client(
+      turn.environment(),
+      {.endpoints = {AnyFirstNode(turn)}, .timeout = kRawCallTimeout, .token = kQueueToken});
+  for (int left = calls; left > 0; --left) {
+    const uint64_t key = turn.Below(80);
+    if (!client.Call(turn.fiber(), kKeyedCall(key), {.idempotency_key = absl::StrCat(key, "-old")})
+             .ok())
+      return;
+  }
+}
+
 void AskStandardService(Scenario& run, Turn& turn) {
   constexpr char kReflection[] = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
   // The method, the request, and a part of the response.
@@ -284,14 +320,16 @@ absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fi
   return watch->keys.CheckRestored(kLastReminder);
 }
 
-void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, Scenario& run) {
-  auto& model = run.Make<QueueModel>(world);
+void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, bool forgets_keys,
+                Scenario& run) {
+  auto& model = run.Make<QueueModel>(world, forgets_keys);
   run.AllowFailedHandlers();
   run.client_options().token = kQueueToken;
-  run.AddAction([&](Turn& turn) {
+  run.AddAction([&, forgets_keys](Turn& turn) {
     const uint64_t dice = turn.Below(100);
     if (dice < 25) return WorkOnJob(turn);
-    if (dice < 32) return EnqueueAsJson(run, turn);
+    if (dice < 32 && !forgets_keys) return EnqueueAsJson(run, turn);
+    if (dice < 32 || dice >= 94) return CallWithOldKeys(turn, forgets_keys ? 30 : 8);
     if (dice < 37) return AskStandardService(run, turn);
     if (dice < 39) return receivers.SendBatch(turn);
     turn.Send(DrawQueueOperation(turn)).IgnoreError();
@@ -317,10 +355,15 @@ std::unique_ptr<sim::Workload> MakeServiceWorkload(sim::World& world) {
   const auto receivers = std::make_shared<TroubledReceivers>();
   const auto watch = std::make_shared<ReminderWatch>();
   watch->holds_outbox = world.draws().Chance("drill.hold_outbox", 0, sim::kMillion / 2);
+  const bool forgets_keys = world.draws().Chance("shape.few_keys", 0, sim::kMillion / 2);
+  if (forgets_keys) world.draws().FixLimit("idempotency.bytes", kFewKeyedBytes);
   sim::ScenarioPlan plan{
-      std::make_shared<SimulatedQueue>(2, receivers, watch),
-      nullptr,
-      {[&world, receivers](Scenario& run) { SetUpQueue(world, *receivers, run); }}};
+      std::make_shared<SimulatedQueue>(2, receivers, watch), nullptr, {[=, &world](Scenario& run) {
+        SetUpQueue(world, *receivers, forgets_keys, run);
+      }}};
+  plan.may_repeat = [forgets_keys](const std::string&) { return !forgets_keys; };
+  // A session that has expired during a call leaves its outcome unknown.
+  plan.judges_refusals = !forgets_keys;
   plan.check_recovered = std::bind_front(CheckRestoredOutbox, watch);
   // Those profiles have an operator of their own.
   const bool has_operator = world.rates().member_change_every_ns > 0 || world.rates().upgrades > 0;

@@ -1,6 +1,7 @@
 #include "workloads/simulator/universe.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <iterator>
 #include <memory>
@@ -20,6 +21,7 @@
 #include "sim/backups/scheduled_backups.h"
 #include "sim/cluster/companion.h"
 #include "sim/cluster/simulated_store.h"
+#include "sim/report/promises.h"
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
 #include "workloads/cluster/keyspaces_sim_workload.h"
@@ -31,6 +33,7 @@
 #include "workloads/simulator/document_runs.h"
 #include "workloads/simulator/seed_mix.h"
 #include "workloads/simulator/service_workload.h"
+#include "workloads/simulator/slots_workload.h"
 
 namespace lockstep::cli {
 namespace {
@@ -97,7 +100,7 @@ std::unique_ptr<sim::Workload> MakeRangesWorkload(sim::World& world) {
 
 void ConfigureMixed(ChosenRun& run) {
   const bool is_calm = run.profile == "calm" || run.profile == "jitter";
-  const bool is_traced = run.is_default && base::KeyedDraw(run.seed, "all.tracing", 0, 0) % 6 == 0;
+  const bool is_traced = run.is_default && base::KeyedDraw(run.seed, "all.tracing", 0, 0) % 4 == 0;
   const mixed::Features features = mixed::Features::Draw(run.seed);
   run.options.make_workload = [=](sim::World& world) {
     return mixed::MakeWorkload(world, features, is_calm, is_traced);
@@ -115,6 +118,8 @@ void ConfigureScaling(ChosenRun& run) {
     if (least_factor > 0) run.options.nodes = is_calm && drawn % 4 == 1 ? 6 : 4;
   }
   run.options.make_workload = [least_factor](sim::World& world) {
+    // So that an interruption meets a restore in its middle.
+    world.draws().FixLimit("ranges.restore_batch_writes", 6);
     auto workload = std::make_unique<system::RangesSimWorkload>(world.seed());
     workload->EnableScaling(least_factor);
     return workload;
@@ -136,17 +141,24 @@ sim::RunResult RunDirected(const ChosenRun& run, const sim::Tape* replay) {
   return sim::RunSeed(run.seed, options, replay);
 }
 
-// For a run whose tape has only its limits.
-template <sim::RunResult (*kRun)(uint64_t seed)>
+sim::RunOptions ChooseOperationsRun(uint64_t seed) {
+  constexpr std::array kRuns = {operations::EncryptionRun, operations::EncryptionRun,
+                                operations::DeploysRun,    operations::VolumesRun,
+                                operations::VolumesRun,    operations::VolumesRun};
+  return kRuns[ChooseEvenly(seed, kRuns.size())]();
+}
+
+// For a run whose tape has only its limits and steps.
+template <sim::RunResult (*kRun)(uint64_t seed, sim::Draws& steps)>
 sim::RunResult WithSmallLimits(const ChosenRun& run, const sim::Tape* replay) {
   sim::SmallLimitsScope limits(run.seed, replay);
-  sim::RunResult result = kRun(run.seed);
+  sim::RunResult result = kRun(run.seed, limits.draws());
   result.tape = limits.tape();
   return result;
 }
 
 constexpr WorkloadInfo kWorkloads[] = {
-    {"all", nullptr, kv::kMarks},
+    {"all", nullptr, {}},
     {"mixed", nullptr, {}, nullptr, ConfigureMixed},
     {"documents", nullptr, {}, RunDirected<ChooseDocumentsRun>},
     {"sharing", nullptr, {}, RunDirected<ChooseSharingRun>},
@@ -157,11 +169,13 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
-    {"operations", nullptr, {}, RunDirected<operations::ChooseRun>},
+    {"on-call", nullptr, {}, RunDirected<operations::OnCallRun>},
+    {"operations", nullptr, {}, RunDirected<ChooseOperationsRun>},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},
+    {"slots", MakeSlotsWorkload, {}},
     {"users", mixed::MakePreset<mixed::Preset::kUsers>, {}},
     {"watches", mixed::MakePreset<mixed::Preset::kWatches>, {}},
 };
@@ -177,12 +191,28 @@ absl::StatusOr<const WorkloadInfo*> FindWorkload(const std::string& name) {
 
 std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
   std::vector<std::string> names;
+  if (workload.name == std::string_view("all")) {
+    for (const sim::Promise& promise : sim::Promises())
+      names.insert(names.end(), promise.marks.begin(), promise.marks.end());
+    return names;
+  }
   for (const marks::Mark& mark : raft::kMarks) names.emplace_back(mark.name);
   for (const marks::Mark& mark : replica::kLogMarks) names.emplace_back(mark.name);
   for (const marks::Mark& mark : replica::kMarks) names.emplace_back(mark.name);
   for (const marks::Mark& mark : replica::kNodeMarks) names.emplace_back(mark.name);
   for (const marks::Mark& mark : workload.marks) names.emplace_back(mark.name);
   return names;
+}
+
+// Without faults the disk is not the subject. But the KV's client threads need RocksDB's views, and
+// a replica that moves away must drop its log.
+void MaybeStoreInMemory(ChosenRun& run) {
+  if (run.profile != "jitter" || (run.workload != "partitions" && run.workload != "service"))
+    return;
+  run.options.open_stores = OpenMemory;
+  run.options.make_workload = [make = run.options.make_workload](sim::World& world) {
+    return Accompany(make(world), std::make_unique<WholeLog>());
+  };
 }
 
 // For the workloads without `make`.
@@ -202,7 +232,12 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
   const WorkloadInfo& workload = *FindWorkload(run.workload).value();
   run.options.make_workload = workload.make;
   if (workload.configure) workload.configure(run);
-  if (run.is_default) sim::MaybeScheduleBackups(seed, run.options);
+  if (run.is_default) {
+    if (!workload.run_alone && run.workload != "serial")
+      CondenseSomeRuns(seed, run.workload, run.options);
+    MaybeStoreInMemory(run);
+    sim::MaybeScheduleBackups(seed, run.options);
+  }
   sim::RunResult result = workload.run_alone ? workload.run_alone(run, replay)
                                              : sim::RunSeed(seed, run.options, replay);
   ++result.marks[absl::StrCat("workload.", workload.name)];

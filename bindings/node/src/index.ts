@@ -5,5 +5,6 @@ export { Embedder, type EmbedderOptions } from "./embedder";
 export { LockstepError } from "./errors";
 export * from "./memory";
 export * from "./store";
+export { namespaceOf, type TokenSource } from "./tokens";
 export { Transaction } from "./transaction";
 export * from "./types";

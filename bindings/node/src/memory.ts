@@ -21,8 +21,11 @@ export interface MemoryFields extends Scope {
   importance?: number;
   /** 0 to 1. */
   trust?: number;
+  /** When it happened, or when the fact begins to hold. */
   at?: Date;
-  /** What the fact is about. The newest memory with a key supersedes the others. */
+  /** When the fact stops holding. */
+  validUntil?: Date;
+  /** What the fact is about. A fact holds until the next one with its key begins. */
   key?: string;
   tags?: readonly string[];
   source?: string;
@@ -59,6 +62,8 @@ export interface RecallOptions extends Selection {
   weights?: Signals;
   minScore?: number;
   now?: Date;
+  /** Returns only the memories that hold at this time. */
+  asOf?: Date;
   /** Counts a use of each result. */
   touch?: boolean;
 }
@@ -87,6 +92,8 @@ export interface Recalled extends StoredMemory {
   score: number;
   why: string;
   parts: Signals;
+  /** Set if the fact has ended, or has not begun, at the time that was asked for. */
+  validity?: "ended" | "future";
 }
 
 /** The memories of a collection that belong to one scope. */

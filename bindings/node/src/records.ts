@@ -8,6 +8,7 @@ import { Store } from "./store";
 
 // A hub takes documents of up to 1 MiB, and a record has up to two payloads.
 const CHUNK_BYTES = 256 << 10;
+const RECORDS_PER_COMMAND = 1000;
 
 const sha256 = (data: string | Uint8Array) => createHash("sha256").update(data).digest("hex");
 
@@ -23,6 +24,11 @@ export function incomplete(thread: string): LockstepError {
 /** A record was deleted, and this store's history lacks its content. */
 export class Pruned extends Error {}
 
+/** For writes that reads can do without. */
+export function ignoreReadOnly(error: unknown): void {
+  if (!(error instanceof LockstepError && error.code === "E_READ_ONLY")) throw error;
+}
+
 /** Returns a function that resolves to the collection. Its first successful call creates the index. */
 export function indexed(store: Store, name: string, fields: string[]): () => Promise<Collection> {
   if (!(store instanceof Store)) throw new TypeError("expected the store that `await open(directory)` returns");
@@ -31,7 +37,7 @@ export function indexed(store: Store, name: string, fields: string[]): () => Pro
   return async () => {
     created ??= collection.createIndex(Object.fromEntries(fields.map((field) => [field, 1 as const]))).catch((error) => {
       created = undefined;
-      throw error;
+      ignoreReadOnly(error);
     });
     await created;
     return collection;
@@ -52,15 +58,30 @@ export class Records {
     return (await this.collection()).get(digest(thread, key));
   }
 
-  async require(thread: string, key: string): Promise<Document> {
-    const record = await this.get(thread, key);
-    if (record) return record;
-    // One store may have pruned the record while another wrote a checkpoint that uses it.
+  async require(thread: string, key: string, recovered: Document[] = []): Promise<Document> {
+    return (await this.get(thread, key)) ?? this.recover(thread, key, recovered);
+  }
+
+  /** One store may have deleted the record while another wrote a checkpoint that uses it. Also adds it to `recovered`. */
+  async recover(thread: string, key: string, recovered: Document[]): Promise<Document> {
     const versions = await (await this.collection()).history(digest(thread, key));
     if (!versions.length || !(await this.wasPruned(thread))) throw incomplete(thread);
     const kept = versions.reverse().find(({ document }) => document)?.document;
     if (!kept) throw new Pruned();
+    recovered.push(kept);
     return kept;
+  }
+
+  /** Writes recovered records again, for the stores that have no history of them. `user` is the key of a record that needs them. */
+  async restore(thread: string, user: string, records: Document[]): Promise<void> {
+    for (const { _id, ...record } of records) {
+      // Nothing comes back if the thread is being deleted. If the write fails, the next read tries again.
+      await this.store.withTransaction(async (transaction) => {
+        if (await transaction.get(this.name, digest(thread, user))) transaction.updateOne(this.name, { _id }, { $setOnInsert: record }, { upsert: true });
+      }, { durability: "async" }).catch((error) => {
+        if (!(error instanceof LockstepError)) throw error;
+      });
+    }
   }
 
   private async wasPruned(thread: string): Promise<boolean> {
@@ -72,6 +93,25 @@ export class Records {
   async isSynced(): Promise<boolean> {
     const { checkpoint, queued } = await this.store.syncStatus();
     return checkpoint > 0 || queued > 0;
+  }
+
+  async hasExpiry(): Promise<boolean> {
+    return (await this.store.listCollections().toArray()).some(({ name, policy }) => name === this.name && policy.expire_after_ms);
+  }
+
+  async hasUnsynced(): Promise<boolean> {
+    return (await this.store.syncStatus()).queued > 0;
+  }
+
+  async isOverQuota(): Promise<boolean> {
+    const { queued, lastFailure } = await this.store.syncStatus();
+    return queued > 0 && lastFailure?.code === "E_QUOTA";
+  }
+
+  async wasDeletedWithThread(thread: string, checkpoint: string): Promise<boolean> {
+    const [collection, _id] = [await this.collection(), digest(thread, checkpoint)];
+    if ((await collection.countDocuments({ _id })) || !(await collection.history(_id)).length) return false;
+    return !(await collection.findOne({ thread, kind: "checkpoint" }, { projection: { _id: 1 } }));
   }
 
   /** The highest position comes first. A limit of 0 means all. */
@@ -89,6 +129,13 @@ export class Records {
       for (const record of replacing) upsert(record, "$set");
       for (const record of ifAbsent) upsert(record, "$setOnInsert");
     });
+  }
+
+  async delete(ids: unknown[]): Promise<void> {
+    const collection = await this.collection();
+    for (let start = 0; start < ids.length; start += RECORDS_PER_COMMAND) {
+      await collection.deleteMany({ _id: { $in: ids.slice(start, start + RECORDS_PER_COMMAND) } });
+    }
   }
 
   /** The records of `kind` go first, so that a crash leaves none without its parts. */
@@ -110,8 +157,8 @@ export class Records {
     return { type, chunks };
   }
 
-  async unpack(thread: string, payload: Document): Promise<[string, Uint8Array]> {
-    const parts: Document[] = payload.chunks ? await Promise.all(payload.chunks.map((key: string) => this.require(thread, key))) : [payload];
+  async unpack(thread: string, payload: Document, recovered: Document[] = []): Promise<[string, Uint8Array]> {
+    const parts: Document[] = await Promise.all(payload.chunks?.map((key: string) => this.require(thread, key, recovered)) ?? [payload]);
     return [payload.type, new Uint8Array(Buffer.concat(parts.map((part) => part.data.value())))];
   }
 }

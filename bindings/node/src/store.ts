@@ -9,6 +9,7 @@ import type { Embedder } from "./embedder";
 import { hasCode } from "./errors";
 import { Memory, type Scope } from "./memory";
 import { recheckSoon } from "./reembedding";
+import { firstToken, TokenRenewal, type TokenSource } from "./tokens";
 import { Transaction } from "./transaction";
 import type { Policy, WatchOptions, WriteOptions } from "./types";
 
@@ -31,10 +32,13 @@ export interface OpenOptions {
   inlineReads?: boolean;
   /** Runs insertOne, updates, replacements and deletes on the JavaScript thread. Each is faster, but blocks until it is on disk. */
   inlineWrites?: boolean;
+  /** Makes `memory` refuse a call that names neither a user nor an agent. */
+  requireScope?: boolean;
 }
 
 export interface SyncOptions {
-  token: string;
+  /** A live sync calls a function again before its JWT expires. */
+  token: string | TokenSource;
   /** The first sync needs it. Later ones keep tenant, ns, collections and filter if they are left out. */
   tenant?: string;
   ns?: string;
@@ -49,18 +53,22 @@ export interface SyncOptions {
 }
 
 /** Opens the store in a directory, or creates it. Many workers and processes may have it open at once. */
-export async function open(directory: string, { inlineReads, inlineWrites, ...options }: OpenOptions = {}): Promise<Store> {
+export async function open(directory: string, { inlineReads, inlineWrites, requireScope = false, ...options }: OpenOptions = {}): Promise<Store> {
   if (typeof directory !== "string" || !directory || directory.includes("\0")) throw new TypeError("open needs the path of a directory");
+  if (typeof requireScope !== "boolean") throw new TypeError("requireScope must be true or false");
   // The program may change its working directory later.
   const path = resolve(directory);
-  return new Store(await Connection.open(path, withOptions({}, options), inlineReads, inlineWrites), path);
+  return new Store(await Connection.open(path, withOptions({}, options), inlineReads, inlineWrites), path, requireScope);
 }
 
 /** The collections in one directory. An idle store does not keep the process alive. */
 export class Store {
+  private renewal?: TokenRenewal;
+
   constructor(
     private readonly connection: Connection,
     readonly directory: string,
+    private readonly requiresScope = false,
   ) {
     if (!(connection instanceof Connection)) throw new TypeError("use `await open(directory)` to get a Store");
   }
@@ -74,6 +82,7 @@ export class Store {
   memory(options: Scope & { collection?: string; embedder?: Embedder } = {}): Memory {
     if (typeof options !== "object") throw new TypeError("memory takes an object: {user, agent, collection}");
     const { collection = "memories", embedder, ...scope } = options;
+    if (this.requiresScope && !scope.user && !scope.agent) throw new TypeError("this store requires a scope: pass user or agent to memory()");
     return new Memory(this.connection, collection, scope, embedder);
   }
 
@@ -106,17 +115,24 @@ export class Store {
     }
   }
 
-  /** Exchanges changes with a hub. */
+  /** Exchanges changes with a hub. If that has erased the user, it erases the synced documents and fails with E_ERASED. */
   async sync(hub: string | readonly string[], options: SyncOptions): Promise<Document> {
-    return this.connection.wait(withOptions({ sync: hub }, options)).finally(() => [this, this.connection].forEach(recheckSoon));
+    const getToken = typeof options?.token === "function" ? options.token : undefined;
+    const command = withOptions({ sync: hub }, options);
+    if (getToken) command.token = await firstToken(this.connection, command, getToken);
+    if (command.live && this.renewal) await this.renewal.stop();
+    const report = await this.connection.wait(command).finally(() => [this, this.connection].forEach(recheckSoon));
+    if (command.live && getToken) this.renewal = new TokenRenewal(this.connection, command, getToken);
+    return report;
   }
 
-  /** Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one. */
+  /** Has running, caughtUp, counts of changes, and lastFailure of the live sync, or else of the last single one. */
   syncStatus(): Promise<Document> {
     return this.command({ syncStatus: 1 });
   }
 
   async stopSync(): Promise<void> {
+    if (this.renewal) await this.renewal.stop();
     await this.command({ stopSync: 1 });
   }
 

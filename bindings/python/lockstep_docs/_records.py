@@ -5,6 +5,8 @@ A record has thread, kind, ns, position and key. Its _id follows from thread and
 
 import hashlib
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._connection import Document
@@ -14,6 +16,7 @@ from .store import Store
 
 # A hub takes documents of up to 1 MiB, and a record has up to two payloads.
 _CHUNK_BYTES = 256 << 10
+_RECORDS_PER_COMMAND = 1000
 
 
 def blocking(store: Store | AsyncStore) -> Store:
@@ -31,29 +34,54 @@ def incomplete(thread: str) -> LockstepError:
                           "advice": "let the sync of both stores finish, or delete the thread"})
 
 
+@contextmanager
+def unless_read_only() -> Iterator[None]:
+    """For writes that reads can do without."""
+    try:
+        yield
+    except LockstepError as error:
+        if error.code != "E_READ_ONLY":
+            raise
+
+
 class Pruned(Exception):
     """A record was deleted, and this store's history lacks its content."""
 
 
 class Records:
     def __init__(self, store: Store, collection: str) -> None:
+        self._store = store
         self._connection = store._connection
         self.collection = store[collection]
-        self.collection.create_index(["thread", "kind", "ns", "position"])
+        with unless_read_only():
+            self.collection.create_index(["thread", "kind", "ns", "position"])
 
     def get(self, thread: str, key: str) -> Document | None:
         return self.collection.get(digest(thread, key))
 
     def require(self, thread: str, key: str) -> Document:
-        if record := self.get(thread, key):
-            return record
-        # One store may have pruned the record while another wrote a checkpoint that uses it.
+        return self.get(thread, key) or self.recover(thread, key, [])
+
+    def recover(self, thread: str, key: str, recovered: list[Document]) -> Document:
+        """One store may have deleted the record while another wrote a checkpoint that uses it. Also adds it to `recovered`."""
         versions = self.collection.history(digest(thread, key))
         if not versions or not self._was_pruned(thread):
             raise incomplete(thread)
         if kept := [version["document"] for version in versions if "document" in version]:
-            return dict(kept[-1])
+            recovered.append({name: value for name, value in kept[-1].items() if name != "_id"})
+            return recovered[-1]
         raise Pruned()
+
+    def restore(self, thread: str, user: str, records: list[Document]) -> None:
+        """Writes recovered records again, for the stores that have no history of them. `user` is the key of a record that needs them."""
+        for record in records:
+            found = self._connection.run({"get": self.collection.name, "id": digest(thread, user)})
+            if not found.get("document"):
+                return
+            # Nothing comes back if the thread is being deleted. If the write fails, the next read tries again.
+            read = {"collection": self.collection.name, "id": digest(thread, user), "rev": found["rev"]}
+            with suppress(LockstepError):
+                self._connection.run({"transaction": 1, "reads": [read], "commands": [self._upserts([], [record])], "durability": "async"})
 
     def _was_pruned(self, thread: str) -> bool:
         checkpoints = self.collection.find({"thread": thread, "kind": "checkpoint"}, ["position", "parent"]).to_list()
@@ -63,15 +91,36 @@ class Records:
         status = self._connection.run({"syncStatus": 1})
         return bool(status["checkpoint"] or status["queued"])
 
+    def has_expiry(self) -> bool:
+        return any(one["policy"].get("expire_after_ms") for one in self._store.list_collections(filter={"name": self.collection.name}))
+
+    def has_unsynced(self) -> bool:
+        return bool(self._connection.run({"syncStatus": 1})["queued"])
+
+    def is_over_quota(self) -> bool:
+        status = self._connection.run({"syncStatus": 1})
+        return bool(status["queued"]) and status.get("lastFailure", {}).get("code") == "E_QUOTA"
+
+    def was_deleted_with_thread(self, thread: str, checkpoint: str) -> bool:
+        return (not self.has(thread, checkpoint) and bool(self.collection.history(digest(thread, checkpoint)))
+                and not self.collection.find_one({"thread": thread, "kind": "checkpoint"}, ["_id"]))
+
     def has(self, thread: str, key: str) -> bool:
         return self.collection.count_documents({"_id": digest(thread, key)}) > 0
 
+    def _upserts(self, replacing: list[Document], if_absent: list[Document]) -> Document:
+        pairs = [(one, one) for one in replacing] + [(one, {"$setOnInsert": one}) for one in if_absent]
+        updates = [{"q": {"_id": digest(one["thread"], one["key"])}, "u": update, "upsert": True} for one, update in pairs]
+        return {"update": self.collection.name, "updates": updates}
+
     def write(self, replacing: list[Document], if_absent: list[Document] | None = None) -> None:
         """Writes all or none."""
-        updates = [{"q": {"_id": digest(record["thread"], record["key"])}, "u": {operator: record}, "upsert": True}
-                   for operator, records in (("$set", replacing), ("$setOnInsert", if_absent or [])) for record in records]
-        if updates:
-            self._connection.run({"update": self.collection.name, "updates": updates, "atomic": True})
+        if replacing or if_absent:
+            self._connection.run({**self._upserts(replacing, if_absent or []), "atomic": True})
+
+    def delete(self, ids: list[str]) -> None:
+        for start in range(0, len(ids), _RECORDS_PER_COMMAND):
+            self.collection.delete_many({"_id": {"$in": ids[start:start + _RECORDS_PER_COMMAND]}})
 
     def pack(self, thread: str, owner: str, typed: tuple[str, bytes]) -> Document:
         """The payload for the record with the key `owner`. The chunks of a large one are written at once."""

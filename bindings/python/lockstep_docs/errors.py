@@ -58,6 +58,10 @@ class BulkWriteError(LockstepError):
     """Some writes were refused. details has writeErrors by index and the counts; after insert_many also the inserted ids."""
 
 
+class UserErasedError(LockstepError):
+    """The hub has erased the user of this namespace. A store that was synced with it has erased its documents too."""
+
+
 class LockstepWarning(UserWarning):
     """A write succeeded with a warning, for example from a schema that only warns."""
 
@@ -66,6 +70,7 @@ _CLASSES: dict[str, type[LockstepError]] = {
     "E_DUPLICATE_ID": DuplicateKeyError,
     "E_UNIQUE": DuplicateKeyError,
     "E_REV_MISMATCH": ConflictError,
+    "E_ERASED": UserErasedError,
     "E_BSON": InvalidDocument,
     "E_DOC_TOO_DEEP": InvalidDocument,
     "E_DOC_TOO_LARGE": DocumentTooLarge,

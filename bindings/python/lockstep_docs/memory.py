@@ -68,15 +68,20 @@ class Memory:
 
     def remember(self, /, text: str, *, importance: float | None = None, trust: float | None = None, key: str | None = None,
                  tags: Sequence[str] | None = None, vector: Iterable[float] | None = None, expires_at: datetime | timedelta | None = None,
-                 thread: str | None = None, author: str | None = None, **options: Any) -> Document:
-        """Stores a text. Returns its id and rev, and in "related" the memories that it repeats or contradicts."""
+                 thread: str | None = None, author: str | None = None, at: datetime | None = None, valid_until: datetime | None = None,
+                 **options: Any) -> Document:
+        """Stores a text. Returns its id and rev, and in "related" the memories that it repeats or contradicts.
+
+        A fact holds from `at` (default: now) until `valid_until`, or until the next fact with its key begins.
+        """
         return self._run_embedded("remember", text=text, importance=importance, trust=trust, key=key, tags=tags, vector=vector,
-                                  expires_at=expires_at, thread=thread, author=author, **options)
+                                  expires_at=expires_at, thread=thread, author=author, at=at, valid_until=valid_until, **options)
 
     def recall(self, /, query: str | None = None, *, vector: Iterable[float] | None = None, limit: int | None = None,
-               max_chars: int | None = None, **options: Any) -> list[Document]:
-        """The memories that fit best, each with id, text, score and why."""
-        return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, **options)["results"])
+               max_chars: int | None = None, as_of: datetime | None = None, **options: Any) -> list[Document]:
+        """The memories that fit best, each with id, text, score and why. With `as_of`, only those that hold at that time."""
+        return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, as_of=as_of,
+                                       **options)["results"])
 
     def search(self, /, query: str | None = None, **options: Any) -> list[Document]:
         """Text search by words alone. Without a query, the newest memories."""

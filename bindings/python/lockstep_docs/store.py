@@ -5,6 +5,7 @@ import dataclasses
 import functools
 import os
 import time
+import warnings
 from collections.abc import Iterator, Mapping
 from typing import Any, Callable, TypeVar, overload
 
@@ -16,21 +17,28 @@ from ._reembedding import recheck_soon
 from .collection import Collection
 from .cursor import ChangeStream, CommandCursor
 from .embedder import Embedder
-from .errors import ConflictError
+from .errors import ConflictError, LockstepWarning
 from .memory import Memory
+from .tokens import TokenRenewal, first_token
 from .transaction import Transaction, retry_pause
 
 T = TypeVar("T")
 Directory = str | bytes | os.PathLike[str]
+NOT_GIVEN: Any = object()
 
 
 class Store:
     """Opens the store in a directory, or creates it. Many threads and processes may use it at once.
 
     Options: passphrase, durability, cache_bytes, history_ms, versions_max, audit, and the others of docs/documents.md in snake case.
+    With `require_scope`, `memory` refuses a call that names neither a user nor an agent, or passes None as one.
     """
 
-    def __init__(self, directory: Directory, **options: Any) -> None:
+    def __init__(self, directory: Directory, *, require_scope: bool = False, **options: Any) -> None:
+        if not isinstance(require_scope, bool):
+            raise TypeError(f"require_scope must be True or False, not {require_scope!r}")
+        self._requires_scope = require_scope
+        self._renewal: TokenRenewal | None = None
         path = os.fsencode(directory)
         if not path:
             raise ValueError("the name of the store's directory is empty")
@@ -76,10 +84,20 @@ class Store:
             raise AttributeError(name)
         return self.get_collection(name)
 
-    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None,
+    def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
                embedder: Embedder | None = None) -> Memory:
         """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
-        return Memory(self._connection, collection, user, agent, embedder)
+        return self._memory(collection, user, agent, embedder)
+
+    def _memory(self, collection: str, user: str | None, agent: str | None, embedder: Embedder | None) -> Memory:
+        scope = {name: value for name, value in (("user", user), ("agent", agent)) if value is not NOT_GIVEN}
+        if self._requires_scope and (not scope or None in scope.values()):
+            raise ValueError("this store requires a scope: pass user or agent to memory(), and neither as None")
+        # None often comes from a failed look-up of the current user.
+        for name in (name for name, value in scope.items() if value is None):
+            warnings.warn(f"memory({name}=None) sees the memories of every {name}; leave the argument out if that is intended",
+                          LockstepWarning, stacklevel=3)
+        return Memory(self._connection, collection, scope.get("user"), scope.get("agent"), embedder)
 
     def command(self, /, command: str | Mapping[str, Any], value: Any = 1, **options: Any) -> Document:
         """Runs any command of docs/documents.md, and returns its reply."""
@@ -116,21 +134,36 @@ class Store:
         with self.transaction(**options) as transaction:
             return body(transaction)
 
-    def sync(self, /, hub: str | list[str], token: str, *, tenant: str | None = None, live: bool = False, **options: Any) -> Document:
+    def sync(self, /, hub: str | list[str], token: str | Callable[[], str], *, tenant: str | None = None, live: bool = False,
+             **options: Any) -> Document:
         """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync or close.
 
         The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file, missing.
+        If `token` is a function, a live sync calls it again, on another thread, before its JWT expires.
+        Raises UserErasedError after it has erased the synced documents, if the hub has erased their user.
         """
-        report = self._connection.run_long({"sync": hub, "token": token, **fields(tenant=tenant, live=live, **options)})
+        command = {"sync": hub, **fields(tenant=tenant, live=live, **options)}
+        command["token"] = first_token(self._connection, command, token) if callable(token) else token
+        if live:
+            self._stop_renewal()
+        report = self._connection.run_long(command)
+        if live and callable(token):
+            self._renewal = TokenRenewal(self._connection, command, token)
         recheck_soon(self._connection)
         return report
 
     def sync_status(self) -> Document:
-        """Has running, caughtUp, counts of changes, and lastFailure if a live sync has met one."""
+        """Has running, caughtUp, counts of changes, and lastFailure of the live sync, or else of the last single one."""
         return self._connection.run({"syncStatus": 1})
 
     def stop_sync(self) -> None:
+        self._stop_renewal()
         self._connection.run_long({"stopSync": 1})
+
+    def _stop_renewal(self) -> None:
+        renewal, self._renewal = self._renewal, None
+        if renewal:
+            renewal.stop()
 
     def create_snapshot(self, name: str) -> None:
         """Keeps the present state of all collections for find(snapshot=name)."""

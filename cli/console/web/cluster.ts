@@ -34,7 +34,6 @@ export interface Cluster {
   /** Empty for the key-value store. */
   service: string;
   alarms: string[];
-  health: { label: string; tone: Tone };
 }
 
 export const applied = (status?: Status) => Number(status?.raftAppliedIndex ?? 0);
@@ -52,18 +51,7 @@ function explainAlarm(reporter: Member, text: string, members: Member[]): string
   const [, id, alarm] = /^memberID:(\d+) alarm:(\w+)/.exec(text) ?? [];
   if (!alarm) return `${reporter.name}: ${text}`;
   const name = members.find((member) => member.ID === id)?.name ?? hex(id);
-  const advice =
-    alarm === "NOSPACE"
-      ? "the quota or the disk is full. Free space with lockstep del, compaction and defrag, then run lockstep alarm disarm."
-      : "its data differs from the other members'. Compare them with lockstep endpoint hashkv --cluster.";
-  return `${alarm} on ${name}: ${advice}`;
-}
-
-function healthOf({ newest, leader, members, alarms }: Omit<Cluster, "health">): Cluster["health"] {
-  if (!newest) return { label: "Unreachable", tone: "bad" };
-  if (!leader) return { label: "No leader", tone: "bad" };
-  if (alarms.length > 0 || members.some(({ status }) => !status?.leader)) return { label: "Degraded", tone: "warn" };
-  return { label: "Healthy", tone: "good" };
+  return `${alarm} on ${name}`;
 }
 
 export async function loadCluster(api: Api): Promise<Cluster> {
@@ -74,7 +62,7 @@ export async function loadCluster(api: Api): Promise<Cluster> {
   const alarms = members.flatMap((member) =>
     (member.status?.errors ?? []).filter((text) => !text.endsWith("no leader")).map((text) => explainAlarm(member, text, members)),
   );
-  const cluster = {
+  return {
     members,
     probes,
     newest: statuses.at(0),
@@ -82,7 +70,6 @@ export async function loadCluster(api: Api): Promise<Cluster> {
     service: (statuses.at(0) ?? list).header?.service ?? "",
     alarms: [...new Set(alarms)],
   };
-  return { ...cluster, health: healthOf(cluster) };
 }
 
 export interface Group {

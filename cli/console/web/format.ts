@@ -6,6 +6,8 @@ export const count = (value: number | string = 0) => grouped.format(typeof value
 export const plural = (value: number, noun: string) => `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
 export const hex = (id = "0") => BigInt(id).toString(16);
 export const leaseId = (id = "0") => (id.startsWith("-") ? hex(id) : hex(id).padStart(16, "0"));
+export const rate = (value: number) => `${value < 10 ? value.toFixed(1) : count(value)} /s`;
+export const millis = (ms: number) => (ms >= 1000 ? `${(ms / 1000).toFixed(1)} s` : `${ms.toFixed(ms < 1 ? 2 : ms < 100 ? 1 : 0)} ms`);
 export const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
 
 export function size(bytes: number | string = 0): string {

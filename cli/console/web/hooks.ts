@@ -4,12 +4,14 @@ import { useContext, useEffect, useLayoutEffect, useMemo, useRef, useState } fro
 import type { Api, Session } from "./api";
 import { type Bytes, escapeBytes, folderOf } from "./bytes";
 import type { Cluster } from "./cluster";
+import type { Health } from "./health";
 
 export const AppContext = createContext<{
   api: Api;
   session: Session;
   params: URLSearchParams;
   cluster?: Cluster;
+  health?: Health;
   /** Set while there is no leader: reads then use a member's local data. */
   serializable: boolean;
 }>(undefined!);

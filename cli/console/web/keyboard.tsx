@@ -4,7 +4,7 @@ import { useEvent } from "./hooks";
 import { Dialog } from "./widgets";
 
 const SHORTCUTS = [
-  ["1 … 9", "Go to a page"],
+  ["1 … 9, 0", "Go to a page"],
   ["/", "Search"],
   ["j k", "Next and previous row"],
   ["Enter", "Open the row"],

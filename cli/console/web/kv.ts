@@ -1,8 +1,9 @@
 // Reading, writing and watching keys.
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Api } from "./api";
-import { type Bytes, fromBase64, prefixRange, preview } from "./bytes";
+import { type Bytes, fromBase64, prefixRange } from "./bytes";
 import { useEvent } from "./hooks";
+import { summaryOf } from "./values";
 
 export interface KeyValue {
   key: string;
@@ -61,7 +62,7 @@ const toChange = ({ type, kv }: WatchEvent): Change => ({
   key: fromBase64(kv.key),
   revision: kv.mod_revision,
   isDelete: type === "DELETE",
-  preview: preview(fromBase64(kv.value?.slice(0, 216))),
+  preview: summaryOf(kv),
 });
 
 /** Watches from `start` until aborted, and resumes after the last event when the stream breaks. */

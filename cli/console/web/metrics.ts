@@ -1,4 +1,4 @@
-// Rates from consecutive scrapes of the members' /metrics.
+// The charts' points. Members keep the last hour; for older releases they come from consecutive scrapes of /metrics.
 import type { Api } from "./api";
 import { sum } from "./format";
 
@@ -11,6 +11,9 @@ export interface Point {
   commits?: number;
   requests?: number;
   fsyncMs?: number;
+  bytes?: number;
+  p50Ms?: number;
+  p99Ms?: number;
 }
 export interface Metrics {
   time: number;
@@ -50,6 +53,16 @@ function pointBetween(before: Metrics, now: Metrics): Point {
     commits: Number.isFinite(commits) ? Math.max(0, commits) / seconds : undefined,
     requests: requests.length > 0 ? sum(requests) / seconds : undefined,
     fsyncMs: fsyncs > 0 ? (1000 * sum(increases("etcd_disk_wal_fsync_duration_seconds_sum"))) / fsyncs : undefined,
+  };
+}
+
+/** `missing` names the members whose requests the points lack. */
+export async function loadHistory(api: Api): Promise<{ points: Point[]; missing: string[] }> {
+  const { members, points } = await api.call<{ members: { name: string; problem?: string }[]; points: { age_ms: number }[] }>("history");
+  const now = Date.now();
+  return {
+    points: points.map((point) => ({ ...point, time: now - point.age_ms })),
+    missing: members.filter((member) => member.problem).map((member) => member.name),
   };
 }
 

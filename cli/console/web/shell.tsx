@@ -3,6 +3,7 @@ import type { FunctionComponent } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { Api, ifUnsupported, mainApi, type Session } from "./api";
 import { type Cluster, loadCatalog, loadCluster } from "./cluster";
+import { badgeOf, loadHealth } from "./health";
 import { AppContext, currentRoute, link, useApp, useEvent, useLoad } from "./hooks";
 import { Shortcuts } from "./keyboard";
 import { Backups } from "./views/backups";
@@ -12,6 +13,8 @@ import { Leases } from "./views/leases";
 import { Memories } from "./views/memories";
 import { Overview } from "./views/overview";
 import { Partitions } from "./views/partitions";
+import { Outbox, Tables, Timers } from "./views/service";
+import { Top } from "./views/top";
 import { Usage } from "./views/usage";
 import { Users } from "./views/users";
 import { Badge, Failure, Icon, type IconName, Notice } from "./widgets";
@@ -19,7 +22,7 @@ import { Badge, Failure, Icon, type IconName, Notice } from "./widgets";
 interface Page {
   name: IconName;
   title: string;
-  needs: "cluster" | "kv" | "store";
+  needs: "cluster" | "kv" | "service" | "store";
   View: FunctionComponent;
 }
 
@@ -30,6 +33,10 @@ const PAGES: Page[] = [
   { name: "leases", title: "Leases", needs: "kv", View: Leases },
   { name: "users", title: "Users", needs: "kv", View: Users },
   { name: "partitions", title: "Partitions", needs: "kv", View: Partitions },
+  { name: "tables", title: "Tables", needs: "service", View: Tables },
+  { name: "timers", title: "Timers", needs: "service", View: Timers },
+  { name: "outbox", title: "Outbox", needs: "service", View: Outbox },
+  { name: "top", title: "Load", needs: "cluster", View: Top },
   { name: "backups", title: "Backups", needs: "cluster", View: Backups },
   { name: "memories", title: "Memories", needs: "store", View: Memories },
   { name: "conflicts", title: "Conflicts", needs: "store", View: Conflicts },
@@ -52,10 +59,10 @@ function Sidebar({ pages, current, onLogOut }: { pages: Page[]; current: Page; o
       </div>
       <nav>
         {pages.map(({ name, title }, i) => (
-          <a key={name} href={link(name)} data-key={i + 1} aria-current={name === current.name && "page"}>
+          <a key={name} href={link(name)} data-key={(i + 1) % 10} aria-current={name === current.name && "page"}>
             <Icon name={name} />
             {title}
-            <kbd aria-hidden="true">{i + 1}</kbd>
+            <kbd aria-hidden="true">{(i + 1) % 10}</kbd>
           </a>
         ))}
       </nav>
@@ -121,21 +128,25 @@ export function Shell({ session, onLogOut }: { session: Session; onLogOut(): voi
   const { data: cluster, error } = useLoad(async () => (session.cluster ? loadCluster(api) : undefined), [api], 2000);
   // The server finds a keyspace through main, so it must keep track of main's members too.
   useLoad(async () => keyspace && loadCluster(mainApi), [api], 5000);
-  const has = { ...session, kv: session.cluster && !cluster?.service };
+  // An assessment wakes every Raft group, so it runs rarely, and at once when a member's status changes.
+  const seen = cluster && JSON.stringify([cluster.alarms, cluster.members.map(({ status }) => status?.leader)]);
+  const { data: health } = useLoad(async () => (seen ? loadHealth() : undefined), [seen], 10_000);
+  const badge = cluster && badgeOf(cluster, health);
+  const has = { ...session, kv: session.cluster && !cluster?.service, service: !!cluster?.service && cluster.service !== "hub" };
   const pages = PAGES.filter(({ needs }) => has[needs]);
   const page = pages.find((one) => one.name === name) ?? pages[0];
   useEffect(() => void (document.title = `${page.title} · Lockstep`), [page]);
   return (
-    <AppContext.Provider value={{ api, session, params, cluster, serializable: !!cluster && !cluster.leader }}>
+    <AppContext.Provider value={{ api, session, params, cluster, health, serializable: !!cluster && !cluster.leader }}>
       <Sidebar pages={pages} current={page} onLogOut={onLogOut} />
       <main>
         <header class="row">
           <h1 class="grow">{page.title}</h1>
           {has.kv && page.needs !== "store" && <KeyspacePicker page={page.name} />}
           {session.read_only && <Badge>Read-only</Badge>}
-          {cluster && !error && (
-            <a href={link("overview")} class={`badge dot ${cluster.health.tone}`}>
-              {cluster.health.label}
+          {badge && !error && (
+            <a href={link("overview")} class={`badge dot ${badge.tone}`}>
+              {badge.label}
             </a>
           )}
         </header>

@@ -10,12 +10,16 @@ const ICONS = {
   overview: "M2 12h5l3-8 4 16 3-8h5",
   keys: "M12 12a4.5 4.5 0 1 1-9 0 4.5 4.5 0 0 1 9 0h9v4M17 12v3",
   usage: "M4 6h16M4 12h11M4 18h5",
+  top: "M4 18a9 9 0 1 1 16 0M12 14l4-5",
   leases: "M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0M12 7v5l3 2",
   users: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21c1-7 15-7 16 0",
   partitions: "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
   backups: "M3 4h18v5H3zM5 9v11h14V9M10 13h4",
   memories: "M6 3h12v18l-6-5-6 5z",
   conflicts: "M12 21v-8L5 5M12 13l7-8M4 9V4h5M20 9V4h-5",
+  tables: "M3 5h18v14H3zM3 10h18M9 10v9",
+  timers: "M20 13a8 8 0 1 1-16 0 8 8 0 0 1 16 0M12 9v4M9 2h6",
+  outbox: "M3 14v6h18v-6M12 15V4M7 9l5-5 5 5",
   folder: "M3 5h6l2 3h10v11H3z",
 };
 export type IconName = keyof typeof ICONS;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "framework/backups/s3/xml.h"
+#include "framework/base/status_macros.h"
 #include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/digest.h"
 #include "framework/edge/tls/md5.h"
@@ -28,7 +29,6 @@ constexpr Duration kS3TransferTimeout = Seconds(240);
 constexpr Duration kS3RequestTimeout = Seconds(20);
 constexpr size_t kS3BytesPerSecondMin = size_t{32} << 10;
 constexpr size_t kHashSliceBytes = size_t{256} << 10;
-constexpr size_t kS3MessageBytesMax = 300;
 
 std::string HashPayload(Fiber& fiber, std::string_view body) {
   edge::RunningSha256 hash;
@@ -39,9 +39,9 @@ std::string HashPayload(Fiber& fiber, std::string_view body) {
   return absl::BytesToHexString(hash.Finish());
 }
 
-std::string Authorization(const S3Config& config, const std::string& time,
+std::string Authorization(const S3Config& config, const S3Keys& keys, const std::string& time,
                           const std::string& header_names, const std::string& canonical_request) {
-  std::string key = "AWS4" + config.secret_key;
+  std::string key = "AWS4" + keys.secret_key;
   std::string scope;
   for (const std::string& part :
        {time.substr(0, 8), config.region, std::string("s3"), std::string("aws4_request")}) {
@@ -50,7 +50,7 @@ std::string Authorization(const S3Config& config, const std::string& time,
   }
   const std::string text = absl::StrCat("AWS4-HMAC-SHA256\n", time, "\n", scope, "\n",
                                         absl::BytesToHexString(edge::Sha256(canonical_request)));
-  return absl::StrCat("AWS4-HMAC-SHA256 Credential=", config.access_key, "/", scope,
+  return absl::StrCat("AWS4-HMAC-SHA256 Credential=", keys.access_key, "/", scope,
                       ",SignedHeaders=", header_names,
                       ",Signature=", absl::BytesToHexString(edge::HmacSha256(key, text)));
 }
@@ -75,7 +75,12 @@ bool IsTransientS3Code(std::string_view code) {
   return std::ranges::count(kCodes, code) > 0;
 }
 
-absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& response) {
+bool IsExpiryCode(std::string_view code) {
+  return code == "ExpiredToken" || code == "TokenRefreshRequired";
+}
+
+absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& response,
+                        const S3Keys& keys) {
   const bool is_success = response.status / 100 == 2;
   if (is_success && request.method != "POST") return absl::OkStatus();
   // CompleteMultipartUpload can fail or break off after it has sent status 200.
@@ -85,13 +90,10 @@ absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& resp
                ? absl::UnavailableError("the response ends without an ETag")
                : absl::OkStatus();
   }
-  // The rest of the body may repeat the request with its session token.
-  const std::string cause = code + " " + XmlText(response.body, "Message");
-  const std::string text = absl::StrCat("HTTP ", response.status, " ",
-                                        absl::CHexEscape(cause.substr(0, kS3MessageBytesMax)));
+  const std::string text = DescribeAwsError(response.status, response.body, keys.session_token);
   if (edge::IsTransientHttpStatus(response.status) || IsTransientS3Code(code))
     return absl::UnavailableError(text);
-  if (response.status == 403)
+  if (response.status == 403 || IsExpiryCode(code))
     return absl::PermissionDeniedError(text +
                                        " (check the credentials, their permissions and the clock)");
   if (response.status == 404 || code == "NoSuchUpload") return absl::NotFoundError(text);
@@ -102,8 +104,8 @@ absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& resp
 
 }  // namespace
 
-edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime now,
-                                S3Request request) {
+edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, const S3Keys& keys,
+                                WallTime now, S3Request request) {
   std::string path = config.is_path_style ? "/" + config.bucket : "";
   if (path.empty() || !request.key.empty())
     path += "/" + absl::StrReplaceAll(edge::PercentEncoded(request.key), {{"%2F", "/"}});
@@ -115,7 +117,7 @@ edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime n
   std::string& payload = request.headers["x-amz-content-sha256"];
   if (payload.empty()) payload = HashPayload(fiber, request.body);
   request.headers.insert({{"host", config.host}, {"x-amz-date", time}});
-  if (!config.session_token.empty()) request.headers["x-amz-security-token"] = config.session_token;
+  if (!keys.session_token.empty()) request.headers["x-amz-security-token"] = keys.session_token;
 
   edge::HttpRequest http{
       request.method, query.empty() ? path : path + "?" + query, {}, std::move(request.body)};
@@ -127,35 +129,51 @@ edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime n
     if (name != "host") http.headers.Add(name, value);
   }
   absl::StrAppend(&canonical, "\n", names, "\n", payload);
-  http.headers.Add("Authorization", Authorization(config, time, names, canonical));
+  http.headers.Add("Authorization", Authorization(config, keys, time, names, canonical));
   return http;
 }
 
-S3Client::S3Client(runtime::Network& network, runtime::Clock& clock, S3Config config)
-    : network_(network),
+S3Client::S3Client(edge::OutsideRoute& route, runtime::Clock& clock, S3Config config,
+                   S3Credentials credentials)
+    : route_(route),
       clock_(clock),
       config_(std::move(config)),
-      http_(*this, config_.host,
+      credentials_(std::move(credentials)),
+      http_(route, config_.host,
             {.overtime_max = kS3OvertimeMax, .overtime_silence = kS3RequestTimeout}) {}
 
+bool S3Client::DiscardsKeysAfter(const std::string& code) {
+  // Some servers forget expired keys. If no request has succeeded yet, the keys are just wrong.
+  const bool is_forgotten = has_succeeded_ && (code == "InvalidAccessKeyId" ||
+                                               code == "InvalidToken" || code == "InvalidTokenId");
+  return (IsExpiryCode(code) || is_forgotten) && credentials_.Discard();
+}
+
 absl::StatusOr<edge::HttpResponse> S3Client::SendOnce(Fiber& fiber, S3Request& request) {
+  ASSIGN_OR_RETURN(const S3Keys keys, credentials_.Get(fiber));
   // A small request must not wait for minutes on a dead connection.
   const size_t seconds = (request.body.size() + request.response_bytes) / kS3BytesPerSecondMin;
   const Duration timeout =
       std::min(kS3TransferTimeout, kS3RequestTimeout + Seconds(static_cast<int64_t>(seconds)));
-  edge::HttpRequest http = SignS3Request(fiber, config_, clock_.Wall() + clock_offset_,
+  edge::HttpRequest http = SignS3Request(fiber, config_, keys, clock_.Wall() + clock_offset_,
                                          {request.method, request.key, request.query,
                                           request.headers, std::exchange(request.body, {})});
+  route_.Prepare(http);
   absl::StatusOr<edge::HttpResponse> response = http_.Send(fiber, http, fiber.now() + timeout);
   request.body = std::move(http.body);
+  if (absl::IsPermissionDenied(response.status())) return response;
   if (!response.ok()) return absl::UnavailableError(response.status().message());
-  absl::Status status = StatusOfS3(request, *response);
+  RETURN_IF_ERROR(route_.CheckPassed(*response));
+  absl::Status status = StatusOfS3(request, *response, keys);
+  has_succeeded_ |= status.ok();
   if (status.ok() || contact_ == Contact::kNone) contact_ = Contact::kAnswered;
   if (status.ok()) return response;
+  const std::string code = XmlText(response->body, "Code");
+  if (DiscardsKeysAfter(code)) status = absl::UnavailableError(status.message());
   // The server may not have read the whole request, and another connection may reach a better one.
   if (absl::IsUnavailable(status)) http_.Disconnect();
   const auto date = edge::ParseHttpDate(response->headers.Find("Date").value_or(""));
-  if (date && XmlText(response->body, "Code") == "RequestTimeTooSkewed" &&
+  if (date && code == "RequestTimeTooSkewed" &&
       std::chrono::abs(*date - clock_.Wall() - clock_offset_) > kS3RequestTimeout) {
     clock_offset_ = *date - clock_.Wall();
     status = absl::UnavailableError(status.message());
@@ -184,7 +202,7 @@ absl::StatusOr<edge::HttpResponse> S3Client::Send(Fiber& fiber, S3Request reques
     }
     if (absl::IsUnavailable(error)) contact_ = Contact::kGivenUp;
     std::string text = absl::StrCat(request.method, " s3://", config_.bucket, "/", request.key,
-                                    " at ", config_.address, ": ", error.message());
+                                    " at ", route_.Describe(), ": ", error.message());
     if (pause > kS3BackoffMax) absl::StrAppend(&text, " (try again in ", pause / Seconds(1), " s)");
     return edge::WithRetryAfter({error.code(), text}, edge::RetryAfter(error));
   }

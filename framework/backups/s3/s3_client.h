@@ -6,21 +6,19 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "framework/backups/s3/credentials.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/edge/http/outside_route.h"
 #include "framework/runtime/clock.h"
 
 namespace lockstep::backups {
 
 // No field may contain a control character.
 struct S3Config final {
-  runtime::Address address{};
   std::string host{};  // the Host header
   std::string bucket{};
   bool is_path_style = true;  // otherwise `host` names the bucket
   std::string region{};
-  std::string access_key{};
-  std::string secret_key{};
-  std::string session_token{};
 };
 
 struct S3Request final {
@@ -33,14 +31,15 @@ struct S3Request final {
 };
 
 // Yields while it hashes the body, unless the request has x-amz-content-sha256 already.
-edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, WallTime now,
-                                S3Request request);
+edge::HttpRequest SignS3Request(Fiber& fiber, const S3Config& config, const S3Keys& keys,
+                                WallTime now, S3Request request);
 
 // Used by one fiber at a time. It follows no redirect, so it talks only to the configured address.
-class S3Client final : private runtime::Network {
+class S3Client final {
  public:
-  // Borrows the network, which adds TLS if necessary, and the clock.
-  S3Client(runtime::Network& network, runtime::Clock& clock, S3Config config);
+  // Borrows the route and the clock.
+  S3Client(edge::OutsideRoute& route, runtime::Clock& clock, S3Config config,
+           S3Credentials credentials);
 
   // Retries transient failures for a minute, and then returns UNAVAILABLE. NOT_FOUND,
   // PERMISSION_DENIED, OUT_OF_RANGE and others quote the server. Suspends.
@@ -51,20 +50,14 @@ class S3Client final : private runtime::Network {
 
   // Leaves the request as it was.
   absl::StatusOr<edge::HttpResponse> SendOnce(Fiber& fiber, S3Request& request);
+  // Whether the request is worth repeating with new keys.
+  bool DiscardsKeysAfter(const std::string& code);
 
-  // HttpClient dials its Host header, which must not have a default port.
-  absl::StatusOr<std::unique_ptr<runtime::Stream>> Dial(Fiber& fiber, const runtime::Address&,
-                                                        MonoTime deadline) override {
-    return network_.Dial(fiber, config_.address, deadline);
-  }
-  absl::StatusOr<std::unique_ptr<runtime::Listener>> Listen(
-      const runtime::Address& address) override {
-    return network_.Listen(address);
-  }
-
-  runtime::Network& network_;
+  edge::OutsideRoute& route_;
   runtime::Clock& clock_;
   const S3Config config_;
+  S3Credentials credentials_;
+  bool has_succeeded_ = false;
   edge::HttpClient http_;
   Contact contact_ = Contact::kNone;
   Duration clock_offset_{0};  // of the server's clock, once it has refused a signature's time

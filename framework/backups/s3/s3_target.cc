@@ -193,10 +193,10 @@ class S3Upload final : public Upload {
 
 class S3Target final : public Target {
  public:
-  S3Target(std::shared_ptr<runtime::Network> network, runtime::Clock& clock, const S3Config& config,
-           std::string prefix)
-      : network_(std::move(network)),
-        client_(*network_, clock, config),
+  S3Target(std::unique_ptr<edge::OutsideRoute> route, runtime::Clock& clock, const S3Config& config,
+           S3Credentials credentials, std::string prefix)
+      : route_(std::move(route)),
+        client_(*route_, clock, config, std::move(credentials)),
         prefix_(std::move(prefix)) {}
 
   absl::StatusOr<std::unique_ptr<Upload>> Create(Fiber&, const std::string& name) override {
@@ -261,17 +261,18 @@ class S3Target final : public Target {
                : "";
   }
 
-  const std::shared_ptr<runtime::Network> network_;
+  const std::unique_ptr<edge::OutsideRoute> route_;
   S3Client client_;
   const std::string prefix_;
 };
 
 }  // namespace
 
-std::unique_ptr<Target> MakeS3Target(std::shared_ptr<runtime::Network> network,
+std::unique_ptr<Target> MakeS3Target(std::unique_ptr<edge::OutsideRoute> route,
                                      runtime::Clock& clock, const S3Config& config,
-                                     const std::string& prefix) {
-  return std::make_unique<S3Target>(std::move(network), clock, config, prefix);
+                                     S3Credentials credentials, const std::string& prefix) {
+  return std::make_unique<S3Target>(std::move(route), clock, config, std::move(credentials),
+                                    prefix);
 }
 
 }  // namespace lockstep::backups

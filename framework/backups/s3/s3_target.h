@@ -11,9 +11,9 @@
 namespace lockstep::backups {
 
 // `prefix` is empty or ends with '/'. An upload holds one part in memory, and a source 4 MiB.
-std::unique_ptr<Target> MakeS3Target(std::shared_ptr<runtime::Network> network,
+std::unique_ptr<Target> MakeS3Target(std::unique_ptr<edge::OutsideRoute> route,
                                      runtime::Clock& clock, const S3Config& config,
-                                     const std::string& prefix);
+                                     S3Credentials credentials, const std::string& prefix);
 
 }  // namespace lockstep::backups
 

@@ -3,12 +3,17 @@
 #include <cstdint>
 #include <optional>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 
 namespace lockstep::backups {
 namespace {
 
 constexpr size_t kReferenceBytesMax = 10;
+constexpr size_t kAwsMessageBytesMax = 300;
 
 std::optional<char> DecodeReference(const std::string& name) {
   if (name == "amp") return '&';
@@ -52,6 +57,15 @@ std::string XmlText(std::string_view xml, const std::string& name) {
     text += decoded.value_or(rest.front());
     rest.remove_prefix(decoded ? end + 1 : 1);
   }
+  return text;
+}
+
+std::string DescribeAwsError(int status, std::string_view xml, const std::string& token) {
+  std::string cause = XmlText(xml, "Code") + " " + XmlText(xml, "Message");
+  if (!token.empty()) absl::StrReplaceAll({{token, "***"}}, &cause);
+  std::string text =
+      absl::StrCat("HTTP ", status, " ", absl::CHexEscape(cause.substr(0, kAwsMessageBytesMax)));
+  absl::StripTrailingAsciiWhitespace(&text);
   return text;
 }
 

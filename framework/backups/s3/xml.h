@@ -12,6 +12,9 @@ namespace lockstep::backups {
 std::vector<std::string_view> XmlElements(std::string_view xml, const std::string& name);
 // The text of the first one, or an empty string. References to ASCII characters are decoded.
 std::string XmlText(std::string_view xml, const std::string& name);
+// The status, and the Code and Message of an error's body, shortened and without `token`. The rest
+// of the body may repeat the request.
+std::string DescribeAwsError(int status, std::string_view xml, const std::string& token);
 
 }  // namespace lockstep::backups
 

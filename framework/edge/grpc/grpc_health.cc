@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/edge/grpc/grpc_health_probe.h"
 
 namespace lockstep::edge {
 namespace {
@@ -74,14 +75,14 @@ GrpcStatus Malformed() {
   return GrpcStatus(GrpcCode::kInternal, "grpc: malformed HealthCheckRequest");
 }
 
-GrpcStatus Watch(Fiber& fiber, GrpcServerStream& stream, const HealthProbe& probe,
+GrpcStatus Watch(Fiber& fiber, GrpcServerStream& stream, const SuspendingHealthProbe& probe,
                  Duration period) {
   std::string message;
   if (!stream.Read(fiber, &message)) return Malformed();
   const std::optional<std::string> service = ParseService(message);
   if (!service.has_value()) return Malformed();
   for (std::optional<GrpcHealth> last;;) {
-    const GrpcHealth health = probe(*service);
+    const GrpcHealth health = probe(fiber, *service);
     if (health != last) stream.Write(fiber, EncodeStatus(health));
     last = health;
     fiber.SleepFor(period);  // ended by the client's reset
@@ -91,12 +92,19 @@ GrpcStatus Watch(Fiber& fiber, GrpcServerStream& stream, const HealthProbe& prob
 }  // namespace
 
 void AddHealthService(GrpcRegistry& registry, HealthProbe probe, Duration watch_period) {
+  AddSuspendingHealthService(
+      registry, [probe = std::move(probe)](Fiber&, string_view service) { return probe(service); },
+      watch_period);
+}
+
+void AddSuspendingHealthService(GrpcRegistry& registry, SuspendingHealthProbe probe,
+                                Duration watch_period) {
   CHECK_GT(watch_period.count(), 0);
   registry.AddUnary("/grpc.health.v1.Health/Check",
-                    [probe](Fiber&, const GrpcRequest& request, std::string* response) {
+                    [probe](Fiber& fiber, const GrpcRequest& request, std::string* response) {
                       const std::optional<std::string> service = ParseService(request.message);
                       if (!service.has_value()) return Malformed();
-                      const GrpcHealth health = probe(*service);
+                      const GrpcHealth health = probe(fiber, *service);
                       if (health == GrpcHealth::kServiceUnknown) {
                         return GrpcStatus(GrpcCode::kNotFound, "unknown service");
                       }
@@ -105,7 +113,8 @@ void AddHealthService(GrpcRegistry& registry, HealthProbe probe, Duration watch_
                     });
   registry.AddStreaming(
       "/grpc.health.v1.Health/Watch",
-      [probe, watch_period](Fiber& fiber, const GrpcRequest&, GrpcServerStream& stream) {
+      [probe = std::move(probe), watch_period](Fiber& fiber, const GrpcRequest&,
+                                               GrpcServerStream& stream) {
         return Watch(fiber, stream, probe, watch_period);
       },
       /*takes_one_message=*/true);

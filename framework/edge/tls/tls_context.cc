@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/tls/tls_expiry.h"
 #include "framework/edge/tls/tls_handles.h"
 #include "framework/edge/tls/tls_revocation.h"
 #include "framework/edge/tls/tls_verify.h"
@@ -37,19 +38,6 @@ absl::StatusOr<std::string> PlainText(std::string text, absl::string_view what) 
       absl::StrCat(what, is_wide ? " is saved as UTF-16: save it as plain text (UTF-8)"
                                  : " is not in PEM form but binary, DER it seems: convert it, with "
                                    "openssl x509 -inform der (openssl pkey for a key)"));
-}
-
-WallTime ValidUntil(const X509* certificate) {
-  const std::unique_ptr<ASN1_TIME, void (*)(ASN1_TIME*)> epoch(ASN1_TIME_set(nullptr, 0),
-                                                               &ASN1_TIME_free);
-  int days = 0;
-  int seconds = 0;
-  if (ASN1_TIME_diff(&days, &seconds, epoch.get(), X509_get0_notAfter(certificate)) != 1) return {};
-  constexpr int64_t kSecondsPerDay = 86'400;
-  // The year 2262 is as far as nanoseconds reach.
-  constexpr int64_t kSecondsMax = 9'000'000'000;
-  const int64_t at = std::min(days * kSecondsPerDay + seconds, kSecondsMax);
-  return WallTime{at * 1'000'000'000};
 }
 
 int NumberOf(TlsVersion version) {

@@ -98,8 +98,10 @@ absl::StatusOr<std::vector<BackupGroup>> PrepareAndPin(Fiber& fiber, GroupModule
     const absl::Status complete = placed->check(pins.descriptions(), manifest.timestamp);
     if (complete.ok()) {
       for (const PlacedGroup& one : groups) {
-        if (pins.descriptions().contains(one.hosted.group))
-          pinned.push_back({one.hosted.group, one.hosted});
+        const GroupId id = one.hosted.group;
+        if (!pins.descriptions().contains(id)) continue;
+        const bool is_first = id == modules.client().group();
+        pinned.push_back({id, is_first ? std::nullopt : std::optional(one.hosted)});
       }
       return pinned;
     }
@@ -128,7 +130,10 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   if (!pinned.ok()) return BackupUnavailable(std::string(pinned.status().message()));
   deadline = fiber.now() + kBackupCatchUpTimeout;
   ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(options));
-  for (const GroupOptions& one : fixed) manifest.groups.push_back({one.group, std::nullopt});
+  for (const GroupOptions& one : fixed) {
+    if (!pins.descriptions().contains(one.group))
+      manifest.groups.push_back({one.group, std::nullopt});
+  }
   ASSIGN_OR_RETURN(const std::vector<HostedGroup> hosted, client.Hosted(fiber, deadline));
   for (const HostedGroup& one : hosted) {
     if (!IsPlacedGroup(options, environment, one)) {

@@ -126,8 +126,11 @@ class PinServer final {
         return absl::ResourceExhaustedError("the member serves too many backups");
       sessions_[id].renewed = fiber.now();
       opened_.WakeAll();
-      RETURN_IF_ERROR(
-          any_.Of(group).CatchUpWithAccepted(fiber, {static_cast<int64_t>(number)}, deadline));
+      GroupClient client = any_.Of(group);
+      const absl::Status stamped =
+          client.CatchUpWithAccepted(fiber, {static_cast<int64_t>(number)}, deadline);
+      const bool has_no_clock = absl::IsFailedPrecondition(stamped);
+      RETURN_IF_ERROR(has_no_clock ? client.CatchUp(fiber, deadline) : stamped);
     }
     const auto session = sessions_.find(id);
     if (session == sessions_.end())

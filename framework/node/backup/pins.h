@@ -24,7 +24,7 @@ using DescribePinned = absl::StatusOr<std::string> (*)(Fiber&, const HostedGroup
 [[noreturn]] void ServePins(Fiber& fiber, const GroupClient& any, DescribePinned describe);
 
 struct PlacedGroup final {
-  HostedGroup hosted;         // has a clock (HostedService::clock)
+  HostedGroup hosted;         // without a clock, it is pinned at its newest state
   std::vector<NodeId> nodes;  // that serve it; empty: all members
 };
 

@@ -14,16 +14,20 @@ namespace lockstep::replica {
 
 // Set BackupOptions::placed, and run ServePins on every node. The callbacks run on shard 0.
 struct PlacedBackup final {
-  // Lists the placed groups.
+  // Lists the placed groups. It may add the node's first group, to have that checked with them.
   std::function<std::vector<PlacedGroup>()> locate;
   // Checks that the groups which could be pinned have all data up to the timestamp. It gets the
   // results of DescribePinned. After an error, the backup starts again with BackupOptions::prepare.
   std::function<absl::Status(const std::map<GroupId, std::string>&, int64_t timestamp)> check;
 };
 
+// A HostedGroup::spec with this prefix marks a placed group for tools that lack its program.
+inline constexpr std::string_view kPlacedSpecPrefix = "placed:";
+
 // Whether the group may be on some nodes only.
 inline bool IsPlacedGroup(const NodeOptions& options, runtime::Environment& environment,
                           const HostedGroup& group) {
+  if (group.spec.starts_with(kPlacedSpecPrefix)) return true;
   if (!options.describe_hosted) return false;
   const absl::StatusOr<HostedService> service = options.describe_hosted(group, environment);
   return service.ok() && service->newest_placement;

@@ -14,6 +14,7 @@
 #include "framework/members/agreement.h"
 #include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
+#include "framework/node/encryption/sealed_directory.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -75,7 +76,14 @@ absl::Status CommitWaiting(Fiber& fiber, machine::GroupStore& store,
 
 absl::Status SeedLog(Fiber& fiber, runtime::Environment& environment, const std::string& directory,
                      ClusterId cluster, const std::vector<GroupSeed>& groups) {
+  return SeedLog(fiber, environment, directory, cluster, groups, nullptr);
+}
+
+absl::Status SeedLog(Fiber& fiber, runtime::Environment& environment, const std::string& directory,
+                     ClusterId cluster, const std::vector<GroupSeed>& groups,
+                     const runtime::Cipher* cipher) {
   LogOptions options;
+  options.cipher = cipher;
   options.cluster = cluster;
   options.directory = absl::StrCat(directory, "/log");
   std::map<GroupId, RecoveredGroup> found;

@@ -11,6 +11,7 @@
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/encryption/node_cipher.h"
 #include "framework/wire/frames.h"
 
 namespace lockstep::replica {
@@ -23,10 +24,13 @@ absl::Status Differs(const char* what, uint64_t found, uint64_t expected, const 
 }
 
 absl::Status Compare(const Identity& found, const Identity& expected) {
+  RETURN_IF_ERROR(
+      CheckKeyFitsFormat(found.format_version, IsEncryptedFormat(expected.format_version)));
   if (found.format_version > expected.format_version) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the data directory has format version ", found.format_version,
-        ", this program reads up to ", expected.format_version, ": use the newer program"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory has format version ", BaseFormat(found.format_version),
+                     ", this program reads up to ", BaseFormat(expected.format_version),
+                     ": use the newer program"));
   }
   if (found.format_version < Identity::kFormatVersionMin) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -167,7 +171,8 @@ absl::StatusOr<Identity> ClaimDirectory(Fiber& fiber, runtime::Disk& disk,
     RETURN_IF_ERROR(file.Mend(fiber).status());
   } else {
     CHECK_NE(wanted.directory, 0u);
-    identity.format_version = Identity::kFormatVersionMin;
+    identity.format_version =
+        FormatWithEncryption(Identity::kFormatVersionMin, IsEncryptedFormat(wanted.format_version));
     RETURN_IF_ERROR(file.Write(fiber, BodyFor(identity)));
   }
   // Also when the files were there: the process that wrote them may have died before it came to
@@ -181,8 +186,9 @@ absl::Status RaiseFormat(Fiber& fiber, TwinFile& file, uint32_t format) {
   ASSIGN_OR_RETURN(const std::string body, file.Read(fiber));
   Identity identity;
   RETURN_IF_ERROR(Parse(body, &identity));
-  if (identity.format_version >= format) return absl::OkStatus();
-  identity.format_version = format;
+  if (BaseFormat(identity.format_version) >= format) return absl::OkStatus();
+  identity.format_version =
+      FormatWithEncryption(format, IsEncryptedFormat(identity.format_version));
   return file.Write(fiber, BodyFor(identity));
 }
 

@@ -11,6 +11,7 @@
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_scan.h"
 #include "framework/members/keys.h"
+#include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/snapshots/snapshot_transfer.h"
 #include "framework/replica/client_sessions.h"
 #include "framework/replica/row_segments.h"
@@ -22,8 +23,9 @@ namespace {
 
 class Inspection final {
  public:
-  Inspection(Fiber& fiber, runtime::Disk& disk, const InspectOptions& options)
-      : fiber_(fiber), disk_(disk), options_(options) {
+  Inspection(Fiber& fiber, runtime::Disk& disk, const InspectOptions& options,
+             const runtime::Cipher* cipher)
+      : fiber_(fiber), disk_(disk), options_(options), cipher_(cipher) {
     report_.directory = options.directory;
   }
 
@@ -71,7 +73,8 @@ class Inspection final {
     }
     if (report_.segments.empty()) return Say(false, directory, "there is no log yet");
     // What a start of the node would say.
-    const absl::StatusOr<RecoveredLog> log = ExamineLog(fiber_, disk_, directory, identity);
+    const absl::StatusOr<RecoveredLog> log =
+        ExamineLog(fiber_, disk_, directory, identity, cipher_);
     if (!log.ok()) return Say(true, directory, std::string(log.status().message()));
     for (const auto& [id, group] : log->groups) {
       report_.groups.push_back(
@@ -203,6 +206,7 @@ class Inspection final {
   Fiber& fiber_;
   runtime::Disk& disk_;
   const InspectOptions& options_;
+  const runtime::Cipher* const cipher_;
   ShardReport report_;
 };
 
@@ -214,7 +218,12 @@ bool ShardReport::is_damaged() const {
 }
 
 ShardReport InspectShard(Fiber& fiber, runtime::Disk& disk, const InspectOptions& options) {
-  return Inspection(fiber, disk, options).Run();
+  return InspectShard(fiber, disk, options, nullptr);
+}
+
+ShardReport InspectShard(Fiber& fiber, runtime::Disk& disk, const InspectOptions& options,
+                         const runtime::Cipher* cipher) {
+  return Inspection(fiber, disk, options, cipher).Run();
 }
 
 }  // namespace lockstep::replica

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "framework/node/group_host.h"
+#include "lockstep/health.h"
 
 namespace lockstep::replica {
 
@@ -26,6 +27,11 @@ class GroupManager {
   // Appends all hosted groups of the cluster, for a census.
   virtual absl::Status ListGroups(Fiber& fiber, MonoTime deadline,
                                   std::vector<GroupPlan>& plans) = 0;
+  // Appends the conditions that need a quorum to be seen, and sets the zones that the service
+  // stores. Only one member is asked.
+  virtual void ExamineCluster(Fiber& /*fiber*/, MonoTime /*deadline*/,
+                              std::vector<Condition>& /*conditions*/,
+                              std::map<NodeId, std::string>& /*zones*/) {}
   // As BackupOptions::placed.
   virtual const PlacedBackup* placed_backup() const { return nullptr; }
   // As BackupOptions::stored_schedules. Nothing: the service never stores any.

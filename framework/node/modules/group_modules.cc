@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_metrics.h"
@@ -51,6 +52,7 @@ bool ManagesGroups(const NodeOptions& node) {
 GroupModules::GroupModules(runtime::Environment& environment, ShardDirectory& directory,
                            GroupOptions options, const NodeOptions* node)
     : options_(std::move(options)),
+      node_(node),
       client_(environment, directory, options_.group),
       exceptions_(environment) {
   // The ports of GroupHost::Serve come later.
@@ -109,6 +111,16 @@ void GroupModules::AddPages(NodeMetrics& pages) {
   pages_ = &pages;
   guarded_pages_ = exceptions_.GuardHttp(pages);
   pages.health().modules_ = this;
+  AddConditions([&health = pages.health()](Fiber&, std::vector<Condition>& found) {
+    if (health.connections_ == nullptr || !health.connections_->is_reached()) return;
+    found.push_back(
+        {Condition::Severity::kCritical,
+         "connections_exhausted",
+         absl::StrCat("all ", health.connections_->max(),
+                      " client connections are in use, so it closes new ones"),
+         {{"On its host, find the clients that hold them.", "ss -tn state established"},
+          {"If they need so many, restart it with a higher --max-client-connections.", "", true}}});
+  });
   for (const auto& one : modules_) one->AddHealthChecks(*this);
   for (const auto& one : modules_) one->AddPages(pages);
 }
@@ -133,12 +145,14 @@ std::vector<std::string> GroupModules::Alarms(Fiber& fiber) {
   return names;
 }
 
-std::map<std::string, std::string> GroupModules::Findings(Fiber& fiber) {
-  std::map<std::string, std::string> found;
-  for (const auto& check : findings_) {
-    std::string finding = kHandlerThrew;
-    exceptions_.Run(check.first, [&] { finding = check.second(fiber); });
-    if (!finding.empty()) found[check.first] = std::move(finding);
+std::vector<Condition> GroupModules::Conditions(Fiber& fiber) {
+  std::vector<Condition> found;
+  for (const auto& examine : examiners_) {
+    if (exceptions_.Run("conditions", [&] { examine(fiber, found); })) continue;
+    found.push_back({Condition::Severity::kUnknown,
+                     "module_failed",
+                     absl::StrCat("a module could not be examined: ", kHandlerThrew),
+                     {{"Find the exception in the member's log, and correct the module."}}});
   }
   return found;
 }

@@ -3,7 +3,6 @@
 #define LOCKSTEP_FRAMEWORK_NODE_MODULES_GROUP_MODULES_H_
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -37,6 +36,7 @@ class GroupModules final : private HealthChecks {
 
   // Those of the node's first group. REQUIRES: the client is one of shard 0, which is up.
   static GroupModules& OfNode(const GroupClient& client);
+  static ShardDirectory& DirectoryOf(const GroupClient& client) { return client.directory_; }
 
   const GroupOptions& options() const { return options_; }
   GroupClient& client() { return client_; }
@@ -47,13 +47,15 @@ class GroupModules final : private HealthChecks {
   std::unique_ptr<edge::HttpHandler> MakeHttp(edge::HttpHandler& pages, edge::GrpcServer* grpc);
 
   // The following need `node`. Call AddPages first; it adds the health checks too.
+  const NodeOptions& node() const { return *node_; }
   void AddPages(NodeMetrics& pages);
   // For the metrics port.
   edge::HttpHandler& guarded_pages() { return *guarded_pages_; }
   void AddMetrics(const ClientPort& port);
   std::vector<std::string> Alarms(Fiber& fiber);
-  // By name, without the empty ones.
-  std::map<std::string, std::string> Findings(Fiber& fiber);
+  std::vector<Condition> Conditions(Fiber& fiber);
+  // Answers the request "cluster" of kDiagnoseMethod. Null: the node has no health module.
+  std::function<absl::StatusOr<std::string>(Fiber&)> examine_cluster;
   // The last timestamp that a module returns, or 0.
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline);
   GroupManager& manager() { return *manager_; }
@@ -63,11 +65,12 @@ class GroupModules final : private HealthChecks {
   void AddAlarms(std::function<std::vector<std::string>(Fiber&)> raised) override {
     alarms_.push_back(std::move(raised));
   }
-  void AddFinding(std::string name, std::function<std::string(Fiber&)> find) override {
-    findings_[std::move(name)] = std::move(find);
+  void AddConditions(std::function<void(Fiber&, std::vector<Condition>&)> examine) override {
+    examiners_.push_back(std::move(examine));
   }
 
   const GroupOptions options_;
+  const NodeOptions* const node_;
   GroupClient client_;
   ExceptionGuard exceptions_;
   std::vector<std::unique_ptr<Module>> modules_;
@@ -75,7 +78,7 @@ class GroupModules final : private HealthChecks {
   NodeMetrics* pages_ = nullptr;
   std::unique_ptr<edge::HttpHandler> guarded_pages_;
   std::vector<std::function<std::vector<std::string>(Fiber&)>> alarms_;
-  std::map<std::string, std::function<std::string(Fiber&)>> findings_;
+  std::vector<std::function<void(Fiber&, std::vector<Condition>&)>> examiners_;
 };
 
 }  // namespace lockstep::replica

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 
 #include "framework/base/histogram.h"
 #include "framework/base/ids.h"
@@ -26,7 +27,8 @@ struct ShardCounts final {
   // clocks.
   Duration time_lead{0};
   Duration stamp_lead{0};
-  bool lacks_outcomes = false;  // the outcome journal cannot be written now
+  bool lacks_outcomes = false;   // the outcome journal cannot be written now
+  std::set<GroupId> flapping{};  // Replica::IsFlapping
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -37,6 +39,7 @@ struct ShardCounts final {
     time_lead = std::max(time_lead, other.time_lead);
     stamp_lead += other.stamp_lead;
     lacks_outcomes |= other.lacks_outcomes;
+    flapping.insert(other.flapping.begin(), other.flapping.end());
     diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);

@@ -56,7 +56,9 @@ struct PeerTransport::Peer final {
   std::deque<wire::Frame> frames;
   size_t queued_bytes = 0;  // of these, and of what is being written
   bool connected = false;
+  MonoTime answered_at;  // our last echo, or the dialing
   uint32_t version = 0;  // that it is dialed with
+  bool has_greeted_since_dial = false;
   fiber::WaitQueue work;
   std::unique_ptr<fiber::Scope> scope;  // its fiber uses all of the above
 
@@ -210,6 +212,7 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
   MonoTime lost_at = fiber.now();
   bool was_told = false;
   for (;;) {
+    peer.has_greeted_since_dial = false;
     const auto dialed = DialFor(fiber, peer.id, wire::Purpose::kRaft);
     if (!dialed.ok() && !was_told && fiber.now() - lost_at >= kLostAfter) {
       was_told = true;
@@ -225,6 +228,7 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
       }
       dialed->stream->SetDeliveryTimeout(options_.delivery_timeout);
       peer.connected = peer.counts.is_connected = true;
+      peer.answered_at = fiber.now();
       fiber::Scope watch(environment_.scheduler);
       watch.Spawn("peer.watch",
                   [this, &peer, &dialed](Fiber& watching) { WatchPeer(watching, peer, *dialed); });
@@ -266,6 +270,10 @@ void PeerTransport::NoteTooNew(Peer& peer, uint32_t version) {
   if (peer.version != version || version <= wire::kProtocolVersionMin) return;
   marks::Reach(kMarkPeerIsOlder);
   --peer.version;
+  // After a rollback, a connection of the newer program may still seem open.
+  const auto heard = heard_.find(peer.id);
+  if (heard != heard_.end() && !peer.has_greeted_since_dial)
+    heard->second.version = std::min(heard->second.version, peer.version);
 }
 
 void PeerTransport::NoteVersion(NodeId id, uint32_t understood) {
@@ -301,6 +309,9 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
     if (echoes) {
       wire::EncodeFrame(wire::Echo{fiber.now().ns, false}, &buffer);
       next_echo = NextEcho(dialed, fiber.now());
+      // A frozen process, or a proxy in front of a dead one, keeps its connections open.
+      if (fiber.now() - peer.answered_at > 5 * options_.echo_interval / 2)
+        peer.counts.is_connected = false;
     }
     const size_t taken = peer.has_work() ? peer.TakeInto(&buffer) : 0;
     stream.SetWriteDeadline(fiber.now() + options_.write_timeout);
@@ -326,6 +337,10 @@ void PeerTransport::OnEcho(NodeId from, const wire::Echo& echo) {
   if (!echo.is_answer) return Send(from, wire::Frame(wire::Echo{echo.sent_ns, true}));
   const auto counts = counts_.find(from);
   if (counts == counts_.end()) return;
+  if (const auto peer = peers_.find(from); peer != peers_.end()) {
+    peer->second->answered_at = environment_.scheduler.now();
+    counts->second.is_connected = peer->second->connected;
+  }
   counts->second.round_trips.NoteTime(environment_.scheduler.now() - MonoTime{echo.sent_ns});
 }
 
@@ -381,6 +396,8 @@ void PeerTransport::ServeConnection(Fiber& fiber, runtime::Stream& stream) {
   } speaking{heard_, hello->node};
   ++heard_[hello->node].connections;
   heard_[hello->node].version = hello->newest();
+  if (const auto peer = peers_.find(hello->node); peer != peers_.end())
+    peer->second->has_greeted_since_dial = true;
   // A connection that the peer gave up in an outage must not count against the limit for hours.
   stream.SetDeliveryTimeout(options_.delivery_timeout);
   handler_.OnConnected(hello->node);

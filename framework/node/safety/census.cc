@@ -183,13 +183,17 @@ Risks RisksOfRemoving(const Census& census, const std::set<NodeId>& nodes, bool 
   return risks;
 }
 
+std::string DescribeMissingCopies(const MemberList& list, const GroupCopies& group) {
+  const CopyCount count(list, group);
+  if (count.HasQuorum() && count.HasAllCopies()) return "";
+  return count.Describe(absl::StrCat("has fewer than ", count.WantedCopies(), " current copies"));
+}
+
 Risks MissingCopies(const Census& census) {
   Risks risks;
   for (const GroupCopies& group : census.groups) {
-    const CopyCount count(census.list, group);
-    if (!count.HasQuorum() || !count.HasAllCopies())
-      risks.push_back(
-          count.Describe(absl::StrCat("has fewer than ", count.WantedCopies(), " current copies")));
+    if (std::string risk = DescribeMissingCopies(census.list, group); !risk.empty())
+      risks.push_back(std::move(risk));
   }
   return risks;
 }

@@ -28,6 +28,7 @@ struct GroupCopies final {
   // These have applied all that was committed when the census began, and can read their state.
   std::set<NodeId> current{};
   std::set<NodeId> diverged{};  // voters or learners; they are not current
+  bool has_committed = false;   // only if the census has tried it
 };
 
 struct Census final {
@@ -49,6 +50,9 @@ Risks RisksOfRemoving(const Census& census, const std::set<NodeId>& nodes, bool 
 
 // The groups that have fewer current voters than they should.
 Risks MissingCopies(const Census& census);
+
+// The same sentence as in MissingCopies, or nothing.
+std::string DescribeMissingCopies(const MemberList& list, const GroupCopies& group);
 
 // The groups that `self`, a voter of the first group, has to wait for before it is ready.
 // `is_new`: it has started for the first time.

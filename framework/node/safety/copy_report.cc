@@ -11,6 +11,7 @@ std::string EncodeCopyReports(const std::vector<CopyReport>& reports) {
     out.U64(report.group.value());
     out.U8(report.is_current ? 1 : 0);
     out.U8(report.has_diverged ? 1 : 0);
+    out.U8(report.has_committed ? 1 : 0);
     out.U64(report.applied.value());
     out.List(report.configuration.voters, write_id);
     out.List(report.configuration.outgoing, write_id);
@@ -26,6 +27,7 @@ std::optional<std::vector<CopyReport>> DecodeCopyReports(std::string_view bytes)
     report.group = GroupId(in.U64());
     report.is_current = in.U8() != 0;
     report.has_diverged = in.U8() != 0;
+    report.has_committed = in.U8() != 0;
     report.applied = raft::Index(in.U64());
     in.List([&] { report.configuration.voters.emplace_back(in.U64()); });
     in.List([&] { report.configuration.outgoing.emplace_back(in.U64()); });

@@ -12,13 +12,14 @@
 
 namespace lockstep::replica {
 
-// In a request, only `group` counts.
+// In a request, only `group` and `has_committed` count: the latter asks a leader to try.
 struct CopyReport final {
   GroupId group;
   bool is_current = false;
   raft::Index applied{};
   raft::Configuration configuration{};  // without learners
   bool has_diverged = false;
+  bool has_committed = false;  // an empty entry, since the request
 };
 
 std::string EncodeCopyReports(const std::vector<CopyReport>& reports);

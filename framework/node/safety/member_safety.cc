@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
+#include "framework/members/agreement.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/copy_report.h"
 #include "framework/node/timeouts.h"
@@ -27,14 +28,25 @@ constexpr Duration kCensusRetryPause = Milliseconds(250);
 
 using ReportsByNode = std::map<NodeId, CopyReport>;
 
-absl::StatusOr<CopyReport> ExamineCopy(Fiber& fiber, Replica& replica, MonoTime deadline) {
+// Agreeing on the lowest version again changes nothing. A group with timestamps needs one for it.
+bool CommitsAsLeader(Fiber& fiber, Replica& replica, MonoTime deadline) {
+  if (replica.raft().role() != raft::Role::kLeader) return false;
+  return replica.agreed_version() < wire::kAgreeingVersion ||
+         replica.ProposeAgreement(fiber, EncodeVersion(wire::kAgreeingVersion), deadline).ok();
+}
+
+absl::StatusOr<CopyReport> ExamineCopy(Fiber& fiber, Replica& replica, bool tries_commit,
+                                       MonoTime deadline) {
   if (replica.is_dormant()) return absl::NotFoundError("the group has moved");
   const bool has_caught_up = replica.CheckReadable().ok() && replica.CatchUp(fiber, deadline).ok();
+  const bool has_committed =
+      tries_commit && has_caught_up && CommitsAsLeader(fiber, replica, deadline);
   const ReplicaStatus status = replica.status();
   const bool has_diverged = status.divergence && !status.divergence->is_in_majority;
   const bool is_sound = replica.CheckReadable().ok() && !status.abstains && !has_diverged;
-  return CopyReport{replica.group(), has_caught_up && is_sound, status.applied,
-                    status.configuration, has_diverged};
+  return CopyReport{replica.group(), has_caught_up && is_sound,
+                    status.applied,  status.configuration,
+                    has_diverged,    has_committed};
 }
 
 // `older`: connected members whose release cannot report. They count wherever they vote.
@@ -46,12 +58,15 @@ GroupCopies TallyCopies(const GroupPlan& plan, const ReportsByNode& reports,
   for (const auto& [node, report] : reports) {
     if (report.is_current) copies.current.insert(node);
     if (report.has_diverged) copies.diverged.insert(node);
+    copies.has_committed |= report.has_committed;
     if (report.applied <= newest) continue;
     newest = report.applied;
     copies.configuration = report.configuration;
   }
   for (const NodeId node : older) {
-    if (raft::IsVoter(copies.configuration, node)) copies.current.insert(node);
+    if (!raft::IsVoter(copies.configuration, node)) continue;
+    copies.current.insert(node);
+    copies.has_committed = true;  // it may be the leader
   }
   return copies;
 }
@@ -89,11 +104,12 @@ absl::StatusOr<std::string> MemberSafety::ReportCopies(Fiber& fiber, const std::
     return absl::InvalidArgumentError("the request is malformed");
   // A group without a quorum must not make the reply about the others late.
   const Duration quarter = (deadline - fiber.now()) / 4;
-  const auto examine = [until = deadline - 2 * quarter](Fiber& own, Replica& replica) {
-    return ExamineCopy(own, replica, until);
-  };
   std::vector<CopyReport> reports;
   fiber::RunInParallel(fiber, "census.group", asked->size(), [&](Fiber& own, size_t i) {
+    const auto examine = [tries = (*asked)[i].has_committed, until = deadline - 2 * quarter](
+                             Fiber& there, Replica& replica) {
+      return ExamineCopy(there, replica, tries, until);
+    };
     auto report = first_.Of((*asked)[i].group).Ask(own, deadline - quarter, examine);
     if (report.ok()) reports.push_back(*std::move(report));
   });
@@ -109,14 +125,16 @@ absl::StatusOr<std::vector<GroupPlan>> MemberSafety::ListGroups(Fiber& fiber, Mo
   return plans;
 }
 
-absl::StatusOr<Census> MemberSafety::TakeCensus(Fiber& fiber, Duration timeout) {
+absl::StatusOr<Census> MemberSafety::TakeCensus(Fiber& fiber, Duration timeout,
+                                                bool tries_commits) {
   const MonoTime deadline = fiber.now() + timeout;
   RETURN_IF_ERROR(first_.CatchUp(fiber, deadline));
   ASSIGN_OR_RETURN(const std::vector<GroupPlan> plans, ListGroups(fiber, deadline));
   ASSIGN_OR_RETURN(const auto list, first_.Members(fiber, deadline));
   std::vector<CopyReport> asked;
   asked.reserve(plans.size());
-  for (const GroupPlan& plan : plans) asked.push_back({plan.group});
+  for (const GroupPlan& plan : plans)
+    asked.push_back({.group = plan.group, .has_committed = tries_commits});
   const std::string request = EncodeCopyReports(asked);
   std::map<GroupId, ReportsByNode> reports;
   std::set<NodeId> older;

@@ -41,8 +41,11 @@ class MemberSafety final {
   // UNAVAILABLE while a voter awaits copies. Once it has them, always OK.
   absl::Status CheckHasCopies(Fiber& fiber);
 
+  // With `tries_commits`, each leader also commits an empty entry. Fails if the first group or the
+  // list of groups cannot be read.
+  absl::StatusOr<Census> TakeCensus(Fiber& fiber, Duration timeout, bool tries_commits = false);
+
  private:
-  absl::StatusOr<Census> TakeCensus(Fiber& fiber, Duration timeout);
   absl::StatusOr<std::vector<GroupPlan>> ListGroups(Fiber& fiber, MonoTime deadline);
   Risks Assess(Fiber& fiber, MonoTime deadline, absl::FunctionRef<Risks(const Census&)> rule);
   absl::StatusOr<std::string> ReportCopies(Fiber& fiber, const std::string& request,

@@ -5,6 +5,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 #include "framework/node/mutants.h"
 #include "framework/node/threads/view_lender.h"
 #include "framework/runtime/timeline.h"
@@ -58,6 +59,7 @@ ViewSource::~ViewSource() { ReturnViews(environment_.mailbox, home_, slot_, std:
 absl::StatusOr<std::shared_ptr<const BorrowedView>> ViewSource::Await(Fiber& fiber,
                                                                       const ViewOptions& options,
                                                                       MonoTime deadline) {
+  marks::Reach({"threads.read"});
   const std::shared_ptr<Batch> batch = Join(options);
   CHECK(!batch->is_sent) << "a late read takes an earlier view";
   batch->deadline = std::max(batch->deadline, deadline);
@@ -81,6 +83,8 @@ absl::StatusOr<std::shared_ptr<const BorrowedView>> ViewSource::Await(Fiber& fib
 std::shared_ptr<ViewSource::Batch> ViewSource::Join(const ViewOptions& options) {
   std::weak_ptr<Batch>& open = unsent_[options];
   std::shared_ptr<Batch> batch = open.lock();
+  marks::Sometimes(batch != nullptr, {"threads.reads_share_view"});
+  marks::Sometimes(batch == nullptr && unsent_.size() > 1, {"threads.reads_differ_in_options"});
   if (batch != nullptr) return batch;
   batch = std::make_shared<Batch>(*this);
   open = batch;

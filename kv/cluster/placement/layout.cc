@@ -19,6 +19,15 @@ constexpr char kTransfersPrefix[] = "_/transfers/";
 constexpr char kNodeRowsPrefix[] = "_/nodes/";
 constexpr char kSplitsPrefix[] = "_/splits/";
 
+std::optional<RepairRow> ParseRepair(RowFields& fields) {
+  if (!fields.Has("lost")) return std::nullopt;
+  RepairRow repair{fields.Nodes("lost")};
+  if (!fields.Has("partner")) return repair;
+  repair.partner = GroupId(static_cast<uint64_t>(fields.Positive("partner")));
+  repair.partner_transfer = fields.Positive("partner_transfer");
+  return repair;
+}
+
 bool ParsePlacement(const SystemRow& row, PlacementRow& out) {
   RowFields fields(row.value);
   out.placement = {static_cast<uint64_t>(row.revision), fields.Nodes("replicas"),
@@ -56,6 +65,17 @@ NodeLabels Layout::Of(NodeId node) const {
   return found == nodes.end() ? NodeLabels() : found->second;
 }
 
+NodeLabels Layout::LabelsOf(NodeId node, const replica::MemberList& members) const {
+  const replica::Member* const member = members.FindAny(node);
+  if (nodes.contains(node) || member == nullptr || member->name.empty()) return Of(node);
+  NodeLabels labels;
+  for (const replica::RemovedMember& removed : members.removed) {
+    if (removed.member.name == member->name && nodes.contains(removed.member.id))
+      labels.zone = nodes.at(removed.member.id).zone;
+  }
+  return labels;
+}
+
 const TransferRow* Layout::TransferOf(GroupId group) const {
   for (const auto& [source, row] : transfers) {
     if (source == group || row.transfer.target == group) return &row;
@@ -75,7 +95,8 @@ bool ParseLayoutRow(const SystemRow& row, Layout& layout) {
     const GroupId target(static_cast<uint64_t>(fields.Positive("target")));
     layout.transfers[GroupId(id)] = {
         {fields.Positive("id"), GroupId(id), target, {fields.Key("begin"), fields.Key("end")}},
-        fields.Key("reason")};
+        fields.Key("reason"),
+        ParseRepair(fields)};
     return fields.is_good();
   }
   if (absl::ConsumePrefix(&name, kNodeRowsPrefix)) {
@@ -111,11 +132,16 @@ void PutPlacement(GroupId group, const PlacementRow& row, SystemChange& change) 
 
 void PutTransfer(const TransferRow& row, SystemChange& change) {
   const ranges::Transfer& transfer = row.transfer;
-  const boost::json::object value = {{"id", transfer.id},
-                                     {"target", transfer.target.value()},
-                                     {"begin", absl::CEscape(transfer.span.begin)},
-                                     {"end", absl::CEscape(transfer.span.end)},
-                                     {"reason", absl::CEscape(row.reason)}};
+  boost::json::object value = {{"id", transfer.id},
+                               {"target", transfer.target.value()},
+                               {"begin", absl::CEscape(transfer.span.begin)},
+                               {"end", absl::CEscape(transfer.span.end)},
+                               {"reason", absl::CEscape(row.reason)}};
+  if (row.repair) value["lost"] = InHex(row.repair->lost);
+  if (row.repair && row.repair->partner_transfer != 0) {
+    value["partner"] = row.repair->partner.value();
+    value["partner_transfer"] = row.repair->partner_transfer;
+  }
   change.puts.emplace_back(TransferKey(transfer.source), boost::json::serialize(value));
 }
 

@@ -3,6 +3,7 @@
 #define LOCKSTEP_KV_CLUSTER_PLACEMENT_LAYOUT_H_
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -31,9 +32,18 @@ struct PlacementRow final {
   std::vector<NodeId> Routes() const;
 };
 
+// The source of this transfer has lost its quorum (repair/partition_repair.h).
+struct RepairRow final {
+  std::vector<NodeId> lost;  // its removed nodes
+  // The healthy side of a split or merge that the loss interrupted, and the id of that; or 0.
+  GroupId partner{};
+  ranges::Stamp partner_transfer = 0;
+};
+
 struct TransferRow final {
   ranges::Transfer transfer;
   std::string reason;
+  std::optional<RepairRow> repair{};
 };
 
 struct NodeLabels final {
@@ -51,6 +61,8 @@ struct Layout final {
   // A group without a row is on all members.
   PlacementRow Of(GroupId group) const;
   NodeLabels Of(NodeId node) const;
+  // A member without labels has the zone of the removed one whose name it has taken.
+  NodeLabels LabelsOf(NodeId node, const replica::MemberList& members) const;
   // As source or as target. Null: there is none.
   const TransferRow* TransferOf(GroupId group) const;
 };

@@ -54,6 +54,7 @@ class LayoutChange final {
 
   const Catalog& catalog() const { return parts_.catalog; }
   const replica::MemberList& members() const { return parts_.members; }
+  ranges::Stamp now() const { return parts_.now; }
   SystemChange& rows() const { return parts_.rows; }
 
  private:

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
+#include "framework/health/zones.h"
 #include "kv/cluster/config.h"
 #include "kv/cluster/proto/admin.pb.h"
 #include "kv/partitions/proto/limit_checks.h"
@@ -13,7 +13,6 @@
 namespace lockstep::system {
 namespace {
 
-constexpr size_t kZoneBytesMax = 63;
 constexpr size_t kFirstReplicationFactor = 3;
 constexpr char kSeeExplain[] = ": see lockstep admin partitions explain";
 
@@ -93,21 +92,12 @@ absl::Status CheckDrain(const LayoutChange& change, NodeId node) {
 
 absl::Status PlanSetNode(const admin::v1::SetNodeRequest& request, LayoutChange& change) {
   ASSIGN_OR_RETURN(const NodeId node, FindNode(change.members(), request.node()));
-  const auto is_allowed = [](char c) {
-    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
-  };
-  if (request.zone().size() > kZoneBytesMax || !std::ranges::all_of(request.zone(), is_allowed)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "a zone has up to ", kZoneBytesMax, " letters, digits, dots, dashes and underscores"));
-  }
+  RETURN_IF_ERROR(health::CheckZone(request.zone()));
   if (request.drain()) RETURN_IF_ERROR(CheckDrain(change, node));
-  NodeLabels row = change.catalog().layout.Of(node);
+  NodeLabels row = change.catalog().layout.LabelsOf(node, change.members());
   if (request.has_zone()) row.zone = request.zone();
   if (request.has_drain()) row.is_draining = request.drain();
   PutNode(node, row, change.rows());
-  for (const auto& [other, unused] : change.catalog().layout.nodes) {
-    if (change.members().Find(other) == nullptr) change.rows().deletes.push_back(NodeRowKey(other));
-  }
   return absl::OkStatus();
 }
 

@@ -21,6 +21,13 @@ void SteerLocalReplicas(Fiber& fiber, CatalogFollower& follower, NodeId self,
     const bool gathers =
         clock.ok() && clock->role == raft::Role::kLeader &&
         follower.catalog().Setting(kGatherLeadersSetting, gathers_by_default ? 1 : 0) != 0;
+    for (const auto& [group, placement] : std::map(follower.catalog().retired)) {
+      const auto retire = [placement = placement](Fiber&, replica::Replica& replica) {
+        replica.SetPlacement(placement);
+        return absl::OkStatus();
+      };
+      follower.main().Of(group).Ask(fiber, fiber.now() + kSteeringPause, retire).IgnoreError();
+    }
     for (const ranges::Partition& one : follower.catalog().PartitionsAndSpares()) {
       PlacementRow row = follower.catalog().layout.Of(one.group);
       // A replica that is leaving would hand the leadership straight back.

@@ -67,14 +67,8 @@ absl::Status Mover::AdvanceMove(Fiber& fiber, GroupId group, PlacementRow row, D
 absl::Status Mover::Publish(Fiber& fiber, const ranges::Transfer& transfer,
                             const ranges::Handover& handover) {
   const auto publish = [&](const Catalog& catalog, const auto&, SystemChange& change) {
-    for (const ranges::Partition* side : {&handover.source, &handover.target}) {
-      // The flag belongs to the bound, which a merge may pass to another partition.
-      const bool is_automatic =
-          std::ranges::none_of(catalog.partitions, [&](const ranges::Partition& old) {
-            return old.range.begin == side->range.begin && !catalog.automatic.contains(old.group);
-          });
-      SetRange(*side, is_automatic, change);
-    }
+    for (const ranges::Partition* side : {&handover.source, &handover.target})
+      SetRange(*side, catalog.IsAutomaticBound(side->range.begin), change);
     return CheckIsCurrent(catalog, transfer);
   };
   RETURN_IF_ERROR(follower_.Change(fiber, fiber.now() + kMoverTimeout, publish));
@@ -130,6 +124,7 @@ void Mover::Run(Fiber& fiber, Duration grace) {
       });
     }
     for (const auto& [source, row] : layout.transfers) {
+      if (row.repair) continue;
       start(transferring_, source,
             [this, transfer = row.transfer](Fiber& own) { return FinishTransfer(own, transfer); });
     }

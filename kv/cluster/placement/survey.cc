@@ -117,7 +117,7 @@ planner::Cluster Survey::View(const replica::MemberList& members, const Catalog&
     // A removed member runs until it has left every group, so it can hand over its last copies.
     const bool is_removed = members.Find(id) == nullptr;
     if (member == nullptr || (is_removed && !contact.answers)) continue;
-    const NodeLabels row = catalog.layout.Of(id);
+    const NodeLabels row = catalog.layout.LabelsOf(id, members);
     cluster.nodes.push_back(
         {id, member->name.empty() ? absl::StrCat(absl::Hex(id.value())) : member->name, row.zone,
          row.is_draining || is_removed,

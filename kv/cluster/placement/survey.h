@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
+#include "framework/planner/planner.h"
 #include "kv/cluster/catalog.h"
-#include "kv/cluster/planner/planner.h"
 #include "kv/partitions/meter.h"
 
 namespace lockstep::system {

@@ -6,14 +6,17 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/checksum.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/partitions/proto/limit_checks.h"
 
 namespace lockstep::ranges {
 namespace {
 
 // A batch fits a transaction even with the largest value, and with each key in its own partition.
-constexpr size_t kRestoreWritesMax = kPartsMax - 1;
+constexpr limits::Tunable<size_t> kRestoreWritesMax{"ranges.restore_batch_writes", kPartsMax - 1, 4,
+                                                    32};
 constexpr size_t kRestoreBytesMax = (kTransactionBytesMax - kValueBytesMax) / 2;
 
 struct RestoreProgress final {
@@ -77,7 +80,7 @@ class RestoreBatches final {
     const Write::Op op = change.value ? Write::Op::kPut : Write::Op::kDelete;
     writes_.push_back({op, std::move(change.key), std::move(change.value).value_or("")});
     bytes_ += writes_.back().key.size() + writes_.back().value.size();
-    if (writes_.size() < kRestoreWritesMax && bytes_ < kRestoreBytesMax) return absl::OkStatus();
+    if (writes_.size() < kRestoreWritesMax() && bytes_ < kRestoreBytesMax) return absl::OkStatus();
     return Commit(fiber, /*is_last=*/false);
   }
 
@@ -132,6 +135,7 @@ absl::StatusOr<Stamp> RestoreChain(Fiber& fiber, Client& client, const ChainStor
   }
   RETURN_IF_ERROR(VerifyForRestore(fiber, store, chain, at));
   if (!stored) RETURN_IF_ERROR(AnnounceRestore(fiber, client, store, chain.back()));
+  marks::Sometimes(stored.has_value(), {"backup.restore_resumed"});
   RestoreBatches batches(client, stored.value_or(start));
   RETURN_IF_ERROR(ReplayChain(fiber, store, chain, at, [&](Change change) {
     return batches.Add(fiber, std::move(change));

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/state/mutants.h"
 #include "kv/partitions/state/versions.h"
@@ -117,6 +118,7 @@ absl::StatusOr<ChangedKeys> FindChangedKeys(PartitionState& state,
   const Stamp after = read.changes_after();
   const bool lacks_imports =
       after < state.descriptor.resized_at && !mutant::Enabled(mutant::kM540FeedTrustsJournal);
+  marks::Sometimes(lacks_imports, {"feed.across_transfer"});
   if (after < journal.since() || lacks_imports) return std::nullopt;
   const Span bounds = RowsOfSpan(Span::Of(read.range().range()));
   std::set<std::string> keys;

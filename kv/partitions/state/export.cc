@@ -29,20 +29,23 @@ absl::Status ExportPage(Fiber& fiber, const machine::StoreView& view,
   answer.mutable_result()->set_code(head.time < page.until() ? internal::Result::TOO_OLD
                                                              : internal::Result::DONE);
   const bool is_record = page.from().is_record();
+  const bool is_open = page.from().is_open();
+  const machine::Column column = is_open ? kOpenRows : is_record ? kRecords : kVersions;
   const Span bounds =
       RowsOfSpan(mutant::Enabled(mutant::kM534ExportsBothHalves) ? Span() : Span::Of(page.span()));
-  ASSIGN_OR_RETURN(std::vector<machine::Row> rows,
-                   view.ReadRows(fiber, is_record ? kRecords : kVersions,
-                                 std::max(page.from().key(), bounds.begin), kExportedBytes()));
+  ASSIGN_OR_RETURN(
+      std::vector<machine::Row> rows,
+      view.ReadRows(fiber, column, std::max(page.from().key(), bounds.begin), kExportedBytes()));
   if (!rows.empty() && bounds.Contains(rows.back().key)) answer.set_next(rows.back().key + '\0');
   for (machine::Row& row : rows) {
     if (!bounds.Contains(row.key)) break;
-    if (!is_record) {
+    if (column == kVersions) {
       ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(row.key));
       ASSIGN_OR_RETURN(const Version version, DecodeVersion(place.suffix, row.value));
       if (version.stamp > page.until()) continue;
     }
     AddStoredRow(is_record, std::move(row), answer);
+    answer.mutable_rows()->rbegin()->set_is_open(is_open);
   }
   return absl::OkStatus();
 }

@@ -155,7 +155,10 @@ class PartRun final {
 
   bool IsYoung() {
     const Head& head = state_.head;
-    const bool has_expired = head.time - StampOfId(part_.id()) > state_.descriptor.lifetime.count();
+    const Stamp begun = StampOfId(part_.id());
+    const Stamp repaired_at = state_.descriptor.repaired_at;
+    const bool has_expired = head.time - begun > state_.descriptor.lifetime.count() ||
+                             (repaired_at != 0 && begun <= repaired_at);
     const bool is_swept = has_reads() && part_.read_stamp() < head.horizon;
     result_.set_stamp(head.time);
     return (!has_expired && !is_swept) || Refuse(Result::TOO_OLD);

@@ -15,6 +15,7 @@
 #include "kv/partitions/state/part.h"
 #include "kv/partitions/state/reading.h"
 #include "kv/partitions/state/settlement.h"
+#include "kv/partitions/state/spans.h"
 #include "kv/partitions/state/transfer.h"
 
 namespace lockstep::ranges {
@@ -32,11 +33,13 @@ void Parse(std::string_view bytes, internal::Command& command) {
   if (!command.MergeFromCodedStream(&input) || !input.ConsumedEntireMessage()) command.Clear();
 }
 
-absl::Status LoadOpenRow(const RowPlace& place, std::string_view row, PartitionState& state) {
-  if (place.suffix.starts_with(kVoteTag)) return state.votes.LoadRow(row);
-  if (place.suffix.starts_with(kTombstoneTag)) return state.tombstones.LoadRow(place, row);
-  if (place.suffix.starts_with(kOptimisticLockTag)) return state.optimistic_locks.LoadRow(row);
-  return state.locks.LoadRow(place, row);
+// A source that has released a span keeps its rows until the target is in the catalog.
+Span StoredSpan(const PartitionState& state) {
+  const internal::TransferState& transfer = state.transfer;
+  const bool has_kept = transfer.phase() == internal::TransferState::RELEASED &&
+                        transfer.has_leftover() && !transfer.has_drop_from();
+  return has_kept ? Hull(state.descriptor.range, Span::Of(transfer.span()))
+                  : state.descriptor.range;
 }
 
 void TellUsage(const PartitionState& state, internal::Usage& usage) {
@@ -55,11 +58,20 @@ PartitionMachine::PartitionMachine(Descriptor first)
 
 PartitionMachine::~PartitionMachine() = default;
 
+absl::Status PartitionState::LoadOpenRow(std::string_view row_key, std::string_view row) {
+  ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(row_key));
+  if (place.suffix.starts_with(kVoteTag)) return votes.LoadRow(row);
+  if (place.suffix.starts_with(kTombstoneTag)) return tombstones.LoadRow(place, row);
+  if (place.suffix.starts_with(kOptimisticLockTag)) return optimistic_locks.LoadRow(row);
+  return locks.LoadRow(place, row);
+}
+
 std::string EncodeDescriptor(const Descriptor& descriptor) {
   internal::Descriptor message;
   descriptor.range.CopyTo(*message.mutable_range());
   message.set_epoch(descriptor.epoch);
   message.set_resized_at(descriptor.resized_at);
+  message.set_repaired_at(descriptor.repaired_at);
   message.set_lifetime_ns(descriptor.lifetime.count());
   for (const auto& [node, replica] : descriptor.replicas) {
     message.add_nodes(node.value());
@@ -80,6 +92,7 @@ std::optional<Descriptor> DecodeDescriptor(std::string_view bytes) {
     descriptor.replicas.emplace(message.nodes(i), message.replicas(i));
   }
   descriptor.resized_at = message.resized_at();
+  descriptor.repaired_at = message.repaired_at();
   return descriptor;
 }
 
@@ -118,6 +131,8 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
 
 void PartitionMachine::TellFacts(uint32_t votes_max, internal::Facts& facts) const {
   facts.set_locks(state_.locks.size());
+  StoredSpan(state_).CopyTo(*facts.mutable_stored());
+  facts.set_time(state_.head.time);
   facts.set_unfinished_votes(state_.votes.unfinished().size());
   facts.set_tombstones(state_.tombstones.committed());
   facts.set_has_unswept(state_.head.changed > state_.head.swept);
@@ -179,8 +194,7 @@ absl::StatusOr<PartitionState> PartitionMachine::StateOf(Fiber& fiber,
   if (transfer && !state.transfer.ParseFromString(*transfer)) return MalformedRow("transfer");
   const std::unique_ptr<machine::Iterator> rows = view.NewIterator(kOpenRows);
   for (rows->Seek(fiber, ""); rows->Valid(); rows->Next(fiber)) {
-    ASSIGN_OR_RETURN(const RowPlace place, SplitRowKey(rows->key()));
-    RETURN_IF_ERROR(LoadOpenRow(place, rows->value(), state));
+    RETURN_IF_ERROR(state.LoadOpenRow(rows->key(), rows->value()));
   }
   RETURN_IF_ERROR(rows->status());
   return state;

@@ -27,6 +27,7 @@ struct Descriptor final {
   Duration lifetime = kTransactionLifetime;
   std::map<NodeId, NodeId> replicas{};  // ids by node (framework/replica/replica_ids.h)
   Stamp resized_at = 0;
+  Stamp repaired_at = 0;  // transactions that began by then may have seen writes that are lost
 
   bool operator==(const Descriptor&) const = default;
 };
@@ -54,6 +55,8 @@ struct PartitionState final {
   RequestSampler requests;
   uint64_t loaded_at = 0;  // an index
 
+  // Mirrors a row of the open column. DATA_LOSS: it is malformed.
+  absl::Status LoadOpenRow(std::string_view row_key, std::string_view row);
   bool is_exporting() const { return transfer.phase() == internal::TransferState::EXPORTING; }
 };
 

@@ -10,7 +10,8 @@
 //             escaped(begin) 't' id:16   a range tombstone
 //             escaped(begin) 'o' id:16   an optimistic lock
 //   records   escaped(key) 'v' id:16     a finished vote, or "no, and never"
-//   kSystem   'p' the descriptor, 'g' the Head, 't' the newest transfer
+//   kSystem   'p' the descriptor, 'g' the Head, 't' the newest transfer,
+//             "imported/" and a key of the open column: such a row, until its repair ends
 //
 // escaped() writes 00 as 00 FF and ends with 00 01, which keeps the order whatever follows.
 #ifndef LOCKSTEP_KV_PARTITIONS_STATE_ROWS_H_
@@ -34,6 +35,8 @@ inline constexpr machine::Column kRecords = machine::Column::kHistory;
 inline constexpr std::string_view kDescriptorKey = "p";
 inline constexpr std::string_view kHeadKey = "g";
 inline constexpr std::string_view kTransferKey = "t";
+inline constexpr std::string_view kImportedPrefix = "imported/";
+
 inline constexpr char kWriteLockTag = 'l';
 inline constexpr char kReadLockTag = 'r';
 inline constexpr char kVoteTag = 'v';

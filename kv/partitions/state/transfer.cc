@@ -69,6 +69,7 @@ void ApplyToSource(PartitionState& state, machine::StoreTransaction& store,
   transfer.set_phase(TransferState::RELEASED);
   transfer.set_horizon(state.head.horizon);
   transfer.set_refused(state.head.refused);
+  transfer.set_repaired_at(state.descriptor.repaired_at);
   transfer.set_has_leftover(true);
   const Span span = Span::Of(transfer.span());
   const Span& own = state.descriptor.range;
@@ -81,6 +82,7 @@ bool IsImportable(const PartitionState& state, const Span& span, const internal:
   const absl::StatusOr<RowPlace> place = SplitRowKey(row.key());
   if (!place.ok()) return false;
   if (!span.Contains(place->key) && !mutant::Enabled(mutant::kM534ExportsBothHalves)) return false;
+  if (row.is_open()) return PartitionState().LoadOpenRow(row.key(), row.value()).ok();
   if (row.is_record()) return row.value().size() == sizeof(Stamp);
   const absl::StatusOr<Version> version = DecodeVersion(place->suffix, row.value());
   return version.ok() && version->stamp <= state.head.time &&
@@ -100,13 +102,18 @@ bool ApplyToTarget(PartitionState& state, machine::StoreTransaction& store,
     head.changed = head.time;
     for (const internal::StoredRow& row : step.rows()) {
       if (!IsImportable(state, span, row)) return false;
-      store.Put(row.is_record() ? kRecords : kVersions, row.key(), row.value());
+      if (row.is_open()) {
+        store.Put(machine::Column::kSystem, std::string(kImportedPrefix) + row.key(), row.value());
+      } else {
+        store.Put(row.is_record() ? kRecords : kVersions, row.key(), row.value());
+      }
     }
   } else if (step.kind() == TransferStep::ACTIVATE) {
     transfer.set_phase(TransferState::ACTIVATED);
     head.changed = head.time;
     head.horizon = std::max(head.horizon, step.horizon());
     head.refused = std::max(head.refused, step.refused());
+    state.descriptor.repaired_at = std::max(state.descriptor.repaired_at, step.repaired_at());
     Span range = span;
     if (const Span& own = state.descriptor.range; !own.is_empty()) {
       range = Precedes(own, span) ? Span{own.begin, span.end} : Span{span.begin, own.end};
@@ -114,6 +121,26 @@ bool ApplyToTarget(PartitionState& state, machine::StoreTransaction& store,
     Resize(state, store, std::move(range));
   }
   return true;
+}
+
+// Locks and votes are only valid together, so they take effect when the import ends.
+absl::Status EndImportOfOpenRows(Fiber& fiber, PartitionState& state,
+                                 machine::StoreTransaction& store) {
+  std::vector<machine::Row> imported;
+  const std::unique_ptr<machine::Iterator> rows = store.NewIterator(machine::Column::kSystem);
+  for (rows->Seek(fiber, kImportedPrefix);
+       rows->Valid() && rows->key().starts_with(kImportedPrefix); rows->Next(fiber))
+    imported.push_back({std::string(rows->key()), std::string(rows->value())});
+  RETURN_IF_ERROR(rows->status());
+  for (const machine::Row& row : imported) {
+    store.Delete(machine::Column::kSystem, row.key);
+    if (state.transfer.phase() != TransferState::ACTIVATED) continue;
+    const std::string key = row.key.substr(kImportedPrefix.size());
+    store.Put(kOpenRows, key, row.value);
+    RETURN_IF_ERROR(state.LoadOpenRow(key, row.value));
+    state.tombstones_changed_at = state.head.index;
+  }
+  return absl::OkStatus();
 }
 
 absl::Status DropLeftover(Fiber& fiber, PartitionState& state, machine::StoreTransaction& store) {
@@ -153,6 +180,8 @@ absl::Status ApplyTransferStep(Fiber& fiber, PartitionState& state,
     ApplyToSource(state, store, step);
   } else if (transfer.phase() == TransferState::IMPORTING) {
     if (!ApplyToTarget(state, store, step)) return absl::OkStatus();
+    if (transfer.phase() != TransferState::IMPORTING)
+      RETURN_IF_ERROR(EndImportOfOpenRows(fiber, state, store));
   } else if (step.kind() == TransferStep::DROP && transfer.has_leftover()) {
     RETURN_IF_ERROR(DropLeftover(fiber, state, store));
   }

@@ -4,6 +4,8 @@
 //   source: BEGIN_EXPORT          FREEZE, RELEASE           DROP
 //   target: BEGIN_IMPORT, IMPORT                  ACTIVATE
 //
+// A repair (kv/cluster/repair) has only the target's steps, and imports the open rows too.
+//
 // The source's log decides: it has either the release or a cancellation. The release succeeds only
 // if the target has every row, and no transaction is unfinished. Freezing merely lets that happen.
 #ifndef LOCKSTEP_KV_PARTITIONS_STATE_TRANSFER_H_

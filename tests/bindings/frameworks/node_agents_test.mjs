@@ -1,6 +1,7 @@
 // Tests of the installed Node package: embedding functions, and the adapters inside of their frameworks. All models are fakes.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
@@ -119,9 +120,9 @@ test("a recall that embeds undoes no write of another store", async (t) => {
 });
 
 test("a thread that one store deletes and another continues is readable or gone", async (t) => {
-  for (const version of ["current", "older"]) {
+  for (const version of ["current", "layout1", "older"]) {
     const [here, there, later] = [await fresh(t), await fresh(t), await fresh(t)];
-    const savers = [here, there, later].map((store) => new LockstepSaver(store));
+    const savers = [here, there, later].map((store) => new LockstepSaver(store, { layout: version === "current" ? 2 : 1 }));
     if (version === "older") savers[1].beginRun = async () => {};
     const config = { configurable: { thread_id: "deleted" } };
     await graphOn(savers[0]).invoke({ note: "kept" }, config);
@@ -133,6 +134,149 @@ test("a thread that one store deletes and another continues is readable or gone"
     const notes = await Promise.all(savers.map(async (saver) => (await graphOn(saver).getState(config)).values.note));
     assert.deepEqual(notes, ["kept", "kept", version === "older" ? undefined : "kept"]);
   }
+});
+
+const chat = { configurable: { thread_id: "t" } };
+const chatOn = (checkpointer) =>
+  new lg.StateGraph(lg.MessagesAnnotation).addNode("reply", () => ({ messages: [["ai", "ok"]] })).addEdge(lg.START, "reply").compile({ checkpointer });
+const say = (saver, text) => chatOn(saver).invoke({ messages: [text] }, chat);
+const heard = async (saver, config = chat) =>
+  (await chatOn(saver).getState(config)).values.messages.filter(({ type }) => type === "human").map(({ content }) => content);
+
+test("a turn stores only what it adds, also in a thread that began in layout 1", async (t) => {
+  const store = await fresh(t);
+  const texts = Array.from({ length: 20 }, () => randomBytes(1000).toString("hex")).concat("hi", "hi");
+  const stored = async () =>
+    (await store.collection("checkpoints").find({ kind: "piece" }).toArray()).reduce((sum, { payload }) => sum + payload.data.length(), 0);
+  for (const [at, text] of texts.entries()) await say(new LockstepSaver(store, { layout: at < 5 ? 1 : 2 }), text);
+  const before = await stored();
+  await say(new LockstepSaver(store), "hi");
+  assert.ok((await stored()) - before < 2000);
+  assert.deepEqual(await heard(new LockstepSaver(store)), [...texts, "hi"]);
+  await new LockstepSaver(store).deleteThread("t");
+  assert.equal(await store.collection("checkpoints").countDocuments(), 0);
+  for (const options of [{ layout: 3 }, { offlineGraceMs: -1 }]) assert.throws(() => new LockstepSaver(store, options), TypeError);
+});
+
+test("with an expiry policy, a checkpoint needs no older record", async (t) => {
+  const store = await fresh(t);
+  await say(new LockstepSaver(store), "a".repeat(1000));
+  const old = await store.collection("checkpoints").distinct("_id");
+  await store.command({ setPolicy: "checkpoints", policy: { expire_after_ms: 3_600_000 } });
+  await say(new LockstepSaver(store), "b");
+  for (const id of old) await store.command({ purge: "checkpoints", id });
+  assert.deepEqual(await heard(new LockstepSaver(store)), ["a".repeat(1000), "b"]);
+});
+
+test("any edit of a value reads back", async (t) => {
+  const store = await fresh(t);
+  const [saver, written] = [new LockstepSaver(store), []];
+  let [config, value, seed] = [chat, "", 1];
+  const draw = (count) => (seed = (seed * 48_271) % 2_147_483_647) % count;
+  const pick = (...choices) => choices[draw(choices.length)];
+  const noise = (length) => Array.from({ length }, () => draw(36).toString(36)).join("");
+  for (let step = 1; step <= 400; step++) {
+    if (step % 20 === 0) [config, value] = pick(...written);
+    const at = pick(0, value.length, draw(value.length + 1));
+    const added = step === 390 ? noise(300_000) : pick(noise(pick(0, 1, 300, 3000)), "ab".repeat(200));
+    value = value.slice(0, at) + added + value.slice(at + pick(0, 0, 1, 500));
+    config = await saver.put(config, { ...lg.emptyCheckpoint(), channel_values: { value }, channel_versions: { value: step } }, {}, { value: step });
+    written.push([config, value]);
+  }
+  for (const [config, value] of written) assert.ok((await new LockstepSaver(store).getTuple(config)).checkpoint.channel_values.value === value);
+  assert.ok((await store.collection("checkpoints").countDocuments({ kind: "piece", position: { $gt: 3 } })) > 50);
+});
+
+test("a fork is reported, and both turns stay reachable", async (t) => {
+  const stores = [await fresh(t), await fresh(t)];
+  const [here, there] = stores.map((store) => new LockstepSaver(store));
+  await say(here, "first");
+  for (const store of stores) await sync(store, "fork");
+  await say(here, "laptop");
+  await say(there, "phone");
+  assert.deepEqual(await there.forks(chat), []);
+  for (const store of [...stores, stores[0]]) await sync(store, "fork");
+  const warned = once(process, "warning");
+  assert.deepEqual(await heard(here), ["first", "phone"]);
+  assert.match((await warned)[0].message, /"t" has forked/);
+  const [fork] = await there.forks(chat);
+  assert.deepEqual(await heard(there, fork), ["first", "laptop"]);
+  await there.dismissFork(fork);
+  assert.deepEqual(await there.forks(chat), []);
+});
+
+test("two runs that race in one store are a fork, and time travel is not", async (t) => {
+  const store = await fresh(t);
+  const [one, other] = [new LockstepSaver(store), new LockstepSaver(store)];
+  await say(one, "first");
+  const { config } = await one.getTuple(chat);
+  await say(one, "undone");
+  await chatOn(one).invoke({ messages: ["again"] }, config);
+  assert.deepEqual(await one.forks(chat), []);
+  const stale = await other.getTuple(chat);
+  await say(one, "raced");
+  await other.put(stale.config, lg.emptyCheckpoint(), {}, {});
+  assert.deepEqual(await heard(one, (await one.forks(chat))[0]), ["first", "again", "raced"]);
+});
+
+test("the values of a deleted thread go after the grace, unless another store has continued it", async (t) => {
+  for (const when of ["never", "within", "after"]) {
+    const [here, there, later] = [await fresh(t), await fresh(t), await fresh(t)];
+    const [saver, texts] = [new LockstepSaver(here, { offlineGraceMs: 0.001 }), ["a".repeat(300_000), "b"]];
+    await say(saver, texts[0]);
+    for (const store of [here, there]) await sync(store, when);
+    await saver.deleteThread("t");
+    if (when !== "never") await say(new LockstepSaver(there), texts[1]);
+    if (when === "within") await sync(there, when);
+    for (let stage = 0; stage < 5; stage++) await sync(here, when).then(() => saver.deleteThread("another"));
+    assert.equal((await here.collection("checkpoints").countDocuments()) > 0, when === "within");
+    if (when === "never") continue;
+    if (when === "after") await sync(there, when).then(() => heard(new LockstepSaver(there)));
+    for (const store of [there, later]) await sync(store, when);
+    assert.deepEqual(await heard(new LockstepSaver(later)), texts);
+  }
+});
+
+test("a thread that is deleted during a run stays deleted", async (t) => {
+  const store = await fresh(t);
+  const saver = new LockstepSaver(store);
+  await say(saver, "secret");
+  const inner = new lg.StateGraph(lg.MessagesAnnotation).addNode("reply", () => ({ messages: ["x".repeat(300_000)] })).addEdge(lg.START, "reply");
+  const graph = new lg.StateGraph(lg.MessagesAnnotation).addNode("delete", () => saver.deleteThread("t").then(() => ({})))
+    .addNode("inner", inner.compile()).addEdge(lg.START, "delete").addEdge("delete", "inner").compile({ checkpointer: saver });
+  await graph.invoke({ messages: ["two"] }, { ...chat, durability: "sync" });
+  assert.equal(await store.collection("checkpoints").countDocuments(), 0);
+  await say(saver, "anew");
+  assert.deepEqual(await heard(saver), ["anew"]);
+});
+
+test("a deletion at the quota frees the values of deleted threads", async (t) => {
+  const store = await fresh(t);
+  const saver = new LockstepSaver(store);
+  const push = () => store.sync(process.env.SMALL_HUB, { token: process.env.SMALL_TOKEN, tenant: "acme", ns: "full" });
+  await assert.rejects(async () => {
+    for (let round = 0; round < 100; round++) {
+      await saver.deleteThread("t").then(push);
+      await say(saver, "x".repeat(16_000)).then(push);
+    }
+  }, { code: "E_QUOTA" });
+  await saver.deleteThread("t").then(push);
+  assert.equal(await store.collection("checkpoints").countDocuments(), 0);
+});
+
+test("without a model, the store ranks a query by its words", async (t) => {
+  const documents = await fresh(t);
+  const store = new LockstepStore(documents);
+  await store.put(["u", "ann"], "drink", { facts: [{ text: "Ann bought green tea" }], n: 1 });
+  await store.put(["u", "ann"], "hidden", { text: "tea" }, false);
+  await store.put(["u", "bob"], "drink", { text: "Bob has some tea now and then", n: 2 });
+  // As an older package writes an item.
+  await documents.collection("langgraph_items").updateOne({ path: "u.bob." }, { $unset: { text: 1, agent: 1, at: 1 } });
+  const found = async (prefix, options) =>
+    (await store.search(prefix, { query: "green teas", ...options })).map(({ namespace, score }) => [namespace[1], score > 0]);
+  assert.deepEqual(await found(["u"]), [["ann", true], ["bob", true], ["ann", false]]);
+  assert.deepEqual(await found(["u", "bob"]), [["bob", true]]);
+  assert.deepEqual(await found(["u"], { filter: { n: 2 } }), [["bob", true]]);
 });
 
 test("import and require each get their own copy of LangGraph", () => {

@@ -22,9 +22,10 @@ inline constexpr int64_t kNowMs = 1'000'000;
 
 class Context final : public machine::ApplyContext {
  public:
-  Context(machine::StoreTransaction& store, int64_t now_ms) : store_(store), now_ms_(now_ms) {}
+  Context(machine::StoreTransaction& store, int64_t now_ms, uint64_t index = 1)
+      : store_(store), now_ms_(now_ms), index_(index) {}
   machine::StoreTransaction& store() override { return store_; }
-  uint64_t index() const override { return 1; }
+  uint64_t index() const override { return index_; }
   uint64_t term() const override { return 1; }
   WallTime time() const override { return {now_ms_ * 1'000'000}; }
   void Publish(std::string) override {}
@@ -32,6 +33,7 @@ class Context final : public machine::ApplyContext {
  private:
   machine::StoreTransaction& store_;
   const int64_t now_ms_;
+  const uint64_t index_;
 };
 
 class HubMachineTest : public testing::Test {

@@ -1,7 +1,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 lockstep_test(docs_memory_test
-  SOURCES memory_test.cc mcp_test.cc
+  SOURCES memory_test.cc timeline_test.cc mcp_test.cc
   DEPS lockstep_docs_command lockstep_docs_memory lockstep_docs_mcp
   LIBS GTest::gmock)
 

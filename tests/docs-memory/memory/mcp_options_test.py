@@ -109,6 +109,22 @@ class Options(unittest.TestCase):
                 self.call("history", id=long, maxChars=budget)
                 self.assertTrue(self.texts("recall", query="long", maxChars=budget) or budget < 150)
 
+    def test_periods_from_the_command_line_survive_export_and_import(self):
+        def docs(*arguments):
+            return subprocess.run([LOCKSTEP, "docs", *arguments], capture_output=True, text=True)
+
+        first, second, file = self.folder / "first", self.folder / "second", self.folder / "memories.jsonl"
+        for city, *flags in [("Rome", "--at", "2190-01-01"), ("Bern",), ("Oslo", "--at", "2001-01-01", "--valid-until", "2003-01-01")]:
+            docs("remember", first, "Ann lives in " + city, "--key", "city", *flags).check_returncode()
+        file.write_text(docs("export", first, "memories").stdout)
+        docs("init", second).check_returncode()
+        docs("import", second, "memories", file).check_returncode()
+        for store in first, second:
+            answers = [docs("recall", store, "Ann", *flags).stdout.partition("\n")[0][-4:]
+                       for flags in [[], *(["--as-of", f"{year}-01-01"] for year in (2002, 2003, 2190))]]
+            self.assertEqual(answers, ["Bern", "Oslo", "", "Rome"])
+        self.assertIn("--as-of must be a time", docs("recall", first, "--as-of", "soon").stderr)
+
     def test_the_store_keeps_its_language(self):
         with self.serve():
             self.call("remember", text="Anna hat zwei Häuser")

@@ -67,6 +67,18 @@ TEST_F(McpTest, AClientCanOnlyShortenTheExpiry) {
   EXPECT_THAT(Text(tools, "recall", {}), testing::HasSubstr("3000-01-01T00:01:00Z"));
 }
 
+TEST_F(McpTest, TakesPeriodsAndRecallsAsOfADay) {
+  Tools tools = ToolsWith({});
+  Text(
+      tools, "remember",
+      {{"text", "Ann lives in Oslo"}, {"at", "2001-02-03"}, {"validUntil", "2004-01-01T01:00+01"}});
+  EXPECT_THAT(Text(tools, "recall", {{"asOf", "2003-12-31"}}),
+              testing::HasSubstr("2004-01-01T00:00:00Z"));
+  EXPECT_THAT(Text(tools, "recall", {{"asOf", "2004-01-01"}}),
+              testing::Not(testing::HasSubstr("Oslo")));
+  EXPECT_THAT(Text(tools, "recall", {{"asOf", "2004"}}), testing::HasSubstr("asOf must be a time"));
+}
+
 TEST_F(McpTest, LimitsTheRate) {
   Tools tools = ToolsWith({.calls_per_second_max = 1});
   const std::string summary = Text(tools, "summary", {});

@@ -1,4 +1,6 @@
 // The commands of agent memory on a real store.
+#include "tests/docs-memory/memory/memory_test.h"
+
 #include <gmock/gmock.h>
 
 #include <thread>
@@ -10,48 +12,11 @@
 #include "docs-memory/memory/periods.h"
 #include "docs-memory/memory/recall.h"
 #include "docs-memory/memory/wording.h"
-#include "tests/docs-memory/command/command_test.h"
 
 namespace lockstep::docs {
 namespace {
 
 using testing::HasSubstr;
-
-class MemoryTest : public CommandTest {
- protected:
-  MemoryTest() : CommandTest({.durability = Durability::kAsync}) {}
-
-  Document Try(const char* name, const Document& fields, const Document& more = {}) {
-    DocumentBuilder command;
-    command.Add(name, "c");
-    command.AddAll(fields);
-    command.AddAll(more);
-    return commands_->Run(command.Build().view());
-  }
-  Document Do(const char* name, const Document& fields, const Document& more = {}) {
-    Document reply = Try(name, fields, more);
-    EXPECT_EQ(At(reply, "ok"), "1") << ToJson(reply);
-    return reply;
-  }
-  std::string Code(const char* name, const Document& fields, const Document& more = {}) {
-    return std::string(memory::StringField(Try(name, fields, more), "code"));
-  }
-  Document Put(const std::string& id, const std::string& text, const Document& more = {}) {
-    return Do("remember", {{"id", id}, {"text", text}}, more);
-  }
-  // The ids of the results, joined.
-  std::string Ids(const Document& fields, const char* name = "recall") {
-    const Document reply = Do(name, fields);
-    std::string ids;
-    for (const Document& result : Fields(reply.view()).Documents("results"))
-      ids += memory::StringField(result, "id");
-    return ids;
-  }
-  std::string FieldOf(const char* id, const std::string& path) {
-    return At(Do("searchMemories", {{"ids", id}}), "results.0." + path);
-  }
-  Value InDays(int64_t days) { return Value::Date(store_->now_ms() + days * memory::kDayMs); }
-};
 
 TEST(Wording, FindsWhatTheManualSays) {
   const char* const cases[][3] = {
@@ -71,6 +36,9 @@ TEST(Wording, FindsWhatTheManualSays) {
       {"Ann was born in 1990", "Ann was born in Bern", ""},
       {"Ann lived in Bern", "Ann lives in Rome", ""},
       {"Does Bob swim?", "Bob does not swim", "similar"},
+      {"The patch works for Linux", "The patch works for BSD", ""},
+      {"Pass -r to sort", "Pass -R to sort", "similar"},
+      {"It draws 5 mW", "It draws 5 MW", "similar"},
       {"Ann owes Bob", "Bob owes Ann", "similar"},
       {"Ann writes C++", "Ann writes C#", "similar"},
       {"It is -5 outside", "It is 5 outside", "similar"},
@@ -337,6 +305,101 @@ TEST_F(MemoryTest, PrefersTheAuthorAndTheDateThatTheQuestionNames) {
             "b");
   Put("c", "The shop opened on 1 January 1970");
   EXPECT_EQ(Ids({{"query", "What opened on 1 January 1970?"}}), "ca");
+}
+
+TEST_F(MemoryTest, LongRepliesDoNotBuryAShortFact) {
+  for (int turn = 0; turn < 8; ++turn) {
+    const std::string name = std::to_string(turn);
+    Put("u" + name,
+        turn == 4 ? "The wedding budget is 9000 euros. Any advice?"
+                  : "Any advice on t" + name + "?",
+        {{"thread", "t"}, {"author", "user"}});
+    std::string reply = "Plan the wedding early.";
+    for (int word = 0; word < 300; ++word) reply += " w" + name + "x" + std::to_string(word);
+    Put("a" + name, reply, {{"thread", "t"}, {"author", "assistant"}});
+  }
+  EXPECT_EQ(Ids({{"query", "What is the wedding budget?"}, {"limit", 1}}), "u4");
+}
+
+TEST_F(MemoryTest, AQuestionAboutOneselfPrefersTheFirstPerson) {
+  Put("u", "I set aside 9000 euros as the budget");
+  Put("a", "A budget needs a reserve");
+  EXPECT_EQ(Ids({{"query", "What is my budget?"}}), "ua");
+  EXPECT_EQ(Ids({{"query", "which budget do i have"}}), "ua");
+  EXPECT_EQ(Ids({{"query", "What is a budget?"}}), "au");
+  EXPECT_EQ(Ids({{"query", "What did you advise for my budget?"}}), "au");
+}
+
+TEST_F(MemoryTest, TheTopicCountsMoreThanTheWordsThatFrameAQuestion) {
+  Put("t", "Ann booked the ferry for Friday");
+  Put("f", "Nobody mentioned it");
+  EXPECT_EQ(Ids({{"query", "Who mentioned a ferry?"}}), "tf");
+}
+
+TEST_F(MemoryTest, AgeAloneDoesNotOutweighABetterMatch) {
+  Put("o", "Ann drinks green tea daily", {{"at", InDays(-40)}});
+  Put("n", "Bob drinks green tea at noon", {{"at", InDays(-29)}});
+  EXPECT_EQ(Ids({{"query", "green tea"}}), "on");
+  Do("revise", {{"id", "o"}, {"tier", "archive"}});
+  EXPECT_EQ(Ids({{"query", "green tea"}}), "no");
+}
+
+TEST_F(MemoryTest, FindsADerivationIfNoMemoryHasTheWord) {
+  Put("a", "Ann is allergic to peanuts");
+  Put("c", "The shop on the corner");
+  EXPECT_THAT(At(Do("recall", {{"query", "allergies"}}), "results.0.why"),
+              HasSubstr("matches 'allergies'"));
+  EXPECT_EQ(Ids({{"query", "corn"}}), "");
+  Put("b", "Bob has an allergy");
+  EXPECT_EQ(Ids({{"query", "allergies"}}), "b");
+  Do("forget", {{"id", "b"}});
+  EXPECT_EQ(Ids({{"query", "allergies"}}), "a");
+}
+
+TEST_F(MemoryTest, GuessesInflectionsOnlyOutsideEnglish) {
+  Put("d", "Meine Bilder h\u00e4ngen im Flur");
+  Put("n", "Huset ligger ved sj\u00f8en, og hunden sover");
+  Put("e", "The flower is red");
+  EXPECT_EQ(Ids({{"query", "Bild"}}) + Ids({{"query", "hund"}}) + Ids({{"query", "flow"}}), "dn");
+  EXPECT_THAT(At(Do("recall", {{"query", "Bild"}}), "results.0.why"), HasSubstr("matches 'bild'"));
+}
+
+TEST_F(MemoryTest, RecencyCountsLessForAQuestionAboutThePast) {
+  Put("o", "Ann drinks green tea daily", {{"at", InDays(-400)}});
+  Put("n", "Ann drinks green tea at noon");
+  EXPECT_EQ(Ids({{"query", "What does Ann drink?"}}), "no");
+  EXPECT_EQ(Ids({{"query", "What did Ann drink?"}}), "on");
+}
+
+TEST_F(MemoryTest, TellsLanguagesApartByTheirSymbols) {
+  Put("p", "The backend is written in C++20");
+  Put("s", "The frontend uses C#.");
+  Put("c", "The driver is in C");
+  EXPECT_EQ(Ids({{"query", "c++"}}), "p");
+  EXPECT_EQ(Ids({{"query", "What is in C#?"}}), "s");
+  EXPECT_THAT(At(Do("recall", {{"query", "C#"}}), "results.0.why"), HasSubstr("matches 'c#'"));
+  EXPECT_EQ(Ids({{"query", "C or C++"}}).size(), 3U);
+}
+
+TEST_F(MemoryTest, AChineseWordBeatsItsCharactersInAnotherOrder) {
+  Put("a", "我下个月要去上海出差参加产品发布会");
+  Put("b", "海上有船");
+  EXPECT_EQ(Ids({{"query", "上海"}}), "ab");
+}
+
+TEST_F(MemoryTest, ReadsImportanceAndTrustThatAnImportGivesAsText) {
+  const char* const cases[][2] = {{"0.9", "0.9"},  {" .25 ", "0.25"}, {"1", "1.0"},
+                                  {"High", "0.8"}, {"low", "0.2"},    {"medium", "0.5"},
+                                  {"7", "0.5"},    {"", "0.5"},       {"[1]", "0.5"}};
+  for (const auto& [text, value] : cases) {
+    const std::string id = std::string("id") + text;
+    ASSERT_TRUE(
+        c().InsertOne({{"_id", id}, {"text", "tea " + id}, {"importance", text}, {"trust", text}})
+            .ok());
+    EXPECT_EQ(FieldOf(id.c_str(), "importance"), value) << text;
+    EXPECT_EQ(FieldOf(id.c_str(), "trust"), value) << text;
+  }
+  EXPECT_EQ(Ids({{"limit", 2}}), "id1id0.9");
 }
 
 TEST_F(MemoryTest, AWholeWordWithoutSpacesBeatsOneOfItsCharacters) {

@@ -16,6 +16,7 @@ TEST(MemoryUniverse, StoresAgreeAndLinksStayWhole) {
     EXPECT_GT(reached["docs.written"], 10U);
     EXPECT_GT(reached["node.power_loss"], 2U);
     EXPECT_GT(reached["memory.contradiction_told"], 0U);
+    EXPECT_GT(reached["memory.past_fact_asked"], 0U);
   }
 }
 

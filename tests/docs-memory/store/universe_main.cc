@@ -14,10 +14,9 @@ namespace {
 constexpr int kHighestBug = 499;
 
 std::map<std::string, sim::RunOptions> RunsByName() {
-  std::map<std::string, sim::RunOptions> runs = {{"store", StoreRun()},
-                                                 {"sharing", ShareRun()},
-                                                 {"memory", MemoryRun()},
-                                                 {"devices", DevicesRun()}};
+  std::map<std::string, sim::RunOptions> runs = {
+      {"store", StoreRun()},     {"sharing", ShareRun()},        {"memory", MemoryRun()},
+      {"devices", DevicesRun()}, {"clock-jump", ClockJumpRun()}, {"users", UsersRun()}};
   for (const bool mistakes : {false, true}) {
     const std::string suffix = mistakes ? "+mistakes" : "";
     runs["transactions" + suffix] = TransactionRun(mistakes);

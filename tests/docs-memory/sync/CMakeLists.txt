@@ -9,7 +9,7 @@ lockstep_test(docs_protocol_test
   SOURCES protocol_test.cc
   DEPS lockstep_docs_sync)
 lockstep_test(docs_sync_test
-  SOURCES bookkeeping_test.cc clock_test.cc damage_test.cc hub_limits_test.cc poison_test.cc
+  SOURCES bookkeeping_test.cc clock_test.cc damage_test.cc hub_limits_test.cc poison_test.cc users_test.cc
   DEPS lockstep_docs_hub lockstep_docs_testing lockstep_sim_interpose
   LIBS GTest::gmock
   MUTANTS)

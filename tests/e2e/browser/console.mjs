@@ -139,6 +139,70 @@ await step("markup stays text, and bytes stay bytes", async () => {
   assert.equal(value(`raw/${name}`), name);
 });
 
+await step("Kubernetes objects are decoded, and Secrets stay masked until asked", async () => {
+  const open = async (name, ...texts) => {
+    await go(`keys?prefix=/k8s/${name.replace(/[^/]*$/, "")}&key=/k8s/${name}`);
+    for (const text of [`/k8s/${name}`, "v1", ...texts]) await see(text);
+  };
+  const assertMasked = async () => assert.doesNotMatch(await page.content(), /hunter|aHVudGVy/);
+  await open("pods/shop/web-0", "Pod shop/web-0", "tier=frontend", '"image": "nginx:1.29"', '"containerPort": 8080', "2026-09-21T");
+  await shoot("kubernetes");
+  await click("Show bytes");
+  await see(String.raw`k8s\x00`);
+  await open("shop/widget", MARKUP, '"#3": 7');
+  await open("shop/cut-pod", "Malformed Kubernetes protobuf");
+  await open("shop/odd", '"name": 5');
+  await open("secrets/shop/encrypted", "Encrypted by the Kubernetes API server", "key key1");
+  for (const name of ["shop/copy", "shop/cut-copy", "shop/cut-secret", "secrets/shop/db"]) {
+    await open(name, "This Secret is masked");
+    await assertMasked();
+  }
+  await see('"password": "••••••••"');
+  await shoot("secret");
+  for (const name of ["Edit", "Download"]) assert.ok(await page.getByRole("button", { name }).isDisabled());
+  await see(/^Live$/);
+  root("put", "/k8s/secrets/shop/new", "hunter5");
+  await see("new", changes);
+  await history.getByText("v1", { exact: true }).click();
+  await see("Earlier version");
+  await click("Show bytes");
+  await click("New key");
+  await field("Key").fill("/k8s/secrets/shop/db");
+  await click("Save");
+  await see("Reveal the Secret");
+  await assertMasked();
+  await confirm("Cancel");
+  await click("Show fields");
+  await click("Reveal");
+  await see('"password": "hunter1"', page.locator("mark"));
+  await open("shop/copy", "This Secret is masked");
+  await assertMasked();
+});
+
+await step("the load page ranks clients and prefixes, and its charts open filled", async () => {
+  const region = (name) => page.getByRole("region", { name, exact: true });
+  for (let round = 0; round < (SCREENSHOTS ? 300 : 2); round++) {
+    lockstep("get", "app/search", "--endpoints", settings.endpoints, "--user", "ann:secret");
+    if (round % 40 === 0) root("get", "/registry/pods/", "--prefix");
+  }
+  await go("top");
+  await see(/^ann$/, region("Client"));
+  await shoot("load");
+  root("put", `${MARKUP}/x`, "x".repeat(100_000));
+  await see("etcdserverpb.KV/Range", region("Method"));
+  await see(MARKUP, region("Key prefix"));
+  await page.getByLabel("Rank by").selectOption("Bytes");
+  await see("/registry/pods/", region("Key prefix").getByRole("row").nth(1));
+  await page.waitForResponse((response) => response.url().endsWith("history") && response.json().then(({ points }) => points.length > 1));
+  await page.reload();
+  await see(/Peak (?!0\.0 \/s).* over \d/, region("Requests"));
+  await see("3 of 3 members");
+  await page.getByText("Slow requests").evaluate((heading) => heading.scrollIntoView());
+  await shoot("slow");
+  await follow("/registry/pods/");
+  await see(/^099$/, listing);
+});
+
 await step("pages, sizes and compacted history", async () => {
   await go("keys?prefix=/registry/pods/");
   await see(/^099$/, listing);
@@ -247,6 +311,11 @@ await step("a restricted user finds their keys, and an expired login loses no ed
   await logIn("ann");
   await see("You do not have permission");
   assert.equal(await page.getByRole("link", { name: "Memories" }).count(), 0);
+  await follow("Load");
+  await see("Only the requests of ann");
+  assert.doesNotMatch(await page.locator("main").innerText(), /registry|jobs/);
+  await follow("Keys");
+  await see("You do not have permission");
   await follow("app/");
   await follow("gateway", listing);
   await click("Edit");
@@ -270,6 +339,8 @@ await step("a hub has an overview, also on a narrow screen", async () => {
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= 420));
   await shoot("hub");
   await page.setViewportSize(size);
+  await follow("Load");
+  await see("POST /lockstep.Group/Status");
   await follow("Backups");
   await see("No backup schedules");
 });
@@ -286,7 +357,9 @@ await step("an alarm, a lost member, a lost quorum and no cluster", async () => 
   await go("overview?keyspace=events");
   const body = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
   await fetch(`http://${settings.events.split(",")[1]}/v3/maintenance/alarm`, { method: "POST", body });
-  await see("NOSPACE on");
+  await see("the NOSPACE alarm blocks puts in the keyspace events");
+  await see("Critical");
+  await shoot("findings");
   await go("overview");
   process.kill(settings.pids[1], "SIGKILL");
   await see("lost its quorum");

@@ -5,7 +5,6 @@
 #include <optional>
 
 #include "absl/strings/match.h"
-#include "framework/backups/s3/s3_target.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_server.h"
 #include "framework/edge/http/retry_policy.h"
@@ -58,14 +57,12 @@ class S3Trouble : public testing::Test, public edge::HttpHandler {
   MonoTime began_;
   Duration took_{0};
   int requests_ = 0;
+  bool renews_keys_ = false;
 
  private:
   absl::Status Write(Fiber& fiber, runtime::Environment& environment, size_t bytes) {
-    const S3Config config{.address = "s3:80", .host = "s3", .is_path_style = false};
     const auto target =
-        sim::CheckPatience(MakeS3Target({&environment.network, [](runtime::Network*) {}},
-                                        environment.clock, config, ""),
-                           bucket_);
+        sim::CheckPatience(sim::ConnectToS3(fiber, environment, "s3:80", renews_keys_), bucket_);
     ASSIGN_OR_RETURN(const auto upload, target->Create(fiber, "file"));
     RETURN_IF_ERROR(upload->Append(fiber, std::string(bytes, 'n')));
     return upload->Commit(fiber);
@@ -142,6 +139,40 @@ TEST_F(S3Trouble, DoesNotTakeAnOlderObjectForItsOwn) {
   EXPECT_TRUE(absl::IsNotFound(Put(kTwoParts, [&](Fiber& fiber, const auto& request) {
     return IsCompletion(request) ? S3Failure(404, "NoSuchUpload") : s3_.Handle(fiber, request);
   })));
+}
+
+TEST_F(S3Trouble, RenewsKeysDuringAnUploadBeforeTheyExpire) {
+  renews_keys_ = true;
+  int renewals = 0;
+  EXPECT_EQ(Put(kTwoParts,
+                [&](Fiber& fiber, const auto& request) {
+                  edge::HttpResponse response = s3_.Handle(fiber, request);
+                  EXPECT_EQ(response.status, 200) << response.body;
+                  if (request.target == "/") ++renewals;
+                  if (request.method == "PUT") fiber.SleepFor(Seconds(3));
+                  return response;
+                }),
+            absl::OkStatus());
+  EXPECT_GE(renewals, 3);
+}
+
+TEST_F(S3Trouble, ReplacesRefusedKeysAndOutlastsAnOutageOfTheIssuer) {
+  renews_keys_ = true;
+  EXPECT_EQ(Put(1,
+                [&](Fiber& fiber, const auto& request) {
+                  if (requests_ == 2) return S3Failure(400, "ExpiredToken");
+                  if (requests_ == 1 || fiber.now() > began_ + Seconds(30))
+                    return s3_.Handle(fiber, request);
+                  EXPECT_EQ(request.target, "/");
+                  return S3Failure(400, "IDPCommunicationError");
+                }),
+            absl::OkStatus());
+}
+
+TEST_F(S3Trouble, FixedKeysThatHaveExpiredAreFinal) {
+  EXPECT_TRUE(
+      absl::IsPermissionDenied(Put(1, [](auto&&...) { return S3Failure(400, "ExpiredToken"); })));
+  EXPECT_EQ(requests_, 1);
 }
 
 TEST_F(S3Trouble, ARefusalIsFinalAndTheOracleNoticesIt) {

@@ -12,5 +12,5 @@ lockstep_test(tls_test
   DEPS lockstep_edge)
 
 lockstep_test(http_test
-  SOURCES http_test.cc retry_policy_test.cc shared_port_test.cc web_socket_test.cc
+  SOURCES http_test.cc proxy_test.cc retry_policy_test.cc shared_port_test.cc web_socket_test.cc
   DEPS lockstep_edge)

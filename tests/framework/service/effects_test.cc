@@ -3,6 +3,7 @@
 
 #include "framework/edge/tls/tls_issuer.h"
 #include "framework/edge/tls/tls_network.h"
+#include "framework/node/peers/peer_schemes.h"
 #include "lockstep/simulation.h"
 #include "sim/scenario/http_mock.h"
 #include "tests/framework/service/test_cluster.h"
@@ -203,6 +204,33 @@ TEST_F(Effects, PostChecksItsUrlItsHeadersAndTheServersCertificate) {
         Fails(post("https://n3", {.trusted_pem = stranger.certificate_chain}), "certificate"));
     EXPECT_TRUE(Fails(post("https://n3/x", {.trusted_pem = credentials.certificate_chain}),
                       "n3:443 answered HTTP 40"));
+  };
+  Play(script, 0);
+}
+
+TEST_F(Effects, PostUsesItsProxyAndNotTheTlsOfPeers) {
+  const auto script = [&] {
+    runtime::Environment& host = *environment;
+    edge::HttpRegistry pages;
+    edge::HttpServer server(host.scheduler, host.trace, pages, {});
+    const auto listener = host.network.Listen("n3:3128");
+    fiber::Scope scope(host.scheduler);
+    scope.Spawn("proxy", [&](Fiber& fiber) { server.Serve(fiber, **listener); });
+    const edge::TlsSubject subject{"n3", {"n3"}, WallTime{0}, WallTime{0} + Seconds(4'000'000'000)};
+    const auto tls =
+        edge::TlsNetwork::Open(*self, {host.scheduler, host.network, host.clock, host.trace},
+                               {{}, [&](Fiber&) { return edge::MakeSelfSigned(subject); }});
+    replica::PeerNetwork peers(**tls, host.network, tls->get());
+    runtime::Environment node{
+        host.node, host.shard,   host.scheduler, host.clock,        host.random, peers,
+        host.disk, host.offload, host.mailbox,   host.fault_points, host.trace};
+    const auto post = [&](const char* url, const Delivery::PostOptions& options) {
+      return absl::StatusOr<Empty>(Delivery{1, 1, 0, *self, node}.Post(url, "", options));
+    };
+    EXPECT_TRUE(Fails(post("http://hooks/a", {.proxy = "n3:3128"}),
+                      "hooks:80 via n3:3128 answered HTTP 405"));
+    EXPECT_TRUE(Fails(post("http://n3:3128/a", {.proxy = "other:1", .no_proxy = "n3"}),
+                      "n3:3128 answered HTTP 405"));
   };
   Play(script, 0);
 }

@@ -6,4 +6,3 @@ lockstep_test(mixed_workload_test
   SOURCES mixed_workload_test.cc
   DEPS lockstep_mixed_sim lockstep_sim_interpose LABELS sim)
 
-add_subdirectory(planner)

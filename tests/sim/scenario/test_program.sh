@@ -22,6 +22,7 @@ says "universe 1 fails: determinism"
 says "index [0-9]+ .*\"7\".* differs in key \"odd\""
 exits 1 --test Mistake.DISABLED_Hash --seed 1 --double 100
 says 'differs in key "odd"'
+says "repro: .* --double 100"
 
 echo "== an exception, a stack overflow and the wall clock in Apply"
 mistake Throw
@@ -34,7 +35,8 @@ says "^replay: LOCKSTEP_TAPE=failures/"
 LOCKSTEP_TAPE=$(echo failures/*Overflow*.tape) mistake Overflow
 says "stack overflow"
 exits 1 --test Mistake.DISABLED_Clock --seed 1 --shrink-for 0
-says "TRIPWIRE: .*clock.*Apply crashed at index"
+says "TRIPWIRE: .*clock"
+says "Apply crashed at index"
 
 echo "== seeds, JUnit, shrinking and replay"
 exits 0 --test Sum.SurvivesFaults --seed 1 --seeds 2 --nodes 1 --profile calm --require-marks --junit passed.xml
@@ -45,6 +47,18 @@ says "<failure .*an acknowledged write was lost" failed.xml
 exits 1 --tape failures/Register*.tape
 says "the same universe as when it was kept"
 says "loses power"
+says "^promise: "
+exits 2 --tape failures
+says "is a directory"
+exits 2 --tape ""
+exits 1 --test Mistake.DISABLED_Throw --seed 1 --shrink-for 1 --failures out/below-a-file
+says "cannot be written"
+
+echo "== gdb stops before the wrong event, and where the oracle fails"
+exits 0 --tape failures/*Throw*.tape --gdb <<<$'continue\nbt 60\nkill\nquit'
+says "event [0-9]+ is the first that can be wrong"
+says "The oracle fails here"
+says "#[0-9]+ .*Applier"
 
 echo "== hunt and merge"
 exits 0 hunt --test Register.KeepsWrites --for 1s --jobs 1 --corpus hunted

@@ -7,6 +7,7 @@
 
 #include "lockstep/service.h"
 #include "lockstep/simulation.h"
+#include "sim/report/story.h"
 
 namespace lockstep::reminders {
 namespace {
@@ -90,6 +91,34 @@ TEST(Reminders, ATimerThatThrowsFailsTheRun) {
   service.Handle(kDue, [](Transaction&, uint64_t) { throw std::runtime_error("no bell"); });
   EXPECT_THAT(VerdictOfOneTurn(Simulation(service, [](Turn&) { return kRemind(1); }), ""),
               testing::ContainsRegex("the timer 'due' failed .*no bell"));
+}
+
+TEST(Reminders, AReportDecodesCallsAndShowsWhatEachNodeWrote) {
+  Service service("reminders");
+  service.Handle(kRemind, [](Transaction& tx, uint64_t id) {
+    if (!kDue.Get(tx, id)) kDue.Set(tx, id, Milliseconds(10));
+    return id;
+  });
+  service.Handle(kDue, [](Transaction& tx, uint64_t id) { kRung.Put(tx, id, tx.index()); });
+  const auto fail_later = [](Scenario& scenario) {
+    scenario.OnCommand([calls = 0](auto command, auto, auto&) mutable {
+      return kRemind.Parse(command) && ++calls == 30 ? absl::InternalError("enough")
+                                                     : absl::OkStatus();
+    });
+  };
+  const sim::RunOptions options =
+      Simulation(service, [](Turn&) { return kRemind(77); }).Setup(fail_later);
+  sim::Timeline timeline;
+  sim::RunOptions recorded = options;
+  recorded.recorder = &timeline;
+  const sim::RunResult result = sim::RunSeed(1, recorded);
+  ASSERT_TRUE(result.violation.has_value());
+  EXPECT_EQ(result.hash, sim::RunSeed(1, options).hash);
+  const std::string verdict = result.violation.value_or(checkers::Violation()).verdict;
+  EXPECT_THAT(verdict, testing::HasSubstr("(remind 77)"));
+  EXPECT_THAT(
+      sim::KeyStory(timeline, verdict),
+      testing::ContainsRegex("n1 n2.* entry [0-9]+ \\(a tick of the timers\\): rung 77 = [0-9]+"));
 }
 
 SIM_TEST(

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "sim/draws.h"
+#include "sim/shrink/tape_size.h"
 
 namespace lockstep::sim {
 namespace {
@@ -123,6 +124,22 @@ TEST(Shrinker, TradesNoiseThatMattersForAnotherDisaster) {
   EXPECT_TRUE(RaceTrials::Meets(*shrunk));
   EXPECT_FALSE(Has(*shrunk, Draws::kFreshDisasters.name(), 0, 0));
   EXPECT_LT(shrunk->entries.size(), 10u);
+}
+
+TEST(Shrinker, DropsFeaturesAndOperationsBeforeSingleDraws) {
+  Tape tape = LongTape();
+  for (uint64_t i = 0; i < 600; ++i) Add(tape, "client.step", i, 0, 1 + i % 6);
+  // The noise matters, and is far too much to try draw by draw.
+  const auto fails = [](const Tape& candidate) {
+    const auto noise =
+        std::ranges::count(candidate.entries, StreamId("net.jitter"), &TapeEntry::stream);
+    return noise == 2'000 && Has(candidate, "client.step", 20, 0) &&
+           Has(candidate, "client.step", 590, 0) && Has(candidate, "nemesis.kill", 31, 0);
+  };
+  FakeTrials trials(fails, 150, 1);
+  const auto shrunk = Shrinker(trials, nullptr).Shrink(tape);
+  ASSERT_TRUE(shrunk);
+  EXPECT_EQ(ShowTapeSize(*shrunk), "2 operations and 1 fault");
 }
 
 TEST(Shrinker, RefusesATapeThatDoesNotFail) {

@@ -230,7 +230,7 @@ void ApiScript::ExpectMetrics(const std::map<std::string, int64_t>& values, Wher
   }
 }
 
-sim::RunResult RunKvApi(uint64_t seed) {
+sim::RunResult RunKvApi(uint64_t seed, sim::Draws& steps) {
   sim::RunResult result;
   result.seed = seed;
   for (const auto table :
@@ -238,7 +238,7 @@ sim::RunResult RunKvApi(uint64_t seed) {
         OperatorScenarios, HttpScenarios, MigrationScenarios, LargeReadScenarios}) {
     for (const auto& [name, run] : table()) {
       Script::AddRun(
-          absl::StrCat("kv-api ", name), result,
+          absl::StrCat("kv-api ", name), result, steps,
           [body = run](const Script::Context& context) { ApiScript(context).Run(body); });
     }
   }

@@ -9,8 +9,9 @@
 
 namespace lockstep::mixed {
 
-sim::RunResult RunKvMachine(uint64_t seed);
-sim::RunResult RunKvApi(uint64_t seed);
+// `steps` decides which scripts and steps run, so that a replay can leave some out.
+sim::RunResult RunKvMachine(uint64_t seed, sim::Draws& steps);
+sim::RunResult RunKvApi(uint64_t seed, sim::Draws& steps);
 
 }  // namespace lockstep::mixed
 

@@ -205,10 +205,11 @@ std::string EventsOfPage(const MachineScript& script, const kv::ChangeQuery& que
 }
 
 // Reads one page, or all parts of one revision. Returns the last revision that is dealt with.
-int64_t ReadChangePage(MachineScript& script, kv::ChangeQuery query) {
+int64_t ReadChangePage(MachineScript& script, kv::ChangeQuery query,
+                       bool may_want_previous = true) {
   query.bytes_max = script.OneOf<uint64_t>({1, 200, 4000});
   query.part_bytes_max = script.OneOf<uint64_t>({0, 1, 2000});
-  query.wants_previous = script.Chance(60);
+  query.wants_previous = may_want_previous && script.Chance(60);
   for (std::string events;;) {
     kv::WatchBatch page = script.ValueOf(kv::WatchBatch::Decode(
         kv::EncodeResponse(script.Query(kMember, kv::EncodeChangeQuery(query)).body)));
@@ -278,6 +279,10 @@ void ReadMalformed(MachineScript& script) {
 
 void ReadWholeMachine(MachineScript& script) {
   script.ExpectOk(script.machine->CheckInvariants(script.fiber(), *script.rows->Snapshot()));
+  // etcd's snapshot lacks the values that the compacted revision has replaced.
+  if (script.compacted() > 0 && !script.model.HasAlarm(pb::CORRUPT))
+    ReadChangePage(script, {.from = script.compacted(), .key = kLastDeletedKey, .range_end = ""},
+                   /*may_want_previous=*/false);
   const AuthModel& auth = script.model.auth();
   for (const char* name : {kRoot, "u", "u1", "r"}) {
     for (const AuthOp op : {AuthOp::kUserGet, AuthOp::kRoleGet})

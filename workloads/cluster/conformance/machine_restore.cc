@@ -302,6 +302,14 @@ void ImportForeignRows(Script& script) {
 }  // namespace
 
 void RestoreMachine(MachineScript& script) {
+  // Watches still get a deletion at the compacted revision.
+  if (script.Chance(50)) {
+    pb::DeleteRangeRequest deletion;
+    deletion.set_key(kLastDeletedKey);
+    script.Write(kMember, EncodeCommand(kPut, PutOf(kLastDeletedKey)));
+    script.Write(kMember, EncodeCommand(kDeleteRange, deletion));
+    script.Write(kMember, EncodeCommand(kCompact, Numbers(script.revision())));
+  }
   const std::string bytes = ExportMachine(script);
   CorruptSnapshot(script, bytes);
   EncryptSnapshot(script, bytes);

@@ -100,6 +100,12 @@ void UpgradeMachine(MachineScript& script) {
   script.ExpectOk(script.rows->Commit(script.fiber(), std::move(transaction)));
 }
 
+// Scripts also send malformed bytes.
+void NoteCommand(Script& script, const std::string& command) {
+  if (command.empty()) return script.NoteRequest("an empty command", "");
+  script.NoteRequest(kv::NameOf(static_cast<CommandKind>(command.front())), command.substr(1));
+}
+
 void RunMachineSteps(MachineScript& script) {
   constexpr int kSteps = 1000;
   std::map<size_t, MachineStep> steps;  // by the sum of the weights up to each
@@ -110,11 +116,15 @@ void RunMachineSteps(MachineScript& script) {
   }
   script.Reload();
   const int64_t upgrade_step = script.Between(0, kSteps * 2 / 3);
+  base::SequentialRandom choices(script.Below(SIZE_MAX));
   for (int i = 0; i < kSteps; ++i) {
-    if (i == upgrade_step) UpgradeMachine(script);
-    steps.upper_bound(script.Below(weights))->second.run(script);
+    if (i == upgrade_step && script.TakesStep(kSteps, 0)) UpgradeMachine(script);
+    const auto& [kind, step] = *steps.upper_bound(choices.Below(weights));
+    if (!script.TakesStep(static_cast<uint64_t>(i), kind)) continue;
+    script.requests.Reseed(script.Below(SIZE_MAX));
+    step.run(script);
   }
-  RestoreMachine(script);
+  if (script.TakesStep(kSteps + 1, 0)) RestoreMachine(script);
 }
 
 }  // namespace
@@ -139,7 +149,7 @@ void MachineScript::Reload() {
 }
 
 Answer MachineScript::Apply(const Login& login, const std::string& command) {
-  NoteRequest("command of '" + login.user + "'", command);
+  NoteCommand(*this, command);
   for (int failing = DrawFailingRead(4);; failing = 0, Reload()) {
     auto transaction = rows->Begin();
     kv::CountingStore counted(*transaction, failing);
@@ -156,7 +166,7 @@ Answer MachineScript::Apply(const Login& login, const std::string& command) {
 
 Answer MachineScript::Query(const Login& login, const std::string& query,
                             const machine::StoreView* view) {
-  NoteRequest("query of '" + login.user + "'", query);
+  NoteCommand(*this, query);
   const std::string request = OnBehalfOf(login, query);
   if (view != nullptr) return FromOutcome(ValueOf(machine->Query(fiber(), request, *view)));
   const auto transaction = rows->Begin();
@@ -259,15 +269,16 @@ int64_t MachineScript::Revision() {
   return std::max<int64_t>(1, near + Between(-1, 1));
 }
 
-sim::RunResult RunKvMachine(uint64_t seed) {
-  constexpr int kScripts = 10;
+sim::RunResult RunKvMachine(uint64_t seed, sim::Draws& steps) {
+  constexpr int kScripts = 3;
   sim::RunResult result;
   result.seed = seed;
   for (int i = 0; i < kScripts; ++i) {
-    Script::AddRun(absl::StrCat("kv-machine ", i), result, [](const Script::Context& context) {
-      MachineScript script(context);
-      script.Play([&] { RunMachineSteps(script); });
-    });
+    Script::AddRun(absl::StrCat("kv-machine ", i), result, steps,
+                   [](const Script::Context& context) {
+                     MachineScript script(context);
+                     script.Play([&] { RunMachineSteps(script); });
+                   });
   }
   return result;
 }

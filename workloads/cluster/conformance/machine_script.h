@@ -18,6 +18,8 @@
 namespace lockstep::mixed {
 
 inline const Login kMember{.is_member = true};
+// A restore may begin by deleting this key, and compacting at that revision.
+inline constexpr char kLastDeletedKey[] = "last";
 
 // Any read of the store may fail. The machine must then fail too, or still give the right answer.
 class MachineScript final : public Script {

@@ -10,14 +10,16 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
+#include "sim/wrong_event.h"
+#include "workloads/cluster/mixed/message_text.h"
 
 namespace lockstep::mixed {
 
-void Script::AddRun(const std::string& name, sim::RunResult& result,
+void Script::AddRun(const std::string& name, sim::RunResult& result, sim::Draws& steps,
                     const std::function<void(const Context&)>& play) {
-  if (result.violation) return;
+  if (result.violation || steps.Given("client.turn", sim::StreamId(name), 1, 0) == 0) return;
   base::SequentialRandom random(base::KeyedDraw(result.seed, name, 0, 0));
-  const auto direct = [&](sim::Stage& stage) { play({stage, name, result, random}); };
+  const auto direct = [&](sim::Stage& stage) { play({stage, name, result, random, steps}); };
   const sim::RunResult run =
       sim::RunSeed(random.Next(), sim::Directed("conformance", sim::CalmProfile(), direct));
   result.hash = base::Mix64(result.hash ^ run.hash);
@@ -30,7 +32,13 @@ Script::Script(const Context& context)
     : name_(context.name),
       result_(context.result),
       random_(context.random),
-      stage_(context.stage) {}
+      stage_(context.stage),
+      steps_(context.steps) {}
+
+bool Script::TakesStep(uint64_t number, uint64_t kind) {
+  random_ = base::SequentialRandom(base::KeyedDraw(result_.seed, name_, number, 1));
+  return steps_.Given("client.step", sim::KeyOf(sim::StreamId(name_), number), kind + 1, 0) != 0;
+}
 
 sim::SimNode& Script::host(size_t id) {
   constexpr size_t kScriptNode = 100;
@@ -67,13 +75,16 @@ void Script::Require(bool holds, const std::string& rule, Where where) {
       "conformance",
       absl::StrCat("expected: ",
                    std::ranges::all_of(rule, absl::ascii_isprint) ? rule : absl::CHexEscape(rule),
-                   "; last request: ", last_request_.first, " ", ShowBytes(last_request_.second)),
+                   "; last request: ", ShowRequest(last_request_.first, last_request_.second)),
       absl::StrCat(name_, ", ", file.substr(file.rfind('/') + 1), ":", where.line())};
+  sim::NoteWrongEvent();
   fiber::Event().Wait(fiber());
 }
 
 void Script::Expect(const Answer& actual, const Answer& expected, Where where) {
-  if (!Matches(expected, actual)) Require(false, Show(expected) + ", not " + Show(actual), where);
+  if (!Matches(expected, actual))
+    Require(false, "the model's answer; " + ShowWrongAnswer(last_request_.first, actual, expected),
+            where);
 }
 
 void Script::Expect(int64_t actual, int64_t expected, Where where) {

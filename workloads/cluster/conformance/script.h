@@ -25,17 +25,21 @@ class Script {
     std::string name;
     sim::RunResult& result;
     base::SequentialRandom random;
+    sim::Draws& steps;
   };
 
   // Calls `play` in a run of its own, and adds its events, operations and violation to `result`.
   // Does nothing if that already has a violation. `name` also selects the random draws.
-  static void AddRun(const std::string& name, sim::RunResult& result,
+  static void AddRun(const std::string& name, sim::RunResult& result, sim::Draws& steps,
                      const std::function<void(const Context&)>& play);
 
   explicit Script(const Context& context);
 
   // Kills all hosts at the end.
   void Play(const std::function<void()>& body);
+
+  // As sim::ClientTurns::TakesStep. What the script draws next depends only on `number`.
+  bool TakesStep(uint64_t number, uint64_t kind);
 
   // Both bounds are included.
   int64_t Between(int64_t low, int64_t high) {
@@ -61,7 +65,8 @@ class Script {
     ExpectOk(value.status(), where);
     return *std::move(value);
   }
-  // Counts an operation. A violation names the last one.
+  // Counts an operation. A violation names the last one. `name` may end with a method, as in
+  // message_text.h.
   void NoteRequest(const std::string& name, const std::string& bytes);
 
   runtime::Environment& environment() { return hosts_.front()->environment(ShardId(0)); }
@@ -77,6 +82,7 @@ class Script {
   sim::RunResult& result_;
   base::SequentialRandom random_;
   sim::Stage& stage_;
+  sim::Draws& steps_;
   std::vector<sim::SimNode*> hosts_;
   std::pair<std::string, std::string> last_request_;
 };

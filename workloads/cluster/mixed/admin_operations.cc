@@ -7,6 +7,9 @@
 #include "absl/strings/str_cat.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/monitoring/top_service.h"
+#include "framework/telemetry/top.pb.h"
+#include "kv/cluster/partition_grants.h"
 #include "workloads/cluster/mixed/operations.h"
 
 namespace lockstep::mixed {
@@ -95,6 +98,64 @@ void Diagnose(Turn& turn) {
     return state.model.alarms().empty() == report.at("alarms").as_array().empty();
   };
   turn.Require(turn.ledger.Any(reply.local, has_alarms), reply, "reports wrong alarms");
+}
+
+// The keys of Top's reads name their keyspace and user: "k:OFFSET:USER.ID:".
+void CheckNothingForeign(Turn& turn, const Reply& reply, const adminpb::TopResponse& top) {
+  const auto ever = [&](const auto& check) {
+    return turn.ledger.Any(reply.local,
+                           [&](const State& state) { return check(state.model.auth()).code == 0; });
+  };
+  const std::string& user = top.only_user();
+  std::string own = absl::StrCat("k:", turn.keyspace.port_offset, ":");
+  if (user.empty()) {
+    turn.Require(ever([&](const AuthModel& auth) { return auth.CheckRoot(turn.login); }), reply,
+                 "shows all requests to a user who is not root");
+  } else {
+    turn.Require(user == turn.login.user && top.keyspaces().rows().empty(), reply,
+                 "shows another user's view");
+    for (const adminpb::TopRow& row : top.clients().rows())
+      turn.Require(row.is_user() && row.name() == user, reply, "shows another client");
+    for (const adminpb::TopSlowRequest& slow : top.slow())
+      turn.Require(slow.user() == user, reply, "shows another client's slow request");
+    absl::StrAppend(&own, user, ".");
+  }
+  for (const adminpb::TopRow& row : top.prefixes().rows()) {
+    const std::string& name = row.name();
+    turn.Require(!name.starts_with("k:") || name.starts_with(own) || own.starts_with(name), reply,
+                 "shows a prefix of another user or keyspace");
+    if (user.empty() || name.empty()) continue;
+    const pb::RangeRequest all =
+        PrefixRange(row.is_partitions() ? system::kGrantPrefix + name : name);
+    const auto may_read = [&](const AuthModel& auth) {
+      return auth.CheckRead(turn.login, all.key(), all.range_end());
+    };
+    turn.Require(ever(may_read), reply, "shows a prefix that the user may not read");
+  }
+}
+
+void Top(Turn& turn) {
+  const std::string prefix = absl::StrCat("k:", turn.keyspace.port_offset, ":", turn.login.user,
+                                          ".", turn.Below(UINT64_MAX), ":");
+  const uint64_t sent = turn.Below(4);
+  uint64_t answered = 0;
+  for (uint64_t i = 0; i < sent; ++i) {
+    const Reply read =
+        turn.Read("/etcdserverpb.KV/Range", CommandKind::kRange, PrefixRange(prefix));
+    answered += read.ok() ? 1 : 0;
+  }
+  const Reply reply = turn.Call(replica::kTopMethod, "");
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (!reply.ok()) return turn.Require(false, reply, "was refused");
+  const auto top = Parse<adminpb::TopResponse>(reply.answer.body);
+  CheckNothingForeign(turn, reply, top);
+  uint64_t counted = 0;
+  for (const adminpb::TopRow& row : top.prefixes().rows())
+    counted += row.name() == prefix ? row.requests() : 0;
+  turn.Require(counted <= sent, reply, "counts more requests than were sent");
+  if (!turn.stage.referee.is_calm || !top.only_user().empty()) return;
+  turn.Require(counted + top.prefixes().error().requests() >= answered, reply,
+               "misses more requests than its stated error");
 }
 
 void Hash(Turn& turn) {
@@ -216,6 +277,7 @@ std::vector<Operation> AdminOperations() {
           {kAdmin, 8, Status, kMainOnly},
           {kAdmin, 3, Diagnose, kPrefersRoot | kMainOnly},
           {kAdmin, 3, Hash},
+          {kAdmin, 6, Top},
           {kAdmin, 10, Maintain, kPrefersRoot | kMainOnly},
           {kAdmin, 12, ListMembers, kMainOnly},
           {kAdmin, 6, ChangeMembersWrongly, kMainOnly},

@@ -182,6 +182,24 @@ void NoteRestoreWrongly(Turn& turn) {
   turn.Require(!reply.ok(), reply, "accepted a malformed request");
 }
 
+// No node is removed by force here, so no repair may begin. The workload `on-call` loses
+// partitions.
+void RepairWrongly(Turn& turn) {
+  const AdminCall plan(turn, "PlanRepair", admin::v1::Empty());
+  admin::v1::RepairRequest request;
+  request.set_partition(turn.Between(1, 8));
+  const AdminCall begin(turn, "BeginRepair", request);
+  const bool has_begun =
+      begin.reply.ok() && Parse<admin::v1::LostPartition>(begin.reply.answer.body).attempt() != 0;
+  turn.Require(!has_begun, begin.reply, "replaced a partition that has not lost its quorum");
+  for (const char* const method : {"ExportForRepair", "ImportForRepair"}) {
+    const AdminCall step(turn, method, request);
+    turn.Require(!step.reply.ok(), step.reply, "moved rows without a repair");
+  }
+  // It succeeds for a partition that a merge has retired, so only the access is judged.
+  const AdminCall finish(turn, "FinishRepair", request);
+}
+
 }  // namespace
 
 std::vector<Operation> CatalogOperations() {
@@ -195,6 +213,7 @@ std::vector<Operation> CatalogOperations() {
           {kKeyspaces, 5, UseSystemKeyspace, kTraits},
           {kKeyspaces, 4, ListNodes, kTraits},
           {kPartitions, 2, NoteRestoreWrongly, kTraits},
+          {kPartitions, 1, RepairWrongly, kTraits},
           {kPartitions, 4, ListNodes, kTraits},
           {kPartitions, 4, ClusterStatus, kTraits},
           {kPartitions, 30, ScanPartitions, kTraits}};

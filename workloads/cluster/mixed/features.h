@@ -23,7 +23,7 @@ enum class Feature {
   kCompaction,
   // Only presets have the following. Their oracles need a run without most other features.
   kOldMembers,      // members may run an older release
-  kLeaseTiming,     // renewals are predicted, and leases must expire on time despite faults
+  kLeaseTiming,     // predicted renewals are checked, and leases must expire on time despite faults
   kFreshDenials,    // a lagging node must not deny access to keys by its old permissions
   kUserRate,        // --user-rate-limit
   kUserSpace,       // --user-space-limit

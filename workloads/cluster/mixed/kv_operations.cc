@@ -16,13 +16,19 @@ Reply SendRange(Turn& turn, const pb::RangeRequest& request) {
   return turn.Read(kKv + "Range", CommandKind::kRange, request, request.serializable());
 }
 
-void Range(Turn& turn) { SendRange(turn, turn.requests.Range(turn.revision())); }
+void Range(Turn& turn) {
+  pb::RangeRequest request = turn.requests.Range(turn.revision());
+  if (request.range_end().empty()) request.set_key(turn.BurstKey().value_or(request.key()));
+  SendRange(turn, request);
+}
 
 void Put(Turn& turn) {
   pb::PutRequest request = turn.requests.Put();
   if (!request.ignore_value()) request.set_value(turn.Chance(5) ? "" : turn.Value());
   if (request.lease() != 0) request.set_lease(turn.Lease());
-  if (!turn.Write(kKv + "Put", CommandKind::kPut, request).ok() || turn.Chance(75)) return;
+  request.set_key(turn.BurstKey().value_or(request.key()));
+  if (!WriteAndRepeat(turn, kKv + "Put", CommandKind::kPut, request).ok() || turn.Chance(75))
+    return;
   turn.ChooseNode();
   SendRange(turn, RangeOf(request.key()));
 }
@@ -30,7 +36,7 @@ void Put(Turn& turn) {
 void Delete(Turn& turn) {
   pb::DeleteRangeRequest request = turn.requests.DeleteRange();
   if (turn.Chance(50)) request.set_key(turn.Key());
-  turn.Write(kKv + "DeleteRange", CommandKind::kDeleteRange, request);
+  WriteAndRepeat(turn, kKv + "DeleteRange", CommandKind::kDeleteRange, request);
 }
 
 void Txn(Turn& turn) {
@@ -50,7 +56,7 @@ void Txn(Turn& turn) {
   if (AnyOp(op, [](const auto& one) {
         return one.has_request_put() || one.has_request_delete_range();
       })) {
-    turn.Write(kKv + "Txn", CommandKind::kTxn, txn);
+    WriteAndRepeat(turn, kKv + "Txn", CommandKind::kTxn, txn);
     return;
   }
   const bool is_linearizable =
@@ -129,7 +135,7 @@ void Compact(Turn& turn) {
   pb::CompactionRequest request;
   request.set_revision(turn.revision() - (turn.Chance(40) ? 0 : turn.Between(-1, 30)));
   request.set_physical(turn.Chance(30));
-  if (!turn.Write(kKv + "Compact", CommandKind::kCompact, request).ok()) return;
+  if (!WriteAndRepeat(turn, kKv + "Compact", CommandKind::kCompact, request).ok()) return;
   if (turn.Chance(20)) turn.host.plan.turns->SuggestSilence(turn.fiber);
   ReadAtCompaction(turn);
 }
@@ -158,6 +164,9 @@ void ProposeBytes(Turn& turn) {
   turn.ledger.CountSent(command, 1);
   const size_t first = turn.ledger.position();
   for (int left = has_key ? 2 : 1; left > 0; --left, turn.ChooseNode()) {
+    if (has_key && left == 1)
+      turn.fiber.SleepFor(
+          turn.host.plan.turns->DrawRepeat(turn.Below(UINT64_MAX)).value_or(Duration(0)));
     Reply reply = turn.Call(has_key ? edge::kGroupProposeOnce : edge::kGroupPropose,
                             kv::PutActor(kv::Actor::Node(), command));
     if (!turn.JudgeAccess(reply, reply.fresh, /*needs_root=*/true) || !reply.ok()) continue;

@@ -26,7 +26,7 @@ int64_t GrantWithId(Turn& turn, int64_t id) {
 void Revoke(Turn& turn) {
   pb::LeaseRevokeRequest request;
   request.set_id(turn.Lease());
-  turn.Write(kLease + "LeaseRevoke", CommandKind::kLeaseRevoke, request);
+  WriteAndRepeat(turn, kLease + "LeaseRevoke", CommandKind::kLeaseRevoke, request);
   if (turn.Chance(40)) GrantWithId(turn, request.id());
 }
 
@@ -41,7 +41,6 @@ void GrantAnother(Turn& turn) {
 // has succeeded; until then nothing is certain.
 bool IsExplained(Turn& turn, Window window, absl::FunctionRef<bool(const State&)> fits) {
   if (turn.ledger.Any(window, fits)) return true;
-  if (!turn.stage.features.Has(Feature::kLeaseTiming)) return false;
   pb::DeleteRangeRequest barrier;
   barrier.set_key("absent");
   return !turn.Write("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange, barrier).ok() ||
@@ -150,6 +149,11 @@ void ListLeases(Turn& turn) {
 }
 
 }  // namespace
+
+void CheckLeases(Turn& turn) {
+  ListLeases(turn);
+  TimeToLive(turn);
+}
 
 // Few ids, so that they are reused. With 0 the node chooses one.
 int64_t GrantLease(Turn& turn) { return GrantWithId(turn, turn.Between(-1, 5)); }

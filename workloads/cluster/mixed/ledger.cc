@@ -11,6 +11,8 @@
 #include "framework/members/peer_address.h"
 #include "kv/api/auth/bcrypt.h"
 #include "kv/state/auth/auth_actor.h"
+#include "sim/wrong_event.h"
+#include "workloads/cluster/mixed/message_text.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -43,7 +45,9 @@ std::string WithPlainPassword(std::string_view command) {
 }  // namespace
 
 void Ledger::Fail(const std::string& oracle, const std::string& verdict) const {
-  if (!referee_.violation) referee_.violation = {oracle, verdict, "keyspace " + name_};
+  if (referee_.violation) return;
+  referee_.violation = {oracle, verdict, "keyspace " + name_};
+  sim::NoteWrongEvent();
 }
 
 State& Ledger::Append(uint64_t index) {
@@ -69,9 +73,10 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
   const Answer actual = FromOutcome(result);
   const bool is_dropped = expected.code == 0 && actual == Refuse(kv::kResponseNotKept);
   if (!is_dropped && !Matches(expected, actual)) {
-    Fail("model: apply", absl::StrCat(kv::NameOf(kind), " has a wrong result: entry ", index,
-                                      " of user '", login.user, "' is ", ShowBytes(command),
-                                      ", gave ", Show(actual), ", expected ", Show(expected)));
+    Fail("model: apply", absl::StrCat(kv::NameOf(kind), " has a wrong result: ",
+                                      ShowWrongAnswer(kv::NameOf(kind), actual, expected),
+                                      "; entry ", index, " of user '", login.user, "' is ",
+                                      ShowRequest(kv::NameOf(kind), command.substr(1))));
   }
   if (expected.code != 0) return;
   if (sent_.contains(state.command)) CountSent(state.command, -1);
@@ -155,7 +160,8 @@ void Ledger::CountSent(const std::string& command, int change) {
   sent_[command] += change;
   if (sent_[command] >= 0) return;
   Fail("model: at most once",
-       "a write took effect twice or despite its refusal: " + ShowBytes(command));
+       "a write took effect twice or despite its refusal: " +
+           ShowRequest(kv::NameOf(static_cast<CommandKind>(command.front())), command.substr(1)));
 }
 
 bool Ledger::Any(Window window, absl::FunctionRef<bool(const State&)> test) const {

@@ -11,8 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/diagnostics/member_report.h"
+#include "framework/diagnostics/health_module.h"
 #include "framework/node/config/urls.h"
+#include "framework/telemetry/options.h"
 #include "kv/api/auth/bcrypt.h"
 #include "kv/api/auth/json_tokens.h"
 #include "kv/cluster/system_rows.h"
@@ -27,29 +28,9 @@
 namespace lockstep::mixed {
 namespace {
 
-// The ledger learns of an entry when it is applied, and a predicted renewal is answered before
-// that. Feature::kLeaseTiming checks predictions.
-void DisablePredictions(replica::NodeOptions& options) {
-  const auto disable = [](machine::StateMachine* machine) {
-    if (auto* const keyspace = dynamic_cast<kv::KvMachine*>(machine))
-      keyspace->DisablePredictions();
-  };
-  options.make_machine = [disable, make = options.make_machine] {
-    auto machine = make();
-    disable(machine.get());
-    return machine;
-  };
-  options.describe_hosted = [disable, describe = options.describe_hosted](
-                                const replica::HostedGroup& group,
-                                runtime::Environment& environment) {
-    auto service = describe(group, environment);
-    if (service.ok()) disable(service->machine.get());
-    return service;
-  };
-}
-
 constexpr size_t kOperationsPerClientMax = 5;
 constexpr Duration kRetryPause = Milliseconds(100);
+constexpr Duration kProbePause = Milliseconds(20);
 
 // The same on all nodes of a run.
 kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features features) {
@@ -139,7 +120,7 @@ class MixedWorkload final : public sim::Workload {
     stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
     for (const auto table :
          {KvOperations, LeaseOperations, AuthOperations, LockOperations, AdminOperations,
-          CatalogOperations, BackupOperations, CacheOperations, QuotaOperations}) {
+          CatalogOperations, BackupOperations, CacheOperations, QuotaOperations, Collisions}) {
       for (const Operation& operation : table()) {
         const bool is_of_preset = !Features::All().Has(operation.feature);
         const uint64_t weight = uint64_t{operation.weight} << (is_of_preset ? 1 : random.Below(3));
@@ -175,19 +156,17 @@ class MixedWorkload final : public sim::Workload {
       // The streams of broken connections soon end.
       options.client_port.keepalive_interval = options.client_port.keepalive_timeout = Seconds(1);
     }
-    options.diagnose = [](auto&... arguments) -> absl::StatusOr<std::string> {
-      ASSIGN_OR_RETURN(const auto report, diagnostics::ReportMember(arguments...));
-      return boost::json::serialize(report);
-    };
+    diagnostics::AddHealthModel(options, {});
     system::WatchDepartures(options);
     stage_.cluster.Observe(node, options);
+    options.telemetry = std::make_shared<telemetry::Options>();
     if (tracing_) tracing_->Configure(options);
     kv::KvNodeOptions kv = DrawKvOptions(random, stage_.features);
     kv.cluster = options.cluster;
     kv.service.user_space_max = stage_.quota.bytes_max;
     system::Configure(options, std::move(kv), stage_.partitions.options());
     if (stage_.audit) stage_.audit->Listen(options);
-    if (!Has(Feature::kLeaseTiming)) return DisablePredictions(options);
+    if (!Has(Feature::kLeaseTiming)) return;
     options.make_machine = [this, make = options.make_machine] {
       return kv::WithPredictionChecker(make(), stage_.referee.violation);
     };
@@ -203,11 +182,14 @@ class MixedWorkload final : public sim::Workload {
     fiber::Scope collector(fiber.scheduler());
     if (tracing_ && plan.index == 0) tracing_->SpawnCollector(collector, environment);
     Host host{environment, plan};
+    fiber::Scope probing(fiber.scheduler());
+    if (plan.index == 0)
+      probing.Spawn("mixed.probe", [&](Fiber& own) { ProbeChangedNodes(own, host); });
     ++busy_clients_;
     TakeTurns(fiber, host);
     --busy_clients_;
     if (plan.index != 0) return;
-    while (plan.go_on()) fiber.SleepFor(kRetryPause);
+    while (plan.go_on() || probing.size() > 0) fiber.SleepFor(kRetryPause);
     // If a keyspace never answers, the run fails for its liveness.
     base::SequentialRandom random(plan.seed);
     for (Keyspace* keyspace : Served()) {
@@ -288,22 +270,49 @@ class MixedWorkload final : public sim::Workload {
       random = plan.turns->Random();
       const uint64_t watch_seed = random.Next();
       if (Has(Feature::kWatches) && watching.size() < streams) {
-        Start(watching, host, {Feature::kWatches, 0, RunWatchStream}, watch_seed);
+        Start(watching, host, {Feature::kWatches, 0, RunWatchStream}, watch_seed, 0);
       }
+      const uint64_t burst = plan.turns->burst_seed();
       for (uint64_t left = 1 + random.Below(4); left > 0; --left) {
-        const Operation& operation = operations_.upper_bound(random.Below(weights_))->second;
+        // In a burst, all clients begin with the same kind of operation.
+        const uint64_t drawn = random.Below(weights_);
+        const Operation& operation =
+            operations_.upper_bound(burst != 0 && left == 1 ? burst % weights_ : drawn)->second;
         const uint64_t seed = random.Next();
-        if (running.size() < kOperationsPerClientMax) Start(running, host, operation, seed);
+        if (running.size() < kOperationsPerClientMax) Start(running, host, operation, seed, burst);
       }
     }
     while (running.size() + watching.size() > 0) fiber.SleepFor(kRetryPause);
   }
 
-  void Start(fiber::Scope& scope, Host& host, const Operation& operation, uint64_t seed) {
-    scope.Spawn("mixed.operation", [this, &host, operation, seed](Fiber& fiber) {
+  void ProbeChangedNodes(Fiber& fiber, Host& host) {
+    constexpr uint64_t kProbeKind = 100;  // no Feature
+    Keyspace& main = stage_.cluster.main();
+    std::vector<Ledger::Progress> probed(host.plan.endpoints.size(), {.starts = 1});
+    for (uint64_t probes = 0; host.plan.go_on(); fiber.SleepFor(kProbePause)) {
+      for (size_t node = 0; node < probed.size(); ++node) {
+        const Ledger::Progress now = main.ledger.progress(node);
+        if (now.applied == 0) continue;
+        const Ledger::Progress before = std::exchange(probed[node], now);
+        const bool has_changed = now.starts != before.starts || (now.leads && !before.leads);
+        if (!has_changed || !host.plan.turns->TakesStep(++probes, kProbeKind)) continue;
+        Turn turn(fiber, stage_, host, main, base::Mix64(seed_ + probes));
+        DrawLogin(turn, /*prefers_root=*/true);
+        turn.node = node;
+        ProbeEdges(turn);
+      }
+    }
+  }
+
+  void Start(fiber::Scope& scope, Host& host, const Operation& operation, uint64_t seed,
+             uint64_t burst) {
+    if (!host.plan.turns->TakesStep(seed, static_cast<uint64_t>(operation.feature))) return;
+    scope.Spawn("mixed.operation", [this, &host, operation, seed, burst](Fiber& fiber) {
       const std::vector<Keyspace*> served = Served();
       const size_t choices = (operation.traits & Operation::kMainOnly) != 0 ? 1 : served.size();
-      Turn turn(fiber, stage_, host, *served[seed % choices], base::Mix64(seed));
+      Turn turn(fiber, stage_, host, *served[(burst != 0 ? burst / 2 : seed) % choices],
+                base::Mix64(seed));
+      if (burst != 0) turn.JoinBurst(burst);
       DrawLogin(turn, (operation.traits & Operation::kPrefersRoot) != 0);
       if (tracing_) tracing_->BeginTurn(turn);
       operation.run(turn);

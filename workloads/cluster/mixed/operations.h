@@ -31,6 +31,7 @@ std::vector<Operation> CatalogOperations();
 std::vector<Operation> BackupOperations();
 std::vector<Operation> CacheOperations();
 std::vector<Operation> QuotaOperations();
+std::vector<Operation> Collisions();
 
 // With Feature::kWatchLimit and Feature::kStreamLimit.
 inline constexpr size_t kWatchesPerConnection = 4;
@@ -48,6 +49,13 @@ void SetUpAuth(Turn& turn);
 void SetUpOwner(Turn& turn, const std::string& user, const std::string& prefix);
 // Returns the lease's id, even if the grant failed.
 int64_t GrantLease(Turn& turn);
+// Reads the list of leases, and one of them.
+void CheckLeases(Turn& turn);
+// As Turn::Write. In some runs the request arrives again later, at any node.
+Reply WriteAndRepeat(Turn& turn, const std::string& method, CommandKind kind,
+                     const Message& request);
+// For a node that has just restarted or become the leader: reads at the edges of what it keeps.
+void ProbeEdges(Turn& turn);
 // Reads all keys. False: the node did not return them.
 bool ReadAllKeys(Turn& turn);
 void DisarmAlarms(Turn& turn);

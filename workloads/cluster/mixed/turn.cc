@@ -12,6 +12,7 @@
 #include "kv/api/errors.h"
 #include "kv/gateway/descriptors.h"
 #include "kv/gateway/routes.h"
+#include "workloads/cluster/mixed/message_text.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -53,7 +54,24 @@ void Turn::ChooseNode() {
   if (Chance(3)) node = Below(host.plan.endpoints.size());
 }
 
+void Turn::JoinBurst(uint64_t seed) {
+  base::SequentialRandom shared(seed);
+  focus_ = shared.Next() | 1;
+  const auto& members =
+      *stage.cluster.main().ledger.at(stage.cluster.main().ledger.position()).members;
+  const auto member =
+      std::next(members.begin(), static_cast<int64_t>(shared.Below(members.size())));
+  if (shared.Below(2) == 0) node = member->first - 1;
+}
+
+std::optional<std::string> Turn::BurstKey() {
+  if (focus_ == 0 || Chance(25)) return std::nullopt;
+  const std::string key = kv::KvWorkload(focus_, {.keys = stage.keys}).DeleteRange().key();
+  return key.empty() ? "k" : key;
+}
+
 std::string Turn::Key() {
+  if (const std::optional<std::string> key = BurstKey()) return *key;
   if (Chance(30)) {
     const auto rows = ledger.model().Rows(PrefixRange("k"));
     if (!rows.empty()) return Pick(rows).key();
@@ -69,6 +87,8 @@ std::string Turn::Value() {
 
 int64_t Turn::Lease() {
   const auto leases = ledger.model().keys().LeaseTtls();
+  if (focus_ != 0 && !leases.empty() && Chance(75))
+    return std::next(leases.begin(), static_cast<int64_t>(focus_ / 2 % leases.size()))->first;
   if (!leases.empty() && Chance(80)) return Pick(leases).first;
   return Between(1, kLeaseIds);
 }
@@ -129,21 +149,31 @@ void Turn::JudgeRate(const Reply& reply, int64_t called_ns) {
     ledger.Fail(violation->oracle, violation->verdict + " at " + violation->where);
 }
 
+std::vector<std::string> Turn::KeysOf(const std::string& method, const std::string& request) const {
+  std::set<std::string> keys;
+  for (const pb::RangeRequest& range : RangesOf(method, request)) {
+    keys.insert(range.key());
+    for (const mvccpb::KeyValue& row : ledger.model().Rows(range)) keys.insert(row.key());
+  }
+  return {keys.begin(), keys.end()};
+}
+
 Reply Turn::Exchange(const std::string& method, const std::string& request,
                      absl::FunctionRef<void(Reply&)> send) {
   const uint64_t id = ++stage.invoked;
   sim::Recorder* const recorder = host.plan.recorder;
   if (recorder != nullptr) {
-    const std::string words = absl::StrCat(method.substr(method.rfind('/') + 1), " ",
-                                           ShowBytes(request), " ", login.user);
-    recorder->OnInvoked({stage.referee.now_ns()},
-                        {id, host.plan.index, Address(), words, {}, request});
+    recorder->OnInvoked(
+        {stage.referee.now_ns()},
+        {id, host.plan.index, Address(),
+         ShowRequest(method, request) + (login.user.empty() ? "" : " as " + login.user),
+         KeysOf(method, request), request});
   }
   const size_t called = ledger.position();
   const Ledger::Progress progress = ledger.progress(node);
   const MonoTime began = fiber.now();
   Reply reply{method, request};
-  const int64_t called_ns = stage.referee.now_ns();
+  const int64_t called_ns = reply.called_ns = stage.referee.now_ns();
   stage.rates.OnCall(node, login.user);
   send(reply);
   reply.is_definite = IsDefinite(reply.answer);
@@ -152,9 +182,13 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   reply.local = {ledger.OldestAt(node, progress), ledger.position()};
   reply.fresh = stage.referee.clocks.leases_hold ? reply.during : reply.local;
   if (recorder != nullptr)
-    recorder->OnReturned({stage.referee.now_ns()}, id, reply.is_definite ? Show(reply.answer) : "");
+    recorder->OnReturned({stage.referee.now_ns()}, id,
+                         reply.is_definite ? ShowAnswer(method, reply.answer) : "");
   // Some runs have tiny limits under every profile. A node's own proposals may be refused there.
-  if (reply.answer == Refuse(kv::kTooManyRequests)) stage.referee.is_calm = false;
+  if (reply.answer == Refuse(kv::kTooManyRequests)) {
+    Require(!stage.referee.is_calm || !host.plan.has_room, reply, "was refused without overload");
+    stage.referee.is_calm = false;
+  }
   const Duration took = fiber.now() - began;
   if (reply.is_definite) {
     ++stage.completed;
@@ -230,13 +264,13 @@ Reply Turn::Stream(const std::string& method, const std::vector<std::string>& me
 
 void Turn::Require(bool holds, const Reply& reply, const std::string& problem) const {
   if (holds) return;
-  ledger.Fail(
-      "model: answer",
-      absl::StrCat(reply.method.substr(reply.method.rfind('/') + 1), " ", problem, "; client c",
-                   host.plan.index + 1, " as '", login.user, "' sent ", ShowBytes(reply.request),
-                   " to ", Address(), " and got ", Show(reply.answer), " between entries ",
-                   ledger.at(reply.during.first).index, " and ",
-                   ledger.at(reply.during.last).index));
+  ledger.Fail("model: answer",
+              absl::StrCat(reply.method.substr(reply.method.rfind('/') + 1), " ", problem,
+                           "; client c", host.plan.index + 1, " as '", login.user, "' sent ",
+                           ShowRequest(reply.method, reply.request), " to ", Address(), " at ",
+                           reply.called_ns, reply.ok() ? "" : "; it got " + Show(reply.answer),
+                           "; between entries ", ledger.at(reply.during.first).index, " and ",
+                           ledger.at(reply.during.last).index));
 }
 
 bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const {
@@ -258,7 +292,8 @@ void Turn::Judge(const Reply& reply, Window window, Expected expected) {
                              reply.answer == Refuse(kv::kPermissionDenied);
   if (!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected)) return;
   Require(false, reply,
-          "fits no state of the model: the newest gives " + Show(expected(ledger.at(window.last))));
+          "fits no state of the model; against the newest: " +
+              ShowWrongAnswer(reply.method, reply.answer, expected(ledger.at(window.last))));
 }
 
 bool Turn::JudgeAccess(const Reply& reply, Window window, bool needs_root) {
@@ -283,7 +318,9 @@ void Turn::JudgeWrite(const Reply& reply, const std::string& command,
     if (ledger.at(at + 1).command == command && Matches(expected(ledger.at(at)), reply.answer))
       return;
   }
-  Require(false, reply, "succeeded without a log entry that gives this user this answer");
+  Require(false, reply,
+          "succeeded without a log entry that gives this user this answer; it got " +
+              ShowAnswer(reply.method, reply.answer));
 }
 
 Reply Turn::Read(const std::string& method, CommandKind kind, const Message& request,

@@ -77,6 +77,8 @@ struct Reply final {
   Window fresh{};   // what a linearizable read may see
   Window local{};   // what the node may know without asking the leader
 
+  int64_t called_ns = 0;
+
   bool ok() const { return answer.code == 0; }
 };
 
@@ -96,6 +98,10 @@ class Turn final {
   auto Pick(const Items& items) {
     return *std::next(std::begin(items), static_cast<int64_t>(Below(std::size(items))));
   }
+  // The turns of a burst then prefer one key and one lease, and in some bursts one node.
+  void JoinBurst(uint64_t seed);
+  // Mostly the key of the burst, if there is one.
+  std::optional<std::string> BurstKey();
   // Not empty. Often a key that exists, also that of a lock.
   std::string Key();
   std::string Value();
@@ -141,6 +147,7 @@ class Turn final {
 
  private:
   runtime::Address Address() const;
+  std::vector<std::string> KeysOf(const std::string& method, const std::string& request) const;
   Reply Exchange(const std::string& method, const std::string& request,
                  absl::FunctionRef<void(Reply&)> send);
   Answer PostJson(std::string_view path, const Reply& call);
@@ -148,6 +155,7 @@ class Turn final {
   bool IsDefinite(const Answer& answer) const;
 
   base::SequentialRandom random_;
+  uint64_t focus_ = 0;  // of its burst
 };
 
 }  // namespace lockstep::mixed

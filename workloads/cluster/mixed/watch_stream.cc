@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kv/api/errors.h"
+#include "workloads/cluster/mixed/message_text.h"
 #include "workloads/cluster/mixed/operations.h"
 
 namespace lockstep::mixed {
@@ -18,6 +19,19 @@ namespace {
 constexpr char kWatchMethod[] = "/etcdserverpb.Watch/Watch";
 // How long a node of a healed cluster may keep a watcher waiting.
 constexpr Duration kHealedTimeout = Seconds(10);
+
+std::string ShowWrongEvents(const std::vector<mvccpb::Event>& found,
+                            const std::vector<mvccpb::Event>& due, bool with_previous) {
+  const auto answer = [&](const std::vector<mvccpb::Event>& events) {
+    pb::WatchResponse response;
+    for (const mvccpb::Event& event : events) {
+      mvccpb::Event& shown = *response.add_events() = event;
+      if (!with_previous) shown.clear_prev_kv();
+    }
+    return Ok(response);
+  };
+  return ShowWrongAnswer(kWatchMethod, answer(found), answer(due));
+}
 
 // Each watch must get exactly the ledger's events for its keys, in order and in whole revisions.
 class WatchStream final {
@@ -250,17 +264,16 @@ class WatchStream final {
     Require(last <= revision, "an event is newer than its header");
     std::vector<mvccpb::Event> due = Due(watch, last);
     if (due.size() != events.size()) {
-      return Require(false,
-                     absl::StrCat("events are missing or repeated: ", events.size(), " instead of ",
-                                  due.size(), " in revisions ", watch.next, " to ", last));
+      return Require(false, absl::StrCat("events are missing or repeated: ",
+                                         ShowWrongEvents(events, due, false), "; in revisions ",
+                                         watch.next, " to ", last));
     }
     for (size_t i = 0; i < due.size(); ++i) {
       const bool is_compacted = due[i].kv().mod_revision() <= ledger_.model().keys().compacted();
       if (!watch.request.prev_kv() || (is_compacted && !is_lasting_ && !events[i].has_prev_kv()))
         due[i].clear_prev_kv();
       if (Ok(due[i]) == Ok(events[i])) continue;
-      Require(false, absl::StrCat("an event is wrong: ", Show(Ok(events[i])), " instead of ",
-                                  Show(Ok(due[i]))));
+      Require(false, "an event is wrong: " + ShowWrongEvents({events[i]}, {due[i]}, true));
     }
     Require(MayRead(watch, std::max(watch.created, ledger_.PositionOfRevision(last))),
             "an event was sent after the permission was revoked");
@@ -296,9 +309,10 @@ class WatchStream final {
 
   void Require(bool holds, const std::string& problem, const char* oracle = "model: watch") const {
     if (holds) return;
-    ledger_.Fail(oracle, absl::StrCat(problem, "; client c", turn_.host.plan.index + 1, " as '",
-                                      turn_.login.user, "' got ", ShowBytes(message_), " from n",
-                                      turn_.node + 1));
+    ledger_.Fail(
+        oracle,
+        absl::StrCat(problem, "; client c", turn_.host.plan.index + 1, " as '", turn_.login.user,
+                     "' got ", ShowAnswer(kWatchMethod, {0, message_}), " from n", turn_.node + 1));
   }
 
   Turn& turn_;

@@ -307,6 +307,8 @@ ranges::internal::Answer PartitionModel::Query(const ranges::internal::Query& qu
   if (!query.has_facts()) return answer;
   ranges::internal::Facts& facts = *answer.mutable_facts();
   facts.set_locks(locks());
+  descriptor_.range.CopyTo(*facts.mutable_stored());
+  facts.set_time(head_.time);
   facts.set_unfinished_votes(prepared_.size());
   facts.set_tombstones(static_cast<uint64_t>(
       std::ranges::count(tombstones_, true, &ranges::Tombstone::is_committed)));

@@ -100,22 +100,36 @@ void UseGrants(Stage stage) {
       "token", rig.Ask<etcdserverpb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", login)
                    .token());
   const auto as_root = [&](const char* name, const Message& request) {
-    edge::Metadata hers = std::exchange(rig.metadata, {});
+    edge::Metadata own = std::exchange(rig.metadata, {});
     stage.admin.LogIn(0);
     CallAuth(rig, name, request);
-    rig.metadata = std::move(hers);
+    rig.metadata = std::move(own);
   };
 
   for (int i = 0; i < 12; ++i) TryRequests(stage, readable, writable);
+  v1::HoldRequest hold;
+  hold.set_name("of-root");
+  hold.set_ttl_seconds(3600);
+  edge::Metadata hers = std::exchange(rig.metadata, {});
+  stage.admin.LogIn(0);
+  AddRoleOfAlice(rig, "auditor", authpb::Permission::READ, AsPermission({}));
+  rig.Expect(ranges::kHoldMethod, hold, Code::kOk);
+  rig.metadata = std::move(hers);
+  hold.set_release(true);
+  rig.Expect(ranges::kHoldMethod, hold,
+             IsWithin({}, writable) ? Code::kOk : Code::kPermissionDenied);
   etcdserverpb::AuthRoleDeleteRequest removal;
-  removal.set_role("reader");
-  as_root("RoleDelete", removal);
+  for (const char* role : {"auditor", "reader"}) {
+    removal.set_role(role);
+    as_root("RoleDelete", removal);
+  }
   for (int i = 0; i < 4; ++i) TryRequests(stage, {"c", "c"}, writable);
   removal.set_role("writer");
   as_root("RoleDelete", removal);
   rig.Expect(ranges::kBeginMethod, v1::BeginRequest(), Code::kPermissionDenied);
   as_root("AuthDisable", etcdserverpb::AuthDisableRequest());
   rig.metadata = {};
+  rig.Expect(ranges::kHoldMethod, hold, Code::kOk);
 }
 
 }  // namespace lockstep::serial

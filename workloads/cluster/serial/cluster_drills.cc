@@ -297,10 +297,13 @@ void StepClocks(Stage stage) {
   }
   // Timestamps follow only a majority: forward by a jump, and back by drifting a tenth.
   const bool jumps = is_majority && step > Duration(0);
-  const Duration drift = is_majority ? (rig.fiber.now() - began) / -10 : Duration(0);
+  // They also drift back for as long as a recent election has left them ahead.
+  const Duration tenth = (rig.fiber.now() - began) / 10;
+  const Duration drift = is_majority ? -tenth : -std::clamp(before + step, Duration(0), tenth);
   const Duration error = lead - (jumps ? Duration(0) : before + drift);
   rig.Require(std::chrono::abs(error) < kPromptly, "timestamps follow the clocks wrongly: by ns ",
-              error.count());
+              error.count(), " after a lead of ", before.count(), " and a step of ", step.count(),
+              is_majority ? " on a majority" : " on the leader");
   rig.Require(rig.probes.clock_polls - polls == (jumps ? 1 : 0),
               "the leader polls the clocks too often or never");
 }

@@ -48,7 +48,8 @@ void CorruptCatalog(Stage stage);
 void IsolateNode(Stage stage);
 void RestartAll(Stage stage);
 void GatherLeaders(Stage stage);
-// These two cannot be undone, so they come last.
+// These cannot be undone, so they come last.
+void ChangeLayout(Stage stage);  // layout_drill.cc
 void StepClocks(Stage stage);
 void DivergeReplica(Stage stage);
 

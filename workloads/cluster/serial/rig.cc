@@ -7,13 +7,19 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "framework/edge/http/http_client.h"
+#include "sim/wrong_event.h"
 #include "workloads/cluster/partition/checked_partition.h"
 
 namespace lockstep::serial {
 
 Rig::Rig(Fiber& its_fiber, runtime::Environment& its_host, sim::Cluster& its_cluster,
-         Probes& its_probes, uint64_t seed)
-    : fiber(its_fiber), host(its_host), cluster(its_cluster), probes(its_probes), random(seed) {
+         Probes& its_probes, const sim::ClientPlan& its_plan)
+    : fiber(its_fiber),
+      host(its_host),
+      cluster(its_cluster),
+      probes(its_probes),
+      plan(its_plan),
+      random(plan.seed) {
   for (; node < kNodes; ++node) channels.emplace_back(host.scheduler, host.network, Address());
   ChooseNode();
 }
@@ -22,6 +28,7 @@ void Rig::Fail(const std::string& problem) {
   probes.violation = {absl::StrCat("serial: ", step),
                       absl::StrCat(problem, "; last call: ", last_call_),
                       absl::StrCat("node ", node + 1)};
+  sim::NoteWrongEvent();
   for (;;) fiber.SleepFor(Seconds(1));
 }
 

@@ -48,7 +48,7 @@ struct Probes final {
 class Rig final {
  public:
   Rig(Fiber& its_fiber, runtime::Environment& its_host, sim::Cluster& its_cluster,
-      Probes& its_probes, uint64_t seed);
+      Probes& its_probes, const sim::ClientPlan& its_plan);
 
   template <typename... Words>
   void Require(bool holds, const Words&... problem) {
@@ -90,7 +90,9 @@ class Rig final {
   runtime::Environment& host;
   sim::Cluster& cluster;
   Probes& probes;
+  const sim::ClientPlan& plan;
   system::RequestSource random;
+  uint64_t steps = 0;
   std::deque<edge::GrpcChannel> channels;  // by node
   size_t node = 0;
   Duration timeout = Seconds(10);

@@ -78,7 +78,15 @@ constexpr Step kDrills[] = {{"bad request", 60, SendBadRequests},
                             {"snapshot", 40, OfAdmin<&Administrator::SaveSnapshot>},
                             {"auth", 30, OfAdmin<&Administrator::OpenPortWithAuth>}};
 
+// What a step draws depends only on its number, so that a replay can leave out the others.
+bool TakesStep(Rig& rig, const char* name) {
+  const uint64_t key = sim::KeyOf(rig.plan.seed, ++rig.steps);
+  rig.random = system::RequestSource(key);
+  return rig.plan.turns->TakesStep(key, sim::StreamId(name) >> 40);
+}
+
 void RunStep(Stage stage, const Step& step) {
+  if (!TakesStep(stage.rig, step.name)) return;
   stage.rig.step = step.name;
   stage.rig.ChooseNode();
   step.run(stage);
@@ -89,7 +97,8 @@ void RunOperations(Stage stage) {
   stage.rig.AwaitRest(Milliseconds(300));
   for (int i = 0; i < kOperationsPerDrill; ++i) {
     const Step* step = kOperations;
-    for (int dice = stage.rig.random.Below(100); dice >= step->percent; ++step)
+    for (auto dice = static_cast<int>(sim::KeyOf(stage.rig.steps, stage.rig.plan.seed) % 100);
+         dice >= step->percent; ++step)
       dice -= step->percent;
     RunStep(stage, *step);
   }
@@ -101,13 +110,14 @@ void RunEpisodes(Rig& rig) {
   rig.step = "partition model";
   const auto run = [&](uint64_t count, absl::Status (*episode)(Fiber&, uint64_t)) {
     for (; count > 0; --count) {
+      if (!TakesStep(rig, rig.step)) continue;
       const absl::Status status = episode(rig.fiber, rig.random.Next());
       rig.Require(status.ok(), status.message());
     }
   };
   run(kPartitionEpisodes, system::RunPartitionEpisode);
   run(kRestoreEpisodes, system::RunRestoreEpisode);
-  run(rig.random.Chance(60) ? 1 : 0, system::RunLimitEpisode);
+  run(rig.plan.seed % 5 < 3 ? 1 : 0, system::RunLimitEpisode);
 }
 
 // The environment of one node's services.
@@ -177,9 +187,10 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
 
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override {
-    Rig rig(fiber, environment, *cluster_, probes_, plan.seed);
+    Rig rig(fiber, environment, *cluster_, probes_, plan);
     RunEpisodes(rig);
     rig.step = "setup";
+    rig.random = system::RequestSource(plan.seed);
     Administrator admin(rig);
     admin.SetUp();
     Transactions data(rig, admin.bounds());
@@ -191,10 +202,12 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
         drills.insert(drills.begin() + rig.random.Below(std::ssize(drills) + 1), drill);
     }
     drills.push_back({"catalog", 100, OfAdmin<&Administrator::CheckCatalog>});
+    if (!compares_hashes_) drills.push_back({"layout", 100, ChangeLayout});
     drills.push_back({"clock", 100, StepClocks});
     if (compares_hashes_) drills.push_back({"divergence", 100, DivergeReplica});
     for (const Step& drill : drills) {
-      RunOperations(stage);
+      // The administrator's model does not know the groups of a changed layout.
+      if (drill.run != StepClocks || compares_hashes_) RunOperations(stage);
       RunStep(stage, drill);
     }
   }

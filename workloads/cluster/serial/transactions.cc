@@ -57,11 +57,27 @@ Transactions::Transactions(Rig& rig, const std::vector<std::string>& bounds)
   Begin();
 }
 
-std::vector<ranges::Row> Transactions::RowsOf(const Models& models, const Span& span, Stamp at) {
+std::vector<ranges::Row> Transactions::RowsOf(const Models& models, const Span& span,
+                                              Stamp at) const {
   std::vector<ranges::Row> rows;
-  for (const auto& model : models)
-    std::ranges::move(PlainRows(model.Rows(span, at)), std::back_inserter(rows));
+  for (size_t i = 0; i < models.size(); ++i) {
+    std::ranges::copy_if(PlainRows(models[i].Rows(span, at)), std::back_inserter(rows),
+                         [&](const ranges::Row& row) { return SpanHas(partitions_[i], row.key); });
+  }
   return rows;
+}
+
+void Transactions::NoteBound(const std::string& key) {
+  const auto parent =
+      std::ranges::find_if(partitions_, [&](const Span& one) { return SpanHas(one, key); });
+  if (parent->begin == key) return;
+  const ptrdiff_t at = parent - partitions_.begin();
+  const Span child{key, std::exchange(parent->end, key)};
+  partitions_.insert(parent + 1, child);
+  Models models;
+  for (ptrdiff_t i = 0; i < std::ssize(partitions_); ++i)
+    models.push_back(models_[static_cast<size_t>(i > at ? i - 1 : i)]);
+  models_ = std::move(models);
 }
 
 Transactions::Prediction Transactions::Apply(Models& models, const v1::CommitRequest& request,
@@ -138,8 +154,12 @@ edge::GrpcResult Transactions::Send(const v1::CommitRequest& request) {
   }
   Models trial = models_;
   const auto explains = [&](const auto& refusal) {
+    // A user does not learn a key that she may not read.
+    const bool is_hidden =
+        rig_.metadata.Find("token") && absl::StrContains(result.message, "the key (hidden)");
     return refusal.first == result.code &&
-           absl::StrContains(result.message, absl::CHexEscape(refusal.second) + "\" ");
+           (is_hidden ||
+            absl::StrContains(result.message, absl::CHexEscape(refusal.second) + "\" "));
   };
   rig_.Require(std::ranges::any_of(Apply(trial, request, stamps_.back() + 1).refusals, explains),
                "a commit was refused without cause");

@@ -41,6 +41,10 @@ class Transactions final {
   std::vector<ranges::Row> Rows(const ranges::Span& span, ranges::Stamp at) const {
     return RowsOf(models_, span, at);
   }
+  // Tells the model that a partition begins at this key. After a merge it keeps the bound, and so
+  // allows either side's refusal of a commit.
+  void NoteBound(const std::string& key);
+
   ranges::Stamp PastStamp();
   // The history before now may be swept.
   void ForgetPast() { stamps_ = {Begin().read_stamp()}; }
@@ -54,8 +58,8 @@ class Transactions final {
     std::multimap<Code, std::string> refusals;  // with their keys; any participant may be first
   };
 
-  static std::vector<ranges::Row> RowsOf(const Models& models, const ranges::Span& span,
-                                         ranges::Stamp at);
+  std::vector<ranges::Row> RowsOf(const Models& models, const ranges::Span& span,
+                                  ranges::Stamp at) const;
   Prediction Apply(Models& models, const v1::CommitRequest& request, ranges::Stamp stamp) const;
   void CheckPage(const v1::RangeRead& range, const v1::RangeRows& page, ranges::Stamp at);
   ranges::Stamp CheckReadStamp(ranges::Stamp asked, ranges::Stamp told);

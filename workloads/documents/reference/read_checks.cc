@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/json.h"
@@ -15,6 +14,7 @@
 #include "docs-memory/store/aggregation.h"
 #include "docs-memory/store/meta_fields.h"
 #include "framework/base/status_macros.h"
+#include "sim/report/difference.h"
 #include "workloads/documents/workload_universe.h"
 
 namespace lockstep::docs::reference {
@@ -69,18 +69,21 @@ absl::Status Expect(bool holds, const std::string& failure) {
 
 absl::Status ExpectSame(const std::string& what, const std::string& found,
                         const std::string& expected) {
-  return Expect(found == expected, absl::StrCat(what, ": found ", found, ", expected ", expected));
+  if (found == expected) return absl::OkStatus();
+  return absl::InternalError(absl::StrCat(what, ": ", sim::ShowDifference(found, expected)));
 }
 
 absl::Status ExpectDocuments(const std::string& what, const std::vector<Document>& found,
                              const std::vector<Document>& expected) {
   if (found == expected) return absl::OkStatus();
-  const auto print = [](std::string* out, const Document& document) {
-    *out += ToJson(document).substr(0, 250);
+  const auto rows = [](const std::vector<Document>& documents) {
+    std::vector<std::string> texts;
+    texts.reserve(documents.size());
+    for (const Document& document : documents) texts.push_back(ToJson(document));
+    return texts;
   };
-  return absl::InternalError(absl::StrCat(what, ": found [", absl::StrJoin(found, ", ", print),
-                                          "], expected [", absl::StrJoin(expected, ", ", print),
-                                          "]"));
+  return absl::InternalError(
+      absl::StrCat(what, ": ", sim::ShowDifference(rows(found), rows(expected))));
 }
 
 absl::Status CompareState(Fiber& fiber, const ReadStateRef& state, const StoreModel& model,

@@ -1,8 +1,9 @@
-import { backoff, Cluster, type Committed } from "./cluster";
+import { Cluster, type Committed } from "./cluster";
 import { Conflict, InvalidArgument, ResourceExhausted, TooOld, Unavailable, UnknownOutcome } from "./errors";
 import { callHold, type ChangeOptions, type ChangePage, changePages, type Hold } from "./feed";
 import { checkLimit, type Data, type KeyRange, type RangeOptions, type Row, Span, toBytes, valuesOf } from "./keys";
-import { Node, type TlsOptions } from "./node";
+import type { TlsOptions } from "./node";
+import { backoff, nodesAt } from "./rotation";
 import { Transaction } from "./transaction";
 
 const CALL_TIMEOUT_MAX_MS = 86_400_000;
@@ -30,23 +31,21 @@ export class Client {
   /** `endpoints` are "HOST:PORT" or URLs, as an array or separated by commas. */
   constructor(endpoints: string | readonly string[], options: ClientOptions = {}) {
     const { user, password, tls, timeoutMs = 20_000, callTimeoutMs = 5000, ...unknown } = options;
-    const names = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
     // A misplaced `ca` would otherwise send the password without TLS.
     if (Object.keys(unknown).length > 0) {
       throw new InvalidArgument(`unknown option ${Object.keys(unknown)}: use user, password, tls, timeoutMs or callTimeoutMs`);
     }
-    if (!names?.length) throw new InvalidArgument("give at least one endpoint");
     if ((user === undefined) !== (password === undefined)) throw new InvalidArgument("give both user and password, or neither");
     if (!(timeoutMs >= 0 && callTimeoutMs >= 1 && callTimeoutMs <= CALL_TIMEOUT_MAX_MS)) {
       throw new InvalidArgument(`timeoutMs must not be negative, and callTimeoutMs must be from 1 to ${CALL_TIMEOUT_MAX_MS}`);
     }
     const login = user === undefined ? undefined : { name: user, password };
-    this.#cluster = new Cluster(names.map((name) => new Node(name.trim(), tls, login, Math.round(callTimeoutMs))), timeoutMs);
+    this.#cluster = new Cluster(nodesAt(endpoints, tls, login, Math.round(callTimeoutMs)), timeoutMs);
   }
 
   /** Closes the connections. Idle ones do not keep the process alive. */
   close(): void {
-    for (const node of this.#cluster.nodes) node.close();
+    this.#cluster.close();
   }
 
   /**

@@ -1,12 +1,10 @@
 // The Ranges service over several nodes: failover, paging, and commits that take effect at most once.
 import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Unavailable, UnknownOutcome } from "./errors";
 import { decode, encode, parseRows, type Row, type RowJson, Span } from "./keys";
 import { CallFailed, type Node } from "./node";
+import { backoff, Rotation } from "./rotation";
 
-const SHORTEST_PAUSE_MS = 2;
-const LONGEST_PAUSE_MS = 250;
 // An id with an older timestamp would leave its transaction less of its lifetime.
 const STAMP_REUSE_MS = 1000;
 
@@ -23,23 +21,12 @@ export interface Committed {
   results: Row[];
 }
 
-/** Returns a function that pauses before a retry, longer each time. It returns false once the time is up. */
-export function backoff(timeoutMs: number): () => Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
-  let pause = SHORTEST_PAUSE_MS;
-  return async () => {
-    if (performance.now() >= deadline) return false;
-    await sleep(pause * (1 - Math.random() / 2));
-    pause = Math.min(2 * pause, LONGEST_PAUSE_MS);
-    return true;
-  };
-}
-
-export class Cluster {
-  #current = 0;
+export class Cluster extends Rotation {
   #recent = { stamp: 0n, arrived: -Infinity };
 
-  constructor(readonly nodes: Node[], readonly timeoutMs: number) {}
+  constructor(nodes: Node[], readonly timeoutMs: number) {
+    super(nodes);
+  }
 
   async now(): Promise<bigint> {
     const stamp = BigInt((await this.ask<{ read_stamp: string }>("begin", {})).read_stamp);
@@ -77,7 +64,7 @@ export class Cluster {
     let reason: string;
     try {
       const complete = { ...request, transaction_id: encode(transactionId), sent_once: true };
-      const answer = await this.#call<{ stamp: string; results?: RowJson[] }>(this.#current, "commit", complete);
+      const answer = await this.#call<{ stamp: string; results?: RowJson[] }>(this.current, "commit", complete);
       return { transactionId, stamp: BigInt(answer.stamp), results: parseRows(answer.results) };
     } catch (failure) {
       if (failure instanceof CallFailed && failure.nothingHappened) throw failure.error;
@@ -103,7 +90,7 @@ export class Cluster {
     try {
       return await this.nodes[index].call(method, request);
     } catch (failure) {
-      if (failure instanceof CallFailed && !failure.isFinal) this.#current = (index + 1) % this.nodes.length;
+      if (failure instanceof CallFailed && !failure.isFinal) this.leave(index);
       throw failure;
     }
   }
@@ -113,7 +100,7 @@ export class Cluster {
     const reasons: string[] = [];
     const mayRetry = backoff(this.timeoutMs);
     do {
-      for (const index of this.nodes.map((_, step) => (this.#current + step) % this.nodes.length)) {
+      for (const index of this.round()) {
         try {
           return await this.#call(index, method, request);
         } catch (failure) {

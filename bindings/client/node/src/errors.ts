@@ -1,4 +1,4 @@
-/** Unless this is an UnknownOutcome, nothing was written and nothing will be. */
+/** Unless this is an UnknownOutcome or an InDoubt, nothing was written and nothing will be. */
 export class LockstepError extends Error {
   override name = this.constructor.name;
 }
@@ -17,10 +17,25 @@ export class InvalidArgument extends LockstepError {}
 export class AlreadyExists extends LockstepError {}
 /** For example: a counter is not a number. */
 export class FailedPrecondition extends LockstepError {}
-/** The user name or the password is missing or wrong. */
+/** The user name, the password or the token is missing or wrong. */
 export class Unauthenticated extends LockstepError {}
 /** The user may not do this. */
 export class PermissionDenied extends LockstepError {}
+/** A service's handler returned NOT_FOUND. */
+export class NotFound extends LockstepError {}
+/** A service's handler returned OUT_OF_RANGE, for example for a cursor that has expired. */
+export class OutOfRange extends LockstepError {}
+/** The endpoints do not have this service or method. */
+export class Unimplemented extends LockstepError {}
+/** A service's handler threw an exception, or returned INTERNAL, UNKNOWN or DATA_LOSS. */
+export class Internal extends LockstepError {}
+
+/** A call of a service may or may not take effect. To find out, repeat it with this `idempotencyKey`. */
+export class InDoubt extends LockstepError {
+  constructor(cause: LockstepError, readonly idempotencyKey: string) {
+    super(`the call may or may not take effect; repeat it with the idempotency key "${idempotencyKey}": ${cause.message}`, { cause });
+  }
+}
 
 /** The transaction may have committed. Pass `transactionId` and `key` to Client.outcome before you repeat it. */
 export class UnknownOutcome extends LockstepError {

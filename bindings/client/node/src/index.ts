@@ -3,4 +3,5 @@ export * from "./errors";
 export type { Change, ChangeOptions, ChangePage, Hold } from "./feed";
 export type { Data, KeyRange, RangeOptions, Row } from "./keys";
 export type { TlsOptions } from "./node";
+export { type CallOptions, type Message, ServiceClient, type ServiceOptions, type StreamOptions } from "./service";
 export type { Transaction } from "./transaction";

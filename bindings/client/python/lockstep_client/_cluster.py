@@ -1,29 +1,16 @@
 """The Ranges service over several nodes: failover, paging, and commits that take effect at most once."""
 
 import os
-import random
 import time
 from typing import Iterator, NamedTuple
 
 from ._keys import Json, Row, Span, bytes_field, encode, rows_field
 from ._node import CallFailed, Node
+from ._rotation import Rotation, attempts
 from .errors import LockstepError, Unavailable, UnknownOutcome
 
-SHORTEST_PAUSE = 0.002
-LONGEST_PAUSE = 0.25
 # An id with an older timestamp would leave its transaction less of its lifetime.
 STAMP_REUSE_SECONDS = 1
-
-
-def attempts(seconds: float) -> Iterator[None]:
-    """Yields at once, and then after growing pauses until the time is up."""
-    deadline = time.monotonic() + seconds
-    pause = SHORTEST_PAUSE
-    yield
-    while time.monotonic() < deadline:
-        time.sleep(random.SystemRandom().uniform(pause / 2, pause))
-        pause = min(2 * pause, LONGEST_PAUSE)
-        yield
 
 
 class Committed(NamedTuple):
@@ -32,11 +19,10 @@ class Committed(NamedTuple):
     results: list[Row]  # of ADD and MAX; empty if the response was lost
 
 
-class Cluster:
+class Cluster(Rotation):
     def __init__(self, nodes: list[Node], timeout: float) -> None:
-        self.nodes = nodes
+        super().__init__(nodes)
         self.timeout = timeout
-        self._current = 0
         self._recent = (0, float("-inf"))  # a timestamp, and when it arrived
 
     def now(self) -> int:
@@ -99,15 +85,14 @@ class Cluster:
             return self.nodes[index].call(method, request)
         except CallFailed as failure:
             if not failure.is_final:
-                self._current = (index + 1) % len(self.nodes)
+                self.leave(index)
             raise
 
     def ask(self, method: str, request: Json) -> Json:
         """For calls that may be repeated: tries every node, until one gives a final answer."""
         reasons = {}
         for _ in attempts(self.timeout):
-            first = self._current
-            for index in [*range(first, len(self.nodes)), *range(first)]:
+            for index in self.round():
                 try:
                     return self._call(index, method, request)
                 except CallFailed as failure:

@@ -5,10 +5,10 @@ import itertools
 import ssl
 from typing import Callable, Iterable, Iterator, TypeVar
 
-from ._cluster import Cluster, Committed, attempts
+from ._cluster import Cluster, Committed
 from ._feed import ChangePage, Hold, call_hold, change_pages
 from ._keys import Data, Row, check_limit, key_list, span_of, to_bytes
-from ._node import Node
+from ._rotation import attempts, nodes_at
 from .errors import Conflict, InvalidArgument, LockstepError, ResourceExhausted, TooOld, Unavailable, UnknownOutcome
 from .transaction import Transaction
 
@@ -25,15 +25,12 @@ class Client:
 
     def __init__(self, endpoints: str | Iterable[str], *, user: str | None = None, password: str | None = None,
                  tls: ssl.SSLContext | None = None, timeout: float = 20, call_timeout: float = 5) -> None:
-        names = endpoints.split(",") if isinstance(endpoints, str) else list(endpoints)
-        if not names:
-            raise InvalidArgument("give at least one endpoint")
         if (user is None) != (password is None):
             raise InvalidArgument("give both user and password, or neither")
         if not (timeout >= 0 and 0.001 <= call_timeout <= CALL_TIMEOUT_MAX):
             raise InvalidArgument(f"timeout must not be negative, and call_timeout must be from 0.001 to {CALL_TIMEOUT_MAX} seconds")
         login = None if user is None else {"name": user, "password": password}
-        self._cluster = Cluster([Node(name.strip(), tls, login, call_timeout) for name in names], timeout)
+        self._cluster = Cluster(nodes_at(endpoints, tls, login, call_timeout), timeout)
 
     def __enter__(self) -> "Client":
         return self
@@ -43,8 +40,7 @@ class Client:
 
     def close(self) -> None:
         """Closes the idle connections."""
-        for node in self._cluster.nodes:
-            node.close()
+        self._cluster.close()
 
     def transact(self, function: Callable[[Transaction], T]) -> T:
         """Runs `function` in a transaction, commits it, and returns the function's result.

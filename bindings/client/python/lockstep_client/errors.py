@@ -2,7 +2,7 @@
 
 
 class LockstepError(Exception):
-    """Unless this is an UnknownOutcome, nothing was written and nothing will be."""
+    """Unless this is an UnknownOutcome or an InDoubt, nothing was written and nothing will be."""
 
 
 class Conflict(LockstepError):
@@ -34,11 +34,38 @@ class FailedPrecondition(LockstepError):
 
 
 class Unauthenticated(LockstepError):
-    """The user name or the password is missing or wrong."""
+    """The user name, the password or the token is missing or wrong."""
 
 
 class PermissionDenied(LockstepError):
     """The user may not do this."""
+
+
+class NotFound(LockstepError):
+    """A service's handler returned NOT_FOUND."""
+
+
+class OutOfRange(LockstepError):
+    """A service's handler returned OUT_OF_RANGE, for example for a cursor that has expired."""
+
+
+class Unimplemented(LockstepError):
+    """The endpoints do not have this service or method."""
+
+
+class Internal(LockstepError):
+    """A service's handler threw an exception, or returned INTERNAL, UNKNOWN or DATA_LOSS."""
+
+
+class InDoubt(LockstepError):
+    """A call of a service may or may not take effect. To find out, repeat it with this `idempotency_key`."""
+
+    def __init__(self, reason: str, idempotency_key: str) -> None:
+        super().__init__(reason, idempotency_key)
+        self.idempotency_key = idempotency_key
+
+    def __str__(self) -> str:
+        return f"the call may or may not take effect; repeat it with the idempotency key {self.idempotency_key!r}: {self.args[0]}"
 
 
 class UnknownOutcome(LockstepError):

@@ -1,21 +1,50 @@
-// LangGraph's checkpointer. A channel's value is stored once for each of its versions, and checkpoints refer to it.
-// In a synced store each run keeps its own copy, because another store may be deleting the values of earlier runs.
+// LangGraph's checkpointer. A checkpoint contains its small values, and refers to pieces (pieces.ts) for the others.
+// Layout 1, which packages before 0.5.0 read and write, has a record of the kind "value" for each version of a channel instead.
 import { randomInt, randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { BaseCheckpointSaver, maxChannelVersion, TASKS, WRITES_IDX_MAP } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
 import type { Document } from "bson";
+import { LockstepError } from "../errors.js";
+import { Pieces } from "../pieces.js";
 import { digest, incomplete, Pruned, Records } from "../records.js";
 import type { Store } from "../store.js";
+import { forksAmong, writerOf } from "./forks.js";
 
 type Config = graph.CheckpointTuple["config"];
 
-const RUNS_MAX = 100_000;
+export interface LockstepSaverOptions {
+  collection?: string;
+  serde?: graph.SerializerProtocol;
+  /** In a synced store, how long the values of deleted checkpoints stay for stores that have not seen the deletion. 30 days by default. */
+  offlineGraceMs?: number;
+  /** With 1, packages before 0.5.0 can read what is written, and each checkpoint stores its changed channels whole. */
+  layout?: 1 | 2;
+}
+
+/** A checkpoint that is being written. `records` collects what is written with it. */
+interface Put {
+  thread: string;
+  ns: string;
+  parent: string | null;
+  checkpoint: graph.Checkpoint;
+  newVersions: graph.ChannelVersions;
+  records: Document[];
+}
+
+const THREADS_MAX = 100_000;
+const MAINTENANCE_MS = 1000;
+const INLINE_VALUE_BYTES = 256;
+const INLINE_TOTAL_BYTES = 64 << 10;
+// An older package fails with this text. It would otherwise read a checkpoint without values.
+const FOR_OLDER_PACKAGES = { type: "layout 2; upgrade lockstep-docs", data: new Uint8Array() };
 
 function ignorePruned(error: unknown): undefined {
   if (error instanceof Pruned) return undefined;
   throw error;
 }
+
+const ignoreUnreadable = (error: unknown) => (error instanceof LockstepError ? undefined : ignorePruned(error));
 
 /** Ids often come from a request. An object must not become a query operator. */
 function idOf(name: string, value: unknown): string {
@@ -37,10 +66,24 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private readonly records: Records;
   /** By thread and namespace. The id is a part of the keys of the current run's values. */
   private readonly runs = new Map<string, { id: string; puts: number }>();
+  /** By thread: the checkpoints that were searched for forks or written here. */
+  private readonly counts = new Map<string, number>();
+  /** By thread: the checkpoint that was last read as the latest. */
+  private readonly latest = new Map<string, string | null>();
+  /** The ids of the records of checkpoints that were put after their thread's deletion. */
+  private readonly dropped = new Set<string>();
+  private maintainAt = 0;
+  private hasExpiry = false;
+  private readonly pieces: Pieces;
+  private readonly layout: number;
 
-  constructor(store: Store, { collection = "checkpoints", serde }: { collection?: string; serde?: graph.SerializerProtocol } = {}) {
+  constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout = 2 }: LockstepSaverOptions = {}) {
     super(serde);
+    if (layout !== 1 && layout !== 2) throw new TypeError(`layout must be 1 or 2, not ${String(layout)}`);
+    if (!Number.isFinite(offlineGraceMs) || offlineGraceMs < 0) throw new TypeError("offlineGraceMs must be a number that is not negative");
+    this.layout = layout;
     this.records = new Records(store, collection);
+    this.pieces = new Pieces(this.records, offlineGraceMs / 1000);
   }
 
   /** The random fraction keeps the values of two branches of a thread apart, also if two stores wrote them. */
@@ -52,27 +95,82 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id: parent } = placeOf(config);
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
-    const records: Document[] = [];
+    const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [] };
+    // Serializing starts before the first await, because the next step may already be running.
+    const [state, packedMetadata, values] = await Promise.all([
+      this.dump(thread, key, { ...checkpoint, channel_values: {} }),
+      this.dump(thread, key, metadata),
+      this.layout === 1 ? this.wholeValues(put) : this.channels(put),
+    ]);
+    // The first checkpoint of a subgraph builds on that of the outermost graph.
+    if (await (parent ? this.isGone(thread, ns, parent) : this.isGone(thread, "", metadata?.parents?.[""]))) {
+      await this.drop(thread, ns, position);
+      return configOf(thread, ns, position);
+    }
+    const content: Document = this.layout === 1 ? { values, payload: state, state: null, channels: [] }
+      : { values: [], payload: FOR_OLDER_PACKAGES, state, channels: values };
+    if (!ns && this.latest.get(thread) === parent) content.afterLatest = true;
+    if (!ns) this.latest.delete(thread);
+    await this.records.write([...put.records, { thread, kind: "checkpoint", ns, position, key, parent, metadata: packedMetadata, ...content }]);
+    const count = this.counts.get(thread);
+    if (!ns && count !== undefined) this.counts.set(thread, count + 1);
+    return configOf(thread, ns, position);
+  }
+
+  /** Whether a run that builds on this checkpoint would bring a deleted thread back. */
+  private async isGone(thread: string, ns: string, id: string | undefined): Promise<boolean> {
+    if (!id) return false;
+    const key = digest("checkpoint", ns, id);
+    return this.dropped.has(digest(thread, key)) || this.records.wasDeletedWithThread(thread, key);
+  }
+
+  private async drop(thread: string, ns: string, position: string): Promise<void> {
+    if (this.dropped.size >= THREADS_MAX) this.dropped.clear();
+    this.dropped.add(digest(thread, digest("checkpoint", ns, position)));
+    // A step's writes can arrive before its checkpoint, and the chunks of its values are written already.
+    const collection = await this.records.collection();
+    await collection.deleteMany({ thread, kind: "write", ns, position });
+    await this.pieces.deleteStrayChunks(thread);
+    process.emitWarning(`the thread "${thread}" was deleted during this run, so the run is not saved`, "LockstepWarning");
+  }
+
+  private async wholeValues({ thread, ns, parent, checkpoint, newVersions, records }: Put): Promise<string[]> {
     const run = this.runs.get(digest(thread, ns));
     const copiesAll = run && run.puts++ === 0 && parent;
-    const keepValue = async ([channel, value]: [string, unknown]) => {
-      const key = digest(`value${run?.id ?? ""}`, ns, channel, checkpoint.channel_versions[channel] ?? position);
+    const keys = await Promise.all(Object.entries(checkpoint.channel_values).map(async ([channel, value]) => {
+      const key = digest(`value${run?.id ?? ""}`, ns, channel, checkpoint.channel_versions[channel] ?? checkpoint.id);
       if (!copiesAll && newVersions && !Object.hasOwn(newVersions, channel)) {
         if (await this.records.get(thread, key)) return [key];
         if (!parent) return []; // LangGraph's contract: a first checkpoint has only the channels of newVersions
       }
       records.push({ thread, kind: "value", key, channel, payload: await this.dump(thread, key, value) });
       return [key];
-    };
-    // Serializing starts before the first await, because the next step may already be running.
-    const [payload, packedMetadata, ...values] = await Promise.all([
-      this.dump(thread, key, { ...checkpoint, channel_values: {} }),
-      this.dump(thread, key, metadata),
-      ...Object.entries(checkpoint.channel_values).map(keepValue),
+    }));
+    return keys.flat();
+  }
+
+  /** An entry for each channel. They build on the entries and pieces of the parent. */
+  private async channels({ thread, ns, parent, checkpoint, newVersions, records }: Put): Promise<Document[]> {
+    const parentKey = digest("checkpoint", ns, parent);
+    const values = Object.entries(checkpoint.channel_values);
+    const isNew = (name: string) => !newVersions || Object.hasOwn(newVersions, name);
+    const [parentRecord, ...changed] = await Promise.all([
+      // With an expiry, an older piece would expire before this checkpoint does.
+      this.maintain().then(() => (this.hasExpiry ? null : this.records.get(thread, parentKey))),
+      ...values.map(([name, value]) => (isNew(name) ? this.serde.dumpsTyped(value) : undefined)),
     ]);
-    records.push({ thread, kind: "checkpoint", ns, position, key, parent, values: values.flat(), payload, metadata: packedMetadata });
-    await this.records.write(records);
-    return configOf(thread, ns, position);
+    const earlier = new Map<string, Document>(parentRecord?.channels?.map((entry: Document) => [entry.name, entry]));
+    const entries = await Promise.all(values.map(async ([name, value], at) => {
+      const [entry, version] = [earlier.get(name), digest(checkpoint.channel_versions[name] ?? checkpoint.id).slice(0, 16)];
+      if (!isNew(name) && entry?.version === version) return [entry];
+      if (!isNew(name) && !parent) return []; // LangGraph's contract: a first checkpoint has only the channels of newVersions
+      const [type, data] = changed[at] ?? (await this.serde.dumpsTyped(value));
+      if (data.length <= Math.min(INLINE_VALUE_BYTES, INLINE_TOTAL_BYTES / values.length)) return [{ type, data, name, version }];
+      // Without its base, the value is stored whole.
+      const base = entry?.piece && (await this.pieces.cached(thread, parentKey, entry).catch(ignoreUnreadable));
+      return [{ ...(await this.pieces.make(thread, [type, data], base, records)), name, version }];
+    }));
+    return entries.flat();
   }
 
   async putWrites(config: Config, writes: graph.PendingWrite[], task: string, path = ""): Promise<void> {
@@ -84,6 +182,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
       const payload = await this.dump(thread, key, value);
       return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, payload };
     }));
+    if (await this.isGone(thread, ns, position)) return this.pieces.deleteStrayChunks(thread);
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
     await this.records.write(records.filter(({ index }) => index < 0), records.filter(({ index }) => index >= 0));
   }
@@ -93,7 +192,10 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id } = placeOf(config);
     const [record] = await this.records.newest({ thread, kind: "checkpoint", ns, ...(id && { position: id }) }, 1);
     await this.beginRun(thread, ns); // every run begins with this call
+    if (this.latest.size >= THREADS_MAX) this.latest.clear();
+    if (!ns) this.latest.set(thread, id ? "" : (record?.position ?? null));
     if (!record) return undefined;
+    if (!id && !ns) await this.warnOfForks(thread);
     const tuple = await this.tupleOf(record).catch(ignorePruned);
     return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
   }
@@ -121,12 +223,53 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   async deleteThread(threadId: string): Promise<void> {
-    await this.records.deleteThread(idOf("thread_id", threadId), "checkpoint");
+    await this.pieces.deleteThread(idOf("thread_id", threadId));
   }
 
+  /** The branches that lost because two stores continued the thread, the newest first. Pass one to graph.getState. */
+  async forks(config: Config): Promise<Config[]> {
+    const { thread, ns } = placeOf(config);
+    return forksAmong(await this.outline(thread, ns)).map(({ position }) => configOf(thread, ns, position));
+  }
+
+  /** Takes a result of `forks`. The branch is no longer reported. */
+  async dismissFork(config: Config): Promise<void> {
+    const { thread, ns, id } = placeOf(config);
+    const fork = (await this.outline(thread, ns)).find(({ position }) => position === id);
+    if (!fork) throw new TypeError(`the thread "${thread}" has no checkpoint "${id}"; pass a config that forks returned`);
+    const collection = await this.records.collection();
+    await collection.updateOne({ _id: fork._id }, { $set: { dismissed: true, writer: writerOf(fork) } }, { bookkeeping: true });
+  }
+
+  private async maintain(): Promise<void> {
+    if (performance.now() < this.maintainAt) return;
+    this.hasExpiry = await this.records.hasExpiry();
+    this.maintainAt = performance.now() + MAINTENANCE_MS;
+    await this.pieces.collect();
+  }
+
+  private async outline(thread: string, ns: string): Promise<Document[]> {
+    const collection = await this.records.collection();
+    const projection = { position: 1, parent: 1, writer: 1, afterLatest: 1, dismissed: 1 };
+    return collection.find({ thread, kind: "checkpoint", ns }, { projection, sort: { position: -1 }, withMeta: true }).toArray();
+  }
+
+  /** Searches only if checkpoints have come or gone that this saver did not write. */
+  private async warnOfForks(thread: string): Promise<void> {
+    if (!(await this.records.isSynced())) return;
+    const count = await (await this.records.collection()).countDocuments({ thread, kind: "checkpoint", ns: "" });
+    if (count === this.counts.get(thread)) return;
+    if (this.counts.size >= THREADS_MAX) this.counts.clear();
+    this.counts.set(thread, count);
+    const ids = forksAmong(await this.outline(thread, "")).map(({ position }) => position).join(", ");
+    const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
+    if (ids) process.emitWarning(message, "LockstepWarning");
+  }
+
+  /** In layout 1 each run of a synced store keeps its own values, because another store may be deleting the earlier ones. */
   private async beginRun(thread: string, ns: string): Promise<void> {
-    if (this.runs.size >= RUNS_MAX) this.runs.clear();
-    if (await this.records.isSynced()) this.runs.set(digest(thread, ns), { id: randomUUID(), puts: 0 });
+    if (this.runs.size >= THREADS_MAX) this.runs.clear();
+    if (this.layout === 1 && (await this.records.isSynced())) this.runs.set(digest(thread, ns), { id: randomUUID(), puts: 0 });
   }
 
   private async dump(thread: string, key: string, value: unknown): Promise<Document> {
@@ -135,6 +278,13 @@ export class LockstepSaver extends BaseCheckpointSaver {
 
   private async load<T>(record: Document, field = "payload"): Promise<T> {
     return this.serde.loadsTyped(...(await this.records.unpack(record.thread, record[field])));
+  }
+
+  private async channelValue({ thread, key }: Document, entry: Document): Promise<unknown> {
+    if (!entry.piece) return this.serde.loadsTyped(...(await this.records.unpack(thread, entry)));
+    const { type, data } = await this.pieces.read(thread, key, entry);
+    // A copy, because a serializer may hand the bytes on, and the cache keeps them.
+    return this.serde.loadsTyped(type, new Uint8Array(data));
   }
 
   private async writesOf(thread: string, ns: string, position: string): Promise<graph.CheckpointPendingWrite[]> {
@@ -148,11 +298,14 @@ export class LockstepSaver extends BaseCheckpointSaver {
 
   private async tupleOf(record: Document): Promise<graph.CheckpointTuple> {
     const { thread, ns, position, parent } = record;
-    const checkpoint = await this.load<graph.Checkpoint>(record);
-    checkpoint.channel_values = Object.fromEntries(await Promise.all(record.values.map(async (key: string) => {
-      const value = await this.records.require(thread, key);
-      return [value.channel, await this.load(value)];
-    })));
+    const checkpoint = await this.load<graph.Checkpoint>(record, record.state ? "state" : "payload");
+    checkpoint.channel_values = Object.fromEntries(await Promise.all([
+      ...record.values.map(async (key: string) => {
+        const value = await this.records.require(thread, key);
+        return [value.channel, await this.load(value)];
+      }),
+      ...(record.channels ?? []).map(async (entry: Document) => [entry.name, await this.channelValue(record, entry)]),
+    ]));
     // Before format 4, the sends of a step were kept only as writes of the parent.
     if (checkpoint.v < 4 && parent) {
       const versions = Object.values(checkpoint.channel_versions);

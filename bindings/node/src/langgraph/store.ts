@@ -1,11 +1,11 @@
 // LangGraph's store. An item is one document with its vectors, in the same layout as in the Python package.
 import { BaseStore } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
-import type { Document } from "bson";
+import { calculateObjectSize, type Document } from "bson";
 import type { Collection } from "../collection.js";
 import { Embedder } from "../embedder.js";
 import { hasCode } from "../errors.js";
-import { digest, indexed } from "../records.js";
+import { digest, ignoreReadOnly, indexed } from "../records.js";
 import { recheckSoon, Reembedding, warn } from "../reembedding.js";
 import type { Store } from "../store.js";
 import { textsAt } from "./indexed_texts.js";
@@ -17,8 +17,11 @@ export interface LockstepIndexConfig extends Omit<graph.IndexConfig, "embeddings
   model?: string;
 }
 
-const projection = { vectors: 0, texts: 0 } as const;
+const projection = { vectors: 0, texts: 0, text: 0 } as const;
 const SCORE_UNIT = 65_536;
+const RECALL_LIMIT = 1000;
+const TEXT_BYTES = 64 << 10; // of a memory
+const RANKED_VALUE_BYTES = 900_000; // with its text, a larger value might exceed a hub's limit
 
 function embedderOf({ embeddings, dims, model = `${dims} dimensions` }: LockstepIndexConfig): Embedder {
   if (embeddings instanceof Embedder) return embeddings;
@@ -28,6 +31,17 @@ function embedderOf({ embeddings, dims, model = `${dims} dimensions` }: Lockstep
 
 function vectorFields(vectors: Float32Array[]): Document {
   return { vectors: Object.fromEntries(vectors.map((vector, slot) => [`v${slot}`, vector])), vectorLength: vectors[0].length };
+}
+
+function stringsOf(value: unknown): string[] {
+  if (value && typeof value === "object") return Object.values(value).flatMap(stringsOf);
+  return typeof value === "string" || typeof value === "number" ? [String(value)] : [];
+}
+
+/** Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated. */
+function memoryFields(path: string, value: unknown, texts: string[], at: Date): Document {
+  const text = new TextDecoder().decode(Buffer.from(texts.join("\n")).subarray(0, TEXT_BYTES), { stream: true });
+  return { text: text && calculateObjectSize({ value }) <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at };
 }
 
 const labelsOf = (path: string) => path.split(".").slice(0, -1);
@@ -103,8 +117,36 @@ export class LockstepStore extends BaseStore {
         if (!hasCode(error, "E_EMBEDDING")) throw error;
         warn("the search returns the newest items instead of the nearest", error);
       }
+    } else if (query?.trim()) {
+      return (await this.recalled(items, namespacePrefix, wanted, query, offset + limit)).slice(offset);
     }
     return items.find(wanted, { projection, sort: { updatedAt: -1 }, skip: offset, limit }).toArray();
+  }
+
+  /** For the items that an older package, or a store with a model, has written. */
+  private async addTexts(items: Collection, prefix: string[]): Promise<void> {
+    const stale = items.find({ ...under(prefix), $expr: { $ne: ["$at", "$updatedAt"] } }, { projection: { path: 1, value: 1, updatedAt: 1 } });
+    for await (const { _id, path, value, updatedAt } of stale) {
+      const $set = memoryFields(path, value, stringsOf(value), updatedAt);
+      await items.updateOne({ _id, updatedAt }, { $set }, { bookkeeping: true, durability: "async" });
+    }
+  }
+
+  /** The items that recall finds, and then the newest of the others. */
+  private async recalled(items: Collection, prefix: string[], filter: Document, query: string, limit: number): Promise<Document[]> {
+    await this.addTexts(items, prefix).catch(ignoreReadOnly);
+    const paths = await items.distinct("path", under(prefix));
+    if (!paths.length) return [];
+    const scope = paths.length === 1 && { agent: digest(paths[0]) };
+    const { results } = await this.documents.command({ recall: this.name, query, filter, limit: Math.min(limit, RECALL_LIMIT), ...scope });
+    const found: Document[] = [];
+    for (const { id, score } of results) {
+      const item = await items.get(id);
+      if (item) found.push({ ...item, _score: score * SCORE_UNIT });
+    }
+    if (found.length >= limit) return found;
+    const others = { ...filter, _id: { $nin: found.map(({ _id }) => _id) } };
+    return found.concat(await items.find(others, { projection, sort: { updatedAt: -1 }, limit: limit - found.length }).toArray());
   }
 
   /** An item scores as its best vector. Items without vectors come last. */
@@ -124,8 +166,9 @@ export class LockstepStore extends BaseStore {
   }
 
   private textsOf({ value, index }: graph.PutOperation): string[] {
-    if (index === false || !this.indexConfig) return [];
-    return (index ?? this.indexConfig.fields ?? ["$"]).flatMap((path) => textsAt(value, path));
+    if (index === false) return [];
+    if (!index && !this.indexConfig) return stringsOf(value);
+    return (index ?? this.indexConfig?.fields ?? ["$"]).flatMap((path) => textsAt(value, path));
   }
 
   private async write(puts: [string, graph.PutOperation][]): Promise<void> {
@@ -137,7 +180,9 @@ export class LockstepStore extends BaseStore {
     const now = new Date();
     await this.documents.withTransaction((transaction) => {
       for (const [at, [_id, { namespace, key, value }]] of puts.entries()) {
-        const $set = { path: pathOf(namespace), key, value, updatedAt: now, ttl: null, expires: null, texts: texts[at], ...embedded[at] };
+        const [path, toEmbed] = [pathOf(namespace), this.embedder ? texts[at] : []];
+        const ranked = toEmbed.length ? { text: null, at: null } : memoryFields(path, value, texts[at], now);
+        const $set = { path, key, value, updatedAt: now, ttl: null, expires: null, texts: toEmbed, ...embedded[at], ...ranked };
         if (value === null) transaction.deleteOne(this.name, { _id });
         else transaction.updateOne(this.name, { _id }, { $set, $setOnInsert: { createdAt: now } }, { upsert: true });
       }

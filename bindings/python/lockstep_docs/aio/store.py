@@ -8,7 +8,7 @@ from .._commands import Filter
 from .._connection import Document
 from ..embedder import Embedder
 from ..errors import ConflictError
-from ..store import Directory, Store
+from ..store import NOT_GIVEN, Directory, Store
 from ..transaction import TransactionWrites, retry_pause
 from ._threads import awaitable, in_thread
 from .collection import AsyncCollection, AsyncMemory
@@ -73,9 +73,9 @@ class AsyncStore:
             raise AttributeError(name)
         return self.get_collection(name)
 
-    def memory(self, collection: str = "memories", *, user: str | None = None, agent: str | None = None,
+    def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
                embedder: Embedder | None = None) -> AsyncMemory:
-        return AsyncMemory(self._blocking.memory(collection, user=user, agent=agent, embedder=embedder))
+        return AsyncMemory(self._blocking._memory(collection, user, agent, embedder))
 
     async def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> AsyncChangeStream:
         return await self[""].watch(filter, resume_after=resume_after, newest_only=newest_only)

@@ -2,16 +2,16 @@
 
 import inspect
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from langgraph.store.base import (BaseStore, GetOp, Item, ListNamespacesOp, MatchCondition, Op, PutOp, Result, SearchItem, SearchOp,
                                   TTLConfig, ensure_embeddings, get_text_at_path)
 
-from .._connection import Document
+from .._connection import Document, encoded
 from .._item_queries import matching, path_of, under
-from .._records import blocking, digest
+from .._records import blocking, digest, unless_read_only
 from .._reembedding import Reembedding, recheck_soon, warn
 from ..aio import AsyncStore
 from ..aio._threads import in_thread
@@ -19,8 +19,12 @@ from ..embedder import Embedder, EmbeddingError
 from ..store import Store
 from ..values import Vector
 
-_WITHOUT_VECTORS = {"vectors": 0, "texts": 0}
+_WITHOUT_VECTORS = {"vectors": 0, "texts": 0, "text": 0}
 _SCORE_UNIT = 65_536
+_RECALL_LIMIT = 1000
+_TEXT_BYTES = 64 << 10  # of a memory
+_RANKED_VALUE_BYTES = 900_000  # with its text, a larger value might exceed a hub's limit
+_UPDATES_PER_COMMAND = 100
 
 
 def _embedder(index: Mapping[str, Any]) -> Embedder:
@@ -35,6 +39,21 @@ def _embedder(index: Mapping[str, Any]) -> Embedder:
 
 def _vector_fields(vectors: list[Vector]) -> Document:
     return {"vectors": {f"v{slot}": vector for slot, vector in enumerate(vectors)}, "vectorLength": len(vectors[0])}
+
+
+def _strings(value: Any) -> Iterator[str]:
+    if isinstance(value, (dict, list, tuple)):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from _strings(inner)
+    elif isinstance(value, (str, int, float)) and not isinstance(value, bool):
+        yield str(value)
+
+
+def _memory_fields(path: str, value: Any, texts: Iterable[str], updated: datetime) -> Document:
+    """Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated."""
+    text = "\n".join(texts).encode()[:_TEXT_BYTES].decode(errors="ignore")
+    fits = text and len(encoded({"value": value}).data) <= _RANKED_VALUE_BYTES
+    return {"text": text if fits else None, "agent": digest(path), "at": updated}
 
 
 def _item_fields(document: Document) -> Document:
@@ -64,8 +83,9 @@ class LockstepStore(BaseStore):
         self.index_config = index or {}
         self.ttl_config = ttl
         self._embedder = _embedder(index) if index else None
-        self._items.create_index("path")
-        self._items.create_index("expires", expire_after_seconds=0)
+        with unless_read_only():
+            self._items.create_index("path")
+            self._items.create_index("expires", expire_after_seconds=0)
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """As in LangGraph's own stores, the reads do not see the writes of their batch. The writes are atomic."""
@@ -102,6 +122,7 @@ class LockstepStore(BaseStore):
             self._refresh(found)
         return [SearchItem(**_item_fields(one), score=one["_score"] / _SCORE_UNIT if "_score" in one else None) for one in found]
 
+    @unless_read_only()
     def _refresh(self, documents: list[Document]) -> None:
         for document in documents:
             if (ttl := document.get("ttl")) is not None:
@@ -127,7 +148,32 @@ class LockstepStore(BaseStore):
                 return self._nearest(query, self._embedder.model, vector, op.offset + op.limit)[op.offset:]
             except EmbeddingError as error:
                 warn(f"the search returns the newest items instead of the nearest: {error}")
+        elif op.query and op.query.strip():
+            return self._recalled(op.namespace_prefix, query, op.query, op.offset + op.limit)[op.offset:]
         return self._newest(query, op.offset, op.limit)
+
+    @unless_read_only()
+    def _add_texts(self, prefix: Sequence[str]) -> None:
+        """For the items that an older package, or a store with a model, has written."""
+        stale = self._items.find({**under(prefix), "$expr": {"$ne": ["$at", "$updatedAt"]}}, ["path", "value", "updatedAt"])
+        while items := list(itertools.islice(stale, _UPDATES_PER_COMMAND)):
+            updates = [{"q": {"_id": one["_id"], "updatedAt": one["updatedAt"]}, "bookkeeping": True,
+                        "u": {"$set": _memory_fields(one["path"], one["value"], _strings(one["value"]), one["updatedAt"])}}
+                       for one in items]
+            self._store._connection.run({"update": self._items.name, "updates": updates, "durability": "async"})
+
+    def _recalled(self, prefix: Sequence[str], query: Document, words: str, count: int) -> list[Document]:
+        """The items that recall finds, and then the newest of the others."""
+        self._add_texts(prefix)
+        paths = self._items.distinct("path", under(prefix))
+        if not paths:
+            return []
+        scope = {"agent": digest(paths[0])} if len(paths) == 1 else {}
+        hits = self._store._connection.run({"recall": self._items.name, "query": words, "filter": query,
+                                            "limit": min(count, _RECALL_LIMIT), **scope})["results"]
+        found = [{**item, "_score": hit["score"] * _SCORE_UNIT} for hit in hits if (item := self._items.get(hit["id"]))]
+        others = {**query, "_id": {"$nin": [item["_id"] for item in found]}}
+        return found + (self._newest(others, 0, count - len(found)) if len(found) < count else [])
 
     def _nearest(self, query: Document, model: str, vector: Vector, count: int) -> list[Document]:
         """An item scores as its best vector. Items without vectors come last."""
@@ -146,8 +192,10 @@ class LockstepStore(BaseStore):
         return [*best.values(), *rest][:count]
 
     def _texts(self, op: PutOp) -> list[str]:
-        if op.value is None or op.index is False or not self._embedder:
+        if op.value is None or op.index is False:
             return []
+        if not self._embedder and op.index is None:
+            return list(_strings(op.value))
         paths = (self.index_config.get("fields") or ["$"]) if op.index is None else op.index
         return [text for path in paths for text in get_text_at_path(op.value, path) if text]
 
@@ -168,8 +216,10 @@ class LockstepStore(BaseStore):
                 if op.value is None:
                     transaction.delete_one(self._items.name, {"_id": id})
                     continue
-                fields = {"path": path_of(op.namespace), "key": op.key, "value": op.value, "updatedAt": now, "ttl": op.ttl,
-                          "expires": _expiry(op.ttl), "texts": texts[id], "vectors": None, "vectorModel": None, **embedded.get(id, {})}
+                path = path_of(op.namespace)
+                fields = {"path": path, "key": op.key, "value": op.value, "updatedAt": now, "ttl": op.ttl, "expires": _expiry(op.ttl),
+                          "texts": texts[id] if self._embedder else [], "vectors": None, "vectorModel": None, **embedded.get(id, {})}
+                fields |= {"text": None, "at": None} if self._embedder and texts[id] else _memory_fields(path, op.value, texts[id], now)
                 transaction.update_one(self._items.name, {"_id": id}, {"$set": fields, "$setOnInsert": {"createdAt": now}}, upsert=True)
         if failure:
             recheck_soon(self._store._connection)

@@ -1,20 +1,16 @@
 // One key: its value and its earlier versions.
 import { useMemo, useState } from "preact/hooks";
 import type { Api } from "../api";
-import { type Bytes, escapeBytes, fromBase64, plainText, preview, toArray } from "../bytes";
-import { count, indentJson, leaseId, size } from "../format";
+import { type Bytes, escapeBytes, fromBase64, toArray } from "../bytes";
+import { count, leaseId, size } from "../format";
 import { link, useApp, useLoad } from "../hooks";
 import { addRevisions, type KeyValue, readKey, writeIfUnchanged } from "../kv";
-import { Action, Await, Badge, Card, Code, Empty, Failure } from "../widgets";
+import { inspect, type Inspected, summaryOf } from "../values";
+import { Action, Await, Badge, Card, Empty, Failure } from "../widgets";
 import { KeyEditor } from "./key_editor";
+import { ValueText } from "./value";
 
 const VERSIONS_STEP = 8;
-const CHARS_SHOWN = 100_000;
-
-function displayed(value: Bytes): string {
-  const text = plainText(value) ?? escapeBytes(value.slice(0, CHARS_SHOWN + 1));
-  return text.length > CHARS_SHOWN ? text.slice(0, CHARS_SHOWN) + "\n… Download the value to see the rest." : indentJson(text);
-}
 
 function download(value: Bytes) {
   const href = URL.createObjectURL(new Blob([toArray(value)], { type: "application/octet-stream" }));
@@ -38,9 +34,19 @@ async function readHistory(api: Api, key: Bytes, revision: string, limit: number
   }
 }
 
-function Value({ shown, current }: { shown: KeyValue; current?: KeyValue }) {
+const useInspected = (kv?: KeyValue) => useMemo(() => kv && inspect(fromBase64(kv.key), fromBase64(kv.value)), [kv?.mod_revision]);
+
+interface ValueProps {
+  shown: KeyValue;
+  value: Inspected;
+  current?: KeyValue;
+  isRevealed: boolean;
+  onReveal(isRevealed: boolean): void;
+}
+
+function Value({ shown, value, current, ...reveal }: ValueProps) {
   const isCurrent = shown.mod_revision === current?.mod_revision;
-  const [bytes, text] = useMemo(() => [fromBase64(shown.value), displayed(fromBase64(shown.value))], [shown.mod_revision]);
+  const other = useInspected(isCurrent ? undefined : current);
   return (
     <div class="body stack">
       <dl>
@@ -54,7 +60,7 @@ function Value({ shown, current }: { shown: KeyValue; current?: KeyValue }) {
         </div>
         <div>
           <dt>Size</dt>
-          <dd>{size(bytes.length)}</dd>
+          <dd>{size(value.bytes.length)}</dd>
         </div>
         {shown.lease && (
           <div>
@@ -75,7 +81,7 @@ function Value({ shown, current }: { shown: KeyValue; current?: KeyValue }) {
           </div>
         )}
       </dl>
-      <Code text={text} other={isCurrent || !current ? undefined : displayed(fromBase64(current.value))} />
+      <ValueText value={value} other={other} {...reveal} />
     </div>
   );
 }
@@ -86,7 +92,7 @@ function Versions({ versions, shown, onPick }: { versions: KeyValue[]; shown?: K
       {versions.map((version) => (
         <button key={version.mod_revision} aria-current={version.mod_revision === shown?.mod_revision} onClick={() => onPick(version)}>
           <Badge>v{version.version}</Badge>
-          <span class="mono clip grow">{preview(fromBase64(version.value?.slice(0, 216)))}</span>
+          <span class="mono clip grow">{summaryOf(version)}</span>
           <small>rev {count(version.mod_revision)}</small>
         </button>
       ))}
@@ -98,6 +104,7 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
   const { api, session, params, serializable } = useApp();
   const [limit, setLimit] = useState(VERSIONS_STEP);
   const [picked, setPicked] = useState<KeyValue>();
+  const [isRevealed, setRevealed] = useState(false);
   const [editing, setEditing] = useState<{ base?: KeyValue; value: Bytes }>();
   // `lastSeen` keeps the history of a deleted key within reach.
   const key = useLoad<{ current?: KeyValue; lastSeen?: string }>(
@@ -115,6 +122,8 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
   const from = key.data?.lastSeen ?? params.get("at") ?? "";
   const history = useLoad(() => readHistory(api, name, from, limit, serializable), [current?.mod_revision ?? from, limit]);
   const shown = picked ?? current ?? history.data?.versions[0];
+  const value = useInspected(shown);
+  const isMasked = value?.isSecret && !isRevealed;
 
   function refresh() {
     setPicked(undefined);
@@ -129,9 +138,11 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
 
   const actions = shown && (
     <>
-      <button onClick={() => download(fromBase64(shown.value))}>Download</button>
+      <button disabled={isMasked} onClick={() => download(fromBase64(shown.value))}>
+        Download
+      </button>
       {!session.read_only && (
-        <button data-key="e" onClick={() => setEditing({ base: current, value: fromBase64(shown.value) })}>
+        <button data-key="e" disabled={isMasked} onClick={() => setEditing({ base: current, value: fromBase64(shown.value) })}>
           {shown === current ? "Edit" : "Restore"}
         </button>
       )}
@@ -144,7 +155,15 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
   );
   return (
     <Card title={<span class="mono">{escapeBytes(name)}</span>} actions={actions}>
-      <Await value={key}>{() => (shown ? <Value shown={shown} current={current} /> : <Empty title="This key does not exist" />)}</Await>
+      <Await value={key}>
+        {() =>
+          shown && value ? (
+            <Value shown={shown} value={value} current={current} isRevealed={isRevealed} onReveal={setRevealed} />
+          ) : (
+            <Empty title="This key does not exist" />
+          )
+        }
+      </Await>
       {shown && <h3 class="section">History</h3>}
       <Failure error={history.error} />
       <Versions

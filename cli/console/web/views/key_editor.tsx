@@ -4,6 +4,7 @@ import { type Bytes, escapeBytes, fromBase64, fromText, plainText, unescapeBytes
 import { count } from "../format";
 import { useApp } from "../hooks";
 import { type KeyValue, readKey, writeIfUnchanged } from "../kv";
+import { inspect } from "../values";
 import { Code, Dialog, Form, Notice } from "../widgets";
 
 interface Props {
@@ -20,6 +21,7 @@ function draftOf(value: Bytes, wantsEscapes = false) {
 }
 
 function Overtaken({ by }: { by?: KeyValue }) {
+  const [isRevealed, setRevealed] = useState(false);
   if (!by)
     return (
       <Notice tone="warn" title="Not saved: the key was deleted">
@@ -29,7 +31,15 @@ function Overtaken({ by }: { by?: KeyValue }) {
   return (
     <Notice tone="warn" title={`Not saved: the key was written at revision ${count(by.mod_revision)}`}>
       This is its value now. Merge it into yours, or overwrite it.
-      <Code text={draftOf(fromBase64(by.value)).text} />
+      {!isRevealed && inspect(fromBase64(by.key), fromBase64(by.value)).isSecret ? (
+        <p>
+          <button type="button" onClick={() => setRevealed(true)}>
+            Reveal the Secret
+          </button>
+        </p>
+      ) : (
+        <Code text={draftOf(fromBase64(by.value)).text} />
+      )}
     </Notice>
   );
 }

@@ -1,33 +1,14 @@
-// Members, leader, lag, rates and alarms, for any service.
+// Members, leader, lag, rates and findings, for any service.
+import { ifUnsupported } from "../api";
+import { Chart } from "../chart";
 import { applied, type Cluster, type Member } from "../cluster";
-import { count, duration, hex, plural, size } from "../format";
+import { count, duration, hex, millis, plural, rate, size } from "../format";
+import { Findings } from "../health";
 import { useApp, useLoad } from "../hooks";
-import { loadMetrics, type Metrics, type Point } from "../metrics";
-import { Badge, Bar, Card, Notice, Table, Tile } from "../widgets";
+import { loadHistory, loadMetrics, type Metrics } from "../metrics";
+import { Badge, Bar, Card, Table, Tile } from "../widgets";
 
 const LAG_WARNING = 1000;
-const rate = (value: number) => `${value < 10 ? value.toFixed(1) : count(value)} /s`;
-
-function Chart({ label, points, field, format }: { label: string; points: Point[]; field: keyof Point; format(value: number): string }) {
-  const known = points.filter((point) => point[field] !== undefined);
-  const peak = Math.max(0, ...known.map((point) => point[field]!));
-  const span = known.length > 1 ? known.at(-1)!.time - known[0].time : 0;
-  const line = known.map((point) => `${(100 * (point.time - known[0].time)) / span},${39 - (34 * point[field]!) / (peak || 1)}`).join(" ");
-  const current = points.at(-1)?.[field];
-  return (
-    <Tile label={label} value={current === undefined ? "–" : format(current)}>
-      <svg class="chart" viewBox="0 0 100 40" preserveAspectRatio="none" aria-hidden="true">
-        {span > 0 && (
-          <>
-            <polygon points={`0,40 ${line} 100,40`} />
-            <polyline points={line} />
-          </>
-        )}
-      </svg>
-      <small>{span > 0 ? `Peak ${format(peak)} over ${duration(span / 1000)}` : "Waiting for samples"}</small>
-    </Tile>
-  );
-}
 
 function Role({ member, cluster }: { member: Member; cluster: Cluster }) {
   if (!member.status) return <Badge tone="bad">Unreachable</Badge>;
@@ -37,6 +18,7 @@ function Role({ member, cluster }: { member: Member; cluster: Cluster }) {
 
 function MemberRow({ member, cluster, metrics }: { member: Member; cluster: Cluster; metrics?: Metrics }) {
   const samples = metrics?.byEndpoint[member.endpoint] ?? {};
+  const node = useApp().health?.nodes.find(({ id }) => id === hex(member.ID));
   const lag = applied(cluster.newest) - applied(member.status);
   const cell = (value: number | undefined, format: (value: number) => string) => (
     <td class="number">{value === undefined ? "–" : format(value)}</td>
@@ -46,6 +28,7 @@ function MemberRow({ member, cluster, metrics }: { member: Member; cluster: Clus
       <td>
         <strong>{member.name}</strong>
         <small class="mono">{hex(member.ID)}</small>
+        {node?.release && <small>{[node.release, node.zone && `zone ${node.zone}`].filter(Boolean).join(", ")}</small>}
       </td>
       <td>
         <Role member={member} cluster={cluster} />
@@ -70,16 +53,15 @@ function MemberRow({ member, cluster, metrics }: { member: Member; cluster: Clus
 }
 
 function Summary({ cluster: { members, leader, newest, service }, metrics }: { cluster: Cluster; metrics?: Metrics }) {
-  const voters = members.filter((member) => !member.isLearner);
-  const spare = voters.filter((member) => member.status?.leader).length - Math.floor(voters.length / 2) - 1;
+  const canLose = useApp().health?.can_lose;
   const samples = Object.values(metrics?.byEndpoint ?? {})[0] ?? {};
   const { etcd_server_quota_backend_bytes: quota = 0, etcd_debugging_mvcc_keys_total: keys } = samples;
   const bytes = Math.max(...members.map((member) => Number(member.status?.dbSize ?? 0)));
   return (
     <div class="tiles">
       <Tile label="Members up" value={`${members.filter((member) => member.status).length} of ${members.length}`}>
-        <small>
-          {spare > 0 ? `Tolerates ${plural(spare, "failure")}` : spare === 0 ? "Tolerates no failure" : "No quorum is reachable"}
+        <small title={canLose?.text}>
+          {!canLose ? "Tolerance unknown" : canLose.nodes > 0 ? `Tolerates ${plural(canLose.nodes, "failure")}` : "Tolerates no failure"}
         </small>
       </Tile>
       <Tile label="Leader" value={leader?.name ?? "None"}>
@@ -109,25 +91,23 @@ function Summary({ cluster: { members, leader, newest, service }, metrics }: { c
 }
 
 function Dashboard({ cluster }: { cluster: Cluster }) {
-  const { api } = useApp();
+  const { api, health } = useApp();
   const { data: metrics } = useLoad<Metrics>((before) => loadMetrics(api, before), [], 2000);
-  const points = metrics?.points ?? [];
+  const { data: history } = useLoad(() => loadHistory(api).catch(ifUnsupported), [], 2000);
+  const points = (history ?? metrics)?.points ?? [];
   const numeric = ["Lag", "Data", "Disk free", "Memory", "Uptime", cluster.service ? "Version" : "API"];
   return (
     <>
-      {cluster.alarms.map((alarm) => (
-        <Notice tone="warn" title="Alarm">
-          {alarm}
-        </Notice>
-      ))}
+      <Findings cluster={cluster} health={health} />
       <Summary cluster={cluster} metrics={metrics} />
       {cluster.leader && (
         <div class="tiles">
           <Chart label="Requests" points={points} field="requests" format={rate} />
           <Chart label="Commits" points={points} field="commits" format={rate} />
-          {!cluster.service && <Chart label="Mean fsync" points={points} field="fsyncMs" format={(ms) => `${ms.toFixed(1)} ms`} />}
+          {(history || !cluster.service) && <Chart label="Mean fsync" points={points} field="fsyncMs" format={millis} />}
         </div>
       )}
+      {cluster.leader && !!history?.missing.length && <small>The charts lack the requests of {history.missing.join(", ")}.</small>}
       <Card
         title="Members"
         actions={

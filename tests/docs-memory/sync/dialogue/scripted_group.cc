@@ -145,7 +145,7 @@ absl::StatusOr<std::string> ScriptedGroup::Propose(Fiber& fiber, std::string com
     return HubMachine().Apply(fiber, command, context).status();
   });
   auto transaction = rows_->Begin();
-  Context context(*transaction, host_.now_ms());
+  Context context(*transaction, host_.now_ms(), status_.applied.value() + 1);
   ASSIGN_OR_RETURN(std::string result, machine_.Apply(fiber, command, context));
   CHECK_OK(rows_->Commit(fiber, std::move(transaction)));
   if (checks_) {

@@ -1,0 +1,87 @@
+// Syncs with the JWTs of an application. python/lockstep_docs/tokens.py does the same.
+import { createHash } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
+import type { Document } from "bson";
+import type { Connection } from "./connection";
+import { hasCode } from "./errors";
+
+export type TokenSource = () => string | Promise<string>;
+
+const CHECK_MS = 500;
+const RETRY_MS = 5000;
+
+/** The namespace that a hub gives to the JWTs of this subject. */
+export function namespaceOf(subject: string): string {
+  if (/^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/.test(subject) && !subject.startsWith("sha256-")) return subject;
+  return "sha256-" + createHash("sha256").update(subject).digest("hex").slice(0, 40);
+}
+
+/** When two thirds of a JWT's remaining life have passed, by performance.now. */
+function renewalTime(token: string): number {
+  let left: number;
+  try {
+    left = JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString()).exp * 1000 - Date.now();
+  } catch {
+    return Infinity;
+  }
+  if (Number.isNaN(left)) return Infinity;
+  return performance.now() + (left > 0 ? (left * 2) / 3 : RETRY_MS);
+}
+
+export async function firstToken(connection: Connection, command: Document, getToken: TokenSource): Promise<string> {
+  try {
+    return await getToken();
+  } catch (error) {
+    // An erased user gets no token any more, but the hub recognizes the device without one.
+    const answer = await connection.wait({ ...command, token: "none", live: false }).catch((refusal: unknown) => refusal);
+    throw hasCode(answer, "E_ERASED") ? answer : error;
+  }
+}
+
+/** Restarts a live sync with a new token before the last one expires, and after the hub has refused it. */
+export class TokenRenewal {
+  private isStopped = false;
+  private restart: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly command: Document,
+    private readonly getToken: TokenSource,
+  ) {
+    void this.run();
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.restart.catch(() => undefined);
+  }
+
+  private async run(): Promise<void> {
+    let due = renewalTime(this.command.token);
+    let asked = -Infinity;
+    for (;;) {
+      await setTimeout(CHECK_MS, undefined, { ref: false });
+      if (this.isStopped) return;
+      const failure = await this.connection.run({ syncStatus: 1 }).then(
+        (status) => status.lastFailure?.code,
+        (error) => error.code,
+      );
+      if (failure === "E_ERASED" || failure === "E_CLOSED") return;
+      if (performance.now() < due && !(failure === "E_AUTH" && performance.now() >= asked + RETRY_MS)) continue;
+      asked = performance.now();
+      due = await this.renew();
+    }
+  }
+
+  /** Returns when to do it again. */
+  private async renew(): Promise<number> {
+    try {
+      const token = await this.getToken();
+      if (!this.isStopped) await (this.restart = this.connection.wait({ ...this.command, token }));
+      return renewalTime(token);
+    } catch (error) {
+      process.emitWarning(`the token of a live sync was not renewed: ${error}`, "LockstepWarning");
+      return performance.now() + RETRY_MS;
+    }
+  }
+}

@@ -1,0 +1,38 @@
+// FilePurger: purges this member's files after users were erased (user_erasure.h).
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_FILE_PURGER_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_FILE_PURGER_H_
+
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "framework/runtime/environment.h"
+#include "lockstep/group.h"
+#include "lockstep/health.h"
+
+namespace lockstep::docs {
+
+// What is due is part of the replicated state, so a member also purges after a crash, a long
+// absence or a snapshot. Borrows the environment.
+class FilePurger final {
+ public:
+  FilePurger(Group group, runtime::Environment& environment)
+      : group_(std::move(group)), environment_(environment) {}
+
+  // Never returns.
+  void Run(Fiber& fiber);
+  // Reports a purge that has failed.
+  void Examine(std::vector<Condition>& conditions) const;
+
+ private:
+  absl::StatusOr<int64_t> ReadDue(Fiber& fiber);
+  absl::Status Purge(Fiber& fiber, int64_t number);
+
+  const Group group_;
+  runtime::Environment& environment_;
+  absl::Status failure_;  // of the last purge
+};
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_FILE_PURGER_H_

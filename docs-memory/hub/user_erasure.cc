@@ -1,0 +1,198 @@
+#include "docs-memory/hub/user_erasure.h"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/api_request.h"
+#include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/user_sweep.h"
+#include "docs-memory/store/record.h"
+#include "docs-memory/sync/lists.h"
+#include "framework/base/status_macros.h"
+#include "framework/members/member_book.h"
+
+namespace lockstep::docs {
+namespace {
+
+using machine::Column;
+
+struct ErasedUser final {
+  int64_t erased_ms = 0;  // when its last row was removed
+  uint64_t purge = 0;     // the first that covers it; 0: rows are left
+};
+
+absl::StatusOr<std::optional<ErasedUser>> ReadErasedUser(Fiber& fiber,
+                                                         const machine::StoreView& view,
+                                                         std::string_view scope) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, ErasedUserKey(scope)));
+  if (!row) return std::nullopt;
+  if (row->size() != 16) return absl::DataLossError("hub: the row of an erased user is corrupt");
+  return ErasedUser{static_cast<int64_t>(FromBigEndian(row->substr(0, 8))),
+                    FromBigEndian(row->substr(8))};
+}
+
+void WriteErasedUser(std::string_view scope, const ErasedUser& user,
+                     machine::StoreTransaction& store) {
+  store.Put(Column::kPrimary, ErasedUserKey(scope),
+            BigEndian64(static_cast<uint64_t>(user.erased_ms)) + BigEndian64(user.purge));
+}
+
+absl::StatusOr<uint64_t> ReadPurgeNumber(Fiber& fiber, const machine::StoreView& view,
+                                         std::string_view key) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
+  return row ? FromBigEndian(*row) : 0;
+}
+
+absl::Status WantPurge(Fiber& fiber, std::string_view scope, int64_t erased_ms,
+                       machine::StoreTransaction& store) {
+  ASSIGN_OR_RETURN(const uint64_t last, ReadPurgeNumber(fiber, store, kWantedPurgeKey));
+  store.Put(Column::kPrimary, kWantedPurgeKey, BigEndian64(last + 1));
+  WriteErasedUser(scope, {erased_ms, last + 1}, store);
+  return absl::OkStatus();
+}
+
+void WriteUserSweep(const UserSweep& sweep, machine::StoreTransaction& store) {
+  store.Put(Column::kPrimary, std::string(kUserSweepPrefix) + sweep.scope,
+            BigEndian64(sweep.phase) + sweep.from);
+}
+
+absl::StatusOr<std::string> ScopeOfUser(const Document& body) {
+  Fields fields(body.view());
+  const std::string tenant = fields.String("tenant");
+  const std::string space = fields.String("ns");
+  RETURN_IF_ERROR(fields.status());
+  RETURN_IF_ERROR(CheckName("tenant", tenant));
+  RETURN_IF_ERROR(CheckName("ns", space));
+  return ScopeOf(tenant, space);
+}
+
+absl::StatusOr<bool> WasOfUser(Fiber& fiber, const machine::StoreView& view, const HubCall& call,
+                               std::string_view scope) {
+  std::vector<std::string> keys = {ErasedTokenKey(scope, call.token_hash)};
+  if (const uint64_t node = Fields(call.body.view()).HexOr("node", 0); node != 0) {
+    // Until the sweep gets there, the device still has its own row.
+    keys.insert(keys.end(), {ErasedDeviceKey(scope, node), NodeKey(scope, node)});
+  }
+  for (const std::string& key : keys) {
+    ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
+    if (row) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+absl::StatusOr<std::optional<HubReply>> RefuseErasedUser(Fiber& fiber,
+                                                         const machine::StoreView& view,
+                                                         const HubCall& call,
+                                                         const Claims* claims) {
+  // A store erases itself on this answer, so only the JSON API may leave its namespace out.
+  const bool has_defaults = claims != nullptr && ApiVerbNamed(call.what);
+  Fields fields(call.body.view());
+  const std::string tenant = fields.StringOr("tenant", has_defaults ? claims->tenant : "");
+  const std::string space = fields.StringOr("ns", has_defaults ? claims->DefaultSpace() : "");
+  if (tenant.empty() || space.empty()) return std::nullopt;
+  const std::string scope = ScopeOf(tenant, space);
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, view, scope));
+  if (!erased) return std::nullopt;
+  ASSIGN_OR_RETURN(const bool was_of_user, WasOfUser(fiber, view, call, scope));
+  const bool reaches = claims != nullptr && claims->tenant == tenant && claims->Reaches(space);
+  if (!was_of_user && !reaches) return std::nullopt;
+  return Fail(was_of_user ? 410 : 403, "E_ERASED",
+              "the user of this namespace was erased, and it cannot be used again");
+}
+
+absl::StatusOr<HubReply> BeginErasure(Fiber& fiber, const Document& body, int64_t now_ms,
+                                      machine::StoreTransaction& store) {
+  const auto scope = ScopeOfUser(body);
+  if (!scope.ok()) return Malformed(scope.status());
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, store, *scope));
+  if (erased) {
+    RETURN_IF_ERROR(PurgeAgain(fiber, body, store));
+    return HubReply();
+  }
+  WriteErasedUser(*scope, {}, store);
+  WriteUserSweep({*scope}, store);
+  AuditedAct act;
+  act.time_ms = now_ms;
+  act.actor = "administrator";
+  act.action = "erase-user";
+  act.token = ErasedUserKey(*scope).substr(1, 6);
+  RETURN_IF_ERROR(AppendAudit(fiber, store, TenantOf(*scope), act));
+  return HubReply();
+}
+
+absl::StatusOr<bool> ContinueErasures(Fiber& fiber, int64_t now_ms,
+                                      machine::StoreTransaction& store) {
+  const auto row = store.NewIterator(Column::kPrimary);
+  row->Seek(fiber, kUserSweepPrefix);
+  RETURN_IF_ERROR(row->status());
+  if (!row->Valid() || !row->key().starts_with(kUserSweepPrefix)) return false;
+  if (row->value().size() < 8) return absl::DataLossError("hub: the row of an erasure is corrupt");
+  const std::string key(row->key());
+  UserSweep sweep{key.substr(kUserSweepPrefix.size()), FromBigEndian(row->value().substr(0, 8)),
+                  std::string(row->value().substr(8))};
+  ASSIGN_OR_RETURN(const bool is_finished, SweepUser(fiber, sweep, store));
+  if (is_finished) {
+    store.Delete(Column::kPrimary, key);
+    RETURN_IF_ERROR(WantPurge(fiber, sweep.scope, now_ms, store));
+  } else {
+    WriteUserSweep(sweep, store);
+  }
+  return true;
+}
+
+absl::Status PurgeAgain(Fiber& fiber, const Document& body, machine::StoreTransaction& store) {
+  const auto scope = ScopeOfUser(body);
+  if (!scope.ok()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, store, *scope));
+  if (!erased || erased->purge == 0) return absl::OkStatus();
+  return WantPurge(fiber, *scope, erased->erased_ms, store);
+}
+
+absl::StatusOr<HubReply> NotePurged(const Document& body, machine::StoreTransaction& store) {
+  Fields fields(body.view());
+  const uint64_t member = fields.Hex("member");
+  const uint64_t purge = fields.Number("purge");
+  if (!fields.status().ok()) return Malformed(fields.status());
+  store.Put(Column::kPrimary, DonePurgeKey(member), BigEndian64(purge));
+  return HubReply();
+}
+
+absl::StatusOr<HubReply> ReadErasure(Fiber& fiber, const machine::StoreView& view,
+                                     const Document& body) {
+  const auto scope = ScopeOfUser(body);
+  if (!scope.ok()) return Malformed(scope.status());
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, view, *scope));
+  if (!erased) {
+    ASSIGN_OR_RETURN(const bool is_known, IsKnownUser(fiber, view, *scope));
+    return HubReply{200, Document{{"state", is_known ? "present" : "unknown"}}};
+  }
+  if (erased->purge == 0) return HubReply{200, Document{{"state", "deleting"}}};
+  replica::MemberBook book({});
+  RETURN_IF_ERROR(book.Load(fiber, view));
+  std::vector<std::string> waiting;
+  for (const replica::Member& member : book.list()->members) {
+    const uint64_t id = member.id.value();
+    ASSIGN_OR_RETURN(const uint64_t done, ReadPurgeNumber(fiber, view, DonePurgeKey(id)));
+    if (done < erased->purge) waiting.push_back(member.name.empty() ? HexOf(id) : member.name);
+  }
+  const bool is_done = waiting.empty() && !book.list()->members.empty();
+  return HubReply{200, Document{{"state", is_done ? "erased" : "purging"},
+                                {"erased_at", erased->erased_ms},
+                                {"waiting_for", EnvelopeArray(waiting, std::identity())}}};
+}
+
+absl::StatusOr<HubReply> ReadPurgeDue(Fiber& fiber, const machine::StoreView& view,
+                                      const Document& body) {
+  const uint64_t member = Fields(body.view()).Hex("member");
+  ASSIGN_OR_RETURN(const uint64_t wanted, ReadPurgeNumber(fiber, view, kWantedPurgeKey));
+  ASSIGN_OR_RETURN(const uint64_t done, ReadPurgeNumber(fiber, view, DonePurgeKey(member)));
+  return HubReply{200, Document{{"purge", static_cast<int64_t>(done < wanted ? wanted : 0)}}};
+}
+
+}  // namespace lockstep::docs

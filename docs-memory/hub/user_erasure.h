@@ -1,0 +1,51 @@
+// The erasure of a user, which is a namespace, from the hub's rows (decision 124).
+//
+// It closes the namespace at once and permanently, and then removes its rows in bounded steps. The
+// last step asks for a purge, which every member carries out on its own files and reports. What
+// stays are rows under the SHA-256 of the scope, by which the user's devices are recognized.
+//
+// Functions with a Fiber suspend in the store. Those with a transaction are deterministic.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_USER_ERASURE_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_USER_ERASURE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "docs-memory/hub/hub_machine.h"
+
+namespace lockstep::docs {
+
+// The state machine version that has erased users and HubCall::vouched.
+inline constexpr uint32_t kHubUsersVersion = 4;
+
+// E_ERASED if the call is about an erased namespace, and the caller may know that. The status is
+// 410 if its device or token was that user's, whether or not the token is valid, and otherwise 403.
+// `claims`: of a valid token, or null.
+absl::StatusOr<std::optional<HubReply>> RefuseErasedUser(Fiber& fiber,
+                                                         const machine::StoreView& view,
+                                                         const HubCall& call, const Claims* claims);
+
+// The command "erase-user": {tenant, ns}. It may be repeated.
+absl::StatusOr<HubReply> BeginErasure(Fiber& fiber, const Document& body, int64_t now_ms,
+                                      machine::StoreTransaction& store);
+// One step of one erasure. Returns false if there was none left.
+absl::StatusOr<bool> ContinueErasures(Fiber& fiber, int64_t now_ms,
+                                      machine::StoreTransaction& store);
+// For a refused command about an erased namespace: it is in the log, so it needs another purge.
+absl::Status PurgeAgain(Fiber& fiber, const Document& body, machine::StoreTransaction& store);
+// The command "purged": {member, purge}.
+absl::StatusOr<HubReply> NotePurged(const Document& body, machine::StoreTransaction& store);
+
+// The query "erasure": {tenant, ns}. The result is {state, erased_at?, waiting_for}. The state is
+// "unknown", "present", "deleting", "purging" or "erased". `waiting_for` has the names of members.
+absl::StatusOr<HubReply> ReadErasure(Fiber& fiber, const machine::StoreView& view,
+                                     const Document& body);
+// The query "purge-due": {member}. The result is {purge}, or 0 if the member has done all.
+absl::StatusOr<HubReply> ReadPurgeDue(Fiber& fiber, const machine::StoreView& view,
+                                      const Document& body);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_USER_ERASURE_H_

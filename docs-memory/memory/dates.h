@@ -1,0 +1,28 @@
+// The dates in the fields of a memory.
+#ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_DATES_H_
+#define LOCKSTEP_DOCS_MEMORY_MEMORY_DATES_H_
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "docs-memory/memory/memory.h"
+
+namespace lockstep::docs::memory {
+
+// The first instant at which a fact no longer holds.
+inline constexpr std::string_view kValidUntil = "validUntil";
+// A copy of `at` that says that the date is from the writer's clock and not from the caller. A flag
+// would stay set when an older release or a plain update changes `at`.
+inline constexpr std::string_view kClockAt = "clockAt";
+
+// A BSON date, ISO 8601 text or a Unix time, clamped. Nothing for any other value.
+std::optional<int64_t> DateField(const Memory& memory, std::string_view field);
+
+inline bool HasEndedBy(const Memory& memory, int64_t ms) {
+  return DateField(memory, kValidUntil).value_or(INT64_MAX) <= ms;
+}
+
+}  // namespace lockstep::docs::memory
+
+#endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_DATES_H_

@@ -1,0 +1,32 @@
+# Set the repository variable LOCKSTEP_PACKAGES to the URL of a tar archive with the files
+# liblockstep-dev_*.deb and liblockstep-docs1_*.deb that `./dev package` builds.
+name: test
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 3 * * *"
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    container: debian:12
+    steps:
+      - uses: actions/checkout@v4
+      - name: Install Lockstep
+        env:
+          PACKAGES: ${{ vars.LOCKSTEP_PACKAGES }}
+        run: |
+          : "${PACKAGES:?set the repository variable LOCKSTEP_PACKAGES}"
+          apt-get update && apt-get install -y ca-certificates cmake curl g++ libgtest-dev ninja-build
+          curl -fsSL "$PACKAGES" -o /tmp/packages.tar && tar -xf /tmp/packages.tar -C /tmp
+          apt-get install -y /tmp/liblockstep-dev_*.deb /tmp/liblockstep-docs1_*.deb
+      - name: Build, and run the fixed seeds
+        run: cmake -B build -G Ninja && cmake --build build && ctest --test-dir build --output-on-failure
+      - name: Run seeds that no earlier run has tried
+        run: build/counter_test --seed "$((GITHUB_RUN_NUMBER * 1000))" --seeds 1000
+      - name: Keep the tapes and timelines of failures
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures
+          path: "**/failures/"

@@ -1,0 +1,12 @@
+cmake_minimum_required(VERSION 3.25)
+project(ledger LANGUAGES C CXX)
+find_package(lockstep REQUIRED)
+enable_testing()
+
+lockstep_schema(ledger_schema ledger.proto)
+foreach(version 1 2)
+  add_executable(ledger-v${version} ledger_main.cc)
+  target_compile_definitions(ledger-v${version} PRIVATE LEDGER_VERSION=${version})
+  target_link_libraries(ledger-v${version} PRIVATE ledger_schema lockstep::node)
+endforeach()
+lockstep_sim_test(ledger_test SOURCES ledger_test.cc LIBS ledger_schema)

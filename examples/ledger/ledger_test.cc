@@ -1,0 +1,60 @@
+#include "ledger.h"
+
+#include <lockstep/sim_test.h>
+
+namespace ledger {
+Book TestBook(uint32_t version) {
+  Book book(version, /*slots=*/3);
+  book.operator_sha256 = lockstep::HashToken("root");
+  return book;
+}
+
+void Act(lockstep::Turn& turn) {
+  Tenant tenant;
+  tenant.set_name("acme"), tenant.set_token_sha256(lockstep::HashToken("secret"));
+  Account account;
+  account.set_id(std::to_string(turn.Below(4))), account.add_history(1000);
+  Move move;
+  move.set_account(account.id()), move.set_to(std::to_string(turn.Below(5))),
+      move.set_memo(std::to_string(turn.id()));
+  move.set_amount(1 + static_cast<int64_t>(turn.Below(20))),
+      move.set_ttl_ms(turn.Below(2) ? 300 : 7 * 86'400'000);
+  Page page;
+  page.set_account(account.id());
+  const auto known = turn.Send(kGet(account));
+  if (absl::IsUnauthenticated(known.status()))
+    return turn.UseToken("root"), turn.Send(kAddTenant(tenant)).IgnoreError();
+  if (!known.ok()) return turn.Send(kOpen(account)).IgnoreError();
+  page.set_cursor(known->entries());
+  const lockstep::Operation choices[] = {kTransfer(move), kPayout(move), kFeed(page)};
+  if (turn.Below(4) > 0) return turn.Send(choices[turn.Below(3)]).IgnoreError();
+  if (const auto hold = turn.Send(kHold(move)); hold.ok() && turn.Below(2))
+    turn.Send(kCapture(*hold)).IgnoreError();
+}
+
+void AddsUp(lockstep::Scenario& run) {
+  auto& paid = run.Make<std::map<string, int64_t>>();  // by idempotency key
+  run.client_options().token = "secret";
+  run.AddAction(Act);
+  run.AddHttpHost("provider:80", [&](lockstep::Fiber&, const auto& request) {
+    const int64_t amount = std::stoll(request.body);
+    if (amount <= 15) paid[string(*request.headers.Find("Idempotency-Key"))] = amount;
+    return lockstep::edge::HttpResponse{.headers = {}, .body = amount <= 15 ? "paid" : "declined"};
+  });
+  run.Eventually([&] {
+    int64_t missing = 0;
+    for (const auto& [key, amount] : paid) missing -= amount;
+    for (const char* id : {"0", "1", "2", "3"}) {
+      Account account;
+      account.set_id(id);
+      if (const auto now = run.Peek(kGet(account), "acme"); now.ok())
+        missing += 1000 - now->balance() + now->held();
+    }
+    return missing == 0 ? absl::OkStatus() : absl::InternalError("money is missing or still held");
+  });
+}
+
+SIM_TEST(Ledger, AddsUp, 10, lockstep::Simulation(TestBook(2)).Setup(AddsUp))
+SIM_TEST(Ledger, Upgrades, 10,
+         lockstep::Simulation(TestBook(2)).UpgradeFrom(TestBook(1)).Setup(AddsUp))
+}  // namespace ledger

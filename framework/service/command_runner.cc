@@ -1,0 +1,254 @@
+#include "framework/service/command_runner.h"
+
+#include <algorithm>
+#include <tuple>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/service/channels.h"
+#include "framework/service/service_format.h"
+#include "framework/service/slots/slot_map.h"
+
+namespace lockstep::service {
+
+std::string ResultOf(const HandlerRun& run, const absl::StatusOr<std::string>& response) {
+  const bool waits = run.wait() && run.wait()->timeout > Duration(0);
+  return waits ? EncodeWait(*run.wait()) + EncodeResult(response) : EncodeResult(response);
+}
+
+bool CommandRunner::IsOwnCommand(std::string_view method) {
+  constexpr std::string_view kOwn[] = {kTickCommand,     kDeliveredCommand, kOutcomesCommand,
+                                       kResolveCommand,  kReceiveCommand,   kAcknowledgeCommand,
+                                       kBackfillCommand, kStartCommand,     kScanLimitCommand,
+                                       kSlotMapCommand,  kResumeCommand};
+  return method.starts_with('\0') && std::ranges::count(kOwn, method) > 0;
+}
+
+void CommandRunner::Forget() {
+  cache_ = RowCache();
+  is_prepared_ = false;
+}
+
+HandlerRun CommandRunner::RunAt(Fiber& fiber, machine::ApplyContext& entry, RunKind kind) {
+  const HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
+                                      entry.protocol_version() >= kCheckedValuesVersion,
+                                      /*keeps_notes=*/entry.term() == leading_term_};
+  return {fiber, entry.store(), context_, kind, position, &cache_};
+}
+
+void CommandRunner::Finish(Fiber& fiber, HandlerRun& run, machine::ApplyContext& entry,
+                           bool has_succeeded) {
+  if (run.wait()) return;
+  if (has_succeeded) run.WriteTo(entry.store());
+  output_.Publish(run.notes(), has_succeeded, fiber.now());
+}
+
+void CommandRunner::Report(const std::string& what, const machine::ApplyContext& entry,
+                           const HandlerFailure& failure) {
+  last_failure_ = absl::StrCat(what, " failed at index ", entry.index(),
+                               context_.slot > 0 ? " of " + GroupName(context_.slot) : "", ": ",
+                               failure.ToString());
+  handler_failure_.Set(last_failure_);
+}
+
+std::optional<HandlerFailure> CommandRunner::RunProcedure(Fiber& fiber,
+                                                          machine::ApplyContext& entry,
+                                                          const Handlers::Handler* handler,
+                                                          std::string_view bytes) {
+  HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
+  std::optional<HandlerFailure> failure = run.Try([&] { run.RunProcedure(handler, bytes); });
+  Finish(fiber, run, entry, !failure);
+  return failure;
+}
+
+void CommandRunner::StoreSlotCount(Fiber& fiber, machine::ApplyContext& entry) const {
+  Rows rows(fiber, entry.store());
+  if (handlers_.slots().count == 0 || rows.Get(kSlotCountKey)) return;
+  rows.Set(kSlotCountKey, Pack(handlers_.slots().count));
+  rows.WriteTo(entry.store());
+}
+
+void CommandRunner::RunFirstStart(Fiber& fiber, machine::ApplyContext& entry) {
+  const Handlers::Handler* const hook = handlers_.FirstStart(entry.machine_version());
+  Rows rows(fiber, entry.store());
+  if (hook == nullptr || rows.Get(kStartedKey)) return;
+  if (const auto failure = RunProcedure(fiber, entry, hook, "")) {
+    is_prepared_ = false;
+    return Report("the handler of kFirstStart", entry, *failure);
+  }
+  rows.Set(kStartedKey, "");
+  rows.WriteTo(entry.store());
+}
+
+// Writes only the rows that are missing, so it makes no difference when a replica repeats it.
+void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
+  if (std::exchange(is_prepared_, true)) return;
+  StoreSlotCount(fiber, entry);
+  HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
+  if (!run.Try([&] { run.tables().BeginBackfills(); })) run.WriteTo(entry.store());
+  RunFirstStart(fiber, entry);
+}
+
+std::string CommandRunner::Apply(Fiber& fiber, const CallParts& call,
+                                 machine::ApplyContext& entry) {
+  context_.types.WriteAdopted(fiber, entry.store(), entry.machine_version());
+  Prepare(fiber, entry);
+  if (!IsOwnCommand(call.method)) return ApplyCall(fiber, call, entry);
+  Rows rows(fiber, entry.store());
+  std::string result = ApplyOwn(fiber, call, entry, rows);
+  rows.WriteTo(entry.store());
+  return result;
+}
+
+absl::StatusOr<std::string> CommandRunner::TryCommand(
+    HandlerRun& run, const CallParts& call, std::optional<HandlerFailure>& failure) const {
+  ASSIGN_OR_RETURN(const auto* handler,
+                   handlers_.FindMethod(call.method, /*is_query=*/false, run.version()));
+  RETURN_IF_ERROR(handlers_.CheckRunsIn(*handler, context_.slot));
+  absl::StatusOr<std::string> response;
+  failure = run.Try([&] { response = run.RunCommand(*handler, call); });
+  if (!failure) return response;
+  const char* const advice =
+      failure->detail.empty() ? "" : "; see handler.failed in the leader's log";
+  return absl::Status(failure->code, failure->message + advice);
+}
+
+std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
+                                     machine::ApplyContext& entry) {
+  if (!is_prepared_) {
+    return EncodeResult(absl::InternalError(
+        "the handler of kFirstStart fails; see handler.failed in the leader's log"));
+  }
+  HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
+  std::optional<HandlerFailure> failure;
+  const absl::StatusOr<std::string> response = TryCommand(run, call, failure);
+  if (failure && failure->code == absl::StatusCode::kInternal)
+    Report("the command " + Quoted(call.method), entry, *failure);
+  Finish(fiber, run, entry, response.ok());
+  return ResultOf(run, response);
+}
+
+std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
+                                    machine::ApplyContext& entry, Rows& rows) {
+  const auto settle = [&](const StoredMessage& message, const absl::StatusOr<std::string>& answer) {
+    return Settle(fiber, entry, rows, message, answer);
+  };
+  if (call.method == kTickCommand) {
+    return ApplyTick(fiber, entry, call.message, [&](const TimerId& id, const TimerState& state) {
+      Fire(fiber, id, state, entry);
+    });
+  }
+  if (call.method == kResolveCommand) {
+    const auto [id, drops] = Decoded<std::tuple<uint64_t, bool>>(call.message);
+    const absl::Status resolved = ResolveMessage(rows, id, drops, settle);
+    return resolved.ok() ? EncodeResult(std::string()) : EncodeResult(resolved);
+  }
+  if (call.method == kReceiveCommand) {
+    const auto deliver = [&](const Letter& letter) {
+      const StoredMessage message{0, 0, letter.inbox, letter.bytes, {.is_of_inbox = true}};
+      if (auto error = settle(message, std::string()))
+        AddDeadLetter(rows, letter.inbox, letter.bytes, *std::move(error));
+    };
+    std::vector<uint64_t> received;
+    for (const LetterBatch& batch : Decoded<std::vector<LetterBatch>>(call.message))
+      received.push_back(ReceiveLetters(rows, batch, entry.machine_version(), deliver));
+    return Encoded(received);
+  }
+  if (call.method == kBackfillCommand) return ApplyBackfills(fiber, entry, rows);
+  if (call.method == kSlotMapCommand) return ReplaceSlotMap(rows, Decoded<SlotMap>(call.message));
+  if (call.method == kDeliveredCommand || call.method == kOutcomesCommand) {
+    for (const Outcome& outcome : call.method == kDeliveredCommand
+                                      ? DecodeDelivered(call.message)
+                                      : Decoded<std::vector<Outcome>>(call.message))
+      ApplyOutcome(rows, outcome, entry.index(), settle);
+  } else if (call.method == kAcknowledgeCommand) {
+    for (const auto& [destination, last] :
+         Decoded<std::vector<std::tuple<uint32_t, uint64_t>>>(call.message))
+      AcknowledgeLetters(rows, destination, last);
+  } else if (call.method == kResumeCommand) {
+    ResumeBackfills(rows);
+    backfills_due_.Set();
+  } else if (call.method == kScanLimitCommand) {
+    rows.Set(kScanLimitKey, std::string(call.message));
+  }
+  return {};
+}
+
+void CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& state,
+                         machine::ApplyContext& entry) {
+  Rows rows(fiber, entry.store());
+  const auto* handler = handlers_.Find(Handlers::Kind::kTimer, id.name, entry.machine_version());
+  if (id.name == kRedeliveryTimer) {
+    RequeueMessage(rows, id.key);
+  } else if (const auto failure = RunProcedure(fiber, entry, handler, id.key)) {
+    const bool keeps_error = entry.protocol_version() >= kCheckedValuesVersion;
+    RetryTimer(rows, id, state, entry.index(),
+               keeps_error ? std::optional(failure->message) : std::nullopt);
+    timer_status_ = absl::InternalError(
+        absl::StrCat("the timer ", Quoted(id.name), " failed for the key ", Quoted(id.key),
+                     " at index ", entry.index(), ": ", failure->ToString()));
+    timer_failure_.Set(std::string(timer_status_.message()));
+  }
+  rows.WriteTo(entry.store());
+}
+
+std::optional<std::string> CommandRunner::Settle(Fiber& fiber, machine::ApplyContext& entry,
+                                                 Rows& rows, const StoredMessage& message,
+                                                 const absl::StatusOr<std::string>& answer) {
+  const bool is_letter = message.notes.is_of_inbox;
+  const auto* handler = handlers_.Find(is_letter ? Handlers::Kind::kInbox : Handlers::Kind::kOutbox,
+                                       message.outbox, entry.machine_version());
+  if (!is_letter && (handler == nullptr || !handler->run)) return std::nullopt;
+  rows.WriteTo(entry.store());
+  std::string bytes;
+  if (!is_letter) internal::AppendSized(message.bytes, bytes);
+  bytes += is_letter ? message.bytes : EncodeResult(answer);
+  const std::optional<HandlerFailure> failure = RunProcedure(fiber, entry, handler, bytes);
+  if (!failure) return std::nullopt;
+  const std::string what =
+      (is_letter ? "the inbox " : "the answer handler of ") + Quoted(message.outbox);
+  Report(what, entry, *failure);
+  return absl::StrCat(what, " failed: ", failure->message);
+}
+
+// A backfill that has failed waits for the operator. A retry during a rolling restart would succeed
+// only at the members that have the corrected program.
+std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& entry, Rows& rows) {
+  for (auto& unfinished : UnfinishedBackfills(rows)) {
+    const std::string& id = unfinished.first;
+    BackfillState& state = unfinished.second;
+    if (!state.error.empty()) continue;
+    HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
+    const auto failure = run.Try([&] { run.RunBackfillBatch(id, state); });
+    Finish(fiber, run, entry, !failure);
+    if (!failure) continue;
+    Report(DescribeBackfill(id), entry, *failure);
+    state.error = failure->message;
+    rows.Set(id, Encoded(state));
+  }
+  return HasRunningBackfill(rows) ? kBackfillsGoOn : kBackfillsDone;
+}
+
+bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContext& entry) {
+  context_.types.WriteAdopted(fiber, entry.store(), version - 1);
+  if (MigrationBefore(Rows(fiber, entry.store()), handlers_, version)) return false;
+  {
+    HandlerRun run = RunAt(fiber, entry, RunKind::kMigration);
+    const auto failure = run.Try([&] { run.MigrateTo(version); });
+    if (failure) {
+      Report(absl::StrCat("the migration to version ", version), entry, *failure);
+      return false;
+    }
+    StoreSlotCount(fiber, entry);
+    run.WriteTo(entry.store());
+    output_.Publish(run.notes(), /*has_succeeded=*/true, fiber.now());
+  }
+  context_.types = SchemaCache();
+  if (handlers_.HasBackfills()) backfills_due_.Set();
+  if (handlers_.FirstStart(version) != handlers_.FirstStart(version - 1))
+    RunFirstStart(fiber, entry);
+  return true;
+}
+
+}  // namespace lockstep::service

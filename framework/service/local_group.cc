@@ -1,0 +1,85 @@
+#include "framework/service/local_group.h"
+
+#include <cstdint>
+#include <string_view>
+
+#include "framework/base/status_macros.h"
+#include "framework/calls/call_format.h"
+#include "framework/node/timeouts.h"
+#include "framework/service/rows.h"
+#include "framework/service/service_format.h"
+
+namespace lockstep::service {
+
+absl::StatusOr<std::string> LocalGroup::Run(Fiber& fiber, GroupCall call, MonoTime deadline) {
+  switch (call.verb) {
+    case GroupCall::Verb::kQuery:
+      return Read(fiber, std::move(call), deadline);
+    case GroupCall::Verb::kPropose:
+      return Write(fiber, call, deadline);
+    case GroupCall::Verb::kAwaitApplied: {
+      ASSIGN_OR_RETURN(const uint64_t applied, group_.AwaitApplied(fiber, call.index, deadline));
+      return Pack(applied);
+    }
+    case GroupCall::Verb::kFindKey: {
+      RETURN_IF_ERROR(group_.CatchUp(fiber, deadline));
+      ASSIGN_OR_RETURN(const bool is_known,
+                       IsKeyKnown(fiber, group_, call.key.value_or(replica::CallKey())));
+      return is_known ? "1" : "";
+    }
+  }
+  return absl::UnimplementedError("this member does not know that request; upgrade it");
+}
+
+absl::Status LocalGroup::Start(Fiber& fiber, MonoTime deadline) {
+  if (is_started_) return absl::OkStatus();
+  // No older program has slots, so this shuts nobody out.
+  if (handlers_.slots().count > 0)
+    RETURN_IF_ERROR(client().EnsureAgreed(fiber, kCheckedValuesVersion, deadline));
+  ASSIGN_OR_RETURN(
+      const std::string has_started,
+      group_.QueryLocally(fiber, internal::EncodeRequest(kStartedQuery, ""), deadline));
+  if (has_started.empty())
+    RETURN_IF_ERROR(
+        group_.Propose(fiber, internal::EncodeRequest(kStartCommand, ""), deadline).status());
+  is_started_ = true;
+  return absl::OkStatus();
+}
+
+// A new group gets its version, and so its migrations, with its first proposal.
+absl::Status LocalGroup::SetFirstVersion(Fiber& fiber, MonoTime deadline) {
+  if (handlers_.version() == 1 || handlers_.slots().count > 0) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, client().Status(fiber, deadline));
+  if (status.machine_version > 1) return absl::OkStatus();
+  return client().ChangeMembers(fiber, {}, deadline).status();
+}
+
+absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoTime deadline) {
+  if (call.staleness_ns)
+    RETURN_IF_ERROR(client().CatchUp(fiber, deadline, Duration(*call.staleness_ns)));
+  if (call.is_of_client) {
+    if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, deadline).ok();
+    RETURN_IF_ERROR(Start(fiber, deadline));
+  }
+  return client().Query(fiber, std::move(call.bytes), replica::Consistency::kSerializable,
+                        deadline);
+}
+
+absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& call,
+                                              MonoTime deadline) {
+  // A new cluster agrees by itself, but its first commands could come earlier and go unchecked.
+  if (may_agree_ && client().EnsureAgreed(fiber, kCheckedValuesVersion, deadline).ok())
+    may_agree_ = false;
+  if (handlers_.slots().count > 0) RETURN_IF_ERROR(Start(fiber, deadline));
+  if (call.is_of_client) RETURN_IF_ERROR(quota_.Check(fiber, call.bytes, call.key, deadline));
+  return replica::ProposeWithKey(fiber, client(), call.key, call.bytes,
+                                 call.may_wait ? kWaitingPrefix : std::string_view(), deadline);
+}
+
+std::optional<replica::ReplicaStatus> LocalGroup::LeaderStatus(Fiber& fiber) {
+  auto status = client().Status(fiber, fiber.now() + replica::kLocalTimeout);
+  if (!status.ok() || status->role != raft::Role::kLeader) return std::nullopt;
+  return *std::move(status);
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,72 @@
+// ServiceGroups: the main group and the slots of a typed service, as one node reaches them.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_SERVICE_GROUPS_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_SERVICE_GROUPS_H_
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "framework/service/local_group.h"
+#include "framework/service/slots/slot_map.h"
+#include "lockstep/module.h"
+
+namespace lockstep::service {
+
+// For replica::NodeCalls.
+inline constexpr uint8_t kSlotCallMethod = 16;
+inline constexpr uint8_t kSlotReportMethod = 17;
+inline constexpr uint8_t kRelayPauseMethod = 18;
+
+// For the fibers of shard 0. The main group is slot 0. Methods with a Fiber suspend.
+class ServiceGroups final {
+ public:
+  // Borrows the quota, which is that of the main group.
+  ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuota& quota, bool is_new_cluster);
+  ServiceGroups(const ServiceGroups&) = delete;
+  ServiceGroups& operator=(const ServiceGroups&) = delete;
+  ~ServiceGroups();
+
+  uint32_t slots() const { return handlers_.slots().count; }
+  Handlers handlers() const { return handlers_; }
+  runtime::Environment& environment() { return environment_; }
+
+  // Goes to another node unless this one serves the slot.
+  GroupLink& link(uint32_t slot);
+  // Fails with UNAVAILABLE if this node has no replica.
+  LocalGroup& local(uint32_t slot) { return locals_.at(slot); }
+  LocalGroup& main() { return locals_.front(); }
+  // Whether this node is meant to have a replica, by map().
+  bool IsHere(uint32_t slot) const;
+
+  // The newest that was read. It may be replaced while a fiber is suspended.
+  const SlotMap& map() const { return map_; }
+  // With `is_linearizable`, map() is then no older than the call.
+  absl::Status ReadMap(Fiber& fiber, bool is_linearizable, MonoTime deadline);
+
+  // Runs the calls of other nodes until it is unwound.
+  void ServeOthers(Fiber& fiber);
+
+ private:
+  class RoutedSlot;
+
+  // NOT_FOUND: this node has no replica, and nothing was done.
+  absl::StatusOr<std::string> RunHere(Fiber& fiber, uint32_t slot, GroupCall call,
+                                      MonoTime deadline);
+
+  runtime::Environment& environment_;
+  const Handlers handlers_;
+  std::deque<GroupQuota> slot_quotas_;
+  std::deque<LocalGroup> locals_;
+  std::vector<std::unique_ptr<RoutedSlot>> routed_;
+  std::set<uint32_t> opened_;  // a replica stays open, also when it is dormant
+  SlotMap map_;
+  std::string map_bytes_;
+};
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_SERVICE_GROUPS_H_

@@ -1,0 +1,154 @@
+#include "framework/service/service_monitor.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/node/timeouts.h"
+#include "framework/service/handler_output.h"
+#include "framework/service/service_format.h"
+
+namespace lockstep::service {
+namespace {
+
+constexpr Duration kBacklogLifetime = Seconds(2);
+
+std::string WithError(const std::string& problem, const std::string& error) {
+  return error.empty() ? problem : absl::StrCat(problem, " (", error, ")");
+}
+
+void ReportBacklog(const Backlog& backlog, std::vector<Condition>& found) {
+  const auto warn = [&](const char* check, std::string problem, std::vector<RepairStep> repair) {
+    found.push_back({Condition::Severity::kWarning, check, std::move(problem), std::move(repair),
+                     /*is_of_cluster=*/true});
+  };
+  for (const Backlog::Work& work : backlog.messages) {
+    if (work.stuck > 0) {
+      warn("outbox_stuck",
+           WithError(absl::StrCat(work.stuck, " messages of the outbox ", Quoted(work.name),
+                                  " keep failing"),
+                     work.error),
+           {{"Repair their receiver; they are then delivered within a minute. To give one up, pass "
+             "its id to "
+             "`lockstep outbox drop`.",
+             "lockstep outbox list"}});
+    }
+    if (work.dead > 0) {
+      warn("dead_letters",
+           WithError(
+               absl::StrCat(work.dead, " messages of ", Quoted(work.name), " are dead letters"),
+               work.error),
+           {{"See why they failed, and repair their receiver or their handler.",
+             "lockstep outbox list --dead"},
+            {"Try them again. To give one up instead, pass its id to `lockstep outbox drop`.",
+             "lockstep outbox retry --all"}});
+    }
+  }
+  for (const Backlog::Work& work : backlog.timers) {
+    warn("timer_failing",
+         WithError(absl::StrCat("the timer ", Quoted(work.name), " keeps failing for ", work.stuck,
+                                " keys"),
+                   work.error),
+         {{"The leader logs the cause as timer.failed. Correct the handler or its rows; the timers "
+           "fire "
+           "again every 10 s.",
+           "lockstep service timers"}});
+  }
+  for (const Backlog::Progress& backfill : backlog.backfills) {
+    if (backfill.error.empty()) continue;
+    warn("migration_failing", WithError(backfill.what + " has stopped", backfill.error),
+         {{"The leader logs the cause as handler.failed. Correct that row, or the program on every "
+           "member; "
+           "a corrected Conversion needs a new version. Then try again.",
+           "lockstep service resume"}});
+  }
+}
+
+}  // namespace
+
+Backlog ServiceMonitor::ReadBacklog(Fiber& fiber) {
+  if (fiber.now() < backlog_expires_) return backlog_;
+  Backlog sum;
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
+    if (!groups_.IsHere(slot) || !groups_.local(slot).LeaderStatus(fiber)) continue;
+    const auto bytes = groups_.local(slot).QueryStale(fiber, kBacklogQuery, "",
+                                                      fiber.now() + replica::kLocalTimeout);
+    sum.Add(Decoded<Backlog>(bytes.value_or("")));
+  }
+  backlog_expires_ = fiber.now() + kBacklogLifetime;
+  return backlog_ = std::move(sum);
+}
+
+void ServiceMonitor::Examine(Fiber& fiber, std::vector<Condition>& found) {
+  ReportBacklog(ReadBacklog(fiber), found);
+  std::string mismatch;
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
+    if (!groups_.IsHere(slot)) continue;
+    LocalGroup& group = groups_.local(slot);
+    if (mismatch.empty())
+      mismatch = group.QueryStale(fiber, kMismatchQuery, "", fiber.now() + replica::kLocalTimeout)
+                     .value_or("");
+    if (slot == 0 || groups_.handlers().limits().quota_bytes <= 0 || !group.LeaderStatus(fiber))
+      continue;
+    const size_t before = found.size();
+    group.quota().Examine(fiber, found);
+    for (size_t i = before; i < found.size(); ++i)
+      found[i].problem.insert(0, "in " + GroupName(slot) + ", ");
+  }
+  if (mismatch.empty()) return;
+  found.push_back(
+      {Condition::Severity::kCritical,
+       "type_mismatch",
+       "its program does not match the stored schema: " + mismatch,
+       {{"Restart it with the previous program, or with a corrected one. Then check again.",
+         "lockstep doctor"}}});
+}
+
+void ServiceMonitor::WriteOwnMetrics(Fiber& fiber, uint32_t slot, edge::MetricText& text) {
+  LocalGroup& group = groups_.local(slot);
+  const bool leads = group.LeaderStatus(fiber).has_value();
+  const auto bytes = group.QueryStale(fiber, kMetricsQuery, leads ? "gauges" : "",
+                                      fiber.now() + replica::kLocalTimeout);
+  edge::MetricLabels labels;
+  if (groups_.slots() > 0) labels.push_back({"slot", absl::StrCat(slot)});
+  for (const MetricSample& sample : Decoded<std::vector<MetricSample>>(bytes.value_or(""))) {
+    if (sample.is_gauge) {
+      text.Gauge(sample.name, sample.help, sample.value, labels);
+    } else {
+      text.Counter(sample.name, sample.help, static_cast<uint64_t>(sample.value), labels);
+    }
+  }
+}
+
+void ServiceMonitor::WriteMetrics(Fiber& fiber, edge::MetricText& text) {
+  Backlog backlog = ReadBacklog(fiber);
+  // A series that exists only during an outage is of no use to an alert.
+  Backlog zeros;
+  for (const auto& [name, versions] : groups_.handlers().all(Handlers::Kind::kOutbox))
+    zeros.messages.push_back({name});
+  for (const auto& [name, versions] : groups_.handlers().all(Handlers::Kind::kTimer))
+    zeros.timers.push_back({name});
+  backlog.Add(zeros);
+  for (const Backlog::Work& work : backlog.messages) {
+    for (const auto& [state, count] :
+         {std::pair("pending", work.pending), std::pair("stuck", work.stuck),
+          std::pair("dead", work.dead)}) {
+      text.Gauge("lockstep_service_outbox_messages",
+                 "Undelivered messages of the groups that this member leads", count,
+                 {{"outbox", work.name}, {"state", state}});
+    }
+  }
+  for (const Backlog::Work& work : backlog.timers) {
+    text.Gauge("lockstep_service_failing_timers",
+               "Timers whose handler has failed, in the groups that this member leads", work.stuck,
+               {{"timer", work.name}});
+  }
+  text.Gauge("lockstep_service_running_migrations",
+             "Migrations and index builds in the groups that this member leads",
+             backlog.backfills.size());
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
+    if (groups_.IsHere(slot)) WriteOwnMetrics(fiber, slot, text);
+  }
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,74 @@
+// SlotMap: where the slots of a service are. It is one row of the main group.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_SLOTS_SLOT_MAP_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_SLOTS_SLOT_MAP_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "framework/calls/slot_group.h"
+#include "framework/node/group_host.h"
+#include "framework/service/rows.h"
+
+namespace lockstep {
+
+template <>
+struct internal::DefaultCodec<NodeId> {
+  static std::string Encode(NodeId node) { return Codec<uint64_t>::Encode(node.value()); }
+  static std::optional<NodeId> Decode(std::string_view bytes) {
+    const std::optional<uint64_t> value = Codec<uint64_t>::Decode(bytes);
+    return value ? std::optional(NodeId(*value)) : std::nullopt;
+  }
+};
+
+namespace service {
+
+// A move takes three changes, as that of a partition does:
+//   1. `voters` names the new nodes, and `leaving` keeps the old ones.
+//   2. Once the new ones have the state, `serving` sends the calls to them.
+//   3. A moment later, `leaving` becomes empty.
+// All lists are sorted.
+struct SlotPlace final {
+  bool is_moving() const { return serving != voters || !leaving.empty(); }
+  replica::Placement placement() const { return {version, voters, leaving}; }
+  std::vector<NodeId> Joining() const;
+  // `serving`, with the preferred leader first.
+  std::vector<NodeId> Routes() const;
+
+  std::vector<NodeId> first_voters{};  // with which its group began
+  uint64_t version = 0;                // of the map, at the last change of the next three
+  std::vector<NodeId> voters{};
+  std::vector<NodeId> leaving{};
+  std::vector<NodeId> serving{};
+  NodeId leader{};  // the preferred one; 0: none
+};
+
+struct SlotMap final {
+  const SlotPlace& Of(uint32_t slot) const { return slots.at(slot - 1); }
+  replica::HostedGroup HostedGroupOf(uint32_t slot) const;
+
+  uint64_t version = 0;  // 0: the slots have not been created
+  uint32_t first_machine_version = 0;
+  std::vector<SlotPlace> slots{};
+};
+
+inline constexpr uint32_t kSlotsMax = 256;
+
+struct SlotSpec final {
+  // Nothing: the group is no slot.
+  static std::optional<SlotSpec> Of(const replica::HostedGroup& group);
+
+  uint32_t slot = 0;
+  uint32_t first_machine_version = 0;
+};
+
+// Applies a kSlotMapCommand, whose map must have the next version. The result is empty otherwise.
+std::string ReplaceSlotMap(Rows& rows, const SlotMap& next);
+
+}  // namespace service
+
+}  // namespace lockstep
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_SLOTS_SLOT_MAP_H_

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: lockstep
+description: An etcd-compatible key-value store
+type: application
+version: 0.5.0
+appVersion: 0.5.0
+kubeVersion: ">=1.27.0-0"

@@ -1,0 +1,32 @@
+{{- $monitoring := .Values.monitoring }}
+{{- $job := $monitoring.job | default .Release.Name }}
+{{- if $monitoring.serviceMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ $monitoring.labels | default dict | toJson }}
+spec:
+  selector:
+    matchLabels: { {{- include "lockstep.selector" . }}, app.kubernetes.io/component: peers}
+  endpoints:
+    - port: metrics
+      interval: {{ $monitoring.interval }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
+        # A pod keeps its name when its address changes.
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if $monitoring.prometheusRule }}
+{{- $groups := required "files/alerts.yml has no rules: use the packaged chart" (.Files.Get "files/alerts.yml" | fromYaml).groups }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ $monitoring.labels | default dict | toJson }}
+spec:
+  groups:
+    {{- toYaml $groups | replace "job=\"lockstep\"" (printf "job=%q" $job) | nindent 4 }}
+{{- end }}

@@ -1,0 +1,128 @@
+#include "sim/scenario/service_model.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "framework/service/rows.h"
+#include "framework/service/service_format.h"
+#include "framework/service/typed_machine.h"
+#include "sim/scenario/starting_state.h"
+
+namespace lockstep::sim {
+
+std::optional<service::Handlers> TypedHandlersOf(const NodeService& service) {
+  const auto* const typed = dynamic_cast<const Service*>(&service);
+  if (typed == nullptr || service::Handlers(*typed).is_plain()) return std::nullopt;
+  return service::Handlers(*typed);
+}
+
+Duration ServiceModel::Shift::TimeAt(uint64_t at) {
+  if (at > highest_index && (times.empty() || times.rbegin()->second != time)) times[at] = time;
+  highest_index = std::max(highest_index, at);
+  const auto later = times.upper_bound(at);
+  return later == times.begin() ? time : std::prev(later)->second;
+}
+
+ServiceModel::ServiceModel(Script& script, const ScenarioPlan& plan, WallTime now)
+    : script_(script),
+      handlers_(TypedHandlersOf(*plan.service)),
+      start_(plan.start != nullptr && plan.start->status.ok() ? plan.start.get() : nullptr) {
+  if (plan.start != nullptr && start_ == nullptr)
+    script.Report({"setup", std::string(plan.start->status.message()), "test"});
+  for (uint32_t slot = 0; slot <= (handlers_ ? handlers_->slots().count : 0); ++slot) {
+    AnswerModel::Options options{handlers_.has_value(), slot};
+    options.text = CallText(handlers_);
+    if (slot == 0) {
+      options.on_new_state = [this] {
+        for (const auto& [id, call] : calls_) Authenticate(id, call);
+      };
+    }
+    Shift& shift = shifts_.emplace_back();
+    if (start_ != nullptr) {
+      // Invariants usually read all rows.
+      options.commands_per_invariant_check += start_->groups.at(slot).rows.size() / 200;
+      shift = {start_->groups.at(slot).last_index, start_->time - now};
+    }
+    groups_.emplace_back(script, std::move(options));
+  }
+  AddService(*plan.service, /*is_newest=*/true);
+  if (plan.old_service != nullptr && plan.old_service != plan.service)
+    AddService(*plan.old_service, /*is_newest=*/false);
+  if (start_ != nullptr) first_version_ = start_->version;
+}
+
+std::unique_ptr<machine::StateMachine> ServiceModel::WithStart(
+    uint32_t slot, std::unique_ptr<machine::StateMachine> machine) const {
+  return start_ != nullptr ? StartWith(*start_, slot, std::move(machine)) : std::move(machine);
+}
+
+void ServiceModel::AddService(const NodeService& service, bool is_newest) {
+  const replica::NodeOptions options = OptionsOf(service);
+  const std::optional<service::Handlers> own = TypedHandlersOf(service);
+  const uint32_t version = options.make_machine()->HighestMachineVersion();
+  if (version > first_version_)
+    script_.Report(
+        {"setup", "the service of UpgradeFrom has the higher version; swap the two", "test"});
+  if ((own ? own->slots().count : 0) != slots())
+    return script_.Report({"setup", "an upgrade cannot change the number of slots", "test"});
+  first_version_ = version;
+  for (uint32_t slot = 0; slot <= slots(); ++slot) {
+    const auto make = [&] {
+      return WithStart(
+          slot, slot == 0 ? options.make_machine() : service::MakeTypedMachine(own.value(), slot));
+    };
+    groups_[slot].AddMachine(make(), options.fiber_stack_bytes);
+    if (std::vector<Setting> settings = service.DeclareSettings(); is_newest && !settings.empty())
+      groups_[slot].AddSettingsCheck(
+          std::make_unique<SettingsCheck>(std::move(settings), make(), options.fiber_stack_bytes));
+  }
+}
+
+uint32_t ServiceModel::SlotOf(std::string_view request) const {
+  const service::CallParts call = service::SplitRequest(request);
+  return handlers_ ? handlers_->SlotOfCall(call.method, call.message).value_or(0) : 0;
+}
+
+void ServiceModel::OnCall(uint64_t id, const Operation& operation, std::string caller,
+                          const std::string& token) {
+  OpenCall& call = calls_[id] = {SlotOf(operation.bytes), operation.bytes, ""};
+  if (handlers_ && handlers_->Authenticator() != nullptr) {
+    const Caller who{service::SplitRequest(operation.bytes).method, operation.is_query, token, ""};
+    call.authentication =
+        internal::EncodeRequest(service::kAuthenticateQuery, service::EncodeCaller(who));
+  }
+  groups_[call.slot].OnCall(id, operation, std::move(caller), !call.authentication.empty());
+  Authenticate(id, call);
+}
+
+void ServiceModel::Authenticate(uint64_t id, const OpenCall& call) {
+  if (call.authentication.empty()) return;
+  const auto found = service::Decoded<service::Identification>(
+      groups_.front().machine().Query(call.authentication).value_or(""));
+  if (!found.result) return groups_[call.slot].AllowRequest(id, call.request);
+  if (const auto principal = internal::DecodeResult(*found.result); principal.ok())
+    groups_[call.slot].AllowRequest(id, service::WithPrincipal(*principal, call.request));
+}
+
+void ServiceModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer) {
+  const OpenCall call = std::move(calls_.extract(id).mapped());
+  // The node may have read an old principal.
+  const bool is_unjudged = allows_stale_reads_ && !call.authentication.empty();
+  groups_[call.slot].OnReturn(id, is_unjudged ? absl::UnavailableError("") : answer);
+}
+
+void ServiceModel::AllowStaleReads() {
+  allows_stale_reads_ = true;
+  for (AnswerModel& group : groups_) group.AllowStaleReads();
+}
+
+void ServiceModel::Close() {
+  for (AnswerModel& group : groups_) group.Close();
+}
+
+absl::StatusOr<std::string> ServiceModel::Peek(std::string_view query, std::string_view principal) {
+  return groups_[SlotOf(query)].machine().Query(handlers_ ? service::WithPrincipal(principal, query)
+                                                          : std::string(query));
+}
+
+}  // namespace lockstep::sim

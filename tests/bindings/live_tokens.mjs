@@ -1,0 +1,35 @@
+// A live sync outlives its first token, and erases the store with its user. many_users.py runs this.
+import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
+import { namespaceOf, open } from "lockstep-docs";
+
+const [hub, admin, ...tokens] = process.argv.slice(2);
+const scope = { tenant: "acme", ns: namespaceOf("ann@example.com") };
+const lasting = tokens.at(-1);
+const store = await open("live");
+const notes = store.collection("notes");
+
+async function post(path, token, body) {
+  const headers = { Authorization: `Bearer ${token}`, "X-Docs-Protocol": "1" };
+  assert.ok((await fetch(hub + path, { method: "POST", headers, body: JSON.stringify(body) })).ok);
+}
+
+async function until(condition) {
+  const deadline = Date.now() + 20_000;
+  while (!(await condition())) {
+    assert.ok(Date.now() < deadline, JSON.stringify(await store.syncStatus()));
+    await setTimeout(50);
+  }
+}
+
+await store.sync(hub, { ...scope, live: true, token: async () => tokens.shift() });
+await setTimeout(3500);
+await post("/v1/put", lasting, { coll: "notes", doc: { _id: 1 } });
+await until(() => notes.findOne({}));
+assert.equal(tokens.length, 0);
+await post("/v1/users/erase", admin, { tenant: "acme", subject: "ann@example.com" });
+await until(async () => (await store.syncStatus()).lastFailure?.code === "E_ERASED" && !(await notes.findOne({})));
+await store.stopSync();
+await assert.rejects(store.sync(hub, { ...scope, token: () => Promise.reject(new Error("closed account")) }), { code: "E_ERASED" });
+assert.equal((await store.syncStatus()).running, false);
+await store.close();

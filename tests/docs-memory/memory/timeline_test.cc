@@ -1,0 +1,224 @@
+// Facts with periods, and recall for a date.
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <array>
+
+#include "docs-memory/bson/date_text.h"
+#include "docs-memory/memory/asked_time.h"
+#include "tests/docs-memory/memory/memory_test.h"
+
+namespace lockstep::docs {
+namespace {
+
+Value Day(const std::string& day) { return Value::Date(ParseDate(day + "T00:00Z")->ms); }
+
+class TimelineTest : public MemoryTest {
+ protected:
+  void PutCity(const std::string& id, const std::string& text, const Value& at) {
+    Put(id, text, {{"key", "city"}, {"at", at}});
+  }
+  void Import(const Document& document) { ASSERT_TRUE(c().InsertOne(document).ok()); }
+  std::string First(const std::string& query) { return Ids({{"query", query}, {"limit", 1}}); }
+  std::string AsOf(const Value& date) { return Ids({{"query", "Ann"}, {"asOf", date}}); }
+  std::string Result(const std::string& query, const std::string& path) {
+    return At(Do("recall", {{"query", query}}), "results." + path);
+  }
+};
+
+TEST(AskedTime, ReadsThePhrasesThatTheManualLists) {
+  const int64_t now_ms = ParseDate("2024-03-13T12:00Z")->ms;
+  const auto text = [&](int64_t ms) -> std::string {
+    if (ms == now_ms) return "now";
+    if (!HasDateText(ms)) return "end";
+    std::string day;
+    AppendDateText(ms, day);
+    return day.substr(0, 10);
+  };
+  const char* const cases[][2] = {{"Where does Ann live?", "now now"},
+                                  {"Where did she live in 2022?", "2022-01-01 2022-12-31"},
+                                  {"before 2022", "2021-12-31 2021-12-31"},
+                                  {"until the 3rd of May 2022", "2022-05-02 2022-05-02"},
+                                  {"after 2022", "2023-01-01 now"},
+                                  {"after 2030", "2031-01-01 end"},
+                                  {"since last year", "2023-01-01 now"},
+                                  {"between 2019 and 2021", "2019-01-01 2021-12-31"},
+                                  {"from May 2019 until 2021-02-03", "2019-05-01 2021-02-03"},
+                                  {"What was it before the move in 2022?", "2022-01-01 2022-12-31"},
+                                  {"Where was she in May?", "2023-05-01 2023-05-31"},
+                                  {"Where will she be in February?", "2025-02-01 2025-02-28"},
+                                  {"Where is she in May?", "now now"},
+                                  {"Where was she in 2024?", "2024-01-01 now"},
+                                  {"Where will she be in 2024?", "now 2024-12-31"},
+                                  {"Where does she live next year?", "2025-01-01 2025-12-31"},
+                                  {"Where will she live?", "now end"},
+                                  {"When is the audit?", "now end"},
+                                  {"Where is she now, after 2022?", "now now"},
+                                  {"before", "now now"}};
+  for (const auto& [question, expected] : cases) {
+    const auto asked = memory::ReadAskedTime(question, memory::Cutoff::Present(now_ms));
+    EXPECT_EQ(text(asked.first.ms) + " " + text(asked.last.ms), expected) << question;
+  }
+}
+
+TEST_F(TimelineTest, ADatedQuestionGetsTheFactOfItsDateInAnyOrderOfArrival) {
+  std::array<std::array<std::string, 3>, 3> facts{{{"a", "Ann lives in Lima", "2001-03-01"},
+                                                   {"b", "Moved to Oslo", "2005-06-01"},
+                                                   {"c", "Ann lives in Bern", "2009-01-05"}}};
+  do {
+    for (const auto& [id, text, day] : facts) PutCity(id, text, Day(day));
+    std::string answers;
+    for (const char* time : {"in 2003", "in 2007", "in May 2005", "before 2009", "after 2008", ""})
+      answers += First(std::string("Where did Ann live ") + time);
+    EXPECT_EQ(answers, "ababcc");
+    for (const auto& [id, text, day] : facts) Do("forget", {{"id", id}});
+  } while (std::ranges::next_permutation(facts).found);
+}
+
+TEST_F(TimelineTest, SaysHowEachFactRelatesToTheDate) {
+  PutCity("a", "Ann lives in Lima", Day("2001-03-01"));
+  PutCity("b", "Ann lives in Oslo", Day("2005-06-01"));
+  PutCity("c", "Ann lives in Bern", Day("2009-01-05"));
+  const std::string question = "Where did Ann live in 2007?";
+  EXPECT_EQ(Ids({{"query", question}}), "bca");
+  EXPECT_THAT(Result(question, "0.why"), testing::EndsWith("tier; followed later by c\""));
+  EXPECT_EQ(Result(question, "0.supersededBy") + Result(question, "0.validity"), "nonenone");
+  EXPECT_EQ(Result(question, "1.validity"), "\"future\"");
+  EXPECT_EQ(Result(question, "2.supersededBy"), "\"b\"");
+  EXPECT_EQ(Ids({{"query", "Where did Ann live in 2005?"}}), "bac");
+  EXPECT_EQ(Result("Where did Ann live in 1990?", "0.validity"), "\"future\"");
+}
+
+TEST_F(TimelineTest, AFactThatHoldsBeatsManyEventsOfTheYear) {
+  PutCity("a", "Ann lives in Lima", Day("2001-03-01"));
+  PutCity("b", "Ann lives in Oslo", Day("2009-03-01"));
+  for (int i = 0; i < 300; ++i) {
+    const std::string id = std::to_string(i);
+    Import({{"_id", id}, {"text", "Ann read book x" + id}, {"at", Day("2007-05-05")}});
+  }
+  EXPECT_EQ(First("Where did Ann live in 2007?"), "a");
+  EXPECT_EQ(First("What did Ann do in 2007?"), "0");
+}
+
+TEST_F(TimelineTest, APlanReplacesThePresentOnlyWhenItBegins) {
+  PutCity("a", "Ann lives in Bern", InDays(-9));
+  PutCity("p", "Ann lives in Rome", InDays(300));
+  EXPECT_EQ(Ids({{"query", "Where does Ann live?"}}), "ap");
+  EXPECT_EQ(FieldOf("a", "supersededBy"), "none");
+  EXPECT_EQ(First("Where will Ann live?"), "p");
+  Put("b", "Moved to Graz", {{"key", "city"}});
+  EXPECT_EQ(First("Where does Ann live?"), "b");
+  EXPECT_THAT(Result("Rome", "0.why"), testing::StartsWith("\"holds before the match p;"));
+  EXPECT_EQ(Ids({{"query", "Ann"}, {"now", InDays(301)}, {"limit", 1}}), "p");
+}
+
+TEST_F(TimelineTest, AsOfReturnsOnlyWhatHoldsAtThatInstant) {
+  PutCity("a", "Ann lives in Lima", Day("2001-01-01"));
+  Put("b", "Ann lives in Oslo",
+      {{"key", "city"}, {"at", Day("2003-01-01")}, {"validUntil", Day("2004-01-01")}});
+  Put("e", "Ann bought a very old lamp", {{"at", Day("2005-01-01")}});
+  EXPECT_EQ(AsOf(Day("2000-01-01")), "");
+  EXPECT_EQ(AsOf(Value::Date(Day("2003-01-01").ref().int64() - 1)), "a");
+  EXPECT_EQ(AsOf(Day("2003-01-01")), "b");
+  EXPECT_EQ(AsOf(Day("2004-01-01")), "");
+  EXPECT_EQ(AsOf(Value::Date(INT64_MAX)), "e");
+  EXPECT_EQ(AsOf(Value::Date(INT64_MIN)), "");
+  EXPECT_EQ(Ids({{"asOf", Day("2002-01-01")}}), "a");
+}
+
+TEST_F(TimelineTest, AFactWithoutAKeyEndsToo) {
+  Put("a", "Ann works at Acme", {{"at", Day("2001-01-01")}, {"validUntil", Day("2005-01-01")}});
+  EXPECT_EQ(At(Put("b", "Ann works at Initech Labs", {{"at", Day("2005-01-01")}}), "related.0"),
+            "none");
+  EXPECT_EQ(Ids({{"query", "Where does Ann work?"}}), "ba");
+  EXPECT_EQ(Result("Where does Ann work?", "1.validity"), "\"ended\"");
+  EXPECT_EQ(First("Where did Ann work in 2003?"), "a");
+}
+
+TEST_F(TimelineTest, ASupersedesLinkTakesEffectAtTheDateOfItsSource) {
+  Put("a", "Ann drives a Fiat", {{"at", Day("2001-01-01")}});
+  Put("b", "Ann drives a Saab", {{"at", Day("2005-01-01")}});
+  Do("link", {{"from", "b"}, {"to", "a"}, {"type", "supersedes"}});
+  EXPECT_EQ(First("What did Ann drive in 2003?") + First("What does Ann drive?"), "ab");
+  EXPECT_EQ(AsOf(Day("2003-01-01")) + AsOf(Day("2006-01-01")), "ab");
+  Put("c", "Only a bicycle", {{"at", Day("2009-01-01")}});
+  Do("link", {{"from", "c"}, {"to", "b"}, {"type", "supersedes"}});
+  EXPECT_EQ(First("Was it a Saab in 2003?") + First("Was it a Saab in 1990?"), "ac");
+}
+
+TEST_F(TimelineTest, ATextThatSpellsTheDateAnswersThoughItWasSaidLater) {
+  Put("a", "Ann lived in Oslo in 2002", {{"key", "city"}});
+  Put("b", "Ann lives in Bern", {{"key", "city"}});
+  EXPECT_EQ(First("Where did Ann live in 2002?"), "a");
+  Put("c", "Correction: Ann lived in Lima in 2002", {{"key", "city"}});
+  EXPECT_EQ(First("Where did Ann live in 2002?"), "c");
+}
+
+TEST_F(TimelineTest, ADateFromAClockThatIsAheadIsNotAPlan) {
+  PutCity("a", "Ann lives in Lima", InDays(-9));
+  const Value ahead = InDays(365);
+  Import({{"_id", "b"},
+          {"text", "Ann is in Oslo"},
+          {"key", "city"},
+          {"at", ahead},
+          {"clockAt", ahead}});
+  EXPECT_EQ(First("Ann"), "b");
+  Put("c", "Ann lives in Bern", {{"key", "city"}});
+  EXPECT_EQ(First("Ann"), "c");
+  Do("revise", {{"id", "c"}, {"validUntil", InDays(1)}});
+  Do("revise", {{"id", "c"}, {"at", InDays(900)}, {"validUntil", InDays(901)}});
+  EXPECT_EQ(First("Ann"), "b");
+}
+
+TEST_F(TimelineTest, AFactThatAnOlderReleaseDatedAfterAPlanStaysCurrent) {
+  const int64_t plan_ms = InDays(300).ref().int64();
+  PutCity("a", "Ann lives in Lima", InDays(-9));
+  PutCity("p", "Ann lives in Rome", Value::Date(plan_ms));
+  Import({{"_id", "b"},
+          {"text", "Ann is in Oslo"},
+          {"key", "city"},
+          {"at", Value::Date(plan_ms + 1)}});
+  EXPECT_EQ(First("Ann"), "b");
+}
+
+TEST_F(TimelineTest, ImportedPeriodsMayBeText) {
+  Import({{"_id", "a"},
+          {"text", "Ann in Lima"},
+          {"key", "k"},
+          {"at", "2001-01-01"},
+          {"validUntil", "2002-01-01"}});
+  Import({{"_id", "b"},
+          {"text", "Ann in Oslo"},
+          {"key", "k"},
+          {"at", Day("2003-01-01")},
+          {"validUntil", "soon"}});
+  Import({{"_id", "p"}, {"text", "Ann in Rome"}, {"key", "k"}, {"at", "2190-01-01"}});
+  EXPECT_EQ(AsOf(Day("2001-06-01")) + AsOf(Day("2002-06-01")) + First("Ann"), "ab");
+  EXPECT_THAT(FieldOf("a", "validUntil"), testing::HasSubstr("2002-01-01T00:00:00Z"));
+}
+
+TEST_F(TimelineTest, RefusesAnEndBeforeTheStartAndDropsAnOldEndWithTheOldText) {
+  EXPECT_EQ(Code("remember", {{"text", "x"}, {"validUntil", Day("2001-01-01")}}), "E_COMMAND");
+  Put("a", "Ann is away", {{"at", Day("2001-01-01")}, {"validUntil", Day("2002-01-01")}});
+  EXPECT_EQ(Code("revise", {{"id", "a"}, {"at", Day("2003-01-01")}}), "E_COMMAND");
+  Do("revise", {{"id", "a"}, {"text", "Ann is back"}});
+  EXPECT_EQ(FieldOf("a", "validUntil"), "none");
+}
+
+TEST_F(TimelineTest, AGuessedLinkChangesNeitherScoreNorOrder) {
+  Put("a", "Ann lives in Oslo", {{"importance", 0.6}});
+  Put("b", "Ann lives in Norway");
+  const std::string question = "Where does Ann live?";
+  const auto answer = [&] {
+    return Ids({{"query", question}}) + Result(question, "0.score") + Result(question, "1.score");
+  };
+  const std::string with_link = answer();
+  EXPECT_THAT(Result(question, "0.why"), testing::HasSubstr("may contradict b"));
+  Do("link", {{"from", "a"}, {"to", "b"}, {"type", "contradicts"}, {"remove", true}});
+  EXPECT_EQ(answer(), with_link);
+  Put("p", "Ann moved to Rome", {{"at", InDays(300)}});
+  EXPECT_EQ(First(question), "a");
+}
+
+}  // namespace
+}  // namespace lockstep::docs

@@ -1,0 +1,339 @@
+#!/usr/bin/python3
+"""A hub for many users, with real processes: JWTs, lists of tokens, quotas and erasure."""
+
+import hashlib
+import json
+import pathlib
+import secrets
+import ssl
+import subprocess
+import time
+
+from docs_sync import Hub
+from hub_openapi import Api
+from hub_users_support import Login, users_hub
+from support import check, main, run, wait_until
+
+import jwt  # after hub_users_support, which skips the test without it
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+
+
+def same(found, expected):
+    check(found == expected, "%.1000r is not %.1000r" % (found, expected))
+
+
+def holders(word, *directories):
+    """The files with this text. Random words do not compress, so they show in tables too."""
+    found = []
+    for file in (file for directory in directories for file in pathlib.Path(directory).rglob("*")):
+        try:
+            if file.is_file() and word.encode() in file.read_bytes():
+                found.append(str(file))
+        except FileNotFoundError:
+            continue
+    return found
+
+
+def admin(hub, command, *flags):
+    return run([hub.tools.lockstep, "docs", command, "--hub", hub.urls(), "--token-file", hub.admin, *hub.trust(), *flags])
+
+
+class Device:
+    def __init__(self, hub, directory, name, user, token):
+        self.hub, self.user = hub, user
+        self.path = str(pathlib.Path(directory, name))
+        self.token_file = pathlib.Path(self.path + ".token")
+        self.token_file.write_text(token)
+        self.docs("init")
+
+    def docs(self, command, *arguments):
+        done = run([self.hub.tools.lockstep, "docs", command, self.path, *arguments])
+        check(done.returncode == 0, done.stderr)
+        return done.stdout
+
+    def put(self, **document):
+        self.docs("put", "notes", json.dumps(document))
+
+    def ids(self):
+        return [json.loads(line)["_id"] for line in self.docs("find", "notes", "{}").splitlines()]
+
+    def sync_command(self):
+        return [self.hub.tools.lockstep, "docs", "sync", self.path, "--hub", self.hub.urls(), *self.hub.trust(),
+                "--token-file", str(self.token_file), "--tenant", "acme", "--ns", self.user]
+
+    def sync(self, code=None):
+        """Waits for a leader. `code`: of the expected refusal."""
+        done = wait_until("an answer", lambda: (one := run(self.sync_command())).returncode != 3 and one)
+        check(done.returncode == (1 if code else 0) and (code or "") in done.stderr, "expected %s: %s" % (code, done.stderr))
+
+
+def who(api, token):
+    status, answer = api.call("/v1/whoami", token=token)
+    return answer["ns"][0] if status == 200 else "%d %s: %s" % (status, answer["error"]["code"], answer["error"]["message"])
+
+
+def a_jwt_opens_its_own_namespace_only(tools, directory):
+    # With peer certificates, because the node's own network would speak TLS to the key server.
+    certs = str(pathlib.Path(directory, "certs"))
+    same(run([tools.lockstep, "cert", "ca", "--out", certs]).returncode, 0)
+    with users_hub(tools, 1, directory, certs=certs) as (hub, login):
+        api = Api(hub)
+        same(who(api, login.token("ann", aud=["other", "lockstep-hub"])), "ann")
+        hashed = who(api, login.token("auth0|1"))
+        same(hashed, "sha256-" + hashlib.sha256(b"auth0|1").hexdigest()[:40])
+        check(len({hashed, who(api, login.token(hashed)), who(api, login.token("*")), "*"}) == 4, "a subject reaches others")
+        claims = jwt.decode(login.token("ann"), options={"verify_signature": False})
+        forged = rsa.generate_private_key(65537, 2048)
+        for token, reason in (
+                (login.token("ann", -1), "expired"), (login.token("ann", iss="https://other.example"), "another issuer"),
+                (login.token("ann", aud="other"), "another audience"), (login.token("ann", nbf=time.time() + 300), "not valid yet"),
+                (login.token("ann", exp="soon"), "well-formed"), (login.token(""), "names no user"), ("a.b.c", "well-formed"),
+                (jwt.encode({name: claims[name] for name in ("iss", "aud", "sub")}, login.key, "RS256"), "no expiry"),
+                (jwt.encode(claims, forged, "RS256", {"kid": login.key_id}), "wrong signature"),
+                (jwt.encode(claims, forged, "RS256", {"kid": "unknown"}), "current key"),
+                (jwt.encode(claims, None, "none", {"kid": login.key_id}), "wrong signature"),
+                (jwt.encode(claims, login.published[0]["n"], "HS256", {"kid": login.key_id}), "wrong signature")):
+            answer = who(api, token)
+            check(answer.startswith("401 E_AUTH") and reason in answer, "%s: %s" % (reason, answer))
+        for name, key, kind in (("ES256", ec.generate_private_key(ec.SECP256R1()), "EC"), ("PS256", forged, "RSA"),
+                                ("ES384", ec.generate_private_key(ec.SECP384R1()), "EC"),
+                                ("EdDSA", ed25519.Ed25519PrivateKey.generate(), "OKP")):
+            login.published.append({**public_jwk(kind, key), "kid": name})
+            same(who(api, jwt.encode(claims, key, name, {"kid": name})), "ann")
+        api.ok("put", login.token("ann"), coll="notes", doc={"_id": 1})
+        same(api.documents("notes", login.token("bob")), [])
+        api.refused("403 E_FORBIDDEN", "find", login.token("bob"), ns="ann", coll="notes", filter={})
+        api.refused("403 E_FORBIDDEN", "users/erase", login.token("ann"), tenant="acme", ns="ann")
+        api.refused("401 E_AUTH", "tokens/list", login.token("ann"))
+
+
+def public_jwk(kind, key):
+    if kind != "EC":
+        return json.loads({"RSA": jwt.algorithms.RSAAlgorithm, "OKP": jwt.algorithms.OKPAlgorithm}[kind].to_jwk(key.public_key()))
+    # Older PyJWT drops leading zeros, which RFC 7518 forbids.
+    point, size = key.public_key().public_numbers(), key.key_size
+    x, y = (jwt.utils.base64url_encode(number.to_bytes(size // 8, "big")).decode() for number in (point.x, point.y))
+    return {"kty": "EC", "crv": "P-%d" % size, "x": x, "y": y}
+
+
+def keys_rotate_and_their_server_goes_away(tools, directory):
+    with users_hub(tools, 1, directory, "--jwt-keys-refresh", "1s") as (hub, login):
+        api = Api(hub)
+
+        def doctor():
+            return run([tools.lockstep, "doctor", "--endpoints", hub.endpoints(), "--token-file", hub.admin]).stdout
+        old = login.token("ann")
+        same(who(api, old), "ann")
+        login.rotate()
+        current = login.token("ann")
+        same([who(api, current), who(api, old)], ["ann", "ann"])
+        del login.published[0]
+        wait_until("the end of the withdrawn key", lambda: who(api, old).startswith("401"))
+        login.is_up = False
+        wait_until("a finding", lambda: "the last keys stay in use" in doctor())
+        login.rotate()
+        same(who(api, current), "ann")
+        check(who(api, login.token("ann")).startswith("503 E_KEY_SERVER"), "a new key is taken for a foreign one")
+        hub.nodes[0].terminate()
+        hub.start()
+        check(who(api, current).startswith("503 E_KEY_SERVER"), "a token passes without keys")
+        same(who(api, api.token), "default")
+        login.is_up = True
+        wait_until("the new key", lambda: who(api, login.token("ann")) == "ann")
+        check("cannot get keys" not in doctor(), "the finding stays")
+
+
+def keys_come_over_https_once_the_upgrade_is_finished(tools, directory):
+    certs, login = pathlib.Path(directory, "certs"), Login()
+    for command in (["ca"], ["issue", "login", "--hosts", "127.0.0.1"]):
+        same(run([tools.lockstep, "cert", *command, "--out", str(certs)]).returncode, 0)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certs / "login.pem", certs / "login-key.pem")
+    login.server.socket = tls.wrap_socket(login.server.socket, server_side=True)
+    with Hub(tools, 1, directory) as hub:
+        node = hub.nodes[0]
+        node.command += [flag.replace("http://", "https://") for flag in login.hub_flags()] + ["--max-protocol-version", "6"]
+        hub.start()
+        api = Api(hub)
+        check(who(api, login.token("ann")).startswith("503 E_KEY_SERVER"), "an unknown CA is trusted")
+        api.refused("409 E_UPGRADE", "users/erase", api.admin, tenant="acme", ns="ann")
+        node.terminate()
+        node.command[-2:] = ["--jwt-ca-file", str(certs / "ca.pem")]
+        hub.start()
+        same(run([tools.lockstep, "upgrade", "finish", "--endpoints", hub.endpoints(), "--token-file", hub.admin]).returncode, 0)
+        same(who(api, login.token("ann")), "ann")
+    login.server.shutdown()
+
+
+def wrong_flags_are_refused(tools, directory):
+    serve = [tools.lockstep, "docs", "serve", "--data-dir", directory + "/hub", "--listen-client-urls", "http://127.0.0.1:1",
+             "--advertise-client-urls", "http://127.0.0.1:1", "--listen-peer-urls", "http://127.0.0.1:2"]
+    login = Login()
+    flags = login.hub_flags()
+    login.server.shutdown()
+    for wrong, reason in ((flags[2:], "need --jwt-keys-url"), (flags[:4] + flags[6:], "--jwt-audience"), (flags[:6], "--jwt-tenant"),
+                          (["--jwt-keys-url", "keys.json"] + flags[2:], "URL")):
+        done = run(serve + wrong)
+        check(done.returncode == 2 and reason in done.stderr, done.stderr)
+
+
+def a_live_sync_follows_its_token_file(tools, directory):
+    with users_hub(tools, 1, directory) as (hub, login):
+        api = Api(hub)
+        device = Device(hub, directory, "phone", "ann", login.token("ann", -1))
+        device.put(_id=1)
+        device.sync("the JWT has expired")
+        with subprocess.Popen(device.sync_command() + ["--live"], stderr=subprocess.PIPE, text=True) as live:
+            try:
+                next(line for line in live.stderr if "expired" in line)
+                device.token_file.write_text(login.token("ann"))
+                wait_until("a push", lambda: api.documents("notes", login.token("ann")))
+            finally:
+                live.terminate()
+
+
+def tokens_are_listed_and_revoked_by_id(tools, directory):
+    with users_hub(tools, 1, directory) as (hub, _):
+        api = Api(hub)
+        made = [api.ok("tokens", api.admin, tenant="t", ns=[name], perms=["read"]) for name in "aabbb"]
+        ids, after = [], ""
+        while after is not None:
+            page = api.ok("tokens/list", api.admin, tenant="t", limit=2, after=after)
+            ids, after = ids + [token["id"] for token in page["tokens"]], page["next"]
+        same(ids, sorted(token["id"] for token in made))
+
+        def listed():
+            return admin(hub, "token", "--list", "--tenant", "t", "--ns", "a").stdout.splitlines()
+        same(listed(), sorted(token["id"] + "  tenant=t ns=a perms=read expires=never" for token in made[:2]))
+        same(admin(hub, "token", "--revoke-id", made[0]["id"]).returncode, 0)
+        same([who(api, token["token"])[:3] for token in made[:2]] + [len(listed())], ["401", "a", 1])
+        api.refused("404 E_NOT_FOUND", "tokens/revoke", api.admin, id=made[0]["id"])
+        for wrong in ("", made[1]["id"][:4], "z" * 12):
+            api.refused("400 E_PARSE", "tokens/revoke", api.admin, id=wrong)
+
+
+def a_full_namespace_stops_only_its_user(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "20000") as (hub, login):
+        api = Api(hub)
+        note = {"coll": "notes", "doc": {"text": "x" * 1000}}
+        statuses = [api.call("/v1/put", note, login.token("ann"))[0] for _ in range(30)]
+        check(15 <= statuses.count(200) <= 22 and statuses[-1] == 507, statuses)
+        check("--namespace-space-limit" in api.refused("507 E_QUOTA", "put", login.token("ann"), **note), "no remedy")
+        api.ok("put", login.token("anna"), **note)
+        api.ok("delete", login.token("ann"), coll="notes", filter={}, all=True)
+        api.ok("put", login.token("ann"), **note)
+
+
+def fill(hub, api, directory, login, user, secret):
+    """Puts the secret into every kind of row of the hub, and into history, conflicts and dead letters of devices."""
+    scope, owner = {"tenant": "acme", "ns": user}, api.new_token(ns=[user])
+    laptop = Device(hub, directory, user + "-laptop", user, login.token(user))
+    phone = Device(hub, directory, user + "-phone", user, owner)
+    api.ok("filters", owner, **scope, filter={"text": secret})
+    api.ok("schemas", owner, **scope, coll="notes", schema={"required": ["text"], "description": secret})
+    for device in (laptop, phone):
+        device.put(_id="both", text=secret + device.path)
+        device.put(_id="gone", text=secret)
+        device.put(_id="refused", other=secret)
+        device.sync()
+    laptop.docs("delete", "notes", '{"_id": "gone"}')
+    laptop.docs("index", "notes", '{"text": 1}')
+    laptop.put(_id="id" + secret[::-1], text="short")
+    laptop.sync()
+    api.ok("update", owner, coll="notes", filter={"_id": "api"}, update={"$set": {"text": secret}}, upsert=True, return_docs=True,
+           request_id=secret, expires_at=int(time.time() + 3600) * 1000)
+    # Several steps of the erasure, and recycled segments of the log.
+    for _ in range(8):
+        api.ok("put", owner, coll="bulk", docs=[{"text": secret + secrets.token_hex(1500)} for _ in range(900)])
+    phone.put(_id="offline", text=secret)
+    return laptop, phone
+
+
+def erasure_reaches_all_files_and_devices(tools, directory):
+    user, secret, kept = "u" + secrets.token_hex(8), secrets.token_urlsafe(12), secrets.token_urlsafe(12)
+    with users_hub(tools, 3, directory) as (hub, login):
+        api = Api(hub)
+        data = [node.data_dir for node in hub.nodes]
+        api.ok("put", login.token(user + "x"), coll="notes", doc={"_id": 1, "text": kept})
+        shared = api.new_token(ns=[user, "other"])
+        laptop, phone = fill(hub, api, directory, login, user, secret)
+        # A clean stop flushes the store, so tables hold the text too.
+        for node in hub.nodes:
+            node.terminate()
+        check(all(any(file.endswith(".sst") for file in holders(secret, one)) for one in data), "the search finds nothing")
+        hub.start()
+        away = wait_until("a leader", hub.leader)
+        away.kill()
+
+        def erase(*flags):
+            return admin(hub, "erase-user", "--tenant", "acme", "--ns", user, "-w", "json", *flags)
+        wait_until("the others' purges", lambda: json.loads(erase("--wait", "1").stdout or "{}").get("waiting_for") == [away.name], 60)
+        same(holders(secret, *(one for one in data if one != away.data_dir)), [])
+        # The others have cut their logs, so it needs a snapshot.
+        away.start()
+        done = erase()
+        check(done.returncode == 0 and "Backups that were begun before 2" in json.loads(done.stdout)["backups"], done.stdout + done.stderr)
+
+        laptop.token_file.write_text(login.token(user, -1))
+        stranger = Device(hub, directory, "stranger", user, api.new_token(ns=["*"]))
+        stranger.put(_id="own", text="mistyped namespace")
+        for device in (laptop, phone, stranger, phone):
+            device.sync("E_ERASED")
+        same([laptop.ids(), phone.ids(), stranger.ids()], [[], [], ["own"]])
+        same(holders(secret, laptop.path, phone.path), [])
+        api.refused("403 E_ERASED", "put", login.token(user), coll="notes", doc={"text": secret})
+        api.refused("401 E_AUTH", "pull", "unknown", tenant="acme", ns=user, node="1" * 16)
+        same(who(api, shared), "other")
+        for _ in range(2):
+            for word in (secret, secret[::-1], user + "\0"):
+                same(holders(word, *data), [])
+            same(wait_until("a read", lambda: api.call("/v1/find", {"coll": "notes", "filter": {}}, login.token(user + "x"))[1]
+                            .get("documents"))[0]["doc"]["text"], kept)
+            for node in hub.nodes:
+                node.kill()
+            hub.start()
+        actions = {one["act"]["action"] for one in api.call("/v1/audit?tenant=acme&limit=1000")[1]["records"]}
+        same(actions, {"token", "put", "redacted", "erase-user"})
+
+
+def a_restored_backup_is_erased_again(tools, directory):
+    secret = secrets.token_urlsafe(12)
+    with users_hub(tools, 1, directory, shards=2) as (hub, login):
+        node = hub.nodes[0]
+        laptop, phone = (Device(hub, directory, name, "bob", login.token("bob")) for name in ("laptop", "phone"))
+        laptop.put(_id=1, text=secret)
+        laptop.sync()
+        phone.sync()
+        backup = hub.back_up(node)
+        phone.put(_id=2, text=secret)
+        phone.sync()
+
+        def erase():
+            same(admin(hub, "erase-user", "--tenant", "acme", "--subject", "bob").returncode, 0)
+        for tenant, subject in ("acmee", "bob"), ("acme", "Bob"):
+            mistyped = admin(hub, "erase-user", "--tenant", tenant, "--subject", subject)
+            check(mistyped.returncode == 1 and "nothing was erased" in mistyped.stderr, mistyped.stdout + mistyped.stderr)
+        for names in [], ["--ns", "bob", "--subject", "bob"]:
+            same(admin(hub, "erase-user", "--tenant", "acme", *names).returncode, 2)
+        newcomer = Device(hub, directory, "newcomer", "Bob", login.token("Bob"))
+        newcomer.sync()
+        same(admin(hub, "erase-user", "--tenant", "acme", "--subject", "later", "--force").returncode, 0)
+        Device(hub, directory, "later", "later", login.token("later")).sync("E_ERASED")
+        erase()
+        laptop.sync("E_ERASED")
+        late = run([tools.lockstep, "docs", "put", laptop.path, "notes", "{}"])
+        check(late.returncode == 1 and "E_ERASED" in late.stderr, late.stderr)
+        hub.restore(node, backup)
+        laptop.sync("E_ERASED")
+        same(laptop.ids(), [])
+        erase()
+        # It has what the restored hub lacks, and would upload that.
+        phone.sync("E_ERASED")
+        same(holders(secret, node.data_dir, laptop.path, phone.path), [])
+
+
+if __name__ == "__main__":
+    main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
+          keys_come_over_https_once_the_upgrade_is_finished,
+          a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
+          erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again])

@@ -1,0 +1,1 @@
+lockstep_test(encryption_test SOURCES file_conversion_test.cc DEPS lockstep_encryption)

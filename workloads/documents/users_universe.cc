@@ -1,0 +1,318 @@
+// UsersRun of runs.h.
+#include <deque>
+#include <set>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "docs-memory/bson/error.h"
+#include "docs-memory/hub/hub_node.h"
+#include "docs-memory/hub/token_list.h"
+#include "docs-memory/store/collection.h"
+#include "docs-memory/sync/fields.h"
+#include "docs-memory/sync/syncer.h"
+#include "framework/access/jwt.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/http/http_client.h"
+#include "framework/edge/http/http_registry.h"
+#include "framework/edge/http/http_server.h"
+#include "framework/members/history_keeper.h"
+#include "framework/node/backup/backup_service.h"
+#include "framework/recovery/directory_builder.h"
+#include "framework/store/memory_store.h"
+#include "sim/cluster/recovery_drill.h"
+#include "workloads/documents/fleet.h"
+#include "workloads/documents/hub_operator.h"
+#include "workloads/documents/runs.h"
+#include "workloads/documents/workload_universe.h"
+
+namespace lockstep::docs {
+namespace {
+
+// The Ed25519 key of RFC 8037, appendix A.
+std::unique_ptr<edge::SignatureKey> MakeIssuerKey() {
+  const std::string der = absl::HexStringToBytes(
+      "302e020100300506032b657004220420"
+      "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60");
+  const std::string label = "PRIVATE KEY-----\n";
+  const std::string pem =
+      absl::StrCat("-----BEGIN ", label, absl::Base64Escape(der), "\n-----END ", label);
+  return edge::SignatureKey::Make("EdDSA", "", pem).value();
+}
+constexpr char kIssuerKeys[] = R"({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "k",
+    "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]})";
+
+// The path of a file with the text, or "".
+std::string FileWithText(sim::SimDiskCore& disk, const std::string& directory, const char* text) {
+  for (const std::string& name : disk.List(directory).value_or(std::vector<std::string>())) {
+    std::string path = directory.empty() ? name : absl::StrCat(directory, "/", name);
+    const auto inode = disk.Find(path);
+    if (inode == nullptr) continue;
+    if (inode->is_directory) {
+      if (std::string found = FileWithText(disk, path, text); !found.empty()) return found;
+      continue;
+    }
+    std::string bytes(inode->image.size(), '\0');
+    inode->image.Read(0, absl::MakeSpan(bytes));
+    if (bytes.find(text) != std::string::npos) return path;
+  }
+  return "";
+}
+
+class UsersUniverse final {
+ public:
+  explicit UsersUniverse(sim::Stage& stage) : stage_(stage) {}
+
+  void Run() {
+    sim::ClusterShape shape;
+    shape.log_segment_bytes = 16'384;  // so that segments are recycled
+    sim::Cluster& hub = stage_.AddCluster(shape, ConfigureUsersHub);
+    hub.Start();
+    stage_.Boot(stage_.AddHost({NodeId(151), "login"}),
+                std::bind_front(&UsersUniverse::ServeKeys, this));
+    stage_.Boot(stage_.AddHost({NodeId(150), "operator"}),
+                std::bind_front(&UsersUniverse::Operate, this));
+    for (const char* user : {"ann", "ann", kErased, kErased, kRevoked}) {
+      Device& device = devices_.emplace_back(Device{user});
+      fleet_.Boot(absl::StrCat(user, devices_.size()), [this, &device](Fiber& fiber, Store& store) {
+        return Live(fiber, store, device);
+      });
+    }
+    fleet_.Run(Seconds(8), Seconds(600));
+    if (stage_.has_failed()) return;
+    for (const auto& node : hub.nodes()) ExpectNoTrace(*node);
+    for (const Device& device : devices_) {
+      if (device.user == kErased && device.has_synced) ExpectNoTrace(*fleet_.host(device.node));
+    }
+  }
+
+ private:
+  static constexpr char kErased[] = "bob";
+  static constexpr char kRevoked[] = "cat";
+  static constexpr char kConfided[] = "what bob has confided";
+  static constexpr Duration kPatience = Seconds(200);
+  static constexpr int64_t kQuota = 60'000;
+  static constexpr size_t kBallastBytes = 4000;
+
+  struct Device final {
+    std::string user;
+    NodeId node{};
+    bool has_synced = false;
+  };
+
+  static void ConfigureUsersHub(replica::NodeOptions& node) {
+    const access::JwtIssuer issuer{.keys = edge::ParseHttpUrl("http://login:80/keys").value(),
+                                   .name = "login",
+                                   .audience = "hub",
+                                   .refresh = Seconds(2)};
+    ConfigureHub(node, {.admin_token_hash = TokenHash(HubOperator::kToken),
+                        .space_bytes_max = kQuota,
+                        .app_tokens = AppTokenOptions{.issuer = issuer, .tenant = "ours"}});
+    node.initial_machine_version = UINT32_MAX;
+  }
+
+  absl::Status ServeKeys(Fiber& fiber, runtime::Environment& environment) {
+    edge::HttpRegistry pages;
+    pages.AddGet("/keys", [this](Fiber&, const edge::HttpRequest&) {
+      const bool is_away =
+          !stage_.is_healed() && stage_.Happens("nemesis.key_server", random_.Below(4) == 0);
+      return edge::PlainText(is_away ? 503 : 200, kIssuerKeys);
+    });
+    edge::HttpServer server(environment.scheduler, environment.trace, pages);
+    ASSIGN_OR_RETURN(const auto listener, environment.network.Listen("login:80"));
+    server.Serve(fiber, *listener);
+    return absl::OkStatus();
+  }
+
+  // The nodes' clocks jump, so a token expires either long ago or in the far future.
+  std::string JwtOf(const std::string& user, bool is_expired = false) const {
+    const std::string claims = absl::StrCat(R"({"iss": "login", "aud": "hub", "sub": ")", user,
+                                            R"(", "exp": )", is_expired ? "1" : "9000000000", "}");
+    return access::SignJwt(*key_, claims, "k");
+  }
+
+  HubOperator::Answer Post(Fiber& fiber, runtime::Environment& environment,
+                           const std::string& token, const char* path, const std::string& body) {
+    for (const MonoTime until = fiber.now() + kPatience;; fiber.SleepFor(sim::Stage::kStep)) {
+      auto answer = admin_.Call(fiber, environment, token, "POST", path, body);
+      // 409: the members have yet to agree on the protocol of the JSON API.
+      if (answer.ok() && answer->first != 503 && answer->first != 409) return *std::move(answer);
+      if (fiber.now() < until) continue;
+      stage_.Fail(absl::StrCat(path, " keeps failing: ",
+                               answer.ok() ? ToJson(answer->second) : answer.status().ToString()));
+    }
+  }
+
+  absl::Status Operate(Fiber& fiber, runtime::Environment& environment) {
+    const auto administer = [&](const char* path, const std::string& body) {
+      return Post(fiber, environment, HubOperator::kToken, path, body);
+    };
+    const auto made =
+        administer("/v1/tokens", R"({"tenant": "ours", "ns": ["cat"], "perms": ["push", "pull"]})");
+    revoked_token_ = Fields(made.second.view()).String("token");
+    fiber.SleepFor(Milliseconds(static_cast<int64_t>(1000 + random_.Below(5000))));
+    RETURN_IF_ERROR(CheckRestoreSuspendsToken(fiber, environment));
+    const std::string erase = R"({"tenant": "ours", "ns": "bob", "wait_ms": 0, "force": true})";
+    is_erasure_begun_ = true;
+    if (administer("/v1/users/erase", erase).first / 100 != 2)
+      return absl::InternalError("the hub refuses the erasure");
+    is_erased_ = true;
+    is_revocation_begun_ = true;
+    // An attempt without an answer may have revoked it already.
+    administer("/v1/tokens/revoke", R"({"id": ")" + TokenIdOf(TokenHash(revoked_token_)) + "\"}");
+    is_revoked_ = true;
+    RETURN_IF_ERROR(FillQuota(fiber, environment));
+    for (const MonoTime until = fiber.now() + kPatience;; fiber.SleepFor(Milliseconds(200))) {
+      const auto [status, answer] = administer("/v1/users/erase", erase);
+      if (status == 200) break;
+      if (fiber.now() > until) return absl::InternalError("the erasure hangs: " + ToJson(answer));
+    }
+    is_operator_done_ = true;
+    return absl::OkStatus();
+  }
+
+  // The backup cannot know of the revocation that follows it.
+  absl::Status CheckRestoreSuspendsToken(Fiber& fiber, runtime::Environment& environment) {
+    edge::HttpRequest request;
+    request.method = "GET";
+    request.target = replica::kBackupPath;
+    request.headers.Add("Authorization", absl::StrCat("Bearer ", HubOperator::kToken));
+    const auto response = edge::HttpClient(environment.network, HubAddresses()[random_.Below(3)])
+                              .Send(fiber, request, fiber.now() + Seconds(3));
+    if (!response.ok() || response->status != 200) return absl::OkStatus();
+    ASSIGN_OR_RETURN(replica::BackupReader backup, sim::OpenBackupBytes(fiber, response->body));
+    replica::NodeOptions options;
+    options.group = GroupId(1);
+    ConfigureUsersHub(options);
+    // A restore finishes the modules in their order.
+    ModuleSpec inspector;
+    inspector.finish_restore = [this](Fiber& own, const RestoredState& state) -> absl::Status {
+      if (state.protocol_version < replica::kHistoriesVersion) return absl::OkStatus();
+      const HubCall call{.what = "claims", .token_hash = TokenHash(revoked_token_), .body = {}};
+      ASSIGN_OR_RETURN(const std::string bytes, HubMachine().Query(own, Encode(call), state.rows));
+      ASSIGN_OR_RETURN(const HubReply reply, DecodeReply(bytes));
+      marks::Reach({"hub.token_suspended"});
+      return reply.status == 401 ? absl::OkStatus()
+                                 : absl::InternalError("a restore brings a token back");
+    };
+    options.modules.push_back(std::make_shared<const ModuleSpec>(std::move(inspector)));
+    replica::ShardStores stores;
+    stores.stores.push_back(std::make_unique<store::MemoryStore>());
+    const replica::RecoveryReport ignore = [](const std::string&) {};
+    return replica::RestoredGroups::Restore(fiber,
+                                            {environment, options, stores, backup, ClusterId(1),
+                                             backup.manifest().members, ignore})
+        .status();
+  }
+
+  absl::Status FillQuota(Fiber& fiber, runtime::Environment& environment) {
+    while (!stage_.is_healed()) fiber.SleepFor(sim::Stage::kStep);
+    const std::string text(kBallastBytes, 'x');
+    for (int64_t stored = 0; stored <= kQuota * 3 / 2; stored += kBallastBytes) {
+      const std::string body = absl::StrCat(R"({"coll": "ballast", "doc": {"_id": )", stored,
+                                            R"(, "x": ")", text, "\"}}");
+      const auto [status, answer] = Post(fiber, environment, JwtOf("dan"), "/v1/put", body);
+      if (status == 200) continue;
+      if (status == 507 && stored >= kQuota / 2) return absl::OkStatus();
+      return absl::InternalError("a user is refused below the quota: " + ToJson(answer));
+    }
+    return absl::InternalError("a user stores far more than the quota");
+  }
+
+  absl::Status Live(Fiber& fiber, Store& store, Device& device) {
+    device.node = store.environment().node;
+    RETURN_IF_ERROR(VerifyStore(fiber, *store.state()));
+    while (revoked_token_.empty()) fiber.SleepFor(sim::Stage::kStep);
+    const auto turn = [&](Fiber& on) { return Write(on, store, device); };
+    const auto sync = [&](Fiber& on) { return Sync(on, store, device); };
+    RETURN_IF_ERROR(fleet_.Work(fiber, store, /*turns_per_power_loss=*/20, turn, sync));
+    RETURN_IF_ERROR(VerifyStore(fiber, *store.state()));
+    for (const std::string& id : lasting_[device.user]) {
+      ASSIGN_OR_RETURN(const auto found, Collection(store, "notes").Get(fiber, Value(id)));
+      if (!found) return absl::InternalError(absl::StrCat("a document is lost: ", id));
+    }
+    return absl::OkStatus();
+  }
+
+  // The erased user's devices share a few ids, so there are conflicts, deletions and history.
+  absl::Status Write(Fiber& fiber, Store& store, const Device& device) {
+    if (device.user == kErased) {
+      const Document id{{"_id", static_cast<int64_t>(random_.Below(6))}};
+      const Document note{{"text", kConfided}, {"n", ++writes_}};
+      Operation write = random_.Below(4) == 0 ? DeleteOp("notes", id, /*many=*/false)
+                                              : ReplaceOp("notes", id, note, {.upsert = true});
+      absl::Status written = store.Write(fiber, std::move(write)).status();
+      return is_erasure_begun_ && CodeOf(written) == "E_ERASED" ? absl::OkStatus() : written;
+    }
+    const std::string id = absl::StrCat(device.user, ++writes_);
+    RETURN_IF_ERROR(Collection(store, "notes").InsertOne(fiber, Document{{"_id", id}}).status());
+    lasting_[device.user].insert(id);
+    return absl::OkStatus();
+  }
+
+  absl::Status Sync(Fiber& fiber, Store& store, Device& device) {
+    while (stage_.is_healed() && !is_operator_done_) fiber.SleepFor(sim::Stage::kStep);
+    const bool is_bobs = device.user == kErased;
+    const bool is_cats = device.user == kRevoked;
+    const bool must_fail = (is_bobs && is_erased_) || (is_cats && is_revoked_);
+    // The application gives an erased user no new token.
+    const bool is_expired = is_bobs && is_erased_ && device.has_synced && random_.Below(2) == 0;
+    SyncOptions options;
+    options.hub = {HubAddresses(), is_cats ? revoked_token_ : JwtOf(device.user, is_expired)};
+    std::swap(options.hub.addresses[0], options.hub.addresses[random_.Below(3)]);
+    options.scope.tenant = "ours";
+    options.scope.space = device.user;
+    Syncer syncer(store, store.environment(), store.environment().network, options);
+    absl::Status status = syncer.Once(fiber);
+    for (const MonoTime until = fiber.now() + kPatience; IsHubFailure(status) && stage_.is_healed();
+         status = syncer.Once(fiber)) {
+      if (fiber.now() > until) return status;
+    }
+    if (IsHubFailure(status)) return absl::OkStatus();
+    if (status.ok()) {
+      device.has_synced = true;
+      return must_fail ? absl::InternalError(device.user + " still syncs") : status;
+    }
+    marks::Sometimes(CodeOf(status) == "E_ERASED" && device.has_synced, {"edge.user_erased"});
+    marks::Sometimes(CodeOf(status) == "E_AUTH", {"edge.token_revoked"});
+    const bool is_expected = (is_bobs && is_erasure_begun_ && CodeOf(status) == "E_ERASED") ||
+                             (is_cats && is_revocation_begun_ && CodeOf(status) == "E_AUTH");
+    return is_expected ? absl::OkStatus() : status;
+  }
+
+  void ExpectNoTrace(sim::SimNode& node) {
+    const std::string path = FileWithText(node.disk(), "", kConfided);
+    if (!path.empty()) stage_.Fail(absl::StrCat(node.name(), " has the erased user in ", path));
+  }
+
+  sim::Stage& stage_;
+  base::SequentialRandom random_{stage_.seed()};
+  HubOperator admin_{stage_, random_};
+  Fleet fleet_{
+      stage_,
+      random_,
+      {.turn_ms = 400, .power_loss_ms = 20, .clock_step_ms = 10'000, .rewrites_files = true}};
+  const std::unique_ptr<edge::SignatureKey> key_ = MakeIssuerKey();
+  std::deque<Device> devices_;
+  std::map<std::string, std::set<std::string>> lasting_;  // acknowledged ids, by user
+  std::string revoked_token_;
+  int64_t writes_ = 0;
+  bool is_erasure_begun_ = false;
+  bool is_erased_ = false;  // the hub has acknowledged it
+  bool is_revocation_begun_ = false;
+  bool is_revoked_ = false;
+  bool is_operator_done_ = false;
+};
+
+}  // namespace
+
+sim::RunOptions UsersRun() {
+  sim::FaultProfile faults = PowerLossProfile();
+  // A device does not survive the loss of its medium.
+  faults.damage_every_ns.on_ppm = faults.lost_node_every_ns.on_ppm = 0;
+  faults.disk_swap_every_ns.on_ppm = 0;
+  // An erasure ends only when every member is back.
+  faults.core_only.on_ppm = faults.misdirected_ppm.on_ppm = 0;
+  return sim::DirectedBy<UsersUniverse>("users", faults);
+}
+
+}  // namespace lockstep::docs
