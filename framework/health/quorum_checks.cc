@@ -14,6 +14,15 @@ using enum Condition::Severity;
 
 constexpr size_t kGroupsNamedMax = 5;
 
+// The command that backs up a stopped member.
+std::string OfflineBackup(const Report& report, const std::string& file) {
+  const auto key = report.settings.find("encryption-key-file");
+  const bool is_encrypted = key != report.settings.end() && !key->second.empty();
+  return absl::StrCat("lockstep backup create ", ShellWord(file), " --data-dir ",
+                      ShellWord(report.data_dir),
+                      is_encrypted ? R"( --encryption-key-file "${DISK_KEY_FILE:?}")" : "");
+}
+
 // Members without --initial-cluster-state auto do not look for a second cluster themselves.
 std::string SecondClusterOf(const Survey& survey, const Report& report) {
   if (!report.second_cluster.empty()) return report.second_cluster;
@@ -59,7 +68,6 @@ void CheckQuorum(const Survey& survey, Findings& findings) {
   const Report& best = *std::ranges::max_element(survey.examined, {}, [](const Probe& probe) {
                           return std::pair(probe.report->commit_index, probe.report->last_index);
                         })->report;
-  const std::string directory = ShellWord(best.data_dir);
   findings.push_back(
       {kCritical,
        "quorum_lost",
@@ -70,7 +78,7 @@ void CheckQuorum(const Survey& survey, Findings& findings) {
         {"Only if they are lost permanently: stop all members, and back up each, because they "
          "may have different partitions. On the host of " +
              best.name + ":",
-         "lockstep backup create rescue.backup --data-dir " + directory},
+         OfflineBackup(best, "rescue.backup")},
         {"Then start it once with --force-new-cluster, and add new members "
          "(docs/operations/recovery.md). Writes that it has not received are lost."}}});
 }
@@ -208,6 +216,41 @@ bool HasRunningMajority(const Survey& survey, const Report::Group& group) {
   return group.voters.empty() || SpareVoters(group, running) >= 0;
 }
 
+void AddPartitionRepair(const Survey& survey, const std::set<std::string>& absent,
+                        Finding& finding) {
+  for (const std::string& id : absent) {
+    finding.repair.push_back({"Only if " + survey.NameOf(id) + " is lost permanently, remove it.",
+                              "lockstep member remove --force " + ShellWord(id)});
+  }
+  const std::string backup = NewestBackupFlags(survey);
+  finding.repair.push_back(
+      {absl::StrCat("Only if the nodes are lost permanently: rebuild the partitions from the "
+                    "survivors",
+                    backup.empty() ? ". If you have a backup, add --backup FILE"
+                                   : " and the newest backup, on a host that can read it",
+                    ". This cannot be repeated; --dry-run names the writes that may be missing."),
+       "lockstep admin partitions repair" + (backup.empty() ? "" : " " + backup)});
+  finding.repair.push_back(
+      {"Then start new members with --join and the flags of the others, in place of the removed "
+       "ones."});
+}
+
+// A slot cannot be replaced alone: the other slots have counted its inbox messages.
+void AddSlotRestore(const Survey& survey, Finding& finding) {
+  finding.repair.push_back(
+      {"Only if the nodes are lost permanently: stop all members, and keep their directories."});
+  for (const Probe& probe : survey.examined) {
+    const Report& report = *probe.report;
+    finding.repair.push_back({"Then back up " + report.name + " on its host.",
+                              OfflineBackup(report, report.name + ".backup")});
+  }
+  finding.repair.push_back(
+      {"Then run your program once on each member, with a new --data-dir, an --initial-cluster "
+       "that lists the remaining members, and one --restore-from for each of these files. If it "
+       "says that slots are missing, add your newest backup. Start the members without "
+       "--restore-from. Writes that no survivor has received are lost."});
+}
+
 // One finding for all of them, because one command repairs them together.
 void CheckLostPartitions(const Survey& survey, Findings& findings) {
   std::vector<std::string> lost;
@@ -230,21 +273,12 @@ void CheckLostPartitions(const Survey& survey, Findings& findings) {
            ? "If a removed node still has its data directory, start it: it hands over "
              "its replicas. That loses nothing."
            : "Start or reconnect " + absl::StrJoin(names, ", ") + ". That loses nothing."});
-  for (const std::string& id : absent) {
-    finding.repair.push_back({"Only if " + survey.NameOf(id) + " is lost permanently, remove it.",
-                              "lockstep member remove --force " + ShellWord(id)});
+  if (lost.front().starts_with("slot ")) {
+    finding.check = "slot_quorum_lost";
+    AddSlotRestore(survey, finding);
+  } else {
+    AddPartitionRepair(survey, absent, finding);
   }
-  const std::string backup = NewestBackupFlags(survey);
-  finding.repair.push_back(
-      {absl::StrCat("Only if the nodes are lost permanently: rebuild the partitions from the "
-                    "survivors",
-                    backup.empty() ? ". If you have a backup, add --backup FILE"
-                                   : " and the newest backup, on a host that can read it",
-                    ". This cannot be repeated; --dry-run names the writes that may be missing."),
-       "lockstep admin partitions repair" + (backup.empty() ? "" : " " + backup)});
-  finding.repair.push_back(
-      {"Then start new members with --join and the flags of the others, in place of the removed "
-       "ones."});
   findings.push_back(std::move(finding));
 }
 
@@ -287,8 +321,7 @@ void CheckSecondCluster(const Survey& survey, Findings& findings) {
          probe.report->name,
          problem,
          {{"Stop the member, and back it up on its host before you choose a cluster.",
-           "lockstep backup create second.backup --data-dir " +
-               ShellWord(probe.report->data_dir)}}});
+           OfflineBackup(*probe.report, "second.backup")}}});
   }
 }
 

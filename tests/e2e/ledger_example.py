@@ -10,6 +10,7 @@ import http.server
 import json
 import os
 import random
+import shlex
 import shutil
 import socket
 import subprocess
@@ -261,6 +262,38 @@ def production_comes_to_the_desk(tools, directory):
         check(done.returncode == 1 and "ledger" in done.stdout + done.stderr and "kv" in done.stdout + done.stderr, done)
 
 
+def the_doctor_brings_back_a_lost_slot(tools, directory):
+    accounts = [f"a{number}" for number in range(40)]
+    with Ledger(tools, directory, 2) as ledger, contextlib.chdir(directory):
+        ledger.open()
+        ledger.grow(5)
+        await_even_slots(ledger)
+        for account in accounts:
+            ledger.must("Open", id=account, history=[10])
+        ledger.ok("member", "check", "--wait")
+        lost = ledger.listed("service", "slots")[0]["replicas"][:2]
+        for node in [node for node in ledger.nodes if node.name in lost]:
+            node.kill()
+            ledger.nodes.remove(node)
+        finding, = wait_until("the finding", lambda: [one for one in json.loads(ledger.call("doctor", "-w", "json").stdout)["findings"]
+                                                      if one["check"] == "slot_quorum_lost"], 90)
+        for node in ledger.nodes:
+            same(node.terminate(), 0)
+        files = []
+        for words in (shlex.split(step["command"]) for step in finding["repair"] if step["command"]):
+            done = run([tools.lockstep, *words[1:]])
+            check(done.returncode == 0, done.stderr)
+            files += ["--restore-from", words[3]]
+        for node in ledger.nodes:
+            node.command += ["--data-dir", node.data_dir + ".new",
+                             "--initial-cluster", ",".join(f"{one.name}=http://{one.peer}" for one in ledger.nodes)]
+            done = run(node.command + files, timeout=300)
+            check(done.returncode == 0, done.stderr)
+        ledger.start()
+        same(list(map(ledger.balance, accounts)), [10] * len(accounts))
+        wait_until("a healthy cluster", lambda: ledger.call("doctor").returncode == 0, 120)
+
+
 def restore_and_add_up(ledger, backup, accounts, total):
     """The backup was taken under load, so messages between slots were under way."""
     node = ledger.nodes[0]
@@ -342,4 +375,4 @@ def it_grows_to_six_nodes_and_migrates_under_kills(tools, directory):
 if __name__ == "__main__":
     main([tenants_are_apart_and_leave_no_secret, a_payout_with_a_bad_answer_waits_for_the_operator,
           a_feed_resumes_and_a_stalled_one_hurts_nobody, members_stop_cleanly_while_feeds_wait,
-          production_comes_to_the_desk, it_grows_to_six_nodes_and_migrates_under_kills])
+          production_comes_to_the_desk, the_doctor_brings_back_a_lost_slot, it_grows_to_six_nodes_and_migrates_under_kills])

@@ -78,6 +78,17 @@ class HealthModel : public ::testing::Test {
   Survey survey_;
 };
 
+TEST_F(HealthModel, ALostSlotIsRestoredFromBackupsThatGetTheDiskKey) {
+  AddGroup("345").name = "slot 1";
+  At(3).data_dir = "/data";
+  At(3).settings["encryption-key-file"] = "set";
+  StopLast();
+  StopLast();
+  EXPECT_TRUE(Checks().starts_with("slot_quorum_lost ")) << Checks();
+  EXPECT_TRUE(absl::StrContains(Commands(), "n3.backup --data-dir /data --encryption-key-file "));
+  EXPECT_FALSE(absl::StrContains(Commands(), "member remove")) << Commands();
+}
+
 TEST_F(HealthModel, NothingIsHealthyWithoutACensus) {
   EXPECT_STREQ(Assess(survey_, {}).status(), "healthy");
   At(1).groups.clear();
