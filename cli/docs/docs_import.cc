@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <cstdio>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +15,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/json_documents.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/memory/unread_fields.h"
 #include "docs-memory/store/expiry_field.h"
 #include "docs-memory/store/meta_fields.h"
 #include "framework/base/status_macros.h"
@@ -68,7 +70,7 @@ class DocumentImport final {
       }
       if (!*next) return Write();
       if (read_ <= flags_.skip) continue;
-      Note();
+      Note(**next);
       if (docs::IsForeignTombstone(**next)) {
         ++deleted_;
         continue;
@@ -105,6 +107,9 @@ class DocumentImport final {
     }
     if (read_ == 1 && refused_ == 0)
       PrintError("docs import", "there is nothing in " + flags_.input);
+    for (const auto& [remark, line] : unread_)
+      PrintError("docs import",
+                 absl::StrCat("for agent memory, ", remark, "; first in line ", line));
     if (inexact_ > 0) {
       PrintError("docs import",
                  absl::StrCat(inexact_,
@@ -131,7 +136,9 @@ class DocumentImport final {
     uint64_t number = 0;  // of the file's documents, from 1
   };
 
-  void Note() {
+  void Note(const Document& document) {
+    for (const std::string& remark : docs::memory::DescribeUnreadFields(document))
+      unread_.try_emplace(remark, documents_.line());
     if (documents_.inexact() > 0 && inexact_ == 0) inexact_line_ = documents_.line();
     inexact_ += documents_.inexact();
   }
@@ -247,6 +254,7 @@ class DocumentImport final {
   uint64_t expired_ = 0;
   uint64_t inexact_ = 0;
   uint64_t inexact_line_ = 0;
+  std::map<std::string, uint64_t> unread_;  // from a remark to its first line
 };
 
 absl::Status RunImport(const ImportFlags& flags) {

@@ -83,6 +83,21 @@ absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& 
   return AppendReply(fields, reply);
 }
 
+// Recall shows only one of several repeats, so the caller may not know the others' ids.
+absl::StatusOr<std::string> NameRepeats(Fiber& fiber, const MemoryView& view, ValueRef id) {
+  ASSIGN_OR_RETURN(const auto found, view.Get(fiber, id));
+  if (!found) return "";
+  std::vector<memory::Memory> annotated{*found};
+  RETURN_IF_ERROR(view.Annotate(fiber, annotated));
+  std::string ids;
+  for (const memory::Link& link : annotated.front().links) {
+    if (link.type != memory::kRepeats) continue;
+    ASSIGN_OR_RETURN(const auto other, view.Get(fiber, link.other));
+    if (other) absl::StrAppend(&ids, ids.empty() ? "" : ", ", ToText(other->id()));
+  }
+  return ids;
+}
+
 absl::StatusOr<Value> MemoryIdOf(Fiber& fiber, const MemoryView& view, const CommandCall& call,
                                  std::string_view field = "id") {
   return memory::ResolveId(fiber, view, call.fields.Get(field).value_or(ValueRef()));
@@ -233,9 +248,14 @@ absl::Status Search(CommandContext& context, const CommandCall& call, Writer& re
 absl::Status Forget(CommandContext& context, const CommandCall& call, Writer& reply) {
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
     ASSIGN_OR_RETURN(const Value id, MemoryIdOf(fiber, writer.View(), call));
+    ASSIGN_OR_RETURN(const std::string repeats, NameRepeats(fiber, writer.View(), id));
     ASSIGN_OR_RETURN(const bool existed, call.fields.Bool("purge") ? writer.Purge(fiber, id)
                                                                    : writer.Forget(fiber, id));
-    return Document{{"n", existed ? 1 : 0}};
+    if (!existed || repeats.empty()) return Document{{"n", existed ? 1 : 0}};
+    return Document{
+        {"n", 1},
+        {"warning",
+         "repeats of this memory remain, and recall returns them; forget them too: " + repeats}};
   });
 }
 

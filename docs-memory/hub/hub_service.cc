@@ -215,12 +215,11 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claim
     if (*fits) continue;
     return Fail(
         507, "E_QUOTA",
-        absl::StrCat(
-            limit.name, " has reached its quota of ", limit.quota.bytes_max(),
-            " bytes: ", limit.remedy,
-            call.what == "push"
-                ? ". The changes stay queued in the store, and its later deletions wait behind them"
-                : ""));
+        absl::StrCat(limit.name, " has reached its quota of ", limit.quota.bytes_max(),
+                     " bytes: ", limit.remedy,
+                     call.what == "push" ? ". The changes stay queued in the store, and its later "
+                                           "deletions wait behind them until they free as much"
+                                         : ""));
   }
   return Propose(fiber, call);
 }

@@ -61,6 +61,7 @@ absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreVi
   }
   if (added == 0) return access::Growth::kNone;
   // A store pushes in order, so its deletions queue behind the change that was refused.
+  if (Fields(body.view()).BoolOr("deletions_follow", false)) return access::Growth::kCleanup;
   return freed >= added ? access::Growth::kCleanup : access::Growth::kData;
 }
 

@@ -98,6 +98,23 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
   return memory;
 }
 
+// A new text begins now, which surprises a caller who only corrects a fact of the past. Empty if
+// that is not the case.
+absl::StatusOr<std::string> WarnOfRevival(Fiber& fiber, const MemoryView& view,
+                                          const Memory& before, const Memory& after,
+                                          const Draft& draft) {
+  if (draft.content.Find("at") || before.text() == after.text()) return "";
+  ASSIGN_OR_RETURN(const auto newest,
+                   NewestOtherOfKey(fiber, view, before, Cutoff::Present(view.now_ms)));
+  const bool had_ended = HasEndedBy(before, view.now_ms);
+  if (!had_ended && !(newest && newest->at_ms() > before.at_ms())) return "";
+  return absl::StrCat(
+      "this fact of the past now holds again, because a new text begins now; if you only corrected "
+      "it, revise it with at ",
+      ToText(Value::Date(before.at_ms())),
+      had_ended ? " and validUntil " + ToText(Value::Date(*DateField(before, kValidUntil))) : "");
+}
+
 bool SetsOnlyVector(const Draft& draft) {
   return !draft.expires_at_ms &&
          Overlay(draft.content, {{"vector", Value()}, {"vectorModel", Value()}}).empty();
@@ -158,6 +175,7 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
   const MemoryView view = View();
   ASSIGN_OR_RETURN(const Memory before, view.Require(fiber, id));
   ASSIGN_OR_RETURN(const Memory after, ApplyDraft(fiber, view, before, draft));
+  ASSIGN_OR_RETURN(const std::string revival, WarnOfRevival(fiber, view, before, after, draft));
   const bool has_new_meaning =
       before.text() != after.text() || before.String("key") != after.String("key");
   WriteOptions options{.expires_at_ms = draft.expires_at_ms.value_or(0)};
@@ -178,6 +196,8 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
     written.rev = before.stored.meta.rev;
   if (before.stored.document.Find("vector") && !after.stored.document.Find("vector"))
     written.warning = "the vector of the old text was removed; give a vector for the new text";
+  if (!revival.empty())
+    absl::StrAppend(&written.warning, written.warning.empty() ? "" : ". ", revival);
   return written;
 }
 

@@ -207,6 +207,7 @@ Document Encode(const PushRequest& request) {
     writer.Append("confirmed", Int(request.confirmed));
     writer.Append("checkpoint", Int(request.checkpoint));
     if (request.lineage) writer.AppendString("lineage", *request.lineage);
+    if (request.deletions_follow) writer.AppendBool("deletions_follow", true);
     const size_t list = writer.Begin("mutations", Type::kArray);
     size_t i = 0;
     for (const PushChange& change : request.changes) {

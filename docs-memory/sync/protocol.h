@@ -51,6 +51,9 @@ struct PushRequest final {
   std::vector<PushChange> changes;
   // As in a pull. DecodePushRequest ignores it: the hub checks it before it proposes the push.
   std::optional<std::string> lineage = {};
+  // Later pushes delete as much as this one adds, so it may exceed a quota. DecodePushRequest
+  // ignores it, too.
+  bool deletions_follow = false;
 };
 
 enum class Verdict : uint8_t { kApplied = 1, kDuplicate = 2, kRejected = 3 };

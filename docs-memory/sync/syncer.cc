@@ -167,8 +167,9 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
   do {
     RETURN_IF_ERROR(progress.Visit({state().checkpoint}));
     pushed = PushAll(fiber);
-    // A hub that takes no more changes can still be read.
-    if (!IsOverLimit(pushed)) RETURN_IF_ERROR(pushed);
+    // A hub that takes no more changes can still be read. A refused first sync binds nothing.
+    const bool may_only_pull = is_push_forbidden_ && state().epoch != 0;
+    if (!IsOverLimit(pushed) && !may_only_pull) RETURN_IF_ERROR(pushed);
     RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
   } while (std::exchange(must_push_, false));
   if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
@@ -362,6 +363,11 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
   auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  if (answer.ok() && !IsPast(life) && answer->refusal.code == "E_QUOTA") {
+    ASSIGN_OR_RETURN(request.deletions_follow, DoDeletionsFollow(fiber, *read, request));
+    if (request.deletions_follow && !IsPast(life))
+      answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  }
   if (answer.ok() && !IsPast(life)) {
     ASSIGN_OR_RETURN(const bool is_less, WithdrawDeleted(fiber, *read, answer->refusal, request));
     if (is_less) answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
@@ -446,7 +452,10 @@ absl::Status Syncer::FailPush(const WireError& refusal) {
   is_push_forbidden_ = refusal.code == "E_FORBIDDEN";
   const runtime::Address by = push_client_.address();
   if (refusal.retryable) push_client_.TryNextNode();
-  return Refused(refusal, by);
+  WireError advised = refusal;
+  if (is_push_forbidden_)
+    advised.message += "; this store's changes stay queued until its token may push them";
+  return Refused(advised, by);
 }
 
 absl::Status Syncer::FailPull(const WireError& refusal) {

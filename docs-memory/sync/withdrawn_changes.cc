@@ -1,5 +1,6 @@
 #include "docs-memory/sync/withdrawn_changes.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "docs-memory/store/sync_reader.h"
@@ -23,7 +24,47 @@ absl::StatusOr<bool> MayWithdraw(Fiber& fiber, const ReadState& state, const Pus
          (queued.numbers.front() == change.number && (before == nullptr || before->deleted));
 }
 
+// The size of the version that a queued change replaces.
+absl::StatusOr<size_t> BytesBefore(Fiber& fiber, const ReadState& state,
+                                   const QueuedChange& change) {
+  const std::string& collection = state.catalog->Find(change.mutation.collection)->name;
+  ASSIGN_OR_RETURN(const QueuedDocument queued,
+                   ReadQueuedDocument(fiber, state, collection, change.mutation.id));
+  const auto own = std::ranges::lower_bound(queued.numbers, change.number);
+  if (own == queued.numbers.begin()) {
+    const Head* const base = queued.base ? queued.base->winner() : nullptr;
+    return base != nullptr ? base->document.size() : 0;
+  }
+  ASSIGN_OR_RETURN(auto before, ReadQueuedChange(fiber, state, *(own - 1)));
+  return before ? EditOf(*std::move(before)).head.document.size() : 0;
+}
+
 }  // namespace
+
+absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
+                                       const PushRequest& request) {
+  // A live sync looks again after each refusal.
+  constexpr int kReadsMax = 100;
+  size_t added = 0;
+  size_t freed = 0;
+  uint64_t next = request.changes.front().number;
+  for (int reads = 0; reads < kReadsMax; ++reads, fiber.Yield()) {
+    ASSIGN_OR_RETURN(const auto queued,
+                     ReadQueue(fiber, state, next, kPushCountMax, kPushBytesMax));
+    if (queued.empty()) break;
+    next = queued.back().number + 1;
+    for (const QueuedChange& change : queued) {
+      if (change.mutation.op == MutationOp::kPut) {
+        added += change.mutation.document.size();
+        continue;
+      }
+      ASSIGN_OR_RETURN(const size_t bytes, BytesBefore(fiber, state, change));
+      freed += bytes;
+      if (freed >= added && change.number > request.changes.back().number) return true;
+    }
+  }
+  return false;
+}
 
 absl::StatusOr<bool> WithdrawDeleted(Fiber& fiber, const ReadState& state, const WireError& refusal,
                                      PushRequest& request) {

@@ -10,6 +10,11 @@
 
 namespace lockstep::docs {
 
+// Whether changes that are queued after the request delete as much as the queue adds up to there.
+// Suspends.
+absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
+                                       const PushRequest& request);
+
 // For a push that the hub has refused. Returns whether the request has changed, and is worth
 // sending again. Suspends.
 absl::StatusOr<bool> WithdrawDeleted(Fiber& fiber, const ReadState& state, const WireError& refusal,

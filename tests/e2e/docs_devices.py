@@ -77,10 +77,13 @@ def reads_do_not_stop_a_store_that_cannot_push(tools, directory):
             reader.must({"revise": "memories", "id": "tea", "vector": [1, turn]})
         equal(reader.sync().must({"syncStatus": 1})["queued"], 4)
         reader.put(b=1)
+        writer.put(a=5)
+        writer.sync()
         reader.sync(refusal="E_FORBIDDEN")
+        reader.expect(a=5, b=1)
         reader.perms = "push,pull"
         for store in reader, writer:
-            store.sync().expect(a=4, b=1)
+            store.sync().expect(a=5, b=1)
         equal([one["uses"] for one in lines(writer.docs("find", "memories.meta", "{}"))], [5])
 
 

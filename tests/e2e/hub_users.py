@@ -224,6 +224,22 @@ def a_full_namespace_stops_only_its_user(tools, directory):
         api.ok("put", login.token("ann"), **note)
 
 
+def deletions_behind_a_long_queue_free_a_quota(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "200000") as (hub, login):
+        laptop, phone = (Device(hub, directory, name, "ann", login.token("ann")) for name in ("laptop", "phone"))
+        file = pathlib.Path(directory, "notes.jsonl")
+        for notes, refusal in ([{"_id": "big", "text": "x" * 210_000}], None), ([{"_id": number} for number in range(1100)], "E_QUOTA"):
+            file.write_text("\n".join(map(json.dumps, notes)))
+            laptop.docs("import", "notes", str(file))
+            laptop.sync(refusal)
+        laptop.docs("delete", "notes", '{"_id": 1099}')
+        laptop.sync("E_QUOTA")
+        laptop.docs("delete", "notes", '{"_id": "big"}')
+        laptop.sync()
+        phone.sync()
+        same(phone.docs("count", "notes", "{}").strip(), "1099")
+
+
 def fill(hub, api, directory, login, user, secret):
     """Puts the secret into every kind of row of the hub, and into history, conflicts and dead letters of devices."""
     scope, owner = {"tenant": "acme", "ns": user}, api.new_token(ns=[user])
@@ -336,4 +352,4 @@ if __name__ == "__main__":
     main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
           keys_come_over_https_once_the_upgrade_is_finished,
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
-          erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again])
+          deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again])

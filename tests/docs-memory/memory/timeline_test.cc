@@ -6,6 +6,7 @@
 
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/memory/asked_time.h"
+#include "docs-memory/memory/unread_fields.h"
 #include "tests/docs-memory/memory/memory_test.h"
 
 namespace lockstep::docs {
@@ -203,6 +204,40 @@ TEST_F(TimelineTest, RefusesAnEndBeforeTheStartAndDropsAnOldEndWithTheOldText) {
   EXPECT_EQ(Code("revise", {{"id", "a"}, {"at", Day("2003-01-01")}}), "E_COMMAND");
   Do("revise", {{"id", "a"}, {"text", "Ann is back"}});
   EXPECT_EQ(FieldOf("a", "validUntil"), "none");
+}
+
+TEST_F(TimelineTest, WarnsWhenANewTextRevivesAFact) {
+  const auto revise = [&](const char* id) {
+    return At(Do("revise", {{"id", id}, {"text", std::string("corrected ") + id}}), "warning");
+  };
+  PutCity("a", "Ann lives in Olso", Day("2001-01-01"));
+  PutCity("b", "Ann lives in Bern", Day("2005-01-01"));
+  Put("c", "Ann is awy", {{"at", Day("2001-01-01")}, {"validUntil", Day("2002-01-01")}});
+  EXPECT_EQ(revise("b"), "none");
+  EXPECT_THAT(revise("a"), testing::HasSubstr("2001-01-01"));
+  EXPECT_THAT(revise("c"), testing::HasSubstr("2002-01-01"));
+}
+
+TEST_F(TimelineTest, ForgetNamesTheRepeatsThatRemain) {
+  Put("first", "Ann has asthma");
+  Put("second", "Ann has asthma.");
+  EXPECT_THAT(At(Do("forget", {{"id", "second"}}), "warning"), testing::HasSubstr("first"));
+  EXPECT_EQ(At(Do("forget", {{"id", "first"}}), "warning"), "none");
+}
+
+TEST(UnreadFields, AreThoseThatRecallWouldMisread) {
+  using memory::DescribeUnreadFields;
+  EXPECT_EQ(DescribeUnreadFields({{"text", "x"},
+                                  {"at", "2021/03/14"},
+                                  {"validUntil", 20210314},
+                                  {"user", 2},
+                                  {"agent_id", "a"}})
+                .size(),
+            4u);
+  EXPECT_TRUE(
+      DescribeUnreadFields({{"text", "x"}, {"at", "2021-03-14"}, {"validUntil", 1700000000}})
+          .empty());
+  EXPECT_TRUE(DescribeUnreadFields({{"at", "home"}, {"user", 2}}).empty());
 }
 
 TEST_F(TimelineTest, AGuessedLinkChangesNeitherScoreNorOrder) {
