@@ -31,11 +31,16 @@ std::vector<RepairStep> QuotaRepair(const std::string& keyspace, const Head& hea
   if (head.revision > head.compacted) {
     steps.push_back({"Discard the history of all keys.",
                      absl::StrCat("lockstep compaction --physical ", head.revision, flag)});
+  } else {
+    steps.push_back(
+        {"A compaction keeps the values that its own revision deleted. After a large "
+         "deletion, delete or put one more small key, and run the doctor again."});
   }
-  steps.push_back({"Reclaim the space. If that is not enough, delete keys or raise " +
-                       (keyspace.empty() ? "--quota-backend-bytes."
-                                         : "the setting keyspaces/" + keyspace + "/quota-bytes."),
-                   "lockstep defrag" + flag});
+  steps.push_back(
+      {"Reclaim the space. If that is not enough, delete keys and run the doctor again, or raise " +
+           (keyspace.empty() ? "--quota-backend-bytes."
+                             : "the setting keyspaces/" + keyspace + "/quota-bytes."),
+       "lockstep defrag" + flag});
   if (has_alarm) steps.push_back({"Allow puts again.", "lockstep alarm disarm" + flag});
   return steps;
 }

@@ -52,6 +52,7 @@ struct ServePlan {
   bool fences_out_etcd = false;
   bool only_checks = false;                            // --check-config
   std::map<std::string, std::string> shared_settings;  // ServeSettings
+  std::string backup_key_file;                         // of `backup_schedules.key`
 };
 
 // What differs between a node that owns its process and an embedded one.

@@ -1,5 +1,6 @@
 // `lockstep admin partitions repair`.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 
 #include "cli/backup/snapshot_file.h"
@@ -31,11 +32,22 @@ struct RepairFlags final {
   system::RepairOptions repair;
 };
 
+// Empty without a schedule. A target that shows no backup may only be a share that is not mounted.
+std::string FlagsForScheduledBackup(const health::Survey& survey) {
+  if (survey.NewestBackup() != nullptr) return health::NewestBackupFlags(survey);
+  const auto has_schedule = [](const health::Probe& probe) {
+    return !probe.report->schedules.empty();
+  };
+  return std::ranges::any_of(survey.examined, has_schedule)
+             ? "--backup FILE (the target shows none now; check that it is mounted)"
+             : "";
+}
+
 absl::Status RepairWith(const RepairFlags& flags, Fiber& fiber, Client& client) {
   system::RepairOptions options = flags.repair;
   options.report = [](const std::string& text) { WriteOutput(ForTerminal(text) + "\n"); };
   if (flags.backup.empty() && !flags.has_no_backup)
-    options.unused_backup = health::NewestBackupFlags(doctor::SurveyCluster(fiber, client));
+    options.unused_backup = FlagsForScheduledBackup(doctor::SurveyCluster(fiber, client));
   if (flags.backup.empty()) return system::RepairPartitions(fiber, client, options);
   ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(flags.key_file));
   const server::BackupDevices devices{client.loop().devices(), client.loop().offload()};

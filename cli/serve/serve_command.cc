@@ -38,6 +38,7 @@ class KvNodeService final : public NodeService {
   void Adopt(const kv::KvSettings& settings, server::ServePlan& plan) {
     settings_ = settings;
     config_ = plan.config;
+    AddTokenSettingsBlocking(settings, plan.shared_settings);
     plan.prepare = [this]() -> absl::Status {
       ASSIGN_OR_RETURN(settings_.json_tokens, ReadJsonTokensBlocking(settings_));
       return absl::OkStatus();

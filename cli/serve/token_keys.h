@@ -2,7 +2,9 @@
 #ifndef LOCKSTEP_CLI_SERVE_TOKEN_KEYS_H_
 #define LOCKSTEP_CLI_SERVE_TOKEN_KEYS_H_
 
+#include <map>
 #include <memory>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "kv/api/auth/json_tokens.h"
@@ -14,6 +16,11 @@ namespace lockstep::cli {
 // with what is wrong with a key. Blocks.
 absl::StatusOr<std::shared_ptr<const kv::JsonTokens>> ReadJsonTokensBlocking(
     const kv::KvSettings& settings);
+
+// Members with different keys refuse each other's tokens. Adds the kind of token and fingerprints
+// of the key files to the settings that the doctor compares. Blocks.
+void AddTokenSettingsBlocking(const kv::KvSettings& settings,
+                              std::map<std::string, std::string>& shared);
 
 }  // namespace lockstep::cli
 

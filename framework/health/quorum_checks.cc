@@ -13,6 +13,8 @@ namespace {
 using enum Condition::Severity;
 
 constexpr size_t kGroupsNamedMax = 5;
+constexpr char kHowToJoin[] =
+    " --join replaces --initial-cluster, and needs --join-user while auth is enabled.";
 
 // The command that backs up a stopped member.
 std::string OfflineBackup(const Report& report, const std::string& file) {
@@ -122,7 +124,8 @@ void CheckAbsentMember(const Survey& survey, const Report::Member& member, Findi
   if (MayBeNeeded(survey, member.id)) return;
   findings.back().repair.push_back(
       {"If it is lost permanently, remove it, and start a new member with --join and the flags of "
-       "the others.",
+       "the others." +
+           std::string(kHowToJoin),
        "lockstep member remove " + ShellWord(member.id)});
 }
 
@@ -232,7 +235,8 @@ void AddPartitionRepair(const Survey& survey, const std::set<std::string>& absen
        "lockstep admin partitions repair" + (backup.empty() ? "" : " " + backup)});
   finding.repair.push_back(
       {"Then start new members with --join and the flags of the others, in place of the removed "
-       "ones."});
+       "ones." +
+       std::string(kHowToJoin)});
 }
 
 // A slot cannot be replaced alone: the other slots have counted its inbox messages.
@@ -342,7 +346,8 @@ void CheckMembership(const Survey& survey, Findings& findings) {
        "two_voters",
        "",
        "the cluster has two voters, so the loss of either one stops it",
-       {{"Promote a learner, or start a new member with --join and the flags of the others."}}});
+       {{"Promote a learner, or start a new member with --join and the flags of the others." +
+         std::string(kHowToJoin)}}});
 }
 
 void CheckGroups(const Survey& survey, Findings& findings) {

@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/diagnostics/health_module.h"
 #include "framework/edge/tls/tls_expiry.h"
+#include "server/admin/key_files.h"
 #include "server/backups/offloaded.h"
 #include "server/tls_files.h"
 
@@ -122,13 +123,16 @@ void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Schedu
   diagnostics::HealthOptions health{.settings = plan.shared_settings};
   health.settings["encryption-key-file"] = plan.is_encrypted ? "set" : "";
   AddBackupSettings(scheduler->options(), health.settings);
-  health.add_facts = [scheduler, ports, data_dir = ShownPath(plan.data_dir),
+  health.add_facts = [scheduler, ports, keys = KeyFiles(plan), data_dir = ShownPath(plan.data_dir),
                       is_forced = plan.forces_new_cluster](
                          Fiber& fiber, replica::GroupClient& group,
                          runtime::Environment& environment, boost::json::object& report) {
     report["data_dir"] = data_dir;
     report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
     report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
+    for (const Condition& one :
+         Offloaded(fiber, environment.offload, [&] { return keys.ExamineBlocking(); }))
+      health::AddCondition(one, report);
     if (is_forced) health::AddCondition(ForceIsLeftOn(), report);
   };
   health.examine_backups = std::bind_front(&backups::Scheduler::Examine, scheduler);

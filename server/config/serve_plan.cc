@@ -147,6 +147,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   ASSIGN_OR_RETURN(plan.client_threads, ParseClientThreads(settings.client_threads, ReadCoreLimit(),
                                                            plan.config.shards));
   ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
+  plan.backup_key_file = settings.backups.key_file;
   plan.is_state_auto = IsStateAuto(settings);
   if (plan.is_state_auto) plan.config.node.bootstrap_peers = BootstrapPeers(settings, plan.config);
   plan.wal_dir = settings.wal_dir;

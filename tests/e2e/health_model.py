@@ -165,13 +165,31 @@ def two_voters_with_different_backup_keys(tools, directory):
     def flags(name):
         key = pathlib.Path(directory, name + ".key")
         key.write_text(os.urandom(32).hex())
-        return ["--backup-target", str(target), "--backup-key-file", str(key)]
+        return ["--backup-target", str(target), "--backup-key-file", str(key), "--auth-token", f"jwt,sign-method=HS256,priv-key={key}"]
     with Cluster(tools.serve, 2, directory, extra=flags) as cluster:
         report = doctor(tools, start(tools, cluster)).stdout
         check("[two_voters]" in report and "the members differ in --backup-key-file" in report, report)
+        check("the members differ in --auth-token priv-key" in report, report)
+
+
+def key_files_change_under_a_running_member(tools, directory):
+    disk, backup = (pathlib.Path(directory, name) for name in ("disk.key", "backup.key"))
+    for key in disk, backup:
+        key.write_text(os.urandom(32).hex())
+    flags = ["--backup-target", str(make_target(directory)), "--backup-key-file", str(backup), "--encryption-key-file", str(disk)]
+    with Cluster(tools.serve, 1, directory, extra=flags) as cluster:
+        node = start_healthy(tools, cluster)
+        for file, is_replaced in (disk, True), (disk, False), (backup, True), (pathlib.Path(node.data_dir, "encryption/KEYS"), False):
+            kept = file.rename(directory + "/kept")
+            if is_replaced:
+                file.write_text(os.urandom(32).hex())
+            check(str(file) in await_finding(tools, node, "key_file", "n1")["problem"], "the file is not named")
+            kept.rename(file)
+            await_health(tools, node)
 
 
 if __name__ == "__main__":
     main([zones_settings_and_releases, a_zone_holds_the_voters_and_outlasts_its_node, an_unfinished_upgrade, flapping_leaders,
           full_quotas_of_a_keyspace_and_the_partitions, connections_and_endpoints, a_limit_that_keeps_refusing,
-          an_expiring_authority, a_backup_that_is_gone_or_cut_is_taken_anew, two_voters_with_different_backup_keys])
+          an_expiring_authority, a_backup_that_is_gone_or_cut_is_taken_anew, two_voters_with_different_backup_keys,
+          key_files_change_under_a_running_member])

@@ -136,7 +136,11 @@ def a_scheduled_backup_is_not_passed_over(tools: Tools, directory: str) -> None:
         wait_until("advice with the backup", lambda: "repair --backup " + backup in cluster.call("doctor").stdout)
         cluster.refused("add --backup " + backup, *REPAIR, "--allow-missing-ranges")
         cluster.refused("no survivor has the keys", *REPAIR, "--no-backup")
-        cluster.ok(*REPAIR, "--backup", backup)
+        unmounted = target.rename(directory + "/unmounted")
+        target.mkdir()
+        cluster.call("doctor")
+        cluster.refused("add --backup", *REPAIR, "--allow-missing-ranges")
+        cluster.ok(*REPAIR, "--backup", str(unmounted / Path(backup).name))
         check(cluster.ok("ranges", "scan") == "a\n1\ny\n1\n", "a row is lost")
 
 
