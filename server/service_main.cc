@@ -176,6 +176,8 @@ class ServiceCommand final {
       if (token_file_.empty()) return absl::InvalidArgumentError("--admin-token-file is empty");
       ASSIGN_OR_RETURN(admin_.token, server::ReadToken(token_file_));
     }
+    // The shell may have a member's variables, and a replay is no member.
+    if (is_replay()) flags_.settings().node.initial_cluster.clear();
     if (is_replay() && is_restore())
       return absl::InvalidArgumentError("--replay excludes --restore-from");
     for (const CLI::Option* const option : replay_options_) {

@@ -89,8 +89,11 @@ absl::StatusOr<InspectionPage> ListInAllGroups(Fiber& fiber, ServiceGroups& grou
   asked.token = place.second;
   InspectionPage page;
   size_t bytes = 0;
-  for (int pages = 0; page.items.size() < limit && bytes < kInspectedBytesMax &&
-                      (pages < kGroupPagesPerCall || !is_found);
+  // On busy or distant members, a short page is better than a timeout.
+  const MonoTime last_start = fiber.now() + (deadline - fiber.now()) / 4;
+  for (int pages = 0;
+       page.items.size() < limit && bytes < kInspectedBytesMax &&
+       ((pages < kGroupPagesPerCall && fiber.now() <= last_start) || pages == 0 || !is_found);
        ++pages) {
     asked.limit = static_cast<uint32_t>(limit - page.items.size());
     absl::StatusOr<InspectionPage> own = InspectGroup(fiber, groups.link(slot), asked, deadline);

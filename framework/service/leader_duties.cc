@@ -18,6 +18,8 @@ constexpr Duration kFailureLogPause = Milliseconds(100);
 constexpr Duration kDutyTimeout = Seconds(10);
 constexpr Duration kDutyRetryPause = Milliseconds(100);
 constexpr Duration kAgreementLookPause = Seconds(1);
+// Four slots for each node, with three replicas each.
+constexpr int64_t kUsualSlotsPerMember = 12;
 // Above this a member has no limit of its own, and none needs to be stored.
 constexpr size_t kUnlimitedScanBytes = size_t{1} << 30;
 
@@ -63,8 +65,10 @@ std::string ProposeOwn(Fiber& fiber, machine::LeaderContext& leader, std::string
     const std::string result = ProposeOwn(fiber, leader, kBackfillCommand, "");
     if (result == kBackfillsDone) continue;
     commands.backfills_due().Set();
-    // Leaves at least half of the applier's time to clients.
-    fiber.SleepFor(std::min(fiber.now() - begun, Seconds(1)));
+    // Leaves time to clients. A member's slots share a thread, and all migrate at once.
+    const int64_t sharers =
+        std::clamp<int64_t>(context.handlers.slots().count, 1, kUsualSlotsPerMember);
+    fiber.SleepFor(std::min((fiber.now() - begun) * sharers, Seconds(sharers > 1 ? 2 : 1)));
   }
 }
 

@@ -109,8 +109,9 @@ class TypedMachine final : public machine::StateMachine {
     RETURN_IF_ERROR(commands_.timer_status());
     ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
     HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
-    return CatchStoreFailure([&] {
+    return CatchStoreFailure([&]() -> absl::Status {
       if (!HasStarted(run.own_rows(), context_, version)) return absl::OkStatus();
+      RETURN_IF_ERROR(TryGauges(run));
       return run.Guard([&] { return handlers_.service().CheckInvariants(run); });
     });
   }
@@ -252,7 +253,7 @@ class TypedMachine final : public machine::StateMachine {
                    {.version = version, .keeps_notes = true});
     if (call.method == kAuthenticateQuery) return Encoded(Authenticate(fiber, run, call.message));
     if (call.method == kMetricsQuery)
-      return Encoded(Metrics(run, /*has_gauges=*/!call.message.empty()));
+      return Encoded(Metrics(fiber, run, /*has_gauges=*/!call.message.empty()));
     if (call.method != kStartedQuery) return Answer(fiber, view, version, call);
     // A restored slot begins its own history with its next command.
     const bool has_history = context_.slot == 0 || run.own_rows().History().has_begun();
@@ -282,7 +283,7 @@ class TypedMachine final : public machine::StateMachine {
     // The caller is not known, so it does not get an exception's text.
     if (const auto failure =
             run.Try([&] { principal = handler->authenticate(handlers_.service(), run, caller); })) {
-      output_.NoteFailedQuery("kAuthentication", absl::InternalError(failure->message));
+      LogFailure(fiber, "kAuthentication", *failure);
       principal =
           absl::InternalError("the service's authentication failed by a mistake in its handler");
     }
@@ -293,17 +294,40 @@ class TypedMachine final : public machine::StateMachine {
     return {EncodeResult(principal), run.has_read() || handler != handlers_.Authenticator()};
   }
 
-  std::vector<MetricSample> Metrics(HandlerRun& run, bool has_gauges) const {
+  // For handlers whose failure no caller gets to see.
+  void LogFailure(Fiber& fiber, std::string_view handler, const HandlerFailure& failure) {
+    const std::string error = failure.ToString();
+    output_.NoteFailedQuery(handler, absl::InternalError(error));
+    HandlerNotes notes;
+    notes.Log("handler.failed", {{"handler", handler}, {"error", error}});
+    output_.Publish(notes, /*has_succeeded=*/false, fiber.now());
+  }
+
+  // No simulation scrapes the metrics.
+  absl::Status TryGauges(HandlerRun& run) const {
+    for (const auto& one : handlers_.all(Handlers::Kind::kGauge)) {
+      const auto* gauge = handlers_.Find(Handlers::Kind::kGauge, one.first, run.version());
+      if (gauge == nullptr) continue;
+      if (const auto failure =
+              run.Try([&] { gauge->run(handlers_.service(), run, "").IgnoreError(); }))
+        return absl::InternalError("the gauge " + Quoted(one.first) +
+                                   " failed: " + failure->ToString());
+    }
+    return absl::OkStatus();
+  }
+
+  std::vector<MetricSample> Metrics(Fiber& fiber, HandlerRun& run, bool has_gauges) {
     std::vector<MetricSample> samples = output_.counters();
     for (const auto& one : handlers_.all(Handlers::Kind::kGauge)) {
       const auto* gauge =
           has_gauges ? handlers_.Find(Handlers::Kind::kGauge, one.first, run.version()) : nullptr;
       if (gauge == nullptr) continue;
       // A gauge that throws is left out.
-      run.Try([&] {
+      const auto failure = run.Try([&] {
         const auto value = Decoded<int64_t>(gauge->run(handlers_.service(), run, "").value());
         samples.push_back({one.first, gauge->help, /*is_gauge=*/true, value});
       });
+      if (failure) LogFailure(fiber, one.first, *failure);
     }
     return samples;
   }

@@ -41,6 +41,8 @@ namespace {
 // The last digits of Turn::id are the client.
 constexpr uint64_t kClientsMax = 1000;
 constexpr uint64_t kCallsToJudgeTokens = 50;
+constexpr uint64_t kRefusalsOfOneToken = 20;
+constexpr uint64_t kLostAnswersPpm = 250'000;
 constexpr uint64_t kSharedDrawsMax = 6;
 
 bool BlamesCall(const absl::Status& status) {
@@ -55,6 +57,11 @@ class ScenarioWorkload final : public Workload, private RunHooks {
       : world_(world), plan_(std::move(plan)), script_(plan_.setups, plan_.service != nullptr) {
     if (plan_.service == nullptr) return;
     model_.emplace(script_, plan_, TrueWallTime(world));
+    script_.set_answer_loss([this] {
+      const bool has_faults = !script_.is_healed() && (world_.rates().kill_every_ns > 0 ||
+                                                       world_.rates().partition_every_ns > 0);
+      return world_.draws().Chance("mock.answer_lost", 0, has_faults ? kLostAnswersPpm : 0);
+    });
     script_.set_peeker(std::bind_front(&ServiceModel::Peek, &*model_));
     if (script_.parts().actions.empty() && model_->handlers())
       generator_.emplace(*model_->handlers());
@@ -105,6 +112,11 @@ class ScenarioWorkload final : public Workload, private RunHooks {
                       "the service refuses every caller; set a token with Scenario::client_options "
                       "or Turn::UseToken",
                       "test"});
+    }
+    if (!was_default_token_accepted_ &&
+        std::min(default_token_refusals_, completed_) >= kRefusalsOfOneToken) {
+      script_.Report(
+          {"setup", "the service never accepts the token of Scenario::client_options", "test"});
     }
     return script_.violation();
   }
@@ -168,6 +180,8 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   std::optional<ServiceUpgrade> upgrade_;
   std::optional<Stage> stage_;
   std::map<std::string, bool> is_refused_;  // by token: whether that has ever happened
+  bool was_default_token_accepted_ = false;
+  uint64_t default_token_refusals_ = 0;
   uint64_t invoked_ = 0;
   uint64_t completed_ = 0;
 };
@@ -247,6 +261,10 @@ class ScenarioWorkload::ClientTurn final : public Turn {
         result.ok() ? absl::StatusOr<std::string>(result->bytes) : result.status();
     run_.model_->OnReturn(call, answer);
     if (answer.ok()) ++run_.completed_;
+    if (!token_.empty() && token_ == run_.script_.client_options().token) {
+      run_.was_default_token_accepted_ |= answer.ok();
+      run_.default_token_refusals_ += absl::IsUnauthenticated(answer.status()) ? 1 : 0;
+    }
     run_.is_refused_[token_] |=
         absl::IsUnauthenticated(answer.status()) || absl::IsPermissionDenied(answer.status());
     if (plan_.recorder != nullptr) {

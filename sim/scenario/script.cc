@@ -1,6 +1,8 @@
 #include "sim/scenario/script.h"
 
 #include <algorithm>
+#include <memory>
+#include <set>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -63,7 +65,18 @@ void Script::AddHttpHost(const std::string& address, HttpProgram handler) {
       port == 0 || port > UINT16_MAX) {
     return Refuse(absl::StrCat("the address '", address, "' is not NAME:PORT, such as hooks:80"));
   }
-  AddHost(address.substr(0, colon), HttpMockProgram(address, std::move(handler)));
+  // Only once for each message, so that it does not use up its attempts.
+  const auto lossy = [this, handler = std::move(handler),
+                      seen = std::make_shared<std::set<std::string>>()](
+                         Fiber& fiber, const edge::HttpRequest& request) {
+    edge::HttpResponse answer = handler(fiber, request);
+    const auto key = request.headers.Find("Idempotency-Key");
+    if (key && answer.status / 100 == 2 && seen->emplace(*key).second && loses_answer_ &&
+        loses_answer_())
+      return edge::PlainText(504, "the simulator has lost the answer");
+    return answer;
+  };
+  AddHost(address.substr(0, colon), HttpMockProgram(address, lossy));
 }
 
 void Script::AddHttpHost(const std::string& address, HttpMock handler) {

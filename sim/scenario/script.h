@@ -69,6 +69,8 @@ class Script final : public Scenario {
   // Keeps the first one.
   void Report(checkers::Violation violation);
   const std::optional<checkers::Violation>& violation() const { return violation_; }
+  // Decides whether the caller of a mock gets a 504 in place of the answer.
+  void set_answer_loss(std::function<bool()> loses) { loses_answer_ = std::move(loses); }
 
  private:
   void Keep(std::shared_ptr<void> state) override { states_.push_back(std::move(state)); }
@@ -90,6 +92,7 @@ class Script final : public Scenario {
   std::optional<checkers::Violation> violation_;
   bool is_set_up_ = false;
   bool is_healed_ = false;
+  std::function<bool()> loses_answer_;
 };
 
 }  // namespace lockstep::sim

@@ -95,17 +95,47 @@ void ServiceModel::OnCall(uint64_t id, const Operation& operation, std::string c
   Authenticate(id, call);
 }
 
-void ServiceModel::Authenticate(uint64_t id, const OpenCall& call) {
-  if (call.authentication.empty()) return;
+std::optional<std::string> ServiceModel::AsCallerOf(const OpenCall& call,
+                                                    const std::string& request) {
+  if (call.authentication.empty()) return request;
   const auto found = service::Decoded<service::Identification>(
       groups_.front().machine().Query(call.authentication).value_or(""));
-  if (!found.result) return groups_[call.slot].AllowRequest(id, call.request);
-  if (const auto principal = internal::DecodeResult(*found.result); principal.ok())
-    groups_[call.slot].AllowRequest(id, service::WithPrincipal(*principal, call.request));
+  if (!found.result) return request;
+  const auto principal = internal::DecodeResult(*found.result);
+  if (!principal.ok()) return std::nullopt;
+  return service::WithPrincipal(*principal, request);
+}
+
+void ServiceModel::Authenticate(uint64_t id, const OpenCall& call) {
+  if (call.authentication.empty()) return;
+  if (const auto request = AsCallerOf(call, call.request))
+    groups_[call.slot].AllowRequest(id, *request);
+}
+
+void ServiceModel::CheckCursor(const OpenCall& call, const std::string& answer) {
+  if (!handlers_) return;
+  const service::CallParts parts = service::SplitRequest(call.request);
+  const auto* const handler = handlers_->Find(service::Handlers::Kind::kMethod, parts.method);
+  if (handler == nullptr || !handler->resume) return;
+  const auto messages_of = [](const std::string& result) {
+    return Request<std::vector<std::string>>::Decode(result).value_or(std::vector<std::string>());
+  };
+  const std::vector<std::string> sent = messages_of(answer);
+  if (sent.empty()) return;
+  const auto resumed = AsCallerOf(
+      call, internal::EncodeRequest(parts.method, handler->resume(parts.message, sent.back())));
+  if (!resumed) return;
+  const auto next = groups_[call.slot].machine().Query(*resumed);
+  if (!next.ok() || std::ranges::count(messages_of(*next), sent.back()) == 0) return;
+  script_.Report({"exactly once",
+                  "a stream repeats a message when it resumes: '" + std::string(parts.method) +
+                      "' must set each message's cursor, and return only those after the request's",
+                  "client"});
 }
 
 void ServiceModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer) {
   const OpenCall call = std::move(calls_.extract(id).mapped());
+  if (answer.ok()) CheckCursor(call, *answer);
   // The node may have read an old principal.
   const bool is_unjudged = allows_stale_reads_ && !call.authentication.empty();
   groups_[call.slot].OnReturn(id, is_unjudged ? absl::UnavailableError("") : answer);

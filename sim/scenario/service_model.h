@@ -72,6 +72,10 @@ class ServiceModel final {
   void AddService(const NodeService& service, bool is_newest);
   uint32_t SlotOf(std::string_view request) const;
   void Authenticate(uint64_t id, const OpenCall& call);
+  // The request with its caller's principal. Nothing if the service refuses the caller now.
+  std::optional<std::string> AsCallerOf(const OpenCall& call, const std::string& request);
+  // Resumes a stream after its last message, as a node would.
+  void CheckCursor(const OpenCall& call, const std::string& answer);
 
   Script& script_;
   const std::optional<service::Handlers> handlers_;

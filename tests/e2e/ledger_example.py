@@ -231,7 +231,7 @@ def production_comes_to_the_desk(tools, directory):
             same(node.terminate(), 0)
 
     def replay(*words):
-        done = run([*ledger.programs[0], *words])
+        done = run([*ledger.programs[0], *words], env={"LEDGER_INITIAL_CLUSTER": "n1=http://" + ledger.nodes[0].peer})
         same(done.returncode, 0)
         return [json.loads(line) for line in done.stdout.splitlines()]
 
@@ -342,7 +342,9 @@ def grow_and_migrate(tools, directory, rows, programs=None):
                 kills += 1
                 page = ledger.must("Statement", account=random.choice(accounts), cursor=len(history) // 2)
                 same([int(one["cursor"]) for one in page["entries"]], [len(history) // 2 + 1 + i for i in range(100)])
-                time.sleep(3)
+                # It replays the migration so far. Another kill before that ends would exceed what three replicas tolerate.
+                wait_until("all copies", lambda: ledger.call("member", "check").returncode == 0, 300)
+                time.sleep(3 * kills)
             peak = max(node.resident_bytes("VmHWM") for node in ledger.nodes) >> 20
             print(f"{rows} rows in at most {time.monotonic() - began:.0f} s, with {kills} kills and {len(moves) - before} transfers;"
                   f" longest call {max(pauses):.1f} s; highest peak {peak} MiB")

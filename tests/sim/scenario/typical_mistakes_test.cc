@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "lockstep/service.h"
 #include "lockstep/sim_test.h"
 
@@ -21,7 +22,8 @@ enum class Mistake : uint8_t {
   kNoNotify,
   kFlag,
   kDivision,
-  kNoToken
+  kNoToken,
+  kGaugeThrows
 };
 
 struct Visit {
@@ -35,6 +37,7 @@ constexpr Query<Visit, uint64_t> kAwaitCheckout{"await",
 constexpr Table<std::string, uint64_t> kBills{"bills"};
 constexpr Timer<std::string> kCheckout{"checkout"};
 constexpr Outbox<std::string> kReceipt{"receipt"};
+constexpr GaugeMetric kOpenBill{"hotel_open_bill", "Cents"};
 constexpr marks::Mark kMarkWeekElapsed{"hotel.week_elapsed"};
 
 class Hotel final : public Service {
@@ -42,6 +45,11 @@ class Hotel final : public Service {
   explicit Hotel(Mistake mistake, uint32_t slots = 0) : Service("hotel"), mistake_(mistake) {
     if (slots > 0) Declare(Slots{slots});
     Handle(kBook, &Hotel::Book);
+    Handle(kOpenBill, [mistake](View& view) {
+      const auto bill = kBills.Get(view, "nobody");
+      if (!bill && mistake == Mistake::kGaugeThrows) throw std::runtime_error("no bill");
+      return static_cast<int64_t>(bill.value_or(0));
+    });
     Handle(kReceipt, &Hotel::Mail);
     if (mistake != Mistake::kNoTimerHandler) Handle(kCheckout, &Hotel::CheckOut);
     Handle(kAwaitCheckout, [](View& view, const Visit& visit) {
@@ -51,7 +59,8 @@ class Hotel final : public Service {
     });
   }
   std::vector<Setting> DeclareSettings() const override { return {{"tax", &tax_, "Cents"}}; }
-  absl::Status Authorize(const Caller& /*caller*/) const override {
+  absl::Status Authorize(const Caller& caller) const override {
+    if (caller.token == "gest") return absl::UnauthenticatedError("unknown token");
     return mistake_ == Mistake::kNoToken ? absl::UnauthenticatedError("no token")
                                          : absl::OkStatus();
   }
@@ -88,6 +97,53 @@ Simulation With(Mistake mistake, uint32_t slots = 0) {
   });
 }
 
+void MisspellToken(Scenario& scenario) {
+  scenario.client_options().token = "gest";
+  scenario.AddAction([](Turn& turn) {
+    if (turn.Below(2) == 0) turn.UseToken("porter");
+    turn.Send(kBook({"ann", static_cast<uint32_t>(turn.id())})).IgnoreError();
+  });
+}
+
+struct Call {
+  uint64_t cursor;
+};
+
+// Its stream begins at the cursor, not after it. It takes a 504 for a refusal.
+struct Reception final : Service {
+  static constexpr ServerStream<Call, Call> kCalls{"calls"};
+  static constexpr Command<uint64_t, uint64_t> kPay{"pay"};
+  static constexpr Outbox<uint64_t> kCharge{"charge"};
+
+  explicit Reception(bool has_stream) : Service("reception") {
+    if (has_stream)
+      Handle(kCalls, [](View&, const Call& from) {
+        return std::vector<Call>{from, {from.cursor + 1}};
+      });
+    Handle(kPay, [](Transaction& tx, uint64_t cents) {
+      kCharge.Send(tx, cents);
+      return cents;
+    });
+    Handle(kCharge, [](Delivery& delivery, uint64_t) {
+      absl::Status charged = delivery.Post("http://bank:80/", "");
+      if (absl::StrContains(charged.message(), "HTTP 504")) throw std::runtime_error("declined");
+      return charged;
+    });
+  }
+};
+
+void AddBank(Scenario& scenario) {
+  scenario.AddHttpHost("bank:80", [](const edge::HttpRequest&) { return 200; });
+}
+
+SIM_TEST_FINDS(Reception, ACursorThatIsOffByOne, 1, "exactly once",
+               Simulation(Reception(true)).Setup([](Scenario& scenario) {
+                 scenario.AddAction(
+                     [](Turn& turn) { turn.Send(Reception::kCalls({0})).IgnoreError(); });
+               }))
+SIM_TEST_FINDS(Reception, ALostAnswer, 3, "exception", Simulation(Reception(false)).Setup(AddBank))
+SIM_TEST_FINDS(Hotel, AMisspelledToken, 2, "setup", With(Mistake::kNone).Setup(MisspellToken))
+SIM_TEST_FINDS(Hotel, AGaugeThatThrows, 1, "state invariants", With(Mistake::kGaugeThrows))
 SIM_TEST(Hotel, PassesAndReachesATimerOfAWeek, 3, With(Mistake::kNone).Expect(kMarkWeekElapsed))
 SIM_TEST(Hotel, PassesInSlots, 3, With(Mistake::kNone, 2).Expect(kMarkWeekElapsed))
 SIM_TEST_FINDS(Hotel, ATimerWithoutAHandler, 1, "exception", With(Mistake::kNoTimerHandler))

@@ -23,7 +23,7 @@ jobs:
       - name: Build, and run the fixed seeds
         run: cmake -B build -G Ninja && cmake --build build && ctest --test-dir build --output-on-failure
       - name: Run seeds that no earlier run has tried
-        run: build/counter_test --seed "$((GITHUB_RUN_NUMBER * 1000))" --seeds 1000
+        run: build/counter_test --seed "$((GITHUB_RUN_NUMBER * 1000))" --seeds 1000 --double 5
       - name: Keep the tapes and timelines of failures
         if: failure()
         uses: actions/upload-artifact@v4
