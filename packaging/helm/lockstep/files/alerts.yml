@@ -1,1 +1,0 @@
-../../../../docs/operations/alerts.yml
