@@ -8,12 +8,15 @@ trap 'rm -rf "$directory"' EXIT
 cd "$directory"
 fail() { echo "FAILED: $1"; cat out; exit 1; }
 expect() { grep -q -- "$1" out || fail "no '$1' in the output"; }
+# CPU seconds. The shrinker finishes long before, so its result is the same on any machine.
+ample=500
 
 echo "== a planted bug's failure is shrunk"
-"$sim" --workload kv --mutant M16 --short --seed 1 --jobs 1 --shrink-for 20 >out 2>&1 && fail "it passed"
+"$sim" --workload kv --mutant M16 --short --seed 1 --jobs 1 --shrink-for "$ample" >out 2>&1 && fail "it passed"
 expect "^FAIL durability ledger"
 expect "^shrunk: lockstep sim --tape failures/"
-entries=$(sed -n 's/^shrunk: .*(\([0-9]*\) of \([0-9]*\) entries.*/\1 \2/p' out)
+entries=$(sed -n 's/^shrunk: .*; \([0-9]*\) of \([0-9]*\) entries.*/\1 \2/p' out)
+[ -n "$entries" ] || fail "no count of entries in the output"
 read -r left first <<<"$entries"
 [ "$((left * 20))" -le "$first" ] || fail "$left of $first entries are left"
 tape=$(echo failures/*.tape)
@@ -33,7 +36,7 @@ expect "^passed"
 
 echo "== a disaster of a tape is restated as following an event of its node"
 sed 's/^with length short/&\nwith mutant M02/' "$root/tests/sim/tapes/read_before_own_term_commit.tape" >clock.tape
-"$sim" --tape clock.tape --shrink-for 20 --jobs 1 --failures events >out 2>&1 && fail "it passed"
+"$sim" --tape clock.tape --shrink-for "$ample" --jobs 1 --failures events >out 2>&1 && fail "it passed"
 grep -q "^nemesis.trigger " events/M02-*.tape || fail "no trigger on the tape"
 ! grep -q "^nemesis.kill " events/M02-*.tape || fail "the kill still strikes at an instant"
 "$sim" --tape events/M02-*.tape >out 2>&1 && fail "it passed"
