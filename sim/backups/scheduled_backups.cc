@@ -21,8 +21,29 @@ constexpr uint64_t kOwnCluster = 1;
 constexpr uint64_t kOtherCluster = 2;
 constexpr char kS3Address[] = "c1:9000";  // the first client's host
 
+// Throttles the first upload for longer than three quick attempts take. A short run has too few
+// uploads to meet the server's own throttling.
+class FirstUploadThrottle final : public edge::HttpHandler {
+ public:
+  explicit FirstUploadThrottle(S3Server& server) : server_(server) {}
+
+  edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
+    if (!until_ && request.method == "PUT") until_ = fiber.now() + Seconds(1);
+    if (until_ && fiber.now() < *until_) return {503, {}, "<Error><Code>SlowDown</Code></Error>"};
+    return server_.Handle(fiber, request);
+  }
+  edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
+    return server_.Refuse(refusal);
+  }
+
+ private:
+  S3Server& server_;
+  std::optional<MonoTime> until_;
+};
+
 void ServeS3(Fiber& fiber, runtime::Environment& environment, BackupBucket& bucket) {
-  S3Server handler(bucket, kOwnCluster, 2 + bucket.random.Below(8));
+  S3Server server(bucket, kOwnCluster, 2 + bucket.random.Below(8));
+  FirstUploadThrottle handler(server);
   const auto listener = environment.network.Listen(kS3Address).value();
   edge::HttpServer(environment.scheduler, environment.trace, handler).Serve(fiber, *listener);
 }
@@ -64,7 +85,7 @@ class ScheduledBackups final : public Companion {
     schedule_.schedules["often"] =
         absl::StrCat("every=", 1 + bucket_.random.Below(3), "s:keep=", bucket_.keep);
     if (bucket_.random.Below(2) == 0) schedule_.key.emplace(std::string(docs::kKeyBytes, 'k'));
-    uses_s3_ = bucket_.random.Below(2) == 0;
+    uses_s3_ = bucket_.random.Below(4) != 0;
     schedule_.open = [this](Fiber& fiber, runtime::Environment& environment, const std::string&) {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);

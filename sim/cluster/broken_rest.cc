@@ -44,6 +44,12 @@ void BrokenRest::Freeze(const std::vector<size_t>& core) {
 }
 
 void BrokenRest::Break(size_t target, const std::vector<size_t>& core) {
+  // Only where disks fill do the clients accept a refusal for lack of space.
+  if (world_.rates().outage_checks != 0 && world_.rates().disk_full_every_ns > 0 &&
+      world_.draws().Chance("core.disk_full", target, 70 * kPercent)) {
+    ++world_.marks()["outage.disk_stays_full"];
+    return nodes_[target]->disk().set_capacity(nodes_[target]->disk().used_bytes());
+  }
   const uint64_t dice = world_.draws().Range("core.broken", target, 0, 99, 0);
   if (dice < 40) return CutBetween(target, core, /*out=*/false, /*in=*/true);
   if (dice < 55) return CutBetween(target, core, /*out=*/true, /*in=*/false);

@@ -106,6 +106,7 @@ bool Stage::RunUntil(VirtualTime limit, absl::FunctionRef<bool()> done, Duration
   while (!has_failed() && world_.now() < limit) {
     if (done()) return true;
     world_.RunUntil(std::min(limit, world_.now() + step));
+    if (cluster_) cluster_->CheckOutages();
     if (cluster_ && cluster_->oracle().violation()) script_.Report(*cluster_->oracle().violation());
     if (after_step_) after_step_();
   }

@@ -19,8 +19,8 @@ lockstep_test(sim_store_test
   LIBS RocksDB::rocksdb-shared)
 
 lockstep_test(log_universe_test
-  SOURCES log_model.h log_model.cc log_universe.h log_universe.cc log_universe_test.cc
-  DEPS lockstep_sim_interpose lockstep_log MUTANTS)
+  SOURCES log_universe_test.cc
+  DEPS lockstep_sim_interpose lockstep_log_sim MUTANTS)
 
 lockstep_test(sim_conformance_test
   SOURCES rocks_conformance_test.cc support.h

@@ -1,4 +1,4 @@
-#include "tests/sim/log_universe.h"
+#include "workloads/log/log_universe.h"
 
 #include <gtest/gtest.h>
 

@@ -11,6 +11,7 @@
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
+#include "workloads/documents/repeated_requests.h"
 
 namespace lockstep::docs {
 namespace {
@@ -42,9 +43,10 @@ absl::Status TakeHistory(const Document& history, HubTruth::One& one) {
 }  // namespace
 
 void StartPlainHub(sim::Stage& stage, uint32_t machine_version) {
-  const auto configure = [machine_version](replica::NodeOptions& options) {
+  const auto configure = [&stage, machine_version](replica::NodeOptions& options) {
     HubServiceOptions service;
     service.admin_token_hash = TokenHash(HubOperator::kToken);
+    RepeatHubRequests(stage, options);
     ConfigureHub(options, service);
     if (machine_version != 0) options.initial_machine_version = machine_version;
   };

@@ -43,6 +43,10 @@ sim::RunOptions MemoryRun();
 // then corrected. The document and all its versions must still be there.
 sim::RunOptions ClockJumpRun();
 
+// Each clock of a hub is months ahead for a moment, and then all are. One clock does not move the
+// hub's time, the time returns with the clocks, and no document expires early.
+sim::RunOptions HubClocksRun();
+
 // Turning either off must make the oracle fail.
 struct DevicesOptions final {
   bool marks_bookkeeping = true;
@@ -61,7 +65,8 @@ sim::RunOptions DevicesRun(const DevicesOptions& options = {});
 // his devices write, one has her token revoked by its id, and one fills his quota. No sync of the
 // first two succeeds after the hub's acknowledgement, and no other user is refused or loses a
 // write. In the end no file of the hub, or of a device that ever synced, has the erased user's
-// text. A restore of an earlier backup does not bring the revoked token back.
+// text. A restore of an earlier backup does not bring the revoked token back. That backup is also
+// restored twice (restored_hubs.h).
 sim::RunOptions UsersRun();
 
 struct SyncRunOptions final {

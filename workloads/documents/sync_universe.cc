@@ -18,6 +18,7 @@
 #include "workloads/documents/hub_operator.h"
 #include "workloads/documents/hub_watch.h"
 #include "workloads/documents/hub_writer.h"
+#include "workloads/documents/repeated_requests.h"
 #include "workloads/documents/runs.h"
 #include "workloads/documents/sync_edge.h"
 #include "workloads/documents/workload_universe.h"
@@ -112,6 +113,7 @@ class Universe final {
       node.is_new_cluster = agrees_at_once;
       HubServiceOptions service;
       service.admin_token_hash = TokenHash(HubOperator::kToken);
+      RepeatHubRequests(stage_, node);
       watch_.Configure(node, service);
       if (agrees_at_once) node.initial_machine_version = kHubPushRulesVersion;
     });

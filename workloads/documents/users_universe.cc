@@ -22,6 +22,8 @@
 #include "sim/cluster/recovery_drill.h"
 #include "workloads/documents/fleet.h"
 #include "workloads/documents/hub_operator.h"
+#include "workloads/documents/repeated_requests.h"
+#include "workloads/documents/restored_hubs.h"
 #include "workloads/documents/runs.h"
 #include "workloads/documents/workload_universe.h"
 
@@ -65,7 +67,10 @@ class UsersUniverse final {
   void Run() {
     sim::ClusterShape shape;
     shape.log_segment_bytes = 16'384;  // so that segments are recycled
-    sim::Cluster& hub = stage_.AddCluster(shape, ConfigureUsersHub);
+    sim::Cluster& hub = stage_.AddCluster(shape, [this](replica::NodeOptions& node) {
+      RepeatHubRequests(stage_, node);
+      ConfigureUsersHub(node);
+    });
     hub.Start();
     stage_.Boot(stage_.AddHost({NodeId(151), "login"}),
                 std::bind_front(&UsersUniverse::ServeKeys, this));
@@ -83,6 +88,7 @@ class UsersUniverse final {
     for (const Device& device : devices_) {
       if (device.user == kErased && device.has_synced) ExpectNoTrace(*fleet_.host(device.node));
     }
+    if (!backup_.empty()) CheckRepeatedRestore(stage_, {backup_, ConfigureUsersHub, JwtOf("ann")});
   }
 
  private:
@@ -185,8 +191,9 @@ class UsersUniverse final {
     ConfigureUsersHub(options);
     // A restore finishes the modules in their order.
     ModuleSpec inspector;
-    inspector.finish_restore = [this](Fiber& own, const RestoredState& state) -> absl::Status {
+    inspector.finish_restore = [&](Fiber& own, const RestoredState& state) -> absl::Status {
       if (state.protocol_version < replica::kHistoriesVersion) return absl::OkStatus();
+      backup_ = response->body;
       const HubCall call{.what = "claims", .token_hash = TokenHash(revoked_token_), .body = {}};
       ASSIGN_OR_RETURN(const std::string bytes, HubMachine().Query(own, Encode(call), state.rows));
       ASSIGN_OR_RETURN(const HubReply reply, DecodeReply(bytes));
@@ -295,6 +302,7 @@ class UsersUniverse final {
   std::deque<Device> devices_;
   std::map<std::string, std::set<std::string>> lasting_;  // acknowledged ids, by user
   std::string revoked_token_;
+  std::string backup_;  // if one succeeded after the members agreed on histories
   int64_t writes_ = 0;
   bool is_erasure_begun_ = false;
   bool is_erased_ = false;  // the hub has acknowledged it

@@ -16,7 +16,7 @@ namespace lockstep::operations {
 namespace {
 
 constexpr char kLedgerAddress[] = "ledger:2379";
-constexpr int kDeploys = 5;
+constexpr int kDeploys = 20;
 constexpr Command<int64_t, int64_t> kDeposit{"Deposit"};
 constexpr Query<std::string, int64_t> kBalance{"Balance"};
 
@@ -75,7 +75,9 @@ class Deployer final {
       }
       const bool is_clean = !stage_.Happens("nemesis.unclean_stop", Below(3) != 0);
       Stop(fiber, is_clean);
-      RETURN_IF_ERROR(TryProgram(fiber, client, static_cast<Program>(2 + Below(4)), is_clean));
+      const Program next =
+          !is_clean && Below(2) == 0 ? Program::kStricter : static_cast<Program>(2 + Below(4));
+      RETURN_IF_ERROR(TryProgram(fiber, client, next, is_clean));
     }
   }
 
@@ -150,6 +152,11 @@ class Deployer final {
 
 }  // namespace
 
-sim::RunOptions DeploysRun() { return sim::DirectedBy<Deployer>("deploys", OperatorProfile()); }
+sim::RunOptions DeploysRun() {
+  sim::FaultProfile profile = OperatorProfile();
+  // Only a power loss that takes the recorded outcomes leaves entries unverified.
+  profile.unsynced_lost_percent = {.on_ppm = sim::kMillion, .low = 50, .high = 100};
+  return sim::DirectedBy<Deployer>("deploys", profile);
+}
 
 }  // namespace lockstep::operations

@@ -8,7 +8,8 @@ namespace lockstep::operations {
 
 // Nodes with --initial-cluster-state auto start in any order and lose their volumes. No key is lost
 // while the operator waits for /readyz, and no empty cluster is ready or takes writes beside a
-// member with data. A mistaken --force-new-cluster removes no running majority.
+// member with data. A mistaken --force-new-cluster removes no running majority, and a mistaken
+// stop or removal is refused.
 sim::RunOptions VolumesRun();
 
 // A typed service is deployed with other types and handlers. A program that would misread the data

@@ -8,8 +8,12 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/grpc/grpc_client.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/node/admin_service.h"
+#include "framework/node/peers/node_members.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
@@ -42,7 +46,6 @@ class VolumeOperator final {
     for (const size_t pod : Shuffled(count)) Start(fiber, pod);
     for (size_t pod = 0; pod < count; ++pod) RETURN_IF_ERROR(AwaitReady(fiber, pod));
     RETURN_IF_ERROR(WriteKey(fiber, Below(count)));
-    if (has_survivor && Below(3) != 0) return LoseInitialPods(fiber);
     for (const size_t pod : Shuffled(count)) {
       if (!stage_.Happens("nemesis.volume_replaced")) continue;
       LoseVolume(fiber, pod);
@@ -53,7 +56,40 @@ class VolumeOperator final {
     }
     if (stage_.Happens("nemesis.mistaken_force", Below(2) == 0))
       RETURN_IF_ERROR(ForceByMistake(fiber, count));
-    return CheckKeys(fiber, Below(count));
+    RETURN_IF_ERROR(CheckKeys(fiber, Below(count)));
+    if (!has_survivor) Start(fiber, kSurvivor);
+    RETURN_IF_ERROR(AwaitReady(fiber, kSurvivor));
+    if (!has_survivor && stage_.Happens("nemesis.mistaken_removal"))
+      RETURN_IF_ERROR(RemoveByMistake(fiber));
+    return LoseInitialPods(fiber);
+  }
+
+  // One of four pods is down, and the operator removes another one. The main group can bear that,
+  // but not the partition, which has its replicas on the initial pods.
+  absl::Status RemoveByMistake(Fiber& fiber) {
+    const std::vector<size_t> order = Shuffled(kInitialPods);
+    ASSIGN_OR_RETURN(const std::string status,
+                     Insist(fiber, order[0], "/v3/maintenance/status", "{}"));
+    const std::pair<std::string, std::string> around = absl::StrSplit(status, R"("member_id":)");
+    const std::string id = around.second.substr(0, around.second.find(','));
+    Stop(fiber, order[1]);
+    RETURN_IF_ERROR(WriteKey(fiber, kSurvivor));
+    RETURN_IF_ERROR(CheckUnsafeToStop(fiber, order[0]));
+    const auto removal =
+        Request(fiber, kSurvivor, "/v3/cluster/member/remove", R"({"ID":)" + id + "}");
+    if (absl::StrContains(removal.status().message(), "unhealthy cluster"))
+      stage_.Count({"volumes.removal_refused"});
+    if (!removal.ok()) return absl::OkStatus();
+    return absl::DataLossError("a removal leaves a partition with one running copy of two");
+  }
+
+  absl::Status CheckUnsafeToStop(Fiber& fiber, size_t pod) {
+    edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
+                              ClientAddress(kSurvivor));
+    const edge::GrpcResult risks = channel.Call(fiber, replica::kCheckMemberMethod,
+                                                "stop " + PodName(pod), {fiber.now() + Seconds(3)});
+    if (!risks.ok() || !risks.response.empty()) return absl::OkStatus();
+    return absl::DataLossError("a member that the quorum needs is called safe to stop");
   }
 
   absl::Status ForceByMistake(Fiber& fiber, size_t count) {
@@ -98,7 +134,8 @@ class VolumeOperator final {
     sim::SimNode& host = *pods_[pod];
     for (;; Stop(fiber, pod)) {
       stage_.Boot(host, [&host, is_forced](Fiber& own, runtime::Environment& environment) {
-        return RunPod(own, environment, host, {.is_forced = is_forced});
+        const absl::Status ended = RunPod(own, environment, host, {.is_forced = is_forced});
+        return replica::WasRemoved(ended) ? absl::OkStatus() : ended;
       });
       Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
       if (!stage_.Happens("nemesis.pod_crashes", Below(5) == 0)) return;

@@ -5,6 +5,18 @@
 #include "workloads/simulator/seed_mix.h"
 
 namespace lockstep::cli {
+namespace {
+
+sim::RunOptions ChooseSyncScenario(uint64_t seed) {
+  const uint64_t choice = ChooseEvenly(seed, 8);
+  if (choice < 3) return docs::DevicesRun();
+  if (choice < 5) return docs::UsersRun();
+  // Only a hub without writers of its own is rolled back.
+  return docs::SyncRun({.hub_writers = base::KeyedDraw(seed, "sync.hub_writers", 0, 0) % 2 == 0,
+                        .operator_mistakes = HasOperatorMistakes(seed)});
+}
+
+}  // namespace
 
 sim::RunOptions ChooseDocumentsRun(uint64_t seed) {
   const bool mistakes = HasOperatorMistakes(seed);
@@ -21,12 +33,12 @@ sim::RunOptions ChooseSharingRun(uint64_t seed) {
 }
 
 sim::RunOptions ChooseSyncRun(uint64_t seed) {
-  const uint64_t choice = ChooseEvenly(seed, 8);
-  if (choice < 3) return docs::DevicesRun();
-  if (choice < 5) return docs::UsersRun();
-  // Only a hub without writers of its own is rolled back.
-  return docs::SyncRun({.hub_writers = base::KeyedDraw(seed, "sync.hub_writers", 0, 0) % 2 == 0,
-                        .operator_mistakes = HasOperatorMistakes(seed)});
+  sim::RunOptions run = ChooseSyncScenario(seed);
+  run.profile.repeat_percent.on_ppm = sim::kMillion / 2;
+  run.profile.outage_checks.on_ppm = sim::kMillion;
+  return run;
 }
+
+sim::RunOptions ChooseClocksRun(uint64_t /*seed*/) { return docs::HubClocksRun(); }
 
 }  // namespace lockstep::cli

@@ -14,6 +14,7 @@ namespace lockstep::cli {
 sim::RunOptions ChooseDocumentsRun(uint64_t seed);
 sim::RunOptions ChooseSharingRun(uint64_t seed);
 sim::RunOptions ChooseSyncRun(uint64_t seed);
+sim::RunOptions ChooseClocksRun(uint64_t seed);
 
 }  // namespace lockstep::cli
 

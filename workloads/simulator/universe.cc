@@ -31,6 +31,7 @@
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
 #include "workloads/simulator/document_runs.h"
+#include "workloads/simulator/log_run.h"
 #include "workloads/simulator/seed_mix.h"
 #include "workloads/simulator/service_workload.h"
 #include "workloads/simulator/slots_workload.h"
@@ -163,12 +164,14 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"documents", nullptr, {}, RunDirected<ChooseDocumentsRun>},
     {"sharing", nullptr, {}, RunDirected<ChooseSharingRun>},
     {"sync", nullptr, {}, RunDirected<ChooseSyncRun>},
+    {"clocks", nullptr, {}, RunDirected<ChooseClocksRun>},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
+    {"log", nullptr, {}, WithSmallLimits<RunLogs>},
     {"on-call", nullptr, {}, RunDirected<operations::OnCallRun>},
     {"operations", nullptr, {}, RunDirected<ChooseOperationsRun>},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},

@@ -49,7 +49,8 @@ void IsolateNode(Stage stage);
 void RestartAll(Stage stage);
 void GatherLeaders(Stage stage);
 // These cannot be undone, so they come last.
-void ChangeLayout(Stage stage);  // layout_drill.cc
+void BackUpPastDeletedKeys(Stage stage);  // size_drills.cc
+void ChangeLayout(Stage stage);           // layout_drill.cc
 void StepClocks(Stage stage);
 void DivergeReplica(Stage stage);
 

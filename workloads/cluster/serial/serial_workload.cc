@@ -202,6 +202,7 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
         drills.insert(drills.begin() + rig.random.Below(std::ssize(drills) + 1), drill);
     }
     drills.push_back({"catalog", 100, OfAdmin<&Administrator::CheckCatalog>});
+    drills.push_back({"incremental backup", 100, BackUpPastDeletedKeys});
     if (!compares_hashes_) drills.push_back({"layout", 100, ChangeLayout});
     drills.push_back({"clock", 100, StepClocks});
     if (compares_hashes_) drills.push_back({"divergence", 100, DivergeReplica});

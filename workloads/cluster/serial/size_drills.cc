@@ -5,7 +5,10 @@
 #include <vector>
 
 #include "framework/base/bytes.h"
+#include "framework/base/marks.h"
+#include "kv/partitions/backup/chain_writer.h"
 #include "kv/partitions/state/versions.h"
+#include "sim/backups/backup_bucket.h"
 #include "workloads/cluster/serial/drills.h"
 
 namespace lockstep::serial {
@@ -146,6 +149,38 @@ void EmptyFullKeyspace(Stage stage) {
   rig.Require(is_taken(), "an emptied keyspace stays full");
   stage.data.Send(clear);
   stage.admin.Set("partitions/quota-bytes", -1);
+}
+
+// A page of a scan ends after so many keys, even if all of them are deleted.
+void BackUpPastDeletedKeys(Stage stage) {
+  constexpr int kKeysPerPage = 4;
+  Rig& rig = stage.rig;
+  sim::World& world = rig.machine().process().world();
+  world.draws().FixLimit("ranges.keys_per_read", kKeysPerPage);
+  // The later steps must expect short pages too.
+  if (!HasSmallLimits(rig)) world.rates().small_limits_percent = 1;
+  v1::CommitRequest fill = OneWrite(v1::Write::PUT, "f");
+  for (int i = 0; i < 3 * kKeysPerPage; ++i) fill.add_writes()->set_key(absl::StrCat("d/", i));
+  stage.data.Send(fill);
+  stage.data.Send(OneWrite(v1::Write::DELETE_RANGE, "d/", "d0"));
+
+  sim::BackupBucket bucket;
+  const auto target = bucket.Connect(0);
+  const ranges::ChainStore store{*target, std::nullopt};
+  ranges::Client client(stage.data.Endpoints(), rig.host.random);
+  const auto added =
+      ranges::ChainWriter(client, store, rig.host.random, Seconds(60)).Extend(rig.fiber);
+  rig.Require(added.ok(), "a backup fails: ", added.status().message());
+  const ranges::Stamp at = added->link.until;
+  std::vector<ranges::Row> rows;
+  const absl::Status replayed =
+      ranges::ReplayChain(rig.fiber, store, {added->link}, at, [&](const ranges::Change& change) {
+        rows.push_back({change.key, change.value.value_or(""), change.stamp});
+        return absl::OkStatus();
+      });
+  rig.Require(replayed.ok() && rows == stage.data.Rows({}, at), "a backup has wrong rows");
+  rig.Require(client.ReleaseHold(rig.fiber, added->hold).ok(), "a backup's hold stays");
+  marks::Reach({"backup.past_deleted_keys"});
 }
 
 }  // namespace lockstep::serial

@@ -1,9 +1,10 @@
 // A universe of one log on one simulated disk: no network, no store, no Raft. Its process dies
 // dozens of times in a simulated second, which costs some milliseconds.
-#ifndef LOCKSTEP_TESTS_SIM_LOG_UNIVERSE_H_
-#define LOCKSTEP_TESTS_SIM_LOG_UNIVERSE_H_
+#ifndef LOCKSTEP_WORKLOADS_LOG_LOG_UNIVERSE_H_
+#define LOCKSTEP_WORKLOADS_LOG_LOG_UNIVERSE_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 namespace lockstep::sim {
@@ -14,6 +15,9 @@ struct LogUniverseResult final {
   uint64_t repairs = 0;
   uint64_t rewrites = 0;
   uint64_t reads = 0;  // of compacted entries, for a follower
+  uint64_t hash = 0;   // of all events
+  uint64_t events = 0;
+  std::map<std::string, uint64_t> marks;
 };
 
 // Up to three groups write, compact and keep entries for a follower. Writes and data syncs fail,
@@ -27,4 +31,4 @@ LogUniverseResult RunLogUniverse(uint64_t seed);
 
 }  // namespace lockstep::sim
 
-#endif  // LOCKSTEP_TESTS_SIM_LOG_UNIVERSE_H_
+#endif  // LOCKSTEP_WORKLOADS_LOG_LOG_UNIVERSE_H_

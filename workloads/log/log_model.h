@@ -1,6 +1,6 @@
 // LogModel: what one group has asked its log to hold, and what a recovery may therefore find.
-#ifndef LOCKSTEP_TESTS_SIM_LOG_MODEL_H_
-#define LOCKSTEP_TESTS_SIM_LOG_MODEL_H_
+#ifndef LOCKSTEP_WORKLOADS_LOG_LOG_MODEL_H_
+#define LOCKSTEP_WORKLOADS_LOG_LOG_MODEL_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -44,9 +44,10 @@ class LogModel final : public replica::LogClient {
   // The group after one write.
   struct Version final {
     raft::HardState hard_state;
-    std::vector<Item> items;  // from index 1 on
-    uint64_t installed = 0;   // the last snapshot that replaced the log
-    uint64_t compacted = 0;   // was asked for before this write
+    std::vector<Item> items;     // from index 1 on
+    uint64_t installed = 0;      // the last snapshot that replaced the log
+    uint64_t compacted = 0;      // was asked for before this write
+    bool discards_tail = false;  // this write's snapshot ends before the log did
   };
 
   static raft::Entry EntryAt(const Version& version, uint64_t index);
@@ -65,4 +66,4 @@ class LogModel final : public replica::LogClient {
 
 }  // namespace lockstep::sim
 
-#endif  // LOCKSTEP_TESTS_SIM_LOG_MODEL_H_
+#endif  // LOCKSTEP_WORKLOADS_LOG_LOG_MODEL_H_

@@ -1,4 +1,4 @@
-#include "tests/sim/log_universe.h"
+#include "workloads/log/log_universe.h"
 
 #include <algorithm>
 #include <map>
@@ -16,7 +16,7 @@
 #include "sim/profile_text.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
-#include "tests/sim/log_model.h"
+#include "workloads/log/log_model.h"
 
 namespace lockstep::sim {
 namespace {
@@ -78,6 +78,9 @@ class LogUniverse final {
     while (!is_over_ && world_.now() < limit) world_.RunFor(Milliseconds(10));
     if (!is_over_) Fail("the log does not come to rest after healing");
     node_.Kill();
+    result_.hash = world_.log().hash();
+    result_.events = world_.log().count();
+    for (const auto& [mark, count] : world_.marks()) result_.marks.emplace(mark, count);
     return result_;
   }
 

@@ -1,4 +1,4 @@
-#include "tests/sim/log_model.h"
+#include "workloads/log/log_model.h"
 
 #include <algorithm>
 #include <memory>
@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 
 namespace lockstep::sim {
 namespace {
@@ -40,6 +41,7 @@ raft::SnapshotMeta LogModel::MetaAt(const Version& version, uint64_t index) {
 raft::Persist LogModel::NextWrite(base::SequentialRandom& random) {
   Version next = versions_.back();
   raft::HardState& hard = next.hard_state;
+  next.discards_tail = false;
   raft::Persist write;
   const uint64_t dice = random.Below(100);
   if (dice < 15 || hard.term == raft::Term(0)) {
@@ -50,12 +52,18 @@ raft::Persist LogModel::NextWrite(base::SequentialRandom& random) {
     if (dice < 8) next.items.resize(next.items.size() - random.Below(open + 1));
   } else if (dice < 25 && hard.vote == NodeId(0)) {
     hard.vote = NodeId(2);
-  } else if (dice > 97) {
-    next.items.assign(next.items.size() + 1 + random.Below(3), {hard.term.value(), 0});
+  } else if (dice > 95) {
+    // A new leader's snapshot may end inside a tail that it does not have.
+    const uint64_t kept = std::max(compacted_, next.installed);
+    const uint64_t index = kept + 1 + random.Below(next.items.size() - kept + 3);
+    next.discards_tail = index < next.items.size();
+    hard.term += 1;
+    next.items.assign(index, {hard.term.value(), 0});
     next.installed = next.items.size();
     write.snapshot = MetaAt(next, next.installed);
   }
-  for (uint64_t count = dice < 8 || dice >= 25 ? 1 + random.Below(3) : 0; count > 0; --count) {
+  const bool appends = write.snapshot ? random.Below(2) == 0 : dice < 8 || dice >= 25;
+  for (uint64_t count = appends ? 1 + random.Below(3) : 0; count > 0; --count) {
     next.items.push_back({hard.term.value(), ++numbers_});
     write.entries.push_back(EntryAt(next, next.items.size()));
   }
@@ -135,6 +143,7 @@ std::string LogModel::Recover(const replica::RecoveredGroup& found, bool may_be_
     if (!(is_repaired ? HasEntries(versions_[at], found) : IsVersion(versions_[at], found)))
       continue;
     Version first = versions_[at];
+    marks::Sometimes(first.discards_tail && found.entries.empty(), {"log.restart_after_discard"});
     first.hard_state = found.hard_state;
     first.compacted = compacted_ = found.snapshot.index.value();
     first.items.resize(compacted_ + found.entries.size());
