@@ -363,14 +363,14 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
   ++status_.requests;
   auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  if (answer.ok() && !IsPast(life)) {
+    ASSIGN_OR_RETURN(const bool is_less, WithdrawDeleted(fiber, *read, answer->refusal, request));
+    if (is_less) answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+  }
   if (answer.ok() && !IsPast(life) && answer->refusal.code == "E_QUOTA") {
     ASSIGN_OR_RETURN(request.deletions_follow, DoDeletionsFollow(fiber, *read, request));
     if (request.deletions_follow && !IsPast(life))
       answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
-  }
-  if (answer.ok() && !IsPast(life)) {
-    ASSIGN_OR_RETURN(const bool is_less, WithdrawDeleted(fiber, *read, answer->refusal, request));
-    if (is_less) answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   }
   // Planted bug M62: what was sent has arrived.
   if (mutant::Enabled(mutant::kM62MarkedSyncedWhenSent) && !answer.ok()) {

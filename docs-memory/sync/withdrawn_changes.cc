@@ -1,6 +1,5 @@
 #include "docs-memory/sync/withdrawn_changes.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "docs-memory/store/sync_reader.h"
@@ -24,19 +23,16 @@ absl::StatusOr<bool> MayWithdraw(Fiber& fiber, const ReadState& state, const Pus
          (queued.numbers.front() == change.number && (before == nullptr || before->deleted));
 }
 
-// The size of the version that a queued change replaces.
-absl::StatusOr<size_t> BytesBefore(Fiber& fiber, const ReadState& state,
-                                   const QueuedChange& change) {
+// Only what the hub has now counts. Otherwise a store could fill it to the hard limit with
+// documents that it has already deleted.
+absl::StatusOr<size_t> BytesFreedBy(Fiber& fiber, const ReadState& state,
+                                    const QueuedChange& change) {
   const std::string& collection = state.catalog->Find(change.mutation.collection)->name;
   ASSIGN_OR_RETURN(const QueuedDocument queued,
                    ReadQueuedDocument(fiber, state, collection, change.mutation.id));
-  const auto own = std::ranges::lower_bound(queued.numbers, change.number);
-  if (own == queued.numbers.begin()) {
-    const Head* const base = queued.base ? queued.base->winner() : nullptr;
-    return base != nullptr ? base->document.size() : 0;
-  }
-  ASSIGN_OR_RETURN(auto before, ReadQueuedChange(fiber, state, *(own - 1)));
-  return before ? EditOf(*std::move(before)).head.document.size() : 0;
+  const Head* const base = queued.base ? queued.base->winner() : nullptr;
+  const bool is_last = !queued.numbers.empty() && queued.numbers.back() == change.number;
+  return is_last && base != nullptr ? base->document.size() : 0;
 }
 
 }  // namespace
@@ -58,7 +54,7 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
         added += change.mutation.document.size();
         continue;
       }
-      ASSIGN_OR_RETURN(const size_t bytes, BytesBefore(fiber, state, change));
+      ASSIGN_OR_RETURN(const size_t bytes, BytesFreedBy(fiber, state, change));
       freed += bytes;
       if (freed >= added && change.number > request.changes.back().number) return true;
     }
