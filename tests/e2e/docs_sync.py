@@ -49,10 +49,10 @@ class Hub(Cluster):
     def get(self, node, path, headers=None, method="GET", body=None):
         """Status and body of one request; None if nobody answers."""
         host, port = node.client.split(":")
-        connection = http.client.HTTPConnection(host, int(port), timeout=5)
+        connection = http.client.HTTPConnection(host, int(port), timeout=15)
         if self.certs:
             context = ssl.create_default_context(cafile=os.path.join(self.certs, "ca.pem"))
-            connection = http.client.HTTPSConnection(host, int(port), timeout=5, context=context)
+            connection = http.client.HTTPSConnection(host, int(port), timeout=15, context=context)
         try:
             connection.request(method, path, body, headers or {})
             answer = connection.getresponse()

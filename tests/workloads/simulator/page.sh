@@ -12,7 +12,7 @@ page=$(ls failures/*.html | head -n 1)
 timeout 120 "$browser" --headless --no-sandbox --disable-gpu --disable-quic --no-first-run \
   --disable-background-networking --disable-component-update --disable-sync --user-data-dir="$directory/profile" \
   --virtual-time-budget=2000 --dump-dom "file://$PWD/$page" >dom 2>browser.log
-for what in '<polyline' 'leader, term' 'class="bad"' '<tr><td><b>n1</b>' '<option>'; do
+for what in '<polyline' 'fill="var(--leader)"' ', term [0-9]' '<li class="bad' '<tr><td><b>n1</b>' '<option>'; do
   grep -q -- "$what" dom || { echo "no '$what' in the drawn page"; tail -n 5 browser.log; exit 1; }
 done
 echo "drawn: $(grep -o 'data-tip' dom | wc -l) things to point at"
