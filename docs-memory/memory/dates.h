@@ -12,7 +12,7 @@ namespace lockstep::docs::memory {
 
 // The first instant at which a fact no longer holds.
 inline constexpr std::string_view kValidUntil = "validUntil";
-// A copy of `at` that says that the date is from the writer's clock and not from the caller. A flag
+// The writer's clock. If it equals `at`, the date is from that clock and not the caller's. A flag
 // would stay set when an older release or a plain update changes `at`.
 inline constexpr std::string_view kClockAt = "clockAt";
 

@@ -93,6 +93,11 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
   if (draft.content.Find("thread") && !document.Find("position"))
     document = Overlay(document, {{"position", static_cast<int64_t>(view.state->state.sequence)}});
   if (has_new_text) RETURN_IF_ERROR(DateNewText(fiber, view, draft, memory));
+  // Without `clockAt`, a plan 1 ms after another looks like an older release's current fact.
+  if (draft.content.Find("at") && !memory.String("key").empty() && !document.Find(kClockAt) &&
+      memory.at_ms() - kClockErrorMsMax > view.now_ms) {
+    document = Overlay(document, {{kClockAt, Value::Date(view.now_ms)}});
+  }
   RETURN_IF_ERROR(CheckPeriod(draft, memory, view.now_ms));
   if (draft.expires_at_ms) memory.stored.meta.expires_ms = *draft.expires_at_ms;
   return memory;

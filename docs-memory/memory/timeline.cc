@@ -27,7 +27,7 @@ absl::StatusOr<bool> HeldWhenWritten(Fiber& fiber, const MemoryView& view, const
   const int64_t at_ms = memory.at_ms();
   const int64_t written_ms = TimeOfChange(memory.stored.meta.rev, memory.stored.meta.updated_ms);
   if (at_ms - kClockErrorMsMax <= written_ms || DateField(memory, kClockAt) == at_ms) return true;
-  if (memory.String("key").empty()) return false;
+  if (memory.String("key").empty() || DateField(memory, kClockAt)) return false;
   // Releases without `clockAt` date a new fact 1 ms after the newest of its key, even after a plan.
   ASSIGN_OR_RETURN(
       const auto before,

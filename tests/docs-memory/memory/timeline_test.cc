@@ -182,6 +182,14 @@ TEST_F(TimelineTest, AFactThatAnOlderReleaseDatedAfterAPlanStaysCurrent) {
   EXPECT_EQ(First("Ann"), "b");
 }
 
+TEST_F(TimelineTest, APlanOneMillisecondAfterAnotherIsStillAPlan) {
+  const int64_t plan_ms = InDays(300).ref().int64();
+  PutCity("a", "Ann lives in Lima", InDays(-9));
+  PutCity("p", "Ann lives in Rome", Value::Date(plan_ms));
+  PutCity("q", "Ann lives in Oslo", Value::Date(plan_ms + 1));
+  EXPECT_EQ(First("Ann"), "a");
+}
+
 TEST_F(TimelineTest, ImportedPeriodsMayBeText) {
   Import({{"_id", "a"},
           {"text", "Ann in Lima"},
