@@ -619,6 +619,13 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
   }
   for (auto& [key, document] : dropped) input.documents.push_back(std::move(document));
   const size_t rejected = input.rejections.size();
+  // A rejection can precede the first page. With a seen revision and no lineage, the store would
+  // take the hub for restored (see Lineage), and upload documents that the hub has purged.
+  if (const SyncState& sync = read->state.sync; rejected > 0 && Lineage() == HubLineage()) {
+    input.progress =
+        SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms};
+    input.progress->lineage = HubLineage{.epoch = heard_epoch_};
+  }
   if (!input.documents.empty() || rejected > 0) RETURN_IF_ERROR(Apply(fiber, std::move(input)));
   status_.rejected += rejected;
   for (const uint64_t number : settled) verdicts_.erase(number);

@@ -40,6 +40,8 @@ class SyncEdge::Beginnings final : public StateObserver {
     const uint64_t before = std::exchange(node_, state->state.node);
     if (before != 0 && before != node_ && !oracle_.MayRejoin(before))
       failure_ = "the hub did not know the node any more";
+    if (sync.lineage.is_broken && !oracle_.MayRejoin(node_))
+      failure_ = "the store takes the hub for restored, which it never was";
     if (sync.reconciling && !is_reconciling_) {
       begun_ = state;
       restored_ = watch_.restored();
