@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "absl/functional/function_ref.h"
@@ -33,6 +34,18 @@ void RunUntil(World& world, Duration limit, absl::FunctionRef<bool()> done) {
   const VirtualTime end = world.now() + limit;
   while (!done() && world.now() < end && world.Step()) {
   }
+}
+
+std::set<std::string> LogSegmentsOf(SimNode& node, uint32_t shards) {
+  std::set<std::string> paths;
+  for (uint32_t shard = 0; shard < shards; ++shard) {
+    const std::string directory = replica::ShardPath(ShardId(shard)) + "/log";
+    for (const std::string& name :
+         node.disk().List(directory).value_or(std::vector<std::string>())) {
+      if (replica::SequenceOf(name)) paths.insert(absl::StrCat(directory, "/", name));
+    }
+  }
+  return paths;
 }
 
 }  // namespace
@@ -167,7 +180,13 @@ std::optional<checkers::Violation> Cluster::CheckLogs() {
     SimNode& node = *nodes_[target];
     const VirtualTime limit =
         world_.now() + Seconds(60) + (is_aged ? shape_.log_kept_for_max : Duration(0));
-    while (!HasSmallLogs(node, is_aged)) {
+    // Sweeps may go on writing, and their segments are not old.
+    const std::set<std::string> old = LogSegmentsOf(node, shape_.shards);
+    const auto has_old = [&] {
+      return std::ranges::any_of(LogSegmentsOf(node, shape_.shards),
+                                 [&](const std::string& path) { return old.contains(path); });
+    };
+    while (!HasSmallLogs(node, is_aged && has_old())) {
       if (world_.now() >= limit) {
         return checkers::Violation{"log on disk", "it keeps what nobody needs any more",
                                    absl::StrCat("node ", node.id().value())};

@@ -280,7 +280,7 @@ class Run final : public RunControl {
   bool BecomesWhole(Duration after_start) {
     const bool must = cluster_.must_converge();
     bool is_whole = false;
-    While([&] { return start_ + after_start + options_.recovery_limit; },
+    While([&] { return start_ + after_start + recovery_limit_; },
           [&] {
             if (!cluster_.clients_done()) return false;
             is_whole = !must || IsSettled();

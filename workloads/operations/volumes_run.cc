@@ -117,6 +117,10 @@ class VolumeOperator final {
     }
     for (const MonoTime end = fiber.now() + Seconds(4); fiber.now() < end;) {
       for (size_t pod = 0; pod < kInitialPods; ++pod) {
+        // A pod listens for clients only once it is a member.
+        if (!is_away && Request(fiber, pod, "/version").ok())
+          return absl::DataLossError("an empty cluster forms while a survivor dials it: " +
+                                     PodName(pod));
         if (Request(fiber, pod, "/readyz").ok())
           return absl::DataLossError("an empty cluster is ready beside a survivor: " +
                                      PodName(pod));
