@@ -20,6 +20,7 @@ void RunInParallel(Fiber& fiber, const char* name, size_t count, const Work& wor
   for (size_t i = 1; i < count; ++i) {
     scope.Spawn(name, [&, i, timeline = fiber.timeline()](Fiber& own) {
       own.set_timeline(timeline);
+      own.set_client(fiber.client());
       work(own, i);
       if (--running == 0) ended.WakeOne();
     });

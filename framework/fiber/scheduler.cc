@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/fiber/client_limit.h"
 #include "framework/fiber/sanitizers.h"
 #include "framework/fiber/sync.h"
 
@@ -24,6 +25,9 @@ namespace lockstep::fiber {
 namespace {
 
 namespace bc = boost::context::detail;
+
+// The pool has as many threads, so one client can use them all but cannot fill their queue.
+constexpr size_t kOffloadsPerClient = 2;
 
 // What the C++ runtime keeps per thread about exceptions in flight. Each fiber has its own, or a
 // `throw;` in one would rethrow what another is handling.
@@ -183,7 +187,10 @@ void Fiber::SleepUntil(MonoTime instant) {
 void Fiber::SleepFor(Duration duration) { SleepUntil(now() + duration); }
 
 Scheduler::Scheduler(const Options& options, Driver* driver)
-    : driver_(driver), stacks_(options.stack_bytes) {}
+    : driver_(driver),
+      stacks_(options.stack_bytes),
+      turns_(std::make_unique<ClientLimit>(1)),
+      offloads_(std::make_unique<ClientLimit>(kOffloadsPerClient)) {}
 
 Scheduler::~Scheduler() { CHECK_EQ(fibers_alive_, 0u) << "scopes must go before their scheduler"; }
 

@@ -21,6 +21,7 @@ class Timeline;
 
 namespace lockstep::fiber {
 
+class ClientLimit;
 class Scheduler;
 class Scope;
 class WaitQueue;
@@ -75,6 +76,10 @@ class Fiber final {
   // The timeline of the request that this fiber serves, or null. A new fiber has none.
   runtime::Timeline* timeline() const { return timeline_; }
   void set_timeline(runtime::Timeline* timeline) { timeline_ = timeline; }
+  // Identifies the user, or else the connection, that this fiber works for. A new fiber has 0,
+  // which stands for the node itself.
+  uint64_t client() const { return client_; }
+  void set_client(uint64_t client) { client_ = client; }
 
  private:
   friend class Scheduler;
@@ -104,6 +109,7 @@ class Fiber final {
   Link ready_link_;  // in the scheduler's ready list
   Link scope_link_;  // in the scope's list of members
   runtime::Timeline* timeline_ = nullptr;
+  uint64_t client_ = 0;
   bool cancelled_ = false;
   bool finished_ = false;
 };
@@ -155,6 +161,7 @@ class Scheduler final {
   int no_suspend_depth = 0;
 
  private:
+  friend class ClientLimit;
   friend class Fiber;
   friend class Scope;
   friend class WaitQueue;
@@ -169,6 +176,8 @@ class Scheduler final {
   size_t fibers_alive_ = 0;
   Fiber* current_ = nullptr;
   MonoTime now_;
+  std::unique_ptr<ClientLimit> turns_;
+  std::unique_ptr<ClientLimit> offloads_;
 };
 
 // Guards a critical stretch: a suspension inside it is a CHECK failure.

@@ -44,7 +44,7 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
   runtime::StageTimer unanswered(fiber, runtime::Stage::kShard, group_);
   // The pointer is moved all the way: each copy would write to a cache line of both threads.
   auto serve = [&slot, group = group_, asker = environment_.shard, is_timed = timeline != nullptr,
-                is_sampled = timeline != nullptr && timeline->is_sampled(),
+                is_sampled = timeline != nullptr && timeline->is_sampled(), client = fiber.client(),
                 sent = errand](Fiber& serving) mutable {
     if (Replica* const replica = slot.shard->group(group)) {
       if (is_timed) {
@@ -52,6 +52,7 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
             std::make_shared<runtime::Timeline>(slot.shard->environment().clock, is_sampled);
       }
       serving.set_timeline(sent->timeline.get());
+      serving.set_client(client);
       sent->Run(serving, *replica);
       sent->term = replica->raft().term();
       raft::Index& shown = slot.shown[group];
@@ -60,7 +61,12 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
     slot.shard->environment().mailbox.Post(asker,
                                            [back = std::move(sent)] { back->returned.Set(); });
   };
-  environment_.mailbox.Post(home, [&slot, serve = std::move(serve)]() mutable {
+  environment_.mailbox.Post(home, [&slot, deadline, serve = std::move(serve)]() mutable {
+    constexpr size_t kEarlyRequestsMax = 256;
+    if (slot.shard == nullptr && slot.early && slot.early->size() < kEarlyRequestsMax) {
+      slot.early->emplace_back(deadline, std::move(serve));
+      return;
+    }
     // Nobody to tell through: the asker's deadline ends it.
     if (slot.shard == nullptr || slot.requests == nullptr || slot.requests->cancelled()) return;
     slot.requests->Spawn("group.request", std::move(serve));

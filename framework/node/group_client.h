@@ -62,6 +62,9 @@ class ShardDirectory final {
     // Null except on shard 0 of a running node.
     MemberSafety* safety = nullptr;
     const RivalWatch* rivals = nullptr;
+    // Requests of other shards, with their deadlines, until this shard is up for the first time.
+    std::optional<std::vector<std::pair<MonoTime, std::function<void(Fiber&)>>>> early{
+        std::in_place};
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.

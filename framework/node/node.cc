@@ -115,6 +115,11 @@ class NodeShard final {
     slot_.requests = &requests;
     slot_.has_peer_tls = options_.peer_tls.has_value();
     shard_->SetMembers(slot_.members);
+    if (auto early = std::exchange(slot_.early, std::nullopt)) {
+      for (auto& [deadline, serve] : *early) {
+        if (deadline > fiber.now()) requests.Spawn("group.request", std::move(serve));
+      }
+    }
     fiber::Scope scope(environment_.scheduler);
     absl::Status ended;
     fiber::Event over;

@@ -22,6 +22,10 @@ namespace lockstep::raft {
 struct ForwardedRead final {
   ReadId id;
   Ticks waited = 0;
+  // The rest is for a direct read.
+  std::vector<NodeId> confirmed{};
+  Index index{};          // 0 until the leader has answered
+  Ticks answered_at = 0;  // `waited` at that moment
 };
 
 struct Follower final {
@@ -29,6 +33,8 @@ struct Follower final {
   std::vector<ForwardedRead> reads;
   // The leader asked this node to campaign, which waits until a configuration is applied.
   bool campaign_when_applied = false;
+  Index commit_offer{};           // this leader's highest; the log matches the leader's up to it
+  Ticks direct_reads_paused = 0;  // counts down after a direct read was slow
 };
 
 // A leader yields to a higher priority that was fit for so many election timeouts; after a failed
@@ -91,8 +97,8 @@ struct Envelope final {
 };
 
 // Files: raft.cc (term rule, dispatch, effects), election.cc, leadership.cc, replication.cc,
-// reads.cc, lease.cc, membership.cc, snapshot.cc, quiescence.cc, invariants.cc. A handler
-// On...(Role&, ...) must not touch its role after it changed role_.
+// commit_offers.cc, reads.cc, direct_reads.cc, lease.cc, membership.cc, snapshot.cc, quiescence.cc,
+// invariants.cc. A handler On...(Role&, ...) must not touch its role after it changed role_.
 class Raft::Core final {
  public:
   Core(const Options& options, InitialState initial);
@@ -105,6 +111,7 @@ class Raft::Core final {
     vitals_.has_raised_priority |= priority > vitals_.priority;
     vitals_.priority = priority;
   }
+  void EnableShortcuts() { has_shortcuts_ = options_.lease_ns <= 0; }
   void PeerSilent(NodeId peer);
   void Wake();
   // False if they are refused.
@@ -238,6 +245,26 @@ class Raft::Core final {
   void AdvanceCommitAndTell(Leader& leader);
   ProposeRefusal RefusalToPropose(size_t bytes, bool is_upkeep = false) const;
 
+  // --- commit_offers.cc -------------------------------------------------------------------------
+  bool IsQuorumWith(NodeId other) const;
+  // The offer for a follower that has been sent the entries up to `sent`. 0: none.
+  Index CommitOfferFor(NodeId to, const Progress& progress, Index sent) const;
+  // Sends an offer by itself, if it is higher than the follower's last one.
+  void SendCommitOffer(NodeId to, Progress& progress);
+  // No member has committed beyond this index in this term.
+  Index HighestPossibleCommit(const Leader& leader) const;
+  // The same as of the start of the oldest read round, lowered by what its replies have shown.
+  Index IndexOfOldestRound(const Leader& leader) const;
+  void CommitOffered(const Follower& follower);
+  Index CommitCeiling() const;
+
+  // --- direct_reads.cc --------------------------------------------------------------------------
+  // False if the read must take a round of the leader instead.
+  bool StartDirectRead(const Follower& follower, ReadId id);
+  bool AnswerDirectRead(const Leader& leader, NodeId to, ReadId id);
+  void FinishDirectReads(Follower& follower);
+  void TickDirectReads(Follower& follower);
+
   // --- reads.cc ---------------------------------------------------------------------------------
   void OnReadIndexRequest(Leader& leader, const Envelope& envelope, ReadIndexRequest& request);
   void OnReadIndexReply(Follower& follower, const Envelope& envelope, ReadIndexReply& reply);
@@ -246,6 +273,7 @@ class Raft::Core final {
   // Starts and finishes rounds as far as possible.
   void AdvanceReads(Leader& leader);
   void AnswerRead(const ReadIndexQueue::Read& read, Index index);
+  void FailRead(const ReadIndexQueue::Read& read);
   void FailReads(Leader& leader);
   void FailReads(Follower& follower);
   void TickReads(Follower& follower);
@@ -293,6 +321,8 @@ class Raft::Core final {
   base::SequentialRandom random_;
   Vitals vitals_;
   bool must_save_commit_ = false;  // with the next effects, whatever else there is to write
+  bool has_shortcuts_ = false;
+  Index recovered_end_;  // the last index when this core was made
   Effects effects_;
   RoleChanged reported_role_;
   LeaderChanged reported_leader_;

@@ -30,6 +30,7 @@ void Raft::Core::Tick(uint64_t number) {
 
 void Raft::Core::TickFollower(Follower& follower) {
   TickReads(follower);
+  TickDirectReads(follower);
   TickElection();
 }
 
@@ -92,6 +93,7 @@ void Raft::Core::TickLeader(Leader& leader, uint64_t number) {
     leader.transfer_target = NodeId(0);
   }
   if (!HeartbeatDue(leader, number)) return;
+  for (auto& [id, progress] : leader.peers) progress.set_retry_due(true);
   if (log_.state_lost()) {
     if (!TakesCare(leader)) return;
   } else {

@@ -59,7 +59,9 @@ void Raft::Core::CheckRole(const Leader& leader) const {
   CHECK_LT(leader.heartbeat_elapsed, options_.heartbeat_ticks);
   CHECK_LT(leader.quorum_elapsed, options_.election_ticks);
   if (leader.transfer_target != NodeId(0)) CHECK(leader.peers.contains(leader.transfer_target));
-  if (leader.reads.in_flight()) CHECK(!leader.reads.Confirmed(configuration_));
+  if (leader.reads.in_flight() && leader.reads.Confirmed(configuration_)) {
+    CHECK_GT(IndexOfOldestRound(leader), log_.commit());
+  }
   const size_t members = Members(configuration_).size();
   CHECK_EQ(leader.peers.size() + 1, members);
   for (const auto& [id, progress] : leader.peers) {

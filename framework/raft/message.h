@@ -39,8 +39,10 @@ struct AppendRequest final {
   Term prev_term;
   Index commit;
   std::vector<Entry> entries;  // contiguous from prev_index + 1
-  // The leader knows already what an acceptance would say, so only a refusal is sent.
+  // The leader needs no acceptance of this one, so only a refusal is sent.
   bool is_commit_notice = false;
+  // The entries up to here are committed once they are durable at the receiver (commit_offers.cc).
+  Index commit_offer{};
 };
 
 struct AppendReply final {
@@ -82,6 +84,8 @@ struct HeartbeatReply final {
   bool awake = false;
   // So much waits to be applied there that it should not lead.
   bool lags = false;
+  // No process of the sender has committed beyond this index. 0: unknown.
+  Index commit_ceiling{};
 };
 
 // Leader's driver to a follower's core, after the snapshot's data has been received and is durable
@@ -96,12 +100,16 @@ struct TimeoutNow final {};
 // [Raft 8, thesis 6.4] A follower asks the leader for an index at which a read is linearizable.
 struct ReadIndexRequest final {
   ReadId id;
+  // The sender collects the confirmations of the term itself, from any voter (direct_reads.cc).
+  bool is_direct = false;
 };
 
 struct ReadIndexReply final {
   ReadId id;
   Index index;
   bool rejected = false;  // not leader, or not yet able to tell: ask again
+  // Confirms the term for its sender only. Only the leader's has an index, perhaps uncommitted.
+  bool is_direct = false;
 };
 
 using MessageBody =

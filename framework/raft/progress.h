@@ -67,6 +67,18 @@ class Progress final {
   bool nothing_in_flight() const { return state_ == State::kReplicate && inflight_.empty(); }
   // The highest commit index that was sent to it (and perhaps lost).
   Index commit_told() const { return commit_told_; }
+  // The highest commit offer that was sent to it. It never falls, because no offer can be revoked.
+  Index offered() const { return offered_; }
+  void Offered(Index index) { offered_ = std::max(offered_, index); }
+  // It had not committed an offer beyond this index when it sent any of its heartbeat replies.
+  Index commit_ceiling() const { return commit_ceiling_; }
+  void NoteCommitCeiling(Index told) {
+    commit_ceiling_ =
+        std::max(commit_ceiling_, told == Index(0) ? offered_ : std::min(told, offered_));
+  }
+  // Set once per heartbeat interval: its next reply may cause lost appends to be sent again.
+  bool is_retry_due() const { return is_retry_due_; }
+  void set_retry_due(bool is_due) { is_retry_due_ = is_due; }
 
   // Whether to hold back appends now.
   bool Paused() const;
@@ -113,7 +125,10 @@ class Progress final {
   Index match_;
   Index next_;
   Index commit_told_;
+  Index offered_;
+  Index commit_ceiling_;
   Index pending_snapshot_;
+  bool is_retry_due_ = false;
   bool probe_sent_ = false;
   bool recently_active_ = false;
   bool snapshot_offered_ = false;

@@ -54,6 +54,7 @@ Raft::Core::Core(const Options& options, InitialState initial)
   CHECK_GE(hard_.term, log_.last_term());
   CheckConfiguration(configuration_);
   if (mutant::Enabled(mutant::kM32OutgoingHalfLost)) configuration_.outgoing.clear();
+  recovered_end_ = log_.last_index();
   vitals_.now_ns = initial.now_ns;
   vitals_.priority = options_.priority;
   // Whatever the process before this one promised.
@@ -153,6 +154,8 @@ void Raft::Core::Handle(RoleData& role, const Envelope& envelope, Body& body) {
   } else if constexpr (std::is_same_v<Body, ReadIndexRequest>) {
     if constexpr (kLeads) {
       OnReadIndexRequest(role, envelope, body);
+    } else if (kFollows && body.is_direct && leader() != NodeId(0)) {
+      SendNow(envelope.from, ReadIndexReply{body.id, Index(0), false, /*is_direct=*/true});
     } else {
       RefuseRead(envelope, body);
     }
@@ -189,6 +192,8 @@ void Raft::Core::SetLeader(Follower& follower, NodeId leader) {
   if (leader != NodeId(0)) gives_way_ = false;
   follower.leader = leader;
   follower.campaign_when_applied = false;
+  follower.commit_offer = Index(0);
+  follower.direct_reads_paused = 0;
 }
 
 void Raft::Core::ResetElectionTimer() {
@@ -210,6 +215,11 @@ void Raft::Core::SendAfterPersist(NodeId to, MessageBody body) {
 
 Effects Raft::Core::TakeEffects() {
   IssueWrite();
+  // After IssueWrite, which takes replaced entries out of the durable index.
+  if (auto* follower = std::get_if<Follower>(&role_)) {
+    CommitOffered(*follower);
+    FinishDirectReads(*follower);
+  }
   BindToWrites();
   // Only what is durable here: a state machine that is ahead of its own log could not restart.
   effects_.committed = log_.HandOver(writes_.durable(), options_.committed_bytes_max);
@@ -277,6 +287,7 @@ void Raft::Core::Persisted(WriteId id) {
     }
   } else if (auto* leader = std::get_if<Leader>(&role_)) {
     AdvanceCommitAndTell(*leader);
+    for (auto& [peer, progress] : leader->peers) SendCommitOffer(peer, progress);
   }
 }
 
@@ -339,6 +350,7 @@ Effects Raft::Tick(uint64_t number) {
 }
 void Raft::SetTime(int64_t now_ns) { core_->SetTime(now_ns); }
 void Raft::SetPriority(uint32_t priority) { core_->SetPriority(priority); }
+void Raft::EnableShortcuts() { core_->EnableShortcuts(); }
 Effects Raft::Propose(std::vector<Proposal> proposals) {
   if (core_->Append(std::move(proposals))) core_->Replicate();
   return core_->TakeEffects();

@@ -108,6 +108,9 @@ class Raft final {
   void SetTime(int64_t now_ns);
   // For as long as this process lives: see Options.
   void SetPriority(uint32_t priority);
+  // Turns on commit offers and direct reads, which each save a follower one round trip. Members
+  // may differ in this. It has no effect with leases, whose reads would have to wait for offers.
+  void EnableShortcuts();
   // Appends commands, all or none; Effects::proposed tells.
   [[nodiscard]] Effects Propose(std::vector<Proposal> proposals);
   // The two halves of Propose, so that followers get the commands of several calls in one append.

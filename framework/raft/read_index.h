@@ -2,7 +2,9 @@
 #ifndef LOCKSTEP_FRAMEWORK_RAFT_READ_INDEX_H_
 #define LOCKSTEP_FRAMEWORK_RAFT_READ_INDEX_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "framework/raft/quorum.h"
@@ -10,13 +12,11 @@
 
 namespace lockstep::raft {
 
-// Reads wait, then share a round: the leader notes its commit index and asks everybody by heartbeat
-// whether it still leads. At most one round is in flight; reads that arrive meanwhile wait for the
-// next, because a follower may have answered this one before they came.
+// A round notes the leader's commit index and asks the voters by heartbeat whether it still leads.
+// A read never joins a round in flight, because a follower may have answered before the read came.
+// Rounds overlap and finish in order. An answer to one round also confirms all earlier ones.
 //
-// Invariants:
-//   1. No round in flight: in_flight_ and confirmed_ are empty.
-//   2. confirmed_ is sorted and holds only who answered the round in flight.
+// Invariant: the rounds in flight have consecutive numbers, up to round_.
 // A value; owned by the leader role, so that a round never outlives its term.
 class ReadIndexQueue final {
  public:
@@ -27,20 +27,26 @@ class ReadIndexQueue final {
   struct Round final {
     Index index;
     std::vector<Read> reads;
+    Index offered{};  // when it began, followers may have committed up to here
   };
 
   void Add(Read read) { waiting_.push_back(read); }
   bool has_waiting() const { return !waiting_.empty(); }
-  bool in_flight() const { return !in_flight_.reads.empty(); }
-  // The round in flight, 0 if none: to be told with each heartbeat.
+  bool in_flight() const { return !in_flight_.empty(); }
+  size_t rounds() const { return in_flight_.size(); }
+  // The newest round in flight, 0 if none: to be told with each heartbeat.
   uint64_t round() const { return in_flight() ? round_ : 0; }
 
   // All waiting reads enter a new round at `commit`, which this node itself confirms.
-  // REQUIRES: has_waiting, no round in flight.
-  void StartRound(Index commit, NodeId self);
-  // Answers to other rounds are dropped.
+  // REQUIRES: has_waiting.
+  void StartRound(Index commit, NodeId self) { StartRound(commit, self, commit); }
+  void StartRound(Index commit, NodeId self, Index offered);
+  // An answer to a round that has not begun is dropped.
   void Confirm(NodeId from, uint64_t round);
-  // REQUIRES: in_flight.
+
+  // These concern the oldest round. REQUIRES: in_flight.
+  const Round& oldest() const { return in_flight_.front(); }
+  bool HasConfirmed(NodeId node) const;
   bool Confirmed(const Configuration& configuration) const;
   Round FinishRound();
 
@@ -51,8 +57,8 @@ class ReadIndexQueue final {
 
  private:
   std::vector<Read> waiting_;
-  Round in_flight_;
-  std::vector<NodeId> confirmed_;
+  std::vector<Round> in_flight_;
+  std::map<NodeId, uint64_t> confirmed_;  // the newest round that each has answered
   uint64_t round_ = 0;
 };
 

@@ -10,6 +10,12 @@
 #include "framework/raft/mutants.h"
 
 namespace lockstep::raft {
+namespace {
+
+// Followers ask again and again while a round waits for an offer that cannot commit.
+constexpr size_t kLeaderRoundsMax = 1024;
+
+}  // namespace
 
 void Raft::Core::Read(ReadId id) {
   Wake();
@@ -23,13 +29,14 @@ void Raft::Core::Read(ReadId id) {
     return;
   }
   follower->reads.push_back(ForwardedRead{id});
-  SendNow(follower->leader, ReadIndexRequest{id});
+  if (!StartDirectRead(*follower, id)) SendNow(follower->leader, ReadIndexRequest{id});
 }
 
 // ---- leader
 
 void Raft::Core::OnReadIndexRequest(Leader& leader, const Envelope& envelope,
                                     ReadIndexRequest& request) {
+  if (request.is_direct && AnswerDirectRead(leader, envelope.from, request.id)) return;
   AddRead(leader, ReadIndexQueue::Read{request.id, envelope.from});
 }
 
@@ -44,6 +51,7 @@ void Raft::Core::AddRead(Leader& leader, ReadIndexQueue::Read read) {
     AnswerRead(read, log_.commit());
     return;
   }
+  if (leader.reads.rounds() >= kLeaderRoundsMax) return FailRead(read);
   leader.reads.Add(read);
   AdvanceReads(leader);
 }
@@ -53,20 +61,20 @@ void Raft::Core::AdvanceReads(Leader& leader) {
   // behind what earlier leaders acknowledged.
   const bool knows_commit =
       log_.commit() >= leader.noop || mutant::Enabled(mutant::kM02ReadBeforeOwnTermCommit);
-  while (true) {
-    if (leader.reads.in_flight()) {
-      if (!leader.reads.Confirmed(configuration_)) return;
-      const ReadIndexQueue::Round round = leader.reads.FinishRound();
-      CHECK_LE(round.index, log_.commit());
-      for (const ReadIndexQueue::Read& read : round.reads) AnswerRead(read, round.index);
-    }
-    marks::Sometimes(leader.reads.has_waiting() && !knows_commit, kMarkReadWaitsForTerm);
-    if (!leader.reads.has_waiting() || !knows_commit) return;
-    leader.reads.StartRound(log_.commit(), options_.self);
-    if (leader.reads.Confirmed(configuration_)) continue;
+  marks::Sometimes(leader.reads.has_waiting() && !knows_commit, kMarkReadWaitsForTerm);
+  if (leader.reads.has_waiting() && knows_commit) {
+    marks::Sometimes(leader.reads.in_flight(), {"raft.read_rounds_overlap"});
+    leader.reads.StartRound(log_.commit(), options_.self, HighestPossibleCommit(leader));
     for (const auto& [id, progress] : leader.peers) {
       if (IsVoter(configuration_, id)) SendHeartbeat(leader, id, progress);
     }
+  }
+  while (leader.reads.in_flight() && leader.reads.Confirmed(configuration_)) {
+    const Index index = IndexOfOldestRound(leader);
+    marks::Sometimes(index > log_.commit(), {"raft.read_waits_for_offer"});
+    if (index > log_.commit()) return;
+    const ReadIndexQueue::Round round = leader.reads.FinishRound();
+    for (const ReadIndexQueue::Read& read : round.reads) AnswerRead(read, index);
   }
 }
 
@@ -79,15 +87,17 @@ void Raft::Core::AnswerRead(const ReadIndexQueue::Read& read, Index index) {
   }
 }
 
-void Raft::Core::FailReads(Leader& leader) {
-  for (const ReadIndexQueue::Read& read : leader.reads.TakeAll()) {
-    marks::Reach(kMarkReadsFailed);
-    if (read.from == options_.self) {
-      effects_.reads_failed.push_back(read.id);
-    } else {
-      SendNow(read.from, ReadIndexReply{read.id, Index(0), true});
-    }
+void Raft::Core::FailRead(const ReadIndexQueue::Read& read) {
+  marks::Reach(kMarkReadsFailed);
+  if (read.from == options_.self) {
+    effects_.reads_failed.push_back(read.id);
+  } else {
+    SendNow(read.from, ReadIndexReply{read.id, Index(0), true});
   }
+}
+
+void Raft::Core::FailReads(Leader& leader) {
+  for (const ReadIndexQueue::Read& read : leader.reads.TakeAll()) FailRead(read);
   CHECK(!leader.reads.has_waiting());
   CHECK(!leader.reads.in_flight());
 }
@@ -100,15 +110,23 @@ void Raft::Core::RefuseRead(const Envelope& envelope, const ReadIndexRequest& re
 
 void Raft::Core::OnReadIndexReply(Follower& follower, const Envelope& envelope,
                                   ReadIndexReply& reply) {
-  if (envelope.from != follower.leader) return;
   const auto read = std::find_if(follower.reads.begin(), follower.reads.end(),
                                  [&](const ForwardedRead& r) { return r.id == reply.id; });
   if (read == follower.reads.end()) return;  // gave up, or a copy
-  follower.reads.erase(read);
   // Planted bug: what the leader has committed need not be what is at that index here.
   if (mutant::Enabled(mutant::kM15CommitByReadIndex)) {
     log_.CommitTo(std::min(reply.index, log_.last_index()));
   }
+  if (reply.is_direct && !reply.rejected) {
+    if (std::ranges::count(read->confirmed, envelope.from) > 0) return;
+    read->confirmed.push_back(envelope.from);
+    if (envelope.from != follower.leader) return;
+    read->index = reply.index;
+    read->answered_at = read->waited;
+    return;
+  }
+  if (envelope.from != follower.leader) return;
+  follower.reads.erase(read);
   if (reply.rejected) {
     effects_.reads_failed.push_back(reply.id);
   } else {

@@ -34,6 +34,10 @@ void Raft::Core::OnAppendRequest(const Envelope& envelope, AppendRequest& reques
   // Only up to the end of what was just compared: behind it the log may still hold entries of an
   // old leader.
   log_.CommitTo(std::min({request.commit, last, log_.last_index()}));
+  if (!hard_.abstains) {
+    Index& offer = std::get<Follower>(role_).commit_offer;
+    offer = std::max(offer, std::min(request.commit_offer, last));
+  }
   NoteMatched(last);
   if (request.is_commit_notice) return;
   AppendReply reply;
@@ -68,6 +72,7 @@ void Raft::Core::OnHeartbeat(Follower& follower, const Envelope& envelope, Heart
   reply.read = heartbeat.read;
   reply.priority = OwnPriority();
   reply.lags = Lags();
+  if (heartbeat.read != 0) reply.commit_ceiling = CommitCeiling();
   Promise(heartbeat, reply);
   // A follower that quiesces does not reply, and only a reply tells the leader its priority.
   const bool must_reply = std::exchange(vitals_.has_raised_priority, false);
@@ -172,9 +177,9 @@ void Raft::Core::SendAppends(NodeId to, Progress& progress) {
   while (!progress.Paused() && progress.next() <= log_.last_index()) SendOneAppend(to, progress);
   // A follower completes its own clients' requests when it applies them, so it is told of a new
   // commit index at once, unless an append is under way whose answer will bring us back here.
-  if (progress.nothing_in_flight() && progress.commit_told() < log_.commit()) {
-    SendOneAppend(to, progress);
-  }
+  // What it was offered and has acknowledged, it has committed by itself.
+  const Index known = std::max(progress.commit_told(), progress.offered());
+  if (progress.nothing_in_flight() && known < log_.commit()) SendOneAppend(to, progress);
 }
 
 void Raft::Core::SendOneAppend(NodeId to, Progress& progress) {
@@ -195,6 +200,8 @@ void Raft::Core::SendOneAppend(NodeId to, Progress& progress) {
     request.is_commit_notice = request.entries.empty();
   size_t bytes = 0;
   for (const Entry& entry : request.entries) bytes += entry.bytes();
+  request.commit_offer = CommitOfferFor(to, progress, prev + request.entries.size());
+  progress.Offered(request.commit_offer);
   progress.Sent(prev + request.entries.size(), bytes, request.commit);
   SendNow(to, std::move(request));
 }
@@ -275,16 +282,20 @@ void Raft::Core::OnHeartbeatReply(Leader& leader, const Envelope& envelope, Hear
   progress.set_priority(reply.priority);
   progress.set_lags(reply.lags);
   NotePromise(progress, reply);
-  progress.Alive();
+  // Reads cause many replies per round trip, and a retry for each would defeat flow control.
+  const bool may_retry = reply.read == 0 || progress.is_retry_due();
+  progress.set_retry_due(false);
+  if (may_retry) progress.Alive();
   if (reply.wants_snapshot > Index(0)) OfferSnapshot(envelope.from, progress, reply.wants_snapshot);
   const Index next = progress.next();
   SendAppends(envelope.from, progress);
   // What was sent may be lost. An append behind it all is refused then, which starts a probe.
   const bool unsure =
       progress.match() < log_.last_index() || progress.state() == Progress::State::kProbe;
-  if (unsure && progress.next() == next && !progress.Paused()) {
+  if (may_retry && unsure && progress.next() == next && !progress.Paused()) {
     SendOneAppend(envelope.from, progress);
   }
+  if (reply.read != 0) progress.NoteCommitCeiling(reply.commit_ceiling);
   leader.reads.Confirm(envelope.from, reply.read);
   AdvanceReads(leader);
 }

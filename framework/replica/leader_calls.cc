@@ -1,5 +1,6 @@
 #include "framework/replica/leader_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -7,6 +8,7 @@
 #include "framework/raft/quorum.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/round_pacing.h"
 
 namespace lockstep::replica {
 namespace {
@@ -14,26 +16,28 @@ namespace {
 // A question or its answer may be lost; it is asked again after this.
 constexpr Duration kQuestionTimeout = Milliseconds(500);
 constexpr Duration kQuestionRetryPause = Milliseconds(20);
-// Each peer has one question under way, and a few that it has given up.
-constexpr size_t kOpenQuestionsMax = 256;
+// Each peer has about 16 questions under way while it is busy.
+constexpr size_t kOpenQuestionsMax = 2048;
 
 }  // namespace
 
 // An answer may outlive the process that asked, so each process starts with an id of its own.
 LeaderCalls::LeaderCalls(Parts parts)
-    : parts_(std::move(parts)), last_id_(parts_.environment.random.Draw("question.id")) {}
+    : parts_(std::move(parts)), first_id_(parts_.environment.random.Draw("question.id")) {}
 
 std::optional<LeaderAnswer> LeaderCalls::Ask(Fiber& fiber, uint64_t count, MonoTime deadline) {
-  if (running_ != nullptr && mutant::Enabled(mutant::kM441LatecomerSharesAnswer)) {
-    const std::shared_ptr<Round> round = running_;
+  if (!running_.empty() && mutant::Enabled(mutant::kM441LatecomerSharesAnswer)) {
+    const std::shared_ptr<Round> round = running_.begin()->second.round;
     if (round->done.Wait(fiber, deadline) && round->answer) return round->answer;
   }
   for (;;) {
-    if (waiting_ == nullptr) waiting_ = std::make_shared<Round>();
+    if (waiting_ == nullptr) {
+      waiting_ = std::make_shared<Round>();
+      work_.WakeOne();
+    }
     const std::shared_ptr<Round> round = waiting_;
     const uint64_t offset = round->count;
     round->count += count;
-    work_.WakeOne();
     if (!round->done.Wait(fiber, deadline)) return std::nullopt;
     if (round->answer) return LeaderAnswer{round->answer->term, round->answer->value + offset};
   }
@@ -43,33 +47,51 @@ void LeaderCalls::Run(Fiber& fiber) {
   fiber::Scope answering(parts_.environment.scheduler);
   answering_ = &answering;
   const absl::Cleanup forget = [this] { answering_ = nullptr; };
-  for (;;) {
-    while (waiting_ == nullptr) work_.Wait(fiber);
+  fiber::Scope asking(parts_.environment.scheduler);
+  for (uint64_t number = 1;; ++number) {
+    while (work_.Wait(fiber,
+                      waiting_ ? std::max(paused_until_, NextRoundAt(running_)) : kNoDeadline)) {
+    }
     // Others that are ready may have a question too.
     fiber.Yield();
-    running_ = std::exchange(waiting_, nullptr);
-    running_->answer = AskOnce(fiber, running_->count);
-    const bool is_answered = running_->answer.has_value();
-    std::exchange(running_, nullptr)->done.Set();
-    if (!is_answered) news_.Wait(fiber, fiber.now() + kQuestionRetryPause);
+    Running& running = running_[number];
+    running.began = fiber.now();
+    running.round = std::exchange(waiting_, nullptr);
+    asking.Spawn("replica.question", [this, number](Fiber& own) { RunRound(own, number); });
   }
 }
 
-std::optional<LeaderAnswer> LeaderCalls::AskOnce(Fiber& fiber, uint64_t count) {
+void LeaderCalls::RunRound(Fiber& fiber, uint64_t number) {
+  Round& round = *running_.at(number).round;
+  round.answer = AskOnce(fiber, number);
+  if (!round.answer) paused_until_ = fiber.now() + kQuestionRetryPause;
+  round.done.Set();
+  running_.erase(number);
+  work_.WakeOne();
+}
+
+void LeaderCalls::OnLeaderChanged() {
+  for (auto& [number, running] : running_) running.news.WakeAll();
+  paused_until_ = {};
+  work_.WakeOne();
+}
+
+std::optional<LeaderAnswer> LeaderCalls::AskOnce(Fiber& fiber, uint64_t number) {
+  Running& running = running_.at(number);
+  const uint64_t count = running.round->count;
   const raft::Raft& raft = parts_.raft;
   const ReplicaId leader = raft.leader();
   const ReplicaId self = parts_.ids.ReplicaAt(parts_.environment.node);
   if (leader == NodeId(0)) return std::nullopt;
   if (leader == self) return AnswerHere(fiber, count, NodeId(0));
-  answer_.reset();
   const raft::Term confirms = raft.hard_state().abstains ? raft::Term(0) : raft.term();
   parts_.send(parts_.ids.NodeOf(leader),
-              wire::Question{parts_.group, ++last_id_, confirms, count, self});
+              wire::Question{parts_.group, first_id_ + number, confirms, count, self});
   const MonoTime deadline = fiber.now() + kQuestionTimeout;
-  while (!answer_ && raft.leader() == leader && news_.Wait(fiber, deadline)) {
+  while (!running.answer && raft.leader() == leader && running.news.Wait(fiber, deadline)) {
   }
-  if (!answer_ || answer_->term == raft::Term(0)) return std::nullopt;
-  return LeaderAnswer{answer_->term, answer_->value};
+  if (!running.answer || running.answer->term == raft::Term(0)) return std::nullopt;
+  return LeaderAnswer{running.answer->term, running.answer->value};
 }
 
 // As for a read index, the leader must have committed an entry of its term: only then is its
@@ -116,9 +138,10 @@ void LeaderCalls::OnQuestion(NodeId from, const wire::Question& question) {
 }
 
 void LeaderCalls::OnAnswer(const wire::Answer& answer) {
-  if (answer.id != last_id_) return;
-  answer_ = answer;
-  news_.WakeAll();
+  const auto asked = running_.find(answer.id - first_id_);
+  if (asked == running_.end()) return;
+  asked->second.answer = answer;
+  asked->second.news.WakeAll();
 }
 
 }  // namespace lockstep::replica

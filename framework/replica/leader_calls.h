@@ -4,12 +4,13 @@
 // leader can have answered an earlier question. A follower's question is that follower's
 // confirmation. With three voters it therefore needs no round of heartbeats.
 //
-// One question of a replica is under way at a time. Callers that arrive meanwhile share the next.
+// Callers that arrive while a question is under way share the next (round_pacing.h).
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_LEADER_CALLS_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_LEADER_CALLS_H_
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -56,7 +57,7 @@ class LeaderCalls final {
   // These do not suspend.
   void OnQuestion(NodeId from, const wire::Question& question);
   void OnAnswer(const wire::Answer& answer);
-  void OnLeaderChanged() { news_.WakeAll(); }
+  void OnLeaderChanged();
 
  private:
   struct Round final {
@@ -65,18 +66,25 @@ class LeaderCalls final {
     fiber::Event done;
   };
 
-  std::optional<LeaderAnswer> AskOnce(Fiber& fiber, uint64_t count);
+  struct Running final {
+    MonoTime began;
+    std::shared_ptr<Round> round;
+    std::optional<wire::Answer> answer;
+    fiber::WaitQueue news;
+  };
+
+  void RunRound(Fiber& fiber, uint64_t number);
+  std::optional<LeaderAnswer> AskOnce(Fiber& fiber, uint64_t number);
   // `witness` followed this leader after the question was asked; 0: nobody is known to.
   std::optional<LeaderAnswer> AnswerHere(Fiber& fiber, uint64_t count, NodeId witness);
   bool IsQuorumWith(NodeId witness) const;
 
   Parts parts_;
-  std::shared_ptr<Round> waiting_;  // the callers of the next question
-  std::shared_ptr<Round> running_;
-  uint64_t last_id_;
-  std::optional<wire::Answer> answer_;  // to the question `last_id_`
+  std::shared_ptr<Round> waiting_;       // the callers of the next question
+  std::map<uint64_t, Running> running_;  // by number
+  const uint64_t first_id_;              // a question's id is this plus its number
+  MonoTime paused_until_;                // after a failure
   fiber::WaitQueue work_;
-  fiber::WaitQueue news_;
   fiber::Scope* answering_ = nullptr;  // on the stack of Run
 };
 

@@ -1,10 +1,11 @@
 // Reads: linearizable reads of one group, many to a round.
 //
-// Reads that arrive while a round is under way wait for the next; so one round at a time is in the
-// core, whatever the rate [thesis 6.4].
+// Reads that arrive while a round is under way share the next [thesis 6.4]. It does not wait for
+// the earlier ones to end (round_pacing.h).
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_READS_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_READS_H_
 
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -25,18 +26,20 @@ class Reads final {
   // Planted bug M143.
   void Pretend(MonoTime now, raft::Index index) { newest_ = {now, index}; }
 
-  // The id of a round to start now, if reads wait and none is under way.
+  // Suspends until reads wait and their round is due.
+  void AwaitWork(Fiber& fiber);
+  // The id of a round to start now, if reads wait.
   std::optional<raft::ReadId> StartRound(MonoTime now);
-  // How long the round under way has taken; nothing: there is none.
-  Duration RunningFor(MonoTime now) const { return running_ ? now - running_asked_ : Duration(0); }
-  // Woken when reads wait and none is under way.
+  // How long the oldest round under way has taken; 0 if there is none.
+  Duration RunningFor(MonoTime now) const;
+  // Woken when reads begin to wait, or a round ends.
   fiber::WaitQueue& work() { return work_; }
-  bool has_work() const { return !running_ && waiting_; }
+  bool has_work() const { return waiting_ != nullptr; }
 
   // Whether the last round ended without an index: pause before the next.
   bool last_failed() const { return last_failed_; }
 
-  // What the core said of a round. Others than the one under way are stale.
+  // What the core said of a round. Its index also serves all earlier rounds.
   void OnReady(const raft::ReadReady& ready);
   // The reads of the round go into the next one.
   void OnFailed(raft::ReadId id);
@@ -48,16 +51,21 @@ class Reads final {
     raft::Index index;
   };
 
+  struct Running {
+    MonoTime began;
+    std::shared_ptr<Round> round;
+  };
+
   // What a round told: at `asked`, before it began, nothing behind `index` had been acknowledged.
   struct Confirmed {
     MonoTime asked;
     raft::Index index;
   };
 
+  const std::shared_ptr<Round>& NextRound();
+
   std::shared_ptr<Round> waiting_;  // the next round's readers; shared with their fibers
-  std::shared_ptr<Round> running_;
-  raft::ReadId running_id_;
-  MonoTime running_asked_;
+  std::map<raft::ReadId, Running> running_;
   std::optional<Confirmed> newest_;
   raft::ReadId next_id_{1};
   bool last_failed_ = false;

@@ -29,6 +29,7 @@
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/replica/version_agreement.h"
+#include "framework/replica/write_window.h"
 #include "framework/runtime/timeline.h"
 #include "framework/wire/codec.h"
 
@@ -125,6 +126,7 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);
   proposals_.set_tracker(tracker_.get());
+  window_ = std::make_unique<WriteWindow>(options.proposals);
   machine_->SetTrace(environment_.trace);
   replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
       options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
@@ -308,7 +310,7 @@ absl::Status Replica::Run(Fiber& fiber) {
         // No leader, most likely: until there is one, or for a little while.
         waiters_.leader.Wait(reading, reading.now() + kReadRetryPause);
       }
-      if (!reads_.has_work()) reads_.work().Wait(reading);
+      reads_.AwaitWork(reading);
       reading.Yield();
       StartReadRound();
     }
@@ -390,7 +392,6 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
   }
   RETURN_IF_ERROR(versions_->AgreeOnSize(fiber, command.size(), deadline));
-  WakeUp();
   Proposals::Predictor predict;
   if (purpose == machine::Purpose::kUrgent) {
     predict = [this](const Envelope& request) -> std::optional<std::string> {
@@ -400,8 +401,12 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
           [this](raft::Index index) -> const raft::Entry& { return raft_->EntryAt(index); });
     };
   }
+  const auto propose = [&] {
+    WakeUp();
+    return proposals_.Propose(fiber, std::move(command), deadline, purpose, kind, predict);
+  };
   absl::StatusOr<std::string> result =
-      proposals_.Propose(fiber, std::move(command), deadline, purpose, kind, predict);
+      is_upkeep ? propose() : window_->Run(fiber, command.size(), deadline, propose);
   // (What is refused has not failed: it never began.)
   const bool has_failed = !result.ok() && !absl::IsResourceExhausted(result.status());
   counts_.failed_proposals += has_failed ? 1 : 0;
@@ -639,6 +644,7 @@ void Replica::LeaveIfFull() {
 
 void Replica::Tick(uint64_t number) {
   if (is_dormant()) return;
+  if (versions_->AllowsShortcuts()) raft_->EnableShortcuts();
   Step(Core().Tick(number));
   // Gives it a time to continue from if the voters' clocks part.
   if (stamping_ == nullptr && number % options_.raft.election_ticks == 0) ReadMajorityClock();
@@ -847,7 +853,7 @@ uint64_t Replica::store_bytes() const {
 
 ReplicaCounts Replica::counts() const {
   ReplicaCounts counts = counts_;
-  counts.pending_proposals = proposals_.pending_count();
+  counts.pending_proposals = proposals_.pending_count() + window_->waiting_count();
   counts.commit_times = applier_->commit_times();
   return counts;
 }
@@ -945,6 +951,7 @@ void Replica::OnEvent(const raft::Event& event) {
     if (calls_ != nullptr) calls_->OnLeaderChanged();
     if (leader->leader == NodeId(0)) return;
     NoteLeaderChange();
+    window_->OnLeaderChanged();
     proposals_.ResendAll();
   } else if (const auto* changed = std::get_if<raft::ConfigurationChanged>(&event)) {
     environment_.trace.Emit(

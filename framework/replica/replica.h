@@ -43,6 +43,7 @@ class Dormancy;
 class MajorityClock;
 class OutcomeJournal;
 class VersionAgreement;
+class WriteWindow;
 
 enum class Consistency {
   kLinearizable,  // reflects every write that was acknowledged before the call
@@ -486,6 +487,7 @@ class Replica final : private ApplySink, private EffectListener {
   Reconfiguration reconfiguration_;
   std::unique_ptr<Stamping> stamping_;  // null: the group has no stamps
   std::unique_ptr<LeaderCalls> calls_;  // null: nor has it an office
+  std::unique_ptr<WriteWindow> window_;
   std::unique_ptr<VersionAgreement> versions_;
   std::unique_ptr<DivergenceAlarm> alarm_;
   std::unique_ptr<Dormancy> dormancy_;

@@ -1,8 +1,12 @@
 #include "framework/replica/stamping.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "framework/base/limits.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/round_pacing.h"
 
 namespace lockstep::replica {
 namespace {
@@ -25,8 +29,8 @@ void Stamping::Accept(NodeId from, wire::Forward forward) {
 
 bool Stamping::AwaitDrawn(Fiber& fiber, MonoTime deadline) {
   const uint64_t begun = draws_begun_;
-  marks::Sometimes(draws_ended_ < begun, kMarkReadWaitsForStamps);
-  while (draws_ended_ < begun) {
+  marks::Sometimes(!running_.empty(), kMarkReadWaitsForStamps);
+  while (!running_.empty() && running_.begin()->first <= begun) {
     if (!drawn_.Wait(fiber, deadline)) return false;
   }
   return true;
@@ -57,29 +61,45 @@ void Stamping::NoteFailure(MonoTime asked, MonoTime now) {
 }
 
 void Stamping::Run(Fiber& fiber) {
-  std::optional<int64_t> spare;  // planted bug M442
+  fiber::Scope draws(fiber.scheduler());
   for (;;) {
-    while (waiting_.empty()) work_.Wait(fiber);
-    std::vector<Accepted> batch = std::exchange(waiting_, {});
-    waiting_bytes_ = 0;
-    uint64_t count = 0;
-    for (const Accepted& one : batch) count += one.forward.items.size();
-    ++draws_begun_;
-    std::optional<int64_t> stamp;
-    if (!mutant::Enabled(mutant::kM442StampKeptForLater)) {
-      stamp = Draw(fiber, count);
-    } else if (stamp = Draw(fiber, count + 1); stamp && count == 1) {
-      stamp = std::exchange(spare, *stamp + 1).value_or(*stamp);
+    while (work_.Wait(fiber, waiting_.empty() ? kNoDeadline : NextRoundAt(running_))) {
     }
-    for (Accepted& one : batch) {
-      const auto items = static_cast<int64_t>(one.forward.items.size());
-      deliver_(one.from, std::move(one.forward), stamp);
-      if (stamp) *stamp += items;
-    }
-    replicate_();
-    ++draws_ended_;
-    drawn_.WakeAll();
+    const uint64_t number = ++draws_begun_;
+    running_[number] = {fiber.now(), std::exchange(waiting_, {})};
+    draws.Spawn("replica.draw", [this, number](Fiber& drawing) {
+      StampBatch(drawing, number);
+      running_.erase(number);
+      drawn_.WakeAll();
+      work_.WakeOne();
+    });
   }
+}
+
+void Stamping::StampBatch(Fiber& fiber, uint64_t number) {
+  std::vector<Accepted>& batch = running_.at(number).batch;
+  uint64_t count = 0;
+  for (const Accepted& one : batch) count += one.forward.items.size();
+  std::optional<int64_t> stamp;
+  if (!mutant::Enabled(mutant::kM442StampKeptForLater)) {
+    stamp = Draw(fiber, count);
+  } else if (stamp = Draw(fiber, count + 1); stamp && count == 1) {
+    stamp = std::exchange(spare_, *stamp + 1).value_or(*stamp);
+  }
+  if (stamp && std::pair(raft_.term(), *stamp) < delivered_) {
+    // A draw with higher stamps has overtaken this one, so the batch needs new ones.
+    marks::Reach({"replica.draw_overtaken"});
+    std::ranges::move(batch, std::inserter(waiting_, waiting_.begin()));
+    return;
+  }
+  if (stamp) delivered_ = {raft_.term(), *stamp};
+  for (Accepted& one : batch) {
+    for (const wire::ForwardItem& item : one.forward.items) waiting_bytes_ -= item.payload->size();
+    const auto items = static_cast<int64_t>(one.forward.items.size());
+    deliver_(one.from, std::move(one.forward), stamp);
+    if (stamp) *stamp += items;
+  }
+  replicate_();
 }
 
 }  // namespace lockstep::replica

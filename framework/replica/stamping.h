@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -24,7 +25,8 @@ namespace lockstep::replica {
 using DrawStamps =
     std::function<absl::StatusOr<int64_t>(Fiber&, uint64_t count, MonoTime deadline)>;
 
-// Invariant: one draw is under way at a time, and it covers only what was accepted before it began.
+// Draws overlap (round_pacing.h). Invariants: a draw covers only what was accepted before it began,
+// and the stamps that are delivered in a term rise.
 // Owned by the Replica.
 class Stamping final {
  public:
@@ -55,6 +57,12 @@ class Stamping final {
     wire::Forward forward;
   };
 
+  struct Running final {
+    MonoTime began;
+    std::vector<Accepted> batch;
+  };
+
+  void StampBatch(Fiber& fiber, uint64_t number);
   std::optional<int64_t> Draw(Fiber& fiber, uint64_t count);
   void NoteFailure(MonoTime asked, MonoTime now);
 
@@ -67,9 +75,11 @@ class Stamping final {
   raft::Term failing_term_;
   MonoTime failing_since_;
   std::vector<Accepted> waiting_;
-  size_t waiting_bytes_ = 0;
+  size_t waiting_bytes_ = 0;  // also of running_
   uint64_t draws_begun_ = 0;
-  uint64_t draws_ended_ = 0;
+  std::map<uint64_t, Running> running_;       // by number
+  std::pair<raft::Term, int64_t> delivered_;  // the first stamp of the last batch
+  std::optional<int64_t> spare_;              // planted bug M442
   fiber::WaitQueue work_;
   fiber::WaitQueue drawn_;
 };

@@ -14,6 +14,7 @@
 namespace lockstep::replica {
 namespace {
 
+constexpr uint32_t kShortcutsVersion = 8;  // of the peer protocol
 constexpr Duration kVersionPollTimeout = Seconds(2);
 constexpr Duration kVersionPollPause = Milliseconds(200);
 
@@ -38,6 +39,23 @@ absl::Status VersionAgreement::AllSpeak(uint32_t version) const {
   // Who was added and is in no configuration yet.
   for (const Member& member : replica_.members()->members) RETURN_IF_ERROR(check(member.id));
   return absl::OkStatus();
+}
+
+// A hosted group agrees on a version only when one of its commands needs it. The shortcuts store
+// nothing and are safe beside an older member, so there it is enough that all voters speak the
+// version.
+bool VersionAgreement::AllowsShortcuts() {
+  if (allows_shortcuts_ || options_.protocol_version_max < kShortcutsVersion)
+    return allows_shortcuts_;
+  const auto is_new = [this](ReplicaId voter) {
+    const NodeId node = replica_.ids().NodeOf(voter);
+    return node == environment_.node || peers_.VersionOf(node) >= kShortcutsVersion;
+  };
+  const std::vector<ReplicaId>& voters = replica_.raft().configuration().voters;
+  allows_shortcuts_ =
+      replica_.agreed_version() >= kShortcutsVersion ||
+      (options_.is_hosted && !voters.empty() && std::ranges::all_of(voters, is_new));
+  return allows_shortcuts_;
 }
 
 bool VersionAgreement::MayPropose(const raft::Payload& payload) const {

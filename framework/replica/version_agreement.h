@@ -27,6 +27,8 @@ class VersionAgreement final {
   absl::Status FinishUpgrade(Fiber& fiber, MonoTime deadline);
   void ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll);
 
+  // Whether the members know commit offers and direct reads. Once true, it stays true.
+  bool AllowsShortcuts();
   // Whether all who will read it understand it.
   bool MayPropose(const raft::Payload& payload) const;
   // Before a command of that size is proposed: has the members agree that they read it, if need be.
@@ -45,6 +47,7 @@ class VersionAgreement final {
   runtime::Environment& environment_;
   PeerLink& peers_;
   const Applier& applier_;
+  bool allows_shortcuts_ = false;
   uint64_t poll_count_ = 0;
   std::map<uint64_t, std::map<NodeId, uint32_t>> open_polls_;  // answers, by wire::VersionPoll::id
   fiber::WaitQueue answered_;

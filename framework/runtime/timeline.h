@@ -149,9 +149,11 @@ inline void NoteKeys(Fiber& fiber, std::string_view key, std::string_view range_
   subject.range_end.Set(range_end);
 }
 
-// Names the authenticated user of the fiber's request.
+// Names the authenticated user of the fiber's request, whose connections share its limits.
 inline void NoteUser(Fiber& fiber, std::string_view user) {
   if (fiber.timeline() != nullptr) fiber.timeline()->subject().user.Set(user);
+  if (!user.empty() && fiber.client() != 0)
+    fiber.set_client(std::hash<std::string_view>()(user) | 1);
 }
 
 }  // namespace lockstep::runtime

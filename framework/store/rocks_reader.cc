@@ -11,6 +11,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/fiber/client_limit.h"
 #include "framework/store/inline_reads.h"
 #include "framework/store/mutants.h"
 #include "framework/store/pinned_files.h"
@@ -174,7 +175,13 @@ absl::StatusOr<std::vector<std::optional<std::string>>> RocksReader::GetMany(
   // Later versions of RocksDB may apply this to index blocks too, which must stay cached.
   options.fill_cache = !is_scan || ROCKSDB_MAJOR > 7;
   if (offload_ != nullptr && !is_scan) options.read_tier = rocksdb::kBlockCacheTier;
-  is_scan ? RunBlocking(fiber, read) : read();
+  if (is_scan && offload_ != nullptr) {
+    fiber::ClientLimit::Claim thread(fiber::ClientLimit::Offloads(fiber.scheduler()), fiber);
+    thread.Await(fiber);
+    RunBlocking(fiber, read);
+  } else {
+    read();
+  }
   bool misses = false;
   for (size_t i = 0; i < keys.size(); ++i) misses |= IsMiss(statuses[i], found[i]);
   if (offload_ != nullptr && misses) {

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/host_names.h"
+#include "framework/fiber/client_limit.h"
 #include "framework/telemetry/request_report.h"
 #include "framework/telemetry/span_exporter.h"
 
@@ -238,6 +239,7 @@ class RequestMonitor::Call final {
 
   ~Call() {
     fiber_.set_timeline(outer_);
+    if (outer_ == nullptr) fiber_.set_client(0);
     if (code_ == static_cast<int>(edge::kForwardToShard)) return;  // shard 0 reports it
     if (is_stream_ && !timeline_.subject().has_keys) {
       route_.port.meter.Add(LoadOf(std::nullopt));
@@ -272,6 +274,9 @@ class RequestMonitor::Call final {
         is_stream_(is_stream),
         timeline_(reporter.clock(), sampling_ != nullptr && sampling_->context.is_sampled) {
     fiber.set_timeline(&timeline_);
+    // For HTTP/1, and for calls that a client thread has forwarded.
+    const auto peer_of = [](const auto* any) { return std::string_view(any->peer); };
+    if (fiber.client() == 0) fiber.set_client(fiber::ClientAt(std::visit(peer_of, request)));
   }
 
   int CancelledCode(MonoTime end) const {

@@ -175,6 +175,7 @@ std::vector<raft::Entry> BodyReader::Read(capnp::List<schema::Entry>::Reader r) 
 raft::AppendRequest BodyReader::Read(schema::Message::AppendRequest::Reader r) {
   raft::AppendRequest m;
   m.is_commit_notice = r.getIsCommitNotice();
+  m.commit_offer = raft::Index(r.getCommitOffer());
   m.prev_index = raft::Index(r.getPrevIndex());
   m.prev_term = raft::Term(r.getPrevTerm());
   m.commit = raft::Index(r.getCommit());
@@ -220,18 +221,19 @@ raft::MessageBody BodyReader::ReadBody(schema::Message::Reader r) {
       return raft::HeartbeatReply{b.getRead(),     raft::Index(b.getWantsSnapshot()),
                                   b.getStampNs(),  b.getPromiseNs(),
                                   b.getPriority(), b.getAwake(),
-                                  b.getLags()};
+                                  b.getLags(),     raft::Index(b.getCommitCeiling())};
     }
     case schema::Message::INSTALL_SNAPSHOT:
       return raft::InstallSnapshot{Read(r.getInstallSnapshot())};
     case schema::Message::TIMEOUT_NOW:
       return raft::TimeoutNow{};
     case schema::Message::READ_INDEX_REQUEST:
-      return raft::ReadIndexRequest{raft::ReadId(r.getReadIndexRequest().getId())};
+      return raft::ReadIndexRequest{raft::ReadId(r.getReadIndexRequest().getId()),
+                                    r.getReadIndexRequest().getIsDirect()};
     case schema::Message::READ_INDEX_REPLY: {
       const auto b = r.getReadIndexReply();
       return raft::ReadIndexReply{raft::ReadId(b.getId()), raft::Index(b.getIndex()),
-                                  b.getRejected()};
+                                  b.getRejected(), b.getIsDirect()};
     }
   }
   Require(false, "message: unknown kind");

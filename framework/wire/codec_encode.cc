@@ -201,6 +201,7 @@ struct FillBody final {
   void operator()(const raft::AppendRequest& m) {
     auto b = out.initAppendRequest();
     b.setIsCommitNotice(m.is_commit_notice);
+    b.setCommitOffer(m.commit_offer.value());
     b.setPrevIndex(m.prev_index.value());
     b.setPrevTerm(m.prev_term.value());
     b.setCommit(m.commit.value());
@@ -231,14 +232,18 @@ struct FillBody final {
     b.setPriority(m.priority);
     b.setAwake(m.awake);
     b.setLags(m.lags);
+    b.setCommitCeiling(m.commit_ceiling.value());
   }
   void operator()(const raft::InstallSnapshot& m) { Fill(m.meta, out.initInstallSnapshot()); }
   void operator()(const raft::TimeoutNow&) { out.setTimeoutNow(); }
   void operator()(const raft::ReadIndexRequest& m) {
-    out.initReadIndexRequest().setId(m.id.value());
+    auto b = out.initReadIndexRequest();
+    b.setId(m.id.value());
+    b.setIsDirect(m.is_direct);
   }
   void operator()(const raft::ReadIndexReply& m) {
     auto b = out.initReadIndexReply();
+    b.setIsDirect(m.is_direct);
     b.setId(m.id.value());
     b.setIndex(m.index.value());
     b.setRejected(m.rejected);

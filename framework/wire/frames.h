@@ -26,7 +26,8 @@ namespace lockstep::wire {
 //   6: groups may be opened at run time. Their leaders answer a Question.
 //   7: client sessions keep only small results. Services may store what came with this version.
 //      Replicas exchange StateReport and VersionPoll, and nodes NodeCall.
-//   8: the log may hold the commands that docs/formats.md lists for it.
+//   8: the log may hold the commands that docs/formats.md lists for it. Raft uses commit offers and
+//      direct reads.
 inline constexpr uint32_t kProtocolVersion = 8;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;

@@ -73,6 +73,7 @@ struct Message {
     commit @2 :UInt64;
     entries @3 :List(Entry);
     isCommitNotice @4 :Bool;  # older members do not read it, and answer
+    commitOffer @5 :UInt64;
   }
   struct AppendReply {
     rejected @0 :Bool;
@@ -96,14 +97,17 @@ struct Message {
     priority @4 :UInt32;
     awake @5 :Bool;
     lags @6 :Bool;
+    commitCeiling @7 :UInt64;
   }
   struct ReadIndexRequest {
     id @0 :UInt64;
+    isDirect @1 :Bool;
   }
   struct ReadIndexReply {
     id @0 :UInt64;
     index @1 :UInt64;
     rejected @2 :Bool;
+    isDirect @3 :Bool;
   }
 }
 

@@ -126,9 +126,10 @@ edge::GrpcStatus LargeReads::Serve(Caller& caller, const Call& call, CommandKind
   const auto order = std::make_shared<Order>();
   order->query = EncodeCommandFor(actor, kind, {message.data(), message.size()});
   caller.FillHeader(call.fiber, order->header);
-  const auto read = [self = shared_from_this(), kind, order](Fiber& fiber,
-                                                             const machine::StoreView& view,
-                                                             const replica::GivePiece& give) {
+  const auto read = [self = shared_from_this(), kind, order, client = call.fiber.client()](
+                        Fiber& fiber, const machine::StoreView& view,
+                        const replica::GivePiece& give) {
+    fiber.set_client(client);
     return kind == CommandKind::kRange
                ? self->Produce<etcdserverpb::RangeRequest>(fiber, view, *order, give)
                : self->Produce<etcdserverpb::TxnRequest>(fiber, view, *order, give);

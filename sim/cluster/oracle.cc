@@ -92,6 +92,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
 
   void OnDurable(GroupId group, raft::WriteId id) override {
     groups_[group].is_told_durable = true;
+    ForGroup(group)->OnDurable(id);
     std::deque<raft::Persist>& writes = groups_[group].writes;
     while (!writes.empty() && writes.front().id <= id) {
       oracle_.ledger_.OnDurable(Self(group), group, writes.front());
@@ -164,6 +165,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     raft::Index commit;
     raft::Term led;  // the last term that it led
     uint64_t rounds_unheard = 0;
+    uint64_t read_round = 0;  // of its last heartbeat
     // The next step is Raft::Persisted, which is not told the time. After a pause it has an old
     // one.
     bool is_told_durable = false;
@@ -230,7 +232,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
   // equal id allows needs a restart within one round, which hardly any seed has.
   void CheckReadId(GroupId group, const raft::Message& message) {
     const auto* request = std::get_if<raft::ReadIndexRequest>(&message.body);
-    if (request == nullptr || read_ids_.insert({group, message.term, request->id}).second) return;
+    if (request == nullptr) return;
+    // One read may ask each voter directly, and then the leader for a round.
+    const NodeId asked = request->is_direct ? message.to : NodeId(0);
+    if (read_ids_.insert({group, message.term, request->id, asked}).second) return;
     oracle_.Report(checkers::Violation{
         "read id",
         absl::StrCat("node ", node_.value(), " asks the leader of term ", message.term.value(),
@@ -244,6 +249,8 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     const auto* append = std::get_if<raft::AppendRequest>(&message.body);
     if (append == nullptr || !append->is_commit_notice) return;
     const raft::Index last = append->prev_index + append->entries.size();
+    // An offer follows the appends whose answers the leader needs.
+    if (append->entries.empty() && last > raft::Index(0) && append->commit_offer == last) return;
     if (groups_[group].acknowledged[message.to] >= std::pair(message.term, last)) return;
     oracle_.Report(checkers::Violation{
         "commit notice",
@@ -257,9 +264,14 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
                   State& state) {
     const bool needs_others = raft.configuration().voters.size() > 1;
     if (raft.role() != raft::Role::kLeader || !needs_others) return;
-    const bool is_round = std::any_of(
-        effects.send_now.begin(), effects.send_now.end(),
-        [](const auto& message) { return std::holds_alternative<raft::Heartbeat>(message.body); });
+    bool is_round = false;
+    for (const raft::Message& message : effects.send_now) {
+      const auto* beat = std::get_if<raft::Heartbeat>(&message.body);
+      if (beat == nullptr) continue;
+      // A new read sends heartbeats at any time.
+      is_round = std::exchange(state.read_round, beat->read) >= beat->read;
+      break;
+    }
     if (!is_round || ++state.rounds_unheard <= oracle_.rounds_unheard_max_) return;
     oracle_.Report(
         checkers::Violation{"check quorum",
@@ -300,7 +312,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
   NodeId node_;
   std::map<GroupId, State> groups_;
   std::map<GroupId, ReplicaPremises> premises_;
-  std::set<std::tuple<GroupId, raft::Term, raft::ReadId>> read_ids_;  // of all processes
+  std::set<std::tuple<GroupId, raft::Term, raft::ReadId, NodeId>> read_ids_;  // of all processes
 };
 
 Oracle::Oracle(checkers::DurableImage& image, uint64_t image_period)

@@ -166,6 +166,9 @@ lockstep_e2e(released_data)
 set_tests_properties(e2e_released_data PROPERTIES TIMEOUT 900)
 lockstep_e2e(soak --seconds 30)
 lockstep_e2e(chaos --rounds 9)
+add_test(NAME e2e_chaos_distance
+  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/chaos.py ${CMAKE_BINARY_DIR} --round-trip-ms 40 --disasters kill,deaf,member --rounds 9)
+set_tests_properties(e2e_chaos_distance PROPERTIES LABELS e2e TIMEOUT 300)
 foreach(workload append lock watch)
   add_test(NAME e2e_chaos_${workload}
     COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/chaos.py ${CMAKE_BINARY_DIR} --workload ${workload} --rounds 5)

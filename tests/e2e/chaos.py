@@ -2,6 +2,7 @@
 """Disasters in a real cluster under load, then every answer is judged.
 
   chaos.py BUILD [--workload NAME] [--rounds N | --minutes N] [--nodes N] [--seed N] [--keep FILE] [--disasters LIST]
+           [--round-trip-ms N]
 
 Each round lets the load run, strikes, undoes that and waits until writes go through. The disasters:
   kill   SIGKILL of one node, a majority, or all
@@ -294,7 +295,7 @@ def run(tools, arguments, directory):
     rng = random.Random(arguments.seed)
     disasters = [name for name in DISASTERS if name in arguments.disasters.split(",")]
     with Cluster(tools.serve, arguments.nodes, directory, is_proxied=True) as cluster:
-        cluster.proxies = [Proxy(port, ("127.0.0.1", int(node.peer.rsplit(":", 1)[1])), arguments.seed + port)
+        cluster.proxies = [Proxy(port, ("127.0.0.1", int(node.peer.rsplit(":", 1)[1])), arguments.seed + port, arguments.round_trip_ms / 2000)
                            for node, port in zip(cluster.nodes, cluster.advertised)]
         for proxy in cluster.proxies:
             proxy.start()
@@ -359,6 +360,7 @@ def main():
     parser.add_argument("--minutes", type=float, help="instead of rounds")
     parser.add_argument("--disasters", default=",".join(DISASTERS), help="of %s" % ", ".join(DISASTERS))
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--round-trip-ms", type=float, default=0)
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--keep", help="copy the history there")
     arguments = parser.parse_args()

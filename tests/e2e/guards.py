@@ -304,15 +304,21 @@ def every_request_counts_against_memory(tools, directory):
         answer = transport(keyspace.address, method, row.request, keyspace.tokens["root"], 60000)
         check("too many requests" in answer.text or is_denied(answer) and not keyspace.serves(row), "%s: %s" % (where, answer))
 
+    def fill(keyspace, holder):
+        # A client with a running call is not cut off as stalled.
+        holder.json("etcdserverpb.Watch/Watch", {"create_request": KEY}, keyspace.tokens["root"])
+        for size in (2000000, 200000, 20000):
+            answers = (holder.grpc("grpc.health.v1.Health/Watch", b"", pad=size, compress=gzip.compress) for _ in range(60))
+            check(any(answer.code == EXHAUSTED for answer in answers), "streams hold memory without a bound")
+
     # With client threads, one connection cannot take the parts of the budget that are guaranteed to other threads.
     with guarded_node(tools, directory, extra=["--client-threads", "0"]) as (node, keyspaces):
         for keyspace in keyspaces:
-            with Http2(keyspace.address) as holder:
-                # A client with a running call is not cut off as stalled.
-                holder.json("etcdserverpb.Watch/Watch", {"create_request": KEY}, keyspace.tokens["root"])
-                for size in (2000000, 200000, 20000):
-                    answers = (holder.grpc("grpc.health.v1.Health/Watch", b"", pad=size, compress=gzip.compress) for _ in range(60))
-                    check(any(answer.code == EXHAUSTED for answer in answers), "streams hold memory without a bound")
+            with Http2(keyspace.address) as holder, Http2(keyspace.address) as neighbour:
+                fill(keyspace, holder)
+                answer = grpc_gzip(keyspace.address, "grpc.health.v1.Health/Check", b"", keyspace.tokens["root"], 60000)
+                check(answer.code == 0, "one connection leaves no room for another in %s: %s" % (keyspace.name, answer))
+                fill(keyspace, neighbour)
                 for cell in cells([keyspace]):
                     if cell[3] is not json_http1:
                         ask(cell)

@@ -5,6 +5,7 @@ like what it looks like with a real network: a delay until it is sent again, or 
 deaf: it is still heard, so the partition is one-way.
 """
 
+import collections
 import random
 import selectors
 import socket
@@ -18,9 +19,10 @@ RESEND = 0.2  # what a lost segment costs, at least
 class Proxy(threading.Thread):
     """Listens at `port` of this machine and hands everything on to `target`."""
 
-    def __init__(self, port, target, seed):
+    def __init__(self, port, target, seed, delay=0.0):
         super().__init__(daemon=True)
         self.target = target
+        self.delay = delay  # in seconds, one way
         self.rng = random.Random(seed)
         self.lost_share = 0.0  # of the pieces that are handed on
         self.broken_share = 0.0  # of the pieces: their connection breaks instead
@@ -56,6 +58,9 @@ class Proxy(threading.Thread):
                     one.close()
 
     def carry(self, near, far):
+        travelling = collections.deque()
+        for end in (near, far):
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         with selectors.DefaultSelector() as ready:
             ready.register(near, selectors.EVENT_READ, far)
             ready.register(far, selectors.EVENT_READ, near)
@@ -63,12 +68,12 @@ class Proxy(threading.Thread):
                 if self.is_cut:
                     time.sleep(0.02)
                     continue
-                for key, _ in ready.select(0.2):
+                for key, _ in ready.select(travelling[0][0] - time.monotonic() if travelling else 0.2):
                     if self.is_cut:  # since the wait began
                         break
                     piece = key.fileobj.recv(PIECE)
                     if not piece:
-                        return
+                        ready.unregister(key.fileobj)
                     self.pieces += 1
                     if self.rng.random() < self.broken_share:
                         self.breaks += 1
@@ -76,8 +81,13 @@ class Proxy(threading.Thread):
                     if self.rng.random() < self.lost_share:
                         self.delays += 1
                         time.sleep(RESEND * (1 + self.rng.random()))
-                    key.data.settimeout(10)
-                    key.data.sendall(piece)
+                    travelling.append((time.monotonic() + self.delay, key.data, piece))
+                while travelling and travelling[0][0] <= time.monotonic():
+                    _, receiver, piece = travelling.popleft()
+                    if not piece:
+                        return
+                    receiver.settimeout(10)
+                    receiver.sendall(piece)
 
     def heal(self):
         self.lost_share = self.broken_share = 0.0

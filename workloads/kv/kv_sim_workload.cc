@@ -111,6 +111,10 @@ void KvSimWorkload::Configure(replica::NodeOptions& options) {
     options.divergence_check_interval = Duration(0);  // one member stores a wrong value
     options.protocol_version_max = wire::kProtocolVersion;
   }
+  if (options_.is_new_cluster) {
+    options.protocol_version_max = wire::kProtocolVersion;
+    options.is_new_cluster = true;
+  }
   kv::Configure(options, std::move(kv));
   if (compares_keys_) comparison_.Listen(options);
 }

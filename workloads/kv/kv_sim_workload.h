@@ -47,6 +47,8 @@ class KvSimWorkload final : public sim::Workload {
     CompactionPolicy compaction;
     // Whether the nodes compare their keys.
     bool compares_keys = false;
+    // Whether they agree on the newest protocol at once. Otherwise they keep to the oldest.
+    bool is_new_cluster = false;
   };
 
   explicit KvSimWorkload(const Options& options)

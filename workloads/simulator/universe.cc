@@ -70,6 +70,8 @@ std::unique_ptr<sim::Workload> MakeKvWorkload(sim::World& world) {
   if (drawn % 4 == 0) options.compaction.retention = Milliseconds(200 << (drawn / 4 % 5));
   // (Members that compare their keys are none of an older version.)
   options.compares_keys = drawn / 32 % 4 == 0 && world.rates().upgrades == 0;
+  options.is_new_cluster = world.rates().upgrades == 0 &&
+                           world.draws().Chance("shape.new_cluster", 0, sim::kMillion / 3 * 2);
   return std::make_unique<kv::KvSimWorkload>(options);
 }
 

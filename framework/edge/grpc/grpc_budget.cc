@@ -107,6 +107,13 @@ void ConnectionBudget::Unreserve(size_t bytes) {
   Share();
 }
 
+size_t ConnectionBudget::LessReserve(size_t free) const {
+  const size_t reserve = server_.requests.bytes_max() / 32;
+  // One request of the largest size is not much.
+  if (request_bytes_ <= std::max(reserve, server_.message_bytes_max)) return free;
+  return free - std::min(free, reserve);
+}
+
 void ConnectionBudget::Share() {
   const size_t held = queued_bytes_ + reserved_bytes_;
   const size_t shared = std::min(held, queue_.bytes_max());

@@ -118,9 +118,9 @@ class ConnectionBudget final {
     Settle(request_bytes, queued_bytes, queued_bytes);
   }
   // How many more bytes of requests the server takes.
-  size_t request_bytes_free() const { return server_.requests.free_bytes(); }
+  size_t request_bytes_free() const { return LessReserve(server_.requests.free_bytes()); }
   // The same for requests that are not complete: a quarter is for those that come in one go.
-  size_t begun_bytes_free() const { return server_.begun_bytes_free(); }
+  size_t begun_bytes_free() const { return LessReserve(server_.begun_bytes_free()); }
 
   // Suspends while more is queued to this client than it may have. False at the deadline.
   bool AwaitQueue(Fiber& fiber, MonoTime deadline) { return queue_.Acquire(fiber, 0, deadline); }
@@ -149,6 +149,8 @@ class ConnectionBudget final {
   friend class BudgetedRoom;
 
   void Share();
+  // A connection that holds much leaves some of the free bytes to the others.
+  size_t LessReserve(size_t free) const;
 
   GrpcBudget& server_;
   MemoryBudget queue_;        // what is queued, what is reserved, and what waits for the server's

@@ -8,6 +8,7 @@
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/budgeted_room.h"
 #include "framework/edge/http/http_types.h"
+#include "framework/fiber/client_limit.h"
 
 namespace lockstep::edge {
 namespace {
@@ -399,6 +400,7 @@ void GrpcConnection::Refuse(CallRun& run) {
 
 void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   CallRun& run = RunOf(call);
+  fiber.set_client(fiber::ClientAt(stream_->peer()));
   // A client that does not take its answers gets no more of them made.
   budget_.AwaitQueue(fiber, kNoDeadline);
   // Also of calls that are unwound.

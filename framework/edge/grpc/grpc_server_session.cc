@@ -361,7 +361,9 @@ bool GrpcServerSession::Hold(ServerCall& call) {
   const bool begins = to_come > 0 && held > call.held_bytes_;
   request_bytes_ += held - call.held_bytes_;
   call.held_bytes_ = held;
-  return request_bytes_ <= (begins ? begun_bytes_max_ : request_bytes_max_);
+  // A light client's small request may arrive in two reads, and must not fail for that.
+  const bool is_light = request_bytes_ <= kUncountedBytesMax();
+  return request_bytes_ <= (begins && !is_light ? begun_bytes_max_ : request_bytes_max_);
 }
 
 bool GrpcServerSession::Count(size_t& counted, size_t bytes) {

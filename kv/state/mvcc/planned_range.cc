@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/base/varint.h"
+#include "framework/fiber/client_limit.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/mvcc/scan_pacer.h"
@@ -131,7 +132,7 @@ absl::Status PlannedRange::Write(Fiber& fiber, ResponseSink sink) const {
     rest.set_key(next_key);
     RETURN_IF_ERROR(sink(batch));
     batch.clear();
-    fiber.Yield();
+    fiber::YieldTurn(fiber);
   }
   ScanPacer pacer;
   for (const std::string& key : sorted_keys_) {

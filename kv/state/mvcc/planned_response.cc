@@ -4,6 +4,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/base/varint.h"
+#include "framework/fiber/client_limit.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/mvcc/txn.h"
@@ -67,7 +68,7 @@ absl::Status PlannedResponse::Add(Fiber& fiber, const etcdserverpb::RangeRequest
   PlannedRange& range = AddLiteral(outline.SerializeAsString()).range.emplace(source_, request);
   RETURN_IF_ERROR(range.Measure(fiber));
   bytes_ += range.bytes();
-  fiber.Yield();
+  fiber::YieldTurn(fiber);
   return absl::OkStatus();
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/base/tunable.h"
+#include "framework/fiber/client_limit.h"
 #include "kv/state/command.h"
 #include "kv/state/mvcc/proto_fields.h"
 #include "kv/state/verdict.h"
@@ -50,7 +51,7 @@ void RangeWriter::MakeRoom(size_t bytes) {
   since_turn_bytes_ += bytes;
   if (since_turn_bytes_ >= kPieceBytes()) {
     since_turn_bytes_ = 0;
-    fiber_.Yield();
+    fiber::YieldTurn(fiber_);
   }
   if (last_.size() + bytes <= last_.capacity()) return;
   if (last_.size() >= kPieceBytes()) {
@@ -74,7 +75,7 @@ std::string RangeWriter::Finish(bool has_more, int64_t count) && {
   all.reserve(bytes + kHeaderRoom);
   for (std::string& piece : full_) {
     all += std::exchange(piece, {});
-    fiber_.Yield();
+    fiber::YieldTurn(fiber_);
   }
   all += last_;
   return all;

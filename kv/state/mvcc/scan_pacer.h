@@ -5,6 +5,7 @@
 #include <cstddef>
 
 #include "framework/base/tunable.h"
+#include "framework/fiber/client_limit.h"
 #include "framework/fiber/scheduler.h"
 
 namespace lockstep::kv {
@@ -16,7 +17,7 @@ class ScanPacer final {
     cost_ += row_bytes + kRowCost;
     if (cost_ < kTurnCost()) return;
     cost_ = 0;
-    fiber.Yield();
+    fiber::YieldTurn(fiber);
   }
 
  private:

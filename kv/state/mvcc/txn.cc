@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/fiber/client_limit.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/marks.h"
 #include "kv/state/mutants.h"
@@ -99,7 +100,7 @@ class TxnRun final {
     return choices_[next_choice_++] ? request.success() : request.failure();
   }
   void NoteRead(Fiber& fiber) {
-    if (++reads_ % kTxnReadsPerTurn() == 0) fiber.Yield();
+    if (++reads_ % kTxnReadsPerTurn() == 0) fiber::YieldTurn(fiber);
   }
   // Exceeds the meter if the consecutive ranges from `first` on would. Returns where they end.
   absl::StatusOr<int> MeasureRanges(Fiber& fiber, const Ops& ops, int first);

@@ -50,15 +50,20 @@ BrokenPremise CheckAcceptance(const CoreStep& step, const raft::Message& message
                       ", but the append does not show that its log matches the leader's that far");
 }
 
+// How far the append proves the receiver's log to match the leader's.
+raft::Index ProvenMatch(const raft::Raft& raft, const raft::AppendRequest& append) {
+  const raft::Index last = append.prev_index + append.entries.size();
+  const raft::Term term = append.entries.empty() ? append.prev_term : append.entries.back().term;
+  return LogHolds(raft, last, term) ? last : raft::Index(0);
+}
+
 // How far the step's message proves the receiver's own log to be committed.
 raft::Index ProvenCommit(const CoreStep& step) {
   const auto if_held = [&](raft::Index index, raft::Term term) {
     return LogHolds(step.raft, index, term) ? index : raft::Index(0);
   };
   if (const auto* append = step.received<raft::AppendRequest>()) {
-    const raft::Term term =
-        append->entries.empty() ? append->prev_term : append->entries.back().term;
-    return std::min(append->commit, if_held(append->prev_index + append->entries.size(), term));
+    return std::min(append->commit, ProvenMatch(step.raft, *append));
   }
   if (const auto* beat = step.received<raft::Heartbeat>()) {
     // It relies on earlier acknowledgements, which a repaired log no longer backs.
@@ -82,14 +87,55 @@ BrokenPremise LogPremises::OnStep(const CoreStep& step) {
     auto& known = acknowledged_[step.input->from];
     known = std::max(known, std::pair(step.input->term, reply->index));
   }
+  NoteWrite(step);
+  if (const auto* append = step.received<raft::AppendRequest>()) {
+    const raft::Index offer = std::min(append->commit_offer, ProvenMatch(step.raft, *append));
+    offer_ = std::max(offer_, std::pair(step.input->term, offer));
+  }
   if (std::exchange(commit_, step.raft.commit()) < step.raft.commit()) {
     if (BrokenPremise broken = CheckCommit(step)) return broken;
   }
   return step.CheckMessages([&](const raft::Message& message) {
     if (BrokenPremise broken = CheckBallot(step, message)) return broken;
     if (BrokenPremise broken = CheckAcceptance(step, message)) return broken;
+    if (BrokenPremise broken = CheckOffer(step.raft, message)) return broken;
     return CheckHeartbeat(message);
   });
+}
+
+void LogPremises::NoteWrite(const CoreStep& step) {
+  if (!step.effects.persist) return;
+  const raft::Persist& write = *step.effects.persist;
+  const raft::Index kept = step.raft.last_index() - write.entries.size();
+  durable_ = std::min(durable_, kept);
+  for (auto& [id, last] : writes_) last = std::min(last, kept);
+  writes_[write.id] = step.raft.last_index();
+}
+
+void LogPremises::OnDurable(raft::WriteId id) {
+  for (; !writes_.empty() && writes_.begin()->first <= id; writes_.erase(writes_.begin())) {
+    durable_ = writes_.begin()->second;
+  }
+}
+
+BrokenPremise LogPremises::CheckOffer(const raft::Raft& raft, const raft::Message& message) const {
+  const auto* append = std::get_if<raft::AppendRequest>(&message.body);
+  if (append == nullptr || append->commit_offer <= raft.commit()) return std::nullopt;
+  const raft::Index offer = append->commit_offer;
+  const auto fails = [&](const char* why) {
+    return PremiseFails("commit offer", "offers index ", offer.value(), " to node ",
+                        message.to.value(), why);
+  };
+  if (offer > durable_) return fails(" before its own copy is durable");
+  if (raft.TermAt(raft.commit()) != raft.term())
+    return fails(" before the first commit of its term");
+  for (raft::Index index = raft.applied() + 1; index <= offer; ++index) {
+    if (raft.EntryAt(index).kind == raft::EntryKind::kConfiguration)
+      return fails(" while the members change");
+  }
+  const auto has_it = [&](NodeId voter) { return voter == self_ || voter == message.to; };
+  if (!HoldsForQuorum(raft.configuration(), has_it)) return fails(", but the two are not a quorum");
+  return std::nullopt;
 }
 
 raft::Index LogPremises::Acknowledged(NodeId follower, raft::Term term) const {
@@ -103,6 +149,9 @@ BrokenPremise LogPremises::CheckCommit(const CoreStep& step) const {
     return voter == self_ || Acknowledged(voter, step.raft.term()) >= commit_;
   };
   const bool leads = step.raft.role() == raft::Role::kLeader;
+  if (!leads && offer_.first == step.raft.term() && commit_ <= std::min(offer_.second, durable_)) {
+    return std::nullopt;
+  }
   if (leads ? HoldsForQuorum(step.raft.configuration(), has_it) : commit_ <= ProvenCommit(step)) {
     return std::nullopt;
   }

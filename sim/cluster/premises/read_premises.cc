@@ -9,20 +9,27 @@ void ReadPremises::OnOpened(const raft::Raft& raft, const raft::Options& options
   self_ = options.self;
   drift_ppm_ = options.lease_drift_ppm;
   leadership_ = {};
+  direct_reads_.clear();
   // With an empty disk it cannot know of a promise, so no leader may count one (NoteReceived).
-  if (raft.term() == raft::Term(0)) promised_until_ns_ = 0;
+  if (raft.term() == raft::Term(0)) {
+    promised_until_ns_ = 0;
+    highest_commit_ = raft::Index(0);
+  }
 }
 
 BrokenPremise ReadPremises::OnStep(const CoreStep& step, const LogPremises& log, int64_t now_ns,
                                    bool knows_time) {
   const raft::Raft& raft = step.raft;
   now_ns_ = now_ns;
+  if (!step.effects.committed.empty())
+    highest_commit_ = std::max(highest_commit_, step.effects.committed.back().index);
   const raft::Term led = raft.role() == raft::Role::kLeader ? raft.term() : raft::Term(0);
   if (led != leadership_.term) {
     leadership_ = {};
     leadership_.term = led;
   }
   if (led == raft::Term(0)) {
+    if (BrokenPremise broken = CheckDirectReads(step)) return broken;
     return step.CheckMessages([&](const auto& message) { return CheckAsVoter(step, message); });
   }
   NoteReceived(step, log);
@@ -57,10 +64,51 @@ void ReadPremises::NoteReceived(const CoreStep& step, const LogPremises& log) {
       std::max(follower.promised_until_ns, reply->stamp_ns + reply->promise_ns - margin_ns);
 }
 
+BrokenPremise ReadPremises::CheckDirectReads(const CoreStep& step) {
+  const raft::Raft& raft = step.raft;
+  const auto* reply = step.received<raft::ReadIndexReply>();
+  if (reply != nullptr && (reply->rejected || step.input->term != raft.term())) reply = nullptr;
+  if (reply != nullptr && reply->is_direct) {
+    DirectRead& read = direct_reads_[reply->id];
+    read.confirmed.insert(step.input->from);
+    if (step.input->from == raft.leader() && read.index == raft::Index(0))
+      read.index = reply->index;
+  }
+  for (const raft::ReadReady& ready : step.effects.reads) {
+    const DirectRead read = direct_reads_[ready.id];
+    direct_reads_.erase(ready.id);
+    if (reply != nullptr && !reply->is_direct && reply->id == ready.id) continue;
+    // A leader may finish its own reads in the step in which it leaves.
+    if (raft.leader() == NodeId(0)) continue;
+    const auto has_confirmed = [&](NodeId voter) {
+      return voter == self_ || read.confirmed.contains(voter);
+    };
+    if (read.index == raft::Index(0) || ready.index < read.index ||
+        !HoldsForQuorum(raft.configuration(), has_confirmed)) {
+      return PremiseFails(
+          "read index", "finishes a direct read without the leader's index and a quorum's replies");
+    }
+  }
+  return std::nullopt;
+}
+
+BrokenPremise ReadPremises::CheckDirectAnswer(const raft::Raft& raft, raft::Index index) const {
+  raft::Index needed = raft.commit();
+  for (const auto& [follower, offer] : leadership_.now.offers) needed = std::max(needed, offer);
+  if (index >= needed && raft.TermAt(raft.commit()) == raft.term()) return std::nullopt;
+  return PremiseFails("read index", "answers a direct read with index ", index.value(),
+                      ", but another node may have committed more");
+}
+
 BrokenPremise ReadPremises::CheckAsVoter(const CoreStep& step, const raft::Message& message) {
   const auto* reply = std::get_if<raft::HeartbeatReply>(&message.body);
   if (reply != nullptr) {
     promised_until_ns_ = std::max(promised_until_ns_, now_ns_ + reply->promise_ns);
+    if (reply->commit_ceiling != raft::Index(0) &&
+        reply->commit_ceiling < std::min(highest_commit_, step.raft.last_index())) {
+      return PremiseFails("read index", "reports commit ceiling ", reply->commit_ceiling.value(),
+                          ", but has applied index ", highest_commit_.value());
+    }
     // A follower that wakes its group sends an empty reply unasked.
     const auto* received = step.received<raft::Heartbeat>();
     const raft::Heartbeat beat = received != nullptr ? *received : raft::Heartbeat();
@@ -83,8 +131,15 @@ BrokenPremise ReadPremises::CheckAsLeader(const raft::Raft& raft, const raft::Me
     leadership_.now.round = std::max(leadership_.now.round, beat->read);
     if (beat->stamp_ns > now_ns_) return PremiseFails("lease", "dates a heartbeat in the future");
   }
+  if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
+    raft::Index& offer = leadership_.now.offers[message.to];
+    offer = std::max(offer, append->commit_offer);
+  }
   const auto* reply = std::get_if<raft::ReadIndexReply>(&message.body);
   if (reply == nullptr || reply->rejected) return std::nullopt;
+  if (reply->is_direct) {
+    return CheckDirectAnswer(raft, reply->index);
+  }
   return CheckAnswer(raft, message.to, reply->id, reply->index);
 }
 
@@ -104,6 +159,11 @@ BrokenPremise ReadPremises::CheckAnswer(const raft::Raft& raft, NodeId to, raft:
   const auto has_confirmed = [&](NodeId voter) {
     return voter == self_ || leadership_.followers[voter].round > asked.mapped().round;
   };
+  // For a follower that has replied, CheckAsVoter judges the commit ceiling.
+  for (const auto& [follower, offer] : asked.mapped().offers) {
+    if (index < offer && !has_confirmed(follower))
+      return fails(", below an offer to a follower that has not replied");
+  }
   if (HoldsForQuorum(raft.configuration(), has_confirmed) || LeaseHolds(raft)) return std::nullopt;
   return fails(" with neither a lease nor a quorum's answers to a later heartbeat");
 }

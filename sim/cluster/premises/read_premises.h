@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "sim/cluster/premises/log_premises.h"
@@ -29,10 +30,16 @@ class ReadPremises final {
   struct Read final {
     uint64_t round = 0;
     raft::Index commit;
+    std::map<NodeId, raft::Index> offers;  // the highest, by follower
   };
   struct Follower final {
     uint64_t round = 0;  // the highest that it has answered
     int64_t promised_until_ns = 0;
+  };
+  // The replies to one of this follower's reads.
+  struct DirectRead final {
+    std::set<NodeId> confirmed;
+    raft::Index index;
   };
   struct Leadership final {
     raft::Term term;  // 0: the replica does not lead
@@ -44,6 +51,8 @@ class ReadPremises final {
 
   void NoteRead(NodeId from, raft::ReadId id);
   void NoteReceived(const CoreStep& step, const LogPremises& log);
+  BrokenPremise CheckDirectReads(const CoreStep& step);
+  BrokenPremise CheckDirectAnswer(const raft::Raft& raft, raft::Index index) const;
   BrokenPremise CheckAsVoter(const CoreStep& step, const raft::Message& message);
   BrokenPremise CheckAsLeader(const raft::Raft& raft, const raft::Message& message);
   BrokenPremise CheckAnswer(const raft::Raft& raft, NodeId to, raft::ReadId id, raft::Index index);
@@ -54,6 +63,8 @@ class ReadPremises final {
   int64_t now_ns_ = 0;
   int64_t promised_until_ns_ = 0;
   Leadership leadership_;
+  raft::Index highest_commit_;  // of all its processes
+  std::map<raft::ReadId, DirectRead> direct_reads_;
 };
 
 }  // namespace lockstep::sim

@@ -14,7 +14,7 @@ void ReplicaPremises::OnOpened(const raft::Raft& raft, const raft::Options& opti
   input_.reset();
   log_start_ = raft.snapshot().index;
   if (flushed_) flushed_ = raft::Index(0);
-  log_.emplace(self_, raft.commit());
+  log_.emplace(self_, raft.commit(), raft.last_index());
   reads_.OnOpened(raft, options);
   report_(group_.CheckConfiguration(raft));
 }

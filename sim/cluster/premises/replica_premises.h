@@ -37,6 +37,9 @@ class ReplicaPremises final : public replica::PremiseObserver {
 
   void OnReceive(const raft::Message& message) { input_ = message; }
   // `knows_time`: see ReadPremises::OnStep.
+  void OnDurable(raft::WriteId id) {
+    if (log_) log_->OnDurable(id);
+  }
   void OnStep(const raft::Raft& raft, const raft::Effects& effects, bool knows_time);
   void OnDiscarded(const raft::Raft& raft) { log_start_ = raft.snapshot().index; }
   // `result` is empty if replicas of different versions may disagree on it.

@@ -7,7 +7,7 @@ lockstep_library(raft_test_support
 
 lockstep_test(raft_test
   SOURCES cluster_test.cc configuration_test.cc flow_test.cc leadership_test.cc lease_test.cc log_test.cc paper_test.cc
-          pending_writes_test.cc progress_test.cc quiescence_test.cc read_index_test.cc snapshot_test.cc votes_test.cc
+          pending_writes_test.cc progress_test.cc quiescence_test.cc read_index_test.cc shortcuts_test.cc snapshot_test.cc votes_test.cc
   DEPS lockstep_raft_test_support lockstep_raft)
 
 lockstep_test(raft_property_test
@@ -43,3 +43,6 @@ lockstep_test(raft_solo_test
   SOURCES solo_election_test.cc solo_leadership_test.cc solo_quiescence_test.cc solo_reads_test.cc
           solo_replication_test.cc
   DEPS lockstep_raft_test_support lockstep_raft)
+
+add_test(NAME raft_model COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/model/check.sh)
+set_tests_properties(raft_model PROPERTIES TIMEOUT 600)

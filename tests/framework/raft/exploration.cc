@@ -46,7 +46,7 @@ struct ClusterState final {
 
 class Explorer final {
  public:
-  explicit Explorer(const Bounds& bounds) : bounds_(bounds) {}
+  explicit Explorer(const Bounds& bounds) : bounds_(bounds), automaton_(bounds.shortcuts) {}
 
   // Breadth first.
   Exploration Run() {

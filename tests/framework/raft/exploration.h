@@ -19,6 +19,7 @@ struct Bounds final {
   bool reads = false;      // one linearizable read, on any node
   bool heartbeats = false;
   bool duplicates = false;  // a message may arrive more than once
+  bool shortcuts = false;   // commit offers and direct reads
   // States that differ only in the names of the nodes count as one.
   bool symmetry = true;
 };

@@ -44,6 +44,20 @@ TEST(Exhaustively, OneTermWithMessagesThatArriveTwice) {
   ExpectSafe({.terms = 1, .in_flight = 2, .campaigns = 1, .proposals = 1, .duplicates = true});
 }
 
+TEST(Exhaustively, ShortcutsInTwoTermsWithAProposalAndARead) {
+  ExpectSafe({.terms = 2,
+              .in_flight = 1,
+              .campaigns = 2,
+              .proposals = 1,
+              .reads = true,
+              .shortcuts = true});
+}
+
+TEST(Exhaustively, ShortcutsInOneTermWithTwoMessagesAndACrash) {
+  ExpectSafe(
+      {.terms = 1, .campaigns = 1, .crashes = 1, .proposals = 1, .reads = true, .shortcuts = true});
+}
+
 // These take 16 s and 270 MB: --gtest_also_run_disabled_tests.
 TEST(Exhaustively, DISABLED_TwoTermsWithThreeMessagesAndACrash) {
   ExpectSafe({.terms = 2, .in_flight = 3, .campaigns = 2, .crashes = 1});

@@ -27,8 +27,9 @@ Hashes HashesOf(const T& value) {
 
 }  // namespace
 
-NodeAutomaton::NodeAutomaton() {
+NodeAutomaton::NodeAutomaton(bool has_shortcuts) : has_shortcuts_(has_shortcuts) {
   Cluster cluster(3, 1, WithoutTimeouts);
+  if (has_shortcuts_) cluster.EnableShortcuts();
   for (const uint64_t node : cluster.ids()) Number(cluster.node(node), {});
 }
 
@@ -40,6 +41,7 @@ const NodeAutomaton::Step& NodeAutomaton::Take(uint32_t state, uint32_t input) {
   const uint64_t id = states_[state].node;
   std::vector<uint32_t> inputs = states_[state].inputs;
   Cluster cluster(3, 1, WithoutTimeouts);
+  if (has_shortcuts_) cluster.EnableShortcuts();
   for (const uint32_t earlier : inputs) Apply(cluster, id, earlier);
   Node& node = cluster.node(id);
   cluster.network().clear();

@@ -58,7 +58,7 @@ class NodeAutomaton final {
   };
 
   // States 0, 1 and 2 are those of the fresh nodes 1, 2 and 3.
-  NodeAutomaton();
+  explicit NodeAutomaton(bool has_shortcuts);
 
   // References stay valid.
   const Step& Take(uint32_t state, uint32_t input);
@@ -68,6 +68,8 @@ class NodeAutomaton final {
   std::string Describe(uint32_t state, uint32_t input) const;
 
  private:
+  const bool has_shortcuts_;
+
   void Apply(Cluster& cluster, uint64_t node, uint32_t input) const;
   uint32_t Number(const Node& node, std::vector<uint32_t> inputs);
   uint32_t Number(const Message& message);

@@ -44,7 +44,7 @@ TEST(ReadIndexQueue, TakeAllReturnsBothKinds) {
   queue.CheckInvariants();
 }
 
-TEST(ReadIndex, ConfirmingHeartbeatIsSentAtOnceAndOnce) {
+TEST(ReadIndex, ConfirmingHeartbeatIsSentAtOnce) {
   Cluster cluster(3);
   cluster.Campaign(1);
   cluster.Settle();
@@ -52,7 +52,7 @@ TEST(ReadIndex, ConfirmingHeartbeatIsSentAtOnceAndOnce) {
   EXPECT_EQ(Heartbeats(cluster), 2u);
   cluster.Read(1, 2);
   cluster.Read(1, 3);
-  EXPECT_EQ(Heartbeats(cluster), 2u) << "they wait for the next round";
+  EXPECT_EQ(Heartbeats(cluster), 6u) << "they do not wait for the first round";
   EXPECT_TRUE(cluster.node(1).reads.empty());
   cluster.Settle();
   EXPECT_EQ(cluster.node(1).reads.size(), 3u);

@@ -35,6 +35,7 @@ Schedule::Schedule(uint64_t voters, uint64_t seed, Members members)
     : cluster_(voters, seed, seed % 2 == 0 ? SmallLimits : Leases),
       safety_(cluster_),
       members_(members) {
+  if (seed % 8 != 2) cluster_.EnableShortcuts();
   cluster_.set_clock([this](uint64_t id) {
     const int64_t off = id % 2 == 0 ? kDrift / 2 : -kDrift / 2;
     return static_cast<int64_t>(id) * 1'000'000 + now_ns_ + now_ns_ * off / 1'000'000;

@@ -18,8 +18,8 @@ namespace {
 // new field below, unless only timers, members, snapshots or leases depend on it. Structs are
 // guarded by their structured bindings.
 #if defined(__x86_64__) && defined(__GLIBCXX__)
-static_assert(sizeof(Log) == 336 && sizeof(PendingWrites) == 104 && sizeof(Progress) == 168);
-static_assert(sizeof(ReadIndexQueue) == 88 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1584);
+static_assert(sizeof(Log) == 336 && sizeof(PendingWrites) == 104 && sizeof(Progress) == 184);
+static_assert(sizeof(ReadIndexQueue) == 104 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1608);
 #endif
 
 class StateWriter final {
@@ -78,17 +78,20 @@ class StateWriter final {
   void Write(const AppendRequest& m) {
     Put("AppendRequest after", m.prev_index, m.prev_term, "commit", m.commit, m.entries);
     if (m.is_commit_notice) Put("notice");
+    Put("offer", m.commit_offer);
   }
   void Write(const AppendReply& m) {
     Put("AppendReply rejected", m.rejected, "index", m.index, "hint", m.hint_index, m.hint_term);
   }
   void Write(const Heartbeat& m) { Put("Heartbeat commit", m.commit, "read", m.read); }
-  void Write(const HeartbeatReply& m) { Put("HeartbeatReply read", m.read); }
+  void Write(const HeartbeatReply& m) {
+    Put("HeartbeatReply read", m.read, "ceiling", m.commit_ceiling);
+  }
   void Write(const InstallSnapshot& /*unused*/) { CHECK(false) << "nothing is compacted"; }
   void Write(const TimeoutNow& /*unused*/) { Put("TimeoutNow"); }
-  void Write(const ReadIndexRequest& m) { Put("ReadIndexRequest", m.id); }
+  void Write(const ReadIndexRequest& m) { Put("ReadIndexRequest", m.id, "direct", m.is_direct); }
   void Write(const ReadIndexReply& m) {
-    Put("ReadIndexReply", m.id, "index", m.index, "rejected", m.rejected);
+    Put("ReadIndexReply", m.id, "index", m.index, "rejected", m.rejected, "direct", m.is_direct);
   }
   void Write(const Message& m) { Put(m.from, "->", m.to, "in term", m.term, m.body); }
 
@@ -100,17 +103,21 @@ class StateWriter final {
   void Write(const Progress::Inflight& message) { Put(message.last); }
   void Write(const Progress& progress) {
     Put(progress.state_, progress.match_, progress.next_, progress.commit_told_,
-        progress.probe_sent_, progress.inflight_);
+        progress.probe_sent_, progress.inflight_, progress.offered_, progress.commit_ceiling_);
   }
   void Write(const ReadIndexQueue::Read& read) { Put(read.id, read.from); }
   void Write(const ReadIndexQueue& queue) {
-    Put(queue.waiting_, queue.in_flight_.index, queue.in_flight_.reads, queue.confirmed_,
-        queue.round_);
+    Put(queue.waiting_, queue.in_flight_, queue.round_);
+    std::map<uint64_t, uint64_t> renamed;
+    for (const auto& [id, round] : queue.confirmed_) renamed[renaming_.at(id.value())] = round;
+    for (const auto& [id, round] : renamed) Put(id, round);
   }
-  void Write(const ForwardedRead& read) { Put(read.id); }
+  void Write(const ReadIndexQueue::Round& round) { Put(round.index, round.offered, round.reads); }
+  void Write(const ForwardedRead& read) { Put(read.id, read.confirmed, read.index); }
   void Write(const Follower& follower) {
-    const auto& [leader, reads, campaign_when_applied] = follower;
-    Put("follower", leader, reads, campaign_when_applied);
+    const auto& [leader, reads, campaign_when_applied, commit_offer, direct_reads_paused] =
+        follower;
+    Put("follower", leader, reads, campaign_when_applied, commit_offer);
   }
   void Write(const Candidate& candidate) {
     const auto& [ballot, votes, own_vote] = candidate;
@@ -127,6 +134,7 @@ class StateWriter final {
   }
   void Write(const Raft::Core& core) {
     Put(core.options_.self, core.hard_, core.saved_, core.log_, core.writes_, core.role_);
+    if (core.has_shortcuts_) Put(core.recovered_end_);
   }
 
   void Write(const Persist& write) { Put(write.id, write.entries, write.hard_state); }

@@ -126,7 +126,15 @@ void Cluster::Start(Node& node) {
   node.options.random_seed += 7777;
   node.persisted = WriteId(0);
   node.raft = std::make_unique<Raft>(node.options, std::move(initial));
+  if (node.has_shortcuts) node.raft->EnableShortcuts();
   node.raft->CheckInvariants();
+}
+
+void Cluster::EnableShortcuts() {
+  for (const uint64_t id : ids()) {
+    node(id).has_shortcuts = true;
+    raft(id).EnableShortcuts();
+  }
 }
 
 Raft& Cluster::Timed(uint64_t id) {

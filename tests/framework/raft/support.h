@@ -56,6 +56,7 @@ struct Machine final {
 
 struct Node final {
   Options options;
+  bool has_shortcuts = false;
   std::unique_ptr<Raft> raft;  // null while down
   Disk disk;
   std::deque<Persist> writes;        // under way
@@ -120,6 +121,8 @@ class Cluster final {
   void set_drop(std::function<bool(const Message&)> drop) { drop_ = std::move(drop); }
   void Isolate(uint64_t id);
   void Heal() { drop_ = nullptr; }
+  // On all nodes that exist now, also after their restarts.
+  void EnableShortcuts();
   void Crash(uint64_t id);
   void Restart(uint64_t id);
 

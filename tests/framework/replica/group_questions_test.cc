@@ -203,11 +203,11 @@ TEST_F(GroupQuestions, AnswersToAnEarlierQuestionOrProcessAreNotTaken) {
 }
 
 TEST_F(GroupQuestions, OpenQuestionsAreBounded) {
-  for (uint64_t id = 0; id < 300; ++id) {
+  for (uint64_t id = 0; id < 2100; ++id) {
     group_[1]->ReceiveQuestion(NodeId(2), {ReplicaGroup::kId, id, group_[1]->raft().term(), 1});
   }
   group_.Settle();
-  EXPECT_EQ(office_->calls, 256);
+  EXPECT_EQ(office_->calls, 2048);
 }
 
 TEST_F(GroupQuestions, AReplicaThatHasFailedIgnoresQuestions) {

@@ -44,7 +44,7 @@ TEST_F(ReadsTest, ReadsThatWaitShareARound) {
   const Reader& two = Ask();
   const auto round = reads_.StartRound(MonoTime{});
   ASSERT_TRUE(round);
-  EXPECT_FALSE(reads_.StartRound(MonoTime{})) << "one at a time";
+  EXPECT_FALSE(reads_.StartRound(MonoTime{})) << "no read waits";
   Ready(*round, 9);
   EXPECT_EQ(one.index, raft::Index(9));
   EXPECT_EQ(two.index, raft::Index(9));
@@ -60,6 +60,25 @@ TEST_F(ReadsTest, AReadThatArrivesDuringARoundWaitsForTheNext) {
   ASSERT_TRUE(second);
   Ready(*second, 12);
   EXPECT_EQ(late.index, raft::Index(12));
+}
+
+TEST_F(ReadsTest, RoundsOverlapButAreFewAtAnyRate) {
+  std::vector<raft::ReadId> started;
+  fiber::Scope scope(scheduler_);
+  scope.Spawn("rounds", [&](Fiber& fiber) {
+    for (;;) {
+      reads_.AwaitWork(fiber);
+      started.push_back(*reads_.StartRound(fiber.now()));
+    }
+  });
+  for (int read = 0; read < 400; ++read) {
+    Ask();
+    scheduler_.AdvanceTo(scheduler_.now() + Microseconds(100));
+  }
+  EXPECT_LT(started.size(), 50u);
+  Ready(started.back(), 7);
+  EXPECT_EQ(readers_.front()->index, raft::Index(7)) << "a later answer replaces a lost one";
+  EXPECT_TRUE(readers_[370]->done) << "a read waits at most 3 of 40 ms for its round";
 }
 
 TEST_F(ReadsTest, ReadsOfAFailedRoundGoIntoTheNext) {
@@ -131,7 +150,7 @@ TEST_F(ReadsTest, WhoStartsRoundsIsWokenForEachThatIsDue) {
   fiber::Scope scope(scheduler_);
   scope.Spawn("rounds", [&](Fiber& fiber) {
     for (;;) {
-      reads_.work().Wait(fiber);
+      reads_.AwaitWork(fiber);
       if (const auto id = reads_.StartRound(fiber.now())) started.push_back(*id);
     }
   });

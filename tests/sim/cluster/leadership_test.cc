@@ -37,8 +37,8 @@ TEST(ReadStorm, CostsABoundedNumberOfMessagesWhateverTheRate) {
   const Storm few = ReadStorm(2);
   const Storm many = ReadStorm(200);
   EXPECT_GT(few.reads, 100u);
-  EXPECT_GT(many.reads, 50 * few.reads);
-  // Rounds follow each other, one at a time at each node: their number depends on the round trip.
+  EXPECT_GT(many.reads, 40 * few.reads);
+  // The number of rounds depends on the round trip and on their pacing.
   EXPECT_LT(many.messages, few.messages * 3 / 2);
 }
 

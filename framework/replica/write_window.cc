@@ -1,0 +1,82 @@
+#include "framework/replica/write_window.h"
+
+#include <algorithm>
+
+#include "absl/cleanup/cleanup.h"
+#include "framework/base/marks.h"
+#include "framework/base/tunable.h"
+#include "framework/runtime/timeline.h"
+
+namespace lockstep::replica {
+namespace {
+
+// A command costs about as much time as so many bytes of its payload.
+constexpr size_t kCommandCost = 4096;
+constexpr size_t kWindowCostMin = size_t{512} << 10;
+constexpr limits::TunableCap kWindowCostCap{"replica.write_window", kCommandCost, 8 * kCommandCost};
+// The time that a write may spend behind others. It is enough for large batches.
+constexpr Duration kQueueingDelay = Milliseconds(16);
+
+}  // namespace
+
+WriteWindow::WriteWindow(const ProposalLimits& limits)
+    : limits_(limits), clients_(kWindowCostCap(2 * kWindowCostMin)) {}
+
+absl::StatusOr<std::string> WriteWindow::Run(
+    Fiber& fiber, size_t bytes, MonoTime deadline,
+    absl::FunctionRef<absl::StatusOr<std::string>()> propose) {
+  if (fiber.client() == 0) return propose();
+  const size_t cost = bytes + kCommandCost;
+  fiber::ClientLimit::Claim claim(clients_, fiber, cost);
+  if (!claim.is_granted() && !AwaitRoom(fiber, claim, deadline)) {
+    return absl::ResourceExhaustedError("too many requests are pending");
+  }
+  // With the smallest window, the log is as idle as this node can make it.
+  const bool is_idle =
+      clients_.used() <= kWindowCostMin + cost || clients_.per_client() <= kWindowCostMin;
+  const MonoTime began = fiber.now();
+  absl::StatusOr<std::string> result = propose();
+  if (!result.ok()) return result;
+  answered_at_ = fiber.now();
+  Adapt(cost, fiber.now() - began, is_idle, claim.queued_since() != kNoDeadline);
+  return result;
+}
+
+bool WriteWindow::AwaitRoom(Fiber& fiber, fiber::ClientLimit::Claim& claim, MonoTime deadline) {
+  marks::Reach({"replica.write_waits_for_window"});
+  // The rest is left for the command itself.
+  const Duration patience = (deadline - fiber.now()) / 4 * 3;
+  // Without a quorum the client must get the usual timeout, and not hear of an overload.
+  const auto is_stalled = [&] {
+    return !answered_at_ || fiber.now() - *answered_at_ > patience / 2;
+  };
+  if (waiting_count_ >= limits_.count_max ||
+      clients_.waiting() + clients_.used() > limits_.waiting_bytes_max + limits_.bytes_max ||
+      (fiber.now() - claim.queued_since() > patience && !is_stalled())) {
+    return false;
+  }
+  const runtime::StageTimer waiting(fiber, runtime::Stage::kQueue);
+  ++waiting_count_;
+  const absl::Cleanup leave = [this] { --waiting_count_; };
+  return claim.Await(fiber, fiber.now() + patience) || is_stalled();
+}
+
+void WriteWindow::Adapt(size_t cost, Duration latency, bool was_idle, bool has_backlog) {
+  Duration idle = std::min(latency, idle_latency_.value_or(latency));
+  if (was_idle) idle += (latency - idle) / 64;
+  idle_latency_ = idle;
+  const Duration allowed = std::max(kQueueingDelay, idle / 4);
+  if (latency <= idle + allowed && !has_backlog) return;
+  // Per round trip, the window doubles on an idle log. Otherwise it moves halfway to the size that
+  // would give the allowed delay. Each write contributes its part of all that is in flight.
+  const double growth =
+      latency < idle + allowed / 4 ? 1 : (1.0 * (idle + allowed) / latency - 1) / 2;
+  const double part = static_cast<double>(cost) /
+                      static_cast<double>(std::max({cost, clients_.used(), clients_.per_client()}));
+  const auto window =
+      static_cast<size_t>(static_cast<double>(clients_.per_client()) * (1 + growth * part));
+  clients_.set_per_client(
+      kWindowCostCap(std::max(kWindowCostMin, std::min(window, limits_.bytes_max / 2))));
+}
+
+}  // namespace lockstep::replica
