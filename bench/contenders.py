@@ -1,4 +1,4 @@
-"""What at_size.py and kubernetes_nodes.py share: clusters of several servers in alternating rounds, etcd_load, and the table."""
+"""What the comparisons with etcd share: clusters of several servers in alternating rounds, etcd_load, and the table."""
 
 import argparse
 import contextlib
@@ -50,7 +50,7 @@ def written_bytes(directory: str) -> float:
 
 
 class Contender:
-    """Three running nodes of one server."""
+    """The running nodes of one server."""
 
     def __init__(self, options: argparse.Namespace, tools: Tools, cluster: Cluster) -> None:
         self.options = options
@@ -69,7 +69,7 @@ class Contender:
                 return
         print(f"the nodes are still busy after {SETTLE_SECONDS_MAX} s", file=sys.stderr)
 
-    def load(self, workload: str, **flags: object) -> Figures:
+    def load(self, workload: str, /, **flags: object) -> Figures:
         """Runs etcd_load. Adds the nodes' CPU time and disk writes until they are idle, and the generator's CPU time."""
         flags = {"endpoints": self.cluster.endpoints(), "keys": self.options.keys, "duration": f"{self.options.seconds}s", **flags}
         command = [self.options.generator, *self.tools.client_flags, *(f"--{name}={value}" for name, value in flags.items()), workload]
@@ -84,7 +84,8 @@ class Contender:
             messages = log.read()
         check(generator.returncode == 0, f"etcd_load {workload}: {messages[-1000:]}")
         sys.stderr.writelines(line for line in messages.splitlines(keepends=True) if "first failure" in line)
-        self.settle()
+        if self.options.settles:
+            self.settle()
         return {**json.loads(output), "cpu": self.total(cpu_seconds) - cpu, "written": written_bytes(self.options.directory) - written,
                 "generator_cpu": own_cpu}
 
@@ -93,16 +94,34 @@ class Contender:
 
 
 @contextlib.contextmanager
+def delayed_links(options: argparse.Namespace, cluster: Cluster) -> Iterator[None]:
+    links = ",".join(f"127.0.0.1:{port}={node.peer}" for node, port in zip(cluster.nodes, cluster.advertised))
+    command = [options.generator, f"--endpoints={links}", f"--duration={options.round_trip_ms / 2}ms", "delay"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as proxy:
+        check(proxy.stdout and proxy.stdout.readline(), "the proxy between the nodes did not start")
+        yield
+
+
+def with_slow_fsync(command: list[str], microseconds: int) -> list[str]:
+    check(shutil.which("strace"), "a slower fsync needs strace")
+    # The cluster kills only strace, so setpriv makes the node die with it.
+    return ["strace", "-f", "-qq", "--seccomp-bpf", "-o", os.devnull, "-e", "trace=fsync,fdatasync", "-e", "signal=none",
+            "-e", f"inject=fsync,fdatasync:delay_exit={microseconds}", "setpriv", "--pdeathsig", "KILL", *command]
+
+
+@contextlib.contextmanager
 def start(options: argparse.Namespace, command: list[str], uses_tls: bool) -> Iterator[Contender]:
     tools = Tools(options.build)
+    if options.fsync_us > 0:
+        command = with_slow_fsync(command, options.fsync_us)
     with tempfile.TemporaryDirectory(prefix="lockstep-bench-", dir=options.directory) as directory:
         if uses_tls:
             certs = authority(tools, directory)
             use_certificate(tools, certs)
             cluster = Cluster(command, 3, directory, scheme="https", extra=secured(tools, certs, QUOTA))
         else:
-            cluster = Cluster(command, 3, directory, extra=QUOTA)
-        with cluster:
+            cluster = Cluster(command, options.voters, directory, extra=QUOTA, is_proxied=options.round_trip_ms > 0)
+        with delayed_links(options, cluster) if options.round_trip_ms > 0 else contextlib.nullcontext(), cluster:
             cluster.start()
             tools.await_leader(cluster.nodes)
             yield Contender(options, tools, cluster)
@@ -132,6 +151,7 @@ def make_parser(description: str, keys: int, seconds: int, rounds: int) -> argpa
     parser.add_argument("--seconds", type=positive, default=seconds, help="length of each load")
     parser.add_argument("--rounds", type=positive, default=rounds, help="fresh clusters of each server")
     parser.add_argument("--directory", default=tempfile.gettempdir(), help="where the nodes keep their data")
+    parser.set_defaults(voters=3, round_trip_ms=0, fsync_us=0, settles=True)
     return parser
 
 

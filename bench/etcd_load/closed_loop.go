@@ -55,6 +55,19 @@ func listPage(ctx context.Context, client *clientv3.Client, key string) error {
 	return err
 }
 
+// Reads a fiftieth of all keys.
+func listTenNamespaces(ctx context.Context, client *clientv3.Client, key string) error {
+	_, err := client.Get(ctx, key[:strings.LastIndexByte(key, '/')-1], clientv3.WithPrefix())
+	return err
+}
+
+func getOrPut(ctx context.Context, client *clientv3.Client, key string) error {
+	if rand.Intn(2) == 0 {
+		return get(ctx, client, key)
+	}
+	return put(ctx, client, key)
+}
+
 // Calls step with 0, 1, 2 and so on. A worker stops when its call returns false.
 func inParallel(workers int, step func(number int) bool) {
 	var next atomic.Int64
@@ -87,14 +100,13 @@ type closedLoop struct {
 }
 
 func newClosedLoop() *closedLoop {
-	clients := connect(closedLoopClients)
+	clients := connect(*clientCount)
 	ready()
 	return &closedLoop{clients: clients, began: time.Now()}
 }
 
-func (l *closedLoop) timed(op operation, number int) func(context.Context) error {
+func (l *closedLoop) timed(op operation, number int, began time.Time) func(context.Context) error {
 	return func(ctx context.Context) error {
-		began := time.Now()
 		err := op(ctx, l.clients[number%len(l.clients)], objectKey(podPrefix, closedLoopNamespaces, number))
 		l.requests.record(began, err)
 		return err
@@ -121,7 +133,7 @@ func fill() results {
 	}()
 	return loop.run(closedLoopWorkers, func(number int) bool {
 		if number < *keyCount {
-			insist(loop.timed(put, number))
+			insist(loop.timed(put, number, time.Now()))
 		}
 		return number < *keyCount
 	})
@@ -129,8 +141,19 @@ func fill() results {
 
 func saturate(workers int, op operation) results {
 	loop := newClosedLoop()
-	return loop.run(workers, func(int) bool {
-		_ = withTimeout(loop.timed(op, rand.Intn(*keyCount))) // counted by timed
-		return time.Since(loop.began) < *duration
+	if *workerCount > 0 {
+		workers = *workerCount
+	}
+	return loop.run(workers, func(number int) bool {
+		due := time.Now()
+		if *totalRate > 0 {
+			due = loop.began.Add(time.Duration(float64(number) / *totalRate * float64(time.Second)))
+		}
+		if due.Sub(loop.began) >= *duration {
+			return false
+		}
+		time.Sleep(time.Until(due))
+		_ = withTimeout(loop.timed(op, rand.Intn(*keyCount), due)) // counted by timed
+		return true
 	})
 }

@@ -1,4 +1,4 @@
-// The load generator of at_size.py and kubernetes_nodes.py, on etcd's own Go client.
+// The load generator of the scripts that use contenders.py, on etcd's own Go client.
 // It prints "ready" when the measured part begins, and then its results as one JSON object.
 package main
 
@@ -19,15 +19,18 @@ import (
 const requestTimeout = 30 * time.Second
 
 var (
-	endpoints  = flag.String("endpoints", "", "HOST:PORT, with commas")
-	caFile     = flag.String("cacert", "", "CA certificate; turns TLS on")
-	certFile   = flag.String("cert", "", "client certificate")
-	keyFile    = flag.String("key", "", "its private key")
-	duration   = flag.Duration("duration", 10*time.Second, "measured time")
-	keyCount   = flag.Int("keys", 1000, "stored keys")
-	valueBytes = flag.Int("value", 1024, "value size of fill, put and txn")
-	nodeCount  = flag.Int("nodes", 100, "Kubernetes nodes")
-	leaderPid  = flag.Int("pid", 0, "the leader's process, which failover freezes")
+	endpoints   = flag.String("endpoints", "", "HOST:PORT, with commas")
+	caFile      = flag.String("cacert", "", "CA certificate; turns TLS on")
+	certFile    = flag.String("cert", "", "client certificate")
+	keyFile     = flag.String("key", "", "its private key")
+	duration    = flag.Duration("duration", 10*time.Second, "measured time")
+	keyCount    = flag.Int("keys", 1000, "stored keys")
+	valueBytes  = flag.Int("value", 1024, "value size of fill, put and txn")
+	nodeCount   = flag.Int("nodes", 100, "Kubernetes nodes")
+	clientCount = flag.Int("clients", closedLoopClients, "clients, which the workers share")
+	workerCount = flag.Int("workers", 0, "concurrent requests (default: by workload)")
+	totalRate   = flag.Float64("rate", 0, "requests per second; latency counts from when one was due (default: no limit)")
+	leaderPid   = flag.Int("pid", 0, "the leader's process, which failover freezes")
 )
 
 type results map[string]float64
@@ -80,12 +83,15 @@ func main() {
 		"txn":              func() results { return saturate(closedLoopWorkers, compareAndPut) },
 		"get":              func() results { return saturate(closedLoopWorkers, get) },
 		"list":             func() results { return saturate(closedLoopClients, listPage) },
+		"mixed":            func() results { return saturate(closedLoopWorkers, getOrPut) },
+		"long-list":        func() results { return saturate(closedLoopClients, listTenNamespaces) },
+		"delay":            delayLinks,
 		"failover":         failover,
 		"kubernetes-setup": setUpKubernetes,
 		"kubernetes":       runKubernetes,
 	}[flag.Arg(0)]
 	if workload == nil || *endpoints == "" || *keyCount < 4 || *nodeCount < 1 {
-		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|get|list|failover|kubernetes-setup|kubernetes")
+		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|get|mixed|list|long-list|delay|failover|kubernetes-setup|kubernetes")
 	}
 	must(json.NewEncoder(os.Stdout).Encode(workload()))
 }

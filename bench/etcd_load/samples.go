@@ -30,9 +30,10 @@ func (s *samples) summary() results {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	count := float64(len(s.latencies))
-	summary := results{"count": count, "failed": float64(s.failed), "p99_ms": 0}
+	summary := results{"count": count, "failed": float64(s.failed), "p50_ms": 0, "p99_ms": 0}
 	if count > 0 {
 		sort.Slice(s.latencies, func(i, j int) bool { return s.latencies[i] < s.latencies[j] })
+		summary["p50_ms"] = 1000 * s.latencies[len(s.latencies)/2].Seconds()
 		summary["p99_ms"] = 1000 * s.latencies[int(math.Ceil(0.99*count))-1].Seconds()
 	}
 	return summary
