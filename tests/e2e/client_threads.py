@@ -149,8 +149,11 @@ def the_threads_share_the_memory_for_requests(tools, directory):
         answers = (connection.grpc("grpc.health.v1.Health/Watch", b"", pad=2_000_000, compress=gzip.compress) for _ in range(60))
         return next((held for held, answer in enumerate(answers) if answer.code == EXHAUSTED), 60)
 
-    with serving(tools, directory) as (node,), Http2(node.client) as first, Http2(node.client) as second:
-        held = fill(first), fill(second)
+    with serving(tools, directory) as (node,), Http2(node.client) as first:
+        held = [fill(first)]
+        # Opened late, because the node closes a connection that sends nothing for 10 s.
+        with Http2(node.client) as second:
+            held.append(fill(second))
         check(30 < held[0] < 60 and held[1] < held[0] / 2, held)
 
 

@@ -314,11 +314,11 @@ def every_request_counts_against_memory(tools, directory):
     # With client threads, one connection cannot take the parts of the budget that are guaranteed to other threads.
     with guarded_node(tools, directory, extra=["--client-threads", "0"]) as (node, keyspaces):
         for keyspace in keyspaces:
-            with Http2(keyspace.address) as holder, Http2(keyspace.address) as neighbour:
+            with Http2(keyspace.address) as holder, contextlib.ExitStack() as later:
                 fill(keyspace, holder)
                 answer = grpc_gzip(keyspace.address, "grpc.health.v1.Health/Check", b"", keyspace.tokens["root"], 60000)
                 check(answer.code == 0, "one connection leaves no room for another in %s: %s" % (keyspace.name, answer))
-                fill(keyspace, neighbour)
+                fill(keyspace, later.enter_context(Http2(keyspace.address)))
                 for cell in cells([keyspace]):
                     if cell[3] is not json_http1:
                         ask(cell)
