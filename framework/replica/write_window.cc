@@ -69,12 +69,11 @@ void WriteWindow::Adapt(size_t cost, Duration latency, bool was_idle, bool has_b
   if (latency <= idle + allowed && !has_backlog) return;
   // Per round trip, the window doubles on an idle log. Otherwise it moves halfway to the size that
   // would give the allowed delay. Each write contributes its part of all that is in flight.
-  const double growth =
-      latency < idle + allowed / 4 ? 1 : (1.0 * (idle + allowed) / latency - 1) / 2;
-  const double part = static_cast<double>(cost) /
-                      static_cast<double>(std::max({cost, clients_.used(), clients_.per_client()}));
-  const auto window =
-      static_cast<size_t>(static_cast<double>(clients_.per_client()) * (1 + growth * part));
+  const int64_t per_mille =
+      latency < idle + allowed / 4 ? 1000 : 500 * (idle + allowed) / latency - 500;
+  const size_t before = clients_.per_client();
+  const size_t part = before * cost / std::max({cost, clients_.used(), before});
+  const size_t window = before - part + part * static_cast<size_t>(1000 + per_mille) / 1000;
   clients_.set_per_client(
       kWindowCostCap(std::max(kWindowCostMin, std::min(window, limits_.bytes_max / 2))));
 }

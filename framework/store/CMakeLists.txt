@@ -10,6 +10,6 @@ lockstep_library(store
           background_yield.h deferred_rows.h rocks_view.h hashed_skip_list.h prefetch.h rocks_memtable.h scan_compaction.h write_overlay.h
           fenced_files.h fork_safety.h pinned_files.h rewritable_rocks.h
           block_cache.h inline_reads.h tombstone_budget.h tunables.h
-  DEPS lockstep_base lockstep_machine lockstep_runtime
+  DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime
   LIBS absl::status absl::statusor absl::strings absl::btree absl::cleanup absl::function_ref absl::inlined_vector
        RocksDB::rocksdb-shared)
