@@ -19,14 +19,24 @@ class FilePurger final {
   FilePurger(Group group, runtime::Environment& environment)
       : group_(std::move(group)), environment_(environment) {}
 
-  // Never returns.
+  // Each needs its own fiber, so that a long purge does not hold up the other members. They never
+  // return.
+  void ReportSeen(Fiber& fiber);
   void Run(Fiber& fiber);
   // Reports a purge that has failed.
   void Examine(std::vector<Condition>& conditions) const;
 
  private:
-  absl::StatusOr<int64_t> ReadDue(Fiber& fiber);
-  absl::Status Purge(Fiber& fiber, int64_t number);
+  // See ReadPurgeDue.
+  struct Due final {
+    int64_t seen = 0;
+    int64_t purge = 0;
+    int64_t settled = 0;
+  };
+
+  absl::StatusOr<Due> ReadDue(Fiber& fiber);
+  Due AwaitDue(Fiber& fiber, int64_t Due::*step);
+  void Report(Fiber& fiber, const Due& done);
 
   const Group group_;
   runtime::Environment& environment_;

@@ -571,7 +571,7 @@ void HubMachine::NoteChange(const HubCall& call, const HubReply& reply, uint64_t
 absl::StatusOr<HubReply> HubMachine::ExecuteErasure(Fiber& fiber, const HubCall& call,
                                                     machine::ApplyContext& context) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
-  if (call.what == "purged") return NotePurged(call.body, context.store());
+  if (call.what == "purged") return NotePurged(fiber, call.body, context.store());
   if (call.what == "erase-user") {
     // Retention finishes it, even if the caller's node dies.
     NoteDue(0);

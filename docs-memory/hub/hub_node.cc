@@ -67,6 +67,7 @@ class HubModule final : public Module {
   }
   void Spawn(fiber::Scope& work) override {
     work.Spawn("node.upkeep", [this](Fiber& fiber) { group_.RaiseFirstVersion(fiber); });
+    work.Spawn("hub.purge_seen", [this](Fiber& fiber) { purger_.ReportSeen(fiber); });
     work.Spawn("hub.purge", [this](Fiber& fiber) { purger_.Run(fiber); });
   }
 

@@ -1,5 +1,6 @@
 #include "docs-memory/hub/user_erasure.h"
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
@@ -41,15 +42,37 @@ void WriteErasedUser(std::string_view scope, const ErasedUser& user,
             BigEndian64(static_cast<uint64_t>(user.erased_ms)) + BigEndian64(user.purge));
 }
 
-absl::StatusOr<uint64_t> ReadPurgeNumber(Fiber& fiber, const machine::StoreView& view,
-                                         std::string_view key) {
-  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
+absl::StatusOr<uint64_t> ReadWantedPurge(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, kWantedPurgeKey));
   return row ? FromBigEndian(*row) : 0;
+}
+
+// The last purge for which a member has reported each step.
+struct PurgeProgress final {
+  uint64_t seen = 0;
+  uint64_t purged = 0;
+  uint64_t settled = 0;
+};
+
+absl::StatusOr<PurgeProgress> ReadPurgeProgress(Fiber& fiber, const machine::StoreView& view,
+                                                uint64_t member) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, DonePurgeKey(member)));
+  // The member then purges once more, which is always safe.
+  if (!row || row->size() != 24) return PurgeProgress();
+  return PurgeProgress{FromBigEndian(row->substr(0, 8)), FromBigEndian(row->substr(8, 8)),
+                       FromBigEndian(row->substr(16))};
+}
+
+absl::StatusOr<std::vector<replica::Member>> ReadHubMembers(Fiber& fiber,
+                                                            const machine::StoreView& view) {
+  replica::MemberBook book({});
+  RETURN_IF_ERROR(book.Load(fiber, view));
+  return book.list()->members;
 }
 
 absl::Status WantPurge(Fiber& fiber, std::string_view scope, int64_t erased_ms,
                        machine::StoreTransaction& store) {
-  ASSIGN_OR_RETURN(const uint64_t last, ReadPurgeNumber(fiber, store, kWantedPurgeKey));
+  ASSIGN_OR_RETURN(const uint64_t last, ReadWantedPurge(fiber, store));
   store.Put(Column::kPrimary, kWantedPurgeKey, BigEndian64(last + 1));
   WriteErasedUser(scope, {erased_ms, last + 1}, store);
   return absl::OkStatus();
@@ -154,12 +177,16 @@ absl::Status PurgeAgain(Fiber& fiber, const Document& body, machine::StoreTransa
   return WantPurge(fiber, *scope, erased->erased_ms, store);
 }
 
-absl::StatusOr<HubReply> NotePurged(const Document& body, machine::StoreTransaction& store) {
+absl::StatusOr<HubReply> NotePurged(Fiber& fiber, const Document& body,
+                                    machine::StoreTransaction& store) {
   Fields fields(body.view());
   const uint64_t member = fields.Hex("member");
-  const uint64_t purge = fields.Number("purge");
+  ASSIGN_OR_RETURN(const PurgeProgress before, ReadPurgeProgress(fiber, store, member));
+  const std::string row = BigEndian64(std::max(before.seen, fields.NumberOr("seen", 0))) +
+                          BigEndian64(std::max(before.purged, fields.NumberOr("purge", 0))) +
+                          BigEndian64(std::max(before.settled, fields.NumberOr("settled", 0)));
   if (!fields.status().ok()) return Malformed(fields.status());
-  store.Put(Column::kPrimary, DonePurgeKey(member), BigEndian64(purge));
+  store.Put(Column::kPrimary, DonePurgeKey(member), row);
   return HubReply();
 }
 
@@ -173,15 +200,19 @@ absl::StatusOr<HubReply> ReadErasure(Fiber& fiber, const machine::StoreView& vie
     return HubReply{200, Document{{"state", is_known ? "present" : "unknown"}}};
   }
   if (erased->purge == 0) return HubReply{200, Document{{"state", "deleting"}}};
-  replica::MemberBook book({});
-  RETURN_IF_ERROR(book.Load(fiber, view));
-  std::vector<std::string> waiting;
-  for (const replica::Member& member : book.list()->members) {
+  ASSIGN_OR_RETURN(const auto members, ReadHubMembers(fiber, view));
+  std::vector<std::string> unpurged;
+  std::vector<std::string> unsettled;
+  for (const replica::Member& member : members) {
     const uint64_t id = member.id.value();
-    ASSIGN_OR_RETURN(const uint64_t done, ReadPurgeNumber(fiber, view, DonePurgeKey(id)));
-    if (done < erased->purge) waiting.push_back(member.name.empty() ? HexOf(id) : member.name);
+    const std::string name = member.name.empty() ? HexOf(id) : member.name;
+    ASSIGN_OR_RETURN(const PurgeProgress done, ReadPurgeProgress(fiber, view, id));
+    if (std::min(done.seen, done.purged) < erased->purge) unpurged.push_back(name);
+    if (done.settled < erased->purge) unsettled.push_back(name);
   }
-  const bool is_done = waiting.empty() && !book.list()->members.empty();
+  // While a member is down nobody settles, but only that member needs the operator.
+  const std::vector<std::string>& waiting = unpurged.empty() ? unsettled : unpurged;
+  const bool is_done = waiting.empty() && !members.empty();
   return HubReply{200, Document{{"state", is_done ? "erased" : "purging"},
                                 {"erased_at", erased->erased_ms},
                                 {"waiting_for", EnvelopeArray(waiting, std::identity())}}};
@@ -190,9 +221,19 @@ absl::StatusOr<HubReply> ReadErasure(Fiber& fiber, const machine::StoreView& vie
 absl::StatusOr<HubReply> ReadPurgeDue(Fiber& fiber, const machine::StoreView& view,
                                       const Document& body) {
   const uint64_t member = Fields(body.view()).Hex("member");
-  ASSIGN_OR_RETURN(const uint64_t wanted, ReadPurgeNumber(fiber, view, kWantedPurgeKey));
-  ASSIGN_OR_RETURN(const uint64_t done, ReadPurgeNumber(fiber, view, DonePurgeKey(member)));
-  return HubReply{200, Document{{"purge", static_cast<int64_t>(done < wanted ? wanted : 0)}}};
+  ASSIGN_OR_RETURN(const uint64_t wanted, ReadWantedPurge(fiber, view));
+  ASSIGN_OR_RETURN(const PurgeProgress own, ReadPurgeProgress(fiber, view, member));
+  if (own.settled >= wanted && own.seen >= wanted) return HubReply();
+  ASSIGN_OR_RETURN(const auto members, ReadHubMembers(fiber, view));
+  uint64_t seen_by_all = own.seen;
+  for (const replica::Member& other : members) {
+    ASSIGN_OR_RETURN(const PurgeProgress done, ReadPurgeProgress(fiber, view, other.id.value()));
+    seen_by_all = std::min(seen_by_all, done.seen);
+  }
+  const bool must_purge = own.purged < wanted || own.settled < seen_by_all;
+  return HubReply{200, Document{{"seen", static_cast<int64_t>(own.seen < wanted ? wanted : 0)},
+                                {"purge", static_cast<int64_t>(must_purge ? wanted : 0)},
+                                {"settled", static_cast<int64_t>(seen_by_all)}}};
 }
 
 }  // namespace lockstep::docs

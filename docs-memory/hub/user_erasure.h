@@ -4,6 +4,10 @@
 // last step asks for a purge, which every member carries out on its own files and reports. What
 // stays are rows under the SHA-256 of the scope, by which the user's devices are recognized.
 //
+// A member that lags may resend an old push, which enters the others' logs again. So each member
+// first reports that it has seen the request for a purge. A purge settles only if it began after
+// all members' reports; an earlier one is repeated.
+//
 // Functions with a Fiber suspend in the store. Those with a transaction are deterministic.
 #ifndef LOCKSTEP_DOCS_MEMORY_HUB_USER_ERASURE_H_
 #define LOCKSTEP_DOCS_MEMORY_HUB_USER_ERASURE_H_
@@ -35,14 +39,16 @@ absl::StatusOr<bool> ContinueErasures(Fiber& fiber, int64_t now_ms,
                                       machine::StoreTransaction& store);
 // For a refused command about an erased namespace: it is in the log, so it needs another purge.
 absl::Status PurgeAgain(Fiber& fiber, const Document& body, machine::StoreTransaction& store);
-// The command "purged": {member, purge}.
-absl::StatusOr<HubReply> NotePurged(const Document& body, machine::StoreTransaction& store);
+// The command "purged": {member, seen?, purge?, settled?}, with the numbers from "purge-due".
+absl::StatusOr<HubReply> NotePurged(Fiber& fiber, const Document& body,
+                                    machine::StoreTransaction& store);
 
 // The query "erasure": {tenant, ns}. The result is {state, erased_at?, waiting_for}. The state is
 // "unknown", "present", "deleting", "purging" or "erased". `waiting_for` has the names of members.
 absl::StatusOr<HubReply> ReadErasure(Fiber& fiber, const machine::StoreView& view,
                                      const Document& body);
-// The query "purge-due": {member}. The result is {purge}, or 0 if the member has done all.
+// The query "purge-due": {member}. The result is {seen?, purge?, settled?}. Unless it is 0, the
+// member reports `seen` at once, and `purge` with `settled` after it has purged.
 absl::StatusOr<HubReply> ReadPurgeDue(Fiber& fiber, const machine::StoreView& view,
                                       const Document& body);
 

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/hub/hub_node.h"
@@ -60,6 +61,76 @@ std::string FileWithText(sim::SimDiskCore& disk, const std::string& directory, c
   return "";
 }
 
+// A member that forwards a push and then hears nothing. It sends the push again to the next leader,
+// after the other members have purged their logs.
+struct Laggard final {
+  void Make(Fiber& fiber, sim::Stage& stage, std::string_view text) {
+    awaited = text;
+    while (member == nullptr && !stage.is_healed()) fiber.SleepFor(sim::Stage::kStep);
+    awaited.clear();
+  }
+
+  void OnRequest(NodeId node, const edge::HttpRequest& request) {
+    if (awaited.empty() || member != nullptr || !absl::StrContains(request.body, awaited)) return;
+    // A member's first push needs a linearizable read before it is forwarded.
+    if (pushed_to.insert(node).second) return;
+    for (const auto& one : hub->nodes()) {
+      if (one->id() == node) member = one.get();
+    }
+    for (const auto& other : hub->nodes()) {
+      if (other.get() != member) hub->network().Cut(other->host(), member->host());
+    }
+  }
+
+  void Release(Fiber& fiber, sim::Stage& stage) const {
+    if (member == nullptr) return;
+    fiber.SleepFor(Seconds(4));  // a purge waits for this member twice
+    marks::Sometimes(!stage.is_healed(), {"hub.laggard_returns"});
+    for (const auto& other : hub->nodes()) {
+      if (other.get() == member) continue;
+      if (!stage.is_healed()) {
+        // Otherwise the link would deliver what it has held.
+        hub->network().ResetAll(other->host(), member->host());
+        if (other->running()) other->PowerFails();
+      }
+      hub->network().Restore(other->host(), member->host());
+    }
+  }
+
+  sim::Cluster* hub = nullptr;
+  std::string awaited;
+  std::set<NodeId> pushed_to;
+  sim::SimNode* member = nullptr;
+};
+
+class LaggardModule final : public Module {
+ public:
+  LaggardModule(const ModuleHost& host, Laggard* laggard)
+      : node_(host.environment.node), laggard_(*laggard) {}
+
+  std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override {
+    return std::make_unique<Guard>(*this, next);
+  }
+
+ private:
+  struct Guard final : edge::HttpHandler {
+    Guard(LaggardModule& owner, edge::HttpHandler& hub) : module(owner), next(hub) {}
+    edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
+      module.laggard_.OnRequest(module.node_, request);
+      return next.Handle(fiber, request);
+    }
+    edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
+      return next.Refuse(refusal);
+    }
+
+    LaggardModule& module;
+    edge::HttpHandler& next;
+  };
+
+  const NodeId node_;
+  Laggard& laggard_;
+};
+
 class UsersUniverse final {
  public:
   explicit UsersUniverse(sim::Stage& stage) : stage_(stage) {}
@@ -69,8 +140,11 @@ class UsersUniverse final {
     shape.log_segment_bytes = 16'384;  // so that segments are recycled
     sim::Cluster& hub = stage_.AddCluster(shape, [this](replica::NodeOptions& node) {
       RepeatHubRequests(stage_, node);
+      AddModule<LaggardModule>(node, &laggard_);
       ConfigureUsersHub(node);
     });
+    laggard_.hub = &hub;
+    has_laggard_ = stage_.Happens("nemesis.laggard", random_.Below(2) == 0);
     hub.Start();
     stage_.Boot(stage_.AddHost({NodeId(151), "login"}),
                 std::bind_front(&UsersUniverse::ServeKeys, this));
@@ -82,7 +156,7 @@ class UsersUniverse final {
         return Live(fiber, store, device);
       });
     }
-    fleet_.Run(Seconds(8), Seconds(600));
+    fleet_.Run(Seconds(has_laggard_ ? 12 : 8), Seconds(600));
     if (stage_.has_failed()) return;
     for (const auto& node : hub.nodes()) ExpectNoTrace(*node);
     for (const Device& device : devices_) {
@@ -155,13 +229,17 @@ class UsersUniverse final {
     const auto made =
         administer("/v1/tokens", R"({"tenant": "ours", "ns": ["cat"], "perms": ["push", "pull"]})");
     revoked_token_ = Fields(made.second.view()).String("token");
-    fiber.SleepFor(Milliseconds(static_cast<int64_t>(1000 + random_.Below(5000))));
+    // A laggard needs most of the time before the faults end.
+    if (!has_laggard_)
+      fiber.SleepFor(Milliseconds(static_cast<int64_t>(1000 + random_.Below(5000))));
     RETURN_IF_ERROR(CheckRestoreSuspendsToken(fiber, environment));
     const std::string erase = R"({"tenant": "ours", "ns": "bob", "wait_ms": 0, "force": true})";
+    if (has_laggard_) laggard_.Make(fiber, stage_, kConfided);
     is_erasure_begun_ = true;
     if (administer("/v1/users/erase", erase).first / 100 != 2)
       return absl::InternalError("the hub refuses the erasure");
     is_erased_ = true;
+    laggard_.Release(fiber, stage_);
     is_revocation_begun_ = true;
     // An attempt without an answer may have revoked it already.
     administer("/v1/tokens/revoke", R"({"id": ")" + TokenIdOf(TokenHash(revoked_token_)) + "\"}");
@@ -292,6 +370,8 @@ class UsersUniverse final {
   }
 
   sim::Stage& stage_;
+  Laggard laggard_;
+  bool has_laggard_ = false;
   base::SequentialRandom random_{stage_.seed()};
   HubOperator admin_{stage_, random_};
   Fleet fleet_{

@@ -9,6 +9,7 @@ namespace {
 
 TEST(UsersUniverse, ErasesRevokesAndLimitsOneUserEach) {
   Reached reached = ExpectSeedsPass(UsersRun(), 1, 18);
+  EXPECT_GT(reached["hub.laggard_returns"], 0U);
   EXPECT_GT(reached["edge.user_erased"], 10U);
   EXPECT_GT(reached["edge.token_revoked"], 10U);
 }
