@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/client_limit.h"
+#include "framework/store/block_cache.h"
 #include "framework/store/inline_reads.h"
 #include "framework/store/mutants.h"
 #include "framework/store/pinned_files.h"
@@ -63,6 +64,11 @@ void Counted(ScanCompaction* scans, const Move& move) {
   const uint64_t before = ScanCompaction::RowsPassed(counts);
   move();
   scans->NoteMove(ScanCompaction::RowsPassed(counts) - before);
+}
+
+// The cache's shards fill unevenly, so it evicts before it is full.
+bool HasRoom(const BlockCache* cache) {
+  return cache != nullptr && cache->used_bytes() < cache->capacity() / 8 * 7;
 }
 
 std::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
@@ -170,10 +176,10 @@ absl::StatusOr<std::vector<std::optional<std::string>>> RocksReader::GetMany(
     db_.MultiGet(options, handle(column), keys.size(), slices.data(), found.data(),
                  statuses.data());
   };
-  // A scan needs one row of each block, and filling the cache would almost double its cost.
   const bool is_scan = column == Column::kIndex && keys.size() >= kScanBatchKeys();
-  // Later versions of RocksDB may apply this to index blocks too, which must stay cached.
-  options.fill_cache = !is_scan || ROCKSDB_MAJOR > 7;
+  // A scan needs one row of each block. If each evicted another, it would cost almost twice as
+  // much. Later versions of RocksDB may apply this to index blocks too, which must stay cached.
+  options.fill_cache = !is_scan || HasRoom(cache_) || ROCKSDB_MAJOR > 7;
   if (offload_ != nullptr && !is_scan) options.read_tier = rocksdb::kBlockCacheTier;
   if (is_scan && offload_ != nullptr) {
     fiber::ClientLimit::Claim thread(fiber::ClientLimit::Offloads(fiber.scheduler()), fiber);

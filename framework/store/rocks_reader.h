@@ -28,6 +28,8 @@ struct ReadOptions;
 
 namespace lockstep::store {
 
+class BlockCache;
+
 absl::Status FromRocks(const rocksdb::Status& status);
 // Refers to the same bytes.
 rocksdb::Slice ToSlice(std::string_view bytes);
@@ -71,15 +73,23 @@ class RocksReader final {
   using Handles = std::array<rocksdb::ColumnFamilyHandle*, machine::kColumnCount>;
   using ScanAccounts = std::array<ScanCompaction, machine::kColumnCount>;
 
-  // Cursors note in `scans` what they skip. It outlives the reader, or is null.
+  // Cursors note in `scans` what they skip. Scans may fill `cache`, which must be the database's.
+  // Each outlives the reader, or is null.
   RocksReader(rocksdb::DB& db, const Handles& handles, runtime::Offload* offload,
-              ScanAccounts* scans = nullptr, bool reads_inline = false)
-      : db_(db), handles_(handles), offload_(offload), scans_(scans), reads_inline_(reads_inline) {}
+              ScanAccounts* scans = nullptr, bool reads_inline = false,
+              const BlockCache* cache = nullptr)
+      : db_(db),
+        handles_(handles),
+        offload_(offload),
+        scans_(scans),
+        reads_inline_(reads_inline),
+        cache_(cache) {}
   // A reader of the same database for another thread. It uses the Offload and the accounts only if
   // `origin` has any.
   RocksReader(const RocksReader& origin, runtime::Offload& offload, ScanAccounts& scans)
       : RocksReader(origin.db_, origin.handles_, origin.offload_ == nullptr ? nullptr : &offload,
-                    origin.scans_ == nullptr ? nullptr : &scans, origin.reads_inline_) {}
+                    origin.scans_ == nullptr ? nullptr : &scans, origin.reads_inline_,
+                    origin.cache_) {}
   RocksReader(const RocksReader&) = delete;
   RocksReader& operator=(const RocksReader&) = delete;
 
@@ -129,7 +139,8 @@ class RocksReader final {
   const Handles handles_;
   runtime::Offload* const offload_;
   ScanAccounts* const scans_;
-  const bool reads_inline_;       // see RocksStoreOptions
+  const bool reads_inline_;  // see RocksStoreOptions
+  const BlockCache* const cache_;
   mutable absl::Status failure_;  // views are const and read all the same
   mutable uint64_t batch_misses_ = 0;
 };

@@ -86,9 +86,10 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
   // An embedded store is read on any thread, so it counts no scans and defers no rows.
   OpenStore(std::unique_ptr<Database> database, const RocksStoreOptions& options, Access access)
       : database_(std::move(database)),
+        cache_(options.shared_cache),
         reader_(*database_->db, database_->handles, options.offload,
                 access == Access::kReadWrite && !options.embedded ? &scans_ : nullptr,
-                options.reads_inline),
+                options.reads_inline, cache_.get()),
         files_(reader_, options),
         trace_(options.trace),
         write_buffer_bytes_(WriteBufferBytes(options)),
@@ -163,6 +164,7 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
 
   const std::unique_ptr<Database> database_;
   RocksReader::ScanAccounts scans_;
+  const std::shared_ptr<const BlockCache> cache_;
   const RocksReader reader_;
   RocksFiles files_;
   runtime::Trace* const trace_;

@@ -19,6 +19,7 @@
 
 #include "framework/base/mutant_on.h"
 #include "framework/base/status_macros.h"
+#include "framework/store/block_cache.h"
 #include "framework/store/manifest_check.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_reader.h"
@@ -710,6 +711,25 @@ TEST(RocksStore, FiltersOfCurrentRowsNeedNoRoomInTheCache) {
     for (int i = 0; i < 100; ++i)
       EXPECT_FALSE(Read(fiber, *view, Column::kPrimary, Numbered(i) + "x"));
     EXPECT_LT(offload.runs, 10);
+  });
+}
+
+TEST(RocksStore, AScanFillsTheCacheWhileItHasRoom) {
+  RunInFiber([](Fiber& fiber) {
+    constexpr size_t kValueBytes = 8192;
+    RocksStoreOptions options = Options();
+    options.shared_cache = std::make_shared<BlockCache>(size_t{64} << 20);
+    const auto store = MustOpen(fiber, options);
+    const auto group = store->Group(GroupId(1));
+    std::vector<std::string> keys;
+    Change(fiber, *group, [&](StoreTransaction& t) {
+      for (int i = 0; i < 64; ++i)
+        t.Put(Column::kIndex, keys.emplace_back(Numbered(i)), std::string(kValueBytes, 'v'));
+    });
+    CHECK_OK(store->Flush(fiber));
+    EXPECT_LT(options.shared_cache->used_bytes(), 8 * kValueBytes);
+    CHECK_OK(group->Snapshot()->GetMany(fiber, Column::kIndex, keys).status());
+    EXPECT_GE(options.shared_cache->used_bytes(), keys.size() * kValueBytes);
   });
 }
 
