@@ -14,6 +14,16 @@
 namespace lockstep::health {
 namespace {
 
+// An online backup reads every group, so none succeeds while one has no quorum.
+void PostponeBackups(Findings& findings) {
+  const auto is_loss = [](const Finding& one) { return one.check.ends_with("quorum_lost"); };
+  if (std::ranges::none_of(findings, is_loss)) return;
+  for (Finding& finding : findings) {
+    if (finding.check == "backup_failing" || finding.check == "backup_stale")
+      finding.repair = {{"Restore the lost quorum first: a backup needs every group."}};
+  }
+}
+
 // No advice may take a quorum away that other advice is still restoring.
 void GuardStops(const Survey& survey, Finding& finding) {
   const auto stop = std::ranges::find(finding.repair, true, &RepairStep::stops_member);
@@ -67,6 +77,7 @@ Assessment Assess(const Survey& survey, const AssessOptions& options) {
   CheckUpgrade(survey, findings);
   CheckZones(survey, findings);
   CheckGroups(survey, findings);
+  PostponeBackups(findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);
   for (Finding& finding : findings) {
     GuardStops(survey, finding);

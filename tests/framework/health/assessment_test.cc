@@ -89,6 +89,18 @@ TEST_F(HealthModel, ALostSlotIsRestoredFromBackupsThatGetTheDiskKey) {
   EXPECT_FALSE(absl::StrContains(Commands(), "member remove")) << Commands();
 }
 
+TEST_F(HealthModel, NoOnlineBackupIsAdvisedWhileAPartitionIsLost) {
+  AddGroup("345");
+  Report::Schedule& schedule = At(1).schedules.emplace_back();
+  schedule.url = "/backups";
+  schedule.error = "timed out";
+  StopLast();
+  EXPECT_TRUE(absl::StrContains(Commands(), "manual.backup")) << Commands();
+  StopLast();
+  EXPECT_TRUE(absl::StrContains(Checks(), "backup_failing")) << Checks();
+  EXPECT_FALSE(absl::StrContains(Commands(), "manual.backup")) << Commands();
+}
+
 TEST_F(HealthModel, NothingIsHealthyWithoutACensus) {
   EXPECT_STREQ(Assess(survey_, {}).status(), "healthy");
   At(1).groups.clear();
