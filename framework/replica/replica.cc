@@ -383,7 +383,8 @@ absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keye
 absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, std::string command,
                                                MonoTime deadline, machine::Purpose purpose) {
   const bool is_upkeep = purpose != machine::Purpose::kRequest;
-  if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
+  constexpr const char* kDiskFull = "the disk of this node is full";
+  if (log_.out_of_space()) return absl::ResourceExhaustedError(kDiskFull);
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
     return absl::ResourceExhaustedError("too many requests are pending");
   }
@@ -401,7 +402,10 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
           [this](raft::Index index) -> const raft::Entry& { return raft_->EntryAt(index); });
     };
   }
-  const auto propose = [&] {
+  const auto propose = [&]() -> absl::StatusOr<std::string> {
+    // Again, because the write may have waited for seconds.
+    if (log_.out_of_space()) return absl::ResourceExhaustedError(kDiskFull);
+    RETURN_IF_ERROR(alarm_->CheckServing());
     WakeUp();
     return proposals_.Propose(fiber, std::move(command), deadline, purpose, kind, predict);
   };
