@@ -89,7 +89,9 @@ class Investigator final {
     found_.replays = shrinker.progress().replays;
     found_.cpu = trials.cpu();
     if (!shrunk) {
-      absl::StrAppend(&found_.text, "not shrunk: its tape does not fail in the same way\n");
+      absl::StrAppend(&found_.text, "not shrunk: ",
+                      trials.spent() ? "--shrink-for is too short for a replay\n"
+                                     : "its tape does not fail in the same way\n");
       return;
     }
     found_.restated = RestateByEvents(*shrunk, mutant_, run_, trials);
