@@ -1,4 +1,5 @@
 // How a store gives a restored or replaced hub the versions that it lacks.
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -16,6 +17,15 @@ namespace {
 // Of one write of documents that the hub lacks.
 constexpr limits::Tunable<size_t> kRefillCountMax{"sync.refill_documents", 500, 1, 4};
 constexpr limits::Tunable<size_t> kRefillBytesMax{"sync.refill_bytes", size_t{4} << 20, 1, 512};
+
+// Whether the last word of a hub on the document was a deletion, and changes to it are queued.
+absl::StatusOr<bool> IsDeletedUnderQueue(Fiber& fiber, const ReadState& state,
+                                         const PulledDocument& document) {
+  ASSIGN_OR_RETURN(const QueuedDocument queued,
+                   ReadQueuedDocument(fiber, state, document.collection, document.id));
+  return queued.base && !queued.numbers.empty() &&
+         std::ranges::all_of(queued.base->all, &Head::deleted);
+}
 
 }  // namespace
 
@@ -101,6 +111,11 @@ absl::Status Syncer::RefillAbsent(Fiber& fiber, const PullAnswer& last_page) {
     if (!done.emplace(document.collection, KeyOf(document.id)).second) continue;
     ASSIGN_OR_RETURN(const bool is_decided, Refill(fiber, *read, known, document));
     if (!is_decided || (i >= first_tombstone && document.lost.empty())) continue;
+    if (document.lost.empty() && document.dropped.empty()) {
+      // Without the tombstone, an older queued change would show the document again.
+      ASSIGN_OR_RETURN(const bool is_deleted, IsDeletedUnderQueue(fiber, *read, document));
+      if (is_deleted) continue;
+    }
     for (const Edit& edit : document.lost) bytes += edit.head.document.size();
     batch.documents.push_back(std::move(document));
     if (batch.documents.size() < kRefillCountMax() && bytes < kRefillBytesMax()) continue;
