@@ -13,6 +13,7 @@
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/revision_clock.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/sync/fields.h"
@@ -261,6 +262,10 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
   if (push->checkpoint > 0) told_[push->node] = {push->epoch, push->checkpoint};
   for (size_t i = 0; i < answer->verdicts.size(); ++i) {
     const PushChange& change = push->changes[i];
+    const Head& head = change.edit.head;
+    if (answer->verdicts[i].code == kSuperseded && ever_undone_.contains(head.rev) &&
+        ever_undone_.contains(ExpiryRevision(head.rev)))
+      expired_before_return_.push_back(head);
     if (answer->verdicts[i].verdict != Verdict::kApplied) continue;
     const std::string id(change.id.ref().string());
     auto& versions = ever_[push->tenant].documents[id].versions;

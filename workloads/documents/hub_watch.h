@@ -40,6 +40,8 @@ class HubWatch final {
   // The ids of all documents that a hub has purged, also before a restore.
   const std::set<std::string>& purged_ids() const { return purged_ids_; }
   uint64_t restored() const { return restored_; }
+  // Versions that a restored hub refused, because another store had uploaded their expiry first.
+  const std::vector<Head>& expired_before_return() const { return expired_before_return_; }
   // After which restore that epoch began; 0: the first one, or none that is known.
   size_t RestoresBefore(uint64_t epoch) const;
   // A store still had that change queued when it began anew with the restored hub: what was undone
@@ -102,6 +104,7 @@ class HubWatch final {
   Times times_;
   std::map<std::string, HubTruth> ever_;
   Undone undone_;
+  std::vector<Head> expired_before_return_;
   std::set<Revision> ever_undone_;
   std::vector<uint64_t> epochs_;                            // of restores
   std::map<uint64_t, std::pair<uint64_t, uint64_t>> told_;  // by node: epoch, checkpoint

@@ -511,6 +511,7 @@ class Universe final {
     }
     if (ends() && !stage_.has_failed()) Fail(CheckEnded());
     for (const auto& [version, head] : watch_.undone()) oracle_.Lost(head);
+    for (const Head& head : watch_.expired_before_return()) oracle_.Lost(head);
     if (!stage_.has_failed()) Fail(oracle_.CheckNothingLost());
     if (stage_.has_failed() || !cluster_.must_converge()) return;
     if (!stage_.RunUntil(limit, [this] { return cluster_.Converged(); }))
