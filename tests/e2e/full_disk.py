@@ -265,7 +265,10 @@ def a_split_and_an_incremental_backup_outlive_full_disks(tools, directory):
                 data.fill()
                 full_since = time.monotonic()
             time.sleep(0.01)
-        cluster.refused("not finished", "admin", "partitions", "split", "b", "--wait-seconds", "15")
+        # They may free a file even later, and the split then finishes.
+        done = cluster.call("admin", "partitions", "split", "b", "--wait-seconds", "15")
+        has_waited = done.returncode == 0 and any("groups.not_recorded" in node.log() for node in cluster.nodes)
+        check(has_waited or (done.returncode != 0 and "not finished" in done.stderr), f"the split met no full disk: {done}")
         check(all(node.alive() for node in cluster.nodes), "a node has stopped")
         data.empty()
         wait_until("the split", lambda: cluster.call("admin", "partitions", "split", "b").returncode == 0, 120)
