@@ -148,6 +148,36 @@ TEST(DirectRead, FallsBackIfOnlyTheLeaderIsReachable) {
   cluster.Read(2, 2);
   cluster.Settle();
   EXPECT_EQ(cluster.node(2).reads.size(), 2U) << "the next read does not wait again";
+  cluster.set_drop([](const Message&) { return false; });
+  cluster.RunTicks(300);
+  cluster.Read(2, 3);
+  Hop(cluster);
+  Hop(cluster);
+  EXPECT_EQ(cluster.node(2).reads.size(), 3U) << "direct reads resume";
+}
+
+TEST(DirectRead, FallsBackWhileTheMembersChange) {
+  Cluster cluster(3);
+  LeadWithShortcuts(cluster);
+  cluster.ProposeConfiguration(1, Voters({1, 2}));
+  cluster.Read(2, 1);
+  Hop(cluster);
+  Hop(cluster);
+  EXPECT_TRUE(cluster.node(2).reads.empty());
+  cluster.Settle();
+  EXPECT_EQ(cluster.node(2).reads.size(), 1U);
+}
+
+TEST(ReadRounds, AreBoundedWhileNobodyAnswers) {
+  Cluster cluster(3);
+  LeadWithShortcuts(cluster);
+  for (uint64_t id = 1; id <= 1025; ++id) {
+    cluster.Read(1, id);
+    cluster.network().clear();
+  }
+  EXPECT_EQ(cluster.node(1).reads_failed.size(), 1U);
+  cluster.RunTicks(20);
+  EXPECT_EQ(cluster.node(1).reads.size(), 1024U);
 }
 
 }  // namespace
