@@ -4,12 +4,18 @@
   upgrade.py BUILD [TEST]...
 
 The older program is this one, told to speak as its predecessor (--max-protocol-version).
+LOCKSTEP_PREVIOUS="OLD/lockstep serve" adds an upgrade from that real program.
 """
+
+import os
+import shlex
+import time
 
 from chaos import Load, check_equal
 from support import Cluster, check, main, run, wait_until
 
 OLD = ["--max-protocol-version", "2"]
+PREVIOUS = shlex.split(os.environ.get("LOCKSTEP_PREVIOUS", ""))
 
 
 def roll(tools, cluster, is_new):
@@ -69,5 +75,36 @@ def rolls_there_and_back_under_load(tools, directory):
         check(refusals > 0, "no two versions ever met")
 
 
+def rolls_from_the_previous_release(tools, directory):
+    """Each member leads in each mix of the programs. The load also spans the agreement, which changes how followers commit and read."""
+    def lead_in_turn():
+        for node in cluster.nodes:
+            command = [tools.lockstep, "leader", "transfer", "%x" % tools.status(node)["member_id"], "--endpoints", cluster.endpoints()]
+            wait_until("a transfer to " + node.name, lambda: run(command).returncode == 0)
+            time.sleep(0.5)
+
+    with Cluster(PREVIOUS, 3, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        load = Load(tools, cluster, directory, 1)
+        try:
+            for before, after in ((PREVIOUS, tools.serve), (tools.serve, PREVIOUS), (PREVIOUS, tools.serve)):
+                for node in cluster.nodes:
+                    check(node.terminate() == 0, f"{node.name} did not end well: {node.log()[-1000:]}")
+                    node.command = after + node.command[len(before):]
+                    node.start()
+                    tools.await_leader(cluster.nodes)
+                    lead_in_turn()
+            wait_until("an agreement", lambda: run([tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]).returncode == 0)
+            lead_in_turn()
+            counts = load.finish()
+        finally:
+            load.kill()
+        print("load:", counts)
+        check(counts["answered"] > 200 and not counts["failures"], f"requests failed: {counts}")
+        print(load.judge())
+        check_equal(tools, cluster)
+
+
 if __name__ == "__main__":
-    main([rolls_there_and_back_under_load])
+    main([rolls_there_and_back_under_load] + ([rolls_from_the_previous_release] if PREVIOUS else []))
