@@ -95,7 +95,8 @@ def rolls_from_the_previous_release(tools, directory):
                     node.start()
                     tools.await_leader(cluster.nodes)
                     lead_in_turn()
-            wait_until("an agreement", lambda: run([tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]).returncode == 0)
+            agree = [tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]
+            wait_until("an agreement", lambda: run(agree).returncode == 0)
             lead_in_turn()
             counts = load.finish()
         finally:
