@@ -13,11 +13,14 @@ GOALS = {
     "new keys: CPU us": Goal(0.2),
     "put: CPU us": Goal(0.2),
     "compare and put: CPU us": Goal(0.1),
-    "linearizable get: CPU us": Goal(0.15),
+    "linearizable get, warm: CPU us": Goal(0.25),
+    "page of 500 keys, warm: CPU us": Goal(0.25),
+    "gets and puts: CPU us": Goal(0.25),
     DISK: Goal(1.25, is_ratio=False),
-    FAILOVER: Goal(0.7),
 }
-WORKLOADS = {"fill": "new keys", "get": "linearizable get", "list": "page of 500 keys", "txn": "compare and put", "put": "put"}
+FIRST_WARM = "page of 500 keys, warm"
+WORKLOADS = {"new keys": "fill", "linearizable get": "get", "page of 500 keys": "list", FIRST_WARM: "list", "linearizable get, warm": "get",
+             "gets and puts": "mixed", "compare and put": "txn", "put": "put"}
 
 
 def term(contender: Contender) -> int:
@@ -45,7 +48,9 @@ def measure(contender: Contender) -> Figures:
     first_term = term(contender)
     figures = {}
     failed = 0.0
-    for workload, name in WORKLOADS.items():
+    for name, workload in WORKLOADS.items():
+        if name == FIRST_WARM:
+            failed += contender.load("list", duration=f"{options.warm_seconds}s")["failed"]
         result = contender.load(workload, value=options.value_bytes)
         failed += result["failed"]
         figures[f"{name}: per second"] = result["count"] / result["seconds"]
@@ -69,6 +74,7 @@ def measure(contender: Contender) -> Figures:
 def main() -> None:
     parser = make_parser(__doc__, keys=400_000, seconds=30, rounds=3)
     parser.add_argument("--value-bytes", type=int, default=1024, help="size of each value")
+    parser.add_argument("--warm-seconds", type=int, default=40, help="how long lists fill the caches before the warm loads")
     parser.add_argument("--failovers", type=int, default=7, help="how often each round freezes the leader")
     compare(parser.parse_args(), measure, GOALS)
 

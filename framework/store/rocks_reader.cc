@@ -12,7 +12,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/client_limit.h"
-#include "framework/store/block_cache.h"
 #include "framework/store/inline_reads.h"
 #include "framework/store/mutants.h"
 #include "framework/store/pinned_files.h"
@@ -33,6 +32,8 @@ constexpr limits::Tunable<uint64_t> kInlineSkips{"store.inline_skips", 16'384, 8
 constexpr limits::Tunable<size_t> kCachedWalkBytes{"store.cached_walk_bytes", size_t{32} << 10, 1,
                                                    512};
 constexpr size_t kPrefetchBytes = 768;
+// Later versions of RocksDB may apply fill_cache to index blocks too, which must stay cached.
+constexpr bool kMustFillCache = ROCKSDB_MAJOR > 7;
 
 using machine::Column;
 
@@ -66,11 +67,6 @@ void Counted(ScanCompaction* scans, const Move& move) {
   scans->NoteMove(ScanCompaction::RowsPassed(counts) - before);
 }
 
-// The cache's shards fill unevenly, so it evicts before it is full.
-bool HasRoom(const BlockCache* cache) {
-  return cache != nullptr && cache->used_bytes() < cache->capacity() / 8 * 7;
-}
-
 std::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
 }  // namespace
@@ -102,10 +98,11 @@ std::string PrefixEnd(std::string prefix) {
   return prefix;
 }
 
-PrefixedKey::PrefixedKey(std::string_view prefix, std::string_view key) {
-  bytes_.reserve(prefix.size() + key.size());
-  bytes_.insert(bytes_.end(), prefix.begin(), prefix.end());
-  bytes_.insert(bytes_.end(), key.begin(), key.end());
+PrefixedKey::PrefixedKey(std::string_view prefix, std::string_view key)
+    : bytes_(prefix.size() + key.size()) {
+  // InlinedVector::insert copies byte by byte.
+  prefix.copy(bytes_.data(), prefix.size());
+  key.copy(bytes_.data() + prefix.size(), key.size());
 }
 
 rocksdb::ColumnFamilyHandle* RocksReader::handle(Column column) const {
@@ -128,9 +125,12 @@ absl::StatusOr<std::optional<std::string>> RocksReader::ToResult(
   return failure;
 }
 
-absl::StatusOr<std::optional<std::string>> RocksReader::Get(
-    Fiber& fiber, Column column, std::string_view key, const rocksdb::Snapshot* snapshot) const {
+absl::StatusOr<std::optional<std::string>> RocksReader::Get(Fiber& fiber, Column column,
+                                                            std::string_view key,
+                                                            const rocksdb::Snapshot* snapshot,
+                                                            Blocks blocks) const {
   rocksdb::ReadOptions options = Options();
+  options.fill_cache = blocks == Blocks::kCache || kMustFillCache;
   options.snapshot = snapshot;
   rocksdb::PinnableSlice value;
   rocksdb::Status status;
@@ -161,7 +161,7 @@ absl::StatusOr<std::optional<std::string>> RocksReader::Get(
 
 absl::StatusOr<std::vector<std::optional<std::string>>> RocksReader::GetMany(
     Fiber& fiber, Column column, std::string_view prefix, const std::vector<std::string>& keys,
-    const rocksdb::Snapshot* snapshot) const {
+    const rocksdb::Snapshot* snapshot, Blocks blocks) const {
   std::vector<PrefixedKey> whole;
   std::vector<rocksdb::Slice> slices;
   whole.reserve(keys.size());
@@ -176,10 +176,9 @@ absl::StatusOr<std::vector<std::optional<std::string>>> RocksReader::GetMany(
     db_.MultiGet(options, handle(column), keys.size(), slices.data(), found.data(),
                  statuses.data());
   };
+  // A scan needs one row of each block, and filling the cache would almost double its cost.
   const bool is_scan = column == Column::kIndex && keys.size() >= kScanBatchKeys();
-  // A scan needs one row of each block. If each evicted another, it would cost almost twice as
-  // much. Later versions of RocksDB may apply this to index blocks too, which must stay cached.
-  options.fill_cache = !is_scan || HasRoom(cache_) || ROCKSDB_MAJOR > 7;
+  options.fill_cache = (blocks == Blocks::kCache && !is_scan) || kMustFillCache;
   if (offload_ != nullptr && !is_scan) options.read_tier = rocksdb::kBlockCacheTier;
   if (is_scan && offload_ != nullptr) {
     fiber::ClientLimit::Claim thread(fiber::ClientLimit::Offloads(fiber.scheduler()), fiber);

@@ -28,8 +28,6 @@ struct ReadOptions;
 
 namespace lockstep::store {
 
-class BlockCache;
-
 absl::Status FromRocks(const rocksdb::Status& status);
 // Refers to the same bytes.
 rocksdb::Slice ToSlice(std::string_view bytes);
@@ -71,25 +69,19 @@ class PrefixedKey final {
 class RocksReader final {
  public:
   using Handles = std::array<rocksdb::ColumnFamilyHandle*, machine::kColumnCount>;
+  // What a read does with the data blocks that it loads.
+  enum class Blocks : uint8_t { kCache, kDrop };
   using ScanAccounts = std::array<ScanCompaction, machine::kColumnCount>;
 
-  // Cursors note in `scans` what they skip. Scans may fill `cache`, which must be the database's.
-  // Each outlives the reader, or is null.
+  // Cursors note in `scans` what they skip. It outlives the reader, or is null.
   RocksReader(rocksdb::DB& db, const Handles& handles, runtime::Offload* offload,
-              ScanAccounts* scans = nullptr, bool reads_inline = false,
-              const BlockCache* cache = nullptr)
-      : db_(db),
-        handles_(handles),
-        offload_(offload),
-        scans_(scans),
-        reads_inline_(reads_inline),
-        cache_(cache) {}
+              ScanAccounts* scans = nullptr, bool reads_inline = false)
+      : db_(db), handles_(handles), offload_(offload), scans_(scans), reads_inline_(reads_inline) {}
   // A reader of the same database for another thread. It uses the Offload and the accounts only if
   // `origin` has any.
   RocksReader(const RocksReader& origin, runtime::Offload& offload, ScanAccounts& scans)
       : RocksReader(origin.db_, origin.handles_, origin.offload_ == nullptr ? nullptr : &offload,
-                    origin.scans_ == nullptr ? nullptr : &scans, origin.reads_inline_,
-                    origin.cache_) {}
+                    origin.scans_ == nullptr ? nullptr : &scans, origin.reads_inline_) {}
   RocksReader(const RocksReader&) = delete;
   RocksReader& operator=(const RocksReader&) = delete;
 
@@ -108,11 +100,13 @@ class RocksReader final {
   // `key` has its prefix. `snapshot` may be null: the latest. Suspends for a miss only.
   absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, machine::Column column,
                                                  std::string_view key,
-                                                 const rocksdb::Snapshot* snapshot) const;
+                                                 const rocksdb::Snapshot* snapshot,
+                                                 Blocks blocks = Blocks::kCache) const;
   // Of keys behind one prefix, which they are given without.
   absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
       Fiber& fiber, machine::Column column, std::string_view prefix,
-      const std::vector<std::string>& keys, const rocksdb::Snapshot* snapshot) const;
+      const std::vector<std::string>& keys, const rocksdb::Snapshot* snapshot,
+      Blocks blocks = Blocks::kCache) const;
   absl::StatusOr<std::optional<std::string>> GetFlushed(Fiber& fiber, machine::Column column,
                                                         std::string_view key) const;
   // As StoreView::ReadRows, of keys behind one prefix, which they are given without. Always in the
@@ -139,8 +133,7 @@ class RocksReader final {
   const Handles handles_;
   runtime::Offload* const offload_;
   ScanAccounts* const scans_;
-  const bool reads_inline_;  // see RocksStoreOptions
-  const BlockCache* const cache_;
+  const bool reads_inline_;       // see RocksStoreOptions
   mutable absl::Status failure_;  // views are const and read all the same
   mutable uint64_t batch_misses_ = 0;
 };

@@ -29,6 +29,7 @@
 #include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_transaction.h"
 #include "framework/store/rocks_view.h"
+#include "framework/store/row_cache.h"
 #include "framework/store/tunables.h"
 
 namespace lockstep::store {
@@ -86,10 +87,10 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
   // An embedded store is read on any thread, so it counts no scans and defers no rows.
   OpenStore(std::unique_ptr<Database> database, const RocksStoreOptions& options, Access access)
       : database_(std::move(database)),
-        cache_(options.shared_cache),
         reader_(*database_->db, database_->handles, options.offload,
                 access == Access::kReadWrite && !options.embedded ? &scans_ : nullptr,
-                options.reads_inline, cache_.get()),
+                options.reads_inline),
+        rows_(*database_->db),
         files_(reader_, options),
         trace_(options.trace),
         write_buffer_bytes_(WriteBufferBytes(options)),
@@ -124,6 +125,9 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
   }
 
   const RocksReader& reader() const { return reader_; }
+  const RowCache& rows() const { return rows_; }
+  // Views that exist keep the old rows, and cannot add any to the new cache.
+  void ForgetCachedRows() { rows_ = RowCache(*database_->db); }
   // Not while memory is full, because deferred rows would escape the back-pressure.
   bool MayDefer() const { return defers_rows_ && !is_ingesting_ && !MemoryIsFull(); }
   void LetSpill(RocksTransaction& transaction) const {
@@ -164,8 +168,8 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
 
   const std::unique_ptr<Database> database_;
   RocksReader::ScanAccounts scans_;
-  const std::shared_ptr<const BlockCache> cache_;
   const RocksReader reader_;
+  RowCache rows_;
   RocksFiles files_;
   runtime::Trace* const trace_;
   const size_t write_buffer_bytes_;
@@ -186,8 +190,9 @@ class RocksGroup final : public machine::GroupStore {
       : store_(store), group_(group), prefixes_(group, group), account_(account) {}
 
   std::unique_ptr<machine::StoreView> Snapshot() override {
-    return PinView(store_.reader(), prefixes_, account_.deferred,
-                   [&store = store_](Column column) { store.CompactForScans(column); });
+    return PinView(
+        store_.reader(), prefixes_, account_.deferred,
+        [&store = store_](Column column) { store.CompactForScans(column); }, &store_.rows());
   }
   std::unique_ptr<machine::StoreTransaction> Begin() override {
     auto transaction = std::make_unique<RocksTransaction>(
@@ -238,6 +243,9 @@ absl::Status RocksGroup::Commit(Fiber& fiber,
   if (!defers) RETURN_IF_ERROR(store_.WriteDeferred(group_, account_));
   size_t bytes = 0;
   RETURN_IF_ERROR(store_.Write(fiber, [&](rocksdb::WriteBatch& batch) {
+    // A batch that grows by doubling copies its rows once more.
+    if (batch.Data().capacity() < ours->batch_bytes())
+      batch = rocksdb::WriteBatch(ours->batch_bytes());
     absl::Status appended = ours->AppendTo(fiber, batch, /*omits_system=*/defers);
     if (batch.Count() > 0) bytes = batch.GetDataSize();
     return appended;
@@ -266,6 +274,7 @@ absl::Status RocksGroup::Clear(Fiber& fiber) {
       fiber.Yield();
     }
   }
+  store_.ForgetCachedRows();
   return absl::OkStatus();
 }
 

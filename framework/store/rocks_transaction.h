@@ -56,6 +56,8 @@ class RocksTransaction final : public machine::StoreTransaction {
   // Everything collected so far. A deleted range becomes the deletion of each row in it: there are
   // no range tombstones (rocks_reader.cc says why). Does not suspend.
   absl::Status AppendTo(Fiber& fiber, rocksdb::WriteBatch& batch, bool omits_system = false) const;
+  // About what AppendTo adds.
+  size_t batch_bytes() const { return bytes_since_spill_; }
   // Whether the transaction is small, and all its changes of Column::kSystem are puts that fit
   // among the deferred rows.
   bool CanDefer() const;

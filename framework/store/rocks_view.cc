@@ -9,7 +9,9 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/lendable_view.h"
+#include "framework/machine/row_caching.h"
 #include "framework/store/rocks_transaction.h"
+#include "framework/store/row_cache.h"
 #include "framework/store/write_overlay.h"
 
 namespace lockstep::store {
@@ -39,14 +41,15 @@ class SnapshotIterator final : public machine::Iterator {
   RocksCursor cursor_;
 };
 
-class SnapshotView final : public machine::LendableView {
+class SnapshotView final : public machine::LendableView, public machine::RowCaching {
  public:
   SnapshotView(const RocksReader& reader, GroupPrefixes prefixes, DeferredRows deferred,
-               std::function<void(Column)> before_scan)
+               std::function<void(Column)> before_scan, std::optional<RowCache> rows)
       : reader_(reader),
         prefixes_(std::move(prefixes)),
         deferred_(std::move(deferred)),
         before_scan_(std::move(before_scan)),
+        rows_(std::move(rows)),
         snapshot_(reader.db().GetSnapshot()) {
     CHECK(snapshot_ != nullptr);
   }
@@ -94,6 +97,11 @@ class SnapshotView final : public machine::LendableView {
                                             snapshot_);
   }
 
+  const StoreView& cached_view() const override {
+    if (!rows_) return *this;
+    return cached_;
+  }
+
   void Lend(runtime::Offload& offload) override {
     loan_ = std::make_unique<Loan>(reader_, offload);
   }
@@ -108,6 +116,50 @@ class SnapshotView final : public machine::LendableView {
   }
 
  private:
+  class Cached final : public StoreView {
+   public:
+    explicit Cached(const SnapshotView& view) : view_(view) {}
+
+    absl::StatusOr<std::optional<std::string>> Get(Fiber& fiber, Column column,
+                                                   std::string_view key) const override {
+      if (column != Column::kIndex) return view_.Get(fiber, column, key);
+      const PrefixedKey whole(view_.prefixes_.Of(column), key);
+      if (auto cached = view_.rows_->Find(whole.bytes())) return cached;
+      auto row = view_.active_reader().Get(fiber, column, whole.bytes(), view_.snapshot_,
+                                           RocksReader::Blocks::kDrop);
+      if (row.ok() && row->has_value()) view_.rows_->Add(whole.bytes(), **row);
+      return row;
+    }
+    absl::StatusOr<std::vector<std::optional<std::string>>> GetMany(
+        Fiber& fiber, Column column, const std::vector<std::string>& keys) const override {
+      if (column != Column::kIndex) return view_.GetMany(fiber, column, keys);
+      const std::string& prefix = view_.prefixes_.Of(column);
+      std::vector<std::optional<std::string>> rows;
+      std::vector<std::string> missing;
+      rows.reserve(keys.size());
+      for (const std::string& key : keys) {
+        if (!rows.emplace_back(view_.rows_->Find(PrefixedKey(prefix, key).bytes())))
+          missing.push_back(key);
+      }
+      if (missing.empty()) return rows;
+      ASSIGN_OR_RETURN(
+          auto read, view_.active_reader().GetMany(fiber, column, prefix, missing, view_.snapshot_,
+                                                   RocksReader::Blocks::kDrop));
+      for (size_t i = 0, next = 0; i < rows.size(); ++i) {
+        if (rows[i]) continue;
+        rows[i] = std::move(read[next++]);
+        if (rows[i]) view_.rows_->Add(PrefixedKey(prefix, keys[i]).bytes(), *rows[i]);
+      }
+      return rows;
+    }
+    std::unique_ptr<machine::Iterator> NewIterator(Column column) const override {
+      return view_.NewIterator(column);
+    }
+
+   private:
+    const SnapshotView& view_;
+  };
+
   // All that reads change, for the borrowing thread.
   struct Loan final {
     Loan(const RocksReader& origin, runtime::Offload& offload) : reader(origin, offload, scans) {}
@@ -122,6 +174,8 @@ class SnapshotView final : public machine::LendableView {
   const GroupPrefixes prefixes_;
   const DeferredRows deferred_;
   const std::function<void(Column)> before_scan_;
+  const std::optional<RowCache> rows_;
+  const Cached cached_{*this};
   const rocksdb::Snapshot* const snapshot_;
   std::unique_ptr<Loan> loan_;
   mutable ByteArena arena_;
@@ -132,9 +186,11 @@ class SnapshotView final : public machine::LendableView {
 
 std::unique_ptr<machine::StoreView> PinView(const RocksReader& reader, GroupPrefixes prefixes,
                                             DeferredRows deferred,
-                                            std::function<void(Column)> before_scan) {
+                                            std::function<void(Column)> before_scan,
+                                            const RowCache* rows) {
   return std::make_unique<SnapshotView>(reader, std::move(prefixes), std::move(deferred),
-                                        std::move(before_scan));
+                                        std::move(before_scan),
+                                        rows != nullptr ? std::optional(*rows) : std::nullopt);
 }
 
 }  // namespace lockstep::store

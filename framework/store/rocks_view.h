@@ -11,11 +11,14 @@
 
 namespace lockstep::store {
 
+class RowCache;
+
 // What the database holds now, with `deferred` on top. The view calls `before_scan` for each new
-// iterator. The reader outlives it. Does not suspend.
+// iterator. The reader outlives it, and it copies `rows`. Does not suspend.
 std::unique_ptr<machine::StoreView> PinView(const RocksReader& reader, GroupPrefixes prefixes,
                                             DeferredRows deferred,
-                                            std::function<void(machine::Column)> before_scan);
+                                            std::function<void(machine::Column)> before_scan,
+                                            const RowCache* rows = nullptr);
 
 }  // namespace lockstep::store
 

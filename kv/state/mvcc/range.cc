@@ -11,6 +11,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/machine/row_caching.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/command.h"
 #include "kv/state/marks.h"
@@ -167,8 +168,10 @@ absl::StatusOr<Verdict> Visit(Fiber& fiber, const machine::StoreView& view, cons
   const auto wants = [&](const Record& record) {
     return returned_max > 0 && PassesFilters(request, record) && returned_max-- > 0;
   };
-  RETURN_IF_ERROR(newest ? VisitNewest(fiber, view, range, visitor, wants)
-                         : VisitAt(fiber, view, range, revision, visitor, wants));
+  // A revision's row never changes, and only those are read that a key's row or history names.
+  const machine::StoreView& cached = machine::WithRowCache(view);
+  RETURN_IF_ERROR(newest ? VisitNewest(fiber, cached, range, visitor, wants)
+                         : VisitAt(fiber, cached, range, revision, visitor, wants));
   return nullptr;
 }
 

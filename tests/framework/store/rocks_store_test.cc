@@ -19,6 +19,7 @@
 
 #include "framework/base/mutant_on.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/row_caching.h"
 #include "framework/store/block_cache.h"
 #include "framework/store/manifest_check.h"
 #include "framework/store/mutants.h"
@@ -714,7 +715,7 @@ TEST(RocksStore, FiltersOfCurrentRowsNeedNoRoomInTheCache) {
   });
 }
 
-TEST(RocksStore, AScanFillsTheCacheWhileItHasRoom) {
+TEST(RocksStore, CachedRowsShareTheBlockCacheAndComeBackInOrder) {
   RunInFiber([](Fiber& fiber) {
     constexpr size_t kValueBytes = 8192;
     RocksStoreOptions options = Options();
@@ -722,14 +723,47 @@ TEST(RocksStore, AScanFillsTheCacheWhileItHasRoom) {
     const auto store = MustOpen(fiber, options);
     const auto group = store->Group(GroupId(1));
     std::vector<std::string> keys;
+    std::vector<std::optional<std::string>> rows;
     Change(fiber, *group, [&](StoreTransaction& t) {
-      for (int i = 0; i < 64; ++i)
-        t.Put(Column::kIndex, keys.emplace_back(Numbered(i)), std::string(kValueBytes, 'v'));
+      for (int i = 0; i < 64; ++i) {
+        const std::string row = std::string(kValueBytes, 'v') + std::to_string(i);
+        rows.emplace_back(row);
+        t.Put(Column::kIndex, keys.emplace_back(Numbered(i)), row);
+      }
     });
     CHECK_OK(store->Flush(fiber));
+    const auto view = group->Snapshot();
+    const machine::StoreView& cached = machine::WithRowCache(*view);
+    EXPECT_EQ(*cached.Get(fiber, Column::kIndex, keys[7]), rows[7]);
     EXPECT_LT(options.shared_cache->used_bytes(), 8 * kValueBytes);
-    CHECK_OK(group->Snapshot()->GetMany(fiber, Column::kIndex, keys).status());
+    for (int round = 0; round < 2; ++round)
+      EXPECT_EQ(*cached.GetMany(fiber, Column::kIndex, keys), rows);
     EXPECT_GE(options.shared_cache->used_bytes(), keys.size() * kValueBytes);
+    options.shared_cache->SetCapacity(kValueBytes);
+    EXPECT_EQ(*cached.GetMany(fiber, Column::kIndex, keys), rows);
+    EXPECT_LT(options.shared_cache->used_bytes(), 8 * kValueBytes);
+  });
+}
+
+TEST(RocksStore, ACachedRowBelongsToOneGroupUntilItIsCleared) {
+  RunInFiber([](Fiber& fiber) {
+    const auto store = MustOpen(fiber, Options());
+    const auto group = store->Group(GroupId(1));
+    const auto other = store->Group(GroupId(2));
+    const auto put = [&](machine::GroupStore& to, const char* row) {
+      Change(fiber, to, [&](StoreTransaction& t) { t.Put(Column::kIndex, "k", row); });
+      return to.Snapshot();
+    };
+    const auto read = [&](const machine::StoreView& view) {
+      return *machine::WithRowCache(view).Get(fiber, Column::kIndex, "k");
+    };
+    const auto before = put(*group, "old");
+    EXPECT_EQ(read(*before), "old");
+    EXPECT_EQ(read(*put(*other, "other")), "other");
+    CHECK_OK(group->Clear(fiber));
+    EXPECT_EQ(read(*before), "old");
+    EXPECT_EQ(read(*put(*group, "new")), "new");
+    EXPECT_EQ(read(*before), "old");
   });
 }
 
