@@ -215,8 +215,9 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
                                                 machine::StoreTransaction& store,
                                                 WriteResponse& answer) {
   Messages messages;
-  const auto* request = messages.Parse<etcdserverpb::PutRequest>(body);
-  if (request == nullptr) return EncodeRefusal(kUnknownCommand);
+  auto* const request = &messages.New<etcdserverpb::PutRequest>();
+  const std::optional<std::string_view> value = ParsePut(body, *request);
+  if (!value) return EncodeRefusal(kUnknownCommand);
   if (Verdict verdict = CheckPut(*request); verdict != nullptr) return EncodeRefusal(*verdict);
   if (Verdict verdict = alarms_.Refusal(CommandKind::kPut, true)) return EncodeRefusal(*verdict);
   ASSIGN_OR_RETURN(const Verdict verdict,
@@ -224,8 +225,9 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   auto& response = messages.New<etcdserverpb::PutResponse>();
   Changes changes(store, head_, recent_, layout_.inline_bytes_max());
-  RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response, answer.meter()));
-  counts_.CountPut(*request);
+  RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response, answer.meter(), value));
+  ++counts_.puts;
+  counts_.put_bytes += request->key().size() + value->size();
   return answer.Finish(response);
 }
 

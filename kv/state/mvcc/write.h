@@ -3,6 +3,9 @@
 #ifndef LOCKSTEP_KV_STATE_MVCC_WRITE_H_
 #define LOCKSTEP_KV_STATE_MVCC_WRITE_H_
 
+#include <optional>
+#include <string_view>
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kv/state/lease/leases.h"
@@ -19,6 +22,10 @@ class PutResponse;
 
 namespace lockstep::kv {
 
+// Parses a put and returns its value, which refers into `bytes` or `request`. So `request` may lack
+// the value, unless it has ignore_value. Nothing: the bytes are no PutRequest.
+std::optional<std::string_view> ParsePut(std::string_view bytes, etcdserverpb::PutRequest& request);
+
 // What the state says against a put: a lease that does not exist, nothing to keep the value or the
 // lease of. REQUIRES: CheckPut found nothing.
 absl::StatusOr<Verdict> CheckPutAgainst(Fiber& fiber, const machine::StoreView& view,
@@ -27,9 +34,11 @@ absl::StatusOr<Verdict> CheckPutAgainst(Fiber& fiber, const machine::StoreView& 
 
 // REQUIRES: CheckPutAgainst found nothing, before this request or, in a transaction, before its
 // first operation. If an earlier operation deleted the key that a put keeps the value of, an empty
-// value is kept (etcd aborts there).
+// value is kept (etcd aborts there). `parsed_value` is the result of ParsePut, if that made the
+// request.
 absl::Status ExecutePut(Fiber& fiber, Changes& changes, const etcdserverpb::PutRequest& request,
-                        etcdserverpb::PutResponse& response, ResponseMeter* meter = nullptr);
+                        etcdserverpb::PutResponse& response, ResponseMeter* meter = nullptr,
+                        std::optional<std::string_view> parsed_value = std::nullopt);
 
 absl::Status ExecuteDeleteRange(Fiber& fiber, Changes& changes,
                                 const etcdserverpb::DeleteRangeRequest& request,
