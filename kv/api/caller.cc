@@ -186,6 +186,7 @@ Reply Caller::ProposeAsMember(Fiber& fiber, CommandKind kind, std::string_view r
     return Reply(
         group_.Propose(fiber, EncodeCommandFor(actor, kind, request), deadline, PurposeOf(kind)));
   };
+  if (identities_.facts().is_on) return propose(Actor::Node());
   // Members who have not agreed on users yet do not know what it would be to be one.
   Reply reply = propose(Actor());
   return reply.Is(kUserEmpty) ? propose(Actor::Node()) : reply;

@@ -224,7 +224,15 @@ def leases_belong_to_whoever_may_write_their_keys(tools, directory):
             said = etcdctl("ann:a", "lease", *words)
             check("permission denied" in said, "ann may %s: %s" % (words, said))
         check(lease in etcdctl("ann:a", "lease", "timetolive", lease), "ann may not ask how long it lasts")
+
+        def last_index():
+            return json.loads(etcdctl("root:r", "endpoint", "status", "-w", "json"))[0]["Status"]["raftIndex"]
         check(lease in etcdctl("root:r", "lease", "keep-alive", "--once", lease), "root may not renew it")
+        before = last_index()
+        done = run([os.path.join(os.path.dirname(tools.lockstep), "lockstep-bench"), "keep-alive", "--endpoints", cluster.nodes[0].client,
+                    *"--leases 1 --clients 1 --connections 1 --count 200 --warm-up 0 --user root:r".split()])
+        entries = last_index() - before  # with the ticks of the leases' clock
+        check(done.returncode == 0 and 200 <= entries < 400, "200 renewals took %d log entries. %s" % (entries, done.stderr))
         check("revoked" in etcdctl("root:r", "lease", "revoke", lease), "root may not revoke it")
 
 
