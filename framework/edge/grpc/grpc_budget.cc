@@ -22,6 +22,17 @@ void Adjust(MemoryBudget& budget, size_t& charged, size_t bytes) {
   charged = bytes;
 }
 
+// What is free if so many sixteenths are left to others.
+size_t FreeBeside(const MemoryBudget& budget, size_t sixteenths) {
+  const size_t free = budget.free_bytes();
+  return free - std::min(free, budget.bytes_max() * sixteenths / 16);
+}
+
+// One request of the largest size is not much.
+size_t LightBytesMax(const GrpcBudget& server) {
+  return std::max(server.requests.bytes_max() / 32, server.message_bytes_max);
+}
+
 }  // namespace
 
 void GrpcBudget::Join(const std::shared_ptr<GrpcBudgetPool>& pool, size_t servers) {
@@ -34,11 +45,7 @@ void GrpcBudget::Join(const std::shared_ptr<GrpcBudgetPool>& pool, size_t server
   streams.Join({pool, &pool->streams});
 }
 
-size_t GrpcBudget::begun_bytes_free() const {
-  const size_t set_aside = requests.bytes_max() / 4;
-  const size_t free = requests.free_bytes();
-  return free - std::min(free, set_aside);
-}
+size_t GrpcBudget::begun_bytes_free() const { return FreeBeside(requests, 4); }
 
 size_t GrpcBudget::missing_bytes() const {
   // Any request may begin.
@@ -65,6 +72,7 @@ ConnectionBudget::~ConnectionBudget() {
 }
 
 void ConnectionBudget::Settle(size_t request_bytes, size_t queued_bytes, size_t counted_bytes) {
+  CountForUser(request_bytes_, request_bytes);
   Adjust(server_.requests, request_bytes_, request_bytes);
   queued_bytes_ = queued_bytes;
   Adjust(queue_, counted_bytes_, counted_bytes);
@@ -107,11 +115,34 @@ void ConnectionBudget::Unreserve(size_t bytes) {
   Share();
 }
 
-size_t ConnectionBudget::LessReserve(size_t free) const {
-  const size_t reserve = server_.requests.bytes_max() / 32;
-  // One request of the largest size is not much.
-  if (request_bytes_ <= std::max(reserve, server_.message_bytes_max)) return free;
-  return free - std::min(free, reserve);
+void ConnectionBudget::SetUser(uint64_t client) {
+  if (client == user_) return;
+  CountForUser(request_bytes_, 0);
+  user_ = client;
+  CountForUser(0, request_bytes_);
+}
+
+void ConnectionBudget::CountForUser(size_t before, size_t after) {
+  if (user_ == 0 || before == after) return;
+  size_t& bytes = server_.users_request_bytes[user_];
+  bytes = bytes - before + after;
+  if (bytes == 0) server_.users_request_bytes.erase(user_);
+}
+
+size_t ConnectionBudget::ClientRequestBytes() const {
+  const auto found = server_.users_request_bytes.find(user_);
+  return found != server_.users_request_bytes.end() ? found->second : request_bytes_;
+}
+
+size_t ConnectionBudget::request_bytes_free() const {
+  return FreeBeside(server_.requests, ClientRequestBytes() <= LightBytesMax(server_) ? 0 : 3);
+}
+
+size_t ConnectionBudget::begun_bytes_free() const {
+  // The bound shrinks with the free bytes, like a dynamic threshold in a switch's buffer. So any
+  // number of clients that hold more leave room for one that holds less.
+  const size_t light = std::min(LightBytesMax(server_), server_.requests.free_bytes() / 5 * 2);
+  return std::max(server_.begun_bytes_free(), light - std::min(light, ClientRequestBytes()));
 }
 
 void ConnectionBudget::Share() {

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <memory>
 
 #include "framework/base/limits.h"
@@ -72,6 +74,8 @@ struct GrpcBudget final {
   // What is held here counts in no other budget, so slow lists delay only other lists.
   MemoryBudget large;
   StreamPlaces streams;
+  // What each client (Fiber::client) holds of `requests`, if it is a user and holds any.
+  std::map<uint64_t, size_t> users_request_bytes;
 };
 
 // Request bytes that another transport holds, such as a WebSocket. They count as those of a gRPC
@@ -117,10 +121,14 @@ class ConnectionBudget final {
   void Settle(size_t request_bytes, size_t queued_bytes) {
     Settle(request_bytes, queued_bytes, queued_bytes);
   }
-  // How many more bytes of requests the server takes.
-  size_t request_bytes_free() const { return LessReserve(server_.requests.free_bytes()); }
-  // The same for requests that are not complete: a quarter is for those that come in one go.
-  size_t begun_bytes_free() const { return LessReserve(server_.begun_bytes_free()); }
+  // The connection's requests count together with those of this user's other connections.
+  void SetUser(uint64_t client);
+  // How many more bytes of requests the server takes. A client that holds much leaves the last 3/16
+  // to the others.
+  size_t request_bytes_free() const;
+  // The same for requests that are not complete. The last quarter is for those that come in one go,
+  // and for clients that hold little.
+  size_t begun_bytes_free() const;
 
   // Suspends while more is queued to this client than it may have. False at the deadline.
   bool AwaitQueue(Fiber& fiber, MonoTime deadline) { return queue_.Acquire(fiber, 0, deadline); }
@@ -149,14 +157,15 @@ class ConnectionBudget final {
   friend class BudgetedRoom;
 
   void Share();
-  // A connection that holds much leaves some of the free bytes to the others.
-  size_t LessReserve(size_t free) const;
+  void CountForUser(size_t before, size_t after);
+  size_t ClientRequestBytes() const;
 
   GrpcBudget& server_;
   MemoryBudget queue_;        // what is queued, what is reserved, and what waits for the server's
   fiber::Semaphore turn_{1};  // at most one of this client\'s calls waits for the server
   fiber::Semaphore small_turn_{1};  // the same for GrpcBudget::small
   fiber::Semaphore large_turn_{1};  // and for GrpcBudget::large
+  uint64_t user_ = 0;               // 0: not known
   size_t request_bytes_ = 0;        // charged to the server's requests
   size_t queued_bytes_ = 0;         // as settled
   size_t counted_bytes_ = 0;        // the same; held in queue_

@@ -250,6 +250,8 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
     } else if (count.ok()) {
       is_alive = *count > 0 && Feed(fiber, absl::string_view(buffer.get(), *count));
       if (session_.finished()) WakeWriter();
+      // More is waiting, and other connections go first.
+      if (is_alive && *count == options_.read_buffer_bytes) fiber.Yield();
     } else {
       is_alive = absl::IsDeadlineExceeded(count.status()) && OnSilence(fiber.now());
     }
@@ -400,7 +402,8 @@ void GrpcConnection::Refuse(CallRun& run) {
 
 void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   CallRun& run = RunOf(call);
-  fiber.set_client(fiber::ClientAt(stream_->peer()));
+  const uint64_t anonymous = fiber::ClientAt(stream_->peer());
+  fiber.set_client(anonymous);
   // A client that does not take its answers gets no more of them made.
   budget_.AwaitQueue(fiber, kNoDeadline);
   // Also of calls that are unwound.
@@ -426,6 +429,7 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   } else {
     RunStream(fiber, call, request, room);
   }
+  if (fiber.client() != anonymous) budget_.SetUser(fiber.client());
   run.lease = std::move(room.lease());
   run.lease.Resize(session_.queued_bytes(call));
   // What was queued is a copy, or was taken.

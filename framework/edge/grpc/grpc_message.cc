@@ -35,6 +35,10 @@ void MessageReader::Append(absl::string_view bytes) {
     buffer_.erase(0, head_);
     head_ = 0;
   }
+  if (const size_t needed = buffer_.size() + bytes.size(); needed > buffer_.capacity()) {
+    // Doubling would copy a large message once more. A length prefix alone reserves little.
+    buffer_.reserve(std::clamp(buffer_.size() + missing_bytes(), needed, 8 * needed));
+  }
   buffer_.append(bytes.data(), bytes.size());
 }
 

@@ -237,6 +237,30 @@ TEST_F(GrpcOverload, RequestsBeyondTheBudgetAreRefusedAndWhoLeavesThemHalfSentGo
   EXPECT_TRUE(Call("/t.T/Echo", std::string(kMebibyte, 'y')).ok());
 }
 
+TEST_F(GrpcOverload, AFloodLeavesRoomForAnotherClientsLargeRequest) {
+  GrpcServerOptions options;
+  options.budget.request_bytes_max = 16 * kMebibyte;
+  Start(options);
+  registry_.AddUnary("/t.T/Hang", [](Fiber& fiber, const GrpcRequest&, std::string*) {
+    fiber::WaitQueue().Wait(fiber);
+    return GrpcStatus();
+  });
+  GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
+  fiber::Scope flood(scheduler_);
+  int refused = 0;
+  for (int i = 0; i < 800; ++i) {
+    flood.Spawn("flood", [&, i](Fiber& fiber) {
+      fiber.SleepFor(Microseconds(i));
+      const std::string request(i < 12 ? kMebibyte : 8000, 'x');
+      refused += channel.Call(fiber, "/t.T/Hang", request, {}).ok() ? 0 : 1;
+    });
+  }
+  Run([] { return false; }, Milliseconds(10));
+  EXPECT_GT(refused, 0);
+  EXPECT_GT(server_->budget().requests.used_bytes(), 12 * kMebibyte);
+  EXPECT_TRUE(Call("/t.T/Echo", std::string(kMebibyte, 'y')).ok());
+}
+
 TEST_F(GrpcOverload, RunningCallsAreBoundedToo) {
   GrpcServerOptions options;
   options.budget.request_bytes_max = 64 * 1024;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <memory>
 #include <string>
 
@@ -118,6 +119,24 @@ TEST(GrpcBudget, OneClientsHugeResponseLeavesTheOthersTheirRoom) {
   EXPECT_EQ(served, "o-");
   huge.Settle(0, 1200, 1200);
   EXPECT_TRUE(server.overflow.free_bytes() == 0) << "several of them do not";
+}
+
+TEST(GrpcBudget, AFloodOverManyConnectionsLeavesRoomForOthers) {
+  constexpr size_t kRequestBytes = 1'000'000;
+  for (const uint64_t user : {0U, 7U}) {
+    GrpcBudget server({});
+    std::deque<ConnectionBudget> flood;
+    for (int i = 0; i < 200; ++i) {
+      ConnectionBudget& one = flood.emplace_back(server, 40);
+      one.SetUser(user);
+      while (one.begun_bytes_free() >= kRequestBytes)
+        one.Settle(one.held_bytes() + kRequestBytes, 0);
+    }
+    const ConnectionBudget other(server, 40);
+    EXPECT_GE(other.begun_bytes_free(), user == 0 ? kRequestBytes / 2 : server.message_bytes_max);
+    flood.clear();
+    EXPECT_TRUE(server.users_request_bytes.empty());
+  }
 }
 
 TEST(MemoryBudget, APoolSharesTheMaximumAndLeavesEachBudgetItsGuarantee) {
