@@ -16,6 +16,7 @@ ClientLimit::Claim::Claim(ClientLimit& limit, const Fiber& fiber, size_t cost)
     return;
   }
   InsertBefore(account_->second.waiting);
+  account_->second.queued += cost_;
   limit_.waiting_ += cost_;
   limit_.Grant(account_->second);
 }
@@ -28,6 +29,7 @@ ClientLimit::Claim::~Claim() {
     limit_.used_ -= cost_;
   } else {
     Unlink();
+    account.queued -= cost_;
     limit_.waiting_ -= cost_;
   }
   limit_.Grant(account);
@@ -46,6 +48,7 @@ void ClientLimit::Grant(Account& account) {
     first.Unlink();
     account.used += first.cost_;
     used_ += first.cost_;
+    account.queued -= first.cost_;
     waiting_ -= first.cost_;
     first.granted_.Set();
   }

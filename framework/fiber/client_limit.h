@@ -20,6 +20,7 @@ namespace lockstep::fiber {
 class ClientLimit final {
   struct Account final {
     size_t used = 0;
+    size_t queued = 0;
     ListLink waiting;
   };
   using Accounts = std::map<uint64_t, Account>;
@@ -40,6 +41,8 @@ class ClientLimit final {
     }
     // Since when the first claim in this client's queue has waited. kNoDeadline: none waits.
     MonoTime queued_since() const;
+    // The cost of this client's other claims that wait. REQUIRES: this one waits.
+    size_t queued_beside() const { return account_->second.queued - cost_; }
 
    private:
     friend class ClientLimit;

@@ -126,7 +126,8 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
       counts_{.commit_times = base::Histogram(base::kDiskScale)} {
   tracker_ = std::make_unique<ProposalTracker>(environment_.clock, options_.group);
   proposals_.set_tracker(tracker_.get());
-  window_ = std::make_unique<WriteWindow>(options.proposals);
+  window_ = std::make_unique<WriteWindow>(
+      options.proposals, dynamic_cast<WindowObserver*>(PremisesOf(observer_, options.group)));
   machine_->SetTrace(environment_.trace);
   replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
       options_.group, *machine_, options_.replay, environment_.trace, parts.journal});

@@ -66,6 +66,10 @@ class ServiceGroups::RoutedSlot final : public GroupLink {
     std::string request = Encoded(SlotCall{slot_, call});
     if (request.size() > replica::kNodeCallBytesMax)
       return absl::InvalidArgumentError("the request is too large to forward");
+    if (call.verb == GroupCall::Verb::kPropose) {
+      return calls.CallToWrite(fiber, node, GroupOfSlot(slot_), kSlotCallMethod, std::move(request),
+                               deadline);
+    }
     return calls.Call(fiber, node, kSlotCallMethod, std::move(request), deadline);
   }
 

@@ -135,8 +135,12 @@ absl::StatusOr<std::string> Router::Call(Fiber& fiber, internal::ReplicaRequest 
                                ? deadline
                                : std::min(deadline, now + kFirstQueryTimeout + (now - begun));
     ++remote_calls_;
+    replica::NodeCalls& calls = any_.node_calls();
+    std::string bytes = request.SerializeAsString();
     auto reply =
-        any_.node_calls().Call(fiber, node, kReplicaMethod, request.SerializeAsString(), until);
+        request.has_command() && !request.is_upkeep()
+            ? calls.CallToWrite(fiber, node, group, kReplicaMethod, std::move(bytes), until)
+            : calls.Call(fiber, node, kReplicaMethod, std::move(bytes), until);
     // The partition takes writes for as long as a majority of its nodes has space.
     if (absl::IsResourceExhausted(reply.status()) &&
         absl::StartsWith(reply.status().message(), kDiskIsShort) && full.insert(node).second &&

@@ -20,4 +20,4 @@ target_link_libraries(lockstep_sim_cluster PRIVATE RocksDB::rocksdb-shared)
 
 target_sources(lockstep_sim_cluster
   PRIVATE premises/flush_watch.cc premises/peer_premises.cc premises/group_premises.cc premises/log_premises.cc premises/read_premises.cc premises/replica_premises.cc
-  PUBLIC FILE_SET HEADERS FILES premises/premise.h premises/departure_premises.h premises/group_premises.h premises/log_premises.h premises/read_premises.h premises/replica_premises.h)
+  PUBLIC FILE_SET HEADERS FILES premises/premise.h premises/fair_share.h premises/departure_premises.h premises/group_premises.h premises/log_premises.h premises/read_premises.h premises/replica_premises.h)

@@ -5,11 +5,14 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/replica/write_window.h"
 
 namespace lockstep::replica {
 namespace {
 
 constexpr size_t kServedCallsMax = 8192;  // of one method
+// Partitions move and end, so unused windows are dropped when there are this many.
+constexpr size_t kWindowsKept = 4096;
 constexpr Duration kCallTimeoutMax = Seconds(600);
 
 }  // namespace
@@ -36,6 +39,18 @@ absl::StatusOr<std::string> NodeCalls::Call(Fiber& fiber, NodeId to, uint8_t met
   Send(to, {id, false, method, (deadline - fiber.now()).count(), std::move(request)});
   if (pending.done.Wait(fiber, deadline)) return std::move(pending.reply);
   return absl::DeadlineExceededError("the node did not answer in time");
+}
+
+absl::StatusOr<std::string> NodeCalls::CallToWrite(Fiber& fiber, NodeId to, GroupId group,
+                                                   uint8_t method, std::string request,
+                                                   MonoTime deadline) {
+  const auto call = [&] { return Call(fiber, to, method, std::move(request), deadline); };
+  if (fiber.client() == 0) return call();
+  if (windows_.size() >= kWindowsKept && !windows_.contains({to, group}))
+    std::erase_if(windows_, [](const auto& one) { return one.second->is_unused(); });
+  std::shared_ptr<WriteWindow>& window = windows_[{to, group}];
+  if (window == nullptr) window = std::make_shared<WriteWindow>(ProposalLimits());
+  return window->Run(fiber, request.size(), deadline, call);
 }
 
 void NodeCalls::Send(NodeId to, wire::NodeCall call) {

@@ -8,13 +8,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "framework/base/limits.h"
 #include "framework/node/peers/peer_transport.h"
 
 namespace lockstep::replica {
+
+class WriteWindow;
 
 inline constexpr size_t kNodeCallBytesMax = limits::kPeerFrameBytesMax - (size_t{1} << 20);
 
@@ -36,6 +40,10 @@ class NodeCalls final {
   // REQUIRES: request and reply have at most kNodeCallBytesMax.
   absl::StatusOr<std::string> Call(Fiber& fiber, NodeId to, uint8_t method, std::string request,
                                    MonoTime deadline);
+  // Call, for a request that `to` proposes to `group`. It first waits for its client's WriteWindow
+  // here, so that a flood fills neither that log nor the connection.
+  absl::StatusOr<std::string> CallToWrite(Fiber& fiber, NodeId to, GroupId group, uint8_t method,
+                                          std::string request, MonoTime deadline);
 
   // The protocol version of a connected peer, or 0.
   uint32_t VersionOf(NodeId peer) const {
@@ -64,6 +72,7 @@ class NodeCalls final {
   PeerTransport& transport_;
   std::map<uint8_t, Server> servers_;
   std::map<uint64_t, Pending*> pending_;
+  std::map<std::pair<NodeId, GroupId>, std::shared_ptr<WriteWindow>> windows_;
   uint64_t last_id_ = 0;
 };
 

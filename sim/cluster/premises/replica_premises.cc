@@ -58,4 +58,10 @@ void ReplicaPremises::OnLeaderAnswer(const Begin& begin, raft::Term term, uint64
   }
 }
 
+uint64_t ReplicaPremises::OnWriteArrived(uint64_t client, size_t cost, size_t window_max,
+                                         bool is_held) {
+  if (log_) report_(writes_.Check(client, cost, window_max, is_held));
+  return writes_.Open(client, cost);
+}
+
 }  // namespace lockstep::sim

@@ -7,7 +7,9 @@
 #include <optional>
 #include <utility>
 
+#include "framework/replica/window_observer.h"
 #include "sim/cluster/premises/departure_premises.h"
+#include "sim/cluster/premises/fair_share.h"
 #include "sim/cluster/premises/group_premises.h"
 #include "sim/cluster/premises/read_premises.h"
 
@@ -26,7 +28,7 @@ struct ClusterPremises final {
 };
 
 // Lives across restarts. It checks nothing before OnOpened, and never changes the run's events.
-class ReplicaPremises final : public replica::PremiseObserver {
+class ReplicaPremises final : public replica::PremiseObserver, public replica::WindowObserver {
  public:
   // `report` gets the result of every check. `cluster` is borrowed.
   ReplicaPremises(ClusterPremises& cluster, GroupId group,
@@ -54,6 +56,8 @@ class ReplicaPremises final : public replica::PremiseObserver {
   void OnCaughtUp(const Begin& begin, raft::Index applied) override;
   void OnCaughtUpWith(const Begin& begin, int64_t stamp, raft::Index applied) override;
   void OnLeaderAnswer(const Begin& begin, raft::Term term, uint64_t first, uint64_t count) override;
+  uint64_t OnWriteArrived(uint64_t client, size_t cost, size_t window_max, bool is_held) override;
+  void OnWriteEnded(uint64_t client, uint64_t id) override { writes_.Close(client, id); }
 
  private:
   ClusterPremises& cluster_;
@@ -65,6 +69,7 @@ class ReplicaPremises final : public replica::PremiseObserver {
   std::optional<raft::Message> input_;
   std::optional<LogPremises> log_;
   ReadPremises reads_;
+  FairShare writes_;
   raft::Index log_start_;
   std::optional<raft::Index> flushed_;
 };

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/node/peers/node_calls.h"
 #include "tests/framework/edge/memory_network.h"
 #include "tests/framework/log/log_test_support.h"
 
@@ -520,6 +521,34 @@ TEST_F(PeerTransportTest, AHelloOfTheVersionBeforeIsUnderstood) {
   EXPECT_FALSE(ClosedAfter(Bytes(older) + Bytes(HeartbeatFrom(kPeer))));
   ASSERT_FALSE(heard_.empty());
   EXPECT_EQ(heard_[0], "message from 2");
+}
+
+TEST_F(PeerTransportTest, RoutedWritesWaitOnlyForTheirOwnClientAndGroup) {
+  NodeCalls calls(environment_, *transport_);
+  std::string served;
+  const NodeCalls::Handler handler = [&](Fiber& fiber, const std::string& request, MonoTime) {
+    served += request.front();
+    fiber.SleepFor(Milliseconds(10));
+    return std::string();
+  };
+  fiber::Scope scope(scheduler_);
+  scope.Spawn("serve", [&](Fiber& fiber) { calls.Serve(fiber, 1, handler); });
+  int answered = 0;
+  const auto write = [&](char name, uint64_t client, GroupId group) {
+    scope.Spawn("write", [&, name, client, group](Fiber& fiber) {
+      fiber.set_client(client);
+      EXPECT_TRUE(calls
+                      .CallToWrite(fiber, kSelf, group, 1, std::string(1'000'000, name),
+                                   fiber.now() + Seconds(5))
+                      .ok());
+      ++answered;
+    });
+  };
+  for (int i = 0; i < 3; ++i) write('f', 1, GroupId(1));
+  write('c', 2, GroupId(1));
+  write('g', 1, GroupId(2));
+  EXPECT_TRUE(edge::RunUntil(scheduler_, [&] { return answered == 5; }));
+  EXPECT_EQ(served, "fcgff");
 }
 
 }  // namespace

@@ -28,12 +28,13 @@ class WriteWindowTest : public ::testing::Test {
 
   void Write(Fiber& fiber, Tally& tally, Duration timeout) {
     const MonoTime began = fiber.now();
+    const bool is_large = fiber.client() <= large_clients_;
     bool was_proposed = false;
-    const auto result =
-        window_.Run(fiber, 1000, began + timeout, [&]() -> absl::StatusOr<std::string> {
+    const auto result = window_.Run(
+        fiber, is_large ? 1'000'000 : 1000, began + timeout, [&]() -> absl::StatusOr<std::string> {
           was_proposed = true;
           log_free_ = std::max(log_free_, fiber.now()) + Microseconds(100);
-          fiber.SleepUntil(log_free_ + round_trip_);
+          fiber.SleepUntil(log_free_ + round_trip_ + Milliseconds(is_large ? 30 : 0));
           return "";
         });
     EXPECT_EQ(result.ok(), was_proposed);
@@ -56,6 +57,7 @@ class WriteWindowTest : public ::testing::Test {
   fiber::Scheduler scheduler_;
   WriteWindow window_{ProposalLimits()};
   Duration round_trip_ = Milliseconds(2);
+  uint64_t large_clients_ = 0;  // the first so many write a megabyte
   MonoTime log_free_;
   Tally flood_;
   Tally other_;
@@ -100,6 +102,25 @@ TEST_F(WriteWindowTest, RefusesOnlyTheClientWhoseQueueIsTooLong) {
   EXPECT_GT(flood_.refused, 0);
   EXPECT_GT(flood_.answered, 9000);
   EXPECT_EQ(other_.refused, 0);
+}
+
+TEST_F(WriteWindowTest, AFloodLeavesAShortQueueItsPlaces) {
+  large_clients_ = 2;
+  AddWriters(1, 200, flood_);
+  AddWriters(2, 3, other_);
+  RunSeconds(1);
+  EXPECT_GT(flood_.refused, 0);
+  EXPECT_GT(other_.answered, 0);
+  EXPECT_EQ(other_.refused, 0);
+}
+
+TEST_F(WriteWindowTest, LargeWritesOverlapOnALongLink) {
+  large_clients_ = 1;
+  round_trip_ = Milliseconds(45);
+  AddWriters(1, 16, flood_);
+  AddWriters(2, 1, other_);
+  RunSeconds(3);
+  EXPECT_GT(flood_.answered, 35);  // one at a time would be 13
 }
 
 }  // namespace
