@@ -318,7 +318,10 @@ def every_request_counts_against_memory(tools, directory):
                 fill(keyspace, holder)
                 answer = grpc_gzip(keyspace.address, "grpc.health.v1.Health/Check", b"", keyspace.tokens["root"], 60000)
                 check(answer.code == 0, "one connection leaves no room for another in %s: %s" % (keyspace.name, answer))
-                fill(keyspace, later.enter_context(Http2(keyspace.address)))
+                for _ in range(12):  # each takes a light client's share of the rest
+                    fill(keyspace, later.enter_context(Http2(keyspace.address)))
+                    if grpc_gzip(keyspace.address, "grpc.health.v1.Health/Check", b"", keyspace.tokens["root"], 25000).code == EXHAUSTED:
+                        break
                 for cell in cells([keyspace]):
                     if cell[3] is not json_http1:
                         ask(cell)
