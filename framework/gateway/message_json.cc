@@ -125,7 +125,18 @@ class MessageJson::Types final {
                   const Options& options, std::string* to) {
     pb::io::ArrayInputStream in(from.data(), static_cast<int>(from.size()));
     pb::io::StringOutputStream out(to);
-    return convert(resolver_.get(), absl::StrCat(kTypeHost, "/", type), &in, &out, options);
+    const std::string url = absl::StrCat(kTypeHost, "/", type);
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+    // Some malformed Any within an Any fail one of protobuf's own checks, which throws.
+    try {
+      return convert(resolver_.get(), url, &in, &out, options);
+    } catch (const pb::FatalException&) {
+      return pb::util::InvalidArgumentError(
+          R"(a malformed Any: one that holds an Any has only the fields "@type" and "value")");
+    }
+#else
+    return convert(resolver_.get(), url, &in, &out, options);
+#endif
   }
 
   // Whether all names of enums are known, in a text that JsonValues has passed.
