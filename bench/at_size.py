@@ -4,7 +4,7 @@
 import signal
 import statistics
 
-from contenders import Contender, Figures, Goal, compare, make_parser
+from contenders import Contender, Figures, Goal, compare, make_parser, positive
 from support import run, wait_until
 
 DISK = "disk space per byte of keys and values"
@@ -18,6 +18,7 @@ GOALS = {
     "gets and puts: CPU us": Goal(0.25),
     DISK: Goal(1.25, is_ratio=False),
 }
+PAGE_KEYS = 500
 FIRST_WARM = "page of 500 keys, warm"
 WORKLOADS = {"new keys": "fill", "linearizable get": "get", "page of 500 keys": "list", FIRST_WARM: "list", "linearizable get, warm": "get",
              "gets and puts": "mixed", "compare and put": "txn", "put": "put"}
@@ -50,8 +51,8 @@ def measure(contender: Contender) -> Figures:
     failed = 0.0
     for name, workload in WORKLOADS.items():
         if name == FIRST_WARM:
-            failed += contender.load("list", duration=f"{options.warm_seconds}s")["failed"]
-        result = contender.load(workload, value=options.value_bytes)
+            failed += contender.load("list", duration=f"{options.warm_seconds}s", namespaces=options.namespaces)["failed"]
+        result = contender.load(workload, value=options.value_bytes, namespaces=options.namespaces)
         failed += result["failed"]
         figures[f"{name}: per second"] = result["count"] / result["seconds"]
         figures[f"{name}: p99 ms"] = result["p99_ms"]
@@ -76,7 +77,11 @@ def main() -> None:
     parser.add_argument("--value-bytes", type=int, default=1024, help="size of each value")
     parser.add_argument("--warm-seconds", type=int, default=40, help="how long lists fill the caches before the warm loads")
     parser.add_argument("--failovers", type=int, default=7, help="how often each round freezes the leader")
-    compare(parser.parse_args(), measure, GOALS)
+    parser.add_argument("--namespaces", type=positive, default=500, help="a page counts all keys of one of them")
+    options = parser.parse_args()
+    if options.keys < PAGE_KEYS * options.namespaces:
+        parser.error(f"a namespace needs {PAGE_KEYS} keys to fill a page; raise --keys or lower --namespaces")
+    compare(options, measure, GOALS)
 
 
 if __name__ == "__main__":

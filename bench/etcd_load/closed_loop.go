@@ -55,7 +55,7 @@ func listPage(ctx context.Context, client *clientv3.Client, key string) error {
 	return err
 }
 
-// Reads a fiftieth of all keys.
+// Reads a fiftieth of all keys, with the default namespaces.
 func listTenNamespaces(ctx context.Context, client *clientv3.Client, key string) error {
 	_, err := client.Get(ctx, key[:strings.LastIndexByte(key, '/')-1], clientv3.WithPrefix())
 	return err
@@ -107,7 +107,7 @@ func newClosedLoop() *closedLoop {
 
 func (l *closedLoop) timed(op operation, number int, began time.Time) func(context.Context) error {
 	return func(ctx context.Context) error {
-		err := op(ctx, l.clients[number%len(l.clients)], objectKey(podPrefix, closedLoopNamespaces, number))
+		err := op(ctx, l.clients[number%len(l.clients)], objectKey(podPrefix, *spread, number))
 		l.requests.record(began, err)
 		return err
 	}

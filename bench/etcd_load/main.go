@@ -25,6 +25,7 @@ var (
 	keyFile     = flag.String("key", "", "its private key")
 	duration    = flag.Duration("duration", 10*time.Second, "measured time")
 	keyCount    = flag.Int("keys", 1000, "stored keys")
+	spread      = flag.Int("namespaces", closedLoopNamespaces, "namespaces that the stored keys are spread over")
 	valueBytes  = flag.Int("value", 1024, "value size of fill, put and txn")
 	nodeCount   = flag.Int("nodes", 100, "Kubernetes nodes")
 	clientCount = flag.Int("clients", closedLoopClients, "clients, which the workers share")
