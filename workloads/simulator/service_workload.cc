@@ -35,10 +35,11 @@ constexpr Command<uint64_t, Empty> kRemind{"remind"};
 // Changes nothing. Its argument is also its idempotency key.
 constexpr Command<uint64_t, Empty> kKeyedCall{"keyed"};
 
-// In some runs a node stores only so many bytes of idempotency keys and sessions. The clients'
-// sessions take at most half of them, and a kKeyedCall takes less than 100.
+// In some runs a node stores only so many bytes of idempotency keys and sessions. Opening
+// sessions takes at most half of them. Any command may take its result and kKeyedBytesPerCall,
+// because a session moves to a new slot when its result grows.
 constexpr uint64_t kFewKeyedBytes = 4000;
-constexpr uint64_t kRememberedCallsMin = 20;
+constexpr uint64_t kKeyedBytesPerCall = 90;
 
 // What the reminders' handlers have seen, on all nodes and in the recovery drill.
 struct ReminderWatch final {
@@ -122,6 +123,7 @@ class QueueModel final {
       : world_(world), forgets_keys_(forgets_keys) {}
 
   absl::Status OnCommand(std::string_view command, std::string_view result) {
+    keyed_bytes_ += kKeyedBytesPerCall + result.size();
     if (const auto key = kKeyedCall.Parse(command)) return OnKeyedCall(*key);
     if (const auto mark = kToggleMark.Parse(command)) return OnToggle(*mark, result);
     if (const auto id = kRemind.Parse(command)) due_.insert(absl::StrCat(*id));
@@ -162,8 +164,8 @@ class QueueModel final {
   };
 
   absl::Status OnKeyedCall(uint64_t key) {
-    const uint64_t before = std::exchange(keyed_calls_[key], ++executions_);
-    return Demand(before == 0 || (forgets_keys_ && executions_ - before > kRememberedCallsMin),
+    const uint64_t before = std::exchange(keyed_calls_[key], keyed_bytes_);
+    return Demand(before == 0 || (forgets_keys_ && keyed_bytes_ - before > kFewKeyedBytes / 2),
                   "an idempotency key is forgotten too early");
   }
 
@@ -203,8 +205,8 @@ class QueueModel final {
 
   const sim::World& world_;
   const bool forgets_keys_;
-  uint64_t executions_ = 0;                   // of kKeyedCall
-  std::map<uint64_t, uint64_t> keyed_calls_;  // by key: the number of its last execution
+  uint64_t keyed_bytes_ = 0;                  // the most that all commands have taken
+  std::map<uint64_t, uint64_t> keyed_calls_;  // by key: keyed_bytes_ at its last execution
   std::set<std::string> payloads_;
   std::map<uint64_t, OpenJob> open_;
   std::map<std::string, std::set<int64_t>> marks_;
