@@ -1,7 +1,9 @@
 // Long queues, long scans and a full keyspace.
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "framework/base/bytes.h"
@@ -44,6 +46,48 @@ int64_t PartitionBytes(Rig& rig) {
   for (const GroupStatus& group : status.groups())
     bytes += group.keyspace().empty() ? static_cast<int64_t>(group.bytes()) : 0;
   return bytes;
+}
+
+// Runs `at_end` after the scan of a first backup, before its hold gets the full TTL. If that
+// returns false, the call fails.
+ranges::Client ClientWithLateHold(Stage stage, std::function<bool()> at_end) {
+  const auto call = [inner = stage.data.Endpoints(), at_end = std::move(at_end)](
+                        Fiber& fiber, size_t node, std::string_view method,
+                        const std::string& request, MonoTime deadline) mutable {
+    const Duration timeout = deadline - fiber.now();
+    v1::HoldRequest hold;
+    if (at_end && method == ranges::kHoldMethod && hold.ParseFromString(request) &&
+        hold.stamp() != 0 && !std::exchange(at_end, nullptr)()) {
+      return edge::GrpcResult{Code::kPermissionDenied, "denied", edge::GrpcOutcome::kAnswered, ""};
+    }
+    return inner.call(fiber, node, method, request, fiber.now() + timeout);
+  };
+  return {{kNodes, call}, stage.rig.host.random};
+}
+
+// A sweep at the end of the first scan must leave the history that the second file needs.
+void BackUpBesideSweep(Stage stage) {
+  Rig& rig = stage.rig;
+  sim::BackupBucket bucket;
+  const auto target = bucket.Connect(0);
+  const ranges::ChainStore store{*target, std::nullopt};
+  const auto extend = [&](ranges::Client& client) {
+    return ranges::ChainWriter(client, store, rig.host.random, Seconds(60)).Extend(rig.fiber);
+  };
+  ranges::Client refused = ClientWithLateHold(stage, [] { return false; });
+  rig.Require(!extend(refused).ok(), "a backup succeeds without its hold");
+  const auto holds = refused.ListHolds(rig.fiber);
+  rig.Require(holds.ok() && holds->all.empty(), "a failed backup leaves a hold");
+
+  ranges::Client late = ClientWithLateHold(stage, [&] {
+    stage.data.Send(OneWrite(v1::Write::PUT, "f"));
+    WithShortHistory(stage, [&] { rig.fiber.SleepFor(Seconds(3)); });
+    return true;
+  });
+  rig.Require(extend(late).ok(), "a backup fails beside a sweep");
+  const auto second = extend(late);
+  rig.Require(second.ok(), "a chain ends after its first file: ", second.status().message());
+  rig.Require(late.ReleaseHold(rig.fiber, second->hold).ok(), "a backup's hold stays");
 }
 
 // RocksDB ignores a request to compact while all files are in level 0. In production the first
@@ -181,6 +225,7 @@ void BackUpPastDeletedKeys(Stage stage) {
   rig.Require(replayed.ok() && rows == stage.data.Rows({}, at), "a backup has wrong rows");
   rig.Require(client.ReleaseHold(rig.fiber, added->hold).ok(), "a backup's hold stays");
   marks::Reach({"backup.past_deleted_keys"});
+  if (rig.random.Chance(50)) BackUpBesideSweep(stage);
 }
 
 }  // namespace lockstep::serial
