@@ -117,6 +117,10 @@ RecoveryDrill::RecoveryDrill(SimNode& survivor, replica::NodeOptions options)
 
 absl::Status RecoveryDrill::Prepare(replica::ShardDirectory& directory) {
   const auto note_states = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
+    // A shard without groups may still be starting when the cluster has converged.
+    const MonoTime deadline = fiber.now() + Seconds(10);
+    while (directory.slot(environment.shard).shard == nullptr && fiber.now() < deadline)
+      fiber.SleepFor(Milliseconds(10));
     replica::Shard* const shard = directory.slot(environment.shard).shard;
     if (shard == nullptr) return absl::UnavailableError("a shard of the survivor is not up");
     for (const GroupId id : shard->group_ids()) {
