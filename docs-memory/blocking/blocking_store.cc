@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "docs-memory/blocking/library_statics.h"
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/blocking/row_cache.h"
 #include "docs-memory/blocking/store_directory.h"
@@ -153,6 +154,7 @@ absl::Status BlockingStore::Core::Open(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   if (error) return absl::UnavailableError("cannot create " + directory + ": " + error.message());
+  InitializeLibraryStatics();
   ASSIGN_OR_RETURN(runtime_, MakeRuntime(directory, options_));
   ASSIGN_OR_RETURN(directory_, StoreDirectory::Open(directory, options_, environment()));
   std::promise<absl::Status> opened;

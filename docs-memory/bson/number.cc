@@ -9,6 +9,7 @@
 #include "docs-memory/bson/error.h"
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
+#include "framework/base/computed_once.h"
 
 namespace lockstep::docs {
 namespace {
@@ -42,11 +43,11 @@ struct Exact final {
 };
 
 const Big& PowerOfTen(int exponent) {
-  static const std::vector<Big> powers = [] {
+  const std::vector<Big>& powers = base::ComputedOnce([] {
     std::vector<Big> all{1};
     while (all.size() < 400) all.push_back(all.back() * 10);
     return all;
-  }();
+  });
   return powers[static_cast<size_t>(exponent)];
 }
 

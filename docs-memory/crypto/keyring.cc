@@ -125,7 +125,8 @@ std::string PrintFile(const File& file) {
                                    {"p", static_cast<int64_t>(file.cost.p)},
                                    {"salt", absl::BytesToHexString(file.salt)},
                                    {"keys", std::move(keys)}};
-  return boost::json::serialize(object) + "\n";
+  // The overload for objects initializes a static, which a fork could interrupt.
+  return boost::json::serialize(boost::json::value(object)) + "\n";
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
 #include "docs-memory/query/tokenizer.h"
+#include "framework/base/computed_once.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -154,13 +155,13 @@ std::set<std::string> MinorWords(std::string_view query, const std::vector<std::
 
 // Empty for a regular word.
 std::string_view IrregularForms(std::string_view word) {
-  static const auto& by_stem = *[] {
-    auto* const all = new std::map<std::string, std::string_view>();
+  const auto& by_stem = base::ComputedOnce([] {
+    std::map<std::string, std::string_view> all;
     for (const std::string_view forms : kIrregularWords) {
-      for (const std::string& stem : WordsOf(forms, kWordForm)) all->emplace(stem, forms);
+      for (const std::string& stem : WordsOf(forms, kWordForm)) all.emplace(stem, forms);
     }
     return all;
-  }();
+  });
   const auto found = by_stem.find(kWordForm.Of(word));
   return found == by_stem.end() ? std::string_view() : found->second;
 }

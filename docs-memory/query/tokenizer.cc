@@ -9,6 +9,7 @@
 #include "docs-memory/query/text.h"
 #include "docs-memory/query/unicode.h"
 #include "framework/base/checksum.h"
+#include "framework/base/computed_once.h"
 
 namespace lockstep::docs {
 namespace {
@@ -171,9 +172,10 @@ size_t UnitsOfPhrase(std::span<const TextToken> tokens, std::span<const std::str
 }
 
 uint32_t AnalyzerVersion() {
-  static const uint64_t kHash =
-      base::Checksum64(StemmerAlgorithms().append(UnicodeVersion()), kAnalyzerRules);
-  return static_cast<uint32_t>(kHash) | 1;
+  const uint64_t hash = base::ComputedOnce([] {
+    return base::Checksum64(StemmerAlgorithms().append(UnicodeVersion()), kAnalyzerRules);
+  });
+  return static_cast<uint32_t>(hash) | 1;
 }
 
 }  // namespace lockstep::docs

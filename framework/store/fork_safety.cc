@@ -1,7 +1,12 @@
 #include "framework/store/fork_safety.h"
 
 #include <pthread.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/env.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
 #include <rocksdb/threadpool.h>
 #include <rocksdb/version.h>
 
@@ -112,6 +117,28 @@ class EnvWithOwnThreads final : public rocksdb::EnvWrapper {
 };
 
 }  // namespace
+
+void InitializeRocksStatics() {
+  constexpr char kPath[] = "/table";
+  const std::unique_ptr<rocksdb::Env> env(rocksdb::NewMemEnv(rocksdb::Env::Default()));
+  rocksdb::BlockBasedTableOptions table;
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  table.block_cache = rocksdb::NewLRUCache(table.block_size, /*num_shard_bits=*/0);
+  // Each kind of cached block has statics of its own.
+  table.cache_index_and_filter_blocks = true;
+  rocksdb::Options options;
+  options.env = env.get();
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+
+  rocksdb::SstFileWriter writer({}, options);
+  CHECK(writer.Open(kPath).ok() && writer.Put("key", "value").ok() && writer.Finish().ok());
+  rocksdb::SstFileReader reader(options);
+  CHECK(reader.Open(kPath).ok());
+  const rocksdb::ReadOptions read;  // the iterator refers to it
+  const std::unique_ptr<rocksdb::Iterator> row(reader.NewIterator(read));
+  row->SeekToFirst();
+  CHECK(row->Valid());
+}
 
 ForkGuard::ForkGuard() {
   const std::lock_guard lock(TheForkGate().mutex);

@@ -25,6 +25,10 @@ class ForkGuard final {
   ~ForkGuard();
 };
 
+// Writes and reads a table in memory, so that flushes, compactions and reads find their statics
+// initialized. Call it under a ForkGuard.
+void InitializeRocksStatics();
+
 // The number of forks between this process and its first ancestor that used RocksDB.
 size_t ForkDepth();
 

@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/computed_once.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
@@ -32,9 +33,10 @@ using machine::Column;
 
 // In the order of machine::Column.
 const std::vector<std::string>& ColumnNames() {
-  static const std::vector<std::string> names{rocksdb::kDefaultColumnFamilyName, "primary",
-                                              "history", "index"};
-  return names;
+  return base::ComputedOnce([] {
+    return std::vector<std::string>{rocksdb::kDefaultColumnFamilyName, "primary", "history",
+                                    "index"};
+  });
 }
 
 // Blocks. Stores of early builds have range tombstones, which no read looks at any more

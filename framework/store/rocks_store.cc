@@ -580,14 +580,14 @@ uint64_t OpenStore::Property(const std::string& name) const {
 
 // What the rows take, not the memory: that is reserved in blocks larger than a small quota.
 uint64_t OpenStore::MemtableBytes() const {
-  static const std::string kBehindAllKeys(64, '\xff');
+  const std::string behind_all_keys(64, '\xff');
   uint64_t sum = 0;
   for (const auto& [group, account] : accounts_) sum += account.deferred.bytes();
   for (rocksdb::ColumnFamilyHandle* const column : database_->handles) {
     // Estimates, but of the same rows: what a row takes on average is right.
     uint64_t some_rows = 0;
     uint64_t their_bytes = 0;
-    database_->db->GetApproximateMemTableStats(column, rocksdb::Range("", kBehindAllKeys),
+    database_->db->GetApproximateMemTableStats(column, rocksdb::Range("", behind_all_keys),
                                                &some_rows, &their_bytes);
     if (some_rows == 0) continue;
     for (const std::string& name : {rocksdb::DB::Properties::kNumEntriesActiveMemTable,

@@ -10,3 +10,7 @@ set_target_properties(failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_
 add_library(shifted_clock SHARED shifted_clock.cc)
 target_link_libraries(shifted_clock PRIVATE lockstep_flags)
 set_target_properties(shifted_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
+add_library(fork_in_statics SHARED fork_in_statics.cc)
+target_link_libraries(fork_in_statics PRIVATE lockstep_flags ${CMAKE_DL_LIBS})
+set_target_properties(fork_in_statics PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -16,6 +16,10 @@ namespace http = boost::beast::http;
 
 constexpr int kHttp11 = 11;  // as Beast counts
 
+// Beast builds its table of field names at the first lookup. On a sync's thread, a fork could
+// interrupt that, and the child would wait for the table forever.
+[[maybe_unused]] const http::field kFirstLookup = http::string_to_field("host");
+
 HttpRefusal RefusalOf(const boost::system::error_code& error) {
   if (error == http::error::header_limit) return {431, "the header is too large"};
   if (error == http::error::body_limit) return {413, "the body is too large"};

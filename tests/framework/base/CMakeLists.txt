@@ -1,0 +1,1 @@
+lockstep_test(base_test SOURCES computed_once_test.cc DEPS lockstep_base)
