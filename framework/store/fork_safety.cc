@@ -13,6 +13,7 @@
 #include <array>
 #include <condition_variable>
 #include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -22,6 +23,9 @@
 char* LockstepRocksTimer() asm("_ZN7rocksdb21PeriodicTaskScheduler7DefaultEv");
 pthread_mutex_t* LockstepRocksThreadLocalMutex() asm(
     "_ZN7rocksdb14ThreadLocalPtr10StaticMeta5MutexEv");
+rocksdb::Status LockstepRocksMaxSectors(const std::string& directory, size_t* kilobytes) asm(
+    "_ZN7rocksdb11PosixHelper26GetMaxSectorsKBOfDirectoryERKNSt7__cxx1112basic_stringIcSt11char_"
+    "traitsIcESaIcEEEPm");
 
 namespace lockstep::store {
 namespace {
@@ -134,10 +138,19 @@ void InitializeRocksStatics() {
   CHECK(writer.Open(kPath).ok() && writer.Put("key", "value").ok() && writer.Finish().ok());
   rocksdb::SstFileReader reader(options);
   CHECK(reader.Open(kPath).ok());
-  const rocksdb::ReadOptions read;  // the iterator refers to it
-  const std::unique_ptr<rocksdb::Iterator> row(reader.NewIterator(read));
-  row->SeekToFirst();
-  CHECK(row->Valid());
+  for (const bool is_compaction : {true, false}) {
+    rocksdb::ReadOptions read;
+    read.fill_cache = !is_compaction;
+    const std::unique_ptr<rocksdb::Iterator> row(reader.NewIterator(read));
+    row->SeekToFirst();
+    CHECK(row->Valid());
+  }
+
+#if ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR == 10
+  // Each compaction calls this function, which has statics too. Any directory will do.
+  size_t kilobytes = 0;
+  LockstepRocksMaxSectors("/", &kilobytes).PermitUncheckedError();
+#endif
 }
 
 ForkGuard::ForkGuard() {

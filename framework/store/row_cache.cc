@@ -20,6 +20,13 @@ rocksdb::Cache* BlockCacheOf(rocksdb::DB& db) {
   return tables->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache.get();
 }
 
+#if ROCKSDB_MAJOR > 7
+const rocksdb::Cache::CacheItemHelper kRowOwner(rocksdb::CacheEntryRole::kMisc,
+                                                [](void* bytes, rocksdb::MemoryAllocator*) {
+                                                  delete[] static_cast<char*>(bytes);
+                                                });
+#endif
+
 }  // namespace
 
 // With the extra byte and a group's prefix, each key is longer than the 16 bytes of a block's.
@@ -41,10 +48,7 @@ void RowCache::Add(std::string_view key, std::string_view row) const {
   char* const copy = new char[row.size()];
   row.copy(copy, row.size());
 #if ROCKSDB_MAJOR > 7
-  static const rocksdb::Cache::CacheItemHelper kOwner(
-      rocksdb::CacheEntryRole::kMisc,
-      [](void* bytes, rocksdb::MemoryAllocator*) { delete[] static_cast<char*>(bytes); });
-  CHECK(cache_->Insert(ToSlice(whole.bytes()), copy, &kOwner, row.size()).ok());
+  CHECK(cache_->Insert(ToSlice(whole.bytes()), copy, &kRowOwner, row.size()).ok());
 #else
   const auto drop = [](const rocksdb::Slice&, void* bytes) { delete[] static_cast<char*>(bytes); };
   CHECK(cache_->Insert(ToSlice(whole.bytes()), copy, row.size(), drop).ok());

@@ -16,9 +16,10 @@ namespace http = boost::beast::http;
 
 constexpr int kHttp11 = 11;  // as Beast counts
 
-// Beast builds its table of field names at the first lookup. On a sync's thread, a fork could
-// interrupt that, and the child would wait for the table forever.
+// Beast initializes its field names and its error category at their first use. On a sync's thread,
+// a fork could interrupt that, and the child would wait for them forever.
 [[maybe_unused]] const http::field kFirstLookup = http::string_to_field("host");
+[[maybe_unused]] const boost::system::error_code kFirstError = http::error::need_more;
 
 HttpRefusal RefusalOf(const boost::system::error_code& error) {
   if (error == http::error::header_limit) return {431, "the header is too large"};

@@ -15,7 +15,7 @@ import threading
 from shared_library_test import Library, check
 
 HARMLESS_STATICS = (
-    "http::detail::get_field_table()",  # initialized when the library is loaded
+    "http::detail::get_field_table()", "http::make_error_code(",  # initialized when the library is loaded
     "OpenStores::Instance()", "::Registry()", "::TheForkGate()",  # by the first open
     "::PinDirectory(",  # under a ForkGuard
     "InlineReads::OfThisThread()",  # thread-local
