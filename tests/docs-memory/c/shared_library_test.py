@@ -100,6 +100,8 @@ def end_without_closing(library, directory):
     store, _ = library.open(directory)
     for n in range(50):
         insert(library, store, n)
+    # OpenSSL starts after the first store, and must still work when this one closes.
+    insert(library, library.open(directory + "-encrypted", {"passphrase": "a long passphrase"})[0], 1)
     threading.Thread(target=lambda: library.c.lockstep_docs_wait(store, 1_000_000, 600_000, None), daemon=True).start()
     time.sleep(0.1)
 
