@@ -43,7 +43,7 @@ class Collector:
         self.process.wait()
 
     def spans(self):
-        return [json.loads(line) for line in self.output.read_text().split("\n")[1:-1]]
+        return [span for line in self.output.read_text().split("\n")[1:-1] for span in json.loads(line)]
 
     def trace(self, parent):
         """Returns the server's span and its children, after checking how they nest."""

@@ -1,4 +1,4 @@
-// collector.cjs PORT MODE: an OTLP/gRPC collector that prints each span as a line of JSON. It decodes with
+// collector.cjs PORT MODE: an OTLP/gRPC collector that prints each batch of spans as a line of JSON. It decodes with
 // OpenTelemetry's generated code, and fails unless that code encodes the same bytes again. MODE: accept, hang or reject.
 const assert = require("node:assert");
 const grpc = require("@grpc/grpc-js");
@@ -14,15 +14,15 @@ function print(bytes) {
   const request = Request.decode(bytes);
   assert.strictEqual(Request.verify(request), null);
   assert(bytes.equals(Request.encode(request).finish()), "the request has fields that the schema lacks");
-  const lines = [];
+  const batch = [];
   for (const { resource, scopeSpans } of Request.toObject(request, { longs: String, enums: String }).resourceSpans) {
     for (const span of scopeSpans.flatMap(({ spans }) => spans)) {
       const ids = { traceId: hex(span.traceId), spanId: hex(span.spanId), parentSpanId: hex(span.parentSpanId) };
-      lines.push(JSON.stringify({ ...span, ...ids, attributes: attributesOf(span), resource: attributesOf(resource) }));
+      batch.push({ ...span, ...ids, attributes: attributesOf(span), resource: attributesOf(resource) });
     }
   }
-  // One write, so that a reader sees whole traces.
-  console.log(lines.join("\n"));
+  // A reader may see only the first pages of a write. It skips an unfinished line, and so sees whole traces.
+  console.log(JSON.stringify(batch));
 }
 
 function serve(call, respond) {
