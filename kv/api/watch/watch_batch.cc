@@ -32,7 +32,14 @@ absl::StatusOr<WatchBatch> WatchBatch::Decode(std::string outcome) {
     ASSIGN_OR_RETURN(event.change, DecodeChange(found.row, found.revision));
     if (found.previous.empty()) continue;
     const Revision previous = *event.change.previous;
-    if (previous.main == found.revision.main) {
+    if (previous.main == found.revision.main && event.change.is_tombstone) {
+      // A put after a deletion has no link to the older version, but the key's first change has.
+      const auto begin = std::ranges::lower_bound(
+          batch.events_, previous.main, {}, [](const Event& one) { return one.revision.main; });
+      event.previous = std::find_if(begin, batch.events_.end(), [&](const Event& one) {
+                         return one.change.key == event.change.key;
+                       })->previous;
+    } else if (previous.main == found.revision.main) {
       event.previous = batch.PreviousAt(previous);
     } else {
       ASSIGN_OR_RETURN(event.previous, DecodeChange(found.previous, previous));

@@ -149,7 +149,11 @@ class PageWriter final {
     }
     AppendNumber(revision.main, rows_);
     AppendNumber(revision.sub, rows_);
-    if (IsInEarlierPart(change.previous)) {
+    if (query_.wants_previous && query_.from_sub > 0 && change.is_tombstone && change.previous &&
+        change.previous->main == revision.main) {
+      ASSIGN_OR_RETURN(change.previous, VersionBeforeRevision(fiber, change.key));
+      AppendCounted(EncodeChange(change, revision), rows_);
+    } else if (IsInEarlierPart(change.previous)) {
       RETURN_IF_ERROR(SkipEarlierParts(fiber, change));
       AppendCounted(EncodeChange(change, revision), rows_);
     } else {
@@ -199,6 +203,21 @@ class PageWriter final {
       change.previous = earlier.previous;
     }
     return absl::OkStatus();
+  }
+  // The version that the first change of `key` in this revision replaced. Links between versions do
+  // not lead there if the revision deletes the key and creates it again.
+  absl::StatusOr<std::optional<Revision>> VersionBeforeRevision(Fiber& fiber,
+                                                                std::string_view key) const {
+    const auto rows = view_.NewIterator(Column::kIndex);
+    const std::string end = RevisionKey({query_.from, kSubRevisionMax});
+    for (rows->Seek(fiber, RevisionKey({query_.from, 0})); rows->Valid() && rows->key() <= end;
+         rows->Next(fiber)) {
+      ASSIGN_OR_RETURN(const Revision revision, DecodeRevisionKey(rows->key()));
+      ASSIGN_OR_RETURN(const Change first, DecodeChange(rows->value(), revision));
+      if (first.key == key) return first.previous;
+    }
+    RETURN_IF_ERROR(rows->status());
+    return absl::DataLossError("a version of a key is missing");
   }
 
   const machine::StoreView& view_;
