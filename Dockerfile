@@ -1,4 +1,4 @@
-# The image of packaging/image.sh, built from source: docker build -t lockstep:0.5.0 .
+# The image of packaging/image.sh, built from source: docker build -t lockstep:0.6.0 .
 FROM debian:12 AS build
 WORKDIR /src
 COPY dev ./
@@ -11,7 +11,7 @@ RUN cmake -S . -B build -G Ninja -DLOCKSTEP_DEVELOPER=OFF -DLOCKSTEP_UNITY=ON \
 
 FROM scratch
 COPY --from=build /image /
-LABEL org.opencontainers.image.title=lockstep org.opencontainers.image.version=0.5.0
+LABEL org.opencontainers.image.title=lockstep org.opencontainers.image.version=0.6.0
 ENV PATH=/usr/local/bin
 WORKDIR /var/lib/lockstep
 EXPOSE 2379/tcp 2380/tcp

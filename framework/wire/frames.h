@@ -28,7 +28,8 @@ namespace lockstep::wire {
 //      Replicas exchange StateReport and VersionPoll, and nodes NodeCall.
 //   8: the log may hold the commands that docs/formats.md lists for it. Raft uses commit offers and
 //      direct reads.
-inline constexpr uint32_t kProtocolVersion = 8;     // the newest that this code speaks
+//   9: the log and frames may hold what docs/formats.md lists for it.
+inline constexpr uint32_t kProtocolVersion = 9;     // the newest that this code speaks
 inline constexpr uint32_t kProtocolVersionMin = 2;  // the oldest: the release before can stay
 inline constexpr uint32_t kResumingVersion = 3;
 inline constexpr uint32_t kAgreeingVersion = 3;

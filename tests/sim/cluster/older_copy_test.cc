@@ -131,7 +131,7 @@ TEST_F(Formats, ADirectoryGetsTheNewOneWhenTheMembersHaveAgreedAndNotBefore) {
   cluster_.world().RunFor(Seconds(3));
   cluster_.EndWork();
   ASSERT_TRUE(agreed.ok()) << agreed;
-  for (uint64_t id = 1; id <= 3; ++id) EXPECT_EQ(FormatOf(id), "lockstep 8");
+  for (uint64_t id = 1; id <= 3; ++id) EXPECT_EQ(FormatOf(id), "lockstep 9");
   BootAs(2, wire::kProtocolVersionMin);
   ASSERT_TRUE(cluster_.RunUntil(kSoon, [&] { return !cluster_.ended(2).ok(); }));
   EXPECT_NE(cluster_.ended(2).message().find("use the newer program"), std::string::npos)
