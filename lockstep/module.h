@@ -148,7 +148,8 @@ struct ModuleSpec final {
   std::function<std::optional<edge::HttpResponse>(Fiber&, const edge::HttpRequest&)>
       authorize_admin{};
   // Programs before protocol 7, which know no state machine versions, may be members even of a new
-  // cluster. So groups begin at version 1, and the module runs Group::RaiseFirstVersion.
+  // cluster. With such a founder, groups begin at version 1, so the module runs
+  // Group::RaiseFirstVersion.
   bool predates_versions = false;
   bool manages_groups = false;
 };

@@ -27,7 +27,7 @@ namespace {
 constexpr size_t kAnonymousBodyBytesMax = size_t{64} * 1024;
 // News that come right after each other are told together.
 constexpr Duration kNewsPause = Milliseconds(10);
-// A new hub raises its machine version a moment after it starts to serve.
+// A hub that was restored from an old backup raises its machine version after it starts to serve.
 constexpr Duration kFirstUpgradePatience = Seconds(2);
 constexpr uint32_t kFirstUpgradeProtocol = 7;  // see Group::RaiseFirstVersion
 constexpr Duration kCountTimeout = Seconds(600);

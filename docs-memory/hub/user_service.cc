@@ -17,8 +17,8 @@ namespace {
 constexpr uint64_t kErasureWaitMs = 20'000;
 constexpr uint64_t kErasureWaitMsMax = 600'000;
 constexpr Duration kErasurePollPause = Milliseconds(50);
-// A new hub raises its machine version a moment after it starts to serve. If the group's shard came
-// up last, the first attempt to do that times out after 5 s.
+// A hub that was restored from an old backup raises its machine version after it starts to serve.
+// If the group's shard came up last, the first attempt to do that times out after 5 s.
 constexpr Duration kUsersUpgradePatience = Seconds(8);
 
 HubReply DescribeErasure(const HubCall& user, const HubReply& erasure) {

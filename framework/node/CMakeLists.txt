@@ -1,6 +1,6 @@
 lockstep_library(node
   SOURCES
-    client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc node.cc node_networks.cc node_options.cc
+    client_port.cc group_client.cc group_service.cc group_state.cc hosted_groups.cc main_group_news.cc node.cc node_networks.cc node_options.cc
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
     admin_service.cc modules/callback_adapter.cc modules/exception_guard.cc modules/group.cc modules/group_modules.cc modules/module.cc
@@ -19,7 +19,7 @@ lockstep_library(node
     monitoring/service_health.cc
     encryption/record_file.cc encryption/sealed_disk.cc
   HEADERS
-    client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h marks.h mutants.h node.h node_networks.h
+    client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
     backup/pins.h backup/history_calls.h backup/placed_backup.h

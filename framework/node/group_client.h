@@ -65,6 +65,9 @@ class ShardDirectory final {
     // Requests of other shards, with their deadlines, until this shard is up for the first time.
     std::optional<std::vector<std::pair<MonoTime, std::function<void(Fiber&)>>>> early{
         std::in_place};
+    // What the first group has agreed on; 0 until that is known (main_group_news.h).
+    uint32_t main_protocol_version = 0;
+    uint32_t main_machine_version = 0;
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.

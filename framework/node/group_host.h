@@ -53,6 +53,8 @@ struct HostedService final {
       newest_placement{};
   // The state machine version at which the group begins. 0: that of NodeOptions.
   uint32_t initial_machine_version = 0;
+  // `machine` is of the first group's kind, and the group begins at that group's version.
+  bool has_main_machine = false;
 };
 
 // Belongs to shard 0 of a node, and is used on its thread.

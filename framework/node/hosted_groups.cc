@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/node/client_port.h"
+#include "framework/node/main_group_news.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/mutants.h"
@@ -43,6 +44,8 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   replica.is_hosted = true;
   if (service.initial_machine_version > 0)
     replica.initial_machine_version = service.initial_machine_version;
+  replica.founding =
+      FurtherGroupFounding(directory_.slot(environment.shard), service.has_main_machine);
   replica.keeps_removed = service.keeps_removed;
   replica.newest_members =
       [first = GroupClient(environment, directory_, options_.group)](

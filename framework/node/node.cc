@@ -19,6 +19,7 @@
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/hosted_groups.h"
+#include "framework/node/main_group_news.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/monitoring/top_service.h"
@@ -135,12 +136,8 @@ class NodeShard final {
                   [this, &listener](Fiber& serving) { metrics_http_->Serve(serving, *listener); });
     }
     scope.Spawn("node.register", [&](Fiber& telling) { Register(telling); });
-    if (environment_.shard == ShardId(0) && options_.is_new_cluster) {
-      scope.Spawn("node.agree", [&](Fiber& agreeing) { Agree(agreeing); });
-    } else if (environment_.shard == ShardId(0) && !options_.bootstrap_peers.empty() &&
-               options_.cluster == AutoCreatedCluster(environment_.node)) {
-      scope.Spawn("node.agree", [&](Fiber& agreeing) { FinishCreation(agreeing); });
-    }
+    if (environment_.shard == ShardId(0) && options_.is_new_cluster)
+      scope.Spawn("node.agree", [&](Fiber& agreeing) { RaiseFurtherGroups(agreeing); });
     if (environment_.shard == ShardId(0) && options_.disk_reserve_bytes > 0) {
       scope.Spawn("node.reserve", [&](Fiber& watching) {
         WatchReserve(watching, environment_, options_.disk_reserve_bytes);
@@ -279,26 +276,12 @@ class NodeShard final {
     }
   }
 
-  // Suspends until the members have agreed, which takes all of them.
-  void Agree(Fiber& fiber) {
-    while (
-        !client_.EnsureAgreed(fiber, options_.protocol_version_max, fiber.now() + kRegisterTimeout)
-             .ok()) {
-      fiber.SleepFor(kAgreePause);
-    }
+  // After a restart this node no longer knows that these groups are as new as the cluster.
+  void RaiseFurtherGroups(Fiber& fiber) {
     if (options_.initial_machine_version > 0) return;
     for (size_t i = 1; i < groups_.size(); ++i) {
       while (!RaiseMachineVersion(fiber, groups_[i].group).ok()) fiber.SleepFor(kAgreePause);
     }
-  }
-
-  // With `auto`, only the creator knows that the cluster is new, and it may have crashed before the
-  // first agreement.
-  void FinishCreation(Fiber& fiber) {
-    while (!client_.CatchUp(fiber, fiber.now() + kRegisterTimeout).ok())
-      fiber.SleepFor(kAgreePause);
-    const auto status = client_.Status(fiber, fiber.now() + kRegisterTimeout);
-    if (status.ok() && status->agreed_version < wire::kAgreeingVersion) Agree(fiber);
   }
 
   absl::Status RaiseMachineVersion(Fiber& fiber, GroupId group) {
@@ -345,9 +328,11 @@ class NodeShard final {
     const bool is_first = group.group == options_.group;
     if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes();
     // A further group may get its first entry in the middle of a rolling upgrade.
-    if (is_first) replica.initial_machine_version = UINT32_MAX;
+    if (is_first || options_.is_new_cluster) replica.initial_machine_version = UINT32_MAX;
     if (options_.initial_machine_version > 0)
       replica.initial_machine_version = options_.initial_machine_version;
+    replica.founding = is_first ? MainGroupFounding(environment_, directory_, options_)
+                                : FurtherGroupFounding(slot_, /*has_main_machine=*/false);
     replica.keeps_removed = ManagesGroups(options_);
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
     ASSIGN_OR_RETURN(Replica* const opened, shard_->AddGroup(fiber, replica, group.make_machine()));

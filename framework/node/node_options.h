@@ -149,7 +149,7 @@ struct NodeOptions final {
   Duration slow_apply = kSlowApply;  // ReplicaOptions
   Duration echo_interval{0};         // ShardOptions
   // The cluster is new, so nobody will take a member back to an older program: the members agree on
-  // their newest protocol as soon as all are there.
+  // their newest versions before they serve.
   bool is_new_cluster = false;
   // Damage of a store is proven by it before the store is given up, and one that was given up is
   // taken back if it is whole after all. (Without: neither.)
@@ -208,6 +208,9 @@ struct NodeOptions final {
   ReplayOptions replay{};
   decltype(GroupOptions::modules) modules{};
   std::string zone{};  // shared by nodes that may fail together; empty: none
+  // For a restart: if the first group turns out to be unused, it begins as with `is_new_cluster`.
+  // Serve and Node set it.
+  bool may_be_new_cluster = false;
 };
 
 // A group with that id, and otherwise the options of the node's first group.

@@ -18,6 +18,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/dormancy.h"
+#include "framework/replica/founding.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/majority_clock.h"
 #include "framework/replica/marks.h"
@@ -169,6 +170,9 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
   replica->versions_ = std::make_unique<VersionAgreement>(
       *replica, replica->options_, replica->environment_, replica->peers_, *replica->applier_);
   RETURN_IF_ERROR(replica->Recover(fiber, initial));
+  replica->founding_ = std::make_unique<Founding>(*replica, replica->options_, *replica->versions_,
+                                                  *replica->applier_);
+  RETURN_IF_ERROR(replica->founding_->Load(fiber));
   const raft::Index confirmed = replica->replay_->Start(initial.applied, initial.entries);
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
   replica->raft_ = std::make_unique<raft::Raft>(replica->options_.raft, std::move(initial));
@@ -317,6 +321,8 @@ absl::Status Replica::Run(Fiber& fiber) {
     }
   });
   scope.Spawn("replica.duty", [this](Fiber& managing) { ManageDuty(managing); });
+  if (founding_->is_pending())
+    scope.Spawn("replica.found", [this](Fiber& own) { founding_->Run(own); });
   if (calls_ != nullptr) scope.Spawn("replica.ask", [this](Fiber& asking) { calls_->Run(asking); });
   if (stamping_ != nullptr) {
     scope.Spawn("replica.stamp", [this](Fiber& stamping) { stamping_->Run(stamping); });
@@ -390,6 +396,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
     return absl::ResourceExhaustedError("too many requests are pending");
   }
   RETURN_IF_ERROR(alarm_->CheckServing());
+  RETURN_IF_ERROR(AwaitFounding(fiber, deadline));
   if (const auto inner = MachineCommand(kind, command)) {
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
   }
@@ -433,6 +440,7 @@ absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_stal
   if (!index || !AwaitApplied(fiber, *index, deadline)) {
     return absl::DeadlineExceededError("no leader confirmed the read in time");
   }
+  RETURN_IF_ERROR(founding_->BeforeRead(fiber, deadline));
   if (premises != nullptr && max_staleness <= Duration(0)) {
     premises->OnCaughtUp(begin, applier_->applied().index);
   }
@@ -516,7 +524,7 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optional<int64_t> stamp) {
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
-    return !versions_->MayPropose(item.payload) ||
+    return (!versions_->MayPropose(item.payload) && !founding_->Covers(item.payload)) ||
            ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
                                 applier_->loaded_term(), *raft_);
   });
@@ -709,6 +717,10 @@ absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTi
   return CheckWasApplied(result, session);
 }
 
+absl::Status Replica::AwaitFounding(Fiber& fiber, MonoTime deadline) {
+  return founding_->BeforeCommand(fiber, deadline);
+}
+
 absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
   return versions_->AgreeOn(fiber, version, deadline);
 }
@@ -752,6 +764,7 @@ absl::StatusOr<MemberRefusal> Replica::ChangeMembers(Fiber& fiber, const MemberC
         "all keyspaces have the same members: change them at the port of the main keyspace");
   }
   if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
+  RETURN_IF_ERROR(founding_->BeforeMemberChange(fiber, deadline));
   for (const MemberStep& step : change.steps) {
     if (step.kind != MemberStep::Kind::kFound) continue;
     RETURN_IF_ERROR(EnsureAgreed(fiber, wire::kHostedGroupsVersion, deadline));
@@ -872,6 +885,7 @@ void Replica::OnBatchApplied(raft::Index index, std::vector<AppliedRequest> requ
                           {{"group", options_.group.value()}, {"index", index.value()}});
   appended_.OnApplied(requests);
   tracker_->OnApplied();
+  founding_->OnApplied();
   proposals_.OnApplied(requests);
   proposals_.OnLogCut();
   waiters_.applied.WakeAll();
@@ -883,6 +897,7 @@ void Replica::OnSnapshotInstalled(const raft::SnapshotMeta& meta) {
                           {{"group", options_.group.value()},
                            {"index", meta.index.value()},
                            {"sessions", static_cast<uint64_t>(applier_->sessions().size())}});
+  founding_->OnApplied();
   proposals_.OnSnapshotInstalled(applier_->sessions());
   waiters_.applied.WakeAll();
   Step(Core().Applied(meta.index));

@@ -40,10 +40,12 @@ namespace lockstep::replica {
 
 class DivergenceAlarm;
 class Dormancy;
+class Founding;
 class MajorityClock;
 class OutcomeJournal;
 class VersionAgreement;
 class WriteWindow;
+struct FoundingOptions;
 
 enum class Consistency {
   kLinearizable,  // reflects every write that was acknowledged before the call
@@ -138,6 +140,8 @@ struct ReplicaOptions final {
   // Null, or like `newest_members`, which it needs, for the group's placement.
   std::function<absl::StatusOr<Placement>(Fiber&, MonoTime deadline)> newest_placement{};
   ReplayOptions replay{};
+  // Null: the group agrees on a version only when it is asked to (founding.h).
+  std::shared_ptr<const FoundingOptions> founding{};
 };
 
 // What a replica holds for others, and its bounds.
@@ -302,6 +306,9 @@ class Replica final : private ApplySink, private EffectListener {
   // target is no other voter. DEADLINE_EXCEEDED: somebody else, or nobody new, leads. Suspends.
   absl::Status TransferLeadership(Fiber& fiber, NodeId target, MonoTime deadline);
 
+  // Suspends until the group has the versions that its cluster began with (founding.h). Proposals
+  // and CatchUp do that by themselves. Errors as Propose.
+  absl::Status AwaitFounding(Fiber& fiber, MonoTime deadline);
   // Has the members agree that they speak this version, for good. FAILED_PRECONDITION: this replica
   // does not lead, or a member does not speak it, or is not there to say so. Else as Propose.
   // From wire::kStateReportsVersion on, it includes FinishUpgrade.
@@ -489,6 +496,7 @@ class Replica final : private ApplySink, private EffectListener {
   std::unique_ptr<LeaderCalls> calls_;  // null: nor has it an office
   std::unique_ptr<WriteWindow> window_;
   std::unique_ptr<VersionAgreement> versions_;
+  std::unique_ptr<Founding> founding_;
   std::unique_ptr<DivergenceAlarm> alarm_;
   std::unique_ptr<Dormancy> dormancy_;
   // Who waits for what.

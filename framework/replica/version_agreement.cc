@@ -41,7 +41,30 @@ absl::Status VersionAgreement::AllSpeak(uint32_t version) const {
   return absl::OkStatus();
 }
 
-// A hosted group agrees on a version only when one of its commands needs it. The shortcuts store
+bool VersionAgreement::AreAllConnected() const {
+  return std::ranges::all_of(replica_.members()->members, [this](const Member& member) {
+    return member.id == environment_.node || peers_.VersionOf(member.id) > 0;
+  });
+}
+
+uint32_t VersionAgreement::CommonProtocolVersion() const {
+  uint32_t common = options_.protocol_version_max;
+  for (const Member& member : replica_.members()->members) {
+    if (const uint32_t speaks = peers_.VersionOf(member.id); speaks > 0)
+      common = std::min(common, speaks);
+  }
+  return common;
+}
+
+uint32_t VersionAgreement::CommonMachineVersion(Fiber& fiber, MonoTime deadline) {
+  uint32_t common = replica_.machine().HighestMachineVersion();
+  for (const auto& [node, version] : PollMachineVersions(fiber, deadline)) {
+    if (version > 0) common = std::min(common, version);
+  }
+  return common;
+}
+
+// A hosted group agrees on no version until it gets a command. The shortcuts store
 // nothing and are safe beside an older member, so there it is enough that all voters speak the
 // version.
 bool VersionAgreement::AllowsShortcuts() {
@@ -86,6 +109,8 @@ absl::Status VersionAgreement::EnsureAgreed(Fiber& fiber, uint32_t version, Mono
   if (options_.protocol_version_max < version) {
     return TooOldFor(version, options_.protocol_version_max);
   }
+  RETURN_IF_ERROR(replica_.AwaitFounding(fiber, deadline));
+  if (replica_.agreed_version() >= version) return absl::OkStatus();
   RETURN_IF_ERROR(AllSpeak(version));
   return replica_.ProposeAgreement(fiber, EncodeVersion(version), deadline);
 }
@@ -168,6 +193,7 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
   if (options_.protocol_version_max < wire::kStateReportsVersion) {
     return TooOldFor(wire::kStateReportsVersion, options_.protocol_version_max);
   }
+  RETURN_IF_ERROR(replica_.AwaitFounding(fiber, deadline));
   const std::map<NodeId, uint32_t> versions = PollMachineVersions(fiber, deadline);
   uint32_t highest = 0;
   for (const auto& [node, version] : versions) highest = std::max(highest, version);

@@ -27,6 +27,11 @@ class VersionAgreement final {
   absl::Status FinishUpgrade(Fiber& fiber, MonoTime deadline);
   void ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll);
 
+  bool AreAllConnected() const;
+  // The highest versions that this member and the connected ones support.
+  uint32_t CommonProtocolVersion() const;
+  uint32_t CommonMachineVersion(Fiber& fiber, MonoTime deadline);
+
   // Whether the members know commit offers and direct reads. Once true, it stays true.
   bool AllowsShortcuts();
   // Whether all who will read it understand it.

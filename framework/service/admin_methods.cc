@@ -159,6 +159,7 @@ absl::StatusOr<std::string> Resolve(Fiber& fiber, ServiceGroups& groups,
   const auto asked = Codec<Resolution>::Decode({request.message.data(), request.message.size()});
   if (!asked) return absl::InvalidArgumentError("the request is malformed");
   const MonoTime deadline = replica::QuorumDeadline(fiber, request);
+  RETURN_IF_ERROR(groups.main().client().CatchUp(fiber, deadline));
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status,
                    groups.main().client().Status(fiber, deadline));
   if (status.agreed_version < kCheckedValuesVersion) {

@@ -67,9 +67,6 @@ absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoT
 
 absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& call,
                                               MonoTime deadline) {
-  // A new cluster agrees by itself, but its first commands could come earlier and go unchecked.
-  if (may_agree_ && client().EnsureAgreed(fiber, kCheckedValuesVersion, deadline).ok())
-    may_agree_ = false;
   if (handlers_.slots().count > 0) RETURN_IF_ERROR(Start(fiber, deadline));
   if (call.is_of_client) RETURN_IF_ERROR(quota_.Check(fiber, call.bytes, call.key, deadline));
   return replica::ProposeWithKey(fiber, client(), call.key, call.bytes,

@@ -15,11 +15,10 @@ namespace lockstep::service {
 class LocalGroup final : public GroupLink {
  public:
   // Borrows the quota.
-  LocalGroup(Group group, GroupQuota& quota, Handlers handlers, bool is_new_cluster)
+  LocalGroup(Group group, GroupQuota& quota, Handlers handlers)
       : group_(std::move(group)),
         quota_(quota),
         handlers_(handlers),
-        may_agree_(is_new_cluster),
         is_started_(handlers.slots().count == 0 && handlers.FirstStart() == nullptr) {}
 
   absl::StatusOr<std::string> Run(Fiber& fiber, GroupCall call, MonoTime deadline) override;
@@ -39,7 +38,6 @@ class LocalGroup final : public GroupLink {
   const Group group_;
   GroupQuota& quota_;
   const Handlers handlers_;
-  bool may_agree_;
   bool is_started_;
   bool is_version_set_ = false;
 };

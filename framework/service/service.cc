@@ -91,7 +91,6 @@ class TypedServiceModule final : public Module {
   struct Setup final {
     service::Handlers handlers;
     std::shared_ptr<Gates> gates;
-    bool is_new_cluster = false;
     bool begins_history = false;
     service::SlotBalancer::Facts node;
   };
@@ -99,7 +98,7 @@ class TypedServiceModule final : public Module {
   TypedServiceModule(const ModuleHost& host, Setup setup)
       : setup_(std::move(setup)),
         gate_(host.Start<service::ServiceGate>(setup_.handlers)),
-        groups_(host, setup_.handlers, gate_.quota(), setup_.is_new_cluster) {
+        groups_(host, setup_.handlers, gate_.quota()) {
     if (groups_.slots() > 0) slots_.emplace(groups_, relay_, setup_.node);
   }
 
@@ -119,7 +118,7 @@ class TypedServiceModule final : public Module {
 
   void Spawn(fiber::Scope& work) override {
     relay_.Spawn(work);
-    if (!setup_.begins_history || setup_.is_new_cluster) return;
+    if (!setup_.begins_history) return;
     work.Spawn("service.history",
                [this](Fiber& own) { replica::BeginRestoredHistory(own, groups_.main().client()); });
   }
@@ -201,7 +200,7 @@ void Service::Declare(Slots slots) {
 }
 
 void Service::Configure(replica::NodeOptions& options) const {
-  // A new cluster must serve its clients before its last member has started.
+  // No older program has this class, so idempotency keys work while a member is down.
   options.assumed_protocol_version = wire::kKeyedCommandsVersion;
   // Released programs wrap this callback, and call it without a check.
   options.add_services = [](auto&...) {};
@@ -213,14 +212,9 @@ void Service::Configure(replica::NodeOptions& options) const {
   // Messages that are queued before the history has begun have keys that other clusters use too.
   const bool begins_history = !handlers.all(Kind::kOutbox).empty() &&
                               options.protocol_version_max >= replica::kHistoriesVersion;
-  if (begins_history && options.is_new_cluster)
-    options.assumed_protocol_version = replica::kHistoriesVersion;
   const auto gates = std::make_shared<Gates>();
-  const TypedServiceModule::Setup setup{handlers,
-                                        gates,
-                                        options.is_new_cluster,
-                                        begins_history,
-                                        {options.zone, options.disk_reserve_bytes}};
+  const TypedServiceModule::Setup setup{
+      handlers, gates, begins_history, {options.zone, options.disk_reserve_bytes}};
   // An eighth of --memory-limit.
   const size_t scan_bytes_max = options.client_port.budget.large_bytes_max();
   AddModule(options,

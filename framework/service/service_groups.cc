@@ -78,14 +78,12 @@ class ServiceGroups::RoutedSlot final : public GroupLink {
   NodeId failed_;
 };
 
-ServiceGroups::ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuota& quota,
-                             bool is_new_cluster)
+ServiceGroups::ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuota& quota)
     : environment_(host.environment), handlers_(handlers) {
-  locals_.emplace_back(host.group, quota, handlers, is_new_cluster);
+  locals_.emplace_back(host.group, quota, handlers);
   for (uint32_t slot = 1; slot <= slots(); ++slot) {
     const Group group = host.group.Of(GroupOfSlot(slot));
-    locals_.emplace_back(group, slot_quotas_.emplace_back(group, environment_, handlers), handlers,
-                         false);
+    locals_.emplace_back(group, slot_quotas_.emplace_back(group, environment_, handlers), handlers);
     routed_.push_back(std::make_unique<RoutedSlot>(*this, slot));
   }
 }

@@ -25,7 +25,7 @@ inline constexpr uint8_t kRelayPauseMethod = 18;
 class ServiceGroups final {
  public:
   // Borrows the quota, which is that of the main group.
-  ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuota& quota, bool is_new_cluster);
+  ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuota& quota);
   ServiceGroups(const ServiceGroups&) = delete;
   ServiceGroups& operator=(const ServiceGroups&) = delete;
   ~ServiceGroups();

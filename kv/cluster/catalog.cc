@@ -235,9 +235,11 @@ absl::StatusOr<replica::HostedService> DescribeGroupWith(
     return replica::HostedService{
         .machine = make_keyspace(),
         .office = oracle,
-        .keeps_removed = !mutant::Enabled(mutant::kM479SystemGroupDropsMemberEarly)};
+        .keeps_removed = !mutant::Enabled(mutant::kM479SystemGroupDropsMemberEarly),
+        .has_main_machine = true};
   }
-  if (group.spec.starts_with(kKeyspaceSpec)) return replica::HostedService{make_keyspace()};
+  if (group.spec.starts_with(kKeyspaceSpec))
+    return replica::HostedService{.machine = make_keyspace(), .has_main_machine = true};
   const auto first = DescriptorOf(group);
   if (first && replica::ReplicaIds::AreValid(first->replicas)) {
     return replica::HostedService{.machine = std::make_unique<ranges::PartitionMachine>(*first),

@@ -230,14 +230,8 @@ class SystemModule final : public Module, private replica::GroupManager {
     if (!catalog().partitions.empty()) return absl::OkStatus();
     if (!status.ok() && !absl::IsNotFound(status))
       return ranges::Unavailable("this node cannot read the system group: ask another node");
-    if (setup_->system.creates_partitions) {
-      // A new cluster agrees a moment after its start. An upgraded one waits for its operator.
-      if (setup_->node.is_new_cluster)
-        follower_.main().EnsureAgreed(fiber, wire::kNodeCallsVersion, deadline).IgnoreError();
-      if (CheckCanPlace(fiber, follower_).ok())
-        return CreateFirstPartition(fiber, follower_, setup_->system.transaction_lifetime,
-                                    deadline);
-    }
+    if (setup_->system.creates_partitions && CheckCanPlace(fiber, follower_).ok())
+      return CreateFirstPartition(fiber, follower_, setup_->system.transaction_lifetime, deadline);
     return absl::FailedPreconditionError(
         "the cluster has no partitions: make them with lockstep admin partitions create");
   }

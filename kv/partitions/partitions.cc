@@ -8,6 +8,7 @@
 #include "framework/fiber/parallel.h"
 #include "framework/fiber/sync.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/founding.h"
 #include "kv/partitions/proto/partition.pb.h"
 #include "kv/partitions/request_checks.h"
 
@@ -147,6 +148,8 @@ absl::Status Partitions::CatchUp(Fiber& fiber, const Partition& partition, Stamp
 bool Partitions::AllowsLargeRanges(Fiber& fiber, const Partition& partition) {
   // Moves and transfers begin only after the whole cluster has agreed.
   if (partition.epoch > 1 || !partition.nodes.empty()) return true;
+  // The partition adopts the cluster's version before its next command.
+  if (clock_.local().main_protocol_version >= replica::kAdoptionVersion) return true;
   if (upgraded_.contains(partition.group)) return true;
   const auto status = Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
   if (!status.ok() || status->agreed_version < kLargeRangesVersion) return false;

@@ -278,6 +278,7 @@ void AdoptIdentity(const Identity& identity, NodeConfig& config) {
 
 NodeOptions ToNodeOptions(const NodeConfig& config) {
   NodeOptions options = config.node;
+  options.may_be_new_cluster = true;
   if (options.members.contains(config.self)) options.peer_advertise.clear();
   return options;
 }

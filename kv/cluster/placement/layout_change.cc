@@ -19,13 +19,9 @@ absl::Status CheckCanPlace(Fiber& fiber, CatalogFollower& follower) {
 }
 
 absl::Status AwaitCanPlace(Fiber& fiber, CatalogFollower& follower, MonoTime deadline) {
-  // Half of the time remains for the request itself, or for the refusal to reach the client.
-  const MonoTime until = fiber.now() + std::min(Seconds(2), (deadline - fiber.now()) / 2);
-  for (;;) {
-    absl::Status status = CheckCanPlace(fiber, follower);
-    if (!absl::IsFailedPrecondition(status) || fiber.now() >= until) return status;
-    fiber.SleepFor(Milliseconds(20));
-  }
+  if (CheckCanPlace(fiber, follower).ok()) return absl::OkStatus();
+  RETURN_IF_ERROR(follower.main().CatchUp(fiber, deadline));
+  return CheckCanPlace(fiber, follower);
 }
 
 absl::Status LayoutChange::Make(Fiber& fiber, CatalogFollower& follower,

@@ -1,0 +1,55 @@
+#include "framework/node/main_group_news.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "framework/replica/founding.h"
+#include "lockstep/module.h"
+
+namespace lockstep::replica {
+namespace {
+
+void AnnounceVersions(runtime::Environment& environment, ShardDirectory& directory,
+                      ClusterVersions agreed) {
+  for (ShardId shard(0); shard.value() < directory.shard_count(); ++shard) {
+    // A shard that opens its store again replays older versions.
+    const auto raise = [&slot = directory.slot(shard), agreed] {
+      slot.main_protocol_version = std::max(slot.main_protocol_version, agreed.protocol);
+      slot.main_machine_version = std::max(slot.main_machine_version, agreed.machine);
+    };
+    if (shard == environment.shard) {
+      raise();
+    } else {
+      environment.mailbox.Post(shard, raise);
+    }
+  }
+}
+
+}  // namespace
+
+std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,
+                                                         ShardDirectory& directory,
+                                                         const NodeOptions& options) {
+  auto founding = std::make_shared<FoundingOptions>();
+  founding->founds = options.is_new_cluster || options.may_be_new_cluster;
+  founding->raises_machine = std::ranges::any_of(options.modules, &ModuleSpec::predates_versions);
+  if (options.describe_hosted || !options.groups.empty() || !options.more_groups.empty()) {
+    founding->on_agreed = [&environment, &directory](ClusterVersions agreed) {
+      AnnounceVersions(environment, directory, agreed);
+    };
+  }
+  return founding;
+}
+
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
+                                                            bool has_main_machine) {
+  auto founding = std::make_shared<FoundingOptions>();
+  founding->raises_machine = has_main_machine;
+  founding->cluster_versions = [&slot] {
+    return ClusterVersions{slot.main_protocol_version, slot.main_machine_version};
+  };
+  return founding;
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,23 @@
+// What a node's other shards and groups need to know of its main group: the agreed versions, and
+// the removed members that are still handing over their replicas.
+//
+// The results borrow the arguments, and belong to the shard of `environment`. Nothing suspends.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
+#define LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
+
+#include <memory>
+
+#include "framework/node/group_client.h"
+#include "framework/node/node_options.h"
+
+namespace lockstep::replica {
+
+std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,
+                                                         ShardDirectory& directory,
+                                                         const NodeOptions& options);
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
+                                                            bool has_main_machine);
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
