@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -68,6 +69,8 @@ class ShardDirectory final {
     // What the first group has agreed on; 0 until that is known (main_group_news.h).
     uint32_t main_protocol_version = 0;
     uint32_t main_machine_version = 0;
+    // Removed members that the first group still keeps. Only on its shard and on shard 0.
+    std::set<NodeId> departing{};
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.

@@ -52,4 +52,18 @@ std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory
   return founding;
 }
 
+void AnnounceDepartures(runtime::Environment& environment, ShardDirectory& directory,
+                        const Replica& main) {
+  if (environment.shard == ShardId(0) || main.members()->founders.empty()) return;
+  std::set<NodeId> departing;
+  for (const NodeId node : main.raft().AllMembers()) {
+    if (main.members()->FindRemoved(node) != nullptr) departing.insert(node);
+  }
+  if (std::exchange(directory.slot(environment.shard).departing, departing) == departing) return;
+  environment.mailbox.Post(ShardId(0), [&slot = directory.slot(ShardId(0)), departing] {
+    slot.departing = departing;
+    if (slot.shard != nullptr) slot.shard->SetDeparting(departing);
+  });
+}
+
 }  // namespace lockstep::replica

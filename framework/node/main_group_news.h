@@ -18,6 +18,11 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
 std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
                                                             bool has_main_machine);
 
+// Shard 0 carries the calls between nodes, so it must reach a removed member until the main group
+// has released it, even if they share no group there. `main` is on the shard of `environment`.
+void AnnounceDepartures(runtime::Environment& environment, ShardDirectory& directory,
+                        const Replica& main);
+
 }  // namespace lockstep::replica
 
 #endif  // LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_

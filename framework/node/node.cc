@@ -115,6 +115,7 @@ class NodeShard final {
     slot_.shard = shard_.get();
     slot_.requests = &requests;
     slot_.has_peer_tls = options_.peer_tls.has_value();
+    if (environment_.shard == ShardId(0)) shard_->SetDeparting(slot_.departing);
     shard_->SetMembers(slot_.members);
     if (auto early = std::exchange(slot_.early, std::nullopt)) {
       for (auto& [deadline, serve] : *early) {
@@ -229,6 +230,9 @@ class NodeShard final {
     shard.listen =
         options_.peer_listen.empty() ? shard.advertised : OwnAddress(options_.peer_listen);
     shard.on_members = [this](const std::shared_ptr<const MemberList>& list) { TellShards(list); };
+    shard.on_membership = [this](const Replica& replica) {
+      if (replica.group() == options_.group) AnnounceDepartures(environment_, directory_, replica);
+    };
     return shard;
   }
 

@@ -292,6 +292,10 @@ void Shard::SetMembers(std::shared_ptr<const MemberList> list, NodeMembers::Sour
   FollowMembers();
 }
 
+void Shard::SetDeparting(const std::set<NodeId>& nodes) {
+  if (std::exchange(departing_, nodes) != nodes) FollowMembers();
+}
+
 void Shard::KeepRecords(Fiber& fiber) {
   uint64_t told = 0;
   uint32_t format = Identity::kFormatVersionMin;
@@ -316,7 +320,7 @@ void Shard::KeepRecords(Fiber& fiber) {
 }
 
 void Shard::FollowMembers() {
-  std::set<NodeId> configured;
+  std::set<NodeId> configured = departing_;
   // A list may be applied a moment before the configurations in front of it are in force.
   for (const auto& [id, replica] : groups_) {
     if (replica->is_dormant()) continue;
@@ -390,12 +394,18 @@ void Shard::OnMembersChanged(GroupId id) {
   const Replica* replica = group(id);
   if (replica == nullptr) return;  // it is being opened
   if (replica->is_hosted()) return;
+  // Before the list, which alone would make other shards hang up on a removed member.
+  if (options_.on_membership) options_.on_membership(*replica);
   std::shared_ptr<const MemberList> list = replica->members();
   SetMembers(list, NodeMembers::Source::kOwnGroup);
   if (options_.on_members) options_.on_members(std::move(list));
 }
 
-void Shard::OnConfigurationChanged(GroupId) { FollowMembers(); }
+void Shard::OnConfigurationChanged(GroupId id) {
+  const Replica* const replica = group(id);
+  if (replica != nullptr && options_.on_membership) options_.on_membership(*replica);
+  FollowMembers();
+}
 
 uint32_t Shard::AgreedVersion() const {
   uint32_t agreed = wire::kProtocolVersionMin;

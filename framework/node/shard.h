@@ -63,6 +63,8 @@ struct ShardOptions final {
   Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
   Duration divergence_check_interval{0};  // see NodeOptions
   bool records_outcomes = false;          // see outcome_journal.h
+  // The member list or the configuration of that group may have changed. May be null.
+  std::function<void(const Replica&)> on_membership{};
 };
 
 // Invariants: a group is added once; every replica's log writes go to this shard's one log.
@@ -87,6 +89,8 @@ class Shard final : private PeerHandler, public PeerLink {
 
   // A newer list was applied on another shard: peers and groups of this one follow.
   void SetMembers(std::shared_ptr<const MemberList> list);
+  // These removed members are dialed and admitted, even if no group of this shard has them.
+  void SetDeparting(const std::set<NodeId>& nodes);
   std::shared_ptr<const MemberList> members() const { return admission_.members().list(); }
   // Whether another member votes, as far as this shard has recorded it. Needs neither log nor
   // store.
@@ -221,6 +225,7 @@ class Shard final : private PeerHandler, public PeerLink {
   uint64_t late_heartbeats_ = 0;
   std::map<NodeId, std::unique_ptr<ClockReport>> peer_clocks_;  // a peer that is down still counts
   std::map<GroupId, RecoveredGroup> recovered_;
+  std::set<NodeId> departing_;
   Pulse::Groups groups_;
   // A cache of groups_, in which each message is looked up three times. No group is ever removed.
   std::array<std::pair<GroupId, Replica*>, 64> recent_groups_{};

@@ -152,22 +152,6 @@ const SlotBalancer::ReplicaReport* SlotBalancer::LeaderReportOf(uint32_t slot,
   return nullptr;
 }
 
-bool SlotBalancer::CompletesQuorum(NodeId node, const SlotMap& map) const {
-  for (uint32_t slot = 1; slot <= map.slots.size(); ++slot) {
-    const SlotPlace& place = map.Of(slot);
-    size_t answering = 0;
-    bool reads = false;
-    for (const NodeId voter : place.voters) {
-      const ReplicaReport* const report = ReportOf(voter, slot, place.version);
-      answering += report != nullptr ? 1 : 0;
-      reads |= report != nullptr && report->is_current;
-    }
-    if (reads && 2 * answering <= place.voters.size() && std::ranges::count(place.voters, node) > 0)
-      return true;
-  }
-  return false;
-}
-
 bool SlotBalancer::HasArrived(uint32_t slot, const SlotPlace& place) const {
   std::vector<NodeId> current;
   bool is_placed = false;
@@ -204,12 +188,11 @@ planner::Cluster SlotBalancer::View(const replica::MemberList& members, const Sl
     const replica::Member* const member = members.FindAny(id);
     // A removed member runs until it has left every group, so it can hand over its last copies.
     const bool is_removed = members.Find(id) == nullptr;
-    const bool is_alive = contact.answers || (is_removed && CompletesQuorum(id, map));
-    if (member == nullptr || (is_removed && !is_alive)) continue;
+    if (member == nullptr || (is_removed && !contact.answers)) continue;
     cluster.nodes.push_back(
         {id, member->name.empty() ? absl::StrCat(absl::Hex(id.value())) : member->name,
          contact.report.zone, is_removed,
-         is_alive ? Duration(0) : std::max(now - contact.heard_at, Milliseconds(1)),
+         contact.answers ? Duration(0) : std::max(now - contact.heard_at, Milliseconds(1)),
          contact.report.free_bytes});
   }
   for (uint32_t slot = 1; slot <= map.slots.size(); ++slot) {

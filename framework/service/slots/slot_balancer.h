@@ -64,9 +64,6 @@ class SlotBalancer final {
   // Null unless the node has answered, and knows that version of the placement.
   const ReplicaReport* ReportOf(NodeId node, uint32_t slot, uint64_t version) const;
   const ReplicaReport* LeaderReportOf(uint32_t slot, const SlotPlace& place) const;
-  // Whether a slot reads although its other voters that answer are no majority. A shard dials a
-  // removed member only if they share a group, so such a member can be alive without answering.
-  bool CompletesQuorum(NodeId node, const SlotMap& map) const;
   bool HasArrived(uint32_t slot, const SlotPlace& place) const;
   planner::Cluster View(const replica::MemberList& members, const SlotMap& map, MonoTime now) const;
   // These two return whether they have changed `next`.

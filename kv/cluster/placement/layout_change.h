@@ -16,8 +16,8 @@ inline constexpr size_t kPartitionGroupsMax = 1024;
 
 // FAILED_PRECONDITION: the members have not agreed on the protocol for remote partitions. Suspends.
 absl::Status CheckCanPlace(Fiber& fiber, CatalogFollower& follower);
-// The same for an operator's request. It waits up to 2 s, because a new cluster agrees shortly
-// after its start, and a follower applies `upgrade finish` after the leader.
+// The same for an operator's request. It catches up before it refuses, because a follower may
+// apply `upgrade finish` after the leader.
 absl::Status AwaitCanPlace(Fiber& fiber, CatalogFollower& follower, MonoTime deadline);
 
 // Collects the rows of one change of the catalog. FAILED_PRECONDITION says why a step cannot start,
