@@ -30,7 +30,7 @@ class MemoryLease final {
   const MemoryBudget* budget() const { return budget_; }
   // Does not wait, and may exceed the budget. An empty lease stays empty.
   void Resize(size_t bytes) {
-    if (budget_ == nullptr) return;
+    if (budget_ == nullptr || bytes == bytes_) return;
     budget_->Charge(bytes);
     budget_->Release(std::exchange(bytes_, bytes));
   }

@@ -17,12 +17,16 @@ class AnswerRoom : public edge::ResponseRoom {
  public:
   explicit AnswerRoom(edge::GrpcServer& server)
       : budget_(server.budget(), server.options().queued_bytes_max),
-        room_(budget_, server.options(), kNoDeadline) {}
+        lanes_(server.budget(), server.options().queued_bytes_max),
+        room_(budget_, lanes_, server.options(), kNoDeadline) {}
   AnswerRoom(const AnswerRoom&) = delete;
   AnswerRoom& operator=(const AnswerRoom&) = delete;
 
   bool Reserve(Fiber& fiber, size_t bytes) override { return room_.Reserve(fiber, bytes); }
   size_t ReserveAvailable(Fiber& fiber) override { return room_.ReserveAvailable(fiber); }
+  size_t ReserveForWrite(Fiber& fiber, size_t bytes) override {
+    return room_.ReserveForWrite(fiber, bytes);
+  }
   edge::GrpcStatus Busy() const override { return room_.Busy(); }
 
   // Call it when a unary handler has returned: see BudgetedRoom::Admit.
@@ -35,6 +39,7 @@ class AnswerRoom : public edge::ResponseRoom {
 
  private:
   edge::ConnectionBudget budget_;
+  edge::ResponseLanes lanes_;
   edge::BudgetedRoom room_;
   bool is_admitted_ = false;
 };

@@ -8,24 +8,33 @@
 #include "framework/edge/grpc/grpc_budget.h"
 #include "framework/edge/grpc/grpc_connection.h"
 #include "framework/edge/grpc/grpc_service.h"
+#include "framework/edge/grpc/response_lanes.h"
 #include "framework/edge/memory_lease.h"
 
 namespace lockstep::edge {
 
-// Borrows the connection's budget and the options.
+// What a unary call is charged besides its bytes while its handler waits or runs: a stack, mostly.
+inline constexpr size_t kRunningCallBytes = size_t{8} * 1024;
+
+// Borrows the connection's budget, its lanes and the options.
 class BudgetedRoom : public ResponseRoom {
  public:
-  BudgetedRoom(ConnectionBudget& budget, const GrpcServerOptions& options, MonoTime deadline)
-      : budget_(budget), options_(options), deadline_(deadline) {}
+  BudgetedRoom(ConnectionBudget& budget, ResponseLanes& lanes, const GrpcServerOptions& options,
+               MonoTime deadline)
+      : budget_(budget), lanes_(lanes), options_(options), deadline_(deadline) {}
   BudgetedRoom(const BudgetedRoom&) = delete;
   BudgetedRoom& operator=(const BudgetedRoom&) = delete;
   ~BudgetedRoom() override { Unreserve(); }
 
   bool Reserve(Fiber& fiber, size_t bytes) final;
   size_t ReserveAvailable(Fiber& fiber) final;
+  size_t ReserveForLookup(Fiber& fiber) final;
+  size_t ReserveForWrite(Fiber& fiber, size_t bytes) final;
   GrpcStatus Busy() const final;
-  // Does not wait, and may exceed the budgets.
-  void ReserveNow(size_t bytes);
+  // For the next message of a stream. Does not wait, and may exceed the budgets.
+  void HoldForStream(size_t bytes);
+  // Where the response of a unary call counts while it is queued.
+  ResponseLane lane() const { return lane_; }
 
   // OK, or what the client gets in place of a finished response of that size. While another
   // large response waits for this client, the client's own bound pays, so that it stops a client
@@ -39,17 +48,25 @@ class BudgetedRoom : public ResponseRoom {
   void Unreserve();
 
  private:
+  // Gives up all room, for a new reservation in that lane.
+  void Restart(ResponseLane lane);
+  bool AreReadsWaiting(size_t bytes) const;
+  bool OvertakeReads(Fiber& fiber, size_t bytes);
+  size_t ReserveUnsized(Fiber& fiber);
   bool ReserveOrLeaseSmall(Fiber& fiber, size_t bytes);
   bool Lease(Fiber& fiber, MemoryBudget& from, fiber::Semaphore& turn, size_t bytes,
              MonoTime deadline);
   MonoTime DeadlineAfter(Fiber& fiber, Duration timeout) const;
 
   ConnectionBudget& budget_;
+  ResponseLanes& lanes_;
   const GrpcServerOptions& options_;
   const MonoTime deadline_;
   size_t reserved_bytes_ = 0;  // in budget_
-  MemoryLease queue_;          // the client's own bound also covers a small lease
+  MemoryLease queue_;          // in the connection's lane, beside a lease
   MemoryLease lease_;
+  MemoryLease spare_;  // of a write whose response has an unknown size
+  ResponseLane lane_ = ResponseLane::kUnreserved;
 };
 
 }  // namespace lockstep::edge

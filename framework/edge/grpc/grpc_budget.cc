@@ -42,6 +42,7 @@ void GrpcBudget::Join(const std::shared_ptr<GrpcBudgetPool>& pool, size_t server
   overflow.Join({pool, &pool->overflow}, share(overflow));
   small.Join({pool, &pool->small}, share(small));
   large.Join({pool, &pool->large}, share(large));
+  streamed.Join({pool, &pool->streamed}, share(streamed));
   streams.Join({pool, &pool->streams});
 }
 

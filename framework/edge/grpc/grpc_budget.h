@@ -40,6 +40,7 @@ struct GrpcBudgetPool final {
   SharedCount streams;
   SharedCount small;
   SharedCount large;
+  SharedCount streamed;
 };
 
 // What the connections of a server share.
@@ -51,6 +52,7 @@ struct GrpcBudget final {
         overflow(limits.overflow_bytes_max, &pressure),
         small(limits.response_bytes_max, &pressure),
         large(limits.large_bytes_max(), &pressure),
+        streamed(limits.response_bytes_max / 4),
         streams(limits.streams) {}
 
   // Applies the limits to `servers` budgets together. Each can use half of an equal share whatever
@@ -73,6 +75,10 @@ struct GrpcBudget final {
   // Responses of more than limits::kResponseRoomBytes, and the buffers of those sent in parts.
   // What is held here counts in no other budget, so slow lists delay only other lists.
   MemoryBudget large;
+  // What is queued to streams. It counts in `responses` too, but so much may exceed that.
+  MemoryBudget streamed;
+  // Writes in flight whose responses have an unknown size. They share a part of `large`.
+  size_t unsized_writes = 0;
   StreamPlaces streams;
   // What each client (Fiber::client) holds of `requests`, if it is a user and holds any.
   std::map<uint64_t, size_t> users_request_bytes;
@@ -115,7 +121,7 @@ class ConnectionBudget final {
   ~ConnectionBudget();
 
   // Says what the connection holds now. `counted_bytes`: of what is queued to its client, what
-  // others of its calls wait for.
+  // its reads wait for.
   void Settle(size_t request_bytes, size_t queued_bytes, size_t counted_bytes);
   // The same if all that is queued counts.
   void Settle(size_t request_bytes, size_t queued_bytes) {

@@ -19,8 +19,6 @@ constexpr limits::Tunable<size_t> kKeptBufferBytes{"grpc.recycled_buffer_bytes",
                                                    kRecycledBufferBytesMax, 0, 256};
 // What one Write takes at most, so that a large queue is not copied at once.
 constexpr limits::Tunable<size_t> kWriteBytesMax{"grpc.write_bytes", 256 * 1024, 1, 512};
-// What a unary call takes besides its bytes while its handler waits or runs: a stack, mostly.
-constexpr size_t kRunningCallBytes = 8 * 1024;
 // How often a client that has stalled for long is looked at, as its queue may be full by then.
 constexpr Duration kStallPause = Seconds(1);
 // A message up to that size is small: a stream with nothing queued may write it however much the
@@ -67,7 +65,7 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
 class GrpcConnection::Room final : public BudgetedRoom {
  public:
   Room(GrpcConnection& connection, ServerCall& call)
-      : BudgetedRoom(connection.budget_, connection.options_, call.deadline()),
+      : BudgetedRoom(connection.budget_, *connection.lanes_, connection.options_, call.deadline()),
         connection_(connection),
         call_(call) {}
 
@@ -112,10 +110,7 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
       connection_.session_.NotifyWhenWritable(call_);
       return false;
     }
-    const ConnectionBudget& budget = connection_.budget_;
-    if (bytes <= kSmallMessageBytes() || !(budget.is_queue_full() || budget.server_is_full())) {
-      return true;
-    }
+    if (bytes <= kSmallMessageBytes() || !connection_.lanes_->are_streams_full()) return true;
     connection_.TellOfRoomLater(run_);
     return false;
   }
@@ -132,7 +127,7 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
 
   std::shared_ptr<const void> HoldRoom(size_t bytes) override {
     auto room = std::make_shared<Room>(connection_, call_);
-    room->ReserveNow(bytes);
+    room->HoldForStream(bytes);
     return room;
   }
 
@@ -199,6 +194,7 @@ GrpcConnection::GrpcConnection(fiber::Scheduler& scheduler, const GrpcRegistry& 
       last_heard_(scheduler.now()),
       last_taken_(scheduler.now()),
       budget_(budget, options.queued_bytes_max),
+      lanes_(std::make_unique<ResponseLanes>(budget, options.queued_bytes_max)),
       helpers_(scheduler) {}
 
 GrpcConnection::~GrpcConnection() {
@@ -212,7 +208,7 @@ GrpcConnection::~GrpcConnection() {
 bool GrpcConnection::IsFull(const ServerCall& call) const {
   const size_t queued = session_.queued_bytes(call);
   return queued > kStreamQueueCap(options_.stream_queued_bytes_max) ||
-         (queued > 0 && (budget_.is_queue_full() || budget_.server_is_full()));
+         (queued > 0 && lanes_->are_streams_full());
 }
 
 void GrpcConnection::TellOfRoomLater(CallRun& run) {
@@ -224,7 +220,7 @@ void GrpcConnection::TellOfRoomLater(CallRun& run) {
 // One after the other, as the first may take it all.
 void GrpcConnection::TellOfRoom(Fiber& fiber) {
   while (wanting_room_.linked()) {
-    budget_.AwaitRoom(fiber);
+    lanes_->AwaitStreamRoom(fiber);
     if (!wanting_room_.linked()) break;
     CallRun& first = *static_cast<CallRun::Link*>(wanting_room_.next)->run;
     first.wants_room.Unlink();
@@ -359,7 +355,9 @@ void GrpcConnection::Settle() {
   }
   if (!std::exchange(state_.has_queue, session_.queued_bytes() > 0)) last_taken_ = scheduler_.now();
   budget_.Settle(session_.request_bytes() + running_calls_ * kRunningCallBytes,
-                 session_.queued_bytes() - session_.prepaid_bytes(), session_.counted_bytes());
+                 session_.queued_bytes() - session_.prepaid_bytes(),
+                 session_.lane_bytes(ResponseLane::kReads));
+  lanes_->Settle(session_);
 }
 
 GrpcConnection::CallRun& GrpcConnection::RunOf(ServerCall& call) {
@@ -405,7 +403,7 @@ void GrpcConnection::RunCall(Fiber& fiber, ServerCall& call) {
   const uint64_t anonymous = fiber::ClientAt(stream_->peer());
   fiber.set_client(anonymous);
   // A client that does not take its answers gets no more of them made.
-  budget_.AwaitQueue(fiber, kNoDeadline);
+  lanes_->AwaitStart(fiber, call.method().streaming != nullptr);
   // Also of calls that are unwound.
   struct Timer {
     GrpcCounts& counts;
@@ -447,6 +445,7 @@ void GrpcConnection::RunUnary(Fiber& fiber, ServerCall& call, const GrpcRequest&
   if (status.ok() && room.sent_bytes() == 0)
     status = room.Admit(response.size(), session_.prepaid_bytes() > 0);
   if (!status.ok() || room.sent_bytes() > 0) return session_.Finish(call, std::move(status));
+  session_.SetLane(call, room.lane());
   if (room.is_large()) session_.SetPrepaid(call, true);
   if (response.size() > kKeptBufferBytes()) {
     session_.RespondOwned(call, std::exchange(response, {}));
@@ -458,6 +457,7 @@ void GrpcConnection::RunUnary(Fiber& fiber, ServerCall& call, const GrpcRequest&
 void GrpcConnection::RunStream(Fiber& fiber, ServerCall& call, const GrpcRequest& request,
                                Room& room) {
   CallRun& run = RunOf(call);
+  session_.SetLane(call, ResponseLane::kStreams);
   ServerStream stream(*this, call, run, room);
   GrpcStatus status = call.method().streaming(fiber, request, stream);
   if (status.ok() && run.keeper != nullptr) {
@@ -553,8 +553,8 @@ void GrpcConnection::WriteOut(Fiber& fiber, absl::string_view bytes) {
 // The client's windows hold everything back.
 void GrpcConnection::AwaitClient(Fiber& fiber) {
   const Duration stalled = StalledFor(fiber.now());
-  const bool is_full =
-      budget_.is_queue_full() || session_.queued_bytes() > options_.queued_bytes_max;
+  const bool is_full = budget_.is_queue_full() || lanes_->is_blocked() ||
+                       session_.queued_bytes() > options_.queued_bytes_max;
   if (stalled >= options_.stall_timeout && is_full) {
     state_.broken = true;
     return;

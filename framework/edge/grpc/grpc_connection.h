@@ -20,11 +20,13 @@
 
 namespace lockstep::edge {
 
+class ResponseLanes;
+
 struct GrpcServerOptions final {
   GrpcServerLimits limits;
   GrpcBudgetLimits budget;
   size_t connections_max = limits::kClientConnectionsMax;
-  // Bytes queued to one client, beyond which no handler begins and streams wait.
+  // Bytes queued to one client for one kind of call, beyond which calls of that kind wait.
   size_t queued_bytes_max = limits::kClientQueueBytesMax;
   // Bytes queued to one stream, beyond which its writer waits.
   size_t stream_queued_bytes_max = 1024 * 1024;
@@ -45,7 +47,8 @@ struct GrpcServerOptions final {
 // Invariants:
 //   1. A call's fiber lives in a scope of its own; it is gone before the call is recycled.
 //   2. Nothing suspends between Feed or Pull and the end of HandleEvents.
-//   3. More than queued_bytes_max queued, but for most of a large answer => no handler begins.
+//   3. More than queued_bytes_max queued without a reservation, but for most of a large answer
+//      => no unary handler begins.
 //   4. Whenever another fiber runs, budget_ has been told what session_ holds.
 // One fiber (the caller of Serve) reads, one writes, one watches the deadlines, one per call that
 // is not in the hands of a GrpcStreamKeeper.
@@ -134,6 +137,7 @@ class GrpcConnection final {
   fiber::ListLink wanting_room_;  // calls that are kept open, and wait for others' queues
   bool tells_of_room_ = false;
   ConnectionBudget budget_;
+  std::unique_ptr<ResponseLanes> lanes_;
   fiber::Scope helpers_;
 };
 

@@ -361,6 +361,8 @@ bool GrpcServerSession::Hold(ServerCall& call) {
   const bool begins = to_come > 0 && held > call.held_bytes_;
   request_bytes_ += held - call.held_bytes_;
   call.held_bytes_ = held;
+  // A flood of other requests must not end a watch or a lease's keep-alives.
+  if (call.method_->streaming != nullptr && held <= kUncountedBytesMax.usual()) return true;
   // A light client's small request may arrive in two reads, and must not fail for that.
   const bool is_light = request_bytes_ <= kUncountedBytesMax();
   return request_bytes_ <= (begins && !is_light ? begun_bytes_max_ : request_bytes_max_);
@@ -462,6 +464,10 @@ void GrpcServerSession::SetPrepaid(ServerCall& call, bool is_prepaid) {
   ChangeQueue(call, [&](MessageQueue&) { call.flags_.is_prepaid = is_prepaid; });
 }
 
+void GrpcServerSession::SetLane(ServerCall& call, ResponseLane lane) {
+  if (lane != call.flags_.lane) ChangeQueue(call, [&](MessageQueue&) { call.flags_.lane = lane; });
+}
+
 void GrpcServerSession::FinishUnary(ServerCall& call) {
   CHECK(call.method_->unary != nullptr);
   call.phase_ = ServerCall::Phase::kFinished;
@@ -477,10 +483,17 @@ void GrpcServerSession::ChangeQueue(ServerCall& call,
   const auto counted = [&] {
     return std::min(call.out_.bytes() - prepaid(), limits_.counted_bytes_max);
   };
+  const auto in_lane = [&] {
+    return call.flags_.lane == ResponseLane::kWrites
+               ? std::min(call.out_.bytes(), limits_.counted_bytes_max)
+               : counted();
+  };
   queued_bytes_ -= call.out_.bytes();
   counted_bytes_ -= counted();
   prepaid_bytes_ -= prepaid();
+  lane_bytes_[static_cast<size_t>(call.flags_.lane)] -= in_lane();
   change(call.out_);
+  lane_bytes_[static_cast<size_t>(call.flags_.lane)] += in_lane();
   prepaid_bytes_ += prepaid();
   queued_bytes_ += call.out_.bytes();
   counted_bytes_ += counted();

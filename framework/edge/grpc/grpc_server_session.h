@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_EDGE_GRPC_GRPC_SERVER_SESSION_H_
 #define LOCKSTEP_FRAMEWORK_EDGE_GRPC_GRPC_SERVER_SESSION_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -39,6 +40,16 @@ struct GrpcServerLimits final {
   int64_t resets_per_second = 200;
   // Of a larger answer no more counts in counted_bytes(): it is sent in turns with the others.
   size_t counted_bytes_max = limits::kClientQueueBytesMax / 4;
+};
+
+// The kinds of calls whose responses a connection counts apart.
+enum class ResponseLane : uint8_t {
+  kUnreserved,
+  kReads,
+  kLookups,
+  kUnsizedWrites,
+  kWrites,
+  kStreams
 };
 
 // What the driver keeps with a call; stays with the object when it is recycled.
@@ -84,6 +95,7 @@ class ServerCall final {
     bool send_is_deferred = false;
     bool write_is_blocked = false;
     bool is_prepaid = false;
+    ResponseLane lane = ResponseLane::kUnreserved;
   };
 
   int32_t id_ = 0;
@@ -153,6 +165,7 @@ class GrpcServerSession final {
   void RespondPart(ServerCall& call, absl::string_view part, size_t bytes_left);
   // A prepaid call's queue counts in prepaid_bytes() instead of counted_bytes().
   void SetPrepaid(ServerCall& call, bool is_prepaid);
+  void SetLane(ServerCall& call, ResponseLane lane);
   // The end of any call, with its status. Respond and RespondOwned include it.
   void Finish(ServerCall& call, GrpcStatus status);
   // One message of a streaming call.
@@ -201,6 +214,8 @@ class GrpcServerSession final {
   // How much others of the connection are in the way of: queued_bytes() without most of what is
   // large.
   size_t counted_bytes() const { return counted_bytes_; }
+  // The same for one kind of call. Writes count even if they are prepaid.
+  size_t lane_bytes(ResponseLane lane) const { return lane_bytes_[static_cast<size_t>(lane)]; }
   // The part of queued_bytes() that a lease pays for.
   size_t prepaid_bytes() const { return prepaid_bytes_; }
   size_t queued_bytes(const ServerCall& call) const { return call.out_.bytes(); }
@@ -249,6 +264,7 @@ class GrpcServerSession final {
   size_t request_bytes_ = 0;
   size_t queued_bytes_ = 0;
   size_t counted_bytes_ = 0;
+  std::array<size_t, static_cast<size_t>(ResponseLane::kStreams) + 1> lane_bytes_{};
   size_t prepaid_bytes_ = 0;
   size_t inflated_bytes_ = 0;  // since the last pause
   Duration reset_debt_{0};     // leaky bucket: time that the resets so far are worth

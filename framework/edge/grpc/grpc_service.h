@@ -40,6 +40,16 @@ class ResponseRoom {
   virtual size_t ReserveAvailable(Fiber& fiber) {
     return Reserve(fiber, limits::kResponseRoomBytes) ? limits::kResponseRoomBytes : 0;
   }
+  // The same for a read of single keys. It takes kSmallResponseBytes rather than wait for the other
+  // reads of its connection.
+  virtual size_t ReserveForLookup(Fiber& fiber) { return ReserveAvailable(fiber); }
+  // For a unary call that waits for a commit while it holds the room, which delays no other kind
+  // of call. Returns how large the response may be, at least `bytes`, or 0 for Busy(). With 0 bytes
+  // it gets a share of the memory that is idle, so any number of writes can be in flight.
+  virtual size_t ReserveForWrite(Fiber& fiber, size_t bytes) {
+    if (bytes == 0) bytes = kSmallResponseBytes;
+    return Reserve(fiber, bytes) ? bytes : 0;
+  }
   virtual GrpcStatus Busy() const = 0;
 
   // Whether the handler may send its unary response with SendPart instead of returning it.

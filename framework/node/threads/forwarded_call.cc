@@ -30,6 +30,15 @@ class UnaryTarget final : public CallTarget {
     return AskRoom(fiber,
                    [](Fiber& own, edge::ResponseRoom& room) { return room.ReserveAvailable(own); });
   }
+  size_t ReserveForLookup(Fiber& fiber) override {
+    return AskRoom(fiber,
+                   [](Fiber& own, edge::ResponseRoom& room) { return room.ReserveForLookup(own); });
+  }
+  size_t ReserveForWrite(Fiber& fiber, size_t bytes) override {
+    return AskRoom(fiber, [bytes](Fiber& own, edge::ResponseRoom& room) {
+      return room.ReserveForWrite(own, bytes);
+    });
+  }
   bool sends_parts() const override { return true; }
   bool WritePart(Fiber& fiber, absl::string_view part, size_t bytes_left) override {
     RoomTask send = [copy = std::string(part), bytes_left](Fiber& own, edge::ResponseRoom& room) {
