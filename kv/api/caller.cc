@@ -67,15 +67,12 @@ std::string Reply::Complete(const etcdserverpb::ResponseHeader& rest) && {
   return std::move(outcome_);
 }
 
-GrpcStatus Caller::Write(const Call& call, CommandKind kind, size_t room_bytes) {
-  if (call.request.message.size() > request_bytes_max_) return ToGrpcStatus(kRequestTooLarge);
-  if (room_bytes > 0 && !call.request.room.Reserve(call.fiber, room_bytes)) {
-    return call.request.room.Busy();
-  }
+GrpcStatus Caller::Write(const Call& call, CommandKind kind) {
   return Complete(call, Propose(call, kind, MessageOf(call)));
 }
 
-GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consistency) {
+GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consistency,
+                        bool is_lookup) {
   const MonoTime deadline = Deadline(call);
   const absl::StatusOr<Duration> staleness = replica::MaxStaleness(call.request);
   if (!staleness.ok()) return GrpcStatus::Of(staleness.status());
@@ -84,11 +81,12 @@ GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consiste
     if (!caught_up.ok()) return caught_up;
   }
   // Only now, as what waits for a leader takes no memory.
-  const size_t room_bytes = call.request.room.ReserveAvailable(call.fiber);
-  if (room_bytes == 0) return call.request.room.Busy();
-  Reply reply =
-      QueryCapped(call, kind, MessageOf(call), WholeResponseBytesMax(room_bytes), deadline);
-  return reply.Is(kResponseOverLimit) ? ReadLarge(call, kind) : Complete(call, std::move(reply));
+  auto status = ReadWhole(call, is_lookup, [&](size_t bytes_max) -> std::optional<GrpcStatus> {
+    Reply reply = QueryCapped(call, kind, MessageOf(call), bytes_max, deadline);
+    if (reply.Is(kResponseOverLimit)) return std::nullopt;
+    return Complete(call, std::move(reply));
+  });
+  return status ? *std::move(status) : ReadLarge(call, kind);
 }
 
 // `proof`: the client's request, or what it has shown.
@@ -124,13 +122,15 @@ GrpcStatus Caller::ReadLarge(const Call& call, CommandKind kind) {
   return AsCaller(call.fiber, call.request, Deadline(call), send).status();
 }
 
-Reply Caller::Propose(const Call& call, CommandKind kind, std::string_view request) {
+Reply Caller::Propose(const Call& call, CommandKind kind, std::string_view request,
+                      std::string_view suffix) {
   // The command of a lock or an election is larger than its request.
   if (request.size() > request_bytes_max_) return Reply(ToGrpcStatus(kRequestTooLarge));
   const MonoTime deadline = Deadline(call);
   return AsCaller(call.fiber, call.request, deadline, [&](const Actor& actor) {
-    return Reply(group_.Propose(call.fiber, EncodeCommandFor(actor, kind, request), deadline,
-                                PurposeOf(kind)));
+    return Reply(group_.Propose(call.fiber,
+                                EncodeCommandFor(actor, kind, request) + std::string(suffix),
+                                deadline, PurposeOf(kind)));
   });
 }
 

@@ -74,15 +74,18 @@ class Caller final {
   // ---- What most methods end with: the request goes on as it came, and the state machine's
   // response goes back with a complete header. Both suspend.
 
-  // Replicates the request. `room_bytes`: about what the response takes, if it has keys and values.
-  edge::GrpcStatus Write(const Call& call, CommandKind kind, size_t room_bytes = 0);
+  // Replicates the request. If its response may have keys and values, use CappedWrites.
+  edge::GrpcStatus Write(const Call& call, CommandKind kind);
   // Asks this node's state. How old it may be, the client's metadata may say too: MaxStaleness.
-  edge::GrpcStatus Read(const Call& call, CommandKind kind, replica::Consistency consistency);
+  // A lookup does not wait for the lists of its connection.
+  edge::GrpcStatus Read(const Call& call, CommandKind kind, replica::Consistency consistency,
+                        bool is_lookup = false);
 
   // ---- The same in steps, for methods that make more of it. They suspend.
 
-  // Replicates a command on behalf of whoever calls.
-  Reply Propose(const Call& call, CommandKind kind, std::string_view request);
+  // Replicates a command on behalf of whoever calls. `suffix` does not count for the size limit.
+  Reply Propose(const Call& call, CommandKind kind, std::string_view request,
+                std::string_view suffix = {});
   // Asks this node's state as it is, however old, on behalf of whoever calls.
   Reply Query(const Call& call, CommandKind kind, std::string_view request, MonoTime deadline);
   // The same, but kResponseOverLimit if the response would exceed `bytes_max`.

@@ -3,7 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "framework/base/limits.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/api/mutants.h"
@@ -16,12 +15,6 @@ namespace {
 
 using edge::GrpcStatus;
 using replica::Consistency;
-
-// For the response of a write that answers with keys: not as much as for reads, so that many writes
-// can be under way together.
-constexpr size_t kWriteRoomBytes = limits::kResponseRoomBytes / 4;
-
-size_t WriteRoom(bool answers_keys) { return answers_keys ? kWriteRoomBytes : 0; }
 
 Consistency WantedConsistency(bool is_serializable) {
   const bool local = is_serializable || mutant::Enabled(mutant::kM75StaleSerializableRead);
@@ -88,7 +81,8 @@ void KvService::AddTo(Gate& gate) {
 GrpcStatus KvService::Range(const Call& call, const etcdserverpb::RangeRequest& range) {
   runtime::NoteKeys(call.fiber, range.key(), range.range_end());
   if (const Verdict verdict = CheckRange(range)) return ToGrpcStatus(*verdict);
-  return caller_.Read(call, CommandKind::kRange, WantedConsistency(range.serializable()));
+  return caller_.Read(call, CommandKind::kRange, WantedConsistency(range.serializable()),
+                      IsLookup(range));
 }
 
 GrpcStatus KvService::RangeStream(const Call& call, edge::GrpcServerStream& stream) {
@@ -107,13 +101,13 @@ GrpcStatus KvService::Put(const Call& call, const etcdserverpb::PutRequest& put)
   if (const Verdict verdict = CheckPut(put)) return ToGrpcStatus(*verdict);
   GrpcStatus admitted = AdmitPuts(call, CommandKind::kPut, PutCost(put));
   if (!admitted.ok()) return admitted;
-  return caller_.Write(call, CommandKind::kPut, WriteRoom(put.prev_kv()));
+  return Write(call, CommandKind::kPut, put.prev_kv());
 }
 
 GrpcStatus KvService::DeleteRange(const Call& call, const etcdserverpb::DeleteRangeRequest& range) {
   runtime::NoteKeys(call.fiber, range.key(), range.range_end());
   if (const Verdict verdict = CheckDeleteRange(range)) return ToGrpcStatus(*verdict);
-  return caller_.Write(call, CommandKind::kDeleteRange, WriteRoom(range.prev_kv()));
+  return Write(call, CommandKind::kDeleteRange, range.prev_kv());
 }
 
 GrpcStatus KvService::Txn(const Call& call, const etcdserverpb::TxnRequest& txn) {
@@ -121,11 +115,16 @@ GrpcStatus KvService::Txn(const Call& call, const etcdserverpb::TxnRequest& txn)
   if (GrpcStatus known = CheckCompares(txn); !known.ok()) return known;
   NoteFirstKeys(call.fiber, txn);
   if (IsReadOnly(txn)) {
-    return caller_.Read(call, CommandKind::kTxn, WantedConsistency(IsSerializable(txn)));
+    return caller_.Read(call, CommandKind::kTxn, WantedConsistency(IsSerializable(txn)),
+                        IsLookup(txn));
   }
   GrpcStatus admitted = AdmitPuts(call, CommandKind::kTxn, PutCost(txn));
   if (!admitted.ok()) return admitted;
-  return caller_.Write(call, CommandKind::kTxn, WriteRoom(AnswersKeys(txn)));
+  return Write(call, CommandKind::kTxn, AnswersKeys(txn));
+}
+
+GrpcStatus KvService::Write(const Call& call, CommandKind kind, bool answers_keys) {
+  return answers_keys ? capped_.Write(call, kind) : caller_.Write(call, kind);
 }
 
 GrpcStatus KvService::AdmitPuts(const Call& call, CommandKind kind, size_t put_cost) {

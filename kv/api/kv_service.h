@@ -7,6 +7,7 @@
 
 #include "framework/edge/grpc/grpc_types.h"
 #include "kv/api/caller.h"
+#include "kv/api/capped_writes.h"
 #include "kv/api/gate.h"
 #include "kv/api/options.h"
 #include "kv/api/quota/space.h"
@@ -29,7 +30,7 @@ std::optional<replica::Consistency> PlanRead(Fiber& fiber, const etcdserverpb::R
 std::optional<replica::Consistency> PlanRead(Fiber& fiber, const etcdserverpb::TxnRequest& txn,
                                              int txn_ops_max);
 
-// Has no state. Borrows what it is made of. The methods suspend.
+// Borrows what it is made of. The methods suspend.
 class KvService final {
  public:
   using Options = ServiceOptions;
@@ -53,6 +54,7 @@ class KvService final {
   edge::GrpcStatus Compact(const Call& call, const etcdserverpb::CompactionRequest& compaction);
   // Not in etcd: see CommandKind::kAdvanceRevision.
   edge::GrpcStatus AdvanceRevision(const Call& call, const etcdserverpb::CompactionRequest&);
+  edge::GrpcStatus Write(const Call& call, CommandKind kind, bool answers_keys);
   // Whether there is room for what the call's request puts.
   edge::GrpcStatus AdmitPuts(const Call& call, CommandKind kind, size_t put_cost);
   // Proposes sweeps until nothing that was compacted is left.
@@ -62,6 +64,7 @@ class KvService final {
   Space& space_;
   UserQuota& user_quota_;
   int txn_ops_max_;
+  CappedWrites capped_{caller_};
 };
 
 }  // namespace lockstep::kv

@@ -86,11 +86,25 @@ edge::GrpcStatus SendPieces(replica::GroupClient& group, const Call& call,
   return status;
 }
 
-}  // namespace
-
 size_t WholeResponseBytesMax(size_t room_bytes) {
   return kWholeResponseCap(room_bytes < limits::kResponseRoomBytes ? room_bytes
                                                                    : kWholeResponseBytes);
+}
+
+}  // namespace
+
+std::optional<edge::GrpcStatus> ReadWhole(const Call& call, bool is_lookup, CappedRead read) {
+  edge::ResponseRoom& room = call.request.room;
+  size_t tried = 0;
+  if (is_lookup) {
+    tried = room.ReserveForLookup(call.fiber);
+    if (tried == 0) return room.Busy();
+    auto status = read(WholeResponseBytesMax(tried));
+    if (status || tried == limits::kResponseRoomBytes) return status;
+  }
+  const size_t bytes = room.ReserveAvailable(call.fiber);
+  if (bytes == 0) return room.Busy();
+  return bytes > tried ? read(WholeResponseBytesMax(bytes)) : std::nullopt;
 }
 
 // Owns its bytes, because the group's shard may go on after the call has ended.

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "framework/base/limits.h"
@@ -16,8 +17,10 @@ namespace lockstep::kv {
 // What a streamed read reserves for its buffers.
 inline constexpr size_t kStreamedReadRoomBytes = 2 * limits::kResponseRoomBytes;
 
-// The largest response to build in memory, for the result of ResponseRoom::ReserveAvailable.
-size_t WholeResponseBytesMax(size_t room_bytes);
+// Answers a call unless the response exceeds `bytes_max`.
+using CappedRead = absl::FunctionRef<std::optional<edge::GrpcStatus>(size_t bytes_max)>;
+// Reserves room and builds the response in memory. Nothing: it is too large for that.
+std::optional<edge::GrpcStatus> ReadWhole(const Call& call, bool is_lookup, CappedRead read);
 
 // One for a keyspace on a node. Any thread may call Serve; only the group's shard changes the
 // fields.

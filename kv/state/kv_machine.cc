@@ -12,6 +12,7 @@
 #include "kv/state/auth/auth_requests.h"
 #include "kv/state/auth/user_space.h"
 #include "kv/state/capped_query.h"
+#include "kv/state/capped_write.h"
 #include "kv/state/invariants.h"
 #include "kv/state/lease/renewal_prediction.h"
 #include "kv/state/mutants.h"
@@ -223,6 +224,10 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
   ASSIGN_OR_RETURN(const Verdict verdict,
                    CheckPutAgainst(fiber, store, lessor_.leases(), *request));
   if (verdict != nullptr) return EncodeRefusal(*verdict);
+  if (ResponseBound* bound = answer.BoundOf(body, head_)) {
+    RETURN_IF_ERROR(bound->Add(fiber, *request));
+    if (bound->is_over_cap()) return answer.AskForRoom();
+  }
   auto& response = messages.New<etcdserverpb::PutResponse>();
   Changes changes(store, head_, recent_, layout_.inline_bytes_max());
   RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response, answer.meter(), value));
@@ -243,6 +248,10 @@ absl::StatusOr<std::string> KvMachine::ApplyDeleteRange(Fiber& fiber, std::strin
   if (Verdict verdict = alarms_.Refusal(CommandKind::kDeleteRange, false)) {
     return EncodeRefusal(*verdict);
   }
+  if (ResponseBound* bound = answer.BoundOf(body, head_)) {
+    RETURN_IF_ERROR(bound->Add(fiber, *request));
+    if (bound->is_over_cap()) return answer.AskForRoom();
+  }
   auto& response = messages.New<etcdserverpb::DeleteRangeResponse>();
   Changes changes(store, head_, recent_);
   RETURN_IF_ERROR(ExecuteDeleteRange(fiber, changes, *request, response, answer.meter()));
@@ -262,8 +271,10 @@ absl::StatusOr<std::string> KvMachine::ApplyTxn(Fiber& fiber, std::string_view b
   if (Verdict verdict = alarms_.Refusal(CommandKind::kTxn, puts)) return EncodeRefusal(*verdict);
   auto& response = messages.New<etcdserverpb::TxnResponse>();
   Changes changes(store, head_, recent_, layout_.inline_bytes_max());
+  ResponseBound* const bound = answer.BoundOf(body, head_);
   ASSIGN_OR_RETURN(const Verdict verdict, ExecuteTxn(fiber, changes, lessor_.leases(), *request,
-                                                     response, answer.meter()));
+                                                     response, answer.meter(), bound));
+  if (verdict == &kWriteNeedsRoom) return answer.AskForRoom();
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   counts_.CountTxn(*request, response);
   return answer.FinishWith([&] { return EncodePaced(fiber, response); });
@@ -482,6 +493,7 @@ void KvMachine::NoteTime(std::string_view request, std::string_view result, Dura
   const bool is_capped = TakeCap(request) < kResponseBytesCeiling;
   Actor actor;
   if (!TakeActor(request, actor) || request.empty() || result.empty()) return;
+  if (result.substr(1) == kWriteNeedsRoom.text) return;  // its next attempt counts
   const bool is_ok = result.front() == 0 || result.substr(1) == kResponseNotKept.text ||
                      (is_capped && result.substr(1) == kResponseOverLimit.text);
   counts_.NoteTime(static_cast<CommandKind>(request.front()), is_ok, took);

@@ -193,6 +193,14 @@ bool IsPlainScan(const RangeRequest& request) {
   return in_key_order && request.sort_target() == RangeRequest::KEY && !has_filters;
 }
 
+bool IsLookup(const RangeRequest& request) { return request.range_end().empty(); }
+
+bool IsLookup(const TxnRequest& request) {
+  return AllOps(request, [](const RequestOp& op) {
+    return op.has_request_range() && IsLookup(op.request_range());
+  });
+}
+
 bool AnswersKeys(const TxnRequest& request) {
   return !AllOps(request, [](const RequestOp& op) {
     if (op.has_request_txn()) return !AnswersKeys(op.request_txn());

@@ -41,6 +41,10 @@ bool IsSerializable(const etcdserverpb::TxnRequest& request);
 // Whether the request wants keys in their own order and all of them, up to its limit.
 bool IsPlainScan(const etcdserverpb::RangeRequest& request);
 
+// Whether it reads only single keys.
+bool IsLookup(const etcdserverpb::RangeRequest& request);
+bool IsLookup(const etcdserverpb::TxnRequest& request);
+
 // Whether the answer may hold keys and values, of whatever size.
 bool AnswersKeys(const etcdserverpb::TxnRequest& request);
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "checkers/revision_certificate.h"
 #include "framework/base/check.h"
+#include "kv/state/capped_write.h"
 #include "kv/state/command.h"
 
 namespace lockstep::kv {
@@ -19,6 +20,7 @@ void LostAnswers::OnApplied(std::string_view command, std::string_view outcome) 
   }
   const auto decoded = DecodeOutcome(outcome);
   if (!decoded.ok() || !decoded->ok()) return;
+  TakeWriteCap(command);
   EncodedCall call{absl::StrCat("/etcdserverpb.KV/", NameOf(kind)), std::string(command.substr(1))};
   responses_[std::move(call)].emplace_back(decoded->body);
 }

@@ -154,7 +154,8 @@ GrpcStatus LeaseService::KeepAlive(Fiber& serving, const Credentials& asker,
 }
 
 GrpcStatus LeaseService::LeaseTimeToLive(const Call& call) {
-  return caller_.Read(call, CommandKind::kLeaseTimeToLive, replica::Consistency::kLinearizable);
+  return caller_.Read(call, CommandKind::kLeaseTimeToLive, replica::Consistency::kLinearizable,
+                      /*is_lookup=*/true);
 }
 
 GrpcStatus LeaseService::LeaseLeases(const Call& call) {

@@ -57,7 +57,7 @@ void ThreadReads::Add(edge::GrpcRegistry& registry, const char* method, CommandK
       return ForwardToShard();
     const auto consistency = PlanRead(fiber, request, txn_ops_max_);
     if (!consistency) return ForwardToShard();
-    return Read(call, kind, *consistency,
+    return Read(call, kind, *consistency, IsLookup(request),
                 [&](const Rights& rights) { return CheckRights(rights, request) == nullptr; });
   });
 }
@@ -68,7 +68,8 @@ void ThreadReads::Register(edge::GrpcRegistry& registry) {
 }
 
 edge::GrpcStatus ThreadReads::Read(const Call& call, CommandKind kind,
-                                   replica::Consistency consistency, Permits permits) {
+                                   replica::Consistency consistency, bool is_lookup,
+                                   Permits permits) {
   const MonoTime deadline = caller_.Deadline(call);
   const absl::StatusOr<Duration> staleness = replica::MaxStaleness(call.request);
   if (!staleness.ok()) return ForwardToShard();
@@ -89,10 +90,8 @@ edge::GrpcStatus ThreadReads::Read(const Call& call, CommandKind kind,
   if (rights == nullptr && !identities.facts().is_on) identities.Refresh(call.fiber);
   if (rights == nullptr || !permits(*rights) || !IsFreeOfCorruption(**view))
     return ForwardToShard();
-  const size_t room_bytes = call.request.room.ReserveAvailable(call.fiber);
-  if (room_bytes == 0) return call.request.room.Busy();
-  if (auto status = Answer(call, kind, **view, WholeResponseBytesMax(room_bytes)))
-    return *std::move(status);
+  const auto answer = [&](size_t bytes_max) { return Answer(call, kind, **view, bytes_max); };
+  if (auto status = ReadWhole(call, is_lookup, answer)) return *std::move(status);
   view->reset();  // A borrowed view must not wait for a slow client.
   return AnswerLarge(call, kind, identity);
 }

@@ -41,7 +41,7 @@ class ThreadReads final {
   template <typename Request>
   void Add(edge::GrpcRegistry& registry, const char* method, CommandKind kind);
   edge::GrpcStatus Read(const Call& call, CommandKind kind, replica::Consistency consistency,
-                        Permits permits);
+                        bool is_lookup, Permits permits);
   // Nothing: the response exceeds `bytes_max`.
   std::optional<edge::GrpcStatus> Answer(const Call& call, CommandKind kind,
                                          const replica::BorrowedView& view, size_t bytes_max);

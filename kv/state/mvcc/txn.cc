@@ -9,10 +9,12 @@
 #include "framework/base/tunable.h"
 #include "framework/fiber/client_limit.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/capped_write.h"
 #include "kv/state/marks.h"
 #include "kv/state/mutants.h"
 #include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/range.h"
+#include "kv/state/mvcc/response_bound.h"
 #include "kv/state/mvcc/write.h"
 
 namespace lockstep::kv {
@@ -74,18 +76,20 @@ bool Holds(const Compare& compare, const Record& record) {
 class TxnRun final {
  public:
   TxnRun(const machine::StoreView& view, const Head& head, Changes* changes, const Leases* leases,
-         ResponseMeter* meter, KeyCounts* counts = nullptr)
+         ResponseMeter* meter, KeyCounts* counts, ResponseBound* bound = nullptr)
       : view_(view),
         head_(head),
         changes_(changes),
         leases_(leases),
         meter_(meter),
-        counts_(counts) {}
+        counts_(counts),
+        bound_(bound) {}
 
   absl::StatusOr<Verdict> Execute(Fiber& fiber, const TxnRequest& request, TxnResponse& response) {
     RETURN_IF_ERROR(Choose(fiber, request));
     ASSIGN_OR_RETURN(const Verdict verdict, Check(fiber, request));
     if (verdict != nullptr) return verdict;
+    if (bound_ != nullptr && bound_->is_over_cap()) return &kWriteNeedsRoom;
     CHECK_EQ(next_choice_, choices_.size());
     next_choice_ = 0;
     RETURN_IF_ERROR(Run(fiber, request, response));
@@ -120,6 +124,7 @@ class TxnRun final {
   const Leases* leases_;
   ResponseMeter* meter_;
   KeyCounts* counts_;
+  ResponseBound* bound_;
   size_t reads_ = 0;
   std::vector<bool> choices_;  // whether the compares of each transaction held, parents first
   size_t next_choice_ = 0;
@@ -178,6 +183,7 @@ absl::StatusOr<Verdict> TxnRun::Check(Fiber& fiber, const TxnRequest& request) {
       ASSIGN_OR_RETURN(verdict, Check(fiber, op.request_txn()));
     }
     if (verdict != nullptr) return verdict;
+    if (bound_ != nullptr) RETURN_IF_ERROR(bound_->Add(fiber, op));
   }
   return nullptr;
 }
@@ -255,8 +261,8 @@ absl::Status TxnRun::RunRange(Fiber& fiber, const etcdserverpb::RangeRequest& re
 
 absl::StatusOr<Verdict> ExecuteTxn(Fiber& fiber, Changes& changes, const Leases& leases,
                                    const TxnRequest& request, TxnResponse& response,
-                                   ResponseMeter* meter) {
-  return TxnRun(changes.store(), changes.head(), &changes, &leases, meter)
+                                   ResponseMeter* meter, ResponseBound* bound) {
+  return TxnRun(changes.store(), changes.head(), &changes, &leases, meter, nullptr, bound)
       .Execute(fiber, request, response);
 }
 

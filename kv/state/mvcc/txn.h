@@ -16,15 +16,17 @@ class TxnResponse;
 namespace lockstep::kv {
 
 class KeyCounts;
+class ResponseBound;
 
 // Executes the transaction. All compares, also those of nested transactions, see the state before
 // the first operation; reads see the operations before them. A refusal leaves everything as it was.
-// Once the meter is exceeded, reads are skipped and writes go on.
+// Once the meter is exceeded, reads are skipped and writes go on. If `bound` ends up over its cap,
+// the verdict is kWriteNeedsRoom.
 // REQUIRES: CheckTxn found nothing.
 absl::StatusOr<Verdict> ExecuteTxn(Fiber& fiber, Changes& changes, const Leases& leases,
                                    const etcdserverpb::TxnRequest& request,
                                    etcdserverpb::TxnResponse& response,
-                                   ResponseMeter* meter = nullptr);
+                                   ResponseMeter* meter = nullptr, ResponseBound* bound = nullptr);
 
 // The same over a view. REQUIRES: IsReadOnly(request).
 absl::StatusOr<Verdict> ExecuteReadOnlyTxn(Fiber& fiber, const machine::StoreView& view,

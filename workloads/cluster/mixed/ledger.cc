@@ -11,6 +11,8 @@
 #include "framework/members/peer_address.h"
 #include "kv/api/auth/bcrypt.h"
 #include "kv/state/auth/auth_actor.h"
+#include "kv/state/capped_write.h"
+#include "kv/state/response_meter.h"
 #include "sim/wrong_event.h"
 #include "workloads/cluster/mixed/message_text.h"
 
@@ -42,6 +44,27 @@ std::string WithPlainPassword(std::string_view command) {
   return Unhashed<pb::AuthUserChangePasswordRequest>(op, command.substr(2));
 }
 
+size_t KeyBytesOfOp(const pb::ResponseOp& op) {
+  size_t bytes = 0;
+  const auto add = [&](const mvccpb::KeyValue& pair) {
+    bytes += pair.key().size() + pair.value().size() + kv::kKeyObjectBytes;
+  };
+  if (op.response_put().has_prev_kv()) add(op.response_put().prev_kv());
+  for (const auto& pair : op.response_range().kvs()) add(pair);
+  for (const auto& pair : op.response_delete_range().prev_kvs()) add(pair);
+  for (const auto& nested : op.response_txn().responses()) bytes += KeyBytesOfOp(nested);
+  return bytes;
+}
+
+size_t KeyBytesOfResponse(CommandKind kind, std::string_view body) {
+  pb::ResponseOp op;
+  if (kind == CommandKind::kPut) *op.mutable_response_put() = Parse<pb::PutResponse>(body);
+  if (kind == CommandKind::kTxn) *op.mutable_response_txn() = Parse<pb::TxnResponse>(body);
+  if (kind == CommandKind::kDeleteRange)
+    *op.mutable_response_delete_range() = Parse<pb::DeleteRangeResponse>(body);
+  return KeyBytesOfOp(op);
+}
+
 }  // namespace
 
 void Ledger::Fail(const std::string& oracle, const std::string& verdict) const {
@@ -64,6 +87,9 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
   const auto kind = static_cast<CommandKind>(command.front());
   // Neither may change anything that a client can see.
   if (kind == CommandKind::kSweep || kind == CommandKind::kHashReport) return;
+  const size_t cap = kv::TakeWriteCap(command);
+  // The model skips it, so any effect shows in a later answer.
+  if (cap != kv::kNoWriteCap && result == kv::EncodeRefusal(kv::kWriteNeedsRoom)) return;
   State& state = Append(index);
   state.command = WithPlainPassword(command);
   const int64_t revision = state.model.keys().revision();
@@ -79,6 +105,11 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
                                       ShowRequest(kv::NameOf(kind), command.substr(1))));
   }
   if (expected.code != 0) return;
+  if (cap != kv::kNoWriteCap && KeyBytesOfResponse(kind, expected.body) > cap) {
+    Fail("model: apply", absl::StrCat("the response to entry ", index, " exceeds the ", cap,
+                                      " bytes that were reserved: ",
+                                      ShowRequest(kv::NameOf(kind), command.substr(1))));
+  }
   if (sent_.contains(state.command)) CountSent(state.command, -1);
   for (const mvccpb::Event& event : state.model.keys().EventsAfter(revision)) {
     events_.emplace(event.kv().mod_revision(), event);

@@ -1,0 +1,71 @@
+#include "kv/state/mvcc/response_bound.h"
+
+#include <cstdint>
+
+#include "kv/proto/rpc.pb.h"
+#include "kv/state/mvcc/range.h"
+
+namespace lockstep::kv {
+
+absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::RequestOp& op) {
+  if (op.has_request_put()) return Add(fiber, op.request_put());
+  if (op.has_request_delete_range()) return Add(fiber, op.request_delete_range());
+  return op.has_request_range() ? AddRange(fiber, op.request_range()) : absl::OkStatus();
+}
+
+absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::PutRequest& put) {
+  const size_t bytes = ObjectBytes(put.key(), put.value());
+  has_written_ = true;
+  put_bytes_ += bytes;
+  largest_put_bytes_ = std::max(largest_put_bytes_, bytes);
+  return put.prev_kv() ? AddPrevious(fiber, put.key(), "") : absl::OkStatus();
+}
+
+absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::DeleteRangeRequest& deletion) {
+  has_written_ = true;
+  if (!deletion.prev_kv()) return absl::OkStatus();
+  // As in etcd, the check for overlapping writes lets some deletions follow a put of their key.
+  bytes_ += deletion.range_end().empty() ? largest_put_bytes_ : put_bytes_;
+  return AddPrevious(fiber, deletion.key(), deletion.range_end());
+}
+
+absl::Status ResponseBound::AddPrevious(Fiber& fiber, std::string_view key,
+                                        std::string_view range_end) {
+  etcdserverpb::RangeRequest range;
+  range.set_key(key.data(), key.size());
+  range.set_range_end(range_end.data(), range_end.size());
+  return AddStored(fiber, range, /*takes_first=*/true);
+}
+
+absl::Status ResponseBound::AddRange(Fiber& fiber, const etcdserverpb::RangeRequest& range) {
+  if (range.count_only()) return absl::OkStatus();
+  if (!has_written_ || range.revision() > 0) return AddStored(fiber, range, !NeedsSorting(range));
+  bytes_ += range.range_end().empty() ? largest_put_bytes_ : put_bytes_;
+  // A put that keeps its value gives it a new revision.
+  etcdserverpb::RangeRequest widened = range;
+  widened.clear_min_mod_revision();
+  return AddStored(fiber, widened, /*takes_first=*/false);
+}
+
+absl::Status ResponseBound::AddStored(Fiber& fiber, const etcdserverpb::RangeRequest& range,
+                                      bool takes_first) {
+  constexpr size_t kLookupCostBytes = 4096;
+  if (bytes_ > counted_max_) return absl::OkStatus();
+  pacer_.Pass(fiber, kLookupCostBytes);
+  const size_t limit = range.limit() > 0 ? static_cast<size_t>(range.limit()) : SIZE_MAX;
+  const size_t before = bytes_;
+  size_t keys = 0;
+  size_t sum = 0;
+  size_t largest = 0;
+  const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    const size_t bytes = ObjectBytes(key, "") + (range.keys_only() ? 0 : record.value_bytes());
+    keys = std::min(keys + 1, limit);
+    sum += bytes;
+    largest = std::max(largest, bytes);
+    bytes_ = before + std::min(sum, keys * largest);
+    return bytes_ <= counted_max_ && (!takes_first || keys < limit);
+  };
+  return VisitMatches(fiber, view_, head_, range, /*values_max=*/0, add).status();
+}
+
+}  // namespace lockstep::kv
