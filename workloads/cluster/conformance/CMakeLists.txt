@@ -7,7 +7,7 @@ lockstep_library(conformance_machine
 
 lockstep_library(conformance
   SOURCES api_script.cc auth_scenarios.cc http_scenarios.cc lease_scenarios.cc migration_scenarios.cc operator_scenarios.cc
-    large_read_scenarios.cc quota_scenarios.cc request_scenarios.cc watch_scenarios.cc
+    fairness_scenarios.cc large_read_scenarios.cc quota_scenarios.cc request_scenarios.cc watch_scenarios.cc
   HEADERS api_script.h
   DEPS lockstep_conformance_machine lockstep_kv lockstep_gateway lockstep_kv_gateway lockstep_kv_migration lockstep_kv_proto lockstep_node lockstep_runtime
   LIBS absl::strings)

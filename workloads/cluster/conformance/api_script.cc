@@ -10,6 +10,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/config/node_config.h"
 #include "framework/node/node.h"
@@ -233,15 +234,22 @@ void ApiScript::ExpectMetrics(const std::map<std::string, int64_t>& values, Wher
 sim::RunResult RunKvApi(uint64_t seed, sim::Draws& steps) {
   sim::RunResult result;
   result.seed = seed;
-  for (const auto table :
-       {RequestScenarios, AuthScenarios, QuotaScenarios, WatchScenarios, LeaseScenarios,
-        OperatorScenarios, HttpScenarios, MigrationScenarios, LargeReadScenarios}) {
-    for (const auto& [name, run] : table()) {
+  const auto run_all = [&](const std::vector<ApiScenario>& scenarios) {
+    for (const auto& [name, run] : scenarios) {
       Script::AddRun(
           absl::StrCat("kv-api ", name), result, steps,
           [body = run](const Script::Context& context) { ApiScript(context).Run(body); });
     }
+  };
+  for (const auto table :
+       {RequestScenarios, AuthScenarios, QuotaScenarios, WatchScenarios, LeaseScenarios,
+        OperatorScenarios, HttpScenarios, MigrationScenarios, LargeReadScenarios}) {
+    run_all(table());
   }
+  // These judge delays, which small limits would add to.
+  limits::Tuner* const tuner = std::exchange(limits::current_tuner, nullptr);
+  run_all(FairnessScenarios());
+  limits::current_tuner = tuner;
   return result;
 }
 

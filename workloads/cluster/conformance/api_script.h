@@ -131,6 +131,7 @@ std::vector<ApiScenario> OperatorScenarios();
 std::vector<ApiScenario> HttpScenarios();
 std::vector<ApiScenario> MigrationScenarios();
 std::vector<ApiScenario> LargeReadScenarios();
+std::vector<ApiScenario> FairnessScenarios();
 
 // A request for /lockstep.Group/ChangeMembers.
 inline std::string StepOfMember(replica::MemberStep::Kind kind, size_t id) {
