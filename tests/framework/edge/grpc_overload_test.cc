@@ -274,6 +274,31 @@ TEST_F(GrpcOverload, RunningCallsAreBoundedToo) {
   EXPECT_EQ(Call("/t.T/Echo", "x").message, "too many requests");
 }
 
+TEST_F(GrpcOverload, AFloodOfRequestsEndsNoStreamOfItsConnection) {
+  registry_.AddStreaming("/t.T/Chat",
+                         [](Fiber& fiber, const GrpcRequest&, GrpcServerStream& stream) {
+                           for (std::string message; stream.Read(fiber, &message);)
+                             stream.Write(fiber, message);
+                           return GrpcStatus();
+                         });
+  GrpcServerOptions options;
+  options.budget.request_bytes_max = size_t{64} * 1024;
+  Start(options);
+  GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
+  std::string echoed;
+  fiber::Scope calls(scheduler_);
+  for (int i = 0; i < 7; ++i)
+    calls.Spawn("flood",
+                [&](Fiber& fiber) { channel.Call(fiber, "/t.T/Hold", std::string(1100, 'x')); });
+  calls.Spawn("chat", [&](Fiber& fiber) {
+    const auto chat = *channel.OpenStream(fiber, "/t.T/Chat");
+    fiber.SleepFor(Seconds(1));
+    EXPECT_LT(server_->budget().requests.free_bytes(), 1000u);
+    EXPECT_TRUE(chat->Write(fiber, std::string(1000, 'y')) && chat->Read(fiber, &echoed));
+  });
+  EXPECT_TRUE(Run([&] { return !echoed.empty(); }));
+}
+
 TEST_F(GrpcOverload, PingsAreNoExcuseForNotReading) {
   Start();
   users_.Spawn("pings", [&](Fiber& fiber) {

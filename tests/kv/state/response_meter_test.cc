@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "kv/state/capped_write.h"
 #include "tests/kv/state/test_kv.h"
 
 namespace lockstep::kv {
@@ -26,11 +27,11 @@ class MeteredReplica final : public machine::ApplyContext {
     }
   }
 
-  std::string Apply(const OpList& ops) {
+  std::string Apply(const OpList& ops, const std::string& cap = "") {
     std::string result;
     kv.machine.InFiber([&](Fiber& fiber) {
       result = kv.machine.machine()
-                   .Apply(fiber, EncodeCommand(CommandKind::kTxn, MakeTxn(ops)), *this)
+                   .Apply(fiber, EncodeCommand(CommandKind::kTxn, MakeTxn(ops)) + cap, *this)
                    .value();
     });
     return result;
@@ -38,6 +39,7 @@ class MeteredReplica final : public machine::ApplyContext {
 
   TestKv kv;
   std::string answer;
+  uint32_t protocol = kCappedWritesVersion;
 
  private:
   machine::StoreTransaction& store() override { return kv.machine.store(); }
@@ -46,6 +48,7 @@ class MeteredReplica final : public machine::ApplyContext {
   WallTime time() const override { return {}; }
   void Publish(std::string) override {}
   size_t result_bytes_max() const override { return 2000; }
+  uint32_t protocol_version() const override { return protocol; }
   bool is_awaited() const override { return answers_; }
   void Answer(std::string bytes) override { answer = std::move(bytes); }
 
@@ -82,6 +85,32 @@ TEST(ResponseMeter, ReplicasStoreTheSameWhicheverAnswersAndWhateverItsLimit) {
     EXPECT_EQ(tight.answer, EncodeRefusal(kResponseOverLimit));
     EXPECT_EQ(silent.answer, "");
   }
+}
+
+TEST(CappedWrite, HasNoEffectUntilItsResponseFits) {
+  const OpList ops = {PutOp("first"), AllMeteredKeys()};
+  const std::string hash = EncodeCommand(CommandKind::kHashKv, "");
+  const std::string refusal = EncodeRefusal(kWriteNeedsRoom);
+  MeteredReplica answering(100'000, true);
+  MeteredReplica silent(1, false);
+  const std::string before = silent.kv.machine.Query(hash);
+  for (MeteredReplica* replica : {&answering, &silent}) {
+    EXPECT_EQ(replica->Apply(ops, EncodeWriteCap(40'000)), refusal);
+    EXPECT_EQ(replica->kv.machine.Query(hash), before);
+  }
+  const NeededRoom needed = NeededRoom::Decode(answering.answer.substr(refusal.size())).value();
+  for (MeteredReplica* replica : {&answering, &silent}) {
+    EXPECT_EQ(replica->Apply(ops, EncodeWriteCap(needed.cap)), EncodeRefusal(kResponseNotKept));
+    EXPECT_NE(replica->kv.machine.Query(hash), before);
+  }
+  EXPECT_GT(answering.answer.size(), 40'000u);
+  EXPECT_LE(answering.answer.size(), needed.bytes);
+}
+
+TEST(CappedWrite, IsAppliedAsByOlderMembersUntilTheVersionIsAgreed) {
+  MeteredReplica replica(100'000, true);
+  replica.protocol = kCappedWritesVersion - 1;
+  EXPECT_TRUE(DecodeOutcome(replica.Apply({PutOp("a"), RangeOp("k10")}, EncodeWriteCap(0)))->ok());
 }
 
 TEST(ResponseMeter, ASmallResultIsStoredEvenBeyondAMembersLimit) {
