@@ -139,21 +139,22 @@ func fill() results {
 	})
 }
 
-func saturate(workers int, op operation) results {
-	loop := newClosedLoop()
+func saturate(workers int, op operation) results { return newClosedLoop().saturate(workers, op) }
+
+func (l *closedLoop) saturate(workers int, op operation) results {
 	if *workerCount > 0 {
 		workers = *workerCount
 	}
-	return loop.run(workers, func(number int) bool {
+	return l.run(workers, func(number int) bool {
 		due := time.Now()
 		if *totalRate > 0 {
-			due = loop.began.Add(time.Duration(float64(number) / *totalRate * float64(time.Second)))
+			due = l.began.Add(time.Duration(float64(number) / *totalRate * float64(time.Second)))
 		}
-		if due.Sub(loop.began) >= *duration {
+		if due.Sub(l.began) >= *duration {
 			return false
 		}
 		time.Sleep(time.Until(due))
-		_ = withTimeout(loop.timed(op, rand.Intn(*keyCount), due)) // counted by timed
+		_ = withTimeout(l.timed(op, rand.Intn(*keyCount), due)) // counted by timed
 		return true
 	})
 }

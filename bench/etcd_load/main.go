@@ -82,6 +82,8 @@ func main() {
 		"fill":             fill,
 		"put":              func() results { return saturate(closedLoopWorkers, put) },
 		"txn":              func() results { return saturate(closedLoopWorkers, compareAndPut) },
+		"update":           func() results { return saturate(closedLoopWorkers, compareAndPutElseGet) },
+		"watched-update":   updateAndWatch,
 		"get":              func() results { return saturate(closedLoopWorkers, get) },
 		"list":             func() results { return saturate(closedLoopClients, listPage) },
 		"mixed":            func() results { return saturate(closedLoopWorkers, getOrPut) },
@@ -92,7 +94,7 @@ func main() {
 		"kubernetes":       runKubernetes,
 	}[flag.Arg(0)]
 	if workload == nil || *endpoints == "" || *keyCount < 4 || *nodeCount < 1 {
-		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|get|mixed|list|long-list|delay|failover|kubernetes-setup|kubernetes")
+		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|update|watched-update|get|mixed|list|long-list|delay|failover|kubernetes-setup|kubernetes")
 	}
 	must(json.NewEncoder(os.Stdout).Encode(workload()))
 }
