@@ -480,6 +480,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
   session_.RespondHttp(call, response);
   CallRun& run = RunOf(call);
   run.is_endless = response.more && !is_head && !response.is_complete;
+  if (run.is_endless) session_.SetLane(call, ResponseLane::kStreams);
   while (response.more && !is_head) {
     Settle();
     WakeWriter();
