@@ -17,6 +17,7 @@ constexpr limits::Tunable<size_t> kUnreservedReadBytes{"ranges.unreserved_bytes"
                                                        32, 512};
 // So many calls may read a whole page before they reserve, which saves them the second run.
 constexpr limits::Tunable<size_t> kUnreservedPagesMax{"ranges.unreserved_pages", 4, 0, 1};
+constexpr limits::TunableCap kBorrowedReadCap{"ranges.borrowed_bytes", 0, 512};
 // The last row may begin at the end of the page.
 constexpr size_t kFullPageBytes = kPageBytesMax + kValueBytesMax;
 // Rows exist as objects and as bytes at the same time.
@@ -56,8 +57,13 @@ absl::StatusOr<bool> BudgetedReads::ReadUpToPage(Fiber& fiber, const edge::GrpcR
   const size_t pages = unreserved_pages_ < kUnreservedPagesMax() ? 1 : 0;
   unreserved_pages_ += pages;
   const absl::Cleanup release = [&] { unreserved_pages_ -= pages; };
-  ASSIGN_OR_RETURN(const bool fits, read(pages > 0 ? kFullPageBytes : kUnreservedReadBytes()));
-  if (fits) RETURN_IF_ERROR(ReserveRoom(fiber, call, response.ByteSizeLong()));
+  const size_t unreserved = pages > 0 ? kFullPageBytes : kUnreservedReadBytes();
+  // Like a write, a get waits for other nodes. With the room of a page, few could be in flight.
+  const bool borrows = pages == 0 && request.ranges().empty();
+  const size_t borrowed = borrows ? kBorrowedReadCap(call.room.ReserveForWrite(fiber, 0)) : 0;
+  ASSIGN_OR_RETURN(const bool fits, read(std::max(unreserved, borrowed)));
+  if (fits && borrowed <= unreserved)
+    RETURN_IF_ERROR(ReserveRoom(fiber, call, response.ByteSizeLong()));
   if (fits || pages > 0) return fits;
   const size_t room_bytes = call.room.ReserveAvailable(fiber);
   if (room_bytes == 0) return NoRoomForAnswer();
