@@ -124,8 +124,22 @@ class AdminModule final : public Module {
     return absl::OkStatus();
   }
 
+  // Between its first election and its founding, a new cluster would report the oldest versions.
+  void AwaitFoundingIfLed(Fiber& fiber, MonoTime deadline) const {
+    constexpr Duration kWaitMax = Seconds(2);
+    if (client_.group() != options_.group || !options_.members.contains(environment_.node)) return;
+    const MonoTime until = fiber.now() + std::min(kWaitMax, (deadline - fiber.now()) / 2);
+    const auto await = [until](Fiber& own, Replica& replica) {
+      const bool may_be_founding = !replica.is_hosted() && replica.leader() != NodeId(0) &&
+                                   replica.raft().snapshot().index == raft::Index(0);
+      return may_be_founding ? replica.AwaitFounding(own, until) : absl::OkStatus();
+    };
+    client_.Ask(fiber, until, await).IgnoreError();
+  }
+
   // Needs no leader.
   absl::Status Status(Fiber& fiber, uint64_t, MonoTime deadline, AdminMessage& response) const {
+    AwaitFoundingIfLed(fiber, deadline);
     ASSIGN_OR_RETURN(const ReplicaStatus status, client_.Status(fiber, deadline));
     response.Text(2, absl::StrCat(status.highest_machine_version));
     response.Number(3, client_.StoreBytes(fiber, deadline).value_or(0));
