@@ -46,7 +46,7 @@ struct RunOptions final {
   FaultProfile profile = DefaultProfile();
   // Virtual time of a run, healing and final checks included: 60 s, or 15 s for a short one.
   Duration horizon = Seconds(60);
-  // Also whether nodes have two shards is drawn; 0 draws, other values say.
+  // Shards per node. With 0, each seed draws 1 to 4.
   uint32_t shards = 0;
   uint32_t nodes = 3;
   uint32_t clients = 4;

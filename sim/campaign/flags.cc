@@ -18,7 +18,7 @@ void AddFlags(CLI::App& app, const Simulator& simulator, Flags& flags) {
                  "Faults: a name (default, calm, storm, disk, clock, ...) or a file");
   app.add_option("--" + simulator.workload_key(), universe.workload, simulator.workload_help);
   app.add_option("--nodes", universe.nodes, "Nodes of the cluster")->check(CLI::Range(1, 127));
-  app.add_option("--shards", universe.shards, "Shards per node (default: drawn, 1 or 2)")
+  app.add_option("--shards", universe.shards, "Shards per node (default: drawn, 1 to 4)")
       ->check(CLI::Range(0, 4));
   app.add_option("--clients", universe.clients, "Clients")->check(CLI::Range(1, 64));
   app.add_option("--rate", universe.operations_per_second,

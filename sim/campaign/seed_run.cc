@@ -34,7 +34,7 @@ struct RunSummary final {
   uint64_t events = 0;
   uint64_t completed = 0;
   uint64_t invoked = 0;
-  uint64_t two_shards = 0;
+  uint64_t several_shards = 0;
   uint64_t doubles = 0;
   double virtual_seconds = 0;
   uint64_t hash = 0;  // of all hashes, in no order
@@ -53,7 +53,7 @@ struct RunSummary final {
     completed += result.completed;
     invoked += result.invoked;
     doubles += result.is_double ? 1 : 0;
-    two_shards += result.shards == 2 ? 1 : 0;
+    several_shards += result.shards > 1 ? 1 : 0;
     virtual_seconds += std::chrono::duration<double>(result.virtual_time).count();
     hash += base::Mix64(result.hash ^ result.seed);
     cpu += result.cpu;
@@ -159,10 +159,10 @@ void PrintTimeToMarks(const RunSummary& summary, const std::vector<std::string>&
 }
 
 void PrintTotals(const RunSummary& summary, double wall, size_t jobs) {
-  std::printf("%" PRIu64 " seeds (%" PRIu64 " with two shards per node, %" PRIu64
+  std::printf("%" PRIu64 " seeds (%" PRIu64 " with several shards per node, %" PRIu64
               " run twice), %" PRIu64 " failed; %" PRIu64 " of %" PRIu64 " operations answered\n",
-              summary.seeds, summary.two_shards, summary.doubles, summary.failed, summary.completed,
-              summary.invoked);
+              summary.seeds, summary.several_shards, summary.doubles, summary.failed,
+              summary.completed, summary.invoked);
   std::printf("%.1f s: %.1f seeds/s, %.0f events/s, %.0fx real time (%zu processes)\n", wall,
               static_cast<double>(summary.seeds) / wall, static_cast<double>(summary.events) / wall,
               summary.virtual_seconds / wall, jobs);

@@ -9,6 +9,7 @@
 #include "framework/base/utf8.h"
 #include "sim/cluster/command_journal.h"
 #include "sim/cluster/run_hooks.h"
+#include "sim/cluster/shard_count.h"
 
 namespace lockstep::sim {
 namespace {
@@ -82,9 +83,7 @@ ClusterShape ShapeOf(World& world, const RunOptions& options) {
       static_cast<uint32_t>(draws.Given("shape.clients", 0, options.clients, options.clients));
   if (world.rates().member_change_every_ns > 0) shape.spares = 4;
   shape.operations_per_second = options.operations_per_second;
-  shape.shards = options.shards != 0
-                     ? options.shards
-                     : static_cast<uint32_t>(world.draws().Range("shape.shards", 0, 1, 2, 1));
+  shape.shards = options.shards != 0 ? options.shards : DrawShardCount(draws);
   // Small logs make rotation, truncation and snapshots everyday events.
   // (Whole pages.)
   shape.log_segment_bytes = 4096 * world.draws().LogUniform("shape.segment", 0, 4, 256, 64);

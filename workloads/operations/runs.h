@@ -26,6 +26,11 @@ sim::RunOptions EncryptionRun();
 // writes that a repair has named.
 sim::RunOptions OnCallRun(uint64_t seed);
 
+// A cluster with partitions or slots and 1 to 4 shards is founded, while a founder is late or
+// crashes. It never serves at an old version. Running members are then removed at a replication
+// factor of 1 to 3. Every member serves every key meanwhile, and each removal ends.
+sim::RunOptions LifecycleRun(uint64_t seed);
+
 // Timing varies and a power loss takes unsynced data, but only the operator stops a node.
 sim::FaultProfile OperatorProfile();
 

@@ -12,9 +12,8 @@ int main(int argc, char** argv) {
       "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
   simulator.workload_help =
       "all, mixed, kv, kv-api, kv-machine, keyspaces, kubernetes, leases, partitions, serial, "
-      "service, slots, users, watches, operations, on-call, documents, sharing or sync (default: "
-      "all; kv "
-      "with "
+      "service, slots, users, watches, operations, on-call, lifecycle, documents, sharing or sync "
+      "(default: all; kv with "
       "--profile, "
       "--store, --nodes, --shards, --clients or --rate)";
   simulator.plain_workload = "all";

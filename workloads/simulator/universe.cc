@@ -173,6 +173,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
+    {"lifecycle", nullptr, {}, RunDirected<operations::LifecycleRun>},
     {"log", nullptr, {}, WithSmallLimits<RunLogs>},
     {"on-call", nullptr, {}, RunDirected<operations::OnCallRun>},
     {"operations", nullptr, {}, RunDirected<ChooseOperationsRun>},

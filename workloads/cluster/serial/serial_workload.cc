@@ -9,6 +9,7 @@
 #include "kv/cluster/system_node.h"
 #include "kv/cluster/system_rows.h"
 #include "sim/cluster/run_hooks.h"
+#include "sim/cluster/shard_count.h"
 #include "workloads/cluster/partition/episodes.h"
 #include "workloads/cluster/serial/drills.h"
 
@@ -229,7 +230,7 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
   std::optional<checkers::Violation> RunWithoutCluster(const sim::RunOptions& options) override {
     sim::ClusterShape shape;
     shape.clients = 1;
-    shape.shards = static_cast<uint32_t>(world_.draws().Range("shape.shards", 0, 1, 2, 1));
+    shape.shards = sim::DrawShardCount(world_.draws());
     sim::Cluster cluster(world_, shape, {this}, options.open_stores);
     cluster_ = &cluster;
     cluster.Start();
