@@ -125,6 +125,7 @@ if(NOT LOCKSTEP_SANITIZE)  # it loads the library into an interpreter
   lockstep_e2e(moved_directories)
 endif()
 lockstep_e2e(client_limits)
+lockstep_e2e(lifecycle)
 lockstep_e2e(hub_api)
 lockstep_e2e(hub_browser)
 if(LOCKSTEP_CONSOLE)

@@ -222,7 +222,9 @@ def writes_wait_for_the_upgrade_and_survive_the_leader(tools, directory):
     with Hub(tools, 3, directory) as hub:
         older = hub.nodes[2]
         older.command += ["--max-protocol-version", "3"]
-        hub.start()
+        tools.client_flags = ["--token-file", hub.admin]
+        tools.start_mixed(hub.nodes, older)
+        tools.client_flags = []
         api = Api(hub)
         check("member" in api.refused("409 E_UPGRADE", "put", coll="c", doc={}), "the older member is not named")
         same(api.documents("c"), [])

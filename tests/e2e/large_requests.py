@@ -44,8 +44,7 @@ def older_members_get_nothing_that_they_cannot_read(tools, directory):
     old = ["--max-protocol-version", "3"]
     allowed = ["--max-request-bytes", str(10 * MIB)]
     with Cluster(tools.serve, 3, directory, extra=lambda name: allowed + (old if name == "n1" else [])) as cluster:
-        cluster.start()
-        tools.await_leader(cluster.nodes)
+        tools.start_mixed(cluster.nodes, cluster.nodes[0])
         done = put(tools, cluster.nodes[1], "5-mib", 5 * MIB)
         check(done.returncode == 0, done.stderr)
         for node in cluster.nodes:

@@ -22,9 +22,7 @@ def large_deletions_wait_for_the_upgrade(tools: Tools, directory: str) -> None:
     old = cluster.nodes[2]
     old.command += ["--max-protocol-version", "6"]
     try:
-        for node in cluster.nodes:
-            node.start()
-        tools.await_leader(cluster.nodes)
+        tools.start_mixed(cluster.nodes, old)
         cluster.ok("admin", "partitions", "create", "--split-at", "m")
         fill_queue(cluster, 4)
         cluster.refused("upgrade finish", "ranges", "delete", "--prefix", "q/")

@@ -174,6 +174,15 @@ class Tools:
             return run([self.lockstep, "status", "--quiet", "--endpoints", endpoints] + self.client_flags).returncode == 0
         wait_until("a leader that all know", led, timeout)
 
+    def start_mixed(self, nodes, older):
+        """Starts a new cluster of three. Its first quorum has the older node, which a founding without it would shut out."""
+        first, last = (node for node in nodes if node is not older)
+        older.start()
+        first.start()
+        self.await_leader([older, first])
+        last.start()
+        self.await_leader(nodes)
+
     def status(self, node):
         done = run([self.lockstep, "status", "-w", "json", "--endpoints", node.client] + self.client_flags)
         return json.loads(done.stdout)[0] if done.stdout else {"error": done.stderr}

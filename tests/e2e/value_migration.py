@@ -48,8 +48,7 @@ def old_values_migrate(tools: Tools, directory: str) -> None:
     with Cluster(tools.serve, 3, directory) as cluster:
         first, _, old = cluster.nodes
         old.command += OLD
-        cluster.start()
-        tools.await_leader(cluster.nodes)
+        tools.start_mixed(cluster.nodes, old)
         for key, value in values.items():
             must(first, "kv/txn", success=[put(key, value)])
         check(gauge(first.client, "machine_version") == 1 and gauge(first.client, "store_bytes") > once, "an old member was ignored")

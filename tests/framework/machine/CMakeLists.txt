@@ -1,6 +1,6 @@
 # What a replica does for any state machine, on simulated nodes.
 lockstep_test(machine_test
-  SOURCES apply_failure_test.cc divergence_test.cc hash_comparison_test.cc leader_context_test.cc machine_version_test.cc replay_test.cc
+  SOURCES apply_failure_test.cc divergence_test.cc founding_test.cc hash_comparison_test.cc leader_context_test.cc machine_version_test.cc replay_test.cc
   DEPS lockstep_sim_cluster lockstep_store lockstep_edge MUTANTS)
 
 add_executable(faulty-machine faulty_machine_main.cc)

@@ -140,15 +140,6 @@ TEST_F(Formats, ADirectoryGetsTheNewOneWhenTheMembersHaveAgreedAndNotBefore) {
   EXPECT_TRUE(IsLed());
 }
 
-TEST(NewClusters, AgreeOnTheNewestProtocolAsSoonAsAllAreThere) {
-  SmallCluster cluster(1, [](replica::NodeOptions& options) { options.is_new_cluster = true; });
-  const auto agreed = [&](uint64_t id) {
-    const replica::Replica* replica = cluster.replica(id);
-    return replica != nullptr && replica->agreed_version() == wire::kProtocolVersion;
-  };
-  EXPECT_TRUE(cluster.RunUntil(kSoon, [&] { return agreed(1) && agreed(2) && agreed(3); }));
-}
-
 TEST(OlderClusters, AgreeWhenAFollowerNeedsIt) {
   SmallCluster cluster(1);
   ASSERT_TRUE(cluster.RunUntil(kSoon, [&] { return cluster.AllHaveLeaders(); }));
