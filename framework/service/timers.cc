@@ -23,6 +23,8 @@ constexpr char kTickLeftWork[] = "more";
 
 constexpr Duration kTickPause = Milliseconds(10);
 constexpr Duration kTickTimeout = Seconds(5);
+// A leader that is later than this for a tick was paused or had no quorum.
+constexpr Duration kTickOverdueMax = Seconds(1);
 // A new leader loses the time since the last tick.
 constexpr Duration kCheckpointMin = Milliseconds(250);
 constexpr Duration kCheckpointMax = Seconds(10);
@@ -191,6 +193,9 @@ class Ticker final {
       leader_.AwaitApplied(fiber, seen_index + 1, next);
       return false;
     }
+    // Nobody could reset a timer meanwhile, so that time does not count.
+    if (const MonoTime due = std::max(next, ticked_at_); due < now && now - due > kTickOverdueMax)
+      ticked_at_ = ticked_at_ + (now - due);
     const std::string tick = Pack(clock.ticks, (now - ticked_at_).count(), seen_index);
     ASSIGN_OR_RETURN(
         const std::string result,
