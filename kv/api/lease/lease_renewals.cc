@@ -25,8 +25,8 @@ constexpr Duration kUndecidedPause = Milliseconds(20);
 class LeaseRenewals::Batch final {
  public:
   internal::LeaseRenewRequest request;
-  // The places in `request`, by the token and the certificate's name of who asked.
-  std::map<std::pair<std::string, std::string>, std::vector<int>> askers;
+  // The places in `request`, by who asked.
+  std::map<Asker, std::vector<int>> askers;
   // Once `is_done`.
   edge::GrpcStatus status;
   std::map<int, edge::GrpcStatus> refused;  // by place
@@ -42,14 +42,22 @@ LeaseRenewals::LeaseRenewals(Caller& caller,
       timeout_(timeout),
       scope_(caller.environment().scheduler) {}
 
-LeaseRenewals::Ticket LeaseRenewals::Add(const Credentials& asker, int64_t lease) {
+LeaseRenewals::Asker LeaseRenewals::Recognize(Fiber& fiber, const Credentials& credentials) {
+  Identity identity;
+  caller_.identities().Recognize(fiber, credentials, Caller::LocalDeadline(fiber), &identity);
+  if (identity.is_known()) return {.user = identity.user, .revision = identity.revision};
+  return {.token = std::string(credentials.token),
+          .client_name = std::string(credentials.client_name)};
+}
+
+LeaseRenewals::Ticket LeaseRenewals::Add(const Asker& asker, int64_t lease) {
   if (waiting_.empty() || waiting_.back()->request.ids_size() >= kRenewalsMax()) {
     waiting_.push_back(std::make_shared<Batch>());
   }
   const std::shared_ptr<Batch>& batch = waiting_.back();
   const int place = batch->request.ids_size();
   batch->request.add_ids(lease);
-  batch->askers[{std::string(asker.token), std::string(asker.client_name)}].push_back(place);
+  batch->askers[asker].push_back(place);
   Ticket ticket{batch, place, lease};
   if (!std::exchange(is_running_, true)) {
     scope_.Spawn("kv.lease_renewals", [this](Fiber& fiber) { Run(fiber); });
@@ -58,7 +66,7 @@ LeaseRenewals::Ticket LeaseRenewals::Add(const Credentials& asker, int64_t lease
 }
 
 // Whatever has to wait for the applier does so here, where it holds up only its own stream.
-edge::GrpcStatus LeaseRenewals::Await(Fiber& fiber, const Credentials& asker, Ticket ticket,
+edge::GrpcStatus LeaseRenewals::Await(Fiber& fiber, const Asker& asker, Ticket ticket,
                                       etcdserverpb::LeaseKeepAliveResponse& response) {
   const MonoTime deadline = fiber.now() + timeout_;
   for (bool has_caught_up = false;; ticket = Add(asker, ticket.lease)) {
@@ -124,8 +132,14 @@ void LeaseRenewals::Judge(Fiber& fiber, Batch& batch, MonoTime deadline) {
     const auto& places = each.second;
     internal::LeaseRenewRequest request;
     for (const int place : places) request.add_ids(batch.request.ids(place));
-    const Reply reply = caller_.QueryAs(fiber, {asker.first, asker.second}, CommandKind::kMayRenew,
-                                        request.SerializeAsString(), deadline);
+    const std::string body = request.SerializeAsString();
+    constexpr CommandKind kKind = CommandKind::kMayRenew;
+    const Reply reply =
+        asker.user.empty()
+            ? caller_.QueryAs(fiber, {asker.token, asker.client_name}, kKind, body, deadline)
+            : caller_.Query(fiber,
+                            EncodeCommandFor(Actor::User(asker.user, asker.revision), kKind, body),
+                            deadline);
     for (size_t i = 0; i < places.size(); ++i) {
       if (!reply.ok()) {
         batch.refused[places[i]] = reply.status();

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_KV_API_LEASE_LEASE_RENEWALS_H_
 #define LOCKSTEP_KV_API_LEASE_LEASE_RENEWALS_H_
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -26,6 +27,16 @@ namespace lockstep::kv {
 class LeaseRenewals final {
  public:
   class Batch;
+  // The client of a stream. A user who was recognized when it began outlives the token's expiry.
+  struct Asker final {
+    std::string user{};
+    uint64_t revision = 0;
+    // Without a user: authentication may be enabled later.
+    std::string token{};
+    std::string client_name{};
+
+    std::strong_ordering operator<=>(const Asker&) const = default;
+  };
   // One renewal that was asked for.
   struct Ticket final {
     std::shared_ptr<Batch> batch;
@@ -39,12 +50,13 @@ class LeaseRenewals final {
   LeaseRenewals(const LeaseRenewals&) = delete;
   LeaseRenewals& operator=(const LeaseRenewals&) = delete;
 
+  Asker Recognize(Fiber& fiber, const Credentials& credentials);
   // Does not wait.
-  Ticket Add(const Credentials& asker, int64_t lease);
+  Ticket Add(const Asker& asker, int64_t lease);
   // Suspends until it is known what came of it. OK: `response` says it, with a complete header; a
   // lease that does not exist has no time to live. Refused: whoever asked may not write all keys of
   // the lease, or is no user.
-  edge::GrpcStatus Await(Fiber& fiber, const Credentials& asker, Ticket ticket,
+  edge::GrpcStatus Await(Fiber& fiber, const Asker& asker, Ticket ticket,
                          etcdserverpb::LeaseKeepAliveResponse& response);
 
  private:

@@ -99,7 +99,7 @@ GrpcStatus LeaseService::LeaseRevoke(const Call& call) {
 }
 
 GrpcStatus LeaseService::LeaseKeepAlive(const Call& call, edge::GrpcServerStream& stream) {
-  const Credentials asker = EtcdCredentials(call.request);
+  const auto asker = renewals_.Recognize(call.fiber, EtcdCredentials(call.request));
   if (!NeedsLeader(call)) return KeepAlive(call.fiber, asker, stream);
   GrpcStatus ended = ToGrpcStatus(kNoLeader);
   fiber::Event is_over;
@@ -126,7 +126,7 @@ void LeaseService::WatchLeader(Fiber& fiber) {
   watches_leader_ = false;
 }
 
-GrpcStatus LeaseService::KeepAlive(Fiber& serving, const Credentials& asker,
+GrpcStatus LeaseService::KeepAlive(Fiber& serving, const LeaseRenewals::Asker& asker,
                                    edge::GrpcServerStream& stream) {
   GrpcStatus ended;
   fiber::Queue<LeaseRenewals::Ticket> asked(kRenewalsUnanswered());

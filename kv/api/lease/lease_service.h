@@ -41,7 +41,7 @@ class LeaseService final {
   edge::GrpcStatus LeaseRevoke(const Call& call);
   edge::GrpcStatus LeaseKeepAlive(const Call& call, edge::GrpcServerStream& stream);
   // Reads ahead of its answers, which come in the order of the requests.
-  edge::GrpcStatus KeepAlive(Fiber& serving, const Credentials& asker,
+  edge::GrpcStatus KeepAlive(Fiber& serving, const LeaseRenewals::Asker& asker,
                              edge::GrpcServerStream& stream);
   // Ends the streams that need a leader, for as long as there are some.
   void WatchLeader(Fiber& fiber);

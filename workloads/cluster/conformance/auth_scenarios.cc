@@ -71,7 +71,7 @@ void UseJsonTokens(ApiScript& api, int64_t ttl) {
       api.ValueOf(kv::ParseAuthToken(api.settings.auth_token)), "", std::string(32, 's')));
 }
 
-// A token is valid on every node, also on one that lags, until it expires. Its watches go on.
+// A token is valid on every node, also on one that lags, until it expires. Its streams go on.
 void TokenLifetime(ApiScript& api) {
   const int64_t ttl = api.Between(100, 1000);
   api.settings.auth_token_ttl = ttl;
@@ -90,6 +90,9 @@ void TokenLifetime(ApiScript& api) {
   api.node = follower;
   const auto watch = api.Open("Watch/Watch", WatchOf("k"));
   api.Require(!api.Next(watch).canceled(), "a lagging node accepts a new user's token");
+  api.Succeed("Lease/LeaseGrant", LeaseOf(1, 60));
+  const auto renewals = api.Open("Lease/LeaseKeepAlive", Numbers(1));
+  api.Next<pb::LeaseKeepAliveResponse>(renewals);
   const std::string token = api.token;
   std::string changed = token;
   char& letter = changed[api.Below(token.find('.') - 1)];
@@ -105,6 +108,8 @@ void TokenLifetime(ApiScript& api) {
   api.Succeed("KV/Range", RangeOf("k"));
   api.host(follower).clock().StepWall(Seconds(6));
   api.Refused("KV/Range", RangeOf("k"), kv::kInvalidAuthToken);
+  api.Send(renewals, Numbers(1));
+  api.Expect(api.Next<pb::LeaseKeepAliveResponse>(renewals).ttl(), 60);
   api.LogIn("root");
   api.Succeed("Auth/RoleAdd", Strings("other"));
   api.Put("k");
@@ -113,6 +118,9 @@ void TokenLifetime(ApiScript& api) {
   const pb::WatchResponse last = api.Next(watch);
   api.Require(last.canceled() && last.cancel_reason().ends_with(kv::kPermissionDenied.text),
               "a watch ends with its permission");
+  api.Succeed("Auth/UserChangePassword", Strings("new", "q"));
+  api.Send(renewals, Numbers(1));
+  api.Expect(api.End(renewals), kv::kInvalidAuthToken);
   api.Succeed("Auth/AuthDisable");
   api.token = "outdated";
   api.AllKeys();
