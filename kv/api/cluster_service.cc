@@ -11,6 +11,8 @@
 #include "kv/api/errors.h"
 #include "kv/api/members.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/auth/auth_refusals.h"
+#include "kv/state/auth/auth_requests.h"
 
 namespace lockstep::kv {
 namespace {
@@ -32,6 +34,13 @@ Verdict ParseWithSchemes(const std::vector<std::string>& urls,
   return nullptr;
 }
 
+bool LacksLogin(Caller& caller, const Call& call) {
+  return caller
+      .Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
+             Caller::LocalDeadline(call.fiber))
+      .Is(kUserEmpty);
+}
+
 }  // namespace
 
 void ClusterService::AddTo(Gate& gate) {
@@ -44,6 +53,9 @@ void ClusterService::AddTo(Gate& gate) {
 
 template <typename Response>
 GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
+  // Discovery needs only client URLs, and users do not protect the peer port.
+  const bool hides_peers =
+      std::is_same_v<Response, etcdserverpb::MemberListResponse> && LacksLogin(caller_, call);
   const auto list = caller_.group().Members(call.fiber, Caller::LocalDeadline(call.fiber));
   // Clients take an empty list for the truth. Only a member that has removed itself may lack one.
   if (!list.ok() && !std::is_same_v<Response, etcdserverpb::MemberRemoveResponse>)
@@ -53,6 +65,7 @@ GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
       // Clients follow these URLs, and must stay in their keyspace.
       if (port_offset_ != 0)
         member.client_urls = replica::ShiftPorts(member.client_urls, port_offset_);
+      if (hides_peers) member.peers.clear();
       FillMember(member, peer_scheme_, *response.add_members());
     }
   }

@@ -33,6 +33,15 @@ MethodPolicy::Need NeedOf(const edge::GrpcRequest& request, MethodPolicy policy)
   return may_be_old ? kRoot : policy.need;
 }
 
+// Programs such as Patroni and `etcdctl --cluster` look for members before they log in.
+// Lockstep's own tools would rather be asked for a login than get a partial answer.
+bool IsDiscovery(const edge::GrpcRequest& request) {
+  return (request.method == "/etcdserverpb.Cluster/MemberList" ||
+          request.method == "/etcdserverpb.Maintenance/Status") &&
+         request.message.size() <= kAnonymousBytesMax &&
+         request.metadata.Find("lockstep-login") != "required";
+}
+
 }  // namespace
 
 bool NeedsLeader(const Call& call) {
@@ -128,6 +137,7 @@ edge::GrpcStatus Gate::Admit(const Call& call, Need need) {
   const AuthOp question = needs_root ? AuthOp::kIsRoot : AuthOp::kIsUser;
   const Reply reply = caller_.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(question, ""),
                                     Caller::LocalDeadline(call.fiber));
+  if (reply.Is(kUserEmpty) && IsDiscovery(call.request)) return {};
   // A member whose state is lost knows no users, and has to say what ails it.
   const bool is_refused = reply.Is(kUserEmpty) || reply.Is(kInvalidAuthToken) ||
                           reply.Is(kPermissionDenied) || needs_root;

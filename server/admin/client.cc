@@ -87,6 +87,8 @@ absl::StatusOr<client::Settings> ConnectionSettingsOf(const ClientOptions& optio
   // etcd would take it for a user's token.
   if (settings.user.empty() && !options.token.empty())
     settings.metadata.Add("authorization", "Bearer " + options.token);
+  // Or a cluster with users would list its members without their peer URLs.
+  settings.metadata.Add("lockstep-login", "required");
   return settings;
 }
 

@@ -7,6 +7,7 @@ import json
 import os
 
 from compare_etcd import await_etcd, compare, replies
+from large_results import must
 from real_etcd import with_etcd
 from support import Cluster, check, main, run, wait_until
 from tls import authority, issue, secured
@@ -236,6 +237,23 @@ def leases_belong_to_whoever_may_write_their_keys(tools, directory):
         check("revoked" in etcdctl("root:r", "lease", "revoke", lease), "root may not revoke it")
 
 
+def members_are_found_before_the_login(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node = cluster.nodes[0]
+        wait_until("the client URLs", lambda: "clientURLs" in must(node, "cluster/member/list")["members"][0])
+        for words in ("user add root:r", "user grant-role root root", "auth enable", "endpoint status",
+                      "--user root:r endpoint health --cluster", "--user root:r member list"):
+            done = run([tools.etcdctl, "--endpoints", node.client, *words.split()])
+            check(done.returncode == 0, "%s: %s" % (words, done.stderr))
+        check(node.peer in done.stdout, "root sees no peer URL: " + done.stdout)
+        member, = must(node, "cluster/member/list")["members"]
+        check(member["clientURLs"] == ["http://" + node.client] and "peerURLs" not in member, member)
+        done = run([tools.lockstep, "member", "list", "--endpoints", node.client])
+        check("user name is empty" in done.stderr, "lockstep shows a partial list: " + done.stdout)
+
+
 def changes_are_noted_and_users_are_slowed_down(tools, directory):
     """--audit-log and --user-rate-limit: what was changed by whom, also after a crash; nobody alters it unnoticed."""
     with Cluster(tools.serve, 1, directory, extra=["--audit-log", "--user-rate-limit", "5"]) as cluster:
@@ -332,4 +350,4 @@ def users_have_so_much_space_and_no_more(tools, directory):
 if __name__ == "__main__":
     main([with_etcd(every_answer_is_etcds), certificates_name_their_users, json_web_tokens_and_restarts,
           leases_belong_to_whoever_may_write_their_keys, changes_are_noted_and_users_are_slowed_down,
-          users_have_so_much_space_and_no_more])
+          users_have_so_much_space_and_no_more, members_are_found_before_the_login])

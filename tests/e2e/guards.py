@@ -18,7 +18,8 @@ ANYONE, USER, PERMITTED = range(3)
 # What a method does. All but READS are audited, and GROWS needs room in the quota.
 READS, EXPORTS, WRITES, GROWS = range(4)
 # `request`: JSON, or bytes. It must leave the cluster usable, and may fail once it has passed the guards.
-Row = collections.namedtuple("Row", "who does request in_system", defaults=[False])
+# `is_discovery`: it needs no token, but refuses a wrong one.
+Row = collections.namedtuple("Row", "who does request in_system is_discovery", defaults=[False, False])
 
 KEY, NOBODY, LEASE = {"key": b64("k")}, {"name": "nobody"}, {"ID": 7}
 ELECTION, LEADER = {"name": b64("e")}, {"leader": {"key": b64("e/0"), "rev": 1}}
@@ -40,7 +41,7 @@ SERVICES = {
         "LeaseLeases": Row(PERMITTED, READS, {}),
     },
     "etcdserverpb.Cluster": {
-        "MemberList": Row(USER, READS, {}, in_system=True),
+        "MemberList": Row(USER, READS, {}, in_system=True, is_discovery=True),
         "MemberAdd": Row(PERMITTED, WRITES, {"peerURLs": ["://"]}),
         "MemberUpdate": Row(PERMITTED, WRITES, {"peerURLs": ["://"]}),
         "MemberRemove": Row(PERMITTED, WRITES, {"ID": 1}),
@@ -48,7 +49,7 @@ SERVICES = {
     },
     "etcdserverpb.Maintenance": {
         "Alarm": Row(PERMITTED, WRITES, {"action": 2, "memberID": 1, "alarm": 1}),
-        "Status": Row(USER, READS, {}, in_system=True),
+        "Status": Row(USER, READS, {}, in_system=True, is_discovery=True),
         "Defragment": Row(PERMITTED, WRITES, {}),
         "Hash": Row(PERMITTED, READS, {}),
         "HashKV": Row(PERMITTED, READS, {}),
@@ -258,7 +259,7 @@ def every_call_is_authenticated_and_audited(tools, directory):
             for user, token, level in callers if keyspace.name != "system" else [("", "", PERMITTED)]:
                 keyspace.new_audit_lines()
                 answer = transport(keyspace.address, method, row.request, token)
-                denied = level < row.who or not keyspace.serves(row)
+                denied = (level < row.who and not (row.is_discovery and not token)) or not keyspace.serves(row)
                 check(is_denied(answer) == denied, "%s as %r: %s" % (where, user, answer))
                 wanted = [("/" + method, user, answer.code)] if denied or row.does != READS else []
                 # Only a refusal within a stream is answered before its line is written.

@@ -391,10 +391,14 @@ TEST_F(AuthServiceTest, NodeThatLagsBehindAsksWhetherUsersCountByNow) {
 }
 
 // (Several of these once asked for no user at all.)
-TEST_F(AuthServiceTest, EveryCallNeedsAUserButThoseThatMakeOne) {
+TEST_F(AuthServiceTest, EveryCallNeedsAUserButDiscoveryAndLogin) {
   Begin();
   metadata_.Clear();
   const auto calls = [&](const char* method) { return CallRaw(method, "").message; };
+  EXPECT_EQ(calls("/etcdserverpb.Cluster/MemberList"), "");
+  EXPECT_EQ(calls("/etcdserverpb.Maintenance/Status"), "");
+  EXPECT_EQ(calls("/etcdserverpb.Maintenance/Alarm"), user_empty_);
+  metadata_.Add("lockstep-login", "required");
   for (const char* const method : {"/etcdserverpb.Cluster/MemberList",
                                    "/etcdserverpb.Cluster/MemberAdd",
                                    "/etcdserverpb.Cluster/MemberRemove",

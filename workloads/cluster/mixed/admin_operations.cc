@@ -59,11 +59,18 @@ void ListAlarms(Turn& turn) {
              [&](const State& state) { return state.model.Try({.is_member = true}, query); });
 }
 
+// Like JudgeAccess, but etcd's methods also answer a client without a login.
+bool JudgeDiscovery(Turn& turn, const Reply& reply) {
+  if (!turn.login.user.empty() || !reply.method.starts_with("/etcdserverpb."))
+    return turn.JudgeAccess(reply, reply.local, /*needs_root=*/false);
+  return reply.is_definite;
+}
+
 // The framework's responses have etcd's layout.
 void Status(Turn& turn) {
   const Reply reply =
       turn.Call(turn.Chance(70) ? kMaintenance + "Status" : replica::kStatusMethod, "");
-  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (!JudgeDiscovery(turn, reply)) return;
   if (!reply.ok()) return turn.Require(false, reply, "was refused");
   const auto status = Parse<pb::StatusResponse>(reply.answer.body);
   if (!status.errors().empty()) return;
@@ -198,17 +205,27 @@ void ListMembers(Turn& turn) {
   request.set_linearizable(true);
   Reply reply = turn.Call(turn.Chance(70) ? kCluster + "MemberList" : replica::kMemberListMethod,
                           request.SerializeAsString());
-  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
+  if (!JudgeDiscovery(turn, reply)) return;
+  bool hides_peers = true;
   if (reply.ok()) {
     auto response = Parse<pb::MemberListResponse>(reply.answer.body);
     for (pb::Member& member : *response.mutable_members()) {
+      hides_peers &= member.peerurls().empty();
       for (std::string& url : *member.mutable_peerurls()) url.erase(0, url.rfind('/') + 1);
     }
     reply.answer = Ok(response);
+    const auto explains = [&](const State& state) {
+      return hides_peers == (turn.login.user.empty() && state.model.auth().is_enabled());
+    };
+    turn.Require(turn.ledger.Any(reply.local, explains), reply,
+                 "shows peer URLs to the wrong clients");
   }
-  turn.Judge(reply, reply.fresh, [](const State& state) {
+  turn.Judge(reply, reply.fresh, [&](const State& state) {
     pb::MemberListResponse response;
-    for (const auto& [id, member] : *state.members) *response.add_members() = member;
+    for (const auto& [id, member] : *state.members) {
+      pb::Member& listed = *response.add_members() = member;
+      if (hides_peers) listed.clear_peerurls();
+    }
     return Ok(response);
   });
 }
