@@ -114,8 +114,9 @@ ModuleSpec PrepareModule(replica::NodeOptions& options, const KvNodeOptions& kv)
   options.client_port.limits.busy_text = std::string(kTooManyRequests.text);
   ModuleSpec spec{.predates_versions = true};
   spec.start = [kv](const ModuleHost& host) { StartKvModule(host, kv); };
-  spec.make_machine = [limits = kv.responses, recent_bytes = kv.recent_keys_bytes] {
-    return std::make_unique<KvMachine>(limits, recent_bytes);
+  spec.make_machine = [limits = kv.responses, recent_bytes = kv.recent_keys_bytes,
+                       election = kv.service.election_timeout] {
+    return std::make_unique<KvMachine>(limits, recent_bytes, election);
   };
   return spec;
 }

@@ -280,7 +280,8 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
   AddModule(options, std::move(spec));
   // Every keyspace has the response limits of the main one, and a quarter of its key cache.
   const auto make_keyspace = [setup] {
-    return std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4);
+    return std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4,
+                                           setup->kv.service.election_timeout);
   };
   options.describe_hosted =
       std::bind_front(DescribeGroupWith, make_keyspace, &setup->oracle_batches);

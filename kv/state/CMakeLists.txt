@@ -15,7 +15,7 @@ lockstep_library(kv_state
     capped_query.h capped_write.h paced_response.h tunables.h verdict.h write_response.h
     auth/auth_actor.h auth/auth_book.h auth/auth_checks.h auth/auth_refusals.h auth/auth_requests.h auth/auth_rights.h
     auth/auth_rows.h auth/user_space.h
-    lease/lease_clock.h lease/lease_rows.h lease/leases.h lease/lessor.h lease/renewal_prediction.h lease/tick_pace.h
+    lease/lease_clock.h lease/lease_grace.h lease/lease_rows.h lease/leases.h lease/lessor.h lease/renewal_prediction.h lease/tick_pace.h
     mvcc/changes.h mvcc/compaction.h mvcc/etcd_row.h mvcc/hash_kv.h mvcc/head.h mvcc/key_codec.h mvcc/key_counts.h
     mvcc/key_sizes.h mvcc/keyspace.h mvcc/proto_fields.h mvcc/put_growth.h mvcc/range.h mvcc/range_writer.h mvcc/recent_keys.h
     mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/sweep_pace.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h

@@ -33,7 +33,7 @@ enum class CommandKind : uint8_t {
   kLeaseGrant = 8,   // LeaseGrantRequest, with an ID and a TTL that is no less than a second
   kLeaseRevoke = 9,  // LeaseRevokeRequest
   kLeaseRenew = 10,  // LeaseRenewRequest; answers a LeaseRenewResponse
-  kLeaseTick = 11,   // LeaseTick; answers nothing
+  kLeaseTick = 11,   // LeaseTick; answers LeaseTickResponse
   kAuth = 12,        // auth_requests.h: a change of users, roles, or of whether they count
   kAsUser = 13,      // auth_actor.h: another command, or query, and on whose behalf it is
   kHashReport = 14,  // HashReport: what a member's keys are like (hash_checks.h)

@@ -155,6 +155,8 @@ class KeySpaceCheck final {
     for (const auto& [lease, key] : leased_) {
       if (!leases.contains(lease)) return Broken("a lease that does not exist", key, {});
     }
+    ASSIGN_OR_RETURN(const LeaseGrace grace, ReadLeaseGrace(fiber, view_));
+    if (grace.resumed_at > head_.lease_time) return absl::InternalError("an outage in the future");
     std::set<int64_t> ticks;
     RETURN_IF_ERROR(
         VisitLeaseUntils(fiber, view_, [&](int64_t since, int64_t) { ticks.insert(since); }));

@@ -175,11 +175,13 @@ absl::StatusOr<std::string> KvMachine::Apply(Fiber& fiber, std::string_view comm
   if (verdict != nullptr) return EncodeRefusal(*verdict);
   NotingTransaction noting(context.store(), changes_);
   WriteResponse answer(context, limits_);
-  return ApplyPermitted(fiber, command, changes_.is_followed() ? noting : context.store(), answer);
+  return ApplyPermitted(fiber, command, changes_.is_followed() ? noting : context.store(), context,
+                        answer);
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_view command,
                                                       machine::StoreTransaction& store,
+                                                      const machine::ApplyContext& context,
                                                       WriteResponse& answer) {
   if (command.empty()) return EncodeRefusal(kUnknownCommand);
   const std::string_view body = command.substr(1);
@@ -202,7 +204,7 @@ absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_
     case CommandKind::kLeaseRevoke:
     case CommandKind::kLeaseRenew:
     case CommandKind::kLeaseTick:
-      return ApplyLease(fiber, static_cast<CommandKind>(command.front()), body, store);
+      return ApplyLease(fiber, static_cast<CommandKind>(command.front()), body, store, context);
     case CommandKind::kAuth:
       return ApplyAuth(auth_, body, head_.revision, store);
     case CommandKind::kHashReport:
@@ -359,11 +361,12 @@ absl::StatusOr<std::string> KvMachine::ApplyHashReport(std::string_view body,
 
 absl::StatusOr<std::string> KvMachine::ApplyLease(Fiber& fiber, CommandKind kind,
                                                   std::string_view body,
-                                                  machine::StoreTransaction& store) {
+                                                  machine::StoreTransaction& store,
+                                                  const machine::ApplyContext& context) {
   const Verdict verdict = alarms_.Refusal(kind, kind == CommandKind::kLeaseGrant);
   if (verdict == nullptr) {
     const bool had_leases = lessor_.leases().size() > 0;
-    auto outcome = lessor_.Apply(fiber, kind, body, store);
+    auto outcome = lessor_.Apply(fiber, kind, body, store, context);
     if (!had_leases && lessor_.leases().size() > 0) work_.WakeAll();
     return outcome;
   }
@@ -458,6 +461,11 @@ absl::Status KvMachine::Load(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const Revision position, SweepPosition(fiber, view));
   SetUnswept(position.main < head_.compacted);
   return absl::OkStatus();
+}
+
+void KvMachine::RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) {
+  lessor_.OnElected(leader.term());
+  LeaderDuty(fiber, leader);
 }
 
 void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {

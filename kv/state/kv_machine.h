@@ -36,8 +36,11 @@ class KvMachine final : public machine::StateMachine {
  public:
   KvMachine() = default;
   explicit KvMachine(const ResponseLimits& limits,
-                     size_t recent_keys_bytes = RecentKeys::kDefaultBytes)
-      : limits_(limits), recent_(recent_keys_bytes) {}
+                     size_t recent_keys_bytes = RecentKeys::kDefaultBytes,
+                     Duration election_timeout = Seconds(1))
+      : limits_(limits),
+        recent_(recent_keys_bytes),
+        lessor_(head_, recent_, counts_, election_timeout) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override;
@@ -46,6 +49,7 @@ class KvMachine final : public machine::StateMachine {
   absl::Status Load(Fiber& fiber, const machine::StoreView& view) override;
   // Proposes sweeps while a compaction or the value migration has work left, and what leases need.
   void LeaderDuty(Fiber& fiber, machine::Proposer& proposer) override;
+  void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override;
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override;
   void NoteTime(std::string_view request, std::string_view result, Duration took) override;
   std::string DescribeCommand(std::string_view command) const override;
@@ -67,6 +71,7 @@ class KvMachine final : public machine::StateMachine {
  private:
   absl::StatusOr<std::string> ApplyPermitted(Fiber& fiber, std::string_view command,
                                              machine::StoreTransaction& store,
+                                             const machine::ApplyContext& context,
                                              WriteResponse& answer);
   absl::StatusOr<std::string> ApplyPut(Fiber& fiber, std::string_view body,
                                        machine::StoreTransaction& store, WriteResponse& answer);
@@ -86,7 +91,8 @@ class KvMachine final : public machine::StateMachine {
                                               machine::StoreTransaction& store);
   absl::StatusOr<std::string> QueryAlarms(std::string_view body) const;
   absl::StatusOr<std::string> ApplyLease(Fiber& fiber, CommandKind kind, std::string_view body,
-                                         machine::StoreTransaction& store);
+                                         machine::StoreTransaction& store,
+                                         const machine::ApplyContext& context);
   void SetUnswept(bool unswept);
 
   const ResponseLimits limits_{};
@@ -102,7 +108,7 @@ class KvMachine final : public machine::StateMachine {
   size_t range_bytes_ = 0;  // what large ranges take, for RangeWriter
   KvCounts counts_;
   RecentChanges changes_;
-  Lessor lessor_{head_, recent_, counts_};
+  Lessor lessor_{head_, recent_, counts_, Seconds(1)};
   bool unswept_ = false;   // a sweep has something to do
   fiber::WaitQueue work_;  // for the leader's duty: there is some
 };

@@ -50,6 +50,7 @@ endfunction()
 lockstep_e2e(compare_etcd)
 lockstep_e2e(side_by_side)
 lockstep_e2e(auth)
+lockstep_e2e(lease_outages)
 lockstep_e2e(gateway)
 lockstep_e2e(encryption wrong_keys_and_flags_change_nothing backups_and_recoveries_stay_encrypted a_hub_is_encrypted)
 add_test(NAME e2e_key_changes COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/encryption.py ${CMAKE_BINARY_DIR}

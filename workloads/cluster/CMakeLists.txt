@@ -27,9 +27,9 @@ lockstep_library(serial_sim
 lockstep_library(mixed_sim
   SOURCES mixed/admin_operations.cc mixed/answers.cc mixed/auth_model.cc mixed/auth_operations.cc mixed/backup_operations.cc
     mixed/catalog_operations.cc mixed/cluster_model.cc mixed/features.cc mixed/keyspace_model.cc mixed/kv_operations.cc
-    mixed/lease_operations.cc mixed/ledger.cc mixed/lock_operations.cc mixed/mixed_workload.cc mixed/turn.cc
+    mixed/lease_operations.cc mixed/lease_outages.cc mixed/ledger.cc mixed/lock_operations.cc mixed/mixed_workload.cc mixed/turn.cc
     mixed/quota_operations.cc mixed/watch_stream.cc
-  HEADERS mixed/answers.h mixed/auth_model.h mixed/cluster_model.h mixed/features.h mixed/keyspace_model.h mixed/ledger.h
+  HEADERS mixed/answers.h mixed/auth_model.h mixed/cluster_model.h mixed/features.h mixed/keyspace_model.h mixed/lease_outages.h mixed/ledger.h
     mixed/mixed_workload.h mixed/operations.h mixed/turn.h
   DEPS lockstep_system_sim lockstep_kv_testing lockstep_kv_backup lockstep_kv_gateway lockstep_gateway lockstep_recovery lockstep_store
     lockstep_kv_api lockstep_kv_state lockstep_members lockstep_replica lockstep_sim lockstep_telemetry lockstep_diagnostics

@@ -33,8 +33,8 @@ class ForwardingMachine : public machine::StateMachine {
                                            const machine::Backlog& backlog) override {
     return machine_->PredictResult(command, backlog);
   }
-  void LeaderDuty(Fiber& fiber, machine::Proposer& proposer) override {
-    machine_->LeaderDuty(fiber, proposer);
+  void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
+    machine_->RunLeaderDuty(fiber, leader);
   }
   absl::Status CheckInvariants(Fiber& fiber, const machine::StoreView& view) override {
     return machine_->CheckInvariants(fiber, view);

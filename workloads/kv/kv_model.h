@@ -77,7 +77,8 @@ class KvModel final {
     int64_t ttl = 0;  // in seconds
     // The lease time from which it counts; nothing before the first tick after a renewal.
     std::optional<int64_t> from;
-    int64_t end() const { return *from + ttl * 1000; }
+    int64_t extension = 0;  // by outages since the last renewal
+    int64_t end() const { return *from + ttl * 1000 + extension; }
   };
 
   // One request while it runs: which revision its changes get and how many there are.

@@ -66,7 +66,7 @@ ModelAnswer KvModel::LeaseRenew(const internal::LeaseRenewRequest& request) {
   for (const int64_t id : request.ids()) {
     const auto found = leases_.find(id);
     response.add_ttls(found == leases_.end() ? 0 : found->second.ttl);
-    if (found != leases_.end()) found->second.from.reset();
+    if (found != leases_.end()) found->second = {found->second.ttl, std::nullopt};
   }
   return AnswerAt(revision_, response);
 }
@@ -77,6 +77,11 @@ ModelAnswer KvModel::LeaseTick(const internal::LeaseTick& tick, int64_t ended_ke
   std::vector<std::pair<int64_t, int64_t>> due;
   for (auto& [id, lease] : leases_) {
     if (!lease.from) lease.from = tick.until();
+    if (tick.grace_margin() > 0) {
+      const int64_t grace = std::min<int64_t>(lease.ttl, 150) * 1000 + tick.grace_margin();
+      const int64_t missing = std::max<int64_t>(0, lease_time_ + grace - lease.end());
+      lease.extension = std::min(lease.extension + missing, grace);
+    }
     if (lease.end() <= lease_time_) due.emplace_back(lease.end(), id);
   }
   std::sort(due.begin(), due.end());
@@ -85,7 +90,8 @@ ModelAnswer KvModel::LeaseTick(const internal::LeaseTick& tick, int64_t ended_ke
     if (work >= ended_keys_max) break;
     work += std::max<int64_t>(1, EndLease(id));
   }
-  return {};
+  return tick.grace_margin() > 0 ? AnswerAt(revision_, internal::LeaseTickResponse())
+                                 : ModelAnswer();
 }
 
 ModelAnswer KvModel::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& request) const {

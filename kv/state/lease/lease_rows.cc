@@ -11,6 +11,7 @@ namespace {
 
 using machine::Column;
 
+constexpr std::string_view kGracePrefix = "lg";
 constexpr std::string_view kLeasePrefix = "li";
 constexpr std::string_view kAttachedPrefix = "lk";
 constexpr std::string_view kUntilPrefix = "ls";
@@ -69,6 +70,19 @@ void PutLeaseUntil(int64_t since, int64_t until, machine::StoreTransaction& stor
 
 void DeleteLeaseUntil(int64_t since, machine::StoreTransaction& store) {
   store.Delete(Column::kIndex, NumberedKey(kUntilPrefix, since));
+}
+
+void PutLeaseGrace(const LeaseGrace& grace, machine::StoreTransaction& store) {
+  store.Put(Column::kIndex, NumberedKey(kGracePrefix, 0),
+            base::BigEndian64(static_cast<uint64_t>(grace.resumed_at)) +
+                base::BigEndian64(static_cast<uint64_t>(grace.margin)));
+}
+
+absl::StatusOr<LeaseGrace> ReadLeaseGrace(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kIndex, NumberedKey(kGracePrefix, 0)));
+  if (!row.has_value()) return LeaseGrace();
+  if (row->size() != 2 * kNumberBytes) return Malformed();
+  return LeaseGrace{NumberAt(*row, 0), NumberAt(*row, kNumberBytes)};
 }
 
 absl::Status VisitLeaseRows(Fiber& fiber, const machine::StoreView& view,

@@ -1,12 +1,11 @@
 // Where leases are in the store: rows of kIndex. (The lease time is in the head.)
 //
-//   'l' 'i' id:8         ttl:8 since:8   a lease: its time to live in seconds, and the lease time
-//   when
-//                                        it was granted or renewed last
-//   'l' 'k' id:8 key     nothing         a key that has the lease
-//   'l' 's' since:8      until:8         leases with this `since` count from `until` on; there once
-//   a
-//                                        tick has come, while there are such leases
+//   'l' 'g' 0:8      resumed_at:8 margin:8  the latest outage, if any (lease_grace.h)
+//   'l' 'i' id:8     ttl:8 since:8          a lease: its TTL in seconds, and the lease time when
+//                                           it was last granted or renewed
+//   'l' 'k' id:8 key nothing                a key that has the lease
+//   'l' 's' since:8  until:8                leases with this `since` count from `until` on; there
+//                                           once a tick has come, while there are such leases
 //
 // Integers are big-endian; an id is any number but 0.
 #ifndef LOCKSTEP_KV_STATE_LEASE_LEASE_ROWS_H_
@@ -24,6 +23,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "framework/machine/ordered_store.h"
+#include "kv/state/lease/lease_grace.h"
 
 namespace lockstep::kv {
 
@@ -38,6 +38,8 @@ void PutLeaseRow(int64_t id, const LeaseRow& row, machine::StoreTransaction& sto
 void DeleteLeaseRow(int64_t id, machine::StoreTransaction& store);
 void PutLeaseUntil(int64_t since, int64_t until, machine::StoreTransaction& store);
 void DeleteLeaseUntil(int64_t since, machine::StoreTransaction& store);
+void PutLeaseGrace(const LeaseGrace& grace, machine::StoreTransaction& store);
+absl::StatusOr<LeaseGrace> ReadLeaseGrace(Fiber& fiber, const machine::StoreView& view);
 // Both in the order of their first numbers, which for ids is that of their bits. They suspend.
 absl::Status VisitLeaseRows(Fiber& fiber, const machine::StoreView& view,
                             absl::FunctionRef<void(int64_t id, const LeaseRow& row)> visit);

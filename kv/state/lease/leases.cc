@@ -2,12 +2,15 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/fiber/scheduler.h"
 #include "kv/state/lease/lease_rows.h"
 
 namespace lockstep::kv {
 namespace {
 
 constexpr int64_t kMillisecondsPerSecond = 1000;
+constexpr limits::Tunable<size_t> kResumedPerTurn{"lease.resumed_per_turn", 4096, 1, 4};
 
 }  // namespace
 
@@ -16,7 +19,9 @@ absl::Status Leases::Load(Fiber& fiber, const machine::StoreView& view) {
   untils_.clear();
   ends_.clear();
   fresh_.clear();
+  grace_ = {};
   if (head_.lease_time == kNeverLeased) return absl::OkStatus();
+  ASSIGN_OR_RETURN(grace_, ReadLeaseGrace(fiber, view));
   RETURN_IF_ERROR(VisitLeaseUntils(
       fiber, view, [&](int64_t since, int64_t until) { untils_[since].time = until; }));
   bool is_whole = true;
@@ -41,7 +46,8 @@ int64_t Leases::Ttl(int64_t id) const {
 }
 
 int64_t Leases::EndOf(const Lease& lease) const {
-  return untils_.at(lease.since).time + lease.ttl * kMillisecondsPerSecond;
+  const int64_t ttl = lease.ttl * kMillisecondsPerSecond;
+  return grace_.Extend(lease.since, ttl, untils_.at(lease.since).time + ttl);
 }
 
 std::optional<int64_t> Leases::End(int64_t id) const {
@@ -124,6 +130,21 @@ void Leases::Advance(int64_t to, int64_t until, machine::StoreTransaction& store
     fresh_.clear();
   }
   SetTime(to, store);
+}
+
+void Leases::Resume(Fiber& fiber, int64_t margin, machine::StoreTransaction& store) {
+  CHECK(fresh_.empty());
+  grace_ = grace_.Next(time(), margin);
+  PutLeaseGrace(grace_, store);
+  // Queries that run meanwhile list the leases in their old order.
+  Order extended;
+  for (const auto& [old_end, id] : ends_) {
+    const int64_t end = EndOf(leases_.at(id));
+    CHECK(end >= old_end || old_end <= time()) << "an outage shortened a lease";
+    extended.emplace(end, id);
+    if (extended.size() % kResumedPerTurn() == 0) fiber.Yield();
+  }
+  ends_.swap(extended);
 }
 
 void Leases::SetTime(int64_t time, machine::StoreTransaction& store) {

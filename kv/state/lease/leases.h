@@ -18,6 +18,7 @@
 #include "absl/container/btree_set.h"
 #include "absl/status/status.h"
 #include "framework/machine/ordered_store.h"
+#include "kv/state/lease/lease_grace.h"
 #include "kv/state/mvcc/head.h"
 
 namespace lockstep::kv {
@@ -31,7 +32,7 @@ inline constexpr int64_t kLeaseTtlMax = 9'000'000'000;
 //   in
 //      ends_. Of the latter, untils_ has the tick that they count from.
 // Part of the machine's memory, whose head it borrows: about 100 bytes for each lease. Changes go
-// to the store at the same time. Only Load suspends.
+// to the store at the same time. Only Load and Resume suspend.
 class Leases final {
  public:
   explicit Leases(Head& head) : head_(head) {}
@@ -63,6 +64,8 @@ class Leases final {
   void Remove(int64_t id, machine::StoreTransaction& store);
   // A tick. REQUIRES: time() < to <= until.
   void Advance(int64_t to, int64_t until, machine::StoreTransaction& store);
+  // Starts a grace period for all leases. REQUIRES: directly after Advance.
+  void Resume(Fiber& fiber, int64_t margin, machine::StoreTransaction& store);
 
  private:
   struct Lease final {
@@ -82,6 +85,7 @@ class Leases final {
   void Unlink(int64_t id, const Lease& lease, machine::StoreTransaction& store);
 
   Head& head_;
+  LeaseGrace grace_;
   absl::btree_map<int64_t, Lease> leases_;
   absl::btree_map<int64_t, Until> untils_;  // by `since`
   Order ends_;

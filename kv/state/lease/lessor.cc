@@ -24,7 +24,15 @@ namespace {
 // from; and how long there is none, at most, while there are leases.
 constexpr int64_t kFreshPause = 200;
 constexpr int64_t kRecordPause = 1000;
-// How long a new leader waits, so that renewals that had no leader come before its first tick.
+// A tick that is proposed during an outage may commit after it. So a tick expires a lease only if
+// another one has shown, about this much earlier, that there still is a quorum.
+constexpr int64_t kQuorumCheckLead = 100;
+// A leader that is later than this for a tick was not serving renewals either.
+constexpr Duration kTickLatenessMax = Milliseconds(250);
+// etcd extends leases by one election timeout, after an election that takes at least another.
+constexpr int kMarginElections = 2;
+// How long a new leader waits if there may be no grace period, so that renewals that had no leader
+// come before its first tick.
 constexpr Duration kFirstTickPause = Milliseconds(300);
 // After a tick that was refused, as the key space is corrupt; and after one that failed.
 constexpr Duration kRefusedPause = Milliseconds(500);
@@ -59,7 +67,9 @@ absl::Status AddKeysOfLease(Fiber& fiber, const machine::StoreView& view, int64_
 absl::Status Lessor::Load(Fiber& fiber, const machine::StoreView& view) {
   RETURN_IF_ERROR(leases_.Load(fiber, view));
   clock_.Set(leases_.time(), fiber.now());
-  fresh_since_ = leases_.time();
+  fresh_since_ = until_ = leases_.time();
+  had_outage_ = true;
+  has_grace_ = false;
   changed_.WakeAll();
   return absl::OkStatus();
 }
@@ -67,9 +77,13 @@ absl::Status Lessor::Load(Fiber& fiber, const machine::StoreView& view) {
 // ---- Commands
 
 absl::StatusOr<std::string> Lessor::Apply(Fiber& fiber, CommandKind kind, std::string_view body,
-                                          machine::StoreTransaction& store) {
+                                          machine::StoreTransaction& store,
+                                          const machine::ApplyContext& context) {
+  has_grace_ = context.protocol_version() >= kLeaseGraceVersion;
   switch (kind) {
     case CommandKind::kLeaseGrant:
+      // An outage before the only lease does not matter. But a new leader may apply older grants.
+      if (leases_.size() == 0) had_outage_ = context.term() < led_term_;
       return Grant(body, store, fiber.now());
     case CommandKind::kLeaseRevoke:
       return Revoke(fiber, body, store);
@@ -145,6 +159,9 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
   }
   leases_.Advance(tick->to() + late, tick->until() + late, store);
   clock_.OnTick(tick->to(), tick->until(), fiber.now());
+  until_ = tick->until();
+  const bool resumes = has_grace_ && tick->grace_margin() > 0;
+  if (resumes) leases_.Resume(fiber, tick->grace_margin(), store);
   for (int64_t work = 0; work < kTickKeys();) {
     const std::optional<int64_t> ended = leases_.FirstEnded();
     if (!ended.has_value()) break;
@@ -153,7 +170,9 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
     ASSIGN_OR_RETURN(const int64_t keys, End(fiber, *ended, store));
     work += std::max<int64_t>(1, keys);
   }
-  return EncodeResponse(std::string_view());
+  internal::LeaseTickResponse response;
+  if (resumes) response.mutable_header()->set_revision(head_.revision);
+  return EncodeResponse(response);
 }
 
 absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTransaction& store) {
@@ -187,7 +206,8 @@ absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTran
 int64_t Lessor::SecondsLeft(int64_t id, MonoTime now) const {
   const std::optional<int64_t> end = leases_.End(id);
   if (!end.has_value()) return leases_.Ttl(id);
-  const int64_t left = (*end - clock_.Read(now)) / 1000;
+  // If the next tick is overdue, there is an outage, which will not count.
+  const int64_t left = (*end - std::min(clock_.Read(now), until_ + kRecordPause)) / 1000;
   return std::clamp<int64_t>(left, 0, leases_.Ttl(id));
 }
 
@@ -238,7 +258,10 @@ absl::StatusOr<std::string> Lessor::QueryLeases(Fiber& fiber,
 MonoTime Lessor::NextTick() const {
   int64_t next = leases_.time() + kRecordPause;
   if (leases_.has_fresh()) next = std::min(next, fresh_since_ + kFreshPause);
-  if (const auto end = leases_.FirstEnd()) next = std::min(next, *end);
+  if (const auto end = leases_.FirstEnd()) {
+    const bool is_near = *end - until_ <= 2 * kQuorumCheckLead;
+    next = std::min(next, is_near ? *end : *end - kQuorumCheckLead);
+  }
   return std::max(clock_.When(next), Later(leases_.time()));
 }
 
@@ -247,41 +270,56 @@ void Lessor::RunTicks(Fiber& fiber, machine::Proposer& proposer) {
     clock_.Set(2 * clock_.Read(fiber.now()) - leases_.time(), fiber.now());
   }
   TickPace pace;
-  MonoTime earliest = fiber.now() + kFirstTickPause;
-  bool is_first = true;
+  MonoTime earliest = fiber.now() + (had_outage_ && has_grace_ ? Duration(0) : kFirstTickPause);
   while (true) {
     if (leases_.size() == 0) {
       changed_.Wait(fiber);
+      earliest = std::max(earliest, fiber.now());
       continue;
     }
-    // The first one comes in any case: who starts anew meanwhile may be the next leader.
-    const MonoTime next = std::max(earliest, is_first ? Later(leases_.time()) : NextTick());
-    if (fiber.now() < next) {
-      changed_.Wait(fiber, next);
+    const MonoTime due = std::max(earliest, had_outage_ ? Later(leases_.time()) : NextTick());
+    if (fiber.now() < due) {
+      changed_.Wait(fiber, due);
       continue;
     }
-    is_first = false;
-    if (!ProposeTick(fiber, proposer, pace)) earliest = fiber.now() + kRefusedPause;
+    const bool is_accepted = ProposeTick(fiber, proposer, due, pace);
+    earliest = fiber.now() + (is_accepted ? Duration(0) : kRefusedPause);
   }
 }
 
-bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, TickPace& pace) const {
+bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due, TickPace& pace) {
   const MonoTime began = fiber.now();
+  if (began - due > kTickLatenessMax) clock_.Limit(clock_.Read(due), began);
+  had_outage_ |= pace.AddStall(began - due);
+  // Service ended before the next tick was due. The time until then counts, or frequent elections
+  // would keep abandoned leases alive.
+  if (had_outage_) clock_.Limit(leases_.time() + kRecordPause, began);
   internal::LeaseTick tick;
   tick.set_from(leases_.time());
   tick.set_to(clock_.Read(began));
   tick.set_until(tick.to() + pace.allowance() / Milliseconds(1));
+  if (had_outage_) {
+    tick.set_grace_margin(
+        static_cast<uint32_t>(kMarginElections * election_timeout_ / Milliseconds(1)));
+  }
   const auto outcome = proposer.Propose(fiber, EncodeCommand(CommandKind::kLeaseTick, tick),
                                         began + pace.patience());
   if (!outcome.ok()) {
-    pace.OnFailed();
     // (If it failed at once.)
     fiber.SleepUntil(std::max(fiber.now(), began + kFailedPause));
+    had_outage_ |= pace.AddStall(fiber.now() - began);
+    pace.OnFailed();
+    if (leases_.time() == tick.from()) clock_.Limit(tick.to(), fiber.now());
     return true;
   }
-  pace.OnApplied(fiber.now() - began);
   const auto decoded = DecodeOutcome(*outcome);
-  return decoded.ok() && decoded->ok();
+  const bool is_accepted = decoded.ok() && decoded->ok();
+  // A tick that was overtaken has done nothing.
+  if (is_accepted && (has_grace_ ? !decoded->body.empty() : leases_.time() == tick.to()))
+    had_outage_ = false;
+  had_outage_ |= pace.AddStall(fiber.now() - began);
+  pace.OnApplied(fiber.now() - began);
+  return is_accepted;
 }
 
 }  // namespace lockstep::kv

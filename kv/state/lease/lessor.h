@@ -31,8 +31,8 @@ inline constexpr int64_t kEndedKeysMax = 500;
 // Borrows the machine's head, recent keys and counts. Part of its memory.
 class Lessor final {
  public:
-  Lessor(Head& head, RecentKeys& recent, KvCounts& counts)
-      : head_(head), recent_(recent), counts_(counts) {}
+  Lessor(Head& head, RecentKeys& recent, KvCounts& counts, Duration election_timeout)
+      : head_(head), recent_(recent), counts_(counts), election_timeout_(election_timeout) {}
   Lessor(const Lessor&) = delete;
   Lessor& operator=(const Lessor&) = delete;
 
@@ -41,10 +41,19 @@ class Lessor final {
   absl::Status Load(Fiber& fiber, const machine::StoreView& view);
   // kLeaseGrant, kLeaseRevoke, kLeaseRenew and kLeaseTick. May suspend.
   absl::StatusOr<std::string> Apply(Fiber& fiber, CommandKind kind, std::string_view body,
-                                    machine::StoreTransaction& store);
+                                    machine::StoreTransaction& store,
+                                    const machine::ApplyContext& context);
   // Lease time does not pass while leases can be neither renewed nor revoked: called for every tick
   // that is refused.
-  void HoldTime(MonoTime now) { clock_.Set(leases_.time(), now); }
+  void HoldTime(MonoTime now) {
+    clock_.Set(leases_.time(), now);
+    had_outage_ = true;
+  }
+  // This replica begins to lead.
+  void OnElected(uint64_t term) {
+    led_term_ = term;
+    had_outage_ = true;
+  }
   // kLeaseTimeToLive and kLeases. May suspend.
   absl::StatusOr<std::string> Query(Fiber& fiber, CommandKind kind, std::string_view body,
                                     const machine::StoreView& view, ResponseMeter* meter = nullptr);
@@ -73,8 +82,8 @@ class Lessor final {
   // A lease was granted or renewed.
   void NoteFresh(bool had_fresh, MonoTime now);
   int64_t SecondsLeft(int64_t id, MonoTime now) const;
-  // False if it was refused. Suspends.
-  bool ProposeTick(Fiber& fiber, machine::Proposer& proposer, TickPace& pace) const;
+  // Proposes the tick that was due at `due`. False if it was refused. Suspends.
+  bool ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due, TickPace& pace);
   // When the leader has to propose the next tick. REQUIRES: there are leases.
   MonoTime NextTick() const;
   // When the clock shows more than that.
@@ -83,8 +92,13 @@ class Lessor final {
   Head& head_;
   RecentKeys& recent_;
   KvCounts& counts_;
+  const Duration election_timeout_;
   Leases leases_{head_};
   LeaseClock clock_;
+  uint64_t led_term_ = 0;
+  bool had_outage_ = false;   // this replica's next tick starts a grace period
+  bool has_grace_ = false;    // the members are known to have agreed on kLeaseGraceVersion
+  int64_t until_ = 0;         // of the last tick
   int64_t fresh_since_ = 0;   // by clock_, while there are fresh leases
   fiber::WaitQueue changed_;  // NextTick may be earlier than it was
 };

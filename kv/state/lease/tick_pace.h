@@ -20,7 +20,16 @@ class TickPace final {
   // have taken the first.
   Duration patience() const { return patience_; }
 
+  // The tick that is due has waited so much longer, for the leader or for a quorum. Returns whether
+  // the waits now add up to an outage.
+  bool AddStall(Duration time) {
+    stalled_ += time;
+    if (stalled_ <= kOutageMin + allowance()) return false;
+    stalled_ = {};
+    return true;
+  }
   void OnApplied(Duration took) {
+    stalled_ = {};
     before_ = last_;
     last_ = took;
     patience_ = std::clamp(4 * took, kPatienceMin, kPatienceMax);
@@ -28,11 +37,13 @@ class TickPace final {
   void OnFailed() { patience_ = std::min(2 * patience_, kPatienceMax); }
 
  private:
+  static constexpr Duration kOutageMin = Seconds(1);
   static constexpr Duration kAllowanceMin = Milliseconds(20);
   static constexpr Duration kAllowanceMax = Seconds(2);
   static constexpr Duration kPatienceMin = Milliseconds(400);
   static constexpr Duration kPatienceMax = Seconds(5);
 
+  Duration stalled_{0};
   Duration last_ = kAllowanceMin;
   Duration before_ = kAllowanceMin;
   Duration patience_ = kPatienceMin;

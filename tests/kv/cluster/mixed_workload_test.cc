@@ -126,6 +126,24 @@ TEST_F(LedgerTest, RejectsLeaseTimeThatIsAheadOfTrueTime) {
   EXPECT_EQ(oracle(), "lease: not early");
 }
 
+TEST_F(LedgerTest, RejectsLeaseTimeThatPassedInAnOutage) {
+  pb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(10);
+  Apply(kv::EncodeCommand(CommandKind::kLeaseGrant, grant));
+  for (const int64_t to : {200, 12'000}) {
+    EXPECT_EQ(oracle(), "");
+    now_ns_ = Milliseconds(to).count();
+    ledger_.OnEntry(/*term=*/1, /*version=*/0);
+    kv::internal::LeaseTick tick;
+    tick.set_from(ledger_.model().keys().lease_time());
+    tick.set_to(to);
+    tick.set_until(to);
+    Apply(kv::EncodeCommand(CommandKind::kLeaseTick, tick));
+  }
+  EXPECT_EQ(oracle(), "lease: outage");
+}
+
 TEST_F(LedgerTest, RejectsALateLeaseUnlessAnOutageExplainsIt) {
   pb::LeaseGrantRequest grant;
   grant.set_id(1);

@@ -74,9 +74,9 @@ class LeaderDutyTest : public LessorTest, public machine::Proposer {
 };
 
 TEST_F(LeaderDutyTest, TicksComeEverySecondAndAtTheEndOfALease) {
-  Grant(7, 2);
   Lead();
-  EXPECT_EQ(RunTo(2339), (Times{300, 1300, 2300}));
+  Grant(7, 2);
+  EXPECT_EQ(RunTo(2339), (Times{300, 1300, 2240}));
   EXPECT_EQ(Keys(7), "");
   EXPECT_EQ(RunTo(9000), Times{2340});
   EXPECT_EQ(Keys(7), "-");
@@ -111,6 +111,45 @@ TEST_F(LeaderDutyTest, ANewLeaderCountsFromTheStoredTime) {
   Lead();
   EXPECT_EQ(RunTo(61'000), Times{60'300});
   EXPECT_EQ(LastTick().to(), 4300);
+}
+
+TEST_F(LeaderDutyTest, APauseOfTheLeaderDoesNotCountAndStartsOneGracePeriod) {
+  Lead();
+  Grant(7, 10);
+  RunTo(8500);
+  EXPECT_EQ(LastTick().grace_margin(), 0U);
+  kv_.machine.scheduler().AdvanceTo(MonoTime() + Seconds(60));
+  kv_.machine.scheduler().RunReady();
+  EXPECT_EQ(LastTick().to(), 9300);
+  RunTo(71'999);
+  EXPECT_EQ(Keys(7), "");
+  RunTo(72'000);
+  EXPECT_EQ(Keys(7), "-");
+}
+
+TEST_F(LeaderDutyTest, ATickThatWaitsForAStalledDiskExpiresNothing) {
+  Lead();
+  Grant(7, 2);
+  RunTo(2000);
+  delay_ = 30'000;
+  RunTo(3000);
+  delay_ = 0;
+  RunTo(36'000);
+  EXPECT_EQ(Keys(7), "");
+  RunTo(36'500);
+  EXPECT_EQ(Keys(7), "-");
+}
+
+TEST_F(LeaderDutyTest, TimeInWhichTicksFailDoesNotCount) {
+  Lead();
+  Grant(7, 1000);
+  RunTo(5000);
+  fails_ = true;
+  RunTo(35'000);
+  EXPECT_EQ(TimeToLive(7).response.ttl(), 995);
+  fails_ = false;
+  RunTo(35'500);
+  EXPECT_EQ(TimeToLive(7).response.ttl(), 994);
 }
 
 TEST_F(LeaderDutyTest, FailedTicksAreRepeatedWithLongerTimeouts) {
@@ -149,7 +188,7 @@ TEST_F(LeaderDutyTest, LeasesEndWhileAuthenticationIsOn) {
   book.GrantRole("root", "root", kv_.machine.store());
   ASSERT_EQ(book.Enable(kv_.machine.store()), nullptr);
   Lead();
-  RunTo(2000);
+  RunTo(4000);
   EXPECT_EQ(kv_.machine.machine().counts().leases_ended, 1U);
 }
 

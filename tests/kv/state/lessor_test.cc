@@ -64,6 +64,38 @@ TEST_F(LessorTest, ARenewalBeforeTheTickSavesALeaseThatIsDue) {
   EXPECT_TRUE(List().empty());
 }
 
+TEST_F(LessorTest, AnyNumberOfOutagesAddOneGracePeriod) {
+  Grant(7, 10);
+  TickTo(1000);
+  for (int64_t time = 2000; time < 23'000; time += 1000) {
+    TickTo(time, /*grace_margin=*/2000);
+    kv_.machine.Load();
+  }
+  EXPECT_EQ(List(), std::vector<int64_t>{7});
+  TickTo(23'000, /*grace_margin=*/2000);
+  EXPECT_TRUE(List().empty());
+}
+
+TEST_F(LessorTest, ARenewalEndsTheGracePeriodAndASmallerMarginDoesNot) {
+  Grant(7, 10);
+  Grant(8, 10);
+  TickTo(1000, /*grace_margin=*/5000);
+  TickTo(1001, /*grace_margin=*/100);
+  Renew({8});
+  TickTo(2000);
+  TickTo(15'999);
+  EXPECT_EQ(List(), std::vector<int64_t>{7});
+}
+
+TEST_F(LessorTest, ALongLeaseGetsOnlyTheTimeToReconnect) {
+  Grant(7, 3600);
+  Grant(8, 7200);
+  TickTo(1000);
+  TickTo(3'600'000, /*grace_margin=*/2000);
+  EXPECT_EQ(TimeToLive(7).response.ttl(), 152);
+  EXPECT_EQ(TimeToLive(8).response.ttl(), 3601);
+}
+
 TEST_F(LessorTest, ATickThatIsLateOrComesTwiceDoesNothing) {
   Grant(7, 10);
   TickTo(200);

@@ -34,16 +34,17 @@ class LessorTest : public testing::Test {
     EXPECT_TRUE(answer.text.empty()) << answer.text;
     return {answer.response.ttls().begin(), answer.response.ttls().end()};
   }
-  auto TickFrom(int64_t from, int64_t to) {
+  auto TickFrom(int64_t from, int64_t to, uint32_t grace_margin = 0) {
     internal::LeaseTick tick;
     tick.set_from(from);
     tick.set_to(to);
     tick.set_until(to);
+    tick.set_grace_margin(grace_margin);
     return kv_.Call<etcdserverpb::LeaseRevokeResponse>(CommandKind::kLeaseTick, tick);
   }
   // Lease time goes on to `to`.
-  void TickTo(int64_t to) {
-    TickFrom(time_, to);
+  void TickTo(int64_t to, uint32_t grace_margin = 0) {
+    TickFrom(time_, to, grace_margin);
     time_ = to;
   }
   auto TimeToLive(int64_t id) {

@@ -14,6 +14,10 @@
 namespace lockstep::mixed {
 namespace {
 
+int64_t SecondsLeftOf(ApiScript& api, int64_t lease) {
+  return api.Succeed<pb::LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", Numbers(lease)).ttl();
+}
+
 // Leases expire within a fraction of a second of their TTL, and an idle cluster writes little.
 void LeaseTiming(ApiScript& api) {
   api.Start(api.OneOf<size_t>({1, 3}));
@@ -49,11 +53,11 @@ void LeaseTiming(ApiScript& api) {
                      {"debugging_lease_renewed_total", 2}});
 }
 
-// Neither a denied renewal, nor a new leader, nor a restart gives a lease its TTL again.
+// Neither a denied renewal, nor a new leader, nor a restart gives a long lease its TTL again.
 void LeaseKeepsItsAge(ApiScript& api) {
   api.Start(3);
   api.EnableAuth();
-  for (const int64_t id : {1, 2}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 60));
+  for (const int64_t id : {1, 2}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
   api.Put("x", "v", 2);
   api.LogIn("u");
   api.Sleep(Seconds(5));
@@ -66,10 +70,50 @@ void LeaseKeepsItsAge(ApiScript& api) {
   api.Restart(api.Leader());
   for (api.node = 1; api.node <= 3; ++api.node) {
     api.AwaitServing(api.node);
-    const int64_t left =
-        api.Succeed<pb::LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", Numbers(2)).ttl();
-    api.Require(left > 30 && left <= 56, "the lease is at least four seconds old");
+    const int64_t left = SecondsLeftOf(api, 2);
+    api.Require(left > 570 && left <= 596, "the lease is at least four seconds old");
   }
+}
+
+// A holder may need a whole TTL to come back, however little was left when the outage began.
+void LeaseOutlastsOutage(ApiScript& api) {
+  api.Start(3);
+  const size_t leader = api.Leader();
+  const size_t follower = api.node = api.Follower();
+  const int64_t ttl = api.Between(2, 6);
+  for (const int64_t id : {1, 2}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, ttl));
+  api.Sleep(Milliseconds(api.Between(0, ttl * 1000 - 300)));
+  if (api.Chance(20)) {
+    api.Isolate(leader);
+  } else if (api.Chance(25)) {
+    for (size_t id = 1; id <= 3; ++id) api.Restart(id);
+  } else {
+    const Duration outage = Seconds(api.Between(3, 12));
+    const auto spared = api.OneOf<size_t>({0, leader, follower});
+    for (size_t id = 1; id <= 3; ++id) {
+      if (id != spared) api.host(id).Pause(outage);
+    }
+    api.Sleep(outage);
+  }
+  api.AwaitServing(follower);
+  api.Sleep(Seconds(ttl));
+  api.Expect(api.Succeed<pb::LeaseKeepAliveResponse>("Lease/LeaseKeepAlive", Numbers(1)).ttl(),
+             ttl);
+  api.Sleep(Seconds(6));
+  api.Expect(SecondsLeftOf(api, 2), -1);
+}
+
+void LeaseExpiresAmidElections(ApiScript& api) {
+  api.Start(3);
+  const int64_t ttl = api.Between(2, 4);
+  const Duration term = Milliseconds(api.OneOf({200, 700, 1500}));
+  api.Succeed("Lease/LeaseGrant", LeaseOf(1, ttl));
+  for (Duration served(0); served < Seconds(2 * ttl + 3); served += term) {
+    api.node = api.Leader();
+    api.Succeed("Maintenance/MoveLeader", Numbers(static_cast<int64_t>(api.Follower())));
+    api.Sleep(term);
+  }
+  api.Expect(SecondsLeftOf(api, 1), -1);
 }
 
 // Candidates win in the order of their calls, and an observer sees every value of each.
@@ -124,6 +168,8 @@ void ObservedElection(ApiScript& api) {
 std::vector<ApiScenario> LeaseScenarios() {
   return {{"lease timing", LeaseTiming},
           {"lease age", LeaseKeepsItsAge},
+          {"lease outage", LeaseOutlastsOutage},
+          {"lease elections", LeaseExpiresAmidElections},
           {"election", ObservedElection}};
 }
 

@@ -99,11 +99,12 @@ void WriteLease(MachineScript& script) {
   script.Write(script.Chance(80) ? kMember : login, EncodeCommand(kLeaseRenew, renewal));
 }
 
-std::string TickOf(int64_t from, int64_t to, int64_t until) {
+std::string TickOf(int64_t from, int64_t to, int64_t until, bool ends_outage = false) {
   kv::internal::LeaseTick tick;
   tick.set_from(from);
   tick.set_to(to);
   tick.set_until(until);
+  if (ends_outage) tick.set_grace_margin(500);
   return EncodeCommand(kLeaseTick, tick);
 }
 
@@ -113,7 +114,8 @@ void WriteTick(MachineScript& script) {
   const int64_t from =
       script.model.keys().lease_time() + (script.Chance(15) ? script.Between(-1, 1) : 0);
   const int64_t to = from + script.OneOf({1, 500, 500, 999, 1000, 3000});
-  script.Write(kMember, TickOf(from, to, to + script.OneOf({0, 0, 500})));
+  const bool ends_outage = script.Chance(15);
+  script.Write(kMember, TickOf(from, to, to + script.OneOf({0, 0, 500}), ends_outage));
 }
 
 std::string DrawAuthChange(MachineScript& script) {

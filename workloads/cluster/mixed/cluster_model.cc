@@ -5,6 +5,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "framework/members/agreement.h"
 #include "framework/members/envelope.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/premise_observer.h"
@@ -106,10 +107,13 @@ void ClusterModel::OnApplied(GroupId group, const raft::Entry& entry, std::strin
   Seen& seen = seen_[group];
   if (entry.index <= seen.index || !keyspaces_.contains(group)) return;
   seen.index = entry.index;
-  if (entry.kind != raft::EntryKind::kCommand || result.empty()) return;
+  Ledger& ledger = keyspaces_.at(group).ledger;
+  const bool is_command = entry.kind == raft::EntryKind::kCommand;
+  ledger.OnEntry(entry.term.value(),
+                 is_command ? replica::VersionProposed(entry.payload).value_or(0) : 0);
+  if (!is_command || result.empty()) return;
   const replica::Envelope envelope = replica::DecodeEnvelope(*entry.payload).value();
   if (!seen.requests.emplace(envelope.session.value(), envelope.number.value()).second) return;
-  Ledger& ledger = keyspaces_.at(group).ledger;
   const int64_t revision = ledger.model().keys().revision();
   const uint64_t index = entry.index.value();
   if (envelope.kind == replica::EnvelopeKind::kCommand) {

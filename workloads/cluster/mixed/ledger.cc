@@ -12,6 +12,7 @@
 #include "kv/api/auth/bcrypt.h"
 #include "kv/state/auth/auth_actor.h"
 #include "kv/state/capped_write.h"
+#include "kv/state/lease/lease_grace.h"
 #include "kv/state/response_meter.h"
 #include "sim/wrong_event.h"
 #include "workloads/cluster/mixed/message_text.h"
@@ -81,6 +82,11 @@ State& Ledger::Append(uint64_t index) {
   return state;
 }
 
+void Ledger::OnEntry(uint64_t term, uint32_t version) {
+  outages_.OnEntry(Nanoseconds(referee_.now_ns()), term);
+  if (version >= kv::kLeaseGraceVersion) outages_.set_has_grace(true);
+}
+
 void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_view result) {
   kv::Actor actor;
   CHECK(kv::TakeActor(command, actor));
@@ -92,6 +98,15 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
   if (cap != kv::kNoWriteCap && result == kv::EncodeRefusal(kv::kWriteNeedsRoom)) return;
   State& state = Append(index);
   state.command = WithPlainPassword(command);
+  if (kind == CommandKind::kLeaseTick) {
+    auto tick = Parse<kv::internal::LeaseTick>(command.substr(1));
+    // Only this shows that an agreement came from an expired session and had no effect.
+    if (tick.grace_margin() > 0 && tick.from() == state.model.keys().lease_time() &&
+        FromOutcome(result) == Answer())
+      outages_.set_has_grace(false);
+    if (!outages_.has_grace()) tick.clear_grace_margin();
+    state.command = kv::EncodeCommand(kind, tick);
+  }
   const int64_t revision = state.model.keys().revision();
   const Login login{std::string(actor.name), actor.revision, "",
                     actor.kind == kv::Actor::Kind::kNode};
@@ -122,6 +137,7 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
   const std::map<int64_t, int64_t> ttls = state.model.keys().LeaseTtls();
   const auto extend = [&](int64_t id) {
     if (!ttls.contains(id)) return;
+    outages_.OnRenewed(id, Seconds(ttls.at(id)));
     const int64_t shortest_second_ns = 1'000'000'000 - 1000 * referee_.clocks.drift_ppm;
     state.safe_until_ns[id] =
         state.applied_ns + ttls.at(id) * shortest_second_ns - kLeaseRoundingNs;
@@ -137,22 +153,32 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
     if (!ttls.contains(id) && kind != CommandKind::kLeaseRevoke && left_ns > 0) {
       Fail("lease: not early", absl::StrCat("lease ", id, " expired ", left_ns, " ns early"));
     }
-    if (referee_.is_calm && !was_corrupt_ && -left_ns > kLeaseLateNs) {
+    if (referee_.is_calm && !was_corrupt_ &&
+        -left_ns > kLeaseLateNs + outages_.GraceOf(id).count()) {
       Fail("lease: not late",
            absl::StrCat("lease ", id, " exists ", -left_ns, " ns after its TTL"));
     }
+  }
+  if (kind == CommandKind::kLeaseRevoke)
+    outages_.OnRevoked(Parse<pb::LeaseRevokeRequest>(state.command.substr(1)).id());
+  if (state.model.keys().lease_time() != at(position() - 1).model.keys().lease_time()) {
+    const auto tick = Parse<kv::internal::LeaseTick>(state.command.substr(1));
+    if (const auto verdict = outages_.OnTick(tick, ttls, referee_.is_calm))
+      Fail("lease: outage", *verdict);
   }
   std::erase_if(state.safe_until_ns,
                 [&](const auto& lease) { return !ttls.contains(lease.first); });
 }
 
 void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
+  if (was_corrupt_) return;
   lost_.OnWritten(called_ns, referee_.now_ns(), term);
   const int64_t drift_ns = 1000 * referee_.clocks.drift_ppm;  // in a second
   for (const auto& [id, ttl] : model().keys().LeaseTtls()) {
     const int64_t earliest_ns = states_.back().safe_until_ns.at(id) + kLeaseRoundingNs;
     const int64_t renewed_ns = earliest_ns - ttl * (1'000'000'000 - drift_ns);
     const int64_t late_ns = referee_.now_ns() - earliest_ns - 2 * ttl * drift_ns -
+                            outages_.GraceOf(id).count() -
                             lost_.Between(renewed_ns, referee_.now_ns());
     if (late_ns <= kLeaseTicksNs) continue;
     Fail("lease: not late", absl::StrCat("lease ", id, " exists ", late_ns,

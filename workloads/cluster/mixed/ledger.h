@@ -20,6 +20,7 @@
 #include "framework/members/member_change.h"
 #include "sim/cluster/workload.h"
 #include "workloads/cluster/mixed/keyspace_model.h"
+#include "workloads/cluster/mixed/lease_outages.h"
 #include "workloads/kv/lost_time.h"
 
 namespace lockstep::mixed {
@@ -62,6 +63,8 @@ class Ledger final {
 
   Ledger(Referee& referee, std::string name) : referee_(referee), name_(std::move(name)) {}
 
+  // Comes first, for entries of every kind. `version`: the protocol that the entry agrees on, or 0.
+  void OnEntry(uint64_t term, uint32_t version);
   // Applies a command to the model, and compares `result` with the model's.
   void OnCommand(uint64_t index, std::string_view command, std::string_view result);
   // For a change that was granted.
@@ -98,6 +101,7 @@ class Ledger final {
   std::map<std::string, int> sent_;
   std::map<size_t, Progress> progress_;
   kv::LostTime lost_;
+  LeaseOutages outages_{referee_.clocks};
   bool is_closed_ = false;
   bool was_corrupt_ = false;  // lease time stands still under that alarm
 };

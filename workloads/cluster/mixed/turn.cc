@@ -341,8 +341,8 @@ Reply Turn::Write(const std::string& method, CommandKind kind, const Message& re
   Reply reply = Call(method, request.SerializeAsString());
   JudgeWrite(reply, command);
   const sim::ClockBudget& clocks = stage.referee.clocks;
-  if (stage.features.Has(Feature::kLeaseTiming) && reply.ok() && ledger.progress(node).leads &&
-      clocks.leases_hold && !clocks.freezes && !host.plan.disks_fill) {
+  if (reply.ok() && ledger.progress(node).leads && clocks.leases_hold && !clocks.freezes &&
+      !host.plan.disks_fill) {
     ledger.OnLeaderWrote(called_ns, HeaderOf(reply.answer).raft_term());
   }
   const bool is_refused = (reply.is_definite && !reply.ok()) ||

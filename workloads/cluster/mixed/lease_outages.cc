@@ -1,0 +1,76 @@
+#include "workloads/cluster/mixed/lease_outages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
+
+namespace lockstep::mixed {
+namespace {
+
+// The promises of docs/kv.md.
+constexpr Duration kReconnectWindowMax = Seconds(150);
+constexpr Duration kCountedSilenceMax = Milliseconds(1300);
+// The pause between two ticks, and a stall of each that is just too short for an outage.
+constexpr Duration kUnnoticedSilenceMax = Milliseconds(3500);
+constexpr Duration kOutageRounding = Milliseconds(20);
+
+}  // namespace
+
+Duration LeaseOutages::Shortest(Duration time) const {
+  return time - time / 1'000'000 * clocks_.drift_ppm - kOutageRounding;
+}
+
+void LeaseOutages::OnEntry(Duration now, uint64_t term) {
+  for (auto& [id, lease] : leases_) {
+    lease.longest_silence = std::max(lease.longest_silence, now - now_);
+    lease.saw_election |= term != term_;
+  }
+  if (leases_.empty()) graced_term_ = term;
+  now_ = now;
+  term_ = term;
+}
+
+void LeaseOutages::OnRenewed(int64_t id, Duration ttl) {
+  leases_[id] = {.window = std::min(ttl, kReconnectWindowMax), .served_end = now_ + Shortest(ttl)};
+}
+
+std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& tick,
+                                                const std::map<int64_t, int64_t>& ttls,
+                                                bool is_calm) {
+  const Duration allowance = Milliseconds(tick.until() - tick.to());
+  const Duration in_flight = allowance + std::exchange(last_allowance_, allowance);
+  // Without faults, only a new leader has a reason.
+  const bool may_extend =
+      tick.grace_margin() > 0 && (std::exchange(graced_term_, term_) != term_ || !is_calm);
+  std::optional<std::string> verdict;
+  for (auto& [id, lease] : leases_) {
+    const Duration silence = Shortest(std::exchange(lease.longest_silence, {})) - in_flight;
+    lease.served_end += std::max(Duration(0), silence - kCountedSilenceMax);
+    const Duration left = std::max(lease.served_end, lease.grace_end) - now_;
+    if (!ttls.contains(id)) {
+      marks::Sometimes(lease.grace_end > lease.served_end, {"kv.lease_ended_after_grace"});
+      if (left > Duration(0))
+        verdict = absl::StrCat("lease ", id, " expired although its holder had ", left.count(),
+                               " ns left to renew it after an outage");
+    }
+    // A leader whose clock stood still cannot notice that it was paused.
+    const bool had_outage = std::exchange(lease.saw_election, false) ||
+                            (silence > kUnnoticedSilenceMax && !clocks_.freezes);
+    if (had_outage && has_grace_)
+      lease.grace_end = std::min(now_, lease.served_end) + Shortest(lease.window);
+    if (may_extend) lease.grace_max = lease.window + Milliseconds(tick.grace_margin());
+  }
+  std::erase_if(leases_, [&](const auto& lease) { return !ttls.contains(lease.first); });
+  return verdict;
+}
+
+Duration LeaseOutages::GraceOf(int64_t id) const {
+  const auto found = leases_.find(id);
+  if (found == leases_.end()) return Duration(0);
+  const Duration grace = found->second.grace_max;
+  return grace + grace / 1'000'000 * 2 * clocks_.drift_ppm;
+}
+
+}  // namespace lockstep::mixed
