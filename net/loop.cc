@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "net/turn_meter.h"
 
 namespace lockstep::net {
 namespace {
@@ -63,6 +64,7 @@ void Loop::Run() {
     Poll(turn);
     RunPosts();
     RunFibers();
+    if (meter_ != nullptr) meter_->OnTurnEnded();
   }
   stop_ = false;
 }

@@ -19,6 +19,8 @@
 
 namespace lockstep::net {
 
+class TurnMeter;
+
 // The monotonic clock of this machine, read now.
 MonoTime ReadMonotonicClock();
 
@@ -83,6 +85,8 @@ class Loop final : public fiber::Driver {
   void OnEarlierTimer(fiber::Scheduler&) override {}
 
  private:
+  friend class TurnMeter;
+
   // The other end of wake_fd_: there is nothing to do but to have woken.
   class WakeWatcher final : public Watcher {
    public:
@@ -107,6 +111,7 @@ class Loop final : public fiber::Driver {
   fiber::Scheduler scheduler_;
   const Threads threads_;
   std::mutex turn_;
+  TurnMeter* meter_ = nullptr;
   bool has_pwait2_ = true;
   bool stop_ = false;
   std::array<epoll_event, 256> events_;

@@ -24,6 +24,7 @@
 #include "framework/node/threads/client_threads.h"
 #include "net/environment.h"
 #include "net/system_devices.h"
+#include "net/turn_meter.h"
 #include "server/admin/diagnostics.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/encryption_keys.h"
@@ -59,6 +60,7 @@ class NodeRun final {
   absl::Status Run(NodeOwner& owner) {
     owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
     runtime_.Run([this](net::ShardRuntime& shard) {
+      net::TurnMeter meter(shard.loop(), shard.environment().trace);
       if (shard.environment().shard.value() < runtime_.shard_count()) return RunShard(shard);
       RunClientThread(shard);
     });

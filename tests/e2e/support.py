@@ -3,8 +3,10 @@
 Every process is ended by its own id; everything lives below one temporary directory.
 """
 
+import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -45,6 +47,27 @@ def run(command, stdin="", timeout=60, env=None):
                           env=dict(os.environ, ETCDCTL_API="3", **(env or {})))
 
 
+class LoopTurns:
+    """Fails a test in which a node logs that one turn of an event loop took too much CPU time. Load on the machine adds none."""
+
+    CPU_MS_MAX = 2000
+    slowdown = 1  # of the build
+    logs = set()  # of the nodes that started in this test
+
+    @classmethod
+    def scale_for(cls, build):
+        with contextlib.suppress(FileNotFoundError), open(os.path.join(build, "CMakeCache.txt")) as cache:
+            if re.search(r"^(LOCKSTEP_SANITIZE:\w+=.|CMAKE_BUILD_TYPE:\w+=Debug)", cache.read(), re.MULTILINE):
+                cls.slowdown = 30
+
+    @classmethod
+    def check(cls, paths, cpu_ms_max=CPU_MS_MAX):
+        for path in filter(os.path.isfile, paths):
+            with open(path, errors="replace") as log:
+                longest = max(map(int, re.findall(r"loop\.long_turn.*?cpu_ms\W+(\d+)", log.read())), default=0)
+            check(longest <= cpu_ms_max * cls.slowdown, "%s: one turn of an event loop took %d ms of CPU time" % (path, longest))
+
+
 class Node:
     """One `serve` process, of lockstep or of etcd: they take the same flags."""
 
@@ -66,6 +89,7 @@ class Node:
 
     def start(self):
         check(self.process is None, self.name + " runs already")
+        LoopTurns.logs.add(self.log_path)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log)
@@ -141,7 +165,9 @@ class Cluster:
     def __exit__(self, kind, error, trace):
         for node in self.nodes:
             node.kill()
-        if kind is not None:
+        if kind is None:
+            LoopTurns.check(node.log_path for node in self.nodes)
+        else:
             for node in self.nodes:
                 if os.path.exists(node.log_path):
                     sys.stderr.write("--- the end of %s\n%s\n" % (node.log_path, node.log()[-2000:]))
@@ -159,6 +185,7 @@ class Tools:
 
     def __init__(self, build):
         self.build = build
+        LoopTurns.scale_for(build)
         self.lockstep = os.path.join(build, "bin", "lockstep")
         check(os.access(self.lockstep, os.X_OK), self.lockstep + " is not built")
         self.etcdctl = shutil.which("etcdctl")
@@ -218,7 +245,9 @@ def main(tests):
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="lockstep-e2e-") as directory:
             try:
+                LoopTurns.logs.clear()
                 test(tools, directory)
+                LoopTurns.check(LoopTurns.logs)
                 print("ok    %-58s %5.1f s" % (test.__name__, time.monotonic() - began), flush=True)
             except Failure as failure:
                 failed += 1

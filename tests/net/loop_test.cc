@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <ctime>
 #include <future>
 #include <memory>
 #include <thread>
@@ -12,10 +13,47 @@
 
 #include "framework/base/random.h"
 #include "net/signals.h"
+#include "net/turn_meter.h"
 #include "tests/net/support.h"
 
 namespace lockstep::net {
 namespace {
+
+TEST(TurnMeter, ReportsOnlyTheTurnThatTakesMuchCpuTime) {
+  struct Reports final : runtime::Trace {
+    bool enabled(runtime::TraceLevel) const override { return true; }
+    void Emit(runtime::TraceLevel, std::string_view name,
+              absl::Span<const runtime::TraceField> fields) override {
+      // tests/e2e/support.py looks for these names.
+      EXPECT_EQ(name, "loop.long_turn");
+      EXPECT_EQ(fields[0].key, "cpu_ms");
+      cpu_ms.push_back(std::get<int64_t>(fields[0].value));
+    }
+    std::vector<int64_t> cpu_ms;
+  } reports;
+  const auto spend = [](int ms) {
+    const auto used = [] {
+      timespec time{};
+      clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+      return Seconds(time.tv_sec) + Nanoseconds(time.tv_nsec);
+    };
+    for (const Duration end = used() + Milliseconds(ms); used() < end;) {
+    }
+  };
+  Loop loop;
+  TurnMeter meter(loop, reports);
+  const auto turn = [&](absl::AnyInvocable<void()> task) {
+    loop.Post(std::move(task));
+    loop.Stop();
+    loop.Run();
+  };
+  for (int i = 0; i < 30; ++i) turn([&] { spend(10); });
+  // lint: allow(sleep) as on a machine that does not run the thread
+  turn([] { std::this_thread::sleep_for(Milliseconds(350)); });
+  turn([&] { spend(350); });
+  ASSERT_EQ(reports.cpu_ms.size(), 1U);
+  EXPECT_GE(reports.cpu_ms[0], 300);
+}
 
 TEST(Loop, RunsPostsOfManyThreadsInTheOrderOfEach) {
   constexpr int kThreads = 4;
