@@ -31,6 +31,8 @@
 namespace lockstep::replica {
 namespace {
 
+// The applier yields once its event loop has not polled for this long.
+constexpr Duration kApplyTurnMax = Milliseconds(20);
 // Clients rely on this size, so it shrinks only in a simulation that fixes it and knows the result.
 constexpr limits::Tunable<uint64_t> kKeyedBytes{"idempotency.bytes", kKeyedResultBytes,
                                                 kKeyedResultBytes, kKeyedResultBytes};
@@ -529,6 +531,11 @@ absl::StatusOr<std::string> Applier::ApplyMeasured(Fiber& fiber, std::string_vie
   parts_.machine.NoteTime(command, result, took);
   if (took > parts_.slow_apply)
     parts_.sink.OnSlowApply(raft::Index(context.index()), command, took);
+  // Commands that are each too short to yield add up in a backlog.
+  if (now - fiber.now() > kApplyTurnMax) {
+    fiber.Yield();
+    context.since = Now();
+  }
   return result;
 }
 
