@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
@@ -59,9 +60,25 @@ class WriteSet final {
       AddInterval(request.key(), request.range_end());
     }
   }
-  void AddDeletes(const WriteSet& other) {
+  // This and Excludes walk the smaller set, or each level of nesting would walk all keys again.
+  void Merge(WriteSet other) {
+    if (size() < other.size()) std::swap(*this, other);
+    puts_.insert(other.puts_.begin(), other.puts_.end());
     deleted_keys_.insert(other.deleted_keys_.begin(), other.deleted_keys_.end());
     for (const auto& [end, begin] : other.intervals_) AddInterval(begin, end);
+  }
+  // Whether `later` puts a key that this set puts or deletes.
+  bool Excludes(const WriteSet& later) const {
+    if (later.puts_.size() <= size()) {
+      return std::ranges::any_of(later.puts_,
+                                 [&](std::string_view key) { return Puts(key) || Deletes(key); });
+    }
+    for (const auto& [end, begin] : intervals_) {
+      const auto put = later.puts_.lower_bound(begin);
+      if (put != later.puts_.end() && *put < end) return true;
+    }
+    const auto is_put = [&](std::string_view key) { return later.Puts(key); };
+    return std::ranges::any_of(puts_, is_put) || std::ranges::any_of(deleted_keys_, is_put);
   }
   bool Puts(std::string_view key) const { return puts_.contains(key); }
   bool Deletes(std::string_view key) const {
@@ -69,9 +86,9 @@ class WriteSet final {
     return deleted_keys_.contains(key) || (next != intervals_.end() && next->second <= key);
   }
   void AddPut(std::string_view key) { puts_.insert(key); }
-  const absl::btree_set<std::string_view>& puts() const { return puts_; }
 
  private:
+  size_t size() const { return puts_.size() + deleted_keys_.size() + intervals_.size(); }
   void AddInterval(std::string_view begin, std::string_view end) {
     for (auto at = intervals_.lower_bound(begin); at != intervals_.end() && at->second <= end;
          at = intervals_.erase(at)) {
@@ -95,18 +112,9 @@ Verdict CollectNested(const TxnRequest& txn, WriteSet& writes) {
   WriteSet failure;
   if (Verdict verdict = CollectWrites(txn.success(), success); verdict != nullptr) return verdict;
   if (Verdict verdict = CollectWrites(txn.failure(), failure); verdict != nullptr) return verdict;
-  for (std::string_view key : success.puts()) {
-    if (writes.Puts(key) || writes.Deletes(key)) return &kDuplicateKey;
-    writes.AddPut(key);
-  }
-  for (std::string_view key : failure.puts()) {
-    if (writes.Puts(key) && !success.Puts(key)) return &kDuplicateKey;
-    if (writes.Deletes(key)) return &kDuplicateKey;
-    writes.AddPut(key);
-  }
-  // Only now, so that one branch's deletes do not meet the other's puts.
-  writes.AddDeletes(success);
-  writes.AddDeletes(failure);
+  if (writes.Excludes(success) || writes.Excludes(failure)) return &kDuplicateKey;
+  writes.Merge(std::move(success));
+  writes.Merge(std::move(failure));
   return nullptr;
 }
 

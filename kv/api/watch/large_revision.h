@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "kv/api/watch/watch_batch.h"
 #include "kv/api/watch/watch_stream.h"
 
@@ -17,13 +18,14 @@ namespace lockstep::kv {
 
 // Serves the watchers that have Watcher::is_read_for. It holds at most
 // WatchLimits::revision_bytes_max; a watcher that does not fit beside the others loses that flag
-// and stays unsynced. Borrows the stream. Nothing suspends.
+// and stays unsynced. Borrows the stream.
 class LargeRevision final {
  public:
   LargeRevision(WatchStream& stream, int64_t revision) : stream_(stream), revision_(revision) {}
 
-  // Takes the next part. Returns the watchers whose events alone exceed the limit.
-  std::vector<Watcher*> Add(WatchBatch& part);
+  // Takes the next part, and calls `cancel` with each watcher whose events alone exceed the limit.
+  // Suspends.
+  void Add(Fiber& fiber, WatchBatch& part, absl::FunctionRef<void(Watcher&)> cancel);
   // After the last part: sends the events, and moves the watchers past the revision.
   void Send(std::string_view header);
 
@@ -33,6 +35,8 @@ class LargeRevision final {
     size_t bytes = 0;
   };
 
+  // Takes the events that are noted for the watcher. False: they alone exceed the limit.
+  bool Collect(Watcher& watcher, WatchBatch& part);
   void Append(std::string_view event, Events& events);
 
   WatchStream& stream_;

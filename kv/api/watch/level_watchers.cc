@@ -49,41 +49,52 @@ void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& 
     if (wanting_previous_ > 0 && !query.wants_previous) return work_.NoteNews();
     const int64_t first = position_ + 1;
     fiber::ListLink due;
-    event = batch.Match(group_.index(), event, kEventsNotedMax(), due);
+    const size_t first_event = event;
+    event = batch.Match(group_, event, kEventsNotedMax(), due);
     position_ = batch.revision(event - 1);
-    SendDue(fiber, batch, due, first);
+    SendDue(fiber, batch, due, first, first_event);
+    if (event < batch.size()) fiber.Yield();
+    // All watchers may have left meanwhile, and a new one has then set the position.
+    if (position_ != batch.revision(event - 1)) return work_.NoteNews();
   }
   position_ = std::max(position_, batch.done());
   if (position_ < head_) work_.NoteNews();
 }
 
-void LevelWatchers::PassPart(const WatchBatch& batch, const ChangeQuery& query) {
+void LevelWatchers::PassPart(WatchBatch& batch, const ChangeQuery& query) {
   work_.NoteNews();
   if (query.from != position_ + 1 || query.from_sub != next_sub_ || head_ < query.from) return;
-  // A watcher leaves at its first event, so that no event is noted for very many watchers.
-  std::vector<Watcher*> concerned;
-  for (size_t event = 0; event < batch.size() && !empty(); ++event) {
-    concerned.clear();
-    batch.VisitWanting(group_.index(), event,
-                       [&](Watcher& watcher) { concerned.push_back(&watcher); });
-    for (Watcher* watcher : concerned) FallBehind(*watcher, query.from);
+  fiber::ListLink due;
+  batch.Match(group_, 0, std::numeric_limits<size_t>::max(), due);
+  while (due.linked()) {
+    Watcher& watcher = *static_cast<Watcher::Link*>(due.next)->watcher;
+    const bool is_concerned = !watcher.events.empty() || !batch.Candidates(watcher).empty();
+    watcher.Forget();
+    if (is_concerned) FallBehind(watcher, query.from);
   }
   next_sub_ = batch.next_sub();
   position_ = std::max(position_, batch.done());
 }
 
-void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first) {
+void LevelWatchers::SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first,
+                            size_t first_event) {
   if (!due.linked()) return;
   const std::string header = source_.EncodedHeader(position_);
+  size_t matched = 0;
   for (size_t sent = 1; due.linked(); ++sent) {
     Watcher& watcher = *static_cast<Watcher::Link*>(due.next)->watcher;
-    const bool is_full = source_.environment().fault_points.Fire("watch.full");
-    if (is_full) watcher.Forget();
-    if (is_full || !watcher.stream.SendEvents(watcher, batch, header)) {
+    if (watcher.events.empty()) matched += batch.MatchOne(watcher, first_event);
+    if (watcher.events.empty()) {
+      watcher.Forget();
+    } else if (source_.environment().fault_points.Fire("watch.full") ||
+               !watcher.stream.SendEvents(watcher, batch, header)) {
+      watcher.Forget();
       FallBehind(watcher, first);
     }
+    if (sent % kResponsesAtOnce() != 0 && matched < kEventsNotedMax()) continue;
+    matched = 0;
     // Who leaves meanwhile is not due any more.
-    if (sent % kResponsesAtOnce() == 0) fiber.Yield();
+    fiber.Yield();
   }
 }
 

@@ -45,8 +45,9 @@ class LevelWatchers final {
  private:
   // Of a revision that is read in parts. The watchers that it concerns fall behind, and get it in
   // one response from large_revision.h.
-  void PassPart(const WatchBatch& batch, const ChangeQuery& query);
-  void SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first);
+  void PassPart(WatchBatch& batch, const ChangeQuery& query);
+  void SendDue(Fiber& fiber, WatchBatch& batch, fiber::ListLink& due, int64_t first,
+               size_t first_event);
   // It wants everything from `next` on again.
   void FallBehind(Watcher& watcher, int64_t next);
   // Watchers that wait for a skipped revision fall behind, where they are cancelled.

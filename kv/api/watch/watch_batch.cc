@@ -1,16 +1,21 @@
 #include "kv/api/watch/watch_batch.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
-#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/command.h"
+#include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/range.h"
 
 namespace lockstep::kv {
 namespace {
+
+// Pairs of a watcher and an event that one call of Match looks at.
+constexpr limits::Tunable<size_t> kMatchedPairsMax{"watch.matched_pairs", 100'000, 1, 8};
 
 bool Wants(const Watcher& watcher, int64_t revision, bool is_delete) {
   const WatchWish& wish = watcher.wish;
@@ -31,56 +36,58 @@ absl::StatusOr<WatchBatch> WatchBatch::Decode(std::string outcome) {
     event.revision = found.revision;
     ASSIGN_OR_RETURN(event.change, DecodeChange(found.row, found.revision));
     if (found.previous.empty()) continue;
-    const Revision previous = *event.change.previous;
-    if (previous.main == found.revision.main && event.change.is_tombstone) {
-      // A put after a deletion has no link to the older version, but the key's first change has.
-      const auto begin = std::ranges::lower_bound(
-          batch.events_, previous.main, {}, [](const Event& one) { return one.revision.main; });
-      event.previous = std::find_if(begin, batch.events_.end(), [&](const Event& one) {
-                         return one.change.key == event.change.key;
-                       })->previous;
-    } else if (previous.main == found.revision.main) {
-      event.previous = batch.PreviousAt(previous);
-    } else {
-      ASSIGN_OR_RETURN(event.previous, DecodeChange(found.previous, previous));
-    }
+    ASSIGN_OR_RETURN(event.previous, DecodeChange(found.previous, *event.change.previous));
   }
   return batch;
 }
 
-// A transaction may change a key twice. The version before both is what clients are told with each,
-// as etcd does.
-std::optional<Change> WatchBatch::PreviousAt(Revision revision) const {
-  const auto found =
-      std::lower_bound(events_.begin(), events_.end(), revision,
-                       [](const Event& event, Revision wanted) { return event.revision < wanted; });
-  CHECK(found != events_.end() && found->revision == revision);
-  return found->previous;
-}
-
-size_t WatchBatch::Match(const WatcherIndex& index, size_t first, size_t events_max,
+size_t WatchBatch::Match(const WatcherGroup& group, size_t first, size_t events_max,
                          fiber::ListLink& due) const {
-  size_t noted = 0;
+  size_t pairs = 0;
   for (size_t event = first; event < events_.size(); ++event) {
     const int64_t revision = events_[event].revision.main;
-    if (noted >= events_max && revision != events_[event - 1].revision.main) return event;
+    if (pairs >= events_max && revision != events_[event - 1].revision.main) return event;
+    if (pairs >= kMatchedPairsMax()) {
+      group.VisitAll([&](Watcher& watcher) {
+        watcher.Forget();
+        watcher.due.InsertBefore(due);
+      });
+      break;
+    }
     const Change& change = events_[event].change;
-    index.Visit(change.key, [&](Watcher& watcher) {
+    group.index().Visit(change.key, [&](Watcher& watcher) {
+      ++pairs;
       if (!Wants(watcher, revision, change.is_tombstone)) return;
       if (!watcher.due.linked()) watcher.due.InsertBefore(due);
       watcher.events.push_back(static_cast<uint32_t>(event));
-      ++noted;
     });
   }
   return events_.size();
 }
 
-void WatchBatch::VisitWanting(const WatcherIndex& index, size_t event,
-                              absl::FunctionRef<void(Watcher&)> visit) const {
-  const Change& change = events_[event].change;
-  index.Visit(change.key, [&](Watcher& watcher) {
-    if (Wants(watcher, revision(event), change.is_tombstone)) visit(watcher);
-  });
+std::span<const uint32_t> WatchBatch::Candidates(const Watcher& watcher) {
+  if (events_.empty() || watcher.next > events_.back().revision.main) return {};
+  const auto key_of = [this](uint32_t event) { return events_[event].change.key; };
+  if (by_key_.empty()) {
+    by_key_.resize(events_.size());
+    std::iota(by_key_.begin(), by_key_.end(), 0U);
+    std::ranges::stable_sort(by_key_, {}, key_of);
+  }
+  const KeyRange range(watcher.wish.key, watcher.wish.range_end);
+  const auto begin = std::ranges::lower_bound(by_key_, range.begin(), {}, key_of);
+  return {begin, std::partition_point(begin, by_key_.end(), [&](uint32_t event) {
+            return range.EndsAfter(key_of(event));
+          })};
+}
+
+size_t WatchBatch::MatchOne(Watcher& watcher, size_t first) {
+  const std::span<const uint32_t> candidates = Candidates(watcher);
+  for (const uint32_t event : candidates) {
+    if (event >= first && Wants(watcher, revision(event), events_[event].change.is_tombstone))
+      watcher.events.push_back(event);
+  }
+  if (!std::ranges::is_sorted(watcher.events)) std::ranges::sort(watcher.events);
+  return candidates.size();
 }
 
 std::string_view WatchBatch::Encoded(size_t number, bool with_previous) {

@@ -7,11 +7,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kv/api/watch/watcher.h"
 #include "kv/api/watch/watcher_index.h"
@@ -37,14 +37,18 @@ class WatchBatch final {
   size_t size() const { return events_.size(); }
   int64_t revision(size_t event) const { return events_[event].revision.main; }
 
-  // Notes for everybody in the index who wants them the events from number `first` on, whole
+  // Notes for everybody in the group who wants them the events from number `first` on, whole
   // revisions, until there are about `events_max`. Whoever had none is put into `due`. Returns the
   // number of the first event that was not looked at.
-  size_t Match(const WatcherIndex& index, size_t first, size_t events_max,
+  //
+  // If many events meet many watchers, that would take too much time and memory. Then the whole
+  // group is due without events, for the rest of the batch, and the caller uses MatchOne on each.
+  size_t Match(const WatcherGroup& group, size_t first, size_t events_max,
                fiber::ListLink& due) const;
-  // Calls `visit` with each watcher in the index that wants the event.
-  void VisitWanting(const WatcherIndex& index, size_t event,
-                    absl::FunctionRef<void(Watcher&)> visit) const;
+  // Notes the watcher's events from number `first` on. Returns how many it looked at.
+  size_t MatchOne(Watcher& watcher, size_t first = 0);
+  // The events that the watcher may want, in the order of their keys. Takes logarithmic time.
+  std::span<const uint32_t> Candidates(const Watcher& watcher);
 
   // The event as a field of a WatchResponse. Valid as long as the batch.
   std::string_view Encoded(size_t number, bool with_previous);
@@ -60,13 +64,12 @@ class WatchBatch final {
 
   WatchBatch() = default;
   static std::string Encode(const Event& event, bool with_previous);
-  // Of the event at that revision.
-  std::optional<Change> PreviousAt(Revision revision) const;
 
   // (Behind a pointer: moving a short string moves its bytes.)
   std::unique_ptr<const std::string> outcome_;
   ChangePage page_;
   std::vector<Event> events_;
+  std::vector<uint32_t> by_key_;  // numbers of events; empty until it is needed
 };
 
 }  // namespace lockstep::kv

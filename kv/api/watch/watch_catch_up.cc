@@ -8,6 +8,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/limits.h"
+#include "framework/base/tunable.h"
 #include "kv/api/watch/large_revision.h"
 #include "kv/proto/rpc.pb.h"
 
@@ -20,6 +21,9 @@ constexpr Duration kSlowRead = Milliseconds(20);
 constexpr Duration kReadAgainPause = Milliseconds(100);
 // While another stream is served a large revision.
 constexpr Duration kLargeRevisionPause = Milliseconds(5);
+
+// After so many events, the other watchers of a stream wait for the next reading of the page.
+constexpr limits::Tunable<size_t> kCatchUpEventsMax{"watch.catch_up_events", 200'000, 1, 8};
 
 constexpr std::string_view kAllKeys("\0", 1);
 
@@ -95,14 +99,14 @@ bool WatchCatchUp::ServeLarge(Fiber& fiber, WatchStream& stream, ChangeQuery que
   const absl::Cleanup ended = [this] { large_revision_.reset(); };
   LargeRevision revision(stream, query.from);
   for (;;) {
-    for (Watcher* watcher : revision.Add(part)) {
+    revision.Add(fiber, part, [&](Watcher& watcher) {
       source_.environment().trace.Emit(runtime::TraceLevel::kWarning, "watch.revision_too_large",
                                        {{"revision", query.from},
                                         {"advice",
                                          "a watch was cancelled as compacted: delete fewer keys at "
                                          "a time, or raise --max-response-bytes"}});
-      CancelAsCompacted(*watcher, query.from + 1);
-    }
+      CancelAsCompacted(watcher, query.from + 1);
+    });
     if (part.next_sub() == 0) break;
     query.from_sub = part.next_sub();
     fiber.Yield();
@@ -143,14 +147,20 @@ void WatchCatchUp::CancelCompacted(WatchStream& stream, const WatchBatch& batch)
 bool WatchCatchUp::Send(WatchStream& stream, WatchBatch& batch) {
   if (stream.behind() == nullptr) return true;
   fiber::ListLink due;
-  batch.Match(stream.behind()->index(), 0, std::numeric_limits<size_t>::max(), due);
+  batch.Match(*stream.behind(), 0, std::numeric_limits<size_t>::max(), due);
   const std::string header = source_.EncodedHeader(batch.done());
   bool has_room = true;
   std::vector<Watcher*> served;
+  size_t matched = 0;
   stream.behind()->VisitAll([&](Watcher& watcher) {
-    if (!std::exchange(watcher.is_read_for, false)) {
-      watcher.Forget();  // it came meanwhile: perhaps not all that it wants was read
-    } else if (watcher.events.empty() || stream.SendEvents(watcher, batch, header)) {
+    const absl::Cleanup forget = [&] { watcher.Forget(); };
+    // If it came meanwhile, perhaps not all that it wants was read.
+    if (!std::exchange(watcher.is_read_for, false)) return;
+    if (watcher.due.linked() && watcher.events.empty()) {
+      if (matched >= kCatchUpEventsMax()) return;
+      matched += batch.MatchOne(watcher);
+    }
+    if (watcher.events.empty() || stream.SendEvents(watcher, batch, header)) {
       watcher.next = std::max(watcher.next, batch.done() + 1);
       served.push_back(&watcher);
     } else {

@@ -140,6 +140,7 @@ void WatchRequests::Recheck(Fiber& fiber, WatchStream& stream, int64_t head) {
   std::vector<int64_t> ids;
   for (const auto& [id, watcher] : stream.watchers()) ids.push_back(id);
   for (const int64_t id : ids) {
+    recheck_pacer_.Pass(fiber, 0);
     const Watcher* const watcher = stream.Find(id);
     if (watcher == nullptr) continue;
     const WatchWish wish = watcher->wish;

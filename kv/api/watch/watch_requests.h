@@ -11,6 +11,7 @@
 #include "kv/api/watch/watch_progress.h"
 #include "kv/api/watch/watch_source.h"
 #include "kv/api/watch/watch_work.h"
+#include "kv/state/mvcc/scan_pacer.h"
 
 namespace etcdserverpb {
 class WatchCreateRequest;
@@ -46,6 +47,7 @@ class WatchRequests final {
   WatchWork& work_;
   LevelWatchers& level_;
   WatchProgress& progress_;
+  ScanPacer recheck_pacer_;  // over all streams
 };
 
 }  // namespace lockstep::kv

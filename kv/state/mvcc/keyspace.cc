@@ -187,4 +187,22 @@ absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRang
   return values.Flush(fiber).status();
 }
 
+absl::StatusOr<std::optional<Revision>> FindPrevKv(Fiber& fiber, const machine::StoreView& view,
+                                                   const Change& change, Revision at) {
+  if (!IsRepeatedChange(change, at)) return change.previous;
+  std::optional<Revision> found;
+  if (!change.is_tombstone && change.record.create == at.main) return found;
+  const auto note = [&](std::string_view, const Record& record) -> absl::StatusOr<bool> {
+    found = record.mod;
+    return false;
+  };
+  // VisitAt would seek in kPrimary, and so pass over all deleted keys that follow this one.
+  ASSIGN_OR_RETURN(const auto row, GetNewestRow(fiber, view, change.key));
+  HistoryCursor history(fiber, view, KeyRange(change.key, ""));
+  const OldVersion before(view, at.main - 1, note);
+  RETURN_IF_ERROR(before.Visit(fiber, std::string(change.key), row, history).status());
+  RETURN_IF_ERROR(history.status());
+  return found;
+}
+
 }  // namespace lockstep::kv

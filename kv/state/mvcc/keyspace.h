@@ -47,6 +47,16 @@ absl::Status VisitNewestRows(Fiber& fiber, const machine::StoreView& view, const
 absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
                      int64_t revision, VersionVisitor visitor, ValueFilter wants = AllValues);
 
+// Whether the change replaced a version of its own revision: a transaction can change a key twice.
+inline bool IsRepeatedChange(const Change& change, Revision at) {
+  return change.previous.has_value() && change.previous->main == at.main;
+}
+// The version that an event has as prev_kv. As in etcd, it is the key's version before the whole
+// revision, and a put to a key that this revision created has none.
+// REQUIRES: the changes of the revision are not swept.
+absl::StatusOr<std::optional<Revision>> FindPrevKv(Fiber& fiber, const machine::StoreView& view,
+                                                   const Change& change, Revision at);
+
 }  // namespace lockstep::kv
 
 #endif  // LOCKSTEP_KV_STATE_MVCC_KEYSPACE_H_

@@ -15,6 +15,7 @@
 #include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/range.h"
 #include "kv/state/mvcc/response_bound.h"
+#include "kv/state/mvcc/scan_pacer.h"
 #include "kv/state/mvcc/write.h"
 
 namespace lockstep::kv {
@@ -126,6 +127,7 @@ class TxnRun final {
   KeyCounts* counts_;
   ResponseBound* bound_;
   size_t reads_ = 0;
+  ScanPacer puts_;             // nested transactions can have over 100,000
   std::vector<bool> choices_;  // whether the compares of each transaction held, parents first
   size_t next_choice_ = 0;
 };
@@ -221,6 +223,7 @@ absl::Status TxnRun::RunOp(Fiber& fiber, const RequestOp& op, ResponseOp& respon
     case RequestOp::kRequestPut:
       CHECK(changes_ != nullptr);
       if (op.request_put().ignore_value() || op.request_put().prev_kv()) NoteRead(fiber);
+      puts_.Pass(fiber, op.request_put().value().size());
       return ExecutePut(fiber, *changes_, op.request_put(), *response.mutable_response_put(),
                         meter_);
     case RequestOp::kRequestDeleteRange:

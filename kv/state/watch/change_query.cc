@@ -15,6 +15,8 @@
 #include "kv/state/mutants.h"
 #include "kv/state/mvcc/head.h"
 #include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/keyspace.h"
+#include "kv/state/mvcc/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -141,6 +143,7 @@ class PageWriter final {
   // `previous`: the row of the version before, if it is known.
   absl::Status Add(Fiber& fiber, Revision revision, std::string_view row,
                    std::optional<std::string> previous = std::nullopt) {
+    pacer_.Pass(fiber, row.size());
     ASSIGN_OR_RETURN(Change change, DecodeChange(row, revision));
     if (!Covers(range_, change.key)) return absl::OkStatus();
     if (change.is_tombstone && revision.main == head_.compacted &&
@@ -149,12 +152,8 @@ class PageWriter final {
     }
     AppendNumber(revision.main, rows_);
     AppendNumber(revision.sub, rows_);
-    if (query_.wants_previous && query_.from_sub > 0 && change.is_tombstone && change.previous &&
-        change.previous->main == revision.main) {
-      ASSIGN_OR_RETURN(change.previous, VersionBeforeRevision(fiber, change.key));
-      AppendCounted(EncodeChange(change, revision), rows_);
-    } else if (IsInEarlierPart(change.previous)) {
-      RETURN_IF_ERROR(SkipEarlierParts(fiber, change));
+    if (query_.wants_previous && IsRepeatedChange(change, revision)) {
+      ASSIGN_OR_RETURN(change.previous, FindPrevKv(fiber, view_, change, revision));
       AppendCounted(EncodeChange(change, revision), rows_);
     } else {
       AppendCounted(row, rows_);
@@ -177,6 +176,7 @@ class PageWriter final {
     for (RecentChanges::Row& row : rows) {
       ASSIGN_OR_RETURN(const Change change, DecodeChange(row.row, row.revision));
       if (row.previous || !change.previous || !Covers(range_, change.key)) continue;
+      if (IsRepeatedChange(change, row.revision)) continue;
       keys.push_back(RevisionKey(*change.previous));
       lacking.push_back(&row);
     }
@@ -189,42 +189,12 @@ class PageWriter final {
   int64_t next_sub() const { return next_sub_; }
 
  private:
-  bool IsInEarlierPart(const std::optional<Revision>& revision) const {
-    return revision && revision->main == query_.from && revision->sub < query_.from_sub;
-  }
-  // If a revision changes a key twice, clients are told the version before both changes. The reader
-  // of a page finds that version only if the first change is in the same page.
-  absl::Status SkipEarlierParts(Fiber& fiber, Change& change) const {
-    while (IsInEarlierPart(change.previous)) {
-      ASSIGN_OR_RETURN(const auto row,
-                       view_.Get(fiber, Column::kIndex, RevisionKey(*change.previous)));
-      if (!row.has_value()) return absl::DataLossError("a version of a key is missing");
-      ASSIGN_OR_RETURN(const Change earlier, DecodeChange(*row, *change.previous));
-      change.previous = earlier.previous;
-    }
-    return absl::OkStatus();
-  }
-  // The version that the first change of `key` in this revision replaced. Links between versions do
-  // not lead there if the revision deletes the key and creates it again.
-  absl::StatusOr<std::optional<Revision>> VersionBeforeRevision(Fiber& fiber,
-                                                                std::string_view key) const {
-    const auto rows = view_.NewIterator(Column::kIndex);
-    const std::string end = RevisionKey({query_.from, kSubRevisionMax});
-    for (rows->Seek(fiber, RevisionKey({query_.from, 0})); rows->Valid() && rows->key() <= end;
-         rows->Next(fiber)) {
-      ASSIGN_OR_RETURN(const Revision revision, DecodeRevisionKey(rows->key()));
-      ASSIGN_OR_RETURN(const Change first, DecodeChange(rows->value(), revision));
-      if (first.key == key) return first.previous;
-    }
-    RETURN_IF_ERROR(rows->status());
-    return absl::DataLossError("a version of a key is missing");
-  }
-
   const machine::StoreView& view_;
   const Head& head_;
   const ChangeQuery& query_;
   KeyRange range_;
   PageEnd end_;
+  ScanPacer pacer_;
   std::string rows_;
   size_t revision_start_ = 0;  // of the last revision, in rows_
   uint64_t revision_bytes_ = 0;

@@ -39,8 +39,8 @@ struct ChangeQuery final {
   uint8_t follower = 0;
 };
 
-// One change, and the row of the version before it: empty if there was none, it was not asked for
-// or it is compacted.
+// One change, and the row of its prev_kv (FindPrevKv): empty if there was none, it was not asked
+// for or it is compacted.
 struct FoundChange final {
   Revision revision;
   std::string_view row;       // DecodeChange

@@ -7,7 +7,9 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/keyspace.h"
 #include "kv/state/mvcc/record.h"
+#include "kv/state/mvcc/scan_pacer.h"
 #include "kv/state/tunables.h"
 
 namespace lockstep::kv {
@@ -63,11 +65,19 @@ absl::Status RecentChanges::KeepFrom(Fiber& fiber, const machine::StoreView& vie
   int64_t slowest = unread_;
   for (const auto& [follower, unread] : unread_by_) slowest = std::min(slowest, unread);
   complete_from_ = std::max(complete_from_, std::min(slowest, compacted));
+  ScanPacer pacer;
   for (Row& row : rows_) {
-    if (row.revision.main < slowest) continue;
+    if (row.revision.main < complete_from_) continue;
     if (row.revision.main >= compacted) break;
+    pacer.Pass(fiber, row.row.size());
     if (row.previous.has_value()) continue;  // an earlier compaction may have swept it
-    ASSIGN_OR_RETURN(const Change change, DecodeChange(row.row, row.revision));
+    ASSIGN_OR_RETURN(Change change, DecodeChange(row.row, row.revision));
+    if (IsRepeatedChange(change, row.revision)) {
+      ASSIGN_OR_RETURN(change.previous, FindPrevKv(fiber, view, change, row.revision));
+      bytes_ -= row.row.size();
+      row.row = EncodeChange(change, row.revision);
+      bytes_ += row.row.size();
+    }
     if (!change.previous.has_value()) continue;
     ASSIGN_OR_RETURN(row.previous, view.Get(fiber, Column::kIndex, RevisionKey(*change.previous)));
     if (row.previous.has_value()) previous_bytes_ += row.previous->size();
