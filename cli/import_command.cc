@@ -9,6 +9,8 @@
 #include "cli/command.h"
 #include "cli/keyspace.h"
 #include "cli/progress_bar.h"
+#include "framework/base/status_macros.h"
+#include "kv/migration/access_check.h"
 #include "kv/migration/live_copy.h"
 
 namespace lockstep::cli {
@@ -19,6 +21,9 @@ Copies all keys from the cluster at URL, then follows its changes. Once the writ
 press Ctrl-C or send SIGTERM: the command compares all keys again and exits. Keys copied by an
 earlier run are not rewritten. Revisions continue far above the source's, so a watch that resumes
 here gets "compacted". To keep revisions, use `lockstep snapshot restore` instead.
+
+Users are not copied: if the source requires credentials, the target must require them too. Keys
+that other clients change in the target meanwhile are kept, and make the command exit with 1.
 
 Examples:
   lockstep import etcd-live http://10.0.0.1:2379 --endpoints 10.0.1.1:2379,10.0.1.2:2379
@@ -38,6 +43,25 @@ struct ImportLiveFlags final {
 int Fail(const absl::Status& status) {
   PrintError("import etcd-live", std::string(status.message()));
   return kExitFailed;
+}
+
+ClientOptions WithoutCredentials(ClientOptions options) {
+  options.is_plain = !options.has_tls();
+  options.user = options.password = options.token = options.token_file = "";
+  options.certificate_file = options.key_file = "";
+  return options;
+}
+
+absl::Status CheckImportExposesNothing(Fiber& fiber, Client& source, Client& target) {
+  if (source.options().user.empty() && source.options().certificate_file.empty())
+    return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto anonymous_source,
+                   Client::Open(fiber, source.loop(), WithoutCredentials(source.options())));
+  ASSIGN_OR_RETURN(const auto anonymous_target,
+                   Client::Open(fiber, target.loop(), WithoutCredentials(target.options())));
+  kv::SteadyClient from(*anonymous_source, "the source " + source.endpoints().front());
+  kv::SteadyClient to(*anonymous_target, "the target " + target.endpoints().front());
+  return kv::CheckTargetIsProtected(fiber, from, to, !target.options().certificate_file.empty());
 }
 
 int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {
@@ -66,7 +90,10 @@ int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {
         to.name(), " has ", *there,
         " keys. With --replace they are made equal to the source's: what that lacks is deleted")));
   }
-  const absl::Status copied = copy.Run(fiber, target.loop().interrupted());
+  absl::Status copied = CheckImportExposesNothing(fiber, **source, target);
+  if (copied.ok()) copied = copy.Run(fiber, target.loop().interrupted());
+  // Authentication may have been switched meanwhile.
+  if (copied.ok()) copied = CheckImportExposesNothing(fiber, **source, target);
   progress.Clear();
   return copied.ok() ? kExitOk : Fail(copied);
 }

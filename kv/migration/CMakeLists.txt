@@ -1,5 +1,5 @@
 lockstep_library(kv_migration
-  SOURCES lease_copy.cc live_copy.cc steady_client.cc write_batch.cc
-  HEADERS lease_copy.h live_copy.h steady_client.h write_batch.h
+  SOURCES access_check.cc lease_copy.cc live_copy.cc source_history.cc steady_client.cc target_keys.cc write_batch.cc
+  HEADERS access_check.h lease_copy.h live_copy.h source_history.h steady_client.h target_keys.h write_batch.h
   DEPS lockstep_base lockstep_fiber lockstep_kv_proto lockstep_client
-  LIBS absl::status absl::statusor absl::strings)
+  LIBS absl::btree absl::status absl::statusor absl::strings)

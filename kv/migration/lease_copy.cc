@@ -1,5 +1,6 @@
 #include "kv/migration/lease_copy.h"
 
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -79,10 +80,11 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
       ++lease;
       continue;
     }
-    RETURN_IF_ERROR(Revoke(fiber, lease->first));
-    lease = granted_.erase(lease);
+    ASSIGN_OR_RETURN(const bool is_revoked, RevokeIfUnused(fiber, lease->first));
+    lease = is_revoked ? granted_.erase(lease) : std::next(lease);
   }
-  const std::vector<int64_t> stale = Stale(fiber.now());
+  std::vector<int64_t> stale = Stale(fiber.now());
+  std::erase_if(stale, [&](int64_t id) { return !ids.contains(id); });
   if (stale.empty()) return absl::OkStatus();
   client::Stream stream(target_.connection(), "/etcdserverpb.Lease/LeaseKeepAlive");
   // Whatever fails here is tried again by the next call: a lease outlives several of them.
@@ -111,13 +113,21 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
   return absl::OkStatus();
 }
 
-absl::Status LeaseCopy::Revoke(Fiber& fiber, int64_t id) {
+// The source's events delete the copied keys. Any others belong to a client of the target.
+absl::StatusOr<bool> LeaseCopy::RevokeIfUnused(Fiber& fiber, int64_t id) {
+  etcdserverpb::LeaseTimeToLiveRequest ask;
+  ask.set_id(id);
+  ask.set_keys(true);
+  etcdserverpb::LeaseTimeToLiveResponse lease;
+  RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", ask, lease));
+  if (!lease.keys().empty()) return false;
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
   etcdserverpb::LeaseRevokeResponse answer;
   const absl::Status revoked =
       target_.Call(fiber, "/etcdserverpb.Lease/LeaseRevoke", request, answer);
-  return absl::IsNotFound(revoked) ? absl::OkStatus() : revoked;
+  if (!absl::IsNotFound(revoked)) RETURN_IF_ERROR(revoked);
+  return true;
 }
 
 }  // namespace lockstep::kv

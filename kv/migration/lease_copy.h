@@ -31,8 +31,8 @@ class LeaseCopy final {
 
   // Whether it is time to call Renew: every few seconds, whatever else goes on.
   bool IsDue(MonoTime now) const;
-  // Renews what the source still has and revokes the others. REQUIRES: no write that needs a lease
-  // of Ensure is still to be sent.
+  // Renews what the source still has and revokes the others once they have no keys. REQUIRES: no
+  // write that needs a lease of Ensure is still to be sent.
   absl::Status Renew(Fiber& fiber);
 
   // Whether a write was refused because its lease had ended in the target. Forget, and everything
@@ -48,7 +48,8 @@ class LeaseCopy final {
 
   // Those that have lived a third of their time.
   std::vector<int64_t> Stale(MonoTime now) const;
-  absl::Status Revoke(Fiber& fiber, int64_t id);
+  // False: it still has keys in the target.
+  absl::StatusOr<bool> RevokeIfUnused(Fiber& fiber, int64_t id);
 
   SteadyClient& source_;
   SteadyClient& target_;

@@ -12,7 +12,6 @@
 namespace lockstep::kv {
 namespace {
 
-constexpr char kRangeMethod[] = "/etcdserverpb.KV/Range";
 constexpr Duration kSayPause = Seconds(2);
 constexpr Duration kRewatchPause = Seconds(1);
 constexpr int64_t kRevisionStep = 1'000'000'000;
@@ -20,8 +19,8 @@ constexpr int64_t kRevisionStep = 1'000'000'000;
 // All keys of a cluster in their order.
 class KeyReader final {
  public:
-  // `is_pinned`: all keys are as of the revision at which the first were read.
-  KeyReader(SteadyClient& client, bool is_pinned) : client_(client), is_pinned_(is_pinned) {}
+  // With the source's `history`, all keys are as of the revision at which the first were read.
+  KeyReader(SteadyClient& client, SourceHistory* history) : client_(client), history_(history) {}
 
   // Null: there are no more. Valid until the next call.
   absl::StatusOr<mvccpb::KeyValue*> Next(Fiber& fiber) {
@@ -41,8 +40,9 @@ class KeyReader final {
     request.set_key(next_);
     request.set_range_end(std::string(1, '\0'));
     request.set_limit(limit_);
-    if (is_pinned_) request.set_revision(revision_);
+    if (history_ != nullptr) request.set_revision(revision_);
     RETURN_IF_ERROR(client_.Call(fiber, kRangeMethod, request, page_));
+    if (history_ != nullptr) RETURN_IF_ERROR(history_->CheckHeader(page_.header()));
     if (revision_ == 0) total_ = static_cast<uint64_t>(page_.count());
     if (revision_ == 0) revision_ = page_.header().revision();
     at_ = 0;
@@ -57,7 +57,7 @@ class KeyReader final {
   }
 
   SteadyClient& client_;
-  const bool is_pinned_;
+  SourceHistory* const history_;
   std::string next_ = std::string(1, '\0');
   int64_t revision_ = 0;
   uint64_t total_ = 0;
@@ -92,6 +92,12 @@ absl::StatusOr<int64_t> LiveCopy::CountTarget(Fiber& fiber) {
   // (Two clusters that were started with the same flags have the same id.)
   const bool is_same = target.cluster == before.cluster && before.revision <= target.revision &&
                        target.revision <= behind.revision;
+  if (behind.revision <= 1 && target.keys > 0) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        source_.name(), " is a new, empty cluster, so --replace would only erase the ", target.keys,
+        " keys of ", target_.name(), ". Check both addresses, or delete those keys yourself"));
+  }
+  keys_.Begin(target.revision);
   if (!is_same) return target.keys;
   return absl::FailedPreconditionError(
       absl::StrCat(source_.name(), " and ", target_.name(),
@@ -124,20 +130,26 @@ absl::StatusOr<int64_t> LiveCopy::AdvanceTarget(Fiber& fiber) {
 }
 
 absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
-  ASSIGN_OR_RETURN(const int64_t floor, AdvanceTarget(fiber));
-  KeyReader wanted(source_, /*is_pinned=*/true);
-  KeyReader found(target_, /*is_pinned=*/false);
-  WriteBatch batch(target_);
+  KeyReader wanted(source_, &history_);
+  KeyReader found(target_, nullptr);
+  WriteBatch batch(target_, keys_);
   Compared compared;
   ASSIGN_OR_RETURN(mvccpb::KeyValue * want, wanted.Next(fiber));
+  RETURN_IF_ERROR(history_.Verify(fiber, !keys_.empty()));
+  ASSIGN_OR_RETURN(const int64_t floor, AdvanceTarget(fiber));
   ASSIGN_OR_RETURN(mvccpb::KeyValue * have, found.Next(fiber));
   while (want != nullptr || have != nullptr) {
     const int order = want == nullptr ? 1 : have == nullptr ? -1 : want->key().compare(have->key());
-    if (order > 0) {
+    if (order <= 0) {
+      ++compared.keys;
+      history_.NoteVersion(*want, wanted.revision());
+    }
+    const bool is_own =
+        order < 0 ? keys_.Observe(want->key(), nullptr) : keys_.Observe(have->key(), have);
+    if (is_own && order > 0) {
       batch.Delete(have->key());
       ++compared.deleted;
-    } else {
-      ++compared.keys;
+    } else if (is_own) {
       ASSIGN_OR_RETURN(const int64_t lease, leases_.Ensure(fiber, want->lease()));
       if (order < 0 || want->value() != have->value() || lease != have->lease() ||
           have->mod_revision() <= floor) {
@@ -167,12 +179,13 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
 
 // As one batch: of several revisions the last state counts. (A revision is not split.)
 absl::Status LiveCopy::Apply(Fiber& fiber, const etcdserverpb::WatchResponse& changes) {
-  WriteBatch batch(target_);
+  WriteBatch batch(target_, keys_);
   int64_t revision = 0;
   for (const mvccpb::Event& event : changes.events()) {
     const mvccpb::KeyValue& kv = event.kv();
     if (kv.mod_revision() != revision && batch.is_full()) RETURN_IF_ERROR(batch.Flush(fiber));
     revision = kv.mod_revision();
+    history_.NoteEvent(kv, event.type() == mvccpb::Event::DELETE);
     if (event.type() == mvccpb::Event::DELETE) {
       batch.Delete(kv.key());
     } else {
@@ -201,6 +214,8 @@ absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revi
     if (has_message && !changes.ParseFromString(message)) {
       return absl::DataLossError("the watch is malformed");
     }
+    // From here on the stream is bound to one process.
+    if (changes.created()) RETURN_IF_ERROR(history_.Verify(fiber, !keys_.empty()));
     if (changes.compact_revision() > 0) return absl::OutOfRangeError("compacted");
     if (changes.canceled()) {
       return absl::FailedPreconditionError(
@@ -222,6 +237,7 @@ void LiveCopy::NoteLostLease() {
 }
 
 absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
+  if (!keys_.has_begun()) RETURN_IF_ERROR(CountTarget(fiber).status());
   for (;;) {
     const absl::StatusOr<Compared> copied = MakeEqual(fiber);
     if (absl::IsOutOfRange(copied.status())) {
@@ -234,6 +250,7 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
     }
     RETURN_IF_ERROR(copied.status());
     if (stopped.is_set() && copied->put + copied->deleted == 0) {
+      RETURN_IF_ERROR(keys_.CheckNoneIsForeign());
       say_(
           absl::StrCat("all ", copied->keys, " keys are equal, as of revision ", copied->revision));
       return absl::OkStatus();

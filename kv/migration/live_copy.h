@@ -12,7 +12,9 @@
 #include "absl/status/statusor.h"
 #include "framework/fiber/sync.h"
 #include "kv/migration/lease_copy.h"
+#include "kv/migration/source_history.h"
 #include "kv/migration/steady_client.h"
+#include "kv/migration/target_keys.h"
 #include "kv/migration/write_batch.h"
 
 namespace etcdserverpb {
@@ -27,6 +29,9 @@ namespace lockstep::kv {
 //
 // Every copied key gets a revision that the source never had. A client that comes over with a
 // revision of the source gets "compacted" or a failed comparison, and reads again.
+//
+// It overwrites nothing that another client writes to the target (target_keys.h), and stops if the
+// source is replaced (source_history.h).
 //
 // Borrows the clients. Run suspends.
 class LiveCopy final {
@@ -44,7 +49,8 @@ class LiveCopy final {
   void ShowProgress(std::function<void(uint64_t done, uint64_t total)> show) {
     show_ = std::move(show);
   }
-  // How many keys the target has. FAILED_PRECONDITION: it is the source. Suspends.
+  // How many keys the target has, which Run will replace. FAILED_PRECONDITION: it is the source, or
+  // the source was never written to and would only erase them. Suspends.
   absl::StatusOr<int64_t> CountTarget(Fiber& fiber);
 
  private:
@@ -79,6 +85,8 @@ class LiveCopy final {
   const std::function<void(std::string)> say_;
   std::function<void(uint64_t, uint64_t)> show_;
   LeaseCopy leases_;
+  SourceHistory history_{source_};
+  TargetKeys keys_{say_};
   uint64_t changes_ = 0;
   MonoTime said_;
 };

@@ -15,6 +15,8 @@ class MessageLite;
 
 namespace lockstep::kv {
 
+inline constexpr char kRangeMethod[] = "/etcdserverpb.KV/Range";
+
 // For requests that do no harm when they are carried out twice. Borrows the connection.
 class SteadyClient final {
  public:

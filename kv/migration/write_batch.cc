@@ -16,43 +16,77 @@ constexpr size_t kTxnBytesMax = 1 << 20;
 }  // namespace
 
 void WriteBatch::Put(std::string key, std::string value, int64_t lease) {
+  if (keys_.IsForeign(key)) return;
   bytes_ += key.size() + value.size();
   writes_[std::move(key)] = Value{std::move(value), lease};
 }
 
 void WriteBatch::Delete(std::string key) {
+  if (keys_.IsForeign(key)) return;
   bytes_ += key.size();
   writes_[std::move(key)] = std::nullopt;
 }
 
 absl::Status WriteBatch::Flush(Fiber& fiber) {
+  while (!writes_.empty()) RETURN_IF_ERROR(SendSome(fiber));
+  bytes_ = 0;
+  return absl::OkStatus();
+}
+
+absl::Status WriteBatch::SendSome(Fiber& fiber) {
   etcdserverpb::TxnRequest txn;
   size_t bytes = 0;
-  const auto send = [&]() -> absl::Status {
-    if (txn.success_size() == 0) return absl::OkStatus();
-    etcdserverpb::TxnResponse answer;
-    RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.KV/Txn", txn, answer));
-    txn.Clear();
-    bytes = 0;
-    return absl::OkStatus();
-  };
-  for (auto& [key, value] : writes_) {
-    const size_t more = key.size() + (value ? value->bytes.size() : 0);
-    if (txn.success_size() == kOpsMax() || bytes + more > kTxnBytesMax) RETURN_IF_ERROR(send());
-    bytes += more;
+  for (const auto& [key, value] : writes_) {
+    bytes += 2 * key.size() + (value ? value->bytes.size() : 0);
+    if (txn.success_size() == kOpsMax() || (txn.success_size() > 0 && bytes > kTxnBytesMax)) break;
+    keys_.Guard(key, *txn.add_compare());
     etcdserverpb::RequestOp& op = *txn.add_success();
     if (!value) {
       op.mutable_request_delete_range()->set_key(key);
       continue;
     }
     op.mutable_request_put()->set_key(key);
-    op.mutable_request_put()->set_value(std::move(value->bytes));
+    op.mutable_request_put()->set_value(value->bytes);
     op.mutable_request_put()->set_lease(value->lease);
   }
-  RETURN_IF_ERROR(send());
-  writes_.clear();
-  bytes_ = 0;
+  etcdserverpb::TxnResponse answer;
+  RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.KV/Txn", txn, answer));
+  for (const etcdserverpb::Compare& guard : txn.compare()) {
+    if (answer.succeeded()) {
+      NoteWritten(guard.key(), answer.header().revision());
+    } else {
+      RETURN_IF_ERROR(Reconcile(fiber, guard.key()));
+    }
+  }
   return absl::OkStatus();
+}
+
+absl::Status WriteBatch::Reconcile(Fiber& fiber, const std::string& key) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  etcdserverpb::RangeResponse answer;
+  RETURN_IF_ERROR(target_.Call(fiber, kRangeMethod, request, answer));
+  const mvccpb::KeyValue* const found = answer.kvs().empty() ? nullptr : &answer.kvs(0);
+  const std::optional<Value>& wanted = writes_.at(key);
+  // An earlier attempt may have succeeded without an answer.
+  if (found == nullptr && !wanted) {
+    NoteWritten(key, 0);
+  } else if (found != nullptr && wanted && found->value() == wanted->bytes &&
+             found->lease() == wanted->lease) {
+    NoteWritten(key, found->mod_revision());
+  } else if (!keys_.Observe(key, found)) {
+    writes_.erase(key);
+  }
+  return absl::OkStatus();
+}
+
+void WriteBatch::NoteWritten(const std::string& key, int64_t revision) {
+  if (const std::optional<Value>& value = writes_.at(key)) {
+    keys_.NotePut(key, revision, value->lease);
+  } else {
+    keys_.NoteDeletion(key);
+  }
+  writes_.erase(key);
 }
 
 }  // namespace lockstep::kv

@@ -10,13 +10,15 @@
 
 #include "absl/status/status.h"
 #include "kv/migration/steady_client.h"
+#include "kv/migration/target_keys.h"
 
 namespace lockstep::kv {
 
-// Of several writes of a key the last one counts. Borrows the client. What has a Fiber suspends.
+// Of several writes of a key the last one counts. Foreign keys are skipped. Borrows its arguments.
+// What has a Fiber suspends.
 class WriteBatch final {
  public:
-  explicit WriteBatch(SteadyClient& target) : target_(target) {}
+  WriteBatch(SteadyClient& target, TargetKeys& keys) : target_(target), keys_(keys) {}
 
   void Put(std::string key, std::string value, int64_t lease);
   void Delete(std::string key);
@@ -31,7 +33,14 @@ class WriteBatch final {
     int64_t lease = 0;
   };
 
+  // Sends one transaction, and removes the writes that are dealt with.
+  absl::Status SendSome(Fiber& fiber);
+  // Reads a key of a transaction whose comparisons failed.
+  absl::Status Reconcile(Fiber& fiber, const std::string& key);
+  void NoteWritten(const std::string& key, int64_t revision);
+
   SteadyClient& target_;
+  TargetKeys& keys_;
   std::map<std::string, std::optional<Value>> writes_;  // nothing: a deletion
   size_t bytes_ = 0;
 };

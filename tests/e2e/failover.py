@@ -103,12 +103,16 @@ class KvClients:
 
     def live_import(self, fault):
         os.mkdir(f"{self.certs}/{fault}")
-        with Cluster(self.tools.serve, 1, f"{self.certs}/{fault}", token=fault) as target:
+        with Cluster(self.tools.serve, 1, f"{self.certs}/{fault}", token=fault, extra=["--bcrypt-cost=4"]) as target:
             target.start()
+            there = ["--endpoints", target.endpoints(), "--user", "root:new"]
+            wait_until("the target", lambda: run([self.tools.lockstep, "get", "i", *there[:2]]).returncode == 0)
+            for line in ("user add root:new", "user grant-role root root", "auth enable"):
+                check(run([self.tools.lockstep, *line.split(), *there[:2], *PATIENT]).returncode == 0, line)
             with running(self.tools.lockstep, "import", "etcd-live", self.cluster.endpoints(), "--source-cacert", self.ca,
-                         "--source-user", "root:secret", "--endpoints", target.endpoints()):
+                         "--source-user", "root:secret", *there):
                 self.command(f"put i{fault} v")
-                wait_until("the import", lambda: run([self.tools.lockstep, "get", "i" + fault, "--endpoints", target.endpoints()]).stdout)
+                wait_until("the import", lambda: run([self.tools.lockstep, "get", "i" + fault, *there]).stdout)
 
 
 def clients_of_keys_and_partitions(tools, directory):

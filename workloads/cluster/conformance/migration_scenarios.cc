@@ -1,12 +1,15 @@
 // `lockstep import etcd-live` between two clusters, while the source is written and compacted.
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kv/migration/access_check.h"
 #include "kv/migration/live_copy.h"
 #include "workloads/cluster/conformance/api_script.h"
 
@@ -24,6 +27,9 @@ class CopyEndpoints final : public client::Connection {
 
   // Runs before each unary call of the copy, and may answer it with an error.
   std::function<std::optional<edge::GrpcStatus>(std::string_view method)> intercept;
+  // If set, it answers in the cluster's place.
+  std::function<mixed::Answer(std::string_view request)> answer_range;
+  int64_t answers_to_lose = 0;  // of transactions that were carried out
 
  private:
   struct Intercepted final : client::Endpoint {
@@ -34,7 +40,15 @@ class CopyEndpoints final : public client::Connection {
       const bool asks = owner->intercept && method != client::kProbeMethod;
       if (const auto error = asks ? owner->intercept(method) : std::nullopt)
         return {error->code, error->message, edge::GrpcOutcome::kAnswered, ""};
-      return Endpoint::Send(fiber, method, request, options);
+      if (owner->answer_range && method == kv::kRangeMethod) {
+        const mixed::Answer answer = owner->answer_range(request);
+        return {static_cast<edge::GrpcCode>(answer.code), answer.body, edge::GrpcOutcome::kAnswered,
+                answer.body};
+      }
+      edge::GrpcResult result = Endpoint::Send(fiber, method, request, options);
+      if (result.ok() && method.ends_with("/Txn") && owner->answers_to_lose-- > 0)
+        result.code = edge::GrpcCode::kUnavailable;
+      return result;
     }
 
     CopyEndpoints* owner = nullptr;
@@ -124,7 +138,6 @@ void LiveMigration(ApiScript& api) {
   api.Refused("Lease/LeaseRevoke", Numbers(3), kv::kLeaseNotFound);
   // The last comparison repairs what the target has lost.
   if (api.Chance(60)) api.Succeed("Lease/LeaseRevoke", Numbers(2));
-  api.Put("a1", api.OneOf({"v", "other"}));
   api.node = kCopySource;
   ChangeSource(api);
   stopped.Set();
@@ -178,7 +191,7 @@ void MigrationWithErrors(ApiScript& api) {
   for (const auto code : {kUnavailable, kResourceExhausted, kDeadlineExceeded})
     api.ExpectOk(copy_with("Txn", {code, ""}, 2));
   api.Succeed("KV/Txn", PutsOf(70));
-  from.intercept = [&, left = 4](std::string_view) mutable {
+  from.intercept = [&, left = 9](std::string_view) mutable {
     if (left-- > 0) api.Succeed("KV/Compact", Numbers(api.Put("compacted")));
     return std::nullopt;
   };
@@ -186,12 +199,110 @@ void MigrationWithErrors(ApiScript& api) {
   ExpectCopied(api);
 }
 
+std::map<std::string, std::string> ValuesAt(ApiScript& api, size_t node) {
+  api.node = node;
+  const pb::RangeResponse all = api.AllKeys();
+  std::map<std::string, std::string> values;
+  for (const mvccpb::KeyValue& row : all.kvs()) values[row.key()] = row.value();
+  return values;
+}
+
+// A client moves early, and some answers to the copy's own writes are lost.
+void MigrationBesideAClient(ApiScript& api) {
+  api.Start();
+  api.Start();
+  for (const int64_t id : {1, 2, 3}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
+  api.Put("leased", "v", 3);
+  api.Put("deleted");
+  CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
+  to.answers_to_lose = api.Between(0, 3);
+  kv::SteadyClient source(from, "source"), target(to, "target");
+  kv::LiveCopy copy(source, target, [](const std::string&) {});
+  fiber::Event stopped;
+  absl::Status ended;
+  fiber::Scope scope(api.environment().scheduler);
+  scope.Spawn("conformance.copy", [&](Fiber& fiber) { ended = copy.Run(fiber, stopped); });
+  api.Sleep(Seconds(5));
+  ExpectCopied(api);
+  api.node = kCopyTarget;
+  api.Succeed("KV/DeleteRange", RangeOf("deleted"));
+  api.Put("attached", "early", 3);
+  std::map<std::string, std::string> expected = {{"attached", "early"}};
+  for (int round = 0; round < 5; ++round) {
+    const std::string key = absl::StrCat("k", api.Below(12));
+    api.node = kCopyTarget;
+    api.Put(key, expected[key] = "early");
+    api.node = kCopySource;
+    for (int i = 0; i < 6; ++i) ChangeSource(api);
+  }
+  api.Succeed("Lease/LeaseRevoke", Numbers(3));
+  api.Sleep(Seconds(3));
+  stopped.Set();
+  while (scope.size() > 0) api.Sleep(Seconds(1));
+  api.Require(
+      absl::StrContains(ended.message(), absl::StrCat("changed ", expected.size() + 1, " key")),
+      "an error that counts the client's keys, not " + ended.ToString());
+  expected.merge(ValuesAt(api, kCopySource));
+  expected.erase("deleted");
+  api.Require(ValuesAt(api, kCopyTarget) == expected,
+              "the client's changes, over the source's keys");
+}
+
+// Another cluster answers in the source's place, perhaps with its id and a higher revision.
+void MigrationFromAReplacedSource(ApiScript& api) {
+  api.Start();
+  api.Start();
+  api.Succeed("KV/Txn", PutsOf(api.Between(1, 20)));
+  CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
+  kv::SteadyClient source(from, "source"), target(to, "target");
+  kv::LiveCopy copy(source, target, [](const std::string&) {});
+  fiber::Event stopped;
+  stopped.Set();
+  api.ExpectOk(copy.Run(api.fiber(), stopped));
+  const uint64_t old_id = api.AllKeys().header().cluster_id();
+  const bool keeps_id = api.Chance(75);
+  api.Start();
+  for (int64_t left = api.Between(0, 2); left > 0; --left) {
+    api.Put("other");
+    const int64_t revision = api.Succeed("KV/DeleteRange", RangeOf("other")).header().revision();
+    if (api.Chance(50)) api.Succeed("KV/Compact", Numbers(revision));
+  }
+  from.answer_range = [&](std::string_view request) {
+    auto answer = api.Call("KV/Range", std::string(request));
+    if (answer.code != 0 || !keeps_id) return answer;
+    auto response = Parse<pb::RangeResponse>(answer.body);
+    response.mutable_header()->set_cluster_id(old_id);
+    return Ok(response);
+  };
+  api.Require(absl::StrContains(copy.Run(api.fiber(), stopped).message(), "replaced or restored"),
+              "a replaced source ends the copy");
+  api.node = kCopySource;
+  ExpectCopied(api);
+}
+
+void MigrationOfProtectedKeys(ApiScript& api) {
+  const bool is_target_protected = api.Chance(50);
+  const bool is_source_protected = api.Chance(70);
+  for (const bool is_protected : {is_target_protected, is_source_protected}) {
+    api.token.clear();
+    api.Start();
+    if (is_protected) api.EnableAuth();
+  }
+  CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
+  kv::SteadyClient source(from, "source"), target(to, "target");
+  api.Expect(kv::CheckTargetIsProtected(api.fiber(), source, target, false).ok(),
+             is_target_protected || !is_source_protected);
+}
+
 }  // namespace
 
 std::vector<ApiScenario> MigrationScenarios() {
   return {{"migration", LiveMigration},
           {"migration of an old lease", MigrationOfAnOldLease},
-          {"migration with errors", MigrationWithErrors}};
+          {"migration with errors", MigrationWithErrors},
+          {"migration beside a client", MigrationBesideAClient},
+          {"migration from a replaced source", MigrationFromAReplacedSource},
+          {"migration of protected keys", MigrationOfProtectedKeys}};
 }
 
 }  // namespace lockstep::mixed

@@ -1,0 +1,86 @@
+#include "kv/migration/source_history.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "kv/proto/rpc.pb.h"
+
+namespace lockstep::kv {
+
+absl::Status SourceHistory::Replaced(const std::string& evidence) const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      source_.name(), " seems to have been replaced or restored: ", evidence,
+      ". The target keeps its copy. To overwrite that with what the source has now, run the import "
+      "again with --replace"));
+}
+
+absl::Status SourceHistory::CheckHeader(const etcdserverpb::ResponseHeader& header) {
+  if (cluster_ && *cluster_ != header.cluster_id()) {
+    return Replaced(absl::StrCat("its cluster id changed from ", absl::Hex(*cluster_), " to ",
+                                 absl::Hex(header.cluster_id())));
+  }
+  if (header.revision() < highest_)
+    return Replaced(absl::StrCat("its revision fell from ", highest_, " to ", header.revision()));
+  cluster_ = header.cluster_id();
+  highest_ = header.revision();
+  return absl::OkStatus();
+}
+
+void SourceHistory::NoteVersion(const mvccpb::KeyValue& version, int64_t revision) {
+  copied_ = revision;
+  if (witness_ && witness_->seen == revision && witness_->written > version.mod_revision()) return;
+  witness_ = {version.key(), version.SerializeAsString(), version.mod_revision(), revision};
+  is_witness_deleted_ = false;
+}
+
+void SourceHistory::NoteEvent(const mvccpb::KeyValue& version, bool is_deletion) {
+  copied_ = version.mod_revision();
+  highest_ = std::max(highest_, copied_);
+  if (!is_deletion) return NoteVersion(version, copied_);
+  if (!witness_ || is_witness_deleted_) return;
+  is_witness_deleted_ = version.key() == witness_->key;
+  witness_->seen = is_witness_deleted_ ? copied_ - 1 : copied_;
+  // One transaction has put and deleted it, so no read shows it.
+  if (witness_->seen < witness_->written) witness_.reset();
+}
+
+absl::Status SourceHistory::Verify(Fiber& fiber, bool has_copied_keys) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(witness_ ? witness_->key : "a");
+  etcdserverpb::RangeResponse now;
+  RETURN_IF_ERROR(source_.Call(fiber, kRangeMethod, request, now));
+  RETURN_IF_ERROR(CheckHeader(now.header()));
+  if (witness_) {
+    const auto shows_witness = [&](const etcdserverpb::RangeResponse& found) {
+      return found.kvs_size() == 1 && found.kvs(0).SerializeAsString() == witness_->encoded;
+    };
+    if (shows_witness(now)) return absl::OkStatus();
+    request.set_revision(witness_->seen);
+    etcdserverpb::RangeResponse then;
+    absl::Status read = source_.Call(fiber, kRangeMethod, request, then);
+    if (read.ok() ? shows_witness(then) : !absl::IsOutOfRange(read)) return read;
+    if (read.ok() || (now.kvs_size() == 1 && now.kvs(0).mod_revision() <= witness_->written))
+      return Replaced(absl::StrCat("it lacks the put of revision ", witness_->written));
+  }
+  return has_copied_keys && copied_ > 0 ? VerifyAfterCompaction(fiber) : absl::OkStatus();
+}
+
+// Without the history, the only evidence left is a key that is as old as the copy.
+absl::Status SourceHistory::VerifyAfterCompaction(Fiber& fiber) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(std::string(1, '\0'));
+  request.set_range_end(std::string(1, '\0'));
+  request.set_keys_only(true);
+  // With a filter on the create revision, etcd would load all keys at once.
+  request.set_limit(500);
+  for (etcdserverpb::RangeResponse page;; request.set_key(page.kvs().rbegin()->key() + '\0')) {
+    RETURN_IF_ERROR(source_.Call(fiber, kRangeMethod, request, page));
+    for (const mvccpb::KeyValue& version : page.kvs()) {
+      if (version.create_revision() <= copied_) return absl::OkStatus();
+    }
+    if (!page.more() || page.kvs().empty()) return Replaced("none of the copied keys is left");
+  }
+}
+
+}  // namespace lockstep::kv

@@ -1,0 +1,60 @@
+// SourceHistory: notices when the source of an import was replaced, emptied or rolled back.
+// Following such a source would erase what may be the only copy.
+#ifndef LOCKSTEP_KV_MIGRATION_SOURCE_HISTORY_H_
+#define LOCKSTEP_KV_MIGRATION_SOURCE_HISTORY_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "kv/migration/steady_client.h"
+
+namespace etcdserverpb {
+class ResponseHeader;
+}
+namespace mvccpb {
+class KeyValue;
+}
+
+namespace lockstep::kv {
+
+// The cluster id is not enough, because etcd computes it from its flags. So the revision must never
+// fall, and the source must still have the newest put that was copied.
+// Each check returns FAILED_PRECONDITION for another history. Borrows the client.
+class SourceHistory final {
+ public:
+  explicit SourceHistory(SteadyClient& source) : source_(source) {}
+
+  // For the header of each linearizable read.
+  absl::Status CheckHeader(const etcdserverpb::ResponseHeader& header);
+  // Call it whenever another process may have taken the source's address. Suspends.
+  absl::Status Verify(Fiber& fiber, bool has_copied_keys);
+
+  // The source had this version at `revision`.
+  void NoteVersion(const mvccpb::KeyValue& version, int64_t revision);
+  // For each event of the watch, in order.
+  void NoteEvent(const mvccpb::KeyValue& version, bool is_deletion);
+
+ private:
+  struct Witness final {
+    std::string key;
+    std::string encoded;  // the whole version
+    int64_t written = 0;
+    int64_t seen = 0;  // the last revision that is known to have it
+  };
+
+  absl::Status VerifyAfterCompaction(Fiber& fiber);
+  absl::Status Replaced(const std::string& evidence) const;
+
+  SteadyClient& source_;
+  std::optional<uint64_t> cluster_;
+  int64_t highest_ = 0;  // of all revisions that the source has shown
+  int64_t copied_ = 0;   // the revision of the last version or event that was noted
+  std::optional<Witness> witness_;
+  bool is_witness_deleted_ = false;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_MIGRATION_SOURCE_HISTORY_H_

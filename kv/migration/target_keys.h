@@ -1,0 +1,61 @@
+// TargetKeys: which keys of the target an import may change. A key that another client has written
+// or deleted since the import began is foreign, and stays as that client left it.
+#ifndef LOCKSTEP_KV_MIGRATION_TARGET_KEYS_H_
+#define LOCKSTEP_KV_MIGRATION_TARGET_KEYS_H_
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/container/btree_map.h"
+#include "absl/status/status.h"
+
+namespace etcdserverpb {
+class Compare;
+}
+namespace mvccpb {
+class KeyValue;
+}
+
+namespace lockstep::kv {
+
+// Holds every key of the copy in memory, without its value.
+class TargetKeys final {
+ public:
+  explicit TargetKeys(std::function<void(std::string)> say) : say_(std::move(say)) {}
+
+  // The import may replace what was written up to this revision of the target.
+  void Begin(int64_t revision) { began_ = revision; }
+  bool has_begun() const { return began_ > 0; }
+  bool empty() const { return own_.empty(); }
+  bool IsForeign(const std::string& key) const { return foreign_.contains(key); }
+
+  // A read of the target found this version; null: none. Returns whether the import may change it.
+  bool Observe(const std::string& key, const mvccpb::KeyValue* found);
+  // Fills in a comparison that fails if another client has changed the key.
+  void Guard(const std::string& key, etcdserverpb::Compare& compare) const;
+  void NotePut(const std::string& key, int64_t revision, int64_t lease) {
+    own_[key] = {revision, lease != 0};
+  }
+  void NoteDeletion(const std::string& key) { own_.erase(key); }
+
+  // FAILED_PRECONDITION names the foreign keys.
+  absl::Status CheckNoneIsForeign() const;
+
+ private:
+  struct Own final {
+    int64_t revision = 0;
+    bool may_expire = false;
+  };
+
+  const std::function<void(std::string)> say_;
+  int64_t began_ = 0;
+  absl::btree_map<std::string, Own> own_;
+  std::set<std::string> foreign_;
+};
+
+}  // namespace lockstep::kv
+
+#endif  // LOCKSTEP_KV_MIGRATION_TARGET_KEYS_H_

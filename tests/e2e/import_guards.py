@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""`lockstep import etcd-live` destroys no data in its target, and exposes none of its source."""
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+
+from large_results import call, encode, must, prefix
+from real_etcd import with_etcd
+from support import Cluster, check, main, run, wait_until
+from tls import authority, issue, secured
+
+
+def await_reads(node):
+    def answers():
+        with contextlib.suppress(OSError):
+            return "header" in call(node, "kv/range", **prefix("k"))
+    wait_until("a read", answers)
+
+
+def write(node, *names, value="v"):
+    for name in names:
+        must(node, "kv/put", key=encode("k/" + name), value=encode(value))
+
+
+def holds(node, **values):
+    found = {one["key"]: one["value"] for one in must(node, "kv/range", **prefix("k")).get("kvs", [])}
+    return found == {encode("k/" + name): encode(value) for name, value in values.items()}
+
+
+@contextlib.contextmanager
+def serving(command, directory, name, **options):
+    os.mkdir(f"{directory}/{name}")
+    with Cluster([*command, "--bcrypt-cost=4"], 1, f"{directory}/{name}", **options) as cluster:
+        cluster.start()
+        if not options:
+            await_reads(cluster.nodes[0])
+        yield cluster.nodes[0]
+
+
+@contextlib.contextmanager
+def importing(tools, source, target, *flags):
+    with subprocess.Popen([tools.lockstep, "import", "etcd-live", source.client, "--endpoints", target.client, *flags],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def await_copy(process):
+    lines = []
+    while not lines or "as of revision" not in lines[-1]:
+        lines.append(process.stdout.readline())
+        check(lines[-1], "the import ended: " + "".join(lines))
+
+
+def check_end(process, code, text):
+    output = process.communicate(timeout=60)[0]
+    check(process.returncode == code and text in output, "exit code %d: %s" % (process.returncode, output))
+
+
+def import_all(tools, source, target, *flags):
+    with importing(tools, source, target, *flags) as process:
+        await_copy(process)
+        process.send_signal(signal.SIGINT)
+        check_end(process, 0, "keys are equal")
+
+
+def writes_of_a_client_that_moved_early_are_kept(tools, directory):
+    with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        write(source, "changed", "deleted", "revived")
+        with importing(tools, source, target) as process:
+            await_copy(process)
+            write(target, "added", "changed", "revived", value="early")
+            must(target, "kv/deleterange", key=encode("k/deleted"))
+            must(source, "kv/deleterange", key=encode("k/revived"))
+            write(source, "changed", "later")
+            process.send_signal(signal.SIGINT)
+            check_end(process, 1, "changed 4 key(s)")
+        check(holds(target, added="early", changed="early", revived="early", later="v"), "a change was lost")
+        import_all(tools, source, target, "--replace")
+        check(holds(target, changed="v", deleted="v", later="v"), "--replace left a difference")
+
+
+def keys_behind_a_login_are_not_copied_into_the_open(tools, directory):
+    def enable_auth(node):
+        must(node, "auth/user/add", name="root", password="p")
+        must(node, "auth/user/grant", user="root", role="root")
+        must(node, "auth/enable")
+
+    logins = ["--source-user", "root:p", "--user", "root:p"]
+    with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        write(source, "secret")
+        enable_auth(source)
+        with importing(tools, source, target, *logins) as process:
+            check_end(process, 1, "auth enable")
+        check(holds(target), "a key was exposed")
+        enable_auth(target)
+        import_all(tools, source, target, *logins)
+
+
+def keys_behind_a_certificate_are_not_copied_into_the_open(tools, directory):
+    certs = authority(tools, directory)
+    pair = issue(tools, certs, "importer")
+    tls = {"scheme": "https", "extra": secured(tools, certs)("n1") + ["--client-cert-auth"]}
+    shown = [f"--cacert={certs}/ca.pem", f"--cert={pair}.pem", f"--key={pair}-key.pem"]
+    at_source = ["--source-" + flag[2:] for flag in shown]
+    with serving(tools.serve, directory, "old", **tls) as source, serving(tools.serve, directory, "closed", **tls) as closed, \
+            serving(tools.serve, directory, "open") as target:
+        wait_until("a put", lambda: run([tools.lockstep, "put", "k/secret", "v", "--endpoints", source.client, *shown]).returncode == 0)
+        with importing(tools, source, target, *at_source) as process:
+            check_end(process, 1, "--client-cert-auth")
+        check(holds(target), "a key was exposed")
+        import_all(tools, source, closed, *at_source, *shown)
+
+
+@with_etcd
+def the_copy_outlives_a_source_that_returns_without_its_data(tools, directory):
+    """With the same flags, etcd returns under the same cluster id."""
+    for new_keys, evidence in (("", "revision fell"), ("wxyz", "lacks the put")):
+        with serving([tools.etcd], directory, "old" + new_keys) as source, serving(tools.serve, directory, "new" + new_keys) as target:
+            write(source, "a", "b")
+            with importing(tools, source, target) as process:
+                await_copy(process)
+                process.send_signal(signal.SIGSTOP)
+                source.kill()
+                shutil.rmtree(source.data_dir)
+                source.start()
+                await_reads(source)
+                with importing(tools, source, target, "--replace") as again:
+                    check_end(again, 1, "new, empty cluster")
+                write(source, *new_keys)
+                process.send_signal(signal.SIGCONT)
+                check_end(process, 1, evidence)
+            check(holds(target, a="v", b="v"), "the copy was changed")
+
+
+if __name__ == "__main__":
+    main([writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
+          keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data])
