@@ -121,6 +121,16 @@ int Receive(Fiber& fiber, Client& client, Saving& saving) {
   return stream->outcome() == edge::GrpcOutcome::kNeverSent ? kExitUnreachable : kExitFailed;
 }
 
+void WarnIfLeaderless(Fiber& fiber, Client& client) {
+  const edge::GrpcResult answer = client.endpoint(0).Call(
+      fiber, "/etcdserverpb.Maintenance/Status", "", fiber.now() + client.command_timeout());
+  etcdserverpb::StatusResponse status;
+  if (!answer.ok() || !status.ParseFromString(answer.response) || status.leader() != 0) return;
+  PrintError("snapshot save",
+             "warning: this member has no leader, so the snapshot may lack acknowledged writes. "
+             "If another member has a quorum, save from that one");
+}
+
 // etcd and the ports of further keyspaces have no such method.
 void NameWhatIsLeftOut(Fiber& fiber, Client& client) {
   const edge::GrpcResult answer = client.endpoint(0).Call(
@@ -162,7 +172,9 @@ int Save(SaveFlags& flags) {
   Saving saving(*std::move(file), *key);
   const int exit_code = RunClient(kWhat, flags.client, [&](Fiber& fiber, Client& client) {
     const int received = Receive(fiber, client, saving);
-    if (received == kExitOk) NameWhatIsLeftOut(fiber, client);
+    if (received != kExitOk) return received;
+    WarnIfLeaderless(fiber, client);
+    NameWhatIsLeftOut(fiber, client);
     return received;
   });
   if (exit_code == kExitOk) {

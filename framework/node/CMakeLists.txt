@@ -11,7 +11,7 @@ lockstep_library(node
     monitoring/node_health.cc monitoring/node_metrics.cc monitoring/top_service.cc
     peers/join.cc peers/node_members.cc peers/peer_admission.cc peers/peer_schemes.cc peers/peer_transport.cc peers/pulse.cc
     snapshots/snapshot_exchange.cc snapshots/snapshot_rows.cc snapshots/snapshot_transfer.cc
-    group_calls.cc peers/node_calls.cc
+    freshest_state.cc group_calls.cc peers/node_calls.cc
     safety/census.cc safety/copy_report.cc safety/member_safety.cc safety/rival_watch.cc safety/running_members.cc
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
@@ -32,7 +32,7 @@ lockstep_library(node
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
     peers/node_calls.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
-    group_calls.h
+    freshest_state.h group_calls.h
     safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h safety/running_members.h
     storage/file_purge.h storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
     threads/client_threads.h threads/forwarded_call.h threads/forwarded_http.h threads/forwarded_stream.h

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "framework/node/freshest_state.h"
 #include "framework/node/storage/storage_watch.h"
 #include "kv/api/errors.h"
 #include "kv/api/quota/raised_alarms.h"
@@ -134,10 +135,20 @@ void MaintenanceService::AddOwnAlarms(Fiber& fiber, const ReplicaStatus& node,
   if (node.awaits_state) add(etcdserverpb::CORRUPT);
 }
 
-// ---- Status: answered by this node alone, also when there is no leader.
+// ---- Status: also answered by a member that lags or has no leader.
+
+bool MaintenanceService::CatchUpForStatus(const Call& call) {
+  constexpr Duration kWaitMax = Seconds(1);
+  Fiber& fiber = call.fiber;
+  const auto node = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
+  if (!ErrorsOf(node, caller_.self()).empty() || node->leader == NodeId(0)) return false;
+  const Duration wait = std::min(kWaitMax, (caller_.Deadline(call) - fiber.now()) / 2);
+  return caller_.CatchUp(fiber, fiber.now() + wait).ok();
+}
 
 GrpcStatus MaintenanceService::Status(const Call& call) {
   Fiber& fiber = call.fiber;
+  const bool is_current = CatchUpForStatus(call);
   etcdserverpb::StatusResponse status;
   const Reply state =
       caller_.Query(fiber, EncodeCommand(CommandKind::kState, ""), caller_.Deadline(call));
@@ -155,6 +166,8 @@ GrpcStatus MaintenanceService::Status(const Call& call) {
   if (node.ok()) FillStatus(fiber, *node, status);
   for (const std::string& error : errors) status.add_errors(error);
   AddErrors(call, status);
+  if (!is_current && status.errors().empty())
+    status.add_errors("this member has not caught up with a quorum; its revision may be stale");
   return Caller::AnswerAsIs(call, status);
 }
 
@@ -203,7 +216,16 @@ GrpcStatus MaintenanceService::Defragment(const Call& call) {
   return {};
 }
 
+GrpcStatus MaintenanceService::AwaitFreshest(const Call& call) {
+  const absl::Status fresh = replica::AwaitFreshestState(call.fiber, caller_.group(),
+                                                         election_timeout_, caller_.Deadline(call));
+  if (absl::IsDeadlineExceeded(fresh))
+    return {edge::GrpcCode::kUnavailable, std::string(fresh.message())};
+  return fresh.ok() ? GrpcStatus() : ToGrpcStatus(fresh);
+}
+
 GrpcStatus MaintenanceService::Hash(const Call& call) {
+  if (GrpcStatus fresh = AwaitFreshest(call); !fresh.ok()) return fresh;
   const Reply reply = caller_.Query(call, CommandKind::kHashKv, "", caller_.Deadline(call));
   if (!reply.ok()) return reply.status();
   etcdserverpb::HashKVResponse known;
@@ -215,13 +237,15 @@ GrpcStatus MaintenanceService::Hash(const Call& call) {
 }
 
 GrpcStatus MaintenanceService::HashKv(const Call& call) {
+  if (GrpcStatus fresh = AwaitFreshest(call); !fresh.ok()) return fresh;
   return caller_.Read(call, CommandKind::kHashKv, replica::Consistency::kSerializable);
 }
 
-// This member's state, as it is. Its own shard makes the messages.
+// The group's own shard makes the messages.
 GrpcStatus MaintenanceService::Snapshot(const Call& call, edge::GrpcServerStream& stream) {
   std::string request;  // says nothing
   if (!stream.Read(call.fiber, &request)) return ToGrpcStatus(kMalformed);
+  if (GrpcStatus fresh = AwaitFreshest(call); !fresh.ok()) return fresh;
   uint64_t bytes = 0;
   const absl::Status sent = caller_.group().ReadState(
       call.fiber, SnapshotMessages(peer_scheme_), [&](Fiber& fiber, const std::string& message) {

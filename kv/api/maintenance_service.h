@@ -28,6 +28,7 @@ class MaintenanceService final {
   MaintenanceService(Caller& caller, Space& space, const ServiceOptions& options)
       : caller_(caller),
         space_(space),
+        election_timeout_(options.election_timeout),
         version_(options.version),
         peer_scheme_(options.peer_scheme),
         on_snapshot_(options.on_snapshot) {}
@@ -46,6 +47,9 @@ class MaintenanceService final {
   edge::GrpcStatus MoveLeader(const Call& call, const etcdserverpb::MoveLeaderRequest& move);
   edge::GrpcStatus Downgrade(const Call& call, const etcdserverpb::DowngradeRequest& downgrade);
 
+  edge::GrpcStatus AwaitFreshest(const Call& call);
+  // Whether the member has caught up. It waits briefly, and only if that can help.
+  bool CatchUpForStatus(const Call& call);
   edge::GrpcStatus ListAlarms(const Call& call, const etcdserverpb::AlarmRequest& request);
   edge::GrpcStatus AnswerAlarms(const Call& call, etcdserverpb::AlarmResponse& answer);
   void AddOwnAlarms(Fiber& fiber, const replica::ReplicaStatus& node,
@@ -58,6 +62,7 @@ class MaintenanceService final {
 
   Caller& caller_;
   Space& space_;
+  Duration election_timeout_;
   std::string version_;
   std::string peer_scheme_;
   std::function<void(uint64_t)> on_snapshot_;

@@ -136,6 +136,42 @@ std::string SnapshotMetadata(ApiScript& api) {
   return lines;
 }
 
+// Two members acknowledge a write before the third hears of it, even if that one leads.
+void TakenFromASlowMember(ApiScript& api) {
+  api.Start(3);
+  const size_t slow = api.Chance(50) ? api.Leader() : api.Follower();
+  const size_t writer = slow % 3 + 1;
+  const size_t third = writer % 3 + 1;
+  std::string value;
+  int64_t revision = 0;
+  const auto expect_write = [&](const std::string& method) {
+    api.node = slow;
+    if (method == "Snapshot") {
+      api.Require(absl::StrContains(SnapshotMetadata(api), value), "a snapshot with " + value);
+    } else {
+      api.Expect(api.Succeed("Maintenance/" + method).header().revision(), revision);
+    }
+  };
+  const std::vector<std::string> methods = {"Snapshot", "Status", "Hash", "HashKV"};
+  for (const std::string& method : methods) {
+    value = "written before " + method;
+    fiber::Scope faults(api.environment().scheduler);
+    // A leader must still get the forwarded request.
+    faults.Spawn("conformance.clog", [&, delay = api.Between(0, 2000)](Fiber& fiber) {
+      fiber.SleepFor(Microseconds(delay));
+      for (const size_t other : {writer, third})
+        api.network().Clog(api.host(other).host(), api.host(slow).host(), Milliseconds(200));
+    });
+    api.node = writer;
+    revision = api.Put("k", value);
+    expect_write(method);
+    api.Sleep(Milliseconds(500));
+  }
+  api.Isolate(slow);
+  api.Require(!api.Status().errors().empty(), "a status that admits that it may be stale");
+  for (const std::string& method : methods) expect_write(method);
+}
+
 void LearnerLifecycle(ApiScript& api) {
   int named = 0;
   api.adjust = [&](replica::NodeOptions& options, kv::KvNodeOptions&) {
@@ -280,7 +316,8 @@ std::vector<ApiScenario> OperatorScenarios() {
           {"learner", LearnerLifecycle},
           {"compaction by age", CompactionByAge},
           {"compaction by count", CompactionByCount},
-          {"corruption check", CorruptionAlarm}};
+          {"corruption check", CorruptionAlarm},
+          {"slow member", TakenFromASlowMember}};
 }
 
 }  // namespace lockstep::mixed

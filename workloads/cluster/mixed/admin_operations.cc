@@ -78,7 +78,7 @@ void Status(Turn& turn) {
   const auto has_revision = [&](const State& state) {
     return revision == 0 || revision == state.model.keys().revision();
   };
-  turn.Require(turn.ledger.Any(reply.local, has_revision) &&
+  turn.Require(turn.ledger.Any(reply.fresh, has_revision) &&
                    status.raftappliedindex() >= turn.ledger.at(reply.local.first).index &&
                    status.raftappliedindex() <= status.raftindex(),
                reply, "reports a wrong revision or index");
@@ -167,7 +167,7 @@ void Top(Turn& turn) {
 
 void Hash(Turn& turn) {
   const Reply reply = turn.Call(kMaintenance + "Hash", "");
-  turn.Judge(reply, reply.local, [&](const State& state) {
+  turn.Judge(reply, reply.freshest, [&](const State& state) {
     Answer answer = state.model.Try(turn.login, kv::EncodeCommand(CommandKind::kHashKv, ""));
     if (answer.code != 0) return answer;
     auto response = Parse<pb::HashKVResponse>(answer.body);

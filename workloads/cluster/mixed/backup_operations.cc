@@ -142,7 +142,7 @@ absl::Status ImportAndCompare(Turn& turn, const Reply& reply) {
   const auto query = [&](const std::string& question) {
     return machine->Query(fiber, question, *view);
   };
-  RETURN_IF_ERROR(CompareCopy(turn.ledger, reply.local, query, bump));
+  RETURN_IF_ERROR(CompareCopy(turn.ledger, reply.freshest, query, bump));
   if (bump != 0) return absl::OkStatus();
   ASSIGN_OR_RETURN(const std::string hash,
                    query(kv::EncodeCommandFor(kv::Actor::Node(), CommandKind::kHashKv, "")));
@@ -150,7 +150,7 @@ absl::Status ImportAndCompare(Turn& turn, const Reply& reply) {
     return Parse<pb::HashKVResponse>(state.model.keys().HashKv({}).body).hash() ==
            Parse<pb::HashKVResponse>(FromOutcome(hash).body).hash();
   };
-  return turn.ledger.Any(reply.local, has_history)
+  return turn.ledger.Any(reply.freshest, has_history)
              ? absl::OkStatus()
              : absl::DataLossError("the copy has another history");
 }

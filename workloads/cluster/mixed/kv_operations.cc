@@ -150,7 +150,10 @@ void HashKv(Turn& turn) {
   pb::HashKVRequest request;
   if (turn.Chance(50))
     request.set_revision(std::max<int64_t>(0, turn.revision() - turn.Between(0, 20)));
-  turn.Read("/etcdserverpb.Maintenance/HashKV", CommandKind::kHashKv, request, /*is_local=*/true);
+  const Reply reply = turn.Call("/etcdserverpb.Maintenance/HashKV", request.SerializeAsString());
+  turn.Judge(reply, reply.freshest, [&](const State& state) {
+    return state.model.Try(turn.login, kv::EncodeCommand(CommandKind::kHashKv, request));
+  });
 }
 
 // The framework's methods take the state machine's own bytes. A key makes a repetition harmless.

@@ -1,5 +1,6 @@
 #include "workloads/cluster/mixed/turn.h"
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <memory>
 #include <vector>
@@ -20,6 +21,8 @@ namespace {
 constexpr int kLeaseIds = 4;
 // Without faults, every call must be answered within this time.
 constexpr Duration kCalmTimeout = Seconds(6);
+// No node concludes sooner that it has no quorum.
+constexpr Duration kQuorumWaitMin = Milliseconds(250);
 
 Answer Lost(absl::string_view why) {
   return {static_cast<int>(edge::GrpcCode::kUnavailable), std::string(why)};
@@ -190,6 +193,7 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
     stage.referee.is_calm = false;
   }
   const Duration took = fiber.now() - began;
+  reply.freshest = took < std::min(timeout / 4, kQuorumWaitMin) ? reply.fresh : reply.local;
   if (reply.is_definite) {
     ++stage.completed;
     host.node = node;

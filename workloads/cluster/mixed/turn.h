@@ -76,6 +76,8 @@ struct Reply final {
   Window during{};  // from the call to its return
   Window fresh{};   // what a linearizable read may see
   Window local{};   // what the node may know without asking the leader
+  Window
+      freshest{};  // of a snapshot or hash: `fresh`, unless the node may have given up on a quorum
 
   int64_t called_ns = 0;
 

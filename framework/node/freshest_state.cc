@@ -1,0 +1,30 @@
+#include "framework/node/freshest_state.h"
+
+#include <algorithm>
+
+#include "framework/base/status_macros.h"
+#include "framework/node/group_client.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::replica {
+
+absl::Status AwaitFreshestState(Fiber& fiber, GroupClient& group, Duration election_timeout,
+                                MonoTime deadline) {
+  const MonoTime began = fiber.now();
+  const Duration budget = deadline - began;
+  // The first wait outlasts an election. A follower may need the second to notice that its leader
+  // has lost the quorum.
+  for (const Duration wait : {std::min(3 * election_timeout, budget / 5 * 3), budget / 10 * 9}) {
+    absl::Status caught_up = group.CatchUp(fiber, began + wait);
+    if (!absl::IsDeadlineExceeded(caught_up)) return caught_up;
+    ASSIGN_OR_RETURN(const ReplicaStatus status, group.Status(fiber, fiber.now() + kLocalTimeout));
+    // A leader with a full disk may be unable to commit the first entry of its term.
+    const bool is_stuck = status.no_space && status.role == raft::Role::kLeader;
+    if (status.leader == NodeId(0) || is_stuck) return absl::OkStatus();
+  }
+  return absl::DeadlineExceededError(
+      "this member has not caught up with its cluster and may lack acknowledged writes; try again, "
+      "or ask another member");
+}
+
+}  // namespace lockstep::replica
