@@ -10,6 +10,7 @@
 #include "framework/base/time.h"
 #include "framework/base/tunable.h"
 #include "kv/state/mvcc/key_codec.h"
+#include "kv/state/mvcc/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -146,6 +147,7 @@ absl::StatusOr<int64_t> KeySizes::Sum(Fiber& fiber, const machine::StoreView& vi
     if (!range.is_unbounded()) MakeBorder(range.end());
   }
   int64_t sum = 0;
+  ScanPacer pacer;  // a user may have very many permissions, each with too few keys to yield
   for (const KeyRange& range : ranges) {
     for (auto at = parts_.find(range.begin()); at != parts_.end() && range.EndsAfter(at->first);
          ++at) {
@@ -157,6 +159,7 @@ absl::StatusOr<int64_t> KeySizes::Sum(Fiber& fiber, const machine::StoreView& vi
         ASSIGN_OR_RETURN(const Difference all, Measure(fiber, view, at->first, end));
         part = {true, all.keys, all.bytes};
         if (!is_past) at->second = part;
+        for (int64_t key = 0; key <= all.keys; ++key) pacer.Pass(fiber, 0);
       }
       sum += part.bytes;
     }

@@ -9,6 +9,7 @@
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/mvcc/key_sizes.h"
 #include "kv/state/mvcc/keyspace.h"
+#include "kv/state/mvcc/scan_pacer.h"
 
 namespace lockstep::kv {
 namespace {
@@ -82,6 +83,7 @@ class TxnGrowth final {
 
   absl::StatusOr<int64_t> OfPut(const etcdserverpb::PutRequest& put, Gone& gone) {
     if (put.ignore_value()) return 0;
+    pacer_.Pass(fiber_, 0);
     if (!gone.Add(put.key())) return PutSize(put);
     ASSIGN_OR_RETURN(const int64_t before, NewestSize(fiber_, view_, put.key()));
     return PutSize(put) - before;
@@ -104,6 +106,7 @@ class TxnGrowth final {
   Fiber& fiber_;
   const machine::StoreView& view_;
   int64_t puts_max_;  // more than all puts together
+  ScanPacer pacer_;
 };
 
 }  // namespace
