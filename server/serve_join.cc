@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,10 +10,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/lineage.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/safety/running_members.h"
 #include "server/admin/admin.pb.h"
 
 namespace lockstep::server {
@@ -69,6 +72,18 @@ absl::StatusOr<ListedMembers> ReadMembers(const std::string& answer,
     }
   }
   return listed;
+}
+
+// Clients see the public id, but a data directory needs the configured one.
+absl::StatusOr<ClusterId> AskForConfiguredId(Fiber& fiber, runtime::Network& peers,
+                                             const ListedMembers& listed) {
+  std::set<runtime::Address> addresses;
+  for (const auto& [id, own] : listed.others) addresses.insert(own.front());
+  for (const auto& [address, info] : replica::AskForJoinInfos(fiber, peers, addresses)) {
+    if (replica::IsPublicIdOf(listed.cluster, info.cluster)) return info.cluster;
+  }
+  return absl::UnavailableError(
+      "--join: no member answers at its peer URL; check the network and the peer certificates");
 }
 
 replica::MemberStep StepThatAddsSelf(const replica::NodeConfig& config) {
@@ -145,10 +160,11 @@ absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig
                        : "give this node the same --admin-token-file")};
 }
 
-absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client,
+absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client, runtime::Network& peers,
                              const std::string& member_list, runtime::Random& random,
                              runtime::Trace& trace, replica::NodeConfig& config) {
   ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(member_list, config));
+  ASSIGN_OR_RETURN(const ClusterId configured, AskForConfiguredId(fiber, peers, listed));
   replica::MemberStep add = StepThatAddsSelf(config);
   if (listed.self) {
     replica::MemberStep remove{replica::MemberStep::Kind::kRemove, {}};
@@ -172,8 +188,8 @@ absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client,
   if (!added.ok()) return JoinFailure(added, config);
   ASSIGN_OR_RETURN(const replica::MemberList list,
                    replica::DecodeMemberList(added.last.response.substr(1)));
-  replica::AdoptIdentity(
-      {.cluster = listed.cluster, .node = add.member.id, .initial = list.initial}, config);
+  replica::AdoptIdentity({.cluster = configured, .node = add.member.id, .initial = list.initial},
+                         config);
   return absl::OkStatus();
 }
 
@@ -194,7 +210,7 @@ absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own) {
     if (!answer.ok() || !list.ParseFromString(answer.last.response)) list.Clear();
   }));
   const uint64_t theirs = list.header().cluster_id();
-  if (theirs == 0 || theirs == own.value()) return absl::OkStatus();
+  if (theirs == 0 || replica::IsPublicIdOf(ClusterId(theirs), own)) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "--join ", absl::StrJoin(cluster.endpoints, ","), " leads to cluster ", absl::Hex(theirs),
       ", but the data directory belongs to cluster ", absl::Hex(own.value()),

@@ -24,7 +24,7 @@ absl::Status JoinFailure(const Client::Answer& answer, const replica::NodeConfig
 
 // Removes the member of `member_list` that has this node's peer URLs, if any. Then adds this node
 // under a new id, and puts its identity into `config`. UNAVAILABLE: try again. Suspends.
-absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client,
+absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client, runtime::Network& peers,
                              const std::string& member_list, runtime::Random& random,
                              runtime::Trace& trace, replica::NodeConfig& config);
 

@@ -80,9 +80,9 @@ absl::Status Restore(const RestoreSettings& settings) {
     if (!digest.ok()) return NamingFile(settings.file, digest.status());
     // Members that were restored from other files, or not at all, are strangers.
     identity.cluster = replica::SeededCluster(
-        config.node.cluster,
-        absl::StrCat(*digest, " ", settings.bump, settings.skips_to_clock ? " ticks" : " counted",
-                     settings.renumbers ? " renumbered" : ""));
+        config.node.cluster, absl::StrCat(*digest, " v", wire::kProtocolVersion, " ", settings.bump,
+                                          settings.skips_to_clock ? " ticks" : " counted",
+                                          settings.renumbers ? " renumbered" : ""));
     return absl::OkStatus();
   }));
   // A sole member has nobody to agree with, so it also differs from earlier restores of this file.

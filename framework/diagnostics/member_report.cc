@@ -98,6 +98,9 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   replica::GroupModules& modules = replica::GroupModules::OfNode(group);
   const std::vector<std::string> alarms = modules.Alarms(fiber);
   const replica::RivalWatch* const rivals = group.local().rivals;
+  const replica::Rivalry rivalry = rivals != nullptr ? rivals->finding() : replica::Rivalry();
+  boost::json::array choices;
+  for (const std::string& choice : rivalry.choices) choices.emplace_back(AsUtf8(choice));
   boost::json::object report{
       {"cluster", absl::StrCat(absl::Hex(options.cluster.value()))},
       {"release", Release()},
@@ -107,7 +110,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"member", ShownId(environment.node)},
       {"name", AsUtf8(options.name)},
       {"leader", ShownId(status.leader)},
-      {"second_cluster", rivals != nullptr ? AsUtf8(rivals->finding()) : ""},
+      {"second_cluster", AsUtf8(rivalry.problem)},
+      {"cluster_choices", std::move(choices)},
       {"time_ms", (now - WallTime()) / Milliseconds(1)},
       {"time_lead_ms", counts.time_lead / Milliseconds(1)},
       {"timestamp_lead_ms", counts.stamp_lead / Milliseconds(1)},

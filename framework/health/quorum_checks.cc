@@ -25,16 +25,19 @@ std::string OfflineBackup(const Report& report, const std::string& file) {
                       is_encrypted ? R"( --encryption-key-file "${DISK_KEY_FILE:?}")" : "");
 }
 
-// Members without --initial-cluster-state auto do not look for a second cluster themselves.
+// Clusters that do not know each other's addresses never meet.
 std::string SecondClusterOf(const Survey& survey, const Report& report) {
   if (!report.second_cluster.empty()) return report.second_cluster;
+  const auto differ = [](const std::string& one, const std::string& other) {
+    return !one.empty() && !other.empty() && one != other;
+  };
   const auto lists = [](const Report& one, const Report& other) {
     return std::ranges::count(one.members, other.id, &Report::Member::id) > 0;
   };
   for (const Probe& probe : survey.examined) {
     const Report& other = *probe.report;
     const bool has_other_id =
-        !report.cluster.empty() && !other.cluster.empty() && report.cluster != other.cluster;
+        differ(report.cluster, other.cluster) || differ(report.history, other.history);
     const bool leads_too = report.leader == report.id && other.id != report.id &&
                            other.leader == other.id && !lists(report, other) &&
                            !lists(other, report);
@@ -326,6 +329,13 @@ void CheckSecondCluster(const Survey& survey, Findings& findings) {
          problem,
          {{"Stop the member, and back it up on its host before you choose a cluster.",
            OfflineBackup(*probe.report, "second.backup")}}});
+    // Their commands stay in the text: the doctor's own endpoints may lead to the other side.
+    const std::vector<std::string>& choices = probe.report->cluster_choices;
+    if (choices.empty()) continue;
+    std::vector<RepairStep>& repair = findings.back().repair;
+    repair.front().text =
+        "If you give up this member's cluster, this saves its writes once it is stopped.";
+    for (const std::string& choice : choices) repair.insert(repair.end() - 1, {choice});
   }
 }
 

@@ -92,6 +92,8 @@ Report ReportOf(JsonFields fields) {
   report.leader = fields.Text("leader");
   report.data_dir = fields.Text("data_dir");
   if (fields.Has("second_cluster")) report.second_cluster = fields.Text("second_cluster");
+  if (fields.Has("cluster_choices")) report.cluster_choices = fields.Texts("cluster_choices");
+  if (fields.Has("history")) report.history = fields.Text("history");
   report.time_ms = fields.Number("time_ms");
   if (fields.Has("time_lead_ms")) {
     report.time_lead_ms = fields.Number("time_lead_ms");

@@ -73,7 +73,9 @@ struct Report final {
   std::string name;
   std::string leader;  // empty: none is known
   std::string data_dir;
-  std::string second_cluster;  // empty: the member has seen none
+  std::string second_cluster;                // empty: the member has seen none
+  std::vector<std::string> cluster_choices;  // how to keep either one
+  std::string history;                       // empty: it has not begun
   int64_t time_ms = 0;
   // Over the members' clocks. Only a leader reports them.
   int64_t time_lead_ms = 0;

@@ -191,7 +191,10 @@ Survey TakeSurvey(Fiber& fiber, Reach& reach, runtime::Clock& clock,
   for (Probe& probe : Surveyor(fiber, reach, clock).Run(fiber, endpoints)) {
     if (probe.report) {
       const Probe* const known = survey.Find(probe.report->id);
-      if (known != nullptr && known->report->cluster == probe.report->cluster) continue;
+      if (known != nullptr && known->report->cluster == probe.report->cluster &&
+          (known->report->history == probe.report->history || known->report->history.empty() ||
+           probe.report->history.empty()))
+        continue;
     }
     if (probe.report && probe.report->applied_index > newest) {
       newest = probe.report->applied_index;

@@ -9,11 +9,13 @@ namespace lockstep::replica {
 
 absl::Status HistoryKeeper::Load(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(history_, machine::ReadHistory(fiber, view));
+  ASSIGN_OR_RETURN(lineage_, ReadLineage(fiber, view));
   return absl::OkStatus();
 }
 
 void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelope,
-                               uint32_t agreed_version, machine::StoreTransaction& store) {
+                               uint32_t agreed_version, const MemberList& members,
+                               machine::StoreTransaction& store) {
   if (history_.has_begun() || agreed_version < kHistoriesVersion) return;
   // The entries of an offline backup belong to the old history, which may even begin among them.
   const bool is_old = entry.index.value() <= history_.restored_index;
@@ -25,6 +27,18 @@ void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelop
   history_.first_index = entry.index.value();
   history_.first_time = {entry.timestamp_ns};
   machine::WriteHistory(history_, store);
+  // A cluster that has served before it came to this version keeps its id.
+  if (agreed_version < kLineageVersion || (members.version > 0 && !history_.is_restored())) return;
+  lineage_.names_cluster = true;
+  if (lineage_.forks.empty() && !is_old) lineage_.other_entries = entry.index.value() - 1;
+  WriteLineage(lineage_, store);
+}
+
+void HistoryKeeper::Count(const raft::Entry& entry, uint32_t agreed_version,
+                          machine::StoreTransaction& store) {
+  if (agreed_version < kLineageVersion || IsServiceCommand(entry)) return;
+  lineage_.CountOtherEntry(entry);
+  WriteLineage(lineage_, store);
 }
 
 void HistoryKeeper::ApplyRelease(std::string_view command, machine::StoreTransaction& store) {

@@ -1,4 +1,4 @@
-// Maintains the row of framework/machine/history.h as entries are applied.
+// Maintains the rows of framework/machine/history.h and lineage.h as entries are applied.
 #ifndef LOCKSTEP_FRAMEWORK_MEMBERS_HISTORY_KEEPER_H_
 #define LOCKSTEP_FRAMEWORK_MEMBERS_HISTORY_KEEPER_H_
 
@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "framework/machine/history.h"
 #include "framework/members/envelope.h"
+#include "framework/members/lineage.h"
 #include "framework/raft/entry.h"
 
 namespace lockstep::replica {
@@ -23,12 +24,16 @@ class HistoryKeeper final {
   // Begins a history at this entry if one is due. The id comes from the proposer's random session,
   // so two restores of one backup differ, and no command can come before it.
   void BeginIfDue(const raft::Entry& entry, const Envelope& envelope, uint32_t agreed_version,
-                  machine::StoreTransaction& store);
+                  const MemberList& members, machine::StoreTransaction& store);
+  // For each entry, after it was applied.
+  void Count(const raft::Entry& entry, uint32_t agreed_version, machine::StoreTransaction& store);
+  uint64_t tag() const { return HistoryTag(history_, lineage_); }
   // Ignores the other commands of kAgree envelopes.
   void ApplyRelease(std::string_view command, machine::StoreTransaction& store);
 
  private:
   machine::History history_;
+  Lineage lineage_;
 };
 
 // Ends the history of restored rows after `last_index`. An outbox that was held stays so. Suspends.

@@ -115,7 +115,7 @@ class AdminModule final : public Module {
     AdminMessage response;
     RETURN_IF_ERROR((this->*method)(fiber, argument, deadline, response));
     AdminMessage header;
-    header.Number(1, cluster_.value());
+    header.Number(1, client_.PublicCluster(cluster_).value());
     header.Number(2, environment_.node.value());
     header.Number(4, client_.Term(fiber, deadline).value_or(raft::Term()).value());
     header.Text(100, options_.backup.service.empty() ? kUnnamedService : options_.backup.service);

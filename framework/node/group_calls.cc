@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/node/group_service.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/replica/keyed_results.h"
 
 namespace lockstep::replica {
@@ -39,6 +40,7 @@ absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
                                            std::string_view command, std::string_view retry_prefix,
                                            MonoTime deadline) {
   if (!key) return client.Propose(fiber, std::string(command), deadline);
+  RETURN_IF_ERROR(CheckTakesWrites(client));
   KeyedCommand keyed{key->key, key->sequence, retry_prefix, command};
   if (keyed.opens_session()) keyed.command = {};
   return client.Ask(

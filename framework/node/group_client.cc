@@ -10,6 +10,7 @@
 #include "framework/node/config/urls.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/peer_schemes.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/replica/time_jumps.h"
 #include "framework/runtime/timeline.h"
@@ -81,12 +82,15 @@ absl::Status GroupClient::RunThere(Fiber& fiber, MonoTime deadline,
   return absl::OkStatus();
 }
 
+std::shared_ptr<PublicId> ShardDirectory::MakePublicId() { return std::make_shared<PublicId>(); }
+
+ClusterId GroupClient::PublicCluster(ClusterId configured) const {
+  return directory_.public_id().ValueOr(configured);
+}
+
 absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string command,
                                                  MonoTime deadline, machine::Purpose purpose) {
-  // The operator will give up one of the two clusters, with all that it has acknowledged.
-  const RivalWatch* const rivals = local().rivals;
-  if (rivals != nullptr && !rivals->finding().empty() && purpose == machine::Purpose::kRequest)
-    return absl::FailedPreconditionError(rivals->finding());
+  if (purpose == machine::Purpose::kRequest) RETURN_IF_ERROR(CheckTakesWrites(*this));
   return Ask(
       fiber, deadline,
       [command = std::move(command), deadline, purpose](Fiber& serving, Replica& replica) mutable {

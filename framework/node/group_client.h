@@ -32,6 +32,7 @@ namespace lockstep::replica {
 class ClientThreads;
 class GroupModules;
 class MemberSafety;
+class PublicId;
 class RivalWatch;
 class ViewLender;
 
@@ -71,6 +72,7 @@ class ShardDirectory final {
     uint32_t main_machine_version = 0;
     // Removed members that the first group still keeps. Only on its shard and on shard 0.
     std::set<NodeId> departing{};
+    uint64_t history = 0;  // the HistoryTag that the first group's shard has told
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
@@ -80,6 +82,8 @@ class ShardDirectory final {
   // What the shard's disk has done, whether or not it is up. Only from that shard's thread.
   StorageCounts& storage(ShardId id) { return storage_.at(id.value()); }
   uint32_t shard_count() const { return static_cast<uint32_t>(slots_.size()); }
+  // From any thread.
+  PublicId& public_id() const { return *public_id_; }
   // Which shard hosts the group, on every node with so many shards.
   ShardId ShardOf(GroupId group) const {
     return ShardId(static_cast<uint32_t>(group.value() % slots_.size()));
@@ -88,9 +92,12 @@ class ShardDirectory final {
  private:
   friend class GroupModules;
 
+  static std::shared_ptr<PublicId> MakePublicId();
+
   GroupModules* modules_ = nullptr;  // of the first group; only shard 0 uses it
   std::vector<Slot> slots_;
   std::vector<StorageCounts> storage_;
+  std::shared_ptr<PublicId> public_id_ = MakePublicId();
 };
 
 // What a question to a replica is answered with: an absl::Status or absl::StatusOr as it is, any
@@ -126,6 +133,8 @@ class GroupClient {
   virtual ~GroupClient() = default;
 
   GroupId group() const { return group_; }
+  // The cluster id for clients; `configured` unless the cluster's history has given it another.
+  ClusterId PublicCluster(ClusterId configured) const;
   // A client of another group of this node.
   GroupClient Of(GroupId other) const { return {environment_, directory_, other}; }
 

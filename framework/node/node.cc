@@ -24,6 +24,7 @@
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/monitoring/top_service.h"
 #include "framework/node/node_networks.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/shard.h"
@@ -83,6 +84,7 @@ class NodeShard final {
     store_ = *std::move(store);
     ASSIGN_OR_RETURN(shard_, Shard::Open(fiber, environment_, *store_, ShardOptionsOf(directory),
                                          options_.observer));
+    ShowHistory(shard_->admission().members().history());
     RETURN_IF_ERROR(OpenGroups(fiber));
     hosted_ = std::make_unique<HostedGroups>(networks_, directory_, options_, *shard_);
     RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
@@ -116,6 +118,7 @@ class NodeShard final {
     slot_.requests = &requests;
     slot_.has_peer_tls = options_.peer_tls.has_value();
     if (environment_.shard == ShardId(0)) shard_->SetDeparting(slot_.departing);
+    shard_->admission().SetHistory(slot_.history);
     shard_->SetMembers(slot_.members);
     if (auto early = std::exchange(slot_.early, std::nullopt)) {
       for (auto& [deadline, serve] : *early) {
@@ -229,7 +232,10 @@ class NodeShard final {
     shard.advertised = OwnAddress(options_.peer_advertise);
     shard.listen =
         options_.peer_listen.empty() ? shard.advertised : OwnAddress(options_.peer_listen);
-    shard.on_members = [this](const std::shared_ptr<const MemberList>& list) { TellShards(list); };
+    shard.on_members = [this](const std::shared_ptr<const MemberList>& list) {
+      ShareHistory();
+      TellShards(list);
+    };
     shard.on_membership = [this](const Replica& replica) {
       if (replica.group() == options_.group) AnnounceDepartures(environment_, directory_, replica);
     };
@@ -249,6 +255,27 @@ class NodeShard final {
     const auto& own = given.empty() ? options_.members.at(environment_.node) : given;
     CHECK_LT(environment_.shard.value(), own.size()) << "one peer address per shard";
     return own[environment_.shard.value()];
+  }
+
+  void ShowHistory(uint64_t tag) {
+    if (NamesCluster(tag)) directory_.public_id().Set(PublicClusterId(identity_.cluster, tag));
+  }
+
+  // Runs before any answer that depends on the entry which began the history.
+  void ShareHistory() {
+    const Replica* const first = shard_->group(options_.group);
+    const uint64_t tag = first != nullptr ? first->history_tag() : 0;
+    if (tag == 0 || std::exchange(slot_.history, tag) == tag) return;
+    ShowHistory(tag);
+    shard_->admission().SetHistory(tag);
+    for (ShardId shard(0); shard.value() < shards_; ++shard) {
+      if (shard == environment_.shard) continue;
+      environment_.mailbox.Post(shard, [&directory = directory_, shard, tag] {
+        ShardDirectory::Slot& slot = directory.slot(shard);
+        slot.history = tag;
+        if (slot.shard != nullptr) slot.shard->admission().SetHistory(tag);
+      });
+    }
   }
 
   void TellShards(const std::shared_ptr<const MemberList>& list) {
@@ -383,17 +410,15 @@ class NodeShard final {
     if (groups_.size() > 1)
       health.AddReadyCheck(*metrics_, "groups",
                            std::bind_front(&MemberSafety::CheckHasCopies, &safety_));
-    if (!options_.bootstrap_peers.empty())
-      health.AddReadyCheck(*metrics_, "single_cluster",
-                           std::bind_front(&RivalWatch::Check, &rivals_));
+    health.AddReadyCheck(*metrics_, "single_cluster",
+                         std::bind_front(&RivalWatch::Check, &rivals_));
   }
 
   void StartSafetyChecks(fiber::Scope& scope) {
     slot_.safety = &safety_;
     slot_.rivals = &rivals_;
     scope.Spawn("node.copies", [this](Fiber& own) { safety_.Serve(own); });
-    if (!options_.bootstrap_peers.empty())
-      scope.Spawn("node.rivals", [this](Fiber& own) { rivals_.Run(own); });
+    scope.Spawn("node.rivals", [this](Fiber& own) { rivals_.Run(own); });
   }
 
   void AddTelemetry() {

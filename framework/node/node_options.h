@@ -202,7 +202,7 @@ struct NodeOptions final {
   std::vector<runtime::Address> metrics_listen_tls{};
   std::optional<NodeTls> metrics_tls{};
   // With --initial-cluster-state auto, the first peer address of each node of --initial-cluster.
-  // Unless it is empty, the node watches for a second cluster (safety/rival_watch.h).
+  // The node also looks for a second cluster there (safety/rival_watch.h).
   std::vector<runtime::Address> bootstrap_peers{};
   // No outcomes are recorded while `divergence_check_interval` is 0.
   ReplayOptions replay{};

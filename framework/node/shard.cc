@@ -414,7 +414,8 @@ uint32_t Shard::AgreedVersion() const {
 }
 
 wire::HelloAnswer Shard::Admit(Fiber& fiber, const wire::Hello& hello) {
-  if (hello.newest() < AgreedVersion()) {
+  if (hello.newest() < AgreedVersion() &&
+      (hello.purpose == wire::Purpose::kJoin || !admission_.members().IsStranger(hello))) {
     const absl::Status refusal = TooOldFor(AgreedVersion(), hello.newest());
     return {wire::HelloRefusal::kUnreadable, std::string(refusal.message()), {}};
   }
@@ -424,8 +425,8 @@ wire::HelloAnswer Shard::Admit(Fiber& fiber, const wire::Hello& hello) {
   return std::move(admitted.answer);
 }
 
-void Shard::OnRefused(NodeId, const wire::HelloAnswer& answer) {
-  if (absl::Status stop = admission_.members().Heard(answer); !stop.ok()) Fail(std::move(stop));
+void Shard::OnRefused(NodeId peer, const wire::HelloAnswer& answer) {
+  if (absl::Status stop = admission_.Heard(peer, answer); !stop.ok()) Fail(std::move(stop));
 }
 
 void Shard::TickGroups(Fiber& fiber) {

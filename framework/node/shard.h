@@ -105,6 +105,7 @@ class Shard final : private PeerHandler, public PeerLink {
   // The newest start of the peer that is known here, durably; and this shard's own.
   wire::Start RememberedStart(NodeId peer) const { return admission_.starts().KeptOf(peer); }
   wire::Start own_start() const { return admission_.starts().own().back(); }
+  PeerAdmission& admission() { return admission_; }
   // See PeerAdmission.
   std::set<runtime::Address> TakeStrangers() { return admission_.TakeStrangers(); }
 
@@ -158,6 +159,7 @@ class Shard final : private PeerHandler, public PeerLink {
     return admission_.MakeHello(to, purpose);
   }
   uint64_t DurableBatch() override { return log_->last_batch(); }
+  uint64_t OwnHistory() override { return admission_.members().history(); }
   void OnRefused(NodeId peer, const wire::HelloAnswer& answer) override;
   void OnConnected(NodeId peer) override { pulse_.Tell(peer); }
   void OnHeard(NodeId peer) override { pulse_.Heard(peer); }

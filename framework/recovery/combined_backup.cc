@@ -9,6 +9,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
+#include "framework/members/lineage.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -53,7 +54,8 @@ absl::StatusOr<BackupManifest> CombineManifests(const std::vector<ScannedBackup>
   combined.timestamp = 0;
   for (const ScannedBackup& one : all) {
     const BackupManifest& manifest = one.manifest;
-    if (manifest.cluster != combined.cluster || manifest.service != combined.service) {
+    if (manifest.cluster != combined.cluster || manifest.service != combined.service ||
+        AreOtherHistories(manifest.members, combined.members)) {
       return absl::FailedPreconditionError(
           "the backups are of different clusters; compare them with `lockstep backup list`");
     }

@@ -14,8 +14,8 @@ namespace lockstep::replica {
 enum class LoneMember : uint8_t { kKeep, kRebuild };
 
 // Rebuilds the data directory with this member as the only one, from all that its log and store
-// have. The member keeps its id and peer addresses. The cluster gets a new id, and an old member
-// that connects is told that it was removed.
+// have. The member keeps its id and peer addresses. The cluster gets a new id, and reports
+// old members that still run as a second cluster.
 //
 // Returns false and changes nothing if the directory has no member, or the member is alone, `lone`
 // is kKeep and no outbox is to be held. Needs free space for an uncompressed copy of the data.

@@ -89,9 +89,9 @@ absl::StatusOr<Identity> RestoreBackup(Fiber& fiber, runtime::Environment& envir
       identity.initial.size() == 1 ? environment.random.Draw("restore.cluster") : 0;
   identity.cluster = RestoredCluster(
       options.cluster,
-      absl::StrCat(backup.manifest().id, options.make_machine ? "+" : "-",
-                   options.backup.holds_outbox ? "held" : "live", EncodeMembers(identity.initial),
-                   nonce == 0 ? "" : absl::StrCat(nonce)));
+      absl::StrCat(backup.manifest().id, "v", options.protocol_version_max,
+                   options.make_machine ? "+" : "-", options.backup.holds_outbox ? "held" : "live",
+                   EncodeMembers(identity.initial), nonce == 0 ? "" : absl::StrCat(nonce)));
   RETURN_IF_ERROR(ReplaceWithBackup(fiber, environment, options, identity, {}, backup, report));
   return ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0)));
 }

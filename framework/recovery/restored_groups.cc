@@ -61,6 +61,24 @@ absl::Status MarkRestored(Fiber& fiber, const GroupSeed& seed, const BackupOptio
   return EndHistory(fiber, last, options.holds_outbox, rows);
 }
 
+absl::StatusOr<uint64_t> ReadHistoryTag(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const machine::History history, machine::ReadHistory(fiber, view));
+  ASSIGN_OR_RETURN(const Lineage lineage, ReadLineage(fiber, view));
+  return HistoryTag(history, lineage);
+}
+
+absl::Status RecordFork(Fiber& fiber, const GroupSeed& seed, uint64_t ancestor,
+                        machine::GroupStore& rows) {
+  auto transaction = rows.Begin();
+  ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *transaction));
+  const raft::Term term = seed.entries.empty() ? seed.applied.term : seed.entries.back().term;
+  const auto unapplied =
+      static_cast<uint64_t>(std::ranges::count_if(seed.entries, IsServiceCommand));
+  lineage.AddFork({ancestor, term.value(), lineage.CommandsUpTo(seed.applied.index) + unapplied});
+  WriteLineage(lineage, *transaction);
+  return CommitWaiting(fiber, rows, std::move(transaction));
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, const Parts& parts) {
@@ -73,8 +91,19 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     const bool excludes_older = group.machine != nullptr || parts.options.backup.holds_outbox;
     if (!group.seed.hosted && excludes_older &&
         parts.options.protocol_version_max >= kHistoriesVersion) {
-      group.seed.agreed_version = std::max(group.seed.agreed_version, kHistoriesVersion);
+      const uint32_t version = group.machine == nullptr
+                                   ? kHistoriesVersion
+                                   : std::min(kLineageVersion, parts.options.protocol_version_max);
+      group.seed.agreed_version = std::max(group.seed.agreed_version, version);
     }
+  }
+  uint64_t tag = 0;
+  if (restored.Has(parts.options.group)) {
+    ASSIGN_OR_RETURN(tag, ReadHistoryTag(fiber, *restored.Rows(parts.options.group).Snapshot()));
+  }
+  for (auto& [id, group] : restored.groups_) {
+    RETURN_IF_ERROR(
+        RecordFork(fiber, group.seed, AncestorKey(restored.manifest().cluster, tag), *group.rows));
   }
   const auto& finish = parts.options.backup.finish_restore;
   if (finish) RETURN_IF_ERROR(finish(fiber, restored));
@@ -201,6 +230,10 @@ absl::StatusOr<std::string> RestoredGroups::Apply(Fiber& fiber, GroupId group,
   target.seed.applied.index = target.seed.applied.index + 1;
   auto transaction = target.rows->Begin();
   ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, *transaction));
+  // No client has written this command.
+  ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *transaction));
+  ++lineage.other_entries;
+  WriteLineage(lineage, *transaction);
   RestoreContext context(*transaction, target.seed.applied, version);
   ASSIGN_OR_RETURN(std::string result, target.machine->Apply(fiber, command, context));
   RETURN_IF_ERROR(CommitWaiting(fiber, *target.rows, std::move(transaction)));

@@ -291,6 +291,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     } else if (entry.kind == raft::EntryKind::kConfiguration) {
       reached.configuration = *entry.configuration;
     }
+    history_->Count(entry, agreed_version(), *store);
     unfinished_ = entry.index + 1;
     reached.index = entry.index;
     reached.term = entry.term;
@@ -398,7 +399,8 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   }
   request.session = envelope->session;
   request.number = envelope->number;
-  history_->BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
+  history_->BeginIfDue(entry, *envelope, agreed_version(), *members_.list(),
+                       context.unhashed_store());
   if (envelope->kind == EnvelopeKind::kRegister) {
     RETURN_IF_ERROR(Register(fiber, *envelope, context));
     return request;
@@ -415,7 +417,8 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     if (version > parts_.protocol_version_max)
       return TooOldFor(version, parts_.protocol_version_max);
     agreement_.Apply(envelope->command, context.unhashed_store());
-    history_->BeginIfDue(entry, *envelope, agreed_version(), context.unhashed_store());
+    history_->BeginIfDue(entry, *envelope, agreed_version(), *members_.list(),
+                         context.unhashed_store());
     history_->ApplyRelease(envelope->command, context.unhashed_store());
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
@@ -551,7 +554,8 @@ void Applier::AcceptClock(Context& context) {
 }
 
 void Applier::ShowMembers() {
-  if (visible_members_ == members_.list()) return;
+  if (visible_members_ == members_.list() && history_tag_ == history_->tag()) return;
+  history_tag_ = history_->tag();
   visible_members_ = members_.list();
   parts_.sink.OnMembersChanged();
 }

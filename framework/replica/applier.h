@@ -134,6 +134,8 @@ class Applier final {
   raft::Term loaded_term() const { return loaded_term_; }
   const ClientSessions& sessions() const { return sessions_; }
   const std::shared_ptr<const MemberList>& members() const { return visible_members_; }
+  // See HistoryTag. The sink hears of a change as of one of the members.
+  uint64_t history_tag() const { return history_tag_; }
   uint32_t agreed_version() const { return agreement_.version(); }
   uint32_t machine_version() const { return machine_version_; }
   const TimeJumps& time_jumps() const { return *time_jumps_; }
@@ -190,6 +192,7 @@ class Applier final {
   std::unique_ptr<TimeJumps> time_jumps_;
   WallTime clock_accepted_at_;
   std::unique_ptr<HistoryKeeper> history_;
+  uint64_t history_tag_ = 0;
   uint32_t machine_version_ = machine::kFirstMachineVersion;
   std::unique_ptr<DigestingTransaction> digesting_;  // null: nothing needs digests
   std::unique_ptr<HashHistory> hashes_;

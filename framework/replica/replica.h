@@ -285,6 +285,7 @@ class Replica final : private ApplySink, private EffectListener {
     return follows ? reconfiguration_.wanted() : applier_->members();
   }
   bool is_hosted() const { return options_.is_hosted; }
+  uint64_t history_tag() const { return applier_->history_tag(); }
   // As leader, brings the group's configuration there, step by step.
   void SetWanted(std::shared_ptr<const MemberList> list);
   // Ignores all but a newer one. REQUIRES: ReplicaOptions::newest_placement.

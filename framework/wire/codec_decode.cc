@@ -261,7 +261,9 @@ Hello BodyReader::Read(schema::Frame::Hello::Reader r) {
           r.getExpectedDirectory(),
           StringOf(r.getAddress()),
           r.getVersionMax(),
-          std::move(starts)};
+          std::move(starts),
+          r.getHistory(),
+          r.getWantsReport()};
 }
 
 RaftMessages BodyReader::Read(capnp::List<schema::Message>::Reader r) {
@@ -334,7 +336,8 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
     case schema::Frame::SNAPSHOT_BEGIN:
       return Read(r.getSnapshotBegin());
     case schema::Frame::PROGRESS:
-      return Progress{r.getProgress().getBatch(), r.getProgress().getWallNs()};
+      return Progress{r.getProgress().getBatch(), r.getProgress().getWallNs(),
+                      r.getProgress().getHistory()};
     case schema::Frame::QUESTION: {
       const auto call = r.getQuestion();
       return Question{GroupId(call.getGroup()), call.getId(), raft::Term(call.getTerm()),
@@ -372,7 +375,7 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
       const auto b = r.getHelloAnswer();
       return HelloAnswer{
           ReadEnum(b.getRefusal(), HelloRefusal::kOutdated, "hello answer: unknown reason"),
-          StringOf(b.getError()), StringOf(b.getInfo())};
+          StringOf(b.getError()), StringOf(b.getInfo()), b.getHistory()};
     }
   }
   Require(false, "frame: unknown kind");

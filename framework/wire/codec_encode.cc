@@ -72,7 +72,7 @@ size_t WordsOfAll(const T& items) {
 
 struct FrameWords final {
   size_t operator()(const Hello& f) const {
-    return 10 + DataWords(f.address.size()) + kStartWords * f.starts.size();
+    return 11 + DataWords(f.address.size()) + kStartWords * f.starts.size();
   }
   size_t operator()(const RaftMessages& f) const { return WordsOfAll(f.messages); }
   size_t operator()(const Forward& f) const { return 5 + WordsOfAll(f.items); }
@@ -80,7 +80,7 @@ struct FrameWords final {
   size_t operator()(const SnapshotBegin& f) const { return 5 + Words(f.meta); }
   size_t operator()(const SnapshotResume&) const { return 3; }
   size_t operator()(const SnapshotChunk& f) const { return 2 + WordsOfAll(f.rows); }
-  size_t operator()(const Progress&) const { return 2; }
+  size_t operator()(const Progress&) const { return 3; }
   size_t operator()(const Echo&) const { return 2; }
   size_t operator()(const Question&) const { return 5; }
   size_t operator()(const Answer&) const { return 5; }
@@ -92,7 +92,7 @@ struct FrameWords final {
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
   size_t operator()(const HelloAnswer& f) const {
-    return 3 + DataWords(f.error.size()) + DataWords(f.info.size());
+    return 4 + DataWords(f.error.size()) + DataWords(f.info.size());
   }
 };
 
@@ -274,6 +274,8 @@ struct FillFrame final {
     b.setExpectedDirectory(f.expected_directory);
     b.setAddress(DataOf(f.address));
     b.setVersionMax(f.version_max);
+    b.setHistory(f.history);
+    b.setWantsReport(f.wants_report);
     auto list = b.initStarts(Count(f.starts.size()));
     for (capnp::uint i = 0; i < list.size(); ++i) {
       list[i].setNumber(f.starts[i].number);
@@ -326,6 +328,7 @@ struct FillFrame final {
     auto b = out.initProgress();
     b.setBatch(f.batch);
     b.setWallNs(f.wall_ns);
+    b.setHistory(f.history);
   }
   template <typename Call>
   static void WriteCall(schema::Frame::Call::Builder b, const Call& f, uint64_t number) {
@@ -401,6 +404,7 @@ struct FillFrame final {
     b.setRefusal(static_cast<uint8_t>(f.refusal));
     b.setError(DataOf(f.error));
     b.setInfo(DataOf(f.info));
+    b.setHistory(f.history);
   }
 };
 

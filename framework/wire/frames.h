@@ -75,6 +75,8 @@ struct Hello final {
   uint32_t version_max = 0;
   // The last ones on the data of who dials, itself among them. Empty: it does not say.
   std::vector<Start> starts;
+  uint64_t history = 0;       // framework/members/lineage.h:HistoryTag; 0: not known yet
+  bool wants_report = false;  // with kJoin: answer with a HistoryReport
 
   uint32_t newest() const { return version_max > 0 ? version_max : protocol_version; }
 };
@@ -92,8 +94,9 @@ enum class HelloRefusal : uint8_t {
 // Comes back only if the connection is refused, or to kJoin. Nothing follows.
 struct HelloAnswer final {
   HelloRefusal refusal = HelloRefusal::kNone;
-  std::string error;  // for people
-  std::string info;   // kJoin: framework/members/member_list.h:JoinInfo
+  std::string error;     // for people
+  std::string info;      // kJoin: framework/members/member_list.h:JoinInfo
+  uint64_t history = 0;  // as in Hello
 };
 
 struct GroupMessage final {
@@ -143,7 +146,8 @@ struct ForwardRefused final {
 // All of the sender's log up to this batch is durable; said before whatever relies on it.
 struct Progress final {
   uint64_t batch = 0;
-  int64_t wall_ns = 0;  // the sender's wall clock; 0: it speaks a version before 8
+  int64_t wall_ns = 0;   // the sender's wall clock; 0: it speaks a version before 8
+  uint64_t history = 0;  // for a connection whose Hello had none yet
 };
 
 // The receiver sends it back at once, as an answer: that takes a round trip.

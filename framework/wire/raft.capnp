@@ -144,6 +144,8 @@ struct Frame {
     address @8 :Data;
     versionMax @9 :UInt32;
     starts @10 :List(Start);
+    history @11 :UInt64;
+    wantsReport @12 :Bool;
     struct Start {
       number @0 :UInt64;
       id @1 :UInt64;
@@ -153,6 +155,7 @@ struct Frame {
   struct Progress {
     batch @0 :UInt64;
     wallNs @1 :Int64;
+    history @2 :UInt64;
   }
   struct Echo {
     sentNs @0 :Int64;
@@ -198,6 +201,7 @@ struct Frame {
     refusal @0 :UInt8;
     error @1 :Data;
     info @2 :Data;
+    history @3 :UInt64;
   }
   struct Forward {
     group @0 :UInt64;

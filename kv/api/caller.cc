@@ -212,7 +212,7 @@ void Caller::FillHeader(Fiber& fiber, etcdserverpb::ResponseHeader& header) {
 
 void Caller::FillHeader(const absl::StatusOr<raft::Term>& term,
                         etcdserverpb::ResponseHeader& header) const {
-  header.set_cluster_id(cluster_.value());
+  header.set_cluster_id(group_.PublicCluster(cluster_).value());
   header.set_member_id(self().value());
   if (term.ok()) header.set_raft_term(term->value());
 }

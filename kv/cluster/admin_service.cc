@@ -79,7 +79,7 @@ void AdminService::Register(edge::GrpcRegistry& registry) {
       });
   edge::AddMethod<Empty, admin::v1::StatusResponse>(
       registry, service + "Status", [this](Fiber& fiber, const auto&, auto&, auto& response) {
-        response.set_cluster(parts_.cluster.value());
+        response.set_cluster(parts_.follower.system().PublicCluster(parts_.cluster).value());
         return FillClusterStatus(fiber, parts_.follower, parts_.ports, parts_.partitions, response);
       });
 }

@@ -132,7 +132,7 @@ absl::Status ServeHold(Fiber& fiber, const NamedHoldParts& parts, const std::str
   RETURN_IF_ERROR(CheckHold(request));
   RETURN_IF_ERROR(parts.partitions.Map(fiber, deadline).status());
   ASSIGN_OR_RETURN(const ranges::Stamp now, parts.partitions.Draw(fiber, deadline));
-  response.set_cluster_id(parts.cluster.value());
+  response.set_cluster_id(parts.follower.system().PublicCluster(parts.cluster).value());
   RETURN_IF_ERROR(ListHolds(fiber, parts.follower.system(), now, deadline, response));
   if (request.name().empty()) return absl::OkStatus();
   std::string times;

@@ -16,7 +16,7 @@
 #include "framework/node/config/initial_cluster.h"
 #include "framework/node/peers/join.h"
 #include "framework/node/peers/peer_transport.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/rivalry.h"
 #include "net/system_devices.h"
 #include "server/bootstrap/peer_access.h"
 #include "server/serve_join.h"
@@ -104,8 +104,8 @@ class AutoBootstrap final {
     const Client::Answer listed = ListMembersForJoin(fiber, *client, true);
     has_seen_cluster_ |= listed.ok() || listed.is_seen;
     if (listed.ok())
-      return JoinAsNewMember(fiber, *client, listed.last.response, devices_.random, devices_.trace,
-                             config_);
+      return JoinAsNewMember(fiber, *client, devices_.peers, listed.last.response, devices_.random,
+                             devices_.trace, config_);
     if (!listed.may_pass()) return JoinFailure(listed, config_);
     if (has_seen_cluster_ || IsDialed()) {
       return absl::UnavailableError("the cluster exists, but has no quorum or is unreachable: " +

@@ -4,6 +4,7 @@
 #include <set>
 #include <string_view>
 
+#include "framework/members/lineage.h"
 #include "framework/node/safety/running_members.h"
 
 namespace lockstep::server {
@@ -29,7 +30,10 @@ absl::StatusOr<bool> MayForceNewCluster(Fiber& fiber, runtime::Network& peers,
     if (!listed.peers.empty()) addresses.insert(listed.peers.front());
   }
   auto running = replica::AskForJoinInfos(fiber, peers, addresses);
-  std::erase_if(running, [&](const auto& one) { return one.second.cluster != newest.cluster; });
+  std::erase_if(running, [&](const auto& one) {
+    return one.second.cluster != newest.cluster ||
+           replica::AreOtherHistories(one.second.list, newest.list);
+  });
   for (const auto& [address, info] : running) {
     if (info.list.version > newest.list.version) newest = info;
   }

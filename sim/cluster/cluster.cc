@@ -16,6 +16,7 @@
 #include "sim/cluster/premises/peer_premises.h"
 #include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/redeploy_drill.h"
+#include "sim/cluster/rival_drill.h"
 #include "sim/cluster/simulated_store.h"
 
 namespace lockstep::sim {
@@ -252,6 +253,11 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
   for (auto& member : members_) member->may_boot = false;
   for (auto& node : nodes_) node->PowerLoss();
   if (status.ok()) status = recovery_->Recover(*workloads_.front());
+  if (status.ok() && world_.draws().Chance("drill.rivals", 0, kMillion / 3)) {
+    rivals_ = std::make_unique<RivalDrill>(world_);
+    status = rivals_->Run();
+    if (!status.ok()) return checkers::Violation{"rival histories", status.ToString(), "cluster"};
+  }
   if (status.ok()) return std::nullopt;
   return checkers::Violation{"recovery", status.ToString(),
                              absl::StrCat("node ", survivor.id().value())};

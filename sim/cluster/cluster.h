@@ -31,6 +31,8 @@
 
 namespace lockstep::sim {
 
+class RivalDrill;
+
 class OperatorMistakes;
 class RecoveryDrill;
 
@@ -276,6 +278,7 @@ class Cluster final : private OperatedCluster, private UpgradedCluster {
   std::unique_ptr<SimNode> operator_node_;
   std::unique_ptr<RollingUpgrade> upgrade_;  // if there is one
   std::unique_ptr<RecoveryDrill> recovery_;  // kept because pending events refer to its node
+  std::unique_ptr<RivalDrill> rivals_;       // likewise
   bool keeps_whole_logs_ = false;            // for stores that forget with their process
   bool compares_digests_ = true;
   // By group: when it was last served or excused, and its commit index then.

@@ -49,6 +49,7 @@ uint64_t PeerRecords::Find(NodeId peer) const {
 absl::Status PeerRecords::Record(Fiber& fiber, NodeId peer, uint64_t directory) {
   CHECK_NE(directory, 0u);
   if (peer == kVoters) return absl::InvalidArgumentError("no node has the id 0");
+  if (peer == kHistory) return absl::InvalidArgumentError("this member id is reserved");
   return Write(fiber, peer, directory);
 }
 
@@ -65,14 +66,19 @@ absl::Status PeerRecords::RecordVoters(Fiber& fiber, NodeId self, const MemberLi
   return Write(fiber, kVoters, 2 * list.version + (has_other ? 1 : 0));
 }
 
+absl::Status PeerRecords::RecordHistory(Fiber& fiber, uint64_t tag) {
+  return tag == history() ? absl::OkStatus() : Write(fiber, kHistory, tag);
+}
+
 absl::Status PeerRecords::Write(Fiber& fiber, NodeId id, uint64_t value) {
   writing_.Acquire(fiber);
   struct Release {
     fiber::Semaphore& semaphore;
     ~Release() { semaphore.Release(); }
   } release{writing_};
-  if (id != kVoters && records_.contains(id)) return absl::OkStatus();
-  if (id != kVoters && records_.size() >= kRecordsMax) {
+  const bool is_peer = id != kVoters && id != kHistory;
+  if (is_peer && records_.contains(id)) return absl::OkStatus();
+  if (is_peer && records_.size() >= kRecordsMax) {
     return absl::ResourceExhaustedError("too many peers have come in this node's life");
   }
   std::map<NodeId, uint64_t> records = records_;

@@ -43,6 +43,11 @@ class PeerRecords final {
   // Durable on return. Writes, and suspends, only if the list changes that answer.
   absl::Status RecordVoters(Fiber& fiber, NodeId self, const MemberList& list);
 
+  // The cluster's HistoryTag, which peers ask for before the log is replayed. 0: none is recorded.
+  uint64_t history() const { return Find(kHistory); }
+  // Durable on return. Writes, and suspends, only if it is news.
+  absl::Status RecordHistory(Fiber& fiber, uint64_t tag);
+
   TwinFile& file() { return file_; }
 
  private:
@@ -51,6 +56,7 @@ class PeerRecords final {
   // Under this id, which no node has: twice a list's version, plus 1 if a peer votes in it. Older
   // programs keep it as a peer's record.
   static constexpr NodeId kVoters{0};
+  static constexpr NodeId kHistory{0xffffffff'68697374};
 
   // Replaces no peer's record.
   absl::Status Write(Fiber& fiber, NodeId id, uint64_t value);

@@ -127,10 +127,11 @@ std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& ex
       if (divergence.is_in_majority || Has(excluded, "DIVERGED")) continue;
       return "ALARM DIVERGED: " + DivergenceInBrief(group, divergence);
     }
-    if (!is_local && status->leader == NodeId(0)) return "RAFT NO LEADER";
   }
   const RivalWatch* const rivals = client_.local().rivals;
-  if (!is_local && rivals != nullptr && !rivals->finding().empty()) return "SECOND CLUSTER";
+  if (!is_local && rivals != nullptr && rivals->finding().fails_health)
+    return "SECOND CLUSTER: " + rivals->finding().Describe();
+  if (!is_local && status.ok() && status->leader == NodeId(0)) return "RAFT NO LEADER";
   // Liveness probes ask with `serializable`, and a restart would only move the clients elsewhere.
   if (!is_local && connections_ != nullptr && connections_->is_reached() &&
       !Has(excluded, "CONNECTIONS")) {
@@ -142,6 +143,9 @@ std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& ex
 
 std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
   std::vector<std::string> warnings;
+  const RivalWatch* const rivals = client_.local().rivals;
+  if (rivals != nullptr && !rivals->finding().problem.empty())
+    warnings.push_back(rivals->finding().Describe());
   const auto counts = client_.Counts(fiber, fiber.now() + kLocalTimeout);
   if (!counts.ok()) return warnings;
   for (const auto& [id, peer] : counts->peers) {

@@ -15,13 +15,13 @@ namespace {
 constexpr Duration kAskTimeout = Seconds(2);
 constexpr Duration kRoundPause = Milliseconds(200);
 
-}  // namespace
-
-absl::StatusOr<JoinInfo> AskForJoinInfo(Fiber& fiber, runtime::Network& network,
-                                        const runtime::Address& address, MonoTime deadline) {
+absl::StatusOr<std::string> AskAtPeerPort(Fiber& fiber, runtime::Network& network,
+                                          const runtime::Address& address, bool wants_report,
+                                          MonoTime deadline) {
   ASSIGN_OR_RETURN(const auto stream, network.Dial(fiber, address, deadline));
   wire::Hello hello;
   hello.purpose = wire::Purpose::kJoin;
+  hello.wants_report = wants_report;
   // What is said here is the same in all versions.
   hello.protocol_version = wire::kProtocolVersionMin;
   hello.version_max = wire::kProtocolVersion;
@@ -37,7 +37,21 @@ absl::StatusOr<JoinInfo> AskForJoinInfo(Fiber& fiber, runtime::Network& network,
   if (answer->refusal != wire::HelloRefusal::kNone) {
     return absl::FailedPreconditionError(answer->error);
   }
-  return DecodeJoinInfo(answer->info);
+  return answer->info;
+}
+
+}  // namespace
+
+absl::StatusOr<JoinInfo> AskForJoinInfo(Fiber& fiber, runtime::Network& network,
+                                        const runtime::Address& address, MonoTime deadline) {
+  ASSIGN_OR_RETURN(const std::string info,
+                   AskAtPeerPort(fiber, network, address, /*wants_report=*/false, deadline));
+  return DecodeJoinInfo(info);
+}
+
+absl::StatusOr<std::string> AskForReport(Fiber& fiber, runtime::Network& network,
+                                         const runtime::Address& address, MonoTime deadline) {
+  return AskAtPeerPort(fiber, network, address, /*wants_report=*/true, deadline);
 }
 
 absl::StatusOr<JoinInfo> AskToJoin(Fiber& fiber, runtime::Network& network,

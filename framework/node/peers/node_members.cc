@@ -4,9 +4,10 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/members/lineage.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
 
@@ -88,18 +89,35 @@ bool NodeMembers::HasOtherDirectory(NodeId node, uint64_t directory) const {
   return known != 0 && known != directory;
 }
 
+bool NodeMembers::IsStranger(const wire::Hello& hello) const {
+  if (hello.cluster != self_.cluster || AreOtherHistories(history(), hello.history)) return true;
+  // A directory with a history was not wiped, so this peer remembers another founding.
+  return history() != 0 && hello.history == 0 && hello.to == self_.node &&
+         hello.shard == self_.shard && hello.expected_directory != 0 &&
+         hello.expected_directory != self_.directory;
+}
+
+bool NodeMembers::IsStranger(const wire::HelloAnswer& answer) const {
+  if (answer.refusal == HelloRefusal::kOtherCluster || AreOtherHistories(history(), answer.history))
+    return true;
+  if (answer.history != 0) return false;
+  // Releases before 0.6.0 send no history. They cannot be members of a cluster that one has named.
+  if (answer.refusal == HelloRefusal::kRemoved)
+    return NamesCluster(history()) || absl::EndsWith(answer.error, "this cluster was recovered");
+  return answer.refusal == HelloRefusal::kOtherDirectory && history() != 0;
+}
+
 NodeMembers::Verdict NodeMembers::Admit(const wire::Hello& hello) const {
-  // Members that --force-new-cluster removed must stop, or they could form a quorum of their own.
-  if (IsRestoredFrom(self_.cluster, hello.cluster) && IsGone(hello.node)) {
-    return {HelloRefusal::kRemoved,
-            absl::StrCat("node ", absl::Hex(hello.node.value()),
-                         " was removed when this cluster was recovered"),
-            {}};
-  }
   if (hello.cluster != self_.cluster) {
     return {HelloRefusal::kOtherCluster,
             absl::StrCat("the peer belongs to cluster ", absl::Hex(hello.cluster.value()),
                          ", this node to ", absl::Hex(self_.cluster.value())),
+            {}};
+  }
+  if (IsStranger(hello)) {
+    return {HelloRefusal::kOtherCluster,
+            "the peer belongs to another cluster that was founded or restored with the same flags; "
+            "run lockstep doctor",
             {}};
   }
   if (hello.shard != self_.shard || hello.to != self_.node || hello.node == self_.node) {
@@ -134,6 +152,7 @@ bool NodeMembers::StillAdmits(NodeId node, uint64_t directory) const {
 }
 
 absl::Status NodeMembers::Heard(const wire::HelloAnswer& answer) const {
+  if (IsStranger(answer)) return absl::OkStatus();
   if (answer.refusal == HelloRefusal::kRemoved) return Removed();
   if (answer.refusal == HelloRefusal::kOtherDirectory) return Wiped();
   if (answer.refusal == HelloRefusal::kOutdated) return Outdated();

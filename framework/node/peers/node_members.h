@@ -55,6 +55,13 @@ class NodeMembers final {
   // so that a node with an older list can answer and catch up. Returns whether that is news.
   bool NoteScheme(NodeId node, const runtime::Address& address);
 
+  // The HistoryTag of the node's first group. 0: not known yet.
+  uint64_t history() const { return history_ != 0 ? history_ : records_.history(); }
+  void SetHistory(uint64_t tag) { history_ = tag; }
+  // Whether the peer is of another cluster, or of another history of this one.
+  bool IsStranger(const wire::Hello& hello) const;
+  bool IsStranger(const wire::HelloAnswer& answer) const;
+
   Verdict Admit(const wire::Hello& hello) const;
   // A connection that was admitted may go on.
   bool StillAdmits(NodeId node, uint64_t directory) const;
@@ -81,6 +88,7 @@ class NodeMembers final {
   bool HasOtherDirectory(NodeId node, uint64_t directory) const;
 
   Self self_;
+  uint64_t history_ = 0;
   const PeerRecords& records_;
   std::shared_ptr<const MemberList> list_;  // null: none is known yet
   Source source_ = Source::kOtherShard;

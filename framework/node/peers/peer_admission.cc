@@ -25,10 +25,25 @@ bool PeerAdmission::SetList(std::shared_ptr<const MemberList> list, NodeMembers:
   return true;
 }
 
+void PeerAdmission::SetHistory(uint64_t tag) {
+  if (tag == 0 || tag == members_.history()) return;
+  members_.SetHistory(tag);
+  list_changed_.WakeAll();
+}
+
+absl::Status PeerAdmission::Heard(NodeId peer, const wire::HelloAnswer& answer) {
+  if (members_.IsStranger(answer) && strangers_.size() < kStrangersMax) {
+    const auto addresses = members_.Addresses();
+    if (addresses.contains(peer)) strangers_.insert(addresses.at(peer));
+  }
+  return members_.Heard(answer);
+}
+
 void PeerAdmission::RecordDirectories(Fiber& fiber) {
   for (;;) {
     const std::shared_ptr<const MemberList> list = members_.list();
-    bool all_recorded = records_.RecordVoters(fiber, environment_.node, *list).ok();
+    bool all_recorded = records_.RecordHistory(fiber, members_.history()).ok() &&
+                        records_.RecordVoters(fiber, environment_.node, *list).ok();
     for (const Member& member : list->members) {
       const uint64_t directory = member.directory(environment_.shard);
       if (directory == 0 || member.id == environment_.node) continue;
@@ -40,13 +55,16 @@ void PeerAdmission::RecordDirectories(Fiber& fiber) {
     }
     if (!all_recorded) {
       fiber.SleepFor(kPeerRecordRetryPause);
-    } else if (members_.list() == list) {
+    } else if (members_.list() == list && members_.history() == records_.history()) {
       list_changed_.Wait(fiber);
     }
   }
 }
 
-PeerAdmission::Answer PeerAdmission::AnswerToJoiner() const {
+PeerAdmission::Answer PeerAdmission::AnswerToJoiner(Fiber& fiber, const wire::Hello& hello) const {
+  // A copy, because the reporter may be unset while it runs.
+  if (const auto report = hello.wants_report ? reporter_ : nullptr)
+    return {{wire::HelloRefusal::kNone, {}, report(fiber)}, {}};
   if (members_.list() == nullptr) {
     return {{wire::HelloRefusal::kNotMeant, "this node knows no members yet", {}}, {}};
   }
@@ -55,13 +73,13 @@ PeerAdmission::Answer PeerAdmission::AnswerToJoiner() const {
 }
 
 PeerAdmission::Answer PeerAdmission::Admit(Fiber& fiber, const wire::Hello& hello) {
-  if (hello.purpose == wire::Purpose::kJoin) return AnswerToJoiner();
+  if (hello.purpose == wire::Purpose::kJoin) return AnswerToJoiner(fiber, hello);
   NodeMembers::Verdict verdict = members_.Admit(hello);
   if (verdict.refusal == wire::HelloRefusal::kOtherCluster && strangers_.size() < kStrangersMax)
     strangers_.insert(hello.address);
   absl::Status fatal = std::move(verdict.fatal);
-  const auto refuse = [&fatal](wire::HelloRefusal refusal, std::string why) {
-    return Answer{{refusal, std::move(why), {}}, std::move(fatal)};
+  const auto refuse = [&](wire::HelloRefusal refusal, std::string why) {
+    return Answer{{refusal, std::move(why), {}, members_.history()}, std::move(fatal)};
   };
   if (verdict.refusal != wire::HelloRefusal::kNone) return refuse(verdict.refusal, verdict.error);
   if (records_.Find(hello.node) == 0) {
@@ -96,6 +114,7 @@ wire::Hello PeerAdmission::MakeHello(NodeId to, wire::Purpose purpose) const {
   hello.to = to;
   hello.directory = own.directory;
   hello.expected_directory = members_.DirectoryOf(to);
+  hello.history = members_.history();
   hello.starts = starts_.own();
   // What was agreed beats what was configured.
   const Member* self = members_.list() ? members_.list()->Find(own.node) : nullptr;

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_NODE_PEERS_PEER_ADMISSION_H_
 #define LOCKSTEP_FRAMEWORK_NODE_PEERS_PEER_ADMISSION_H_
 
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -43,17 +44,24 @@ class PeerAdmission final {
   Answer Admit(Fiber& fiber, const wire::Hello& hello);
   // Whether a connection that was admitted may go on.
   bool StillAdmits(const wire::Hello& hello) const {
-    return members_.StillAdmits(hello.node, hello.directory) && !starts_.IsOutdated(hello);
+    return !members_.IsStranger(hello) && members_.StillAdmits(hello.node, hello.directory) &&
+           !starts_.IsOutdated(hello);
   }
   // What this shard says to a peer.
   wire::Hello MakeHello(NodeId to, wire::Purpose purpose) const;
 
   // False if the list is not newer than the one there is.
   bool SetList(std::shared_ptr<const MemberList> list, NodeMembers::Source source);
+  // Ignores 0. RecordDirectories makes it durable.
+  void SetHistory(uint64_t tag);
   // Keeps what lists say of directories and voters, for restarts that begin before them. For ever.
   void RecordDirectories(Fiber& fiber);
 
-  // The addresses of some members of other clusters that have dialed since the last call.
+  // A peer has refused this shard. OK, or why this node has to stop.
+  absl::Status Heard(NodeId peer, const wire::HelloAnswer& answer);
+  // Sets what answers Hello::wants_report. It may suspend.
+  void SetReporter(std::function<std::string(Fiber&)> reporter) { reporter_ = std::move(reporter); }
+  // The addresses of some members of other clusters that were met since the last call.
   std::set<runtime::Address> TakeStrangers() { return std::exchange(strangers_, {}); }
 
   NodeMembers& members() { return members_; }
@@ -64,7 +72,7 @@ class PeerAdmission final {
   const StartRecords& starts() const { return starts_; }
 
  private:
-  Answer AnswerToJoiner() const;
+  Answer AnswerToJoiner(Fiber& fiber, const wire::Hello& hello) const;
 
   runtime::Environment& environment_;
   const runtime::Address advertised_;
@@ -73,6 +81,7 @@ class PeerAdmission final {
   NodeMembers members_;
   fiber::WaitQueue list_changed_;
   std::set<runtime::Address> strangers_;
+  std::function<std::string(Fiber&)> reporter_;
 };
 
 }  // namespace lockstep::replica

@@ -286,6 +286,7 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
   runtime::Stream& stream = *dialed.stream;
   std::string buffer;
   uint64_t told = 0;
+  uint64_t told_history = 0;
   ClockReport told_clock;
   const bool tells_clock = options_.protocol_version_max >= kGroupTimeVersion;
   MonoTime next_echo = NextEcho(dialed, fiber.now());
@@ -301,8 +302,11 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
     // The clock precedes any vote, so a leader knows the clocks of a majority.
     const ClockReport clock{tells_clock ? environment_.clock.Wall() : WallTime(), fiber.now()};
     const bool is_clock_due = clock.wall != WallTime() && told_clock.IsOutdatedBy(clock);
-    if ((batch != told || is_clock_due) && dialed.version >= wire::kProgressVersion) {
-      wire::EncodeFrame(wire::Progress{batch, clock.wall.ns}, &buffer);
+    const uint64_t history = handler_.OwnHistory();
+    if ((batch != told || is_clock_due || history != told_history) &&
+        dialed.version >= wire::kProgressVersion) {
+      wire::EncodeFrame(wire::Progress{batch, clock.wall.ns, history}, &buffer);
+      told_history = history;
       told_clock = clock;
       told = batch;
     }
@@ -461,9 +465,12 @@ void PeerTransport::Answer(Fiber& fiber, runtime::Stream& stream, const wire::He
 absl::Status PeerTransport::ReadFrames(Fiber& fiber, const wire::Hello& from,
                                        runtime::Stream& stream, wire::FrameDecoder& decoder) {
   uint64_t counted = 0;
+  wire::Hello newest = from;
   for (;;) {
     ASSIGN_OR_RETURN(wire::Frame frame, ReadFrame(fiber, stream, decoder));
-    if (!handler_.StillAdmits(from)) return absl::FailedPreconditionError("no longer admitted");
+    if (const auto* progress = std::get_if<wire::Progress>(&frame))
+      newest.history = progress->history;
+    if (!handler_.StillAdmits(newest)) return absl::FailedPreconditionError("no longer admitted");
     const auto counts = counts_.find(from.node);
     if (counts != counts_.end()) counts->second.received_bytes += decoder.fed_bytes() - counted;
     counted = decoder.fed_bytes();

@@ -39,6 +39,8 @@ class PeerHandler {
   virtual wire::Hello MakeHello(NodeId to, wire::Purpose purpose) = 0;
   // The newest batch of our log that is durable.
   virtual uint64_t DurableBatch() = 0;
+  // What MakeHello would say of our history now.
+  virtual uint64_t OwnHistory() { return 0; }
   // The peer refused our connection.
   virtual void OnRefused(NodeId peer, const wire::HelloAnswer& answer) = 0;
   // It opened a connection for Raft's messages.

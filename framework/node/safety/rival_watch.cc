@@ -1,12 +1,18 @@
 #include "framework/node/safety/rival_watch.h"
 
 #include <algorithm>
+#include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
-#include "absl/strings/str_cat.h"
+#include "absl/cleanup/cleanup.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
+#include "framework/members/keys.h"
 #include "framework/members/peer_address.h"
-#include "framework/node/config/initial_cluster.h"
-#include "framework/node/safety/running_members.h"
+#include "framework/node/backup/history_calls.h"
+#include "framework/node/peers/join.h"
 
 namespace lockstep::replica {
 namespace {
@@ -16,6 +22,8 @@ constexpr Duration kRivalPause = Milliseconds(500);
 constexpr Duration kRivalTimeout = Seconds(1);
 // Bridges a lost answer, or a restart of the rival.
 constexpr Duration kRivalMemory = Seconds(5);
+constexpr Duration kRivalSearchPause = Seconds(2);
+constexpr int kRoundsToEstablish = 4;
 
 bool ListsAddress(const MemberList& list, const runtime::Address& address) {
   return std::ranges::any_of(list.members, [&](const Member& member) {
@@ -23,85 +31,197 @@ bool ListsAddress(const MemberList& list, const runtime::Address& address) {
   });
 }
 
-}  // namespace
-
-ClusterId AutoCreatedCluster(NodeId creator) { return IdOfCluster({creator}, ""); }
-
-bool IsAutoCreated(const JoinInfo& cluster) {
-  const std::vector<Member>& initial = cluster.list.initial;
-  return initial.size() == 1 && cluster.cluster == AutoCreatedCluster(initial.front().id);
+absl::StatusOr<HistoryReport::Group> ReportLineage(Fiber& fiber, Replica& replica) {
+  // Such a group, like the system group, writes at every start without any client.
+  if (replica.office() != nullptr) return absl::NotFoundError("its writes do not count");
+  RETURN_IF_ERROR(replica.CheckReadable());
+  const auto view = replica.Snapshot();
+  ASSIGN_OR_RETURN(const auto row, view->Get(fiber, machine::Column::kSystem, kAppliedKey));
+  if (!row) return absl::UnavailableError("nothing is applied yet");
+  ASSIGN_OR_RETURN(const raft::SnapshotMeta applied, wire::DecodeSnapshotMeta(*row));
+  ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *view));
+  return HistoryReport::Group{applied.index, {applied.timestamp_ns}, std::move(lineage)};
 }
+
+}  // namespace
 
 void RivalWatch::Run(Fiber& fiber) {
   const NodeCalls::Handler note = [this](Fiber&, std::string address, MonoTime) {
     if (suspects_.size() < kHostingMembersMax) suspects_.insert(std::move(address));
     return std::string();
   };
+  PeerAdmission& peers = admission();
+  peers.SetReporter([this](Fiber& own) { return EncodeHistoryReport(ReportSelf(own)); });
+  const absl::Cleanup unset = [&] { peers.SetReporter(nullptr); };
   fiber::Scope scope(environment_.scheduler);
   scope.Spawn("rivals.hear",
               [&](Fiber& own) { first_.node_calls().Serve(own, kRivalMethod, note); });
   // Running peers dial within this time, so the first round knows of them.
   fiber.SleepFor(kRivalPause / 2);
   for (;; fiber.SleepFor(kRivalPause)) {
+    if (served_rounds_ < kRoundsToEstablish) NoteOwnState(fiber);
     RunRound(fiber);
     has_looked_.Set();
+    if (fiber.now() - found_at_ <= kRivalMemory) continue;
+    finding_ = {};
+    rivals_.clear();
   }
 }
 
 absl::Status RivalWatch::Check(Fiber& fiber) {
-  if (!has_looked_.Wait(fiber, fiber.now() + kRivalTimeout))
+  if (is_auto() && !has_looked_.Wait(fiber, fiber.now() + kRivalTimeout))
     return absl::UnavailableError("this node is looking for other clusters");
-  return finding_.empty() ? absl::OkStatus() : absl::FailedPreconditionError(finding_);
+  if (finding_.yields) return absl::FailedPreconditionError(finding_.Describe());
+  return is_auto() ? absl::OkStatus() : absl::NotFoundError("no rival");
+}
+
+void RivalWatch::NoteOwnState(Fiber& fiber) {
+  const MonoTime deadline = fiber.now() + kRivalTimeout;
+  const auto history = HistoryOf(fiber, first_, deadline);
+  const auto status = first_.Status(fiber, deadline);
+  if (!history.ok() || !status.ok()) return;
+  is_restored_ = history->is_restored();
+  const bool serves = status->leader != NodeId() && status->applied > raft::Index();
+  if (serves && !finding_.yields) ++served_rounds_;
+}
+
+HistoryReport RivalWatch::ReportSelf(Fiber& fiber) {
+  HistoryReport report;
+  const NodeMembers& members = admission().members();
+  report.cluster = {members.self().cluster, *members.list()};
+  report.tag = members.history();
+  report.is_restored = is_restored_;
+  report.is_established = served_rounds_ >= kRoundsToEstablish;
+  report.first_group = options_.group;
+  const MonoTime deadline = fiber.now() + kRivalTimeout / 2;
+  const auto status = first_.Status(fiber, deadline);
+  report.has_leader = status.ok() && status->leader != NodeId();
+  std::vector<GroupId> ids = {options_.group};
+  ids.insert(ids.end(), options_.more_groups.begin(), options_.more_groups.end());
+  for (const GroupOptions& one : options_.groups) ids.push_back(one.group);
+  if (const auto hosted = first_.Hosted(fiber, deadline); hosted.ok()) {
+    for (const HostedGroup& one : *hosted) ids.push_back(one.group);
+  }
+  for (const GroupId id : ids) {
+    auto group = first_.Of(id).Ask(fiber, deadline, &ReportLineage);
+    if (group.ok()) report.groups[id] = *std::move(group);
+    fiber.Yield();
+  }
+  return report;
+}
+
+RivalWatch::Addresses RivalWatch::TakeSuspects(MonoTime now) {
+  const NodeMembers& members = admission().members();
+  const MemberList& list = *members.list();
+  Addresses addresses = std::exchange(suspects_, {});
+  addresses.merge(first_.local().shard->TakeStrangers());
+  addresses.insert(rivals_.begin(), rivals_.end());
+  // Two restored or forced clusters do not list each other, so neither dials.
+  if (is_auto() && !IsAutoCreated({members.self().cluster, list})) {
+    for (const runtime::Address& address : options_.bootstrap_peers) {
+      if (!ListsAddress(list, address)) addresses.insert(address);
+    }
+  }
+  if (!is_restored_ || now < next_search_) return addresses;
+  next_search_ = now + kRivalSearchPause;
+  for (const RemovedMember& removed : list.removed) {
+    const std::vector<runtime::Address>& peers = removed.member.peers;
+    if (!peers.empty() && !ListsAddress(list, peers.front())) addresses.insert(peers.front());
+  }
+  return addresses;
 }
 
 void RivalWatch::RunRound(Fiber& fiber) {
-  Shard& shard = *first_.local().shard;
-  const JoinInfo own{options_.cluster, *shard.members()};
-  Addresses addresses = std::exchange(suspects_, {});
-  addresses.merge(shard.TakeStrangers());
-  // Two restored clusters do not list each other, so neither dials.
-  for (const runtime::Address& address : options_.bootstrap_peers) {
-    if (!IsAutoCreated(own) && !ListsAddress(own.list, address)) addresses.insert(address);
+  const Reports suspects = Ask(fiber, TakeSuspects(fiber.now()));
+  if (suspects.empty()) return;
+  Reports answers = suspects;
+  const RivalSide own = Survey(fiber, ReportSelf(fiber), answers);
+  Rivalry worst;
+  runtime::Address worst_address;
+  Addresses judged;
+  for (const auto& [address, report] : suspects) {
+    if (judged.contains(address) || own.report.IsOfSameHistory(report)) continue;
+    const RivalSide other = Survey(fiber, report, answers);
+    judged.insert(other.running.begin(), other.running.end());
+    if (!Overlap(own, other)) continue;
+    if (rivals_.size() < kHostingMembersMax) rivals_.insert(address);
+    Rivalry one = JudgeRivalry(own, other, is_auto());
+    if (std::tie(one.yields, one.fails_health) < std::tie(worst.yields, worst.fails_health))
+      continue;
+    worst = std::move(one);
+    worst_address = address;
   }
-  for (const auto& [address, other] : AskForJoinInfos(fiber, environment_.network, addresses)) {
-    if (MustYield(fiber, own, other)) return Yield(fiber, own, address, other.cluster);
-  }
-  if (fiber.now() - found_at_ > kRivalMemory) finding_.clear();
+  if (!worst.problem.empty()) Publish(fiber, std::move(worst), worst_address);
 }
 
-bool RivalWatch::MustYield(Fiber& fiber, const JoinInfo& own, const JoinInfo& other) {
-  if (other.cluster == own.cluster) return false;
-  // An unrelated cluster, which has reached this node through a stale DNS record, lists other
-  // names.
-  const auto is_claimed = [&](const runtime::Address& address) {
-    return ListsAddress(other.list, address);
-  };
-  const bool overlaps = std::ranges::any_of(own.list.members, [&](const Member& member) {
-    return std::ranges::any_of(member.peers, is_claimed);
+RivalWatch::Reports RivalWatch::Ask(Fiber& fiber, const Addresses& addresses) {
+  Reports answers;
+  if (addresses.empty()) return answers;
+  const std::vector<runtime::Address> all(addresses.begin(), addresses.end());
+  fiber::RunInParallel(fiber, "rivals.ask", all.size(), [&](Fiber& own, size_t i) {
+    const auto bytes = AskForReport(own, environment_.network, all[i], own.now() + kRivalTimeout);
+    if (!bytes.ok()) return;
+    auto report = DecodeHistoryReport(*bytes);
+    if (report.ok()) answers[all[i]] = *std::move(report);
   });
-  if (IsAutoCreated(own)) return overlaps;
-  // An operator has chosen this data, so a leftover that cannot serve is no reason to give way.
-  return (overlaps || std::ranges::any_of(options_.bootstrap_peers, is_claimed)) &&
-         HasRunningMajority(fiber, environment_.network, other);
+  return answers;
 }
 
-void RivalWatch::Yield(Fiber& fiber, const JoinInfo& own, const runtime::Address& address,
-                       ClusterId other) {
-  const bool is_news = finding_.empty();
-  finding_ = absl::StrCat(
-      "this node is in cluster ", absl::Hex(own.cluster.value()),
-      ", but a member with data of cluster ", absl::Hex(other.value()), " runs at ", address,
-      " for the same peer URLs. Either may have the only copy of some writes: keep all data "
-      "directories, and stop "
-      "the members of one cluster (docs/operations/membership.md, \"Two clusters\")");
+// Asks all members of that cluster, because one of them may lag or lack partitions.
+RivalSide RivalWatch::Survey(Fiber& fiber, HistoryReport known, Reports& answers) {
+  Addresses unasked;
+  for (const Member& member : known.cluster.list.members) {
+    if (member.peers.empty() || answers.contains(member.peers.front())) continue;
+    if (unasked.size() < kHostingMembersMax) unasked.insert(member.peers.front());
+  }
+  answers.merge(Ask(fiber, unasked));
+  RivalSide side{std::move(known), {}};
+  for (const auto& [address, report] : answers) {
+    // A node without a history fits both sides, and must not adopt the tag of either.
+    if (!side.report.IsOfSameHistory(report) || (side.report.tag == 0 && report.tag != 0)) continue;
+    side.report.Merge(report);
+    side.running.insert(address);
+  }
+  return side;
+}
+
+// An unrelated cluster that is reached through a stale DNS record lists other names. A copy that
+// was forced on another machine does not run at the address that it lists.
+bool RivalWatch::Overlap(const RivalSide& own, const RivalSide& other) const {
+  const MemberList& theirs = other.report.cluster.list;
+  const auto is_ours = [&](const Member& member) { return own.RunsAt(member); };
+  const auto is_claimed = [&](const auto& address) { return ListsAddress(theirs, address); };
+  const auto is_taken = [&](const Member& member) {
+    return member.id != environment_.node && other.RunsAt(member) && is_claimed(member.peers[0]);
+  };
+  return std::ranges::any_of(theirs.members, is_ours) ||
+         std::ranges::any_of(own.report.cluster.list.members, is_taken) ||
+         std::ranges::any_of(options_.bootstrap_peers, is_claimed) ||
+         (HaveCommonAncestor(own.report, other.report) &&
+          std::ranges::any_of(theirs.removed, is_ours, &RemovedMember::member));
+}
+
+void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address) {
+  const bool is_news = finding_.problem.empty() || finding.yields != finding_.yields;
+  finding_ = std::move(finding);
   found_at_ = fiber.now();
-  if (is_news)
+  if (is_news) {
     environment_.trace.Emit(runtime::TraceLevel::kError, "bootstrap.second_cluster",
-                            {{"reason", finding_}});
+                            {{"reason", finding_.Describe()}});
+  }
   // The rival dials only the addresses that it knows.
-  const MonoTime deadline = fiber.now() + kRivalTimeout;
-  for (const Member& member : own.list.members)
-    first_.node_calls().Call(fiber, member.id, kRivalMethod, address, deadline).IgnoreError();
+  const std::shared_ptr<const MemberList> list = admission().members().list();
+  fiber::RunInParallel(fiber, "rivals.tell", list->members.size(), [&](Fiber& own, size_t i) {
+    first_.node_calls()
+        .Call(own, list->members[i].id, kRivalMethod, address, own.now() + kRivalPause)
+        .IgnoreError();
+  });
+}
+
+absl::Status CheckTakesWrites(const GroupClient& group) {
+  const RivalWatch* const rivals = group.local().rivals;
+  if (rivals == nullptr || !rivals->finding().yields) return absl::OkStatus();
+  return absl::FailedPreconditionError(rivals->finding().problem);
 }
 
 }  // namespace lockstep::replica

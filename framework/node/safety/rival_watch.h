@@ -1,24 +1,18 @@
-// RivalWatch: keeps a node unready and read-only while another cluster has the better claim to its
-// addresses.
+// RivalWatch: finds another cluster that claims this one's members, and reports it while it runs.
 //
-// With --initial-cluster-state auto, a cluster can be created or restored while the members of an
-// earlier one are down. When those return, they dial their old peers (docs/decisions/0102).
+// A cluster can be founded, restored or forced while members of an earlier one are down or cut off.
+// Peer admission keeps the two apart. rivalry.h decides what follows.
 #ifndef LOCKSTEP_FRAMEWORK_NODE_SAFETY_RIVAL_WATCH_H_
 #define LOCKSTEP_FRAMEWORK_NODE_SAFETY_RIVAL_WATCH_H_
 
+#include <map>
 #include <set>
-#include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "framework/node/node_options.h"
+#include "framework/node/safety/rivalry.h"
 
 namespace lockstep::replica {
-
-// The id of the cluster that `creator` creates by itself, without data.
-ClusterId AutoCreatedCluster(NodeId creator);
-// False for a cluster that an operator has bootstrapped, restored or recovered.
-bool IsAutoCreated(const JoinInfo& cluster);
 
 // Belongs to shard 0, and is used while that runs. Borrows its arguments.
 class RivalWatch final {
@@ -28,26 +22,41 @@ class RivalWatch final {
 
   [[noreturn]] void Run(Fiber& fiber);
 
-  // Names the rival and the way out. Empty: there is none.
-  const std::string& finding() const { return finding_; }
-  // For /readyz. Waits for the first round.
+  const Rivalry& finding() const { return finding_; }
+  // For /readyz. With `auto`, it waits for the first round. NOT_FOUND: nothing to list.
   absl::Status Check(Fiber& fiber);
 
  private:
   using Addresses = std::set<runtime::Address>;
+  using Reports = std::map<runtime::Address, HistoryReport>;
 
+  PeerAdmission& admission() const { return first_.local().shard->admission(); }
+  bool is_auto() const { return !options_.bootstrap_peers.empty(); }
+  void NoteOwnState(Fiber& fiber);
+  HistoryReport ReportSelf(Fiber& fiber);
+  Addresses TakeSuspects(MonoTime now);
   void RunRound(Fiber& fiber);
-  bool MustYield(Fiber& fiber, const JoinInfo& own, const JoinInfo& other);
-  void Yield(Fiber& fiber, const JoinInfo& own, const runtime::Address& address, ClusterId other);
+  Reports Ask(Fiber& fiber, const Addresses& addresses);
+  RivalSide Survey(Fiber& fiber, HistoryReport known, Reports& answers);
+  bool Overlap(const RivalSide& own, const RivalSide& other) const;
+  void Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address);
 
   GroupClient& first_;
   runtime::Environment& environment_;
   const NodeOptions& options_;
   Addresses suspects_;  // for the next round
-  std::string finding_;
+  Addresses rivals_;    // behind the finding
+  Rivalry finding_;
   MonoTime found_at_;
+  MonoTime next_search_;
+  int served_rounds_ = 0;
+  bool is_restored_ = false;
   fiber::Event has_looked_;
 };
+
+// FAILED_PRECONDITION while this node yields to a rival. The operator will give up one of the two
+// clusters, with all that it has acknowledged.
+absl::Status CheckTakesWrites(const GroupClient& group);
 
 }  // namespace lockstep::replica
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "framework/fiber/parallel.h"
+#include "framework/members/lineage.h"
 #include "framework/node/peers/join.h"
 
 namespace lockstep::replica {
@@ -33,7 +34,8 @@ bool HasRunningMajority(Fiber& fiber, runtime::Network& network, const JoinInfo&
     }
   }
   const auto is_running = [&](const auto& answer) {
-    return answer.second.cluster == cluster.cluster;
+    return answer.second.cluster == cluster.cluster &&
+           !AreOtherHistories(answer.second.list, cluster.list);
   };
   const auto running = std::ranges::count_if(AskForJoinInfos(fiber, network, asked), is_running);
   return 2 * (running + unasked) > std::ssize(asked) + unasked;

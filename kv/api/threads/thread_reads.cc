@@ -128,7 +128,7 @@ std::optional<edge::GrpcStatus> ThreadReads::Answer(const Call& call, CommandKin
   if (reply.Is(kResponseOverLimit)) return std::nullopt;
   if (!reply.ok()) return reply.status();
   etcdserverpb::ResponseHeader header;
-  header.set_cluster_id(cluster_.value());
+  header.set_cluster_id(caller_.group().PublicCluster(cluster_).value());
   header.set_member_id(caller_.self().value());
   header.set_raft_term(view.term.value());
   *call.response = std::move(reply).Complete(header);

@@ -37,7 +37,7 @@ void WatchSource::RefreshTerm(Fiber& fiber) {
 
 etcdserverpb::ResponseHeader WatchSource::Header(int64_t revision) const {
   etcdserverpb::ResponseHeader header;
-  header.set_cluster_id(cluster_.value());
+  header.set_cluster_id(group_.PublicCluster(cluster_).value());
   header.set_member_id(environment_.node.value());
   header.set_revision(revision);
   header.set_raft_term(term_);

@@ -35,6 +35,7 @@ class RepairCall final {
 
   absl::Status Plan(const admin::v1::Empty& /*request*/, admin::v1::RepairPlan& plan) {
     plan.set_cluster(parts_.cluster.value());
+    plan.set_members(replica::EncodeMemberList(*follower_.system().local().shard->members()));
     const absl::Status loaded = Load();
     if (!loaded.ok()) return absl::IsNotFound(loaded) ? absl::OkStatus() : loaded;
     std::vector<GroupId> groups;

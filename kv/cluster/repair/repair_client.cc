@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/lineage.h"
 #include "kv/cluster/backup.h"
 #include "kv/cluster/catalog.h"
 #include "kv/cluster/proto/admin.pb.h"
@@ -218,7 +219,7 @@ class PartitionRepairer final {
 
 // Reads all of it, so that a corrupt file stops no repair halfway. Returns its timestamp.
 absl::StatusOr<Stamp> VerifyForRepair(Fiber& fiber, const RepairOptions& options,
-                                      ClusterId cluster) {
+                                      const admin::v1::RepairPlan& plan) {
   if (!options.open_backup && !options.unused_backup.empty()) {
     return absl::FailedPreconditionError(
         absl::StrCat("a scheduled backup may have writes that the survivors lack: add ",
@@ -227,7 +228,9 @@ absl::StatusOr<Stamp> VerifyForRepair(Fiber& fiber, const RepairOptions& options
   if (!options.open_backup) return 0;
   ASSIGN_OR_RETURN(replica::BackupReader backup, options.open_backup(fiber));
   const replica::BackupManifest& manifest = backup.manifest();
-  if (manifest.service != kServiceName || manifest.cluster != cluster) {
+  const auto members = replica::DecodeMemberList(plan.members());
+  if (manifest.service != kServiceName || manifest.cluster != ClusterId(plan.cluster()) ||
+      (members.ok() && replica::AreOtherHistories(manifest.members, *members))) {
     return absl::FailedPreconditionError(
         "the backup is of another cluster, or from before this one was restored");
   }
@@ -252,7 +255,7 @@ absl::Status RepairPartitions(Fiber& fiber, client::Connection& cluster,
     options.report("every partition has a quorum, so there is nothing to repair");
     return absl::OkStatus();
   }
-  ASSIGN_OR_RETURN(const Stamp stamp, VerifyForRepair(fiber, options, ClusterId(plan.cluster())));
+  ASSIGN_OR_RETURN(const Stamp stamp, VerifyForRepair(fiber, options, plan));
   std::vector<std::string> failures;
   absl::Status first_failure;
   for (const LostPartition& lost : plan.partitions()) {

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/members/lineage.h"
 #include "framework/node/config/node_config.h"
 #include "framework/node/node.h"
 #include "framework/store/memory_store.h"
@@ -152,9 +153,11 @@ edge::Metadata ApiScript::AllHeaders() const {
 
 void ApiScript::JudgeHeader(const std::string& response, Where where) {
   const pb::ResponseHeader header = Parse<pb::CompactionResponse>(response).header();
-  Require(header.member_id() == node && header.cluster_id() == clusters_.at(node) &&
-              header.raft_term() > 0,
-          "the header names member, cluster and term", where);
+  Require(
+      header.member_id() == node &&
+          replica::IsPublicIdOf(ClusterId(header.cluster_id()), ClusterId(clusters_.at(node))) &&
+          header.raft_term() > 0,
+      "the header names member, cluster and term", where);
 }
 
 Answer ApiScript::Call(const std::string& method, const std::string& request) {

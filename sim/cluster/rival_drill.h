@@ -1,0 +1,64 @@
+// A last act of some simulation runs: an operator's mistake splits three members into two
+// histories, which then meet.
+#ifndef LOCKSTEP_SIM_CLUSTER_RIVAL_DRILL_H_
+#define LOCKSTEP_SIM_CLUSTER_RIVAL_DRILL_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "sim/cluster/recovery_drill.h"
+
+namespace lockstep::sim {
+
+// Has its own nodes and network, and a machine that shows every command that it has applied.
+class RivalDrill final {
+ public:
+  explicit RivalDrill(World& world);
+
+  // Checks that the sides have different ids, keep exactly their own writes, report each other
+  // while both run, and that only a stale side refuses writes. Runs the world.
+  absl::Status Run();
+
+ private:
+  enum class Mistake : uint8_t { kTwoEmpty, kForced, kTwoForced, kLeftover, kRestoredTwice };
+  struct Host final {
+    replica::NodeOptions options;
+    std::unique_ptr<replica::NodeShared> shared;
+    absl::Status ended;
+    std::unique_ptr<SimNode> node;
+  };
+  struct Side final {
+    std::vector<size_t> hosts;
+    bool has_quorum = true;
+    std::string state{};
+    uint64_t writes = 0;  // since the sides parted
+  };
+  using GroupWork = std::function<absl::Status(Fiber&, replica::GroupClient&)>;
+
+  void Boot(const Side& side);
+  void Stop(const Side& side);
+  absl::Status Await(const char* what, absl::FunctionRef<bool()> done);
+  absl::Status OnHost(size_t host, const GroupWork& work);
+  absl::Status Write(Side& side, uint64_t count);
+  absl::Status Serve(Side& side);
+  absl::Status Rebuild(const Side& side, const std::string& backup);
+  absl::Status Split(Side& older, Side& newer);
+  absl::Status CheckSide(const Side& side, const Side& other);
+  absl::Status SplitAndMeet();
+  std::string ProblemAt(size_t host);
+  ClusterId IdAt(size_t host);
+
+  World& world_;
+  const Mistake mistake_;
+  SimNetwork network_;
+  std::vector<Host> hosts_;
+  uint64_t commands_ = 0;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_CLUSTER_RIVAL_DRILL_H_
