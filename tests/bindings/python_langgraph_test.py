@@ -11,6 +11,7 @@ import socket
 import socketserver
 import subprocess
 import sys
+import tarfile
 import threading
 import unittest
 import warnings
@@ -134,6 +135,14 @@ class Saver(StoreCase):
         self.assertEqual(said(LockstepSaver(self.store)), ["a" * 300_000, *"bcde"])
         say(LockstepSaver(self.store, layout=1), "f")
         self.assertEqual(said(older)[1:], [*"bcdef"])
+
+    def test_a_thread_of_release_0_5_goes_on(self):
+        folder = self.directory + "-released"
+        with tarfile.open(Path(__file__).parents[1] / "e2e/released/32f8073c.tar.xz") as archive:
+            archive.extractall(folder, [one for one in archive if one.name.startswith("checkpoints")])
+        with Store(folder + "/checkpoints") as store:
+            say(LockstepSaver(store), "e")
+            self.assertEqual(said(LockstepSaver(store)), ["a" * 300_000, *"bcde"])
 
     def test_an_expiry_policy_takes_no_message_of_a_live_thread(self):
         say(LockstepSaver(self.store), "a" * 1000)

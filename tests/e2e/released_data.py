@@ -2,13 +2,15 @@
 """Data that released programs stored: this program opens it whole and tells the same.
 
   released_data.py BUILD [TEST]...
-  released_data.py BUILD --make COMMIT    writes released/COMMIT.tar.xz with the program of BUILD
+  released_data.py BUILD --make COMMIT    writes released/COMMIT.tar.xz with the program of BUILD;
+                                          LOCKSTEP_LANGGRAPH_PYTHON names a Python with LangGraph and BUILD's package
 
 An archive holds the directories of stopped nodes and stores, and answers.json: questions, each with the answer of the program that had
 written the data. Answers are compared as JSON, so that their spelling may change.
 """
 
 import glob
+import hashlib
 import http.server
 import json
 import os
@@ -19,6 +21,7 @@ import sys
 import tarfile
 import tempfile
 import threading
+import urllib.request
 
 from hub_openapi import read_token
 from large_results import call, check_peak
@@ -44,9 +47,15 @@ CLUSTERS = {
     "kv-killed": (3, 91, ["--max-protocol-version", "7"]),
     "queue-stopped": (1, 101, []),
     "queue-killed": (1, 111, []),
+    "kv-format-8": (3, 121, ["--max-protocol-version", "8", "--audit-log"]),
+    "kv-encrypted-killed": (3, 131, ["--max-protocol-version", "8", "--encryption-key-file", "{directory}/disk.key"]),
+    "ledger-killed": (3, 141, []),
 }
 # What --make writes. The other clusters are in older archives.
-MADE = ["kv-format-7", "kv-killed"]
+MADE = ["kv-format-8", "kv-encrypted-killed"]
+# The archives with backups and typed services, and the cluster that was backed up.
+BACKED_UP = {"2e5853f0": "kv-format-7", "32f8073c": "kv-format-8"}
+ACCOUNTS = ["account-%d" % number for number in range(16)]
 QUEUES = ["queue-stopped", "queue-killed"]
 VECTOR_INDEX = '{"v":"vector"}'
 STORES = ["memory", "memory-sealed"]
@@ -65,6 +74,7 @@ def open_cluster(command, directory, name, extra=(), is_upgraded=False):
     count, first, flags = CLUSTERS[name]
     if is_upgraded and flags[:1] == ["--max-protocol-version"]:
         flags = flags[2:]
+    flags = [flag.replace("{directory}", directory) for flag in flags]
     base = os.path.join(directory, name)
     os.makedirs(base, exist_ok=True)
     cluster = Cluster(command, count, base, token="released", extra=flags + list(extra))
@@ -197,6 +207,70 @@ def make_queue(tools, directory, name):
             check(cluster.nodes[0].terminate() == 0, cluster.nodes[0].log())
 
 
+def open_ledger(tools, directory, name):
+    flags = ["--provider-url=http://%s:2381/" % (HOST % CLUSTERS[name][1]), "--operator-token-sha256", hashlib.sha256(b"root").hexdigest()]
+    return open_cluster([os.path.join(tools.build, "bin", "ledger-example")], directory, name, flags)
+
+
+def call_ledger(node, method, key, token="secret", **fields):
+    """Repeats the call with the idempotency key `key` until it succeeds."""
+    request = urllib.request.Request("http://%s/ledger.Ledger/%s" % (node.client, method), json.dumps(fields).encode(),
+                                     {"Authorization": "Bearer " + token, "Idempotency-Key": key})
+
+    def attempt():
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as answer:
+                return json.load(answer)
+        except OSError:
+            return None
+    return wait_until(method, attempt, 90)
+
+
+def transfer_to_first_account(node, key, balance):
+    """Each other account sends 5, mostly from another slot. Waits until the first one has `balance`."""
+    for account in ACCOUNTS[1:]:
+        call_ledger(node, "Transfer", key + account, account=account, to=ACCOUNTS[0], amount=5)
+    wait_until("the transfers", lambda: call_ledger(node, "Get", "get", id=ACCOUNTS[0])["balance"] == str(balance), 60)
+
+
+def make_ledger(tools, directory):
+    with open_ledger(tools, directory, "ledger-killed") as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        call_ledger(node, "AddTenant", "tenant", "root", name="acme", token_sha256=hashlib.sha256(b"secret").hexdigest())
+        for account in ACCOUNTS:
+            call_ledger(node, "Open", account, id=account, history=[100])
+        transfer_to_first_account(node, "first", 175)
+        must_run(tools, "backup", "create", directory + "/ledger.backup", "--endpoints", cluster.endpoints())
+        for member in cluster.nodes:
+            wait_until("journaled outcomes", lambda: any(map(os.path.getsize, glob.glob(member.data_dir + "/shard-0/outcomes/*"))))
+
+
+def sync_user(tools, directory, node, user, store):
+    return run([tools.lockstep, "docs", "sync", os.path.join(directory, store), "--hub", "http://" + node.client,
+                "--token-file", os.path.join(directory, user + ".token"), "--tenant", "acme", "--ns", user])
+
+
+def fill_hub_users(tools, directory, node):
+    """Ann and Bob sync one note each. Bob is erased, and his device does not know it yet."""
+    admin = ["--hub", "http://" + node.client, "--token-file", os.path.join(directory, "admin.token"), "--tenant", "acme"]
+    for user in ("ann", "bob"):
+        with open(os.path.join(directory, user + ".token"), "w") as file:
+            file.write(must_run(tools, "docs", "token", *admin, "--ns", user))
+        must_run(tools, "docs", "init", os.path.join(directory, user))
+        must_run(tools, "docs", "put", os.path.join(directory, user), "notes", json.dumps({"_id": user}))
+        check(sync_user(tools, directory, node, user, user).returncode == 0, "the sync of %s failed" % user)
+    must_run(tools, "docs", "erase-user", *admin, "--ns", "bob")
+
+
+def make_checkpoints(directory):
+    """tests/bindings/python_langgraph_test.py continues this thread."""
+    program = "from python_langgraph_test import *\nwith Store(sys.argv[1]) as store: say(LockstepSaver(store), 'a' * 300_000, *'bcd')"
+    subprocess.run([os.environ["LOCKSTEP_LANGGRAPH_PYTHON"], "-c", program, directory + "/checkpoints"],
+                   cwd=os.path.join(ARCHIVES, "../../bindings"), check=True)
+    return [["docs", "export", "{directory}/checkpoints", "checkpoints"]]
+
+
 def fill_vectors(tools, directory):
     store = os.path.join(directory, "vectors")
     draw = random.Random(1)
@@ -217,12 +291,12 @@ def make_cluster(tools, directory, name):
         fill_kv(tools, node)
         questions = kv_questions(node.client) + fill_leases_and_users(tools, node)
         questions += fill_groups(tools, node)
-        if name == "kv-format-7":
+        if name in BACKED_UP.values():
             fill_backups(tools, directory, node)
         answers = [[one, answer_to(tools, directory, one)] for one in questions]
         for node in cluster.nodes:
             wait_until("the format of " + name, lambda: format_of(node) == int(CLUSTERS[name][2][1]))
-        if name != "kv-killed":
+        if not name.endswith("killed"):
             for node in cluster.nodes:
                 check(node.terminate() == 0, node.log())
         return answers
@@ -234,7 +308,7 @@ def snapshot_words(directory, name="snapshot.sealed"):
 
 def format_of(node):
     with open(os.path.join(node.data_dir, "shard-0", "IDENTITY")) as file:
-        return int(file.read().split()[1])
+        return int(file.read().split()[1]) % 1000  # an encrypted directory has 1000 more
 
 
 def fill_store(tools, directory, store):
@@ -280,6 +354,10 @@ def make(tools, commit):
         with open(os.path.join(directory, "passphrase"), "w") as file:
             file.write(PASSPHRASE + "\n")
         questions = {"vectors": [[one, answer_to(tools, directory, one)] for one in fill_vectors(tools, directory)]}
+        questions["checkpoints"] = [[one, answer_to(tools, directory, one)] for one in make_checkpoints(directory)]
+        with open(os.path.join(directory, "disk.key"), "w") as file:
+            file.write("6b" * 32 + "\n")
+        make_ledger(tools, directory)
         questions.update({name: make_cluster(tools, directory, name) for name in MADE})
         for name in QUEUES:
             make_queue(tools, directory, name)
@@ -290,6 +368,7 @@ def make(tools, commit):
             hub.start()
             shutil.copytree(os.path.join(directory, "memory"), os.path.join(directory, "laptop"))
             sync(tools, directory, hub.nodes[0], "laptop")
+            fill_hub_users(tools, directory, hub.nodes[0])
             # This waits in the laptop's queue.
             done = run([tools.lockstep, "docs", "put", os.path.join(directory, "laptop"), "facts", '{"_id":"queued"}'])
             check(done.returncode == 0, done.stderr)
@@ -391,7 +470,12 @@ def restore_backup(tools, node, *words):
 
 
 def backups_are_restored(tools, directory):
-    questions = json.dumps(unpack("2e5853f0", directory)["kv-format-7"])
+    for commit in BACKED_UP:
+        check_backups(tools, os.path.join(directory, commit), commit)
+
+
+def check_backups(tools, directory, commit):
+    questions = json.dumps(unpack(commit, directory)[BACKED_UP[commit]])
     with open_cluster(tools.serve, directory, "restored") as cluster:
         node = cluster.nodes[0]
         restore_backup(tools, node, *snapshot_words(directory, "kv.backup"), "--bump-revision", "0")
@@ -399,7 +483,7 @@ def backups_are_restored(tools, directory):
         tools.await_leader(cluster.nodes)
         wait_until("the keyspace", lambda: run([tools.lockstep, "get", "event", "--user", "root:secret", "--endpoints",
                                                 node.client.replace(":2379", ":2479")]).returncode == 0)
-        compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS["kv-format-7"][1], HOST % CLUSTERS["restored"][1])))
+        compare(tools, directory, json.loads(questions.replace(HOST % CLUSTERS[BACKED_UP[commit]][1], HOST % CLUSTERS["restored"][1])))
     with Cluster(tools.serve, 1, directory) as cluster:
         cluster.start()
         tools.await_leader(cluster.nodes)
@@ -409,7 +493,12 @@ def backups_are_restored(tools, directory):
 
 
 def a_typed_service_keeps_its_rows_timers_and_messages(tools, directory):
-    unpack("2e5853f0", directory)
+    for commit in BACKED_UP:
+        check_queues(tools, os.path.join(directory, commit), commit)
+
+
+def check_queues(tools, directory, commit):
+    unpack(commit, directory)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as hooks:
         threading.Thread(target=hooks.serve_forever, daemon=True).start()
         for name in QUEUES + ["restored"]:
@@ -428,6 +517,35 @@ def a_typed_service_keeps_its_rows_timers_and_messages(tools, directory):
         hooks.shutdown()
 
 
+def slots_keep_their_rows(tools, directory):
+    """The start also checks the stored schemas, and the replay against the journaled outcomes."""
+    unpack("32f8073c", directory)
+    for name in ("ledger-killed", "restored"):
+        with open_ledger(tools, directory, name) as cluster:
+            node = cluster.nodes[0]
+            if name == "restored":
+                restore_backup(tools, node, directory + "/ledger.backup")
+            cluster.start()
+            tools.await_leader(cluster.nodes)
+            finish = [tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]
+            wait_until("the end of the upgrade", lambda: run(finish).returncode == 0)
+            transfer_to_first_account(node, "second", 250)
+            balances = {call_ledger(node, "Get", "get", id=account)["balance"] for account in ACCOUNTS[1:]}
+            check(balances == {"90"}, "the balances of %s are %s" % (name, balances))
+
+
+def a_hub_keeps_its_users_and_erasures(tools, directory):
+    unpack("32f8073c", directory)
+    with open_hub(tools, directory) as hub:
+        hub.start()
+        tools.await_leader(hub.nodes)
+        must_run(tools, "docs", "init", directory + "/phone")
+        check(sync_user(tools, directory, hub.nodes[0], "ann", "phone").returncode == 0, "Ann's token is refused")
+        check("E_ERASED" in sync_user(tools, directory, hub.nodes[0], "bob", "bob").stderr, "Bob's erasure is forgotten")
+        notes = [answer_to(tools, directory, ["docs", "find", "{directory}/" + store, "notes", "{}"]) for store in ("phone", "bob")]
+        check(notes == [[{"_id": "ann"}], []], notes)
+
+
 def a_saved_vector_graph_is_loaded(tools, directory):
     questions = unpack("ff9ab335", directory)["vectors"]
     graph, = glob.glob(directory + "/vectors/vectors/*.graph")
@@ -444,6 +562,7 @@ def stores_open_their_data(tools, directory):
         answers = unpack(commit, place)
         for store in STORES:
             compare(tools, place, answers[store])
+        compare(tools, place, answers.get("checkpoints", []))
         done = run([tools.lockstep, "docs", "put", os.path.join(place, "memory"), "facts", '{"_id":"new","text":"API_KEYS"}'])
         check(done.returncode == 0, done.stderr)
         # That write has rebuilt the text index.
@@ -483,4 +602,4 @@ if __name__ == "__main__":
     else:
         main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data,
               hub_and_store_sync_on, partitions_split_after_the_upgrade, backups_are_restored,
-              a_typed_service_keeps_its_rows_timers_and_messages])
+              a_typed_service_keeps_its_rows_timers_and_messages, slots_keep_their_rows, a_hub_keeps_its_users_and_erasures])

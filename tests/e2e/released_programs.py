@@ -66,14 +66,16 @@ def released_headers_are_installed_and_new_internals_are_not(tools, directory):
 def released_examples_build_unchanged(tools, directory):
     prefix = install(tools, directory)
     for commit, examples in (("3847626", ["out-of-tree"]), ("ff9ab335", ["out-of-tree", "remember", "transfer"]),
-                             ("2e5853f0", ["out-of-tree", "counter", "job-queue"])):
+                             ("2e5853f0", ["out-of-tree", "counter", "job-queue"]), ("32f8073c", ["ledger"])):
         root = Path(directory, commit)
         root.mkdir()
         must("tar", "-C", root, "-xJf", HERE / "released_example" / (commit + ".tar.xz"))
         for example in examples:
             must("cmake", "-S", root / "examples" / example, "-B", root / example, "-G", "Ninja", "-DCMAKE_PREFIX_PATH=%s" % prefix)
-            must("cmake", "--build", root / example, "--parallel", 2)
-        must(root / "out-of-tree/tally_test")
+            # The ledger's test compiles the same header as its two programs.
+            must("cmake", "--build", root / example, "--parallel", 2, "--target", "ledger_test" if example == "ledger" else "all")
+        if "out-of-tree" in examples:
+            must(root / "out-of-tree/tally_test")
     must(Path(directory, "2e5853f0/job-queue/job_queue_test"))
 
 
